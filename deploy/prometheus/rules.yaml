@@ -294,7 +294,7 @@ groups:
   - alert: KoggeGitSyncFailing
     expr: |
       max by (kind, namespace, name) (
-        kogge_object_condition{job="kogge-hub",kind=~".+Repository|HelmChart|HelmRelease|Kustomization",condition="Ready",status!="true",reason!="DependencyNotReady"}
+        kogge_object_condition{job="kogge-hub",kind=~".+Repository|ArtifactGenerator|ExternalArtifact|HelmChart|HelmRelease|Kustomization",condition="Ready",status!="true",reason!="DependencyNotReady"}
         unless (
           kogge_object_condition{job="kogge-hub",condition="Ready",reason=~"HealthCheckFailed|Progressing"}
           and on () kogge_cluster_ready{job="kogge-hub"} == 0

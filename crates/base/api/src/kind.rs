@@ -90,6 +90,15 @@ pub const OCI_REPOSITORY: Kind =
     Kind::namespaced(SOURCES, "v1", "OCIRepository", "ocirepositories");
 pub const HELM_REPOSITORY: Kind =
     Kind::namespaced(SOURCES, "v1", "HelmRepository", "helmrepositories");
+pub const HELM_CHART: Kind = Kind::namespaced(SOURCES, "v1", "HelmChart", "helmcharts");
+pub const EXTERNAL_ARTIFACT: Kind =
+    Kind::namespaced(SOURCES, "v1", "ExternalArtifact", "externalartifacts");
+pub const ARTIFACT_GENERATOR: Kind = Kind::namespaced(
+    "source.extensions.fluxcd.io",
+    "v1beta1",
+    "ArtifactGenerator",
+    "artifactgenerators",
+);
 pub const KUSTOMIZATION: Kind =
     Kind::namespaced("kustomize.toolkit.fluxcd.io", "v1", "Kustomization", "kustomizations");
 pub const HELM_RELEASE: Kind =
@@ -125,7 +134,8 @@ mod tests {
         let fleet = [CLUSTER, FEDERATION, AUTOSCALER, NODE_GROUP, ROLLOUT, CLUSTER_ROLLOUT, BACKUP];
         let placement = [POLICY, CLUSTER_POLICY, BINDING, CLUSTER_BINDING, WORK];
         let flux = [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY, KUSTOMIZATION, HELM_RELEASE];
-        for kind in fleet.into_iter().chain(placement).chain(flux) {
+        let artifacts = [HELM_CHART, EXTERNAL_ARTIFACT, ARTIFACT_GENERATOR];
+        for kind in fleet.into_iter().chain(placement).chain(flux).chain(artifacts) {
             assert!(rows.iter().any(|row| served(row) == kind), "{kind:?}");
         }
     }

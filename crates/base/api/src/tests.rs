@@ -27,6 +27,8 @@ fn hub_serves_these_kinds() {
     source.toolkit.fluxcd.io/v1 OCIRepository ocirepositories namespaced
     source.toolkit.fluxcd.io/v1 HelmRepository helmrepositories namespaced
     source.toolkit.fluxcd.io/v1 HelmChart helmcharts namespaced
+    source.toolkit.fluxcd.io/v1 ExternalArtifact externalartifacts namespaced
+    source.extensions.fluxcd.io/v1beta1 ArtifactGenerator artifactgenerators namespaced
     kustomize.toolkit.fluxcd.io/v1 Kustomization kustomizations namespaced
     helm.toolkit.fluxcd.io/v2 HelmRelease helmreleases namespaced
     notification.toolkit.fluxcd.io/v1 Receiver receivers namespaced
@@ -287,6 +289,8 @@ fn types_read_all_that_their_schemas_accept() {
         fault::<flux::OciRepository>("OCIRepository"),
         fault::<flux::HelmRepository>("HelmRepository"),
         fault::<flux::HelmChart>("HelmChart"),
+        fault::<flux::ExternalArtifact>("ExternalArtifact"),
+        fault::<flux::ArtifactGenerator>("ArtifactGenerator"),
         fault::<flux::Kustomization>("Kustomization"),
         fault::<flux::HelmRelease>("HelmRelease"),
     ];

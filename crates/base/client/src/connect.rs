@@ -108,6 +108,12 @@ where
     Client::new(kube::Client::new(service, "default"))
 }
 
+/// Creates a client whose requests all fail as unreachable, for this reason.
+pub fn unreachable(why: String) -> Client {
+    let fail = move |_| std::future::ready(Err::<Response<Body>, BoxError>(why.clone().into()));
+    from_service(service_fn(fail))
+}
+
 /// Creates a client that reads from a cluster through the hub. It shares the connections and
 /// credentials of `hub`, so that a credential plugin does not run for each cluster. `prepare` may
 /// change the headers of each request.

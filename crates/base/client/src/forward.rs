@@ -18,6 +18,9 @@ use crate::{error::Fault, transport::Transport};
 /// The header that names the user on whose behalf a request is made.
 pub const IMPERSONATE_USER: &str = "impersonate-user";
 
+/// The header with which the hub asks an agent to make a request with the agent's own rights.
+pub const AS_AGENT: &str = "kogge-as-agent";
+
 /// The time that one side of an upgraded connection has to finish after the other has closed.
 const LINGER: Duration = Duration::from_secs(5);
 

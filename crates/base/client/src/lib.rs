@@ -33,7 +33,7 @@ pub use address::Address;
 pub use client::{Apply, Client, DeleteOptions, WriteCheck, encode};
 pub use connect::{
     Credentials, from_kubeconfig, from_kubeconfig_with_dial, from_service, from_token,
-    from_token_without_proxy, kube_client, through_hub,
+    from_token_without_proxy, kube_client, through_hub, unreachable,
 };
 pub use dial::{Dial, Stream};
 pub use error::{ConnectError, Error, Fault};

@@ -39,7 +39,7 @@ pub(crate) fn of_body(content_type: &str, body: &[u8], secrets: &[String]) -> Op
     let text = match serde_json::from_slice::<Value>(body) {
         Ok(json) => {
             let fields = ["/errors/0/code", "/errors/0/message", "/message", "/details"];
-            let fields = fields.into_iter().chain(["/error", "/error_description"]);
+            let fields = fields.into_iter().chain(["/errors/0", "/error", "/error_description"]);
             fields.filter_map(|it| json.pointer(it)?.as_str()).collect::<Vec<_>>().join(": ")
         }
         Err(_) if content_type.starts_with("text/plain") => String::from_utf8_lossy(body).into(),

@@ -24,6 +24,10 @@ pub const AFFINITY_NAME: &str = "kogge.dev/affinity-name";
 pub const APPROVE_DELETIONS: &str = "kogge.dev/approve-deletions";
 pub const APPROVE_FAILOVER: &str = "kogge.dev/approve-failover";
 pub const PRESERVE_ON_DELETION: &str = "kogge.dev/preserve-on-deletion";
+/// Turns off an object that an earlier release stored without acting on it. Its value is the reason.
+pub const INACTIVE: &str = "kogge.dev/inactive";
+/// Keeps a Pod, a Namespace or an object of RBAC from being placed. Its value is the reason.
+pub const UNPLACED: &str = "kogge.dev/unplaced";
 /// The hash of the spec from which a Pod was created.
 pub const SPEC_HASH: &str = "kogge.dev/spec-hash";
 

@@ -4,15 +4,18 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use kogge_agent::link::Outcome;
-use kogge_api::{kind::CLUSTER, policy::Placement};
+use kogge_api::{
+    kind::{CLUSTER, HELM_RELEASE},
+    policy::Placement,
+};
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
 use kogge_flux::{Copies, Fleet};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
-use kogge_placement::Cluster;
+use kogge_placement::{Cluster, Policy, overrides};
 use kogge_sync::{health::State, status::is_aggregated};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     access::ClusterApi,
@@ -44,6 +47,32 @@ impl Fleet for HubState {
 
     fn placement(&self, object: &Value) -> Option<Placement> {
         self.policies.select(object).map(|it| it.spec.placement)
+    }
+
+    fn instance_policy(&self, object: &Value) -> Option<Policy> {
+        self.policies.select_for_instances(object)
+    }
+
+    fn overridden(&self, object: Value, cluster: &Cluster, home: &str) -> Result<Value, String> {
+        let all = self.policies.overrides();
+        let mut policies = all.candidates(&ObjectKey::of(&object));
+        policies.retain(|it| it.covers(home));
+        if policies.is_empty() {
+            return Ok(object);
+        }
+        let mut defaulted = object.clone();
+        if object["kind"] == HELM_RELEASE.name && object["spec"]["values"].is_null() {
+            defaulted["spec"]["values"] = json!({});
+        }
+        overrides::apply(&policies, cluster, object, defaulted).map(|it| it.0)
+    }
+
+    fn client(&self, cluster: &str, user: Option<String>) -> Client {
+        self.hub.apis.client(cluster, user)
+    }
+
+    fn outage<'a>(&'a self, cluster: &'a str) -> BoxFuture<'a, Option<String>> {
+        Clusters::outage(&*self.hub, cluster)
     }
 
     fn with_policies(&self, objects: &[&Value]) -> Box<dyn Fleet> {

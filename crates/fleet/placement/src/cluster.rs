@@ -8,6 +8,7 @@ use kogge_model::well_known::UNREACHABLE_TAINT;
 pub struct Cluster {
     pub name: String,
     pub labels: BTreeMap<String, String>,
+    pub annotations: BTreeMap<String, String>,
     pub provider: String,
     pub region: String,
     pub zones: Vec<String>,

@@ -208,7 +208,10 @@ pub fn matches(affinity: &ClusterAffinity, cluster: &Cluster) -> bool {
     mismatch(affinity, cluster).is_none()
 }
 
-fn untolerated<'a>(taints: &'a [Taint], tolerations: &[Toleration]) -> Option<&'a Taint> {
+pub(crate) fn untolerated<'a>(
+    taints: &'a [Taint],
+    tolerations: &[Toleration],
+) -> Option<&'a Taint> {
     taints
         .iter()
         .filter(|it| it.effect != "PreferNoSchedule")

@@ -6,6 +6,7 @@
 //! needs), `failover` (moves off failed clusters), `audit` (mistakes in a policy).
 //! `workload_affinity` is a further filter. `changes` finds the changes that affect a decision.
 //! `overrides` changes a template for each cluster, and `stages` orders the clusters of a rollout.
+//! `instances` chooses the clusters of an add-on, and `variables` fills in their names and labels.
 //! `claims` counts free capacity, and `spill` moves replicas off full clusters.
 //! The invariants are in docs/internals/placement.md.
 
@@ -18,12 +19,14 @@ pub mod dependencies;
 pub mod divide;
 pub mod failover;
 pub mod filter;
+pub mod instances;
 pub mod overrides;
 pub mod reserved;
 pub mod select;
 pub mod spill;
 mod spread;
 pub mod stages;
+pub mod variables;
 pub mod webster;
 pub mod workload_affinity;
 

@@ -10,6 +10,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::fmt;
 
 use kogge_api::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
 use kogge_model::object::group_of;
@@ -49,6 +50,15 @@ pub struct Policy {
     pub namespace: Option<String>,
     pub name: String,
     pub spec: PolicySpec,
+}
+
+impl fmt::Display for Policy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.namespace {
+            Some(namespace) => write!(f, "PropagationPolicy {namespace}/{}", self.name),
+            None => write!(f, "ClusterPropagationPolicy {}", self.name),
+        }
+    }
 }
 
 impl Policy {

@@ -1,5 +1,6 @@
 //! Builds the artifact of a HelmChart: selects the version, merges values files, and packages.
 
+use kogge_cosign::{Proof, PublicKeys};
 use kogge_model::yaml;
 use serde_json::{Map, Value};
 
@@ -26,6 +27,8 @@ pub struct Request {
     pub commit: Option<String>,
     /// The name and the version of an archive that was built for these fields.
     pub known: Option<(String, String)>,
+    /// One of these keys must have signed the chart. Only for a registry.
+    pub keys: Option<PublicKeys>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +40,8 @@ pub struct Built {
     pub is_packaged: bool,
     /// The values files that were merged.
     pub values_files: Vec<String>,
+    /// Set if the request has keys.
+    pub proof: Option<Proof>,
 }
 
 impl Request {
@@ -45,14 +50,17 @@ impl Request {
     pub fn pull(&self, repository: &Repository) -> Result<Option<Built>> {
         let entry = repository.find(&self.chart, &self.version)?;
         let Some(version) = self.new_version(&entry.name, &entry.version)? else { return Ok(None) };
-        repository.with_chart(&entry, |chart, archive| {
+        let build = |chart: Chart, archive: Vec<u8>| -> Result<Built> {
             let name = entry.name.clone();
             if !self.changes_chart() {
-                return Ok(Some(Built::unchanged(name, version, archive)));
+                return Ok(Built::unchanged(name, version, archive));
             }
             let values = self.merge_values(|path| Ok(chart.files.get(path).cloned()))?;
-            Ok(Some(Built { name, ..Built::package(chart, version, values) }))
-        })
+            Ok(Built { name, ..Built::package(chart, version, values) })
+        };
+        let Some(keys) = &self.keys else { return repository.with_chart(&entry, build).map(Some) };
+        let (built, proof) = repository.with_signed_chart(&entry, keys, build)?;
+        Ok(Some(Built { proof: Some(proof), ..built }))
     }
 
     /// Builds a chart from a directory or an archive in a source. `None` if it is the known one.
@@ -136,7 +144,7 @@ fn merge(base: &mut Map<String, Value>, other: Map<String, Value>) {
 
 impl Built {
     fn unchanged(name: String, version: String, archive: Vec<u8>) -> Self {
-        Self { name, version, archive, is_packaged: false, values_files: Vec::new() }
+        Self { name, version, archive, is_packaged: false, values_files: Vec::new(), proof: None }
     }
 
     fn package(mut chart: Chart, version: String, merged: Merged) -> Self {
@@ -146,6 +154,6 @@ impl Built {
             chart.files.insert(VALUES.to_owned(), values.into_bytes());
         }
         let (name, archive) = (chart.name().to_owned(), chart.to_archive());
-        Self { name, version, archive, is_packaged: true, values_files: merged.files }
+        Self { name, version, archive, is_packaged: true, values_files: merged.files, proof: None }
     }
 }

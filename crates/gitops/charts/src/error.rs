@@ -11,6 +11,8 @@ pub enum Error {
     Reference(String),
     #[error(transparent)]
     Fetch(#[from] kogge_fetch::Error),
+    #[error(transparent)]
+    Signature(#[from] kogge_cosign::Error),
     #[error("{url} is not the index of a chart repository: {reason}")]
     Index { url: String, reason: String },
     #[error("the chart is not valid: {0}")]
@@ -25,6 +27,7 @@ impl Error {
     pub fn retry(&self) -> Retry {
         match self {
             Self::Fetch(error) => error.retry(),
+            Self::Signature(error) => error.retry(),
             Self::Dependency { source, .. } => source.retry(),
             // A registry counts each attempt as a pull.
             Self::Package(_) | Self::Values { .. } => Retry::Late,

@@ -8,9 +8,10 @@ use std::{
     sync::Arc,
 };
 
+use kogge_cosign::{Proof, PublicKeys};
 use kogge_fetch::{
-    Client, Descriptor, Host, Location, Login, Options, Registry, Saved, SecretData, redacted,
-    redirected,
+    Client, Descriptor, Host, Location, Login, Manifest, Options, Registry, Saved, SecretData,
+    redacted, redirected,
 };
 use kogge_git::{Charged, Quota, UNPACKING, version_of};
 
@@ -140,6 +141,21 @@ impl Repository {
         Ok(Entry { name, version, url, created: String::new() })
     }
 
+    /// Downloads a chart of a registry if one of `keys` has signed it. See [`Self::with_chart`].
+    pub(crate) fn with_signed_chart<T>(
+        &self,
+        entry: &Entry,
+        keys: &PublicKeys,
+        then: impl FnOnce(Chart, Vec<u8>) -> Result<T>,
+    ) -> Result<(T, Proof)> {
+        let (registry, manifest) = self.manifest(entry)?;
+        let proof = kogge_cosign::verify(&registry, &manifest.digest, keys)?;
+        let mut archive = Vec::new();
+        let layer = chart_layer(&manifest, entry)?;
+        registry.blob(layer, &mut self.charged(&mut archive), MAX_ARCHIVE_BYTES)?;
+        Ok((self.unpack(archive, then)?, proof))
+    }
+
     /// Downloads and unpacks a chart. `then` gets it with its archive, and must send no request.
     pub(crate) fn with_chart<T>(
         &self,
@@ -148,6 +164,14 @@ impl Repository {
     ) -> Result<T> {
         let mut archive = Vec::new();
         self.download(entry, &mut self.charged(&mut archive))?;
+        self.unpack(archive, then)
+    }
+
+    fn unpack<T>(
+        &self,
+        archive: Vec<u8>,
+        then: impl FnOnce(Chart, Vec<u8>) -> Result<T>,
+    ) -> Result<T> {
         let _permit = UNPACKING.acquire(self.owner());
         then(Chart::from_archive(archive.as_slice())?, archive)
     }
@@ -166,15 +190,16 @@ impl Repository {
             self.get(&entry.url, &[])?.success()?.save(to, MAX_ARCHIVE_BYTES)?;
             return Ok(());
         }
+        let (registry, manifest) = self.manifest(entry)?;
+        Ok(registry.blob(chart_layer(&manifest, entry)?, to, MAX_ARCHIVE_BYTES)?)
+    }
+
+    fn manifest(&self, entry: &Entry) -> Result<(Registry, Manifest)> {
         let tagged = entry.url.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
         let (repository, tag) = tagged.unwrap_or((&entry.url, &entry.version));
         let registry = self.registry(repository)?;
         let manifest = registry.manifest(&tag.replace('+', "_"))?;
-        let is_chart = |it: &&Descriptor| LAYER_TYPES.contains(&it.media_type.as_str());
-        let layer = manifest.layers.iter().find(is_chart).ok_or_else(|| {
-            Error::Reference(format!("{} is not a Helm chart", redacted(&entry.url)))
-        })?;
-        Ok(registry.blob(layer, to, MAX_ARCHIVE_BYTES)?)
+        Ok((registry, manifest))
     }
 
     fn index(&self) -> Result<&File> {
@@ -211,6 +236,11 @@ impl Repository {
         let login = Login::for_registry(secret, &location)?.filter(|_| is_trusted);
         Ok(Registry::new(self.client.clone(), location, login, *is_insecure))
     }
+}
+
+fn chart_layer<'a>(manifest: &'a Manifest, entry: &Entry) -> Result<&'a Descriptor> {
+    let layer = manifest.layers.iter().find(|it| LAYER_TYPES.contains(&it.media_type.as_str()));
+    layer.ok_or_else(|| Error::Reference(format!("{} is not a Helm chart", redacted(&entry.url))))
 }
 
 fn store(error: std::io::Error) -> Error {

@@ -2,14 +2,18 @@
 
 use std::{ops::Deref, sync::Arc};
 
+use futures::future::BoxFuture;
 use kogge_api::policy::Placement;
+use kogge_client::Client;
 use kogge_engine::Engine;
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
-use kogge_placement::Cluster;
+use kogge_placement::{Cluster, Policy};
 use serde_json::Value;
 
-use crate::{creations::Creations, kinds, tenancy::Tenants};
+use crate::{
+    creations::Creations, destination::Clients, instances::References, kinds, tenancy::Tenants,
+};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -20,6 +24,18 @@ pub trait Fleet: Send + Sync {
 
     /// The placement that a new object would get, if a policy selects it.
     fn placement(&self, object: &Value) -> Option<Placement>;
+
+    /// The policy that makes instances of a Kustomization or a HelmRelease.
+    fn instance_policy(&self, object: &Value) -> Option<Policy>;
+
+    /// Applies the override policies that may change objects of both its namespace and `home`.
+    fn overridden(&self, object: Value, cluster: &Cluster, home: &str) -> Result<Value, String>;
+
+    /// A client that impersonates `user` on a cluster, or else has the rights of its agent.
+    fn client(&self, cluster: &str, user: Option<String>) -> Client;
+
+    /// The reason why requests to a cluster would fail.
+    fn outage<'a>(&'a self, cluster: &'a str) -> BoxFuture<'a, Option<String>>;
 
     /// The same fleet after the policies among these objects are written.
     fn with_policies(&self, objects: &[&Value]) -> Box<dyn Fleet>;
@@ -39,13 +55,16 @@ pub struct Context {
     pub(crate) tenants: Tenants,
     pub(crate) fleet: Box<dyn Fleet>,
     pub(crate) creations: Creations,
+    pub(crate) clients: Clients,
+    pub(crate) references: References,
 }
 
 pub(crate) type Shared = Arc<Context>;
 
 impl Context {
     pub fn new(engine: Engine, tenants: Tenants, fleet: Box<dyn Fleet>) -> Arc<Self> {
-        Arc::new(Self { engine, tenants, fleet, creations: Creations::default() })
+        let (creations, clients, references) = Default::default();
+        Arc::new(Self { engine, tenants, fleet, creations, clients, references })
     }
 
     pub(crate) fn is_left_to_clusters(&self, key: &ObjectKey) -> bool {

@@ -19,18 +19,20 @@ pub(crate) struct Creations {
 
 impl Creations {
     /// Replaces the reservations of an owner. It reads `objects` under its lock. The error has an
-    /// object, and the other owner that has reserved it with another fingerprint.
+    /// object, and the other owner that has reserved it with another fingerprint. `counts` selects
+    /// the owners that write to the same server.
     pub fn reserve(
         &self,
         me: &ObjectKey,
         objects: impl Iterator<Item = (ObjectKey, String)>,
+        counts: impl Fn(&ObjectKey) -> bool,
     ) -> Result<(), Box<(ObjectKey, ObjectKey)>> {
         let mut all = locks::lock(&self.reserved);
         all.remove(me);
         let own: BTreeMap<_, _> = objects.collect();
         for (other, reserved) in &*all {
             let differs = |it: &(_, &String)| reserved.get(it.0).is_some_and(|x| x != it.1);
-            if let Some((key, _)) = own.iter().find(differs) {
+            if let Some((key, _)) = own.iter().find(differs).filter(|_| counts(other)) {
                 return Err(Box::new((key.clone(), other.clone())));
             }
         }
@@ -81,7 +83,7 @@ mod tests {
         let creations = Creations::default();
         let key = |kind| ObjectKey::new("", kind, "infra", "a");
         let reserve = |owner, hash: &str| {
-            creations.reserve(&key(owner), [(key("Secret"), hash.to_owned())].into_iter())
+            creations.reserve(&key(owner), [(key("Secret"), hash.to_owned())].into_iter(), |_| true)
         };
         assert_eq!(reserve("Kustomization", "1"), Ok(()));
         assert_eq!(reserve("HelmRelease", "2"), Err((key("Secret"), key("Kustomization")).into()));

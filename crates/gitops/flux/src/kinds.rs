@@ -5,6 +5,9 @@
 //! meaning: it replaces the built-in kind. Every other definition of a built-in kind has no effect
 //! on the hub, since most repositories contain Flux's own installation.
 
+use std::{collections::BTreeMap, sync::LazyLock};
+
+use kogge_api::kind::ARTIFACT_GENERATOR;
 use kogge_client::Client;
 use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, command, object, well_known::DEFINITION_GROUP};
@@ -16,8 +19,10 @@ pub const ON_CLUSTERS: &str = "kogge.dev/flux-on-clusters";
 pub const DEFINITION: &str = "CustomResourceDefinition";
 
 /// The kinds that a definition can replace, each with the name of that definition.
-const OPTIONAL: [(&str, &str); 7] = [
+const OPTIONAL: [(&str, &str); 9] = [
     ("Alert", "alerts.notification.toolkit.fluxcd.io"),
+    ("ArtifactGenerator", "artifactgenerators.source.extensions.fluxcd.io"),
+    ("ExternalArtifact", "externalartifacts.source.toolkit.fluxcd.io"),
     ("HelmChart", "helmcharts.source.toolkit.fluxcd.io"),
     ("HelmRelease", "helmreleases.helm.toolkit.fluxcd.io"),
     ("HelmRepository", "helmrepositories.source.toolkit.fluxcd.io"),
@@ -27,7 +32,26 @@ const OPTIONAL: [(&str, &str); 7] = [
 ];
 
 pub fn is_flux(group: &str) -> bool {
-    group.ends_with(".toolkit.fluxcd.io")
+    group.ends_with(".toolkit.fluxcd.io") || group == ARTIFACT_GENERATOR.group
+}
+
+/// The group and the version of one of Flux's kinds that the hub serves.
+pub(crate) fn group_and_version(kind: &str) -> Option<(&'static str, &'static str)> {
+    static SERVED: LazyLock<BTreeMap<&str, (&str, &str)>> = LazyLock::new(|| {
+        let rows = kogge_api::rows().into_iter().filter(|it| it.group.ends_with(".fluxcd.io"));
+        rows.map(|it| (it.kind, (it.group, it.version))).collect()
+    });
+    SERVED.get(kind).copied()
+}
+
+/// Whether this is one of Flux's kinds that the hub serves.
+pub fn is_served(group: &str, kind: &str) -> bool {
+    group_and_version(kind).is_some_and(|it| it.0 == group)
+}
+
+/// Whether the hub itself acts on the objects of this kind.
+pub(crate) fn runs_on_hub(cache: &Cache, key: &ObjectKey) -> bool {
+    is_served(&key.group, &key.kind) && !is_left_to_clusters(cache, key)
 }
 
 /// The names of the definitions that can replace a built-in kind.

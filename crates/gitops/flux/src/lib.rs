@@ -1,8 +1,10 @@
 //! The controllers of Flux's kinds. They write to the hub's own API, and the hub places the result.
+//! `instances` and `spec.kubeConfig` write to a cluster instead, which `destination` hides.
 //!
-//! Reading order: `source` and `charts` fetch into `artifacts`. `kustomization` and `release` apply
-//! them, with the rights of `tenancy` and the `rules` that both share. `notification` has webhooks
-//! and alerts. [`Fleet`] is all that they need of policies and clusters.
+//! Reading order: `source` and `charts` fetch into `artifacts`, and `generator` combines these.
+//! `kustomization` and `release` apply them, with the rights of `tenancy` and the `rules` that both
+//! share. `notification` has webhooks and alerts. [`Fleet`] is all that they need of policies and
+//! clusters.
 //!
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
 
@@ -10,6 +12,9 @@ mod artifacts;
 mod charts;
 mod context;
 mod creations;
+mod destination;
+mod generator;
+mod instances;
 pub mod kinds;
 mod kustomization;
 mod notification;
@@ -25,6 +30,7 @@ use kogge_engine::controllers::Starter;
 pub use self::{
     artifacts::git::Git,
     context::{Context, Copies, Fleet},
+    generator::GeneratorController,
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
     notification::Webhooks,
     rules::ignore::IgnoreRules,
@@ -44,10 +50,12 @@ pub fn start(hub: Arc<Context>, git: Git, charts: PathBuf, start: &mut Starter<'
     let charts = Charts::new(hub.clone(), git.clone(), charts);
     start.add(RepositoryController(charts.clone()));
     start.add(ChartController(charts.clone()));
+    start.add(GeneratorController::new(hub.clone(), git.clone(), Some(charts.clone())));
     let queue = Arc::default();
     let releases = ReleaseController::new(hub.clone(), git.clone(), charts, Arc::clone(&queue));
     queue.get_or_init(|| start.add(releases));
     start.add(SourceController::new(hub.clone(), git.clone()));
+    start.add(instances::DepartedController(hub.clone()));
     start.add(KustomizationController::new(hub, git));
     webhooks
 }

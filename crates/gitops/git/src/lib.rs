@@ -6,10 +6,11 @@
 //! `ssh` program, as git does. Only a `kustomization.yaml` needs another program, kustomize or
 //! kubectl.
 //!
-//! All functions block, and none reads the date. Commits that were fetched stay readable if a
-//! later fetch fails. Reading order: [`Reference`], [`Repository`], [`Tree`], [`Composition`],
+//! All functions block, and only the signer for AWS reads the date. Fetched commits stay readable
+//! if a later fetch fails. Reading order: [`Reference`], [`Repository`], [`Tree`], [`Composition`],
 //! [`Renderer`]. [`init_with`] and [`commit_all`] write repositories.
 
+mod assemble;
 mod changes;
 mod compose;
 mod directory;
@@ -18,13 +19,14 @@ mod ignore;
 mod listing;
 mod objects;
 mod origin;
-mod path;
+pub mod path;
 mod queue;
 mod range;
 mod reference;
 mod remote;
 mod render;
 mod repository;
+mod services;
 mod signature;
 mod source;
 mod space;
@@ -34,6 +36,7 @@ mod tree;
 mod working_dir;
 mod write;
 
+pub use assemble::{File, Listing};
 pub use compose::{Composition, Include};
 pub use directory::Directory;
 pub use error::{ComposeError, FetchError, TreeError};
@@ -42,10 +45,11 @@ pub use range::{Range, version_of};
 pub use reference::{Reference, Revision};
 pub use remote::{Access, Credentials, Remote};
 pub use render::{
-    BuildError, Confined, Decryption, KUSTOMIZATIONS, Lookup, Options, RenderedObject, Renderer,
-    Start, Variables, add_keys, render, try_system_calls,
+    BuildError, Confined, Decryption, DecryptionKeys, KUSTOMIZATIONS, Lookup, Options,
+    RenderedObject, Renderer, Start, Variables, add_keys, render, try_system_calls,
 };
 pub use repository::{Commit, Repository};
+pub use services::GitHubApp;
 pub use signature::{SignatureError, TrustedKeys};
 pub use space::{Charged, Quota, lacks_space, on_disk, space_of};
 pub use tree::Tree;

@@ -31,14 +31,19 @@ pub(crate) fn write_tree(
     Ok(editor.write()?.detach())
 }
 
-/// Writes a tree of files, given by path. Leaves out `.git`, which no tree may contain.
+/// No tree may contain `.git`.
+pub(crate) fn is_storable(path: &str) -> bool {
+    !path.split('/').any(|it| it.eq_ignore_ascii_case(".git"))
+}
+
+/// Writes a tree of the storable files, given by path.
 pub(crate) fn write_files(
     store: &gix::Repository,
     files: &BTreeMap<String, Vec<u8>>,
 ) -> Result<ObjectId, Source> {
     let mut entries = Vec::new();
     for (path, content) in files {
-        if !path.split('/').any(|it| it.eq_ignore_ascii_case(".git")) {
+        if is_storable(path) {
             entries.push((path.clone(), EntryKind::Blob, store.write_blob(content)?.detach()));
         }
     }

@@ -1,7 +1,7 @@
 //! Paths in a repository. They are relative to its root, separated by `/`. The root is the empty
 //! path.
 
-pub(crate) fn join(directory: &str, name: &str) -> String {
+pub fn join(directory: &str, name: &str) -> String {
     match (directory, name) {
         ("", name) => name.to_owned(),
         (directory, "") => directory.to_owned(),
@@ -10,12 +10,12 @@ pub(crate) fn join(directory: &str, name: &str) -> String {
 }
 
 /// Splits a path into the directory and the name.
-pub(crate) fn split(path: &str) -> (&str, &str) {
+pub fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
 }
 
 /// `path` without `.`, `..` and double slashes; `None` if it is outside of the root.
-pub(crate) fn normal(path: &str) -> Option<String> {
+pub fn normal(path: &str) -> Option<String> {
     let mut parts = Vec::new();
     for part in path.split('/') {
         match part {

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use gix::url::Scheme;
+use jiff::Timestamp;
 pub use kogge_fetch::Access;
 use kogge_fetch::{Proxy, redacted};
 
 use crate::error::FetchError;
+use crate::services::GitHubApp;
 use crate::space::Quota;
 
 /// The default timeout of a fetch, as in Flux.
@@ -28,6 +30,8 @@ pub struct Remote {
     /// `None` for the proxy of the environment.
     pub proxy: Option<Proxy>,
     pub quota: Option<Arc<dyn Quota>>,
+    /// The start of the fetch. Only a GitHub App needs it.
+    pub now: Timestamp,
 }
 
 impl Remote {
@@ -40,6 +44,7 @@ impl Remote {
             access: Access::Machine,
             proxy: None,
             quota: None,
+            now: Timestamp::UNIX_EPOCH,
         }
     }
 
@@ -81,6 +86,8 @@ pub struct Credentials {
     /// A private key in OpenSSH's format or PEM.
     pub identity: Option<String>,
     pub known_hosts: Option<String>,
+    /// Its token replaces the other credentials over HTTP.
+    pub github_app: Option<GitHubApp>,
 }
 
 impl fmt::Debug for Credentials {
@@ -91,14 +98,10 @@ impl fmt::Debug for Credentials {
 
 impl Credentials {
     /// Reads the decoded data of a Secret with Flux's keys: `username`, `password`, `bearerToken`,
-    /// `ca.crt` or `caFile`, `tls.crt` and `tls.key`, `identity`, `known_hosts`.
+    /// `ca.crt` or `caFile`, `tls.crt` and `tls.key`, `identity`, `known_hosts`, and those of a
+    /// GitHub App.
     pub fn from_secret(data: &BTreeMap<String, Vec<u8>>) -> Result<Self, FetchError> {
         let bad = |reason: String| FetchError::BadCredentials { reason };
-        if let Some(key) = data.keys().find(|it| it.starts_with("githubApp")) {
-            return Err(bad(format!(
-                "{key}: GitHub Apps are not supported yet; use a token or a deploy key"
-            )));
-        }
         let read = |key: &str| match data.get(key).filter(|it| !it.is_empty()) {
             None => Ok(None),
             Some(bytes) => String::from_utf8(bytes.clone())
@@ -124,6 +127,7 @@ impl Credentials {
             client,
             identity: read("identity")?,
             known_hosts: read("known_hosts")?,
+            github_app: GitHubApp::from_secret(data).map_err(|it| bad(it.reason()))?,
         };
         if found.identity.is_some() && found.known_hosts.is_none() {
             return Err(bad(

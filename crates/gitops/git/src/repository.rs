@@ -116,13 +116,21 @@ impl Repository {
         files: &BTreeMap<String, Vec<u8>>,
         name: &str,
     ) -> Result<Tree, FetchError> {
+        self.write_with(name, |store| write_files(store, files))
+    }
+
+    /// Makes the tree that `write` stores the newest revision.
+    pub(crate) fn write_with(
+        &self,
+        name: &str,
+        write: impl FnOnce(&gix::Repository) -> Result<ObjectId, crate::error::Source>,
+    ) -> Result<Tree, FetchError> {
         let _one_at_a_time = self.start_writing();
         if self.store().revisions() > MAX_REVISIONS {
             self.replace_store(self.next_store()?, None)?;
         }
         let store = self.store();
-        let id = write_files(&store.repository.to_thread_local(), files);
-        let id = id.map_err(|error| store.error(error))?;
+        let id = write(&store.repository.to_thread_local()).map_err(|error| store.error(error))?;
         store.record(id)?;
         self.made(id);
         Ok(Tree::root(&store, id, name.to_owned()))

@@ -7,7 +7,8 @@ pub(crate) const ALL: &str = "*";
 /// The API group of a kind that a reference may name. `None` if the hub does not act on the kind.
 pub fn group_of(kind: &str) -> Option<&'static str> {
     Some(match kind {
-        "GitRepository" | "HelmChart" | "HelmRepository" | "OCIRepository" => {
+        "ArtifactGenerator" => "source.extensions.fluxcd.io",
+        "ExternalArtifact" | "GitRepository" | "HelmChart" | "HelmRepository" | "OCIRepository" => {
             "source.toolkit.fluxcd.io"
         }
         "Kustomization" => "kustomize.toolkit.fluxcd.io",

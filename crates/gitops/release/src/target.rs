@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::flux::HelmRelease;
+use kogge_api::flux::{HelmRelease, Instance};
 use kogge_model::{
     object,
     well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, HELM_REVISION_PREFIX},
@@ -68,8 +68,11 @@ fn shorten(name: String) -> String {
 
 pub fn origin_labels(release: &HelmRelease) -> BTreeMap<String, String> {
     let meta = &release.metadata;
-    let labels = [(HELM_RELEASE_NAME, &meta.name), (HELM_RELEASE_NAMESPACE, &meta.namespace)];
-    labels.into_iter().map(|(key, value)| (key.to_owned(), value.clone())).collect()
+    let labels = [
+        (HELM_RELEASE_NAME, Instance::plain_name(meta)),
+        (HELM_RELEASE_NAMESPACE, &meta.namespace),
+    ];
+    labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
 /// The namespace and the name of the HelmRelease that made an object.

@@ -17,7 +17,7 @@ pub enum Error {
     NoMetadata,
     #[error("sops.{0} is not valid")]
     BadMetadata(&'static str),
-    /// The text lists the recipients of the file.
+    /// The text lists the recipients of the file, and the errors of key services.
     #[error("no key fits: {0}")]
     NoKeyFits(String),
     #[error(

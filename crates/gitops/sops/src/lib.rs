@@ -1,4 +1,5 @@
-//! Decrypts files and objects of SOPS with age keys, as Flux does.
+//! Decrypts files and objects of SOPS as Flux does, with age keys or with the key services of a
+//! [`Keyring`].
 //!
 //! SOPS encrypts each value with a data key and binds it to its path. The file holds that key,
 //! encrypted for each recipient. As in Flux, the MAC of the whole file is not checked, since
@@ -10,6 +11,7 @@
 pub mod age;
 mod error;
 mod formats;
+mod keyring;
 mod metadata;
 mod shamir;
 #[cfg(test)]
@@ -19,6 +21,7 @@ mod values;
 pub use age::Keys;
 pub use error::Error;
 pub use formats::Format;
+pub use keyring::{Keyring, KmsKey, Sealed, VaultKey};
 use kogge_goyaml::{Item, Node};
 use metadata::Metadata;
 use serde_json::Value;
@@ -33,7 +36,7 @@ pub fn is_encrypted(object: &Value) -> bool {
 }
 
 /// Decrypts an object, and removes the metadata of SOPS.
-pub fn decrypt_object(object: &Value, keys: &Keys) -> Result<Value, Error> {
+pub fn decrypt_object(object: &Value, keys: &dyn Keyring) -> Result<Value, Error> {
     let Node::Map(mut items) = Node::from_json(object) else { return Err(Error::NoMetadata) };
     let metadata = Metadata::take(&mut items, Format::Json)?;
     Cipher::new(&metadata, keys)?.decrypt(&mut items)?;
@@ -41,19 +44,24 @@ pub fn decrypt_object(object: &Value, keys: &Keys) -> Result<Value, Error> {
 }
 
 /// Decrypts a file. The result has the same bytes as the output of `sops decrypt`.
-pub fn decrypt(file: &[u8], from: Format, to: Format, keys: &Keys) -> Result<Vec<u8>, Error> {
+pub fn decrypt(
+    file: &[u8],
+    from: Format,
+    to: Format,
+    keys: &dyn Keyring,
+) -> Result<Vec<u8>, Error> {
     convert(file, [from, to], keys, false)
 }
 
 /// Like [`decrypt`], with a placeholder for each encrypted value. Kinds and names stay readable.
-pub fn mask(file: &[u8], format: Format, keys: &Keys) -> Result<Vec<u8>, Error> {
+pub fn mask(file: &[u8], format: Format, keys: &dyn Keyring) -> Result<Vec<u8>, Error> {
     convert(file, [format; 2], keys, true)
 }
 
 fn convert(
     file: &[u8],
     [from, to]: [Format; 2],
-    keys: &Keys,
+    keys: &dyn Keyring,
     masks: bool,
 ) -> Result<Vec<u8>, Error> {
     if file.len() > MAX_SIZE {

@@ -5,21 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_goyaml::{Item, Node};
 use regex::bytes::{Regex, RegexBuilder};
 
-use crate::{Error, Format, Keys, age, shamir};
+use crate::{Error, Format, Keyring, KmsKey, Sealed, VaultKey, age, shamir};
 
 pub(crate) const KEY: &str = "sops";
 /// A share names its point in one byte.
 const MAX_GROUPS: usize = 255;
 /// The number of recipients that an error lists.
 const MAX_LISTED: usize = 5;
+/// The number of keys of one key service that are tried in a group.
+const MAX_SEALED: usize = 16;
 
 /// The key services that are not supported, by their fields.
-const SERVICES: [(&str, &str); 6] = [
+const SERVICES: [(&str, &str); 4] = [
     ("pgp", "PGP"),
-    ("kms", "AWS KMS"),
     ("gcp_kms", "GCP KMS"),
     ("azure_kv", "Azure Key Vault"),
-    ("hc_vault", "Vault"),
     ("hckms", "Huawei Cloud KMS"),
 ];
 
@@ -72,18 +72,31 @@ impl Metadata {
 
     /// Decrypts the data key. Each group needs one key that fits, and `shamir_threshold` groups
     /// are enough.
-    pub fn data_key(&self, keys: &Keys) -> Result<Vec<u8>, Error> {
+    pub fn data_key(&self, keys: &dyn Keyring) -> Result<Vec<u8>, Error> {
         let groups = self.groups();
-        let open = |group: &String| {
-            self.age(group).find_map(|(recipient, sealed)| age::open(keys, recipient, &sealed))
-        };
-        let mut shares: Vec<Vec<u8>> = groups.iter().filter_map(open).collect();
         let threshold = self.0.get("shamir_threshold").and_then(|it| it.parse().ok());
         let needed = threshold.filter(|it| (2..groups.len()).contains(it)).unwrap_or(groups.len());
+        let (mut shares, mut closed, mut failure) = (Vec::new(), Vec::new(), None);
+        for group in &groups {
+            match self.age(group).find_map(|(name, sealed)| age::open(keys.age(), name, &sealed)) {
+                Some(share) => shares.push(share),
+                None => closed.push(self.sealed(group)),
+            }
+        }
+        for sealed in closed.iter().filter(|it| !it.is_empty()) {
+            match (shares.len() < needed).then(|| keys.open(sealed)) {
+                Some(Ok(share)) => shares.push(share),
+                Some(Err(reason)) => failure = failure.or(Some(reason)),
+                None => break,
+            }
+        }
         if shares.len() < needed {
-            let opened = format!("the keys open {} of {needed} needed key groups; ", shares.len());
-            let opened = if groups.len() > 1 { opened } else { String::new() };
-            return Err(Error::NoKeyFits(opened + &self.describe_recipients(&groups)));
+            let opened = format!("the keys open {} of {needed} needed key groups", shares.len());
+            let opened = (groups.len() > 1).then_some(opened);
+            let recipients = self.describe_recipients(&groups, failure.is_some());
+            let reasons: Vec<String> =
+                [opened, failure, recipients].into_iter().flatten().collect();
+            return Err(Error::NoKeyFits(reasons.join("; ")));
         }
         let key = if groups.len() == 1 { shares.pop() } else { shamir::combine(&shares) };
         key.ok_or(Error::BadMetadata("key_groups"))
@@ -109,7 +122,32 @@ impl Metadata {
         })
     }
 
-    fn describe_recipients(&self, groups: &[String]) -> String {
+    /// The keys of a group that AWS KMS or Vault has encrypted.
+    fn sealed(&self, group: &str) -> Vec<Sealed> {
+        let prefixes = |service: &str| -> Vec<String> {
+            let all = (0..MAX_SEALED).map(|it| format!("{group}{service}__list_{it}__map_"));
+            all.take_while(|it| self.has_prefix(it)).collect()
+        };
+        let field =
+            |at: &str, name: &str| self.0.get(&format!("{at}{name}")).cloned().unwrap_or_default();
+        let kms = prefixes("kms").into_iter().map(|at| {
+            let start = format!("{at}context__map_");
+            let context = self.0.range(start.clone()..).map_while(|(path, value)| {
+                Some((path.strip_prefix(&start)?.to_owned(), value.clone()))
+            });
+            let [arn, role, ciphertext] = ["arn", "role", "enc"].map(|it| field(&at, it));
+            Sealed::Kms(KmsKey { arn, role, context: context.collect(), ciphertext })
+        });
+        let vault = prefixes("hc_vault").into_iter().map(|at| {
+            let [address, engine_path, name, ciphertext] =
+                ["vault_address", "engine_path", "key_name", "enc"].map(|it| field(&at, it));
+            Sealed::Vault(VaultKey { address, engine_path, name, ciphertext })
+        });
+        kms.chain(vault).collect()
+    }
+
+    /// Describes the keys other than those of AWS KMS and Vault, which a file has if `has_sealed`.
+    fn describe_recipients(&self, groups: &[String], has_sealed: bool) -> Option<String> {
         let all = groups.iter().flat_map(|it| self.age(it)).map(|(recipient, _)| recipient.trim());
         let (recipients, others): (BTreeSet<&str>, _) = all.partition(|it| age::is_supported(it));
         let is_used = |field| groups.iter().any(|it| self.has_prefix(&format!("{it}{field}__")));
@@ -118,7 +156,8 @@ impl Metadata {
             (!others.is_empty()).then_some("an SSH, plugin or post-quantum key of age");
         let services = used.chain(other_keys).collect::<Vec<_>>().join(" and ");
         let recipients = recipients.into_iter().take(MAX_LISTED).collect::<Vec<_>>().join(", ");
-        match (recipients.is_empty(), services.is_empty()) {
+        Some(match (recipients.is_empty(), services.is_empty()) {
+            (true, _) if has_sealed => return None,
             (true, true) => "it has no recipient".to_owned(),
             (false, true) => format!("it is encrypted for {recipients}"),
             (true, false) => format!(
@@ -128,7 +167,7 @@ impl Metadata {
             (false, false) => {
                 format!("it is encrypted for {recipients}, and with {services} (not supported)")
             }
-        }
+        })
     }
 }
 

@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_goyaml::{Comment, Item, Node};
 
 use crate::{
-    Error, Keys,
+    Error, Keyring,
     metadata::{Metadata, Rule},
 };
 
@@ -22,7 +22,7 @@ pub(crate) struct Cipher {
 }
 
 impl Cipher {
-    pub fn new(metadata: &Metadata, keys: &Keys) -> Result<Self, Error> {
+    pub fn new(metadata: &Metadata, keys: &dyn Keyring) -> Result<Self, Error> {
         let key = AesGcm::new_from_slice(&metadata.data_key(keys)?);
         Ok(Self {
             key: key.map_err(|_| Error::BadMetadata("age"))?,

@@ -5,6 +5,7 @@
 mod support;
 
 mod access;
+mod add_ons;
 mod adopt;
 mod apps;
 mod bootstrapped;

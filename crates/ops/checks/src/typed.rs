@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 
 use kogge_api::{
     Kind, Unreadable, fleet,
-    flux::{GitRepository, HelmRelease, HelmRepository, Kustomization, OciRepository},
+    flux::{
+        ArtifactGenerator, ExternalArtifact, GitRepository, HelmRelease, HelmRepository,
+        Kustomization, OciRepository,
+    },
     kind, read,
     rollout::StagedRollout,
     work::ResourceBinding,
@@ -29,6 +32,8 @@ pub struct Typed {
     pub git_repositories: Objects<GitRepository>,
     pub oci_repositories: Objects<OciRepository>,
     pub helm_repositories: Objects<HelmRepository>,
+    pub generators: Objects<ArtifactGenerator>,
+    pub external_artifacts: Objects<ExternalArtifact>,
     pub kustomizations: Objects<Kustomization>,
     pub releases: Objects<HelmRelease>,
     /// The objects that the other fields lack.
@@ -47,6 +52,8 @@ impl Typed {
             git_repositories: objects(list(kind::GIT_REPOSITORY), &mut unreadable),
             oci_repositories: objects(list(kind::OCI_REPOSITORY), &mut unreadable),
             helm_repositories: objects(list(kind::HELM_REPOSITORY), &mut unreadable),
+            generators: objects(list(kind::ARTIFACT_GENERATOR), &mut unreadable),
+            external_artifacts: objects(list(kind::EXTERNAL_ARTIFACT), &mut unreadable),
             kustomizations: objects(list(kind::KUSTOMIZATION), &mut unreadable),
             releases: objects(list(kind::HELM_RELEASE), &mut unreadable),
             unreadable,

@@ -85,7 +85,7 @@ impl Event {
         message: String,
     ) -> Self {
         let about = ObjectKey::of(object);
-        let is_flux = about.group.ends_with(".toolkit.fluxcd.io");
+        let is_flux = about.group.ends_with(".fluxcd.io");
         Self {
             about,
             api_version: object::text(object, "/apiVersion").to_owned(),

@@ -51,7 +51,7 @@ pub fn age_seeds() -> Vec<Vec<u8>> {
 pub fn sops(input: &[u8]) {
     let Some((formats, file)) = input.split_first_chunk() else { return };
     let [from, to] = formats.map(|it| FORMATS[usize::from(it) % FORMATS.len()]);
-    let _ = kogge_sops::decrypt(file, from, to, &KEYS);
+    let _ = kogge_sops::decrypt(file, from, to, &*KEYS);
 }
 
 pub fn sops_seeds() -> Vec<Vec<u8>> {

@@ -5,8 +5,7 @@ use serde_json::Value;
 
 use super::{Artifact, source};
 use crate::{
-    Condition, Kind,
-    kind::SOURCES,
+    Condition, kind,
     meta::{Object, is_zero},
     row::{Column, Row},
     schema::{HasSchema, list, text},
@@ -99,12 +98,11 @@ pub(super) fn row() -> Row {
         Column::text("Source Name", ".spec.sourceRef.name"),
     ];
     let shared = source::columns().into_iter().filter(|it| it.name != "URL");
-    let kind = Kind::namespaced(SOURCES, "v1", "HelmChart", "helmcharts");
     let about = "A Helm chart from a source.";
     Row {
         short_names: &["hc"],
         categories: &["flux"],
         columns: own.into_iter().chain(shared).collect(),
-        ..Row::new(kind, about, HelmChartSpec::schema(), status)
+        ..Row::new(kind::HELM_CHART, about, HelmChartSpec::schema(), status)
     }
 }

@@ -1,10 +1,13 @@
 //! Flux's kinds: a GitRepository is fetched, and a Kustomization applies a path of it.
 
 mod alert;
+mod artifact_generator;
+mod external_artifact;
 mod git_repository;
 mod helm_chart;
 mod helm_release;
 mod helm_repository;
+mod instance;
 mod kustomization;
 mod kustomization_fields;
 mod oci_repository;
@@ -13,6 +16,13 @@ mod receiver;
 mod source;
 
 pub use alert::{Alert, AlertSpec, NOTIFICATION_GROUP, NotificationStatus, ObjectSelector};
+pub use artifact_generator::{
+    AliasedSource, ArtifactGenerator, ArtifactGeneratorSpec, ArtifactGeneratorStatus,
+    CopyOperation, CopyStrategy, GeneratedArtifact, OutputArtifact,
+};
+pub use external_artifact::{
+    ExternalArtifact, ExternalArtifactSpec, ExternalArtifactStatus, Producer,
+};
 pub use git_repository::{
     GitObserved, GitRef, GitRepository, GitRepositorySpec, Include, Verification,
 };
@@ -23,6 +33,7 @@ pub use helm_release::{
     Remediation, RetryStrategy, Test, TestFilter, TestHook, ValuesReference,
 };
 pub use helm_repository::{HelmRepository, HelmRepositorySpec};
+pub use instance::{INSTANCE_HOME, INSTANCE_OF, INSTANCES, Instance};
 pub use kustomization::{
     Dependency, HAS_SECRETS, Inventory, InventoryEntry, Kustomization, KustomizationSpec,
     KustomizationStatus, STRICT_SUBSTITUTE, Snapshot, SourceRef, has_secrets,
@@ -44,6 +55,8 @@ pub(crate) fn rows() -> Vec<Row> {
         oci_repository::row(),
         helm_repository::row(),
         helm_chart::row(),
+        external_artifact::row(),
+        artifact_generator::row(),
         kustomization::row(),
         helm_release::row(),
         receiver::row(),

@@ -10,6 +10,7 @@ mod quota;
 mod selector;
 mod spec;
 mod taint;
+mod variable;
 
 pub use marks::{DELETION_PROTECTED, PROTECTED, is_record, unsupported_marks};
 pub use quota::{
@@ -26,6 +27,7 @@ pub use spec::{
     WeightPreference, WorkloadAffinity,
 };
 pub use taint::{ClusterTaintPolicy, ClusterTaintPolicySpec, MatchCondition, TaintToAdd};
+pub use variable::{ClusterVariable, VARIABLE_PREFIX};
 
 pub(crate) use propagation::placement;
 

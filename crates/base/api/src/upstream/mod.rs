@@ -33,10 +33,36 @@ pub fn unsupported(kind: &str, object: &Value) -> Vec<&'static str> {
     let mut found = Vec::new();
     if let (Some(fields), Some(spec)) = (KINDS.get(kind), object.get("spec")) {
         collect(fields, "spec", spec, &mut found);
+        let is_github = kind == "GitRepository" && spec["provider"] == "github";
+        found.retain(|it| !is_github || *it != "spec.provider");
+        found.extend(unsupported_verification(kind, spec));
     }
     found.sort_unstable();
     found.dedup();
     found
+}
+
+/// Artifacts and charts can be verified only with cosign and a public key.
+fn unsupported_verification(kind: &str, spec: &Value) -> Option<&'static str> {
+    let (verify, [notation, keyless]) = match kind {
+        "OCIRepository" | "HelmChart" => (
+            &spec["verify"],
+            ["spec.verify with a provider other than cosign", "spec.verify without secretRef"],
+        ),
+        "HelmRelease" => (
+            &spec["chart"]["spec"]["verify"],
+            [
+                "spec.chart.spec.verify with a provider other than cosign",
+                "spec.chart.spec.verify without secretRef",
+            ],
+        ),
+        _ => return None,
+    };
+    if is_set(&verify["provider"]) && verify["provider"] != "cosign" {
+        return Some(notation);
+    }
+    let has_key = verify["secretRef"]["name"].as_str().is_some_and(|it| !it.is_empty());
+    (!verify.is_null() && !has_key).then_some(keyless)
 }
 
 fn collect(
@@ -88,8 +114,8 @@ mod tests {
     fn unsupported_fields_in_use_are_listed_once() {
         let many = json!({"metrics": [{"external": "a"}, {"external": "b"}]});
         check("FederatedHPA", &many, &["spec.metrics[].external"]);
-        let kube_config = json!({"path": "./a", "kubeConfig": {"secretRef": {"name": "x"}}});
-        check("Kustomization", &kube_config, &["spec.kubeConfig"]);
+        let kube_config = json!({"path": "./a", "kubeConfig": {"configMapRef": {"name": "x"}}});
+        check("Kustomization", &kube_config, &["spec.kubeConfig.configMapRef"]);
         check("GitRepository", &json!({"url": "https://x", "recurseSubmodules": false}), &[]);
         check("Deployment", &json!({"paused": true}), &[]);
     }

@@ -23,6 +23,7 @@ use crate::{
 const MAX_JSON_BYTES: u64 = 4 << 20;
 const MAX_PAGES: usize = 1000;
 const MAX_TAGS: usize = 200_000;
+const MAX_REFERRER_PAGES: usize = 10;
 
 const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, \
     application/vnd.oci.image.index.v1+json, \
@@ -33,6 +34,8 @@ const MANIFEST_TYPES: &str = "application/vnd.oci.image.manifest.v1+json, \
 #[serde(rename_all = "camelCase", default)]
 pub struct Descriptor {
     pub media_type: String,
+    /// Only the entries of [`Registry::referrers`] have it.
+    pub artifact_type: String,
     pub digest: String,
     pub size: u64,
     pub annotations: BTreeMap<String, String>,
@@ -133,6 +136,32 @@ impl Registry {
         let manifest = serde_json::from_value(document)
             .map_err(|it| self.invalid(format!("{reference} is not a manifest: {it}")))?;
         Ok(Manifest { digest, ..manifest })
+    }
+
+    /// Lists the manifests whose subject has this digest, from the first pages. A registry without
+    /// the API for referrers has them in an index under a tag, which is not found if there are none.
+    pub fn referrers(&self, digest: &str) -> Result<Vec<Descriptor>> {
+        #[derive(Deserialize)]
+        struct Index {
+            manifests: Option<Vec<Descriptor>>,
+        }
+        if !is_digest(digest) {
+            return Err(self.invalid(format!("{digest:?} is not a sha256 digest")));
+        }
+        let mut response = self.request("GET", &format!("referrers/{digest}"))?;
+        // The specification asks for 404, but registries refuse an unknown path in many ways.
+        if response.status / 100 == 4 && !matches!(response.retry(), Retry::After(_)) {
+            response = self.request("GET", &format!("manifests/{}", digest.replace(':', "-")))?;
+        }
+        let mut found = Vec::new();
+        for page in 1.. {
+            let (url, next) = (response.url.clone(), next_page(&response));
+            let index: Index = parse(&url, &response.success()?.bytes(MAX_JSON_BYTES)?)?;
+            found.extend(index.manifests.unwrap_or_default());
+            let Some(next) = next.filter(|_| page < MAX_REFERRER_PAGES) else { break };
+            response = self.authorized("GET", &next)?;
+        }
+        Ok(found)
     }
 
     /// Copies a blob of at most `limit` bytes. After an error, the content of `to` must not be used.

@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, Request};
-use kogge_client::{Client, forward::IMPERSONATE_USER, tunnel};
+use kogge_client::{
+    Client,
+    forward::{AS_AGENT, IMPERSONATE_USER},
+    tunnel,
+};
 use kogge_model::{backoff::Backoff, chain};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -68,7 +72,8 @@ impl RemoteLink {
 /// Allows requests that impersonate a user, reads of the fleet view, and reads of a namespace's
 /// custom metrics. So a bug in the hub cannot give a caller the agent's rights.
 fn is_allowed(request: &Request<Bytes>) -> bool {
-    if request.headers().get(IMPERSONATE_USER).is_some_and(|it| !it.is_empty()) {
+    let is_set = |name| request.headers().get(name).is_some_and(|it| !it.is_empty());
+    if is_set(IMPERSONATE_USER) || is_set(AS_AGENT) {
         return true;
     }
     let segments: Vec<&str> = request.uri().path().split('/').skip(1).collect();

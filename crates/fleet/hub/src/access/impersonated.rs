@@ -6,16 +6,35 @@ use bytes::Bytes;
 use http::{HeaderValue, Request, Response};
 use http_body_util::BodyExt as _;
 use kogge_apiserver::{Body, User};
-use kogge_client::{Client, forward::IMPERSONATE_USER};
+use kogge_client::{
+    Client,
+    forward::{AS_AGENT, IMPERSONATE_USER},
+};
 
-use super::ClusterApi;
+use super::{ClusterApi, ClusterApis};
+
+impl ClusterApis {
+    /// Returns a client that impersonates `user`, or else has the agent's own rights. It also
+    /// serves a cluster that leaves and joins again.
+    pub fn client(&self, cluster: &str, user: Option<String>) -> Client {
+        let (apis, cluster) = (self.clone(), cluster.to_owned());
+        let header = user.map_or((AS_AGENT, "true".to_owned()), |it| (IMPERSONATE_USER, it));
+        kogge_client::from_service(tower::service_fn(move |request| {
+            let left = || io::Error::other(format!("cluster {cluster} is not in the fleet"));
+            let (api, header) = (apis.get(&cluster).ok_or_else(left), header.clone());
+            async move { send(api?, header, request).await }
+        }))
+    }
+}
 
 impl ClusterApi {
     /// Returns a client that impersonates `user`, without groups. It follows new connections of the
     /// agent. During an outage its requests fail as unreachable.
     pub fn client_as(self: &Arc<Self>, user: &'static str) -> Client {
         let api = self.clone();
-        kogge_client::from_service(tower::service_fn(move |it| send(api.clone(), user, it)))
+        kogge_client::from_service(tower::service_fn(move |it| {
+            send(api.clone(), (IMPERSONATE_USER, user.to_owned()), it)
+        }))
     }
 
     /// Returns a client that acts as a caller of the hub.
@@ -45,7 +64,7 @@ where
 
 async fn send<B>(
     api: Arc<ClusterApi>,
-    user: &'static str,
+    (header, value): (&'static str, String),
     request: Request<B>,
 ) -> io::Result<Response<Body>>
 where
@@ -54,7 +73,7 @@ where
 {
     let (mut parts, body) = request.into_parts();
     let body = body.collect().await.map_err(io::Error::other)?.to_bytes();
-    parts.headers.insert(IMPERSONATE_USER, HeaderValue::from_static(user));
+    parts.headers.insert(header, HeaderValue::try_from(value).map_err(io::Error::other)?);
     let response = api.stream(Request::from_parts(parts, body)).await;
     response.map_err(|it| io::Error::other(it.message))
 }

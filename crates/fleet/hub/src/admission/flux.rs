@@ -1,8 +1,8 @@
 //! Keeps objects of Flux's kinds from changing their meaning by accident. See [`flux`].
 
-use kogge_api::policy::PolicySpec;
+use kogge_api::{flux::INSTANCES, policy::PolicySpec};
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
-use kogge_engine::{HUB_USER, bindings, cache::Cache};
+use kogge_engine::{HUB_USER, cache::Cache};
 use kogge_flux::{
     SOURCE_GROUP,
     kinds::{self, ON_CLUSTERS},
@@ -11,7 +11,7 @@ use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
-use crate::state::templates;
+use crate::state::policies;
 
 /// Checks the annotation of a definition. An update without the annotation keeps it.
 pub(super) fn review_definition(
@@ -70,20 +70,19 @@ pub(super) fn advise_source(request: &AdmissionRequest) -> Option<String> {
     })
 }
 
-/// Warns about selectors of kinds that the hub runs itself.
-pub(super) fn advise_policy(spec: &PolicySpec, cache: &Cache) -> Vec<String> {
-    let selectors = spec.resource_selectors.iter().enumerate();
-    let warnings = selectors.filter_map(|(index, selector)| {
-        let (group, kind) = (selector.api_version.split_once('/')?.0, &selector.kind);
-        let definition = kinds::definition_of(group, kind)?;
-        let key = ObjectKey::new(group, kind, "any", "any");
-        (bindings::may_be_template(&key) && !templates::is_template(cache, &key)).then(|| {
-            format!(
-                "spec.resourceSelectors[{index}]: the hub runs each {kind} itself; to place them on \
-                 clusters with Flux, apply the CustomResourceDefinition {definition} with the \
-                 annotation {ON_CLUSTERS}=true"
-            )
-        })
-    });
-    warnings.collect()
+/// Warns about a policy for Kustomizations or HelmReleases that makes no instances.
+pub(super) fn advise_policy(policy: &Value, spec: &PolicySpec) -> Option<String> {
+    let unsupported = kogge_placement::instances::unsupported(spec).join(", ");
+    let cause = if !policies::names_parents(spec) {
+        return None;
+    } else if object::annotation(policy, INSTANCES) == Some("false") {
+        format!("its annotation {INSTANCES} is false")
+    } else if object::namespace(policy).starts_with("kube-") {
+        "it is in a namespace of Kubernetes; use a ClusterPropagationPolicy".to_owned()
+    } else if unsupported.is_empty() {
+        return None;
+    } else {
+        format!("they do not support {unsupported}")
+    };
+    Some(format!("this policy makes no instances of Kustomizations and HelmReleases: {cause}"))
 }

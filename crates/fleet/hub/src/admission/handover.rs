@@ -3,7 +3,7 @@
 //! A binding keeps a template on clusters that its policy could not choose, for example because of
 //! a taint. So only a user with every right in the whole fleet may write one.
 
-use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, status::Failure};
+use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Failure};
 
 use crate::{context::Context, controllers::placement::handover::is_handed_over};
 
@@ -27,6 +27,12 @@ fn allows(request: &AdmissionRequest, hub: &Context) -> bool {
         Operation::Delete => &request.old,
         Operation::Update => return false,
     };
+    request.resource.kind.ends_with("ResourceBinding")
+        && is_handed_over(binding)
+        && has_every_right(&request.user, hub)
+}
+
+pub(super) fn has_every_right(user: &User, hub: &Context) -> bool {
     let everything = RequestInfo {
         is_resource: true,
         verb: "*".to_owned(),
@@ -34,7 +40,5 @@ fn allows(request: &AdmissionRequest, hub: &Context) -> bool {
         resource: "*".to_owned(),
         ..RequestInfo::default()
     };
-    request.resource.kind.ends_with("ResourceBinding")
-        && is_handed_over(binding)
-        && hub.server.allows(&request.user, &everything)
+    hub.server.allows(user, &everything)
 }

@@ -12,6 +12,7 @@ mod flux;
 mod handover;
 mod health_rules;
 mod import;
+mod instance;
 mod job;
 mod namespace;
 mod overrides;
@@ -30,7 +31,7 @@ use std::{
     sync::{Arc, OnceLock, Weak},
 };
 
-use kogge_api::kind::{AUTOSCALER, CLUSTER};
+use kogge_api::kind::{ARTIFACT_GENERATOR, AUTOSCALER, CLUSTER};
 use kogge_apiserver::{
     Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
     status::{Cause, Failure},
@@ -121,7 +122,7 @@ impl HubAdmission {
         if id.0 == kogge_release::GROUP {
             return release::review(request);
         }
-        if id.0 == SOURCE_GROUP || id.0 == KUSTOMIZATION_GROUP {
+        if [SOURCE_GROUP, KUSTOMIZATION_GROUP, ARTIFACT_GENERATOR.group].contains(&id.0.as_str()) {
             return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());
         }
         if id.0 == kogge_api::flux::NOTIFICATION_GROUP {
@@ -174,6 +175,7 @@ impl Admission for HubAdmission {
         if let Some(hub) = self.hub.get() {
             agents::review(request, &self.pace, (hub.now)())?;
             secrets::review(request, &hub)?;
+            instance::review(request, &hub)?;
             cluster::refuse_return(request, &hub)?;
             template::await_stored_deletion(request, &hub)?;
         }

@@ -6,7 +6,10 @@
 use kogge_api::policy::ResourceSelector;
 use kogge_apiserver::{AdmissionRequest, ApiServer, RequestInfo, status::Failure};
 use kogge_engine::cache::Cache;
-use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{INACTIVE, RBAC_GROUP},
+};
 use serde::Deserialize as _;
 
 use super::{
@@ -14,11 +17,7 @@ use super::{
     policy::{cause, read},
     template::ignored_marks,
 };
-use crate::state::{
-    overrides::{self, INACTIVE},
-    policies::Policies,
-    templates,
-};
+use crate::state::{overrides, policies::Policies, templates};
 
 /// The number of workloads that the warnings about a policy name.
 const MAX_WORKLOADS: usize = 5;

@@ -40,7 +40,7 @@ pub(super) fn review(
     let spec = spec.map_err(|faults| invalid(request, faults))?;
     let mut warnings = warnings(&spec, &policies.clusters());
     warnings.extend(ignored_marks(&request.object));
-    warnings.extend(super::flux::advise_policy(&spec, cache));
+    warnings.extend(super::flux::advise_policy(&request.object, &spec));
     if spec.resource_selectors.is_empty() {
         warnings.push("spec.resourceSelectors is empty: the policy selects nothing".into());
         return Ok(warnings);
@@ -199,7 +199,14 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
         }
     }
     let nothing = "spec.resourceSelectors: the policy selects no object that is on the hub yet";
-    (!selects_something).then(|| nothing.to_owned())
+    let is_parent = |key: &&ObjectKey| policies::is_parent_kind(&key.group, &key.kind);
+    let selects = |object: Value| {
+        alone.select(&policies::template(&object, &policies::labels(&object))).is_some()
+    };
+    let mut parents = keys.iter().filter(is_parent).filter_map(|it| cache.value(it));
+    let is_used =
+        selects_something || policies::names_parents(&policy.spec) && parents.any(selects);
+    (!is_used).then(|| nothing.to_owned())
 }
 
 /// The other policy that has placed an object and keeps it.

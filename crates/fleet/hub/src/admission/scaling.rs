@@ -12,6 +12,7 @@ use kogge_apiserver::{
     status::{Cause, Failure},
 };
 use kogge_engine::HUB_USER;
+use kogge_model::well_known::INACTIVE;
 use kogge_model::{
     Selector,
     object::{annotation, items},
@@ -20,13 +21,10 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{crossed, invalid};
-use crate::{
-    controllers::scaling::hpa::{
-        NO_EXTERNAL,
-        metric::{Metric, milli},
-        set_defaults,
-    },
-    state::overrides::INACTIVE,
+use crate::controllers::scaling::hpa::{
+    NO_EXTERNAL,
+    metric::{Metric, milli},
+    set_defaults,
 };
 
 /// `server` is `None` while the hub starts. Only the hub itself writes then.

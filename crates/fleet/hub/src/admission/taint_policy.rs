@@ -8,7 +8,7 @@ use kogge_model::{names, object::annotation};
 use serde::Deserialize as _;
 
 use super::{invalid, invalid_value};
-use crate::state::overrides::INACTIVE;
+use kogge_model::well_known::INACTIVE;
 
 pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
     if request.operation == Operation::Delete {

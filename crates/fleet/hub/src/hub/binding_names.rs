@@ -16,7 +16,7 @@ use kogge_engine::{
 use kogge_model::{ObjectKey, Resource, object, well_known::RBAC_GROUP};
 use serde_json::{Value, json};
 
-use crate::state::unplaced::UNPLACED;
+use kogge_model::well_known::UNPLACED;
 
 const DONE: &str = "kogge.dev/binding-names-recorded";
 

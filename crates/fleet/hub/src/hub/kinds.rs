@@ -27,7 +27,7 @@ fn row(kind: kogge_api::Row) -> KindRow {
     };
     let older =
         |name: &&str| VersionRow { name: (*name).to_owned(), storage: false, ..version.clone() };
-    let older: Vec<VersionRow> = older_versions(kind.group).iter().map(older).collect();
+    let older: Vec<VersionRow> = older_versions(kind.group, kind.kind).iter().map(older).collect();
     let owned = |names: &[&str]| names.iter().map(|it| (*it).to_owned()).collect();
     KindRow {
         group: kind.group.to_owned(),
@@ -58,9 +58,10 @@ fn on_definition(group: &str, kind: &str) -> OnDefinition {
 
 /// The beta versions that repositories still use. They have the schema of the current version, so a
 /// field that Flux has removed is an unknown field.
-fn older_versions(group: &str) -> &'static [&'static str] {
+fn older_versions(group: &str, kind: &str) -> &'static [&'static str] {
     match group {
         "helm.toolkit.fluxcd.io" => &["v2beta2", "v2beta1"],
+        _ if ["ArtifactGenerator", "ExternalArtifact"].contains(&kind) => &[],
         _ if kinds::is_flux(group) => &["v1beta2"],
         _ => &[],
     }

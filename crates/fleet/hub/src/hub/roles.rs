@@ -41,13 +41,18 @@ const FLUX_RESOURCES: &[&str] = &[
     "ocirepositories",
 ];
 
+/// These kinds have roles of their own, since an upgrade changes no existing role.
+const ARTIFACT_GROUPS: &[&str] = &["source.extensions.fluxcd.io", "source.toolkit.fluxcd.io"];
+const ARTIFACTS: &[&str] = &["artifactgenerators", "externalartifacts"];
+
 /// The topic, the access, the API groups and the resources of each ClusterRole.
-const ROLES: [(&str, Access, &[&str], &[&str]); 5] = [
+const ROLES: [(&str, Access, &[&str], &[&str]); 6] = [
     ("scaling", VIEW, &[scaling::GROUP], AUTOSCALERS),
     ("scaling", EDIT, &[scaling::GROUP], AUTOSCALERS),
     ("quotas", VIEW, &[policies::GROUP], &["federatedresourcequotas"]),
     ("rollouts", VIEW, &[rollout::GROUP], &["stagedrollouts"]),
     ("flux", VIEW, FLUX, FLUX_RESOURCES),
+    ("artifacts", VIEW, ARTIFACT_GROUPS, ARTIFACTS),
 ];
 
 /// The label of ClusterRoles that add to the role for tenants.
@@ -69,7 +74,7 @@ pub(super) async fn create(client: &Client) -> Result<(), Error> {
     Ok(())
 }
 
-fn for_tenants() -> [Value; 2] {
+fn for_tenants() -> [Value; 3] {
     let verbs = [VIEW.1, EDIT.1].concat();
     let rules = [
         rule(&verbs, &[policies::GROUP], &["overridepolicies", "propagationpolicies"]),
@@ -83,7 +88,12 @@ fn for_tenants() -> [Value; 2] {
         "apiVersion": API_VERSION, "kind": "ClusterRole", "metadata": {"name": TENANT_ROLE},
         "aggregationRule": {"clusterRoleSelectors": selectors},
     });
-    [part("system:kogge:aggregate-to-tenant", TO_TENANT, &rules), role]
+    let artifacts = [rule(&verbs, ARTIFACT_GROUPS, ARTIFACTS)];
+    [
+        part("system:kogge:aggregate-to-tenant", TO_TENANT, &rules),
+        part("system:kogge:artifacts-tenant", TO_TENANT, &artifacts),
+        role,
+    ]
 }
 
 fn label_of(role: &str) -> String {

@@ -5,18 +5,24 @@
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
 //! Pods stay unplaced, since older releases stored them without running them. Override and taint
 //! policies and autoscalers stay inactive, since they would change workloads. Stored definitions of
-//! Flux's kinds keep replacing the built-in ones.
+//! Flux's kinds keep replacing the built-in ones. Policies make no instances, and `spec.kubeConfig`
+//! reaches no cluster.
 
 use std::collections::BTreeMap;
 
 use kogge_api::{
     fleet::{Cluster, SyncMode},
+    flux::{INSTANCE_HOME, INSTANCES},
+    kind::{ARTIFACT_GENERATOR, CLUSTER_POLICY, EXTERNAL_ARTIFACT, POLICY},
     scaling,
 };
 use kogge_client::{Client, Error};
 use kogge_engine::upgrades::{annotate, is_done, list, mark_done, namespaces};
 use kogge_flux::kinds::{self, ON_CLUSTERS};
-use kogge_model::{Resource, object, well_known};
+use kogge_model::{
+    Resource, object,
+    well_known::{self, INACTIVE, UNPLACED},
+};
 use kogge_placement::reserved::{ALLOW_OVERWRITE, RESERVED};
 use serde_json::{Value, json};
 
@@ -26,17 +32,14 @@ use crate::{
         cluster::{ENDPOINT, missing_record, secret_key},
         failover::taint_policy,
     },
-    state::{
-        kinds::CLUSTER_API_VERSION,
-        overrides::{self, INACTIVE},
-        policies,
-        unplaced::UNPLACED,
-    },
+    state::{kinds::CLUSTER_API_VERSION, overrides, policies},
 };
 
 /// The annotations that mark the steps as done.
+const ARTIFACTS_DONE: &str = "kogge.dev/artifacts-recorded";
 const AUTOSCALERS_DONE: &str = "kogge.dev/autoscalers-recorded";
 const FLUX_DONE: &str = "kogge.dev/flux-definitions-recorded";
+const INSTANCES_DONE: &str = "kogge.dev/instances-recorded";
 const OVERRIDES_DONE: &str = "kogge.dev/overrides-recorded";
 const PODS_DONE: &str = "kogge.dev/pods-recorded";
 const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
@@ -50,6 +53,8 @@ pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), E
     let autoscalers = [scaling::HPA_KIND, scaling::CRON_KIND];
     deactivate(client, scaling::GROUP, &autoscalers, AUTOSCALERS_DONE).await?;
     record_flux(client).await?;
+    record_artifacts(client).await?;
+    record_instances(client).await?;
     binding_names::record(client).await?;
     record_pods(client).await
 }
@@ -58,18 +63,70 @@ async fn record_flux(client: &Client) -> Result<(), Error> {
     if is_done(client, FLUX_DONE).await? {
         return Ok(());
     }
-    let definitions =
-        client.resource_of_kind(well_known::DEFINITION_GROUP, kinds::DEFINITION).await?;
     for name in kinds::definitions() {
-        match client.get(&definitions, "", name).await {
-            Err(error) if error.is_not_found() => continue,
-            found => found?,
-        };
-        annotate(client, &definitions, ("", name), &json!({ON_CLUSTERS: "true"})).await?;
-        let advice = kinds::how_to_run(name);
-        tracing::warn!("the hub stores objects of {name} without running them; {advice}");
+        leave_to_clusters(client, name).await?;
     }
     mark_done(client, FLUX_DONE).await
+}
+
+/// Most repositories contain these two definitions, so only those with objects count.
+async fn record_artifacts(client: &Client) -> Result<(), Error> {
+    if is_done(client, ARTIFACTS_DONE).await? {
+        return Ok(());
+    }
+    for kind in [ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT] {
+        if !list(client, &kind.resource()).await?.is_empty() {
+            leave_to_clusters(client, &kind.qualified_plural()).await?;
+        }
+    }
+    mark_done(client, ARTIFACTS_DONE).await
+}
+
+/// Lets a definition of Flux replace the built-in kind, if the hub stores it.
+async fn leave_to_clusters(client: &Client, name: &str) -> Result<(), Error> {
+    let definitions =
+        client.resource_of_kind(well_known::DEFINITION_GROUP, kinds::DEFINITION).await?;
+    match client.get(&definitions, "", name).await {
+        Err(error) if error.is_not_found() => return Ok(()),
+        found => found?,
+    };
+    annotate(client, &definitions, ("", name), &json!({ON_CLUSTERS: "true"})).await?;
+    let advice = kinds::how_to_run(name);
+    tracing::warn!("the hub stores objects of {name} without running them; {advice}");
+    Ok(())
+}
+
+async fn record_instances(client: &Client) -> Result<(), Error> {
+    if is_done(client, INSTANCES_DONE).await? {
+        return Ok(());
+    }
+    let served = client.discover().await?;
+    let mut resources = vec![POLICY.resource(), CLUSTER_POLICY.resource()];
+    resources.extend(served.into_iter().filter(|it| kinds::is_served(&it.group, &it.kind)));
+    resources.dedup_by(|a, b| a.kind == b.kind);
+    for resource in resources {
+        for stored in list(client, &resource).await? {
+            let Some((annotation, advice)) = without_instances(&stored) else { continue };
+            let (namespace, name) = (object::namespace(&stored), object::name(&stored));
+            annotate(client, &resource, (namespace, name), &annotation).await?;
+            tracing::warn!(namespace, name, "this {} {advice}", resource.kind);
+        }
+    }
+    mark_done(client, INSTANCES_DONE).await
+}
+
+/// The annotation that keeps the effect of a stored object as it was, and the advice for its user.
+fn without_instances(stored: &Value) -> Option<(Value, String)> {
+    if policies::policy(stored).is_some_and(|it| policies::names_parents(&it.spec)) {
+        let advice = format!("makes no instances until you remove its annotation {INSTANCES}");
+        Some((json!({INSTANCES: "false"}), advice))
+    } else if !stored["spec"]["kubeConfig"].is_null() {
+        let advice = format!("reaches no cluster until you remove its annotation {INACTIVE}");
+        Some((json!({INACTIVE: "stored by a release that ignored spec.kubeConfig"}), advice))
+    } else {
+        let advice = format!("has lost its annotation {INSTANCE_HOME}, which only the hub may set");
+        object::annotation(stored, INSTANCE_HOME).map(|_| (json!({INSTANCE_HOME: null}), advice))
+    }
 }
 
 async fn deactivate(client: &Client, group: &str, kinds: &[&str], mark: &str) -> Result<(), Error> {

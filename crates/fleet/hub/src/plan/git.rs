@@ -1,15 +1,16 @@
 //! Runs Kustomizations in the copy: those of a planned revision, and those that the change writes
-//! or deletes.
+//! or deletes. ArtifactGenerators run before them.
 //!
 //! Only GitRepositories that the hub stores are fetched. Otherwise an unreviewed change could send
 //! the credentials of a repository to another URL.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT};
 use kogge_engine::cache::Changed;
 use kogge_flux::{
-    Git, KUSTOMIZATION_GROUP, KustomizationController, Obstacle, SOURCE_API_VERSION,
-    SourceController,
+    GeneratorController, Git, KUSTOMIZATION_GROUP, KustomizationController, Obstacle,
+    SOURCE_API_VERSION, SourceController,
 };
 use kogge_model::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
@@ -24,7 +25,13 @@ pub(super) struct GitSync<'a> {
     reader: &'a Reader,
     git: Git,
     controller: KustomizationController,
+    generators: GeneratorController,
     queue: BTreeSet<ObjectKey>,
+    /// The Kustomizations of the planned revision.
+    selected: BTreeSet<ObjectKey>,
+    /// Whether the plan changes a generator. A new artifact then affects all its Kustomizations, and
+    /// not only the selected ones.
+    changes_generator: bool,
     /// The number of handled changes in the sandbox's log.
     seen: usize,
 }
@@ -35,7 +42,18 @@ impl<'a> GitSync<'a> {
         let live = KustomizationController::new(reader.live.flux(), live_git);
         let controller =
             KustomizationController::new(reader.copy.flux(), git.clone()).without_secrets(live);
-        Self { reader, git, controller, queue: BTreeSet::new(), seen: 0 }
+        let generators = GeneratorController::in_sandbox(reader.copy.flux(), git.clone());
+        let (queue, selected) = (BTreeSet::new(), BTreeSet::new());
+        Self {
+            reader,
+            git,
+            controller,
+            generators,
+            queue,
+            selected,
+            changes_generator: false,
+            seen: 0,
+        }
     }
 
     /// Makes the revision the artifact of each source that has it, and queues their Kustomizations.
@@ -58,6 +76,7 @@ impl<'a> GitSync<'a> {
                     }
                     sandbox.run(hub.patch_status(SOURCE_API_VERSION, &key, &status)).await?;
                     plan.revisions.push(Remark::new(&key, label));
+                    self.selected.extend(kustomizations.iter().cloned());
                     self.queue.extend(kustomizations);
                     continue;
                 }
@@ -87,7 +106,9 @@ impl<'a> GitSync<'a> {
         for (key, source) in self.controller.sources() {
             let full = format!("{}/{}", key.namespace, key.name);
             if name.is_none_or(|it| it == key.name || it == full) && reader.may("get", &key) {
-                sources.entry(source).or_default().push(key);
+                for origin in self.generators.origins(source) {
+                    sources.entry(origin).or_default().push(key.clone());
+                }
             }
         }
         let Some(first) = sources.keys().next().cloned() else {
@@ -119,8 +140,13 @@ impl<'a> GitSync<'a> {
             if self.follow(sandbox).await {
                 self.queue.extend(obstacles.keys().cloned());
             }
-            for key in std::mem::take(&mut self.queue) {
-                match sandbox.run(Box::pin(self.controller.apply_once(&key))).await {
+            for key in self.take_next() {
+                let obstacle = if ARTIFACT_GENERATOR.matches(&key) {
+                    sandbox.run(Box::pin(self.generators.build_once(&key))).await
+                } else {
+                    sandbox.run(Box::pin(self.controller.apply_once(&key))).await
+                };
+                match obstacle {
                     Some(obstacle) => obstacles.insert(key, obstacle),
                     None => obstacles.remove(&key),
                 };
@@ -132,6 +158,30 @@ impl<'a> GitSync<'a> {
                 Obstacle::Waits(message) => plan.warnings.push(Remark::new(&key, message)),
                 Obstacle::Fails(message) => plan.errors.push(Remark::new(&key, message)),
             }
+        }
+    }
+
+    /// Empties the queue. Generators come first, since Kustomizations read their artifacts.
+    fn take_next(&mut self) -> Vec<ObjectKey> {
+        let mut keys = Vec::from_iter(std::mem::take(&mut self.queue));
+        keys.sort_by_key(|it| !ARTIFACT_GENERATOR.matches(it));
+        keys
+    }
+
+    /// Queues the generators of changed sources, and the Kustomizations of changed artifacts.
+    fn follow_artifacts(&mut self, changes: &[Changed]) {
+        self.queue.extend(self.generators.affected_by(changes));
+        self.changes_generator |= changes
+            .iter()
+            .any(|it| ARTIFACT_GENERATOR.matches(&it.key) && it.changes_more_than_status());
+        let changed = changes.iter().map(|it| &it.key).filter(|it| EXTERNAL_ARTIFACT.matches(it));
+        let changed: BTreeSet<&ObjectKey> = changed.collect();
+        if !changed.is_empty() {
+            let mut users = self.controller.sources();
+            users.retain(|(key, source)| {
+                changed.contains(source) && (self.changes_generator || self.selected.contains(key))
+            });
+            self.queue.extend(users.into_iter().map(|it| it.0));
         }
     }
 
@@ -156,6 +206,7 @@ impl<'a> GitSync<'a> {
                 let _ = hub.client.resource_of_kind(group, kind).await;
             }
         }
+        self.follow_artifacts(changes);
         let is_input = |it: &&ObjectKey| ["ConfigMap", "Secret"].contains(&it.kind.as_str());
         let inputs: BTreeSet<&ObjectKey> =
             changes.iter().map(|it| &it.key).filter(is_input).collect();

@@ -1,11 +1,13 @@
-//! Fetches the sources of a sandbox, and runs its Kustomizations.
+//! Fetches the sources of a sandbox, and runs its generators and Kustomizations.
 
 use std::{collections::BTreeMap, io};
 
 use futures::future::join_all;
 use kogge_api::condition;
 use kogge_engine::runner::Controller as _;
-use kogge_flux::{Git, KustomizationController, Obstacle, SOURCE_GROUP, SourceController};
+use kogge_flux::{
+    GeneratorController, Git, KustomizationController, Obstacle, SOURCE_GROUP, SourceController,
+};
 use kogge_model::{ObjectKey, object};
 
 use super::Sandbox;
@@ -23,6 +25,7 @@ impl Sandbox {
         let (hub, directory) = (self.state.hub.clone(), tempfile::tempdir()?);
         let (flux, git) = (self.state.flux(), Git::new(directory.path().to_owned()));
         let sources = SourceController::new(flux.clone(), git.clone());
+        let generators = GeneratorController::in_sandbox(flux.clone(), git.clone());
         let controller = KustomizationController::new(flux, git);
         let is_active =
             |key: &ObjectKey| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true);
@@ -35,6 +38,13 @@ impl Sandbox {
         for _ in 0..ROUNDS {
             let revision = hub.server.store().revision();
             failed = self.unfetched();
+            for key in generators.generators() {
+                if let Some(Obstacle::Waits(why) | Obstacle::Fails(why)) =
+                    self.run(Box::pin(generators.build_once(&key))).await
+                {
+                    failed.insert(key, why);
+                }
+            }
             for (key, _) in controller.sources().into_iter().filter(|it| is_active(&it.0)) {
                 if let Some(Obstacle::Waits(why) | Obstacle::Fails(why)) =
                     self.run(Box::pin(controller.apply_once(&key))).await

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ptr, sync::Arc};
 
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::INACTIVE};
 use kogge_placement::{
     Cluster, Policy,
     overrides::{OverridePolicy, OverrideSpec},
@@ -13,10 +13,6 @@ use serde_json::Value;
 use super::policies;
 
 pub(crate) const KINDS: [&str; 2] = ["ClusterOverridePolicy", "OverridePolicy"];
-
-/// The annotation that turns off an override policy, a taint policy or an autoscaler. Its value is
-/// the reason.
-pub(crate) const INACTIVE: &str = "kogge.dev/inactive";
 
 /// The annotation of a binding whose copies keep the settings of a deleted override policy. Its value
 /// is the hash of the template.
@@ -82,14 +78,17 @@ impl Overrides {
         self.all().filter(differs).collect()
     }
 
-    /// The policies that have other rules for a cluster after its change.
+    /// The policies that have other rules or values for a cluster after its change.
     pub fn retargeted(
         &self,
         before: Option<&Cluster>,
         now: Option<&Cluster>,
     ) -> Vec<&OverridePolicy> {
+        let [old, new] =
+            [before, now].map(|cluster| cluster.map(|it| (&it.labels, &it.annotations)));
         let differs = |policy: &&OverridePolicy| {
             before.map(|it| policy.rules_for(it)) != now.map(|it| policy.rules_for(it))
+                || old != new && policy.has_variables()
         };
         if before == now { Vec::new() } else { self.all().filter(differs).collect() }
     }

@@ -7,11 +7,12 @@ use std::{
 
 use kogge_api::{
     ConditionStatus, condition, find_condition, fleet,
-    kind::CLUSTER,
+    flux::INSTANCES,
+    kind::{CLUSTER, HELM_RELEASE, KUSTOMIZATION},
     policy::{ConflictResolution, PolicySpec},
 };
 use kogge_engine::{bindings, cache::Cache};
-use kogge_model::{ObjectKey, locks};
+use kogge_model::{ObjectKey, locks, object, well_known::LAST_APPLIED};
 use kogge_placement::{
     Cluster, LastPolicy, Policy, PolicyIndex, Template,
     changes::is_affected_by_labels,
@@ -39,6 +40,8 @@ pub(crate) const TAKE_OVER: &str = "kogge.dev/take-over";
 #[derive(Clone, Default)]
 pub(crate) struct Policies {
     index: Arc<RwLock<Arc<PolicyIndex>>>,
+    /// The policies that make instances of Kustomizations and HelmReleases.
+    for_instances: Arc<RwLock<Arc<PolicyIndex>>>,
     overrides: Arc<RwLock<Arc<Overrides>>>,
     clusters: Arc<RwLock<Arc<Vec<Cluster>>>>,
     reserved: Arc<RwLock<Reserved>>,
@@ -111,9 +114,11 @@ impl Policies {
         }
     }
 
-    /// The templates that a change of a cluster affects. `None` if more than its labels changed.
+    /// The templates that a change of a cluster affects. `None` if more than its labels and
+    /// annotations changed.
     pub fn affected_by_labels(&self, before: &Cluster, now: &Cluster) -> Option<Vec<ObjectKey>> {
-        let relabelled = Cluster { labels: now.labels.clone(), ..before.clone() };
+        let (labels, annotations) = (now.labels.clone(), now.annotations.clone());
+        let relabelled = Cluster { labels, annotations, ..before.clone() };
         let is_affected = |it: &&Policy| is_affected_by_labels(&it.spec.placement, before, now);
         let index = self.index();
         (relabelled == *now).then(|| self.followers.of(index.policies().iter().filter(is_affected)))
@@ -156,9 +161,18 @@ impl Policies {
         let may_place = |it: &Policy| {
             it.namespace.as_deref().is_none_or(|namespace| !self.is_reserved(namespace))
         };
-        let policies = all.filter_map(|it| policy(&it)).filter(may_place);
         let overrides = self.overrides();
-        let policies = policies.map(|it| overrides.resolve(it)).collect();
+        let (mut policies, mut for_instances) = (Vec::new(), Vec::new());
+        for stored in all {
+            let Some(read) = policy(&stored).filter(may_place) else { continue };
+            let read = overrides.resolve(read);
+            // The ServiceAccounts in kube-* belong to the components of each cluster.
+            let is_allowed = object::annotation(&stored, INSTANCES) != Some("false")
+                && !object::namespace(&stored).starts_with("kube-");
+            for_instances.extend((is_allowed && names_parents(&read.spec)).then(|| read.clone()));
+            policies.push(read);
+        }
+        *locks::write(&self.for_instances) = Arc::new(PolicyIndex::new(for_instances));
         let mut index = locks::write(&self.index);
         *index = Arc::new(PolicyIndex::new(policies));
     }
@@ -196,6 +210,12 @@ impl Policies {
     pub fn select(&self, object: &Value) -> Option<Policy> {
         let labels = labels(object);
         self.index().select(&template(object, &labels)).cloned()
+    }
+
+    /// The policy that makes instances of a Kustomization or a HelmRelease.
+    pub fn select_for_instances(&self, object: &Value) -> Option<Policy> {
+        let (index, labels) = (locks::read(&self.for_instances).clone(), labels(object));
+        index.select(&template(object, &labels)).filter(|it| names_kind_of(it, object)).cloned()
     }
 
     /// See [`follow`].
@@ -250,8 +270,19 @@ pub(crate) fn names_kind_of(policy: &Policy, object: &Value) -> bool {
     policy.names_kind_of(&template(object, &labels(object)))
 }
 
+/// Whether a policy names a kind that can have instances.
+pub(crate) fn names_parents(spec: &PolicySpec) -> bool {
+    spec.resource_selectors
+        .iter()
+        .any(|it| is_parent_kind(object::group_of(&it.api_version), &it.kind))
+}
+
+pub(crate) fn is_parent_kind(group: &str, kind: &str) -> bool {
+    [KUSTOMIZATION, HELM_RELEASE].iter().any(|it| (it.group, it.name) == (group, kind))
+}
+
 pub(crate) fn takes_over(policy: &Value) -> bool {
-    kogge_model::object::annotation(policy, TAKE_OVER) == Some("true")
+    object::annotation(policy, TAKE_OVER) == Some("true")
 }
 
 pub(crate) fn labels(object: &Value) -> BTreeMap<String, String> {
@@ -290,17 +321,18 @@ pub(crate) fn ignored(kind: &str, object: &Value) -> Vec<String> {
 
 pub(crate) fn policy(object: &Value) -> Option<Policy> {
     let mut spec: PolicySpec = serde_json::from_value(object.get("spec")?.clone()).ok()?;
-    spec.ignored = ignored(kogge_model::object::text(object, "/kind"), object);
+    spec.ignored = ignored(object::text(object, "/kind"), object);
     spec.takes_over = takes_over(object);
-    let namespace = kogge_model::object::namespace(object);
+    let namespace = object::namespace(object);
     Some(Policy {
         namespace: Some(namespace.to_owned()).filter(|it| !it.is_empty()),
-        name: kogge_model::object::name(object).to_owned(),
+        name: object::name(object).to_owned(),
         spec,
     })
 }
 
-pub(crate) fn cluster(stored: fleet::Cluster) -> Cluster {
+pub(crate) fn cluster(mut stored: fleet::Cluster) -> Cluster {
+    stored.metadata.annotations.remove(LAST_APPLIED);
     let ready = find_condition(&stored.status.conditions, condition::READY);
     let apis = stored.status.api_enablements.iter().map(|group| {
         let kinds = group.resources.iter().map(|it| it.kind.clone());
@@ -321,6 +353,7 @@ pub(crate) fn cluster(stored: fleet::Cluster) -> Cluster {
         taints: stored.spec.taints.iter().map(taint).collect(),
         name: stored.metadata.name,
         labels: stored.metadata.labels,
+        annotations: stored.metadata.annotations,
         provider: stored.spec.provider,
         region: stored.spec.region,
     }

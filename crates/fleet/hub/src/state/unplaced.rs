@@ -1,14 +1,14 @@
-//! Pods and roles that the hub stores, but does not place.
+//! Pods, Namespaces and roles that the hub stores, but does not place.
 
-use kogge_model::{command, json, object, well_known::RBAC_GROUP};
+use kogge_model::{
+    ObjectKey, command, json, object,
+    well_known::{RBAC_GROUP, UNPLACED},
+};
 use serde_json::Value;
-
-/// The annotation that keeps a Pod or an object of RBAC from being placed. Its value is the reason.
-pub(crate) const UNPLACED: &str = "kogge.dev/unplaced";
 
 /// Returns the message for such an object that must not be placed. `None` for all others.
 pub(crate) fn explain(template: &Value) -> Option<String> {
-    if object::group(template) == RBAC_GROUP {
+    if object::group(template) == RBAC_GROUP || ObjectKey::of(template).is_namespace() {
         let reason = object::annotation(template, UNPLACED)?;
         let kind = json::text(&template["kind"]);
         return Some(format!(

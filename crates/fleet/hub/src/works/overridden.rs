@@ -1,7 +1,7 @@
 //! Applies override policies to the desired objects of one template. Pure.
 //!
 //! If an override fails, the work is suspended, so the cluster keeps its last version. Clusters
-//! with the same rules share one work.
+//! with the same rules share one work, unless a policy has variables.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -62,7 +62,11 @@ pub(crate) fn apply(input: &OverrideInput<'_>, wanted: &mut DesiredObjects) -> O
         let cluster = input.clusters.binary_search_by(|it| it.name.cmp(name)).ok();
         for work in works {
             let policies = candidates.entry(work.key.clone());
-            let policies = &*policies.or_insert_with_key(|it| input.overrides.candidates(it));
+            let (policies, has_variables) = &*policies.or_insert_with_key(|key| {
+                let all = input.overrides.candidates(key);
+                let has_variables = all.iter().any(|it| it.has_variables());
+                (all, has_variables)
+            });
             if policies.is_empty() {
                 continue;
             }
@@ -77,7 +81,8 @@ pub(crate) fn apply(input: &OverrideInput<'_>, wanted: &mut DesiredObjects) -> O
             }
             let is_own = work.key == template;
             let autoscaled = is_own && input.placed.autoscaled.contains(name);
-            let variant = (work.hash.clone(), work.handling.suspended, autoscaled, rules);
+            let only_for = has_variables.then_some(&cluster.name);
+            let variant = (work.hash.clone(), work.handling.suspended, autoscaled, rules, only_for);
             let result = rendered.entry(variant).or_insert_with(|| {
                 let result = input.render(work, policies, cluster, autoscaled);
                 result.unwrap_or_else(|why| Some(failed(work, &why))).map(Arc::new)

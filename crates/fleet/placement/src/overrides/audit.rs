@@ -13,7 +13,7 @@ use super::{
     overriders::containers_path,
     spec::{FieldOverrider, ImageComponent, Overriders, PatchOperator, PathOverrider},
 };
-use crate::{audit::Finding, cluster::Cluster};
+use crate::{audit::Finding, cluster::Cluster, variables::with_samples};
 
 /// The API server's limit for the nesting of an object.
 const MAX_LEVELS: usize = 100;
@@ -116,12 +116,13 @@ impl Faults {
             self.add(&format!("{at}.predicate.path"), fault);
             let is_bad = (it.component, it.operator)
                 == (ImageComponent::Tag, PatchOperator::Replace)
-                && image::separator(&it.value).is_none();
+                && image::separator(&with_samples(&it.value)).is_none();
             self.add(&format!("{at}.value"), is_bad.then_some("must be a tag or a digest"));
         }
         for (i, it) in all.labels_overrider.iter().enumerate() {
             for (key, value) in &it.value {
-                let fault = qualified_name(key).and_then(|()| label_value(value)).err();
+                let fault =
+                    qualified_name(key).and_then(|()| label_value(&with_samples(value))).err();
                 self.add(&format!("{at}.labelsOverrider[{i}].value[{key}]"), fault.as_deref());
             }
         }

@@ -14,7 +14,7 @@ mod spec;
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
 
-use kogge_api::policy::ResourceSelector;
+use kogge_api::policy::{ResourceSelector, VARIABLE_PREFIX};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -24,6 +24,7 @@ use crate::{
     cluster::Cluster,
     filter::matches,
     select::{Match, Template, best_match, fits},
+    variables::substitute,
 };
 
 #[derive(Clone, Debug, PartialEq)]
@@ -57,6 +58,12 @@ impl OverridePolicy {
         let rules = self.spec.rules().enumerate();
         let rules = rules.filter(|(_, (target, _))| target.is_none_or(|it| matches(it, cluster)));
         rules.map(|it| it.0).collect()
+    }
+
+    /// Whether clusters with the same rules may get different values.
+    pub fn has_variables(&self) -> bool {
+        let has_one = |text: &&mut String| text.contains(VARIABLE_PREFIX);
+        self.spec.rules().any(|(_, all)| all.clone().values_mut().iter().any(has_one))
     }
 
     pub fn selects(&self, object: &Template<'_>) -> bool {
@@ -103,9 +110,12 @@ pub fn apply<'a>(
             let indexes = policy.rules_for(cluster);
             let rules = policy.spec.rules().enumerate();
             for (i, (_, all)) in rules.filter(|it| indexes.binary_search(&it.0).is_ok()) {
-                overriders::apply(&mut draft, all).map_err(|why| {
-                    format!("{policy}: {}.overriders.{why}", policy.spec.rule_path(i))
-                })?;
+                let at = || format!("{policy}: {}.overriders", policy.spec.rule_path(i));
+                let mut all = all.clone();
+                for text in all.values_mut() {
+                    substitute(text, cluster).map_err(|why| format!("{}: {why}", at()))?;
+                }
+                overriders::apply(&mut draft, &all).map_err(|why| format!("{}.{why}", at()))?;
             }
             applied.extend((!indexes.is_empty()).then_some(policy));
         }

@@ -6,6 +6,8 @@ use kogge_api::policy::{ClusterAffinity, ResourceSelector};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::variables::texts_mut;
+
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OverrideSpec {
@@ -53,6 +55,22 @@ pub(super) struct Overriders {
     pub annotations_overrider: Vec<MapOverrider>,
     pub field_overrider: Vec<FieldOverrider>,
     pub plaintext: Vec<PathOverrider>,
+}
+
+impl Overriders {
+    /// The texts that may have variables of the cluster.
+    pub fn values_mut(&mut self) -> Vec<&mut String> {
+        let lists = self.command_overrider.iter_mut().chain(&mut self.args_overrider);
+        let maps = self.labels_overrider.iter_mut().chain(&mut self.annotations_overrider);
+        let documents = self.field_overrider.iter_mut();
+        let patches = documents.flat_map(|it| it.json.iter_mut().chain(&mut it.yaml));
+        let images = self.image_overrider.iter_mut().map(|it| &mut it.value);
+        images
+            .chain(lists.flat_map(|it| &mut it.value))
+            .chain(maps.flat_map(|it| it.value.values_mut()))
+            .chain(patches.chain(&mut self.plaintext).flat_map(|it| texts_mut(&mut it.value)))
+            .collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize)]

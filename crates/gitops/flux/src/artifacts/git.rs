@@ -72,6 +72,20 @@ impl Git {
         Ok(repository)
     }
 
+    /// Like [`Git::repository`], but a fork gets a copy of its own instead of a shared one.
+    pub(crate) fn own_repository(
+        &self,
+        key: &ObjectKey,
+        url: &str,
+    ) -> Result<Arc<Repository>, FetchError> {
+        let mut open = locks::lock(&self.open);
+        if open.get(key).is_some_and(|it| !it.repository.directory().starts_with(&self.directory)) {
+            open.remove(key);
+        }
+        drop(open);
+        self.repository(key, url)
+    }
+
     /// Like [`Git::repository`], but creates none. A reader may have the URL of a deleted source.
     pub(crate) fn stored(
         &self,
@@ -138,6 +152,17 @@ impl Git {
     /// Reverts [`Git::detach`].
     pub fn attach(&self, key: &ObjectKey, copy: Option<Open>) {
         locks::lock(&self.open).extend(copy.map(|it| (key.clone(), it)));
+    }
+
+    /// Deletes the copy of a source if `is_deleted`. Nothing opens the copy in between. Blocks.
+    pub(crate) fn remove(&self, key: &ObjectKey, url: &str, is_deleted: impl FnOnce() -> bool) {
+        let mut open = locks::lock(&self.open);
+        if is_deleted() {
+            open.remove(key);
+            // The next start of the hub removes it if this fails.
+            drop(fs::remove_dir_all(self.path(key, url)));
+            self.disk.forget(key);
+        }
     }
 
     /// Closes the copy of a deleted source.

@@ -1,19 +1,26 @@
 //! The files of a source. Kustomizations, charts and includes read every kind of source this way.
 //!
-//! The artifact of a GitRepository or an OCIRepository is a Git tree in the source's local copy.
-//! `status.artifact.digest` is its id. The controller of the sources fetches and writes the trees.
+//! The artifact of a GitRepository, an OCIRepository or an ExternalArtifact is a Git tree in the
+//! source's local copy. `status.artifact.digest` is its id. `source` and `generator` write the trees.
 
-use kogge_api::flux::{Artifact, Verification, VerificationMode};
+use kogge_api::{
+    flux::{Artifact, Verification, VerificationMode},
+    kind::EXTERNAL_ARTIFACT,
+};
+use kogge_cosign::Proof;
 use kogge_engine::cache::{Cache, Changed, Object};
 use kogge_git::{Commit, Tree};
 use kogge_model::{ObjectKey, chain};
 use serde_json::Value;
 
-use super::git::Git;
+use super::{external, git::Git};
 use crate::kinds;
 
 /// The annotation of an OCI artifact that names the commit that it was built from.
-const ORIGIN_REVISION: &str = "org.opencontainers.image.revision";
+pub(crate) const ORIGIN_REVISION: &str = "org.opencontainers.image.revision";
+
+/// The metadata of a generated artifact that lists the other namespaces of its files.
+pub(crate) const SOURCE_NAMESPACES: &str = "kogge.dev/source-namespaces";
 
 /// The files of a source at its current artifact. Nothing is read until a method needs it.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,9 +56,13 @@ impl SourceFiles {
     pub fn read(key: &ObjectKey, source: &Value) -> Result<Self, Unavailable> {
         let (spec, status) = (&source["spec"], &source["status"]);
         let waits = |message: &str| Unavailable::NoArtifact(message.to_owned());
+        let is_external = EXTERNAL_ARTIFACT.matches(key);
+        if is_external && external::generator_of(source).is_none() {
+            return Err(waits(external::NOT_GENERATED));
+        }
         let artifact = serde_json::from_value(status["artifact"].clone());
         let artifact = artifact.map_err(|_| waits("the source has no artifact yet"))?;
-        if !is_verified(spec, status) {
+        if !is_verified(&key.kind, source) {
             return Err(waits("the source has no artifact with a verified signature"));
         }
         let is_copy = spec["layerSelector"]["operation"] == "copy";
@@ -60,13 +71,21 @@ impl SourceFiles {
             url: spec["url"].as_str().unwrap_or_default().to_owned(),
             artifact,
             ignore: spec["ignore"].as_str().filter(|_| !is_copy).map(str::to_owned),
-            has_includes: !spec["include"][0].is_null(),
+            has_includes: is_external || !spec["include"][0].is_null(),
         })
     }
 
     /// The revision of the commit that an OCI artifact was built from, or `""`.
     pub fn origin_revision(&self) -> &str {
         self.artifact.metadata.get(ORIGIN_REVISION).map_or("", String::as_str)
+    }
+
+    /// The namespaces whose users choose the files. The first is that of the source.
+    pub fn namespaces(&self) -> impl Iterator<Item = &str> {
+        let listed = self.artifact.metadata.get(SOURCE_NAMESPACES);
+        let others = listed.filter(|_| EXTERNAL_ARTIFACT.matches(&self.key));
+        let others = others.into_iter().flat_map(|it| it.split(','));
+        std::iter::once(self.key.namespace.as_str()).chain(others)
     }
 
     /// The directory `path` of the artifact. Blocks.
@@ -104,9 +123,18 @@ impl SourceFiles {
 }
 
 /// Whether the artifact has passed the checks of `spec.verify`. It may be older than that field.
-fn is_verified(spec: &Value, status: &Value) -> bool {
+pub(crate) fn is_verified(kind: &str, source: &Value) -> bool {
+    let (spec, status) = (&source["spec"], &source["status"]);
     if spec["verify"].is_null() {
         return true;
+    } else if kind != "GitRepository" {
+        let artifact: Artifact =
+            serde_json::from_value(status["artifact"].clone()).unwrap_or_default();
+        // The metadata of an OCI artifact are its annotations, which cannot contain its digest.
+        let is_own = |it: Proof| {
+            kind == "HelmChart" || artifact.revision.rsplit('@').next() == Some(it.digest.as_str())
+        };
+        return Proof::of(&artifact.metadata).is_some_and(is_own);
     }
     let wanted = serde_json::from_value::<Verification>(spec["verify"].clone());
     let done = serde_json::from_value::<VerificationMode>(status["sourceVerificationMode"].clone());

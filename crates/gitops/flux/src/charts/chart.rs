@@ -2,9 +2,13 @@
 
 use std::{fs, io::Write as _};
 
-use kogge_api::flux::{Artifact, HelmChartSpec};
+use kogge_api::{
+    LocalReference, condition,
+    flux::{Artifact, HelmChartSpec},
+};
 use kogge_charts::{Built, Request, Source};
 use kogge_client::Error;
+use kogge_cosign::{Proof, PublicKeys};
 use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
@@ -22,6 +26,7 @@ use crate::{
     artifacts::sources::{SourceFiles, Unavailable, artifact_changed},
     kinds,
     rules::ownership::named,
+    source::{VERIFICATION_ERROR, key_secret},
 };
 
 type StoredChart = Stored<HelmChartSpec>;
@@ -43,7 +48,8 @@ impl Controller for ChartController {
             REPOSITORY | "GitRepository" if artifact_changed(change) => vec![key.clone()],
             _ => Vec::new(),
         };
-        sources.iter().flat_map(|it| self.0.charts_of(it)).collect()
+        let of_sources = sources.iter().flat_map(|it| self.0.charts_of(it));
+        of_sources.chain(self.0.charts_verified_by(key)).collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
@@ -70,7 +76,8 @@ impl Charts {
             if let Some(archive) = charts.read_archive(&key, &artifact) {
                 return Ok(archive);
             }
-            let built = charts.stored(&key).map(|it| charts.build(&it, None)).transpose()?;
+            let build = |it: StoredChart| charts.build(&it, charts.keys(&it)?, None);
+            let built = charts.stored(&key).map(build).transpose()?;
             let archive = built.and_then(|it| it.0).map(|it| it.archive);
             let lost =
                 format!("the hub has no copy of version {} of {}", artifact.revision, named(&key));
@@ -95,13 +102,39 @@ impl Charts {
         all.iter().map(ObjectKey::of).collect()
     }
 
+    fn charts_verified_by(&self, secret: &ObjectKey) -> Vec<ObjectKey> {
+        if !secret.group.is_empty() || secret.kind != "Secret" {
+            return Vec::new();
+        }
+        let mut all = self.all(CHART, &secret.namespace);
+        all.retain(|it| key_secret(&it["spec"]["verify"]) == secret.name);
+        all.iter().map(ObjectKey::of).collect()
+    }
+
+    /// The keys of `spec.verify`. Fails if an unsupported field is set.
+    fn keys(&self, chart: &StoredChart) -> Result<Option<PublicKeys>, Failure> {
+        chart.check_support()?;
+        let Some(name) = chart.typed.spec.verify.as_ref().map(key_secret) else { return Ok(None) };
+        let reference = LocalReference { name: name.to_owned(), namespace: None };
+        let secret = self.secret(&chart.key.namespace, Some(&reference)).map_err(|it| it.reason());
+        let keys = secret.and_then(|it| {
+            PublicKeys::from_secret(&it).map_err(|reason| format!("Secret {name}: {reason}"))
+        });
+        keys.map(Some).map_err(|it| Failure::new(VERIFICATION_ERROR, it))
+    }
+
     /// Blocks.
     fn update_archive(&self, chart: &StoredChart) -> Result<Outcome, Failure> {
         let Stored { key, typed, .. } = chart;
-        let known = current(&typed.status, &typed.metadata);
+        let keys = self.keys(chart)?;
+        let proof = typed.status.artifact.as_ref().and_then(|it| Proof::of(&it.metadata));
+        let distrusts_artifact =
+            keys.as_ref().is_some_and(|keys| !proof.is_some_and(|it| keys.trust(&it)));
+        let known = current(&typed.status, &typed.metadata).filter(|_| !distrusts_artifact);
         let known = known.filter(|it| self.read_archive(key, it).is_some());
         let known = known.map(|it| (typed.status.observed_chart_name.clone(), it.revision.clone()));
-        let (built, source_revision) = self.build(chart, known)?;
+        let (built, source_revision) =
+            self.build(chart, keys, known).map_err(|it| Failure { distrusts_artifact, ..it })?;
         let Some(built) = built else { return Ok(Outcome::Stored { new: None, source_revision }) };
         let new = describe(&built, &typed.spec);
         let file =
@@ -114,9 +147,9 @@ impl Charts {
     fn build(
         &self,
         chart: &StoredChart,
+        keys: Option<PublicKeys>,
         known: Option<(String, String)>,
     ) -> Result<Found, Failure> {
-        chart.check_support()?;
         let spec = &chart.typed.spec;
         let request = Request {
             chart: spec.chart.clone(),
@@ -126,6 +159,7 @@ impl Charts {
             generation: chart.typed.metadata.generation,
             commit: None,
             known,
+            keys,
         };
         let source = ObjectKey::new(
             GROUP,
@@ -135,6 +169,8 @@ impl Charts {
         );
         if source.kind == REPOSITORY {
             self.pull(&source, &request)
+        } else if request.keys.is_some() {
+            Err(needs_registry())
         } else {
             self.package(&source, request, spec.reconcile_strategy == "Revision")
         }
@@ -154,6 +190,7 @@ impl Charts {
             .map_err(|it| Failure::new(it.reason, format!("{}: {}", named(source), it.message)))?;
         let revision = match &it.typed.status.artifact {
             _ if it.typed.spec.is_oci() => String::new(),
+            _ if request.keys.is_some() => return Err(needs_registry()),
             Some(artifact) => artifact.revision.clone(),
             None => {
                 return Err(Failure::new(
@@ -189,6 +226,11 @@ impl Charts {
     }
 }
 
+fn needs_registry() -> Failure {
+    let message = "spec.verify needs a HelmRepository with the type oci";
+    Failure::new(condition::UNSUPPORTED, message.to_owned())
+}
+
 fn describe(built: &Built, spec: &HelmChartSpec) -> NewArtifact {
     let Built { name, version, archive, values_files, .. } = built;
     let (reason, verb) = if built.is_packaged {
@@ -207,6 +249,7 @@ fn describe(built: &Built, spec: &HelmChartSpec) -> NewArtifact {
         reason,
         message,
         chart_name: name.clone(),
+        proof: built.proof.clone(),
         values_files: if spec.ignore_missing_values_files { values_files.clone() } else { vec![] },
     }
 }

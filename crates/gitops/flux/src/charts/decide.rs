@@ -1,6 +1,6 @@
 //! Computes the status of a HelmRepository or a HelmChart from the result of a fetch. Pure.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use kogge_api::{
@@ -8,10 +8,11 @@ use kogge_api::{
     flux::{Artifact, HelmChartStatus},
     reason, set_condition, whole_seconds,
 };
+use kogge_cosign::Proof;
 use kogge_model::well_known::REQUESTED_AT;
 
 use super::failure::{CONDITIONS, Failure};
-use crate::source::{Unsupported, time_until_fetch};
+use crate::source::{SOURCE_VERIFIED, Unsupported, time_until_fetch};
 
 /// The shortest interval between two requests to a server.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,6 +52,7 @@ pub(super) struct NewArtifact {
     /// Empty for an index.
     pub chart_name: String,
     pub values_files: Vec<String>,
+    pub proof: Option<Proof>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -70,7 +72,12 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
             status.observed_source_artifact_revision.clone_from(source_revision);
             record_artifact(&mut status, new.as_ref(), generation, now);
         }
-        Err(failure) => record_failure(&mut status.conditions, failure, generation, now),
+        Err(failure) => {
+            record_failure(&mut status.conditions, failure, generation, now);
+            if let Some(it) = status.artifact.as_mut().filter(|_| failure.distrusts_artifact) {
+                Proof::record(None, &mut it.metadata);
+            }
+        }
     }
     status.observed_generation = generation;
     let requested = seen.metadata.annotations.get(REQUESTED_AT).cloned();
@@ -96,7 +103,10 @@ fn record_artifact(
 ) {
     if let Some(new) = new {
         let same = status.artifact.take().filter(|it| it.digest == new.digest);
+        let mut metadata = BTreeMap::new();
+        Proof::record(new.proof.as_ref(), &mut metadata);
         status.artifact = Some(Artifact {
+            metadata,
             revision: new.revision.clone(),
             digest: new.digest.clone(),
             size: new.size.try_into().ok(),
@@ -120,6 +130,14 @@ fn record_artifact(
         let it = Condition::new(kind, true, stored.reason.as_str(), stored.message.as_str());
         set_condition(conditions, it.observed(generation), now);
     }
+    match status.artifact.as_ref().filter(|it| Proof::of(&it.metadata).is_some()) {
+        Some(artifact) => {
+            let message = format!("verified signature of version {}", artifact.revision);
+            let it = Condition::new(SOURCE_VERIFIED, true, "Succeeded", message);
+            set_condition(conditions, it.observed(generation), now);
+        }
+        None => conditions.retain(|it| it.kind != SOURCE_VERIFIED),
+    }
 }
 
 fn record_failure(
@@ -131,10 +149,15 @@ fn record_failure(
     let holding = [failure.condition(), PROGRESS[usize::from(failure.is_stalled())]];
     let ended = || CONDITIONS.iter().chain(&PROGRESS).filter(|it| !holding.contains(it));
     conditions.retain(|it| !ended().any(|kind| it.kind == *kind));
+    // An earlier verdict stays only while it is true for the artifact.
+    let is_verified = |it: &Condition| it.is_true() && !failure.distrusts_artifact;
+    conditions.retain(|it| {
+        it.kind != SOURCE_VERIFIED || holding.contains(&SOURCE_VERIFIED) || is_verified(it)
+    });
     for kind in [condition::READY].into_iter().chain(holding) {
         let it = Condition::new(
             kind,
-            kind != condition::READY,
+            ![condition::READY, SOURCE_VERIFIED].contains(&kind),
             failure.reason,
             failure.message.as_str(),
         );
@@ -218,6 +241,7 @@ mod tests {
             Ok(Outcome::Registry),
             Err(failure("ChartPullError")),
             Err(failure("InvalidChartReference")),
+            Err(failure("ChartVerificationError")),
         ];
         for (first, second) in outcomes.iter().flat_map(|a| outcomes.iter().map(move |b| (a, b))) {
             let mut chart = Chart::default();

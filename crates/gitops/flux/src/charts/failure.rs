@@ -5,12 +5,15 @@ use kogge_charts::Error;
 use kogge_fetch::Retry;
 use kogge_model::chain;
 
+use crate::source::{SOURCE_VERIFIED, VERIFICATION_ERROR};
+
 pub(super) const NO_SOURCE: &str = "SourceUnavailable";
 pub(super) const NO_ARTIFACT: &str = "NoSourceArtifact";
 const REFERENCE: &str = "InvalidChartReference";
 const STORAGE: &str = "ArchiveOperationFailed";
 const PACKAGE: &str = "ChartPackageError";
 const VALUES: &str = "ValuesFilesError";
+const SIGNATURE: &str = "ChartVerificationError";
 const DEPENDENCY: &str = "DependencyBuildError";
 
 /// The conditions that name the step that failed.
@@ -22,11 +25,13 @@ pub(super) struct Failure {
     pub reason: &'static str,
     pub message: String,
     pub retry: Retry,
+    /// Whether the key that signed the stored artifact has left the Secret.
+    pub distrusts_artifact: bool,
 }
 
 impl Failure {
     pub fn new(reason: &'static str, message: String) -> Self {
-        Self { reason, message, retry: Retry::Soon }
+        Self { reason, message, retry: Retry::Soon, distrusts_artifact: false }
     }
 
     pub fn of_repository(error: &Error) -> Self {
@@ -53,6 +58,7 @@ impl Failure {
             Error::Fetch(kogge_fetch::Error::BadUrl { .. }) => reason::URL_INVALID,
             Error::Fetch(kogge_fetch::Error::Store(_)) => STORAGE,
             Error::Fetch(_) => download,
+            Error::Signature(_) => SIGNATURE,
             Error::Index { .. } => "IndexationFailed",
             Error::Reference(_) => REFERENCE,
             Error::Package(_) => PACKAGE,
@@ -62,12 +68,13 @@ impl Failure {
         Self { retry: error.retry(), ..Self::new(reason, chain(error)) }
     }
 
-    /// One of [`CONDITIONS`].
+    /// One of [`CONDITIONS`], or `SourceVerified`, which is false after a failure.
     pub fn condition(&self) -> &'static str {
         let [fetch, build, storage] = CONDITIONS;
         match self.reason {
             PACKAGE | VALUES | DEPENDENCY => build,
             STORAGE => storage,
+            SIGNATURE | VERIFICATION_ERROR => SOURCE_VERIFIED,
             _ => fetch,
         }
     }

@@ -31,7 +31,7 @@ use self::{
     failure::Failure,
     storage::Storage,
 };
-use super::source::{API_VERSION, GROUP, Unsupported};
+use super::source::{API_VERSION, GROUP, Unsupported, remove_others};
 use crate::{
     artifacts::{disk::Account, git::Git},
     context::Shared,
@@ -133,7 +133,9 @@ impl Charts {
             outcome,
             now: (self.hub.now)(),
         });
-        let written = self.hub.replace_status(API_VERSION, key, &json!(plan.status)).await?;
+        let mut patch = json!(plan.status);
+        remove_others(&mut patch, &self.hub.cache.value(key).unwrap_or_default()["status"]);
+        let written = self.hub.patch_status(API_VERSION, key, &patch).await?;
         if let Some(written) = written {
             self.hub.revisions.reached(&written).await;
         }

@@ -112,7 +112,7 @@ impl Charts {
         }
     }
 
-    fn secret(
+    pub(super) fn secret(
         &self,
         namespace: &str,
         reference: Option<&LocalReference>,

@@ -1,4 +1,4 @@
-//! Applies rendered objects to the hub.
+//! Applies rendered objects to the hub or to a cluster.
 //!
 //! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
 //! one object. The rules are in `marks`, `memory`, `rivals` and `takeover`.
@@ -6,7 +6,7 @@
 use std::{borrow::Cow, collections::BTreeSet};
 
 use kogge_api::flux::InventoryEntry;
-use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
+use kogge_client::{Apply, DeleteOptions, Error, Fault};
 use kogge_engine::cache::Object;
 use kogge_git::RenderedObject;
 use kogge_model::{
@@ -29,7 +29,7 @@ use super::{
 };
 pub(super) use crate::rules::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
-use crate::{context::Shared, tenancy::Identity};
+use crate::{context::Shared, destination::Destination};
 
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
@@ -57,7 +57,7 @@ pub(super) struct Done {
     pub entries: Vec<InventoryEntry>,
     /// The objects whose health counts.
     pub keys: Vec<ObjectKey>,
-    /// The store's revision of the newest written object.
+    /// The revision of the newest object that was written to the hub.
     pub written: u64,
     /// The message about an object that another Kustomization took, and renders in another way.
     pub overlap: Option<String>,
@@ -71,10 +71,7 @@ pub(super) struct Applier<'a> {
     pub memory: &'a Memory,
     pub changes: &'a PendingChanges,
     pub me: &'a ObjectKey,
-    /// The user that the Kustomization acts as.
-    pub identity: Identity,
-    /// Has the rights of `identity`. Every object is written with it.
-    pub client: Client,
+    pub to: Destination,
     /// `spec.force`
     pub force: bool,
     pub ignore: IgnoreRules,
@@ -83,12 +80,7 @@ pub(super) struct Applier<'a> {
 }
 
 impl Applier<'_> {
-    /// Gives all writes one request id.
-    pub fn for_request(self, id: &str) -> Self {
-        Self { client: self.client.for_request(Some(id)), ..self }
-    }
-
-    /// Dry-runs all objects that changed, then applies them. If one is refused, the hub stays as it
+    /// Dry-runs all objects that changed, then applies them. If one is refused, the server stays as it
     /// was, unless the object's kind comes with the set. Then the objects applied before it are
     /// returned as well.
     pub async fn apply(&self, rendered: &[RenderedObject]) -> Result<Done, (Refused, Done)> {
@@ -108,6 +100,8 @@ impl Applier<'_> {
     ) -> Result<(), Refused> {
         let (mut items, late) = self.resolve(rendered).await?;
         self.check_rights(&items)?;
+        self.load(&items).await?;
+        self.prepare_children(&items).await?;
         items.sort_by(|a, b| order::compare(&a.value, &b.value));
         items.sort_by_key(|it| order::phase(&it.value));
         self.check_owners(&items, done).await?;
@@ -125,6 +119,23 @@ impl Applier<'_> {
         Ok(())
     }
 
+    /// Reads the objects that are on a cluster.
+    async fn load(&self, items: &[Item]) -> Result<(), Refused> {
+        let keys: Vec<ObjectKey> =
+            items.iter().map(|it| it.key.clone()).filter(|it| !self.to.is_on_hub(it)).collect();
+        let loaded = self.to.load(keys.clone()).await;
+        loaded.map_err(|error| refused(&self.to.place.to_string(), &Value::Null, &error))?;
+        for key in keys {
+            // A cluster that was restored from a snapshot has older revisions.
+            let is_older =
+                |it: &LastApply| self.to.get(&key).is_some_and(|live| it.is_newer_than(&live));
+            if self.memory.read(self.me, &key, |it| it.is_some_and(is_older)) {
+                self.memory.forget(self.me, &key);
+            }
+        }
+        Ok(())
+    }
+
     async fn check_owners(&self, items: &[Item], done: &mut Done) -> Result<(), Refused> {
         let (mut written, mut left) = (Vec::new(), Vec::new());
         for item in items {
@@ -137,13 +148,13 @@ impl Applier<'_> {
                 Need::Nothing | Need::LeaveAlone => {}
             }
         }
-        let mut rivals = Rivals::new(self.controller, self.me, items);
+        let mut rivals = Rivals::new(self.controller, &self.to, self.me, items);
         done.overlap = rivals.check_left(&left).await;
         rivals.check_writes(&written).await.map_err(Refused::Conflict)
     }
 
     fn need(&self, item: &Item) -> Need {
-        let live = self.hub.cache.get(&item.key);
+        let live = self.to.get(&item.key);
         let exists = |it: &ObjectKey| self.hub.cache.get(it).is_some();
         let already_applied = self.already_applied.contains(entry(&item.value).id.as_str());
         let found = self.memory.read(self.me, &item.key, |known| {
@@ -164,15 +175,15 @@ impl Applier<'_> {
 
     async fn try_out(&self, item: &Item, mode: Mode, all: &[Item]) -> Result<(), Refused> {
         // Ciphertext that an earlier release has applied stays, so that an upgrade refuses nothing.
-        let has_it =
-            || self.hub.cache.value(&item.key).is_some_and(|it| it["data"] == item.value["data"]);
+        let has_it = || self.to.value(&item.key).is_some_and(|it| it["data"] == item.value["data"]);
         if let Some(why) = marks::ciphertext(&item.value).filter(|_| !has_it()) {
             return Err(Refused::Invalid(format!("{}: {why}", item.place)));
         }
         let namespace = &item.key.namespace;
         let comes = |it: &Item| it.value["kind"] == "Namespace" && it.key.name == *namespace;
-        let exists = self.hub.cache.get(&ObjectKey::new("", "Namespace", "", namespace)).is_some();
-        if !namespace.is_empty() && !exists && all.iter().any(comes) {
+        let exists = self.to.get(&ObjectKey::new("", "Namespace", "", namespace)).is_some();
+        let is_child = self.to.is_remote() && self.to.is_on_hub(&item.key);
+        if !namespace.is_empty() && !exists && !is_child && all.iter().any(comes) {
             return Ok(());
         }
         let payload = self.payload(item).await;
@@ -183,14 +194,15 @@ impl Applier<'_> {
         Err(refused(&item.place, &item.value, &error))
     }
 
-    /// The manifest, with the hub's values of ignored fields.
+    /// The manifest, with the live values of ignored fields.
     async fn payload<'a>(&self, item: &'a Item) -> Cow<'a, Value> {
         if item.ignored.is_empty() {
             return Cow::Borrowed(&item.value);
         }
         // A value from the cache could be older, and would revert the last change.
-        let live = self.hub.client.get(&item.resource, &item.key.namespace, &item.key.name).await;
-        match live.ok().or_else(|| self.hub.cache.value(&item.key)) {
+        let client = if self.to.is_on_hub(&item.key) { &self.hub.client } else { &self.to.client };
+        let live = client.get(&item.resource, &item.key.namespace, &item.key.name).await;
+        match live.ok().or_else(|| self.to.value(&item.key)) {
             Some(live) => Cow::Owned(preserving(&item.value, &live, &item.ignored, &OWNER)),
             None => Cow::Borrowed(&item.value),
         }
@@ -198,14 +210,14 @@ impl Applier<'_> {
 
     async fn send(&self, item: &Item, value: &Value, dry_run: bool) -> Result<Value, Error> {
         let mode = Apply { manager: MANAGER, force: true, dry_run };
-        self.client.apply(&item.resource, value, mode).await
+        self.to.client_for(&item.key).apply(&item.resource, value, mode).await
     }
 
     /// Whether only the change was refused, and the object could be created again. Otherwise it is
     /// never deleted.
     async fn may_recreate(&self, item: &Item, mode: Mode, error: &Error) -> bool {
         let is_refused = matches!(error.fault, Fault::Invalid(_));
-        if !mode.force || !is_refused || self.hub.cache.get(&item.key).is_none() {
+        if !mode.force || !is_refused || self.to.get(&item.key).is_none() {
             return false;
         }
         let mut trial = item.value.clone();
@@ -218,7 +230,7 @@ impl Applier<'_> {
         let key = &item.key;
         match self.need(item) {
             // A Job that has expired: nothing waits for it.
-            Need::Nothing if self.hub.cache.get(key).is_none() => {
+            Need::Nothing if self.to.get(key).is_none() => {
                 done.entries.push(entry(&item.value));
                 return Ok(());
             }
@@ -230,7 +242,7 @@ impl Applier<'_> {
                 return Ok(());
             }
             Need::LeaveTo(other) => {
-                if let Some(live) = self.hub.cache.value(key) {
+                if let Some(live) = self.to.value(key) {
                     let known = LastApply::new(item.manifest(), &live, Some(other.clone()));
                     self.memory.record(self.me, key.clone(), known);
                 }
@@ -245,7 +257,7 @@ impl Applier<'_> {
 
     async fn write(&self, item: &Item, mode: Mode, done: &mut Done) -> Result<(), Refused> {
         let key = &item.key;
-        let old = self.hub.cache.get(key);
+        let old = self.to.get(key);
         if let Some(change) = self.memory.read(self.me, key, |it| drift(it, old.as_ref(), self.me))
         {
             done.events.push((true, "DriftHealed", format!("{key}: {change}; restored from Git")));
@@ -264,7 +276,7 @@ impl Applier<'_> {
                 .map_err(|error| refused(&item.place, &item.value, &error))?;
         }
         let live = match self.send(item, &payload, false).await {
-            Ok(live) => live,
+            Ok(live) => self.to.record(key, live),
             Err(error) => {
                 let recreates = self.may_recreate(item, mode, &error).await;
                 return Err(if recreates {
@@ -281,7 +293,9 @@ impl Applier<'_> {
                 done.events.push((true, "DriftHealed", message));
             }
         }
-        done.written = done.written.max(object::resource_version(&live).parse().unwrap_or(0));
+        if self.to.is_on_hub(key) {
+            done.written = done.written.max(object::resource_version(&live).parse().unwrap_or(0));
+        }
         self.record_change(item, old.as_ref(), &live);
         self.memory.record(self.me, key.clone(), LastApply::new(item.manifest(), &live, None));
         Ok(())
@@ -300,8 +314,8 @@ impl Applier<'_> {
 
     /// Makes Git the owner of fields that kubectl set. Returns the object before that.
     async fn take_over(&self, item: &Item) -> Result<Option<(Value, Takeover)>, Error> {
-        let (client, key) = (&self.client, &item.key);
-        if self.hub.cache.value(key).is_none_or(|it| take_over(&it).is_none()) {
+        let (client, key) = (self.to.client_for(&item.key), &item.key);
+        if self.to.value(key).is_none_or(|it| take_over(&it).is_none()) {
             return Ok(None);
         }
         // The cache may be slightly behind, and the API server would refuse the patch.
@@ -313,9 +327,13 @@ impl Applier<'_> {
 
     async fn delete_to_recreate(&self, item: &Item, why: &Error) -> Refused {
         let (key, place) = (&item.key, &item.place);
-        let uid = self.hub.cache.value(key).map(|it| object::uid(&it).to_owned());
+        let uid = self.to.value(key).map(|it| object::uid(&it).to_owned());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
-        let deleted = self.client.delete(&item.resource, &key.namespace, &key.name, &options).await;
+        let deleted = self
+            .to
+            .client_for(key)
+            .delete(&item.resource, &key.namespace, &key.name, &options)
+            .await;
         match deleted {
             Err(error) if !error.is_not_found() => refused(place, &item.value, &error),
             _ => {

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
     Condition, condition, find_condition,
-    flux::{InventoryEntry, Kustomization},
+    flux::{Instance, InventoryEntry, Kustomization},
     kind::KUSTOMIZATION,
     reason,
 };
@@ -16,7 +16,7 @@ use kogge_model::{ObjectKey, chain};
 use kogge_sync::inventory::Id;
 
 use super::{
-    GROUP, KustomizationController,
+    KustomizationController,
     decide::Attempt,
     has_applied,
     history::needs_commit,
@@ -27,6 +27,8 @@ use super::{
 };
 use crate::{
     artifacts::sources::{SourceFiles, Unavailable},
+    destination::{self, Destination},
+    instances::children,
     rules::{ownership::release_of, released, sharers},
     source::time_until_fetch,
 };
@@ -46,9 +48,6 @@ impl KustomizationController {
         &self,
         kustomization: &Kustomization,
     ) -> Result<(String, Rendered), Attempt> {
-        if let Some(message) = unsupported(&kustomization.spec).refusal() {
-            return Err(Attempt::failed("", condition::UNSUPPORTED, message));
-        }
         let source = SourceFiles::of(&self.hub.cache, &source_of(kustomization)).map_err(
             |error| match error {
                 Unavailable::NoArtifact(message) => {
@@ -111,8 +110,19 @@ impl KustomizationController {
         if let Some(live) = &self.live {
             return Box::pin(self.build_masked(live, kustomization, source)).await;
         }
-        let options = render_options(kustomization, &self.hub.cache).map_err(|it| failure(&it))?;
-        self.build_with(kustomization, source, options).await
+        let failed = |message| (reason::BUILD_FAILED, message, None);
+        let (metadata, account) =
+            (&kustomization.metadata, kustomization.spec.service_account_name.as_deref());
+        let found =
+            destination::inputs::read(&self.hub, metadata, account, inputs(kustomization)).await;
+        let options =
+            render_options(kustomization, &found.map_err(failed)?).map_err(|it| failure(&it))?;
+        let mut rendered = self.build_with(kustomization, source, options).await?;
+        if Instance::of_metadata(metadata).is_some() {
+            let writer = (kustomization, &source_of(kustomization));
+            children::adapt(&self.hub, writer, Arc::make_mut(&mut rendered)).map_err(failed)?;
+        }
+        Ok(rendered)
     }
 
     pub(super) async fn build_with(
@@ -123,11 +133,10 @@ impl KustomizationController {
     ) -> Result<Rendered, Failure> {
         // The source contains the URLs of remote bases, so its namespace must have the access as
         // well.
-        let access = self
-            .hub
-            .tenants
-            .shared_access(&kustomization.metadata.namespace, &source.key.namespace);
-        let access = if self.git.is_untrusted { Access::Network } else { access };
+        let shared = |it| self.hub.tenants.shared_access(&kustomization.metadata.namespace, it);
+        let is_trusted = source.namespaces().all(|it| shared(it) == Access::Machine);
+        let access =
+            if is_trusted && !self.git.is_untrusted { Access::Machine } else { Access::Network };
         let (remote_bases, owner) =
             (self.hub.tenants.remote_bases(), kustomization.metadata.namespace.clone());
         let key = KUSTOMIZATION.key(&owner, &kustomization.metadata.name);
@@ -150,7 +159,7 @@ impl KustomizationController {
     /// others the inventory counts.
     pub(super) async fn elsewhere(
         &self,
-        me: &ObjectKey,
+        (me, to): (&ObjectKey, &Destination),
         kustomization: &Kustomization,
         departed: &[InventoryEntry],
     ) -> Elsewhere {
@@ -161,13 +170,13 @@ impl KustomizationController {
         let leaves = |key: &ObjectKey| departed.iter().any(|it| is_entry_of(it, key));
         let ids = departed.iter().map(|it| it.id.clone()).collect();
         // An inventory lacks the objects that a running Helm has just taken.
-        let live = departed.iter().filter_map(|it| self.hub.cache.value(&inventory::key(it)?));
+        let live = departed.iter().filter_map(|it| to.value(&inventory::key(it)?));
         let mut releases: BTreeSet<_> = live.filter_map(|it| release_of(&it)).collect();
-        releases.extend(released::listing_any(&self.hub, &ids));
-        releases.retain(|it| !leaves(it));
-        elsewhere.released.extend(sharers::awaited_by_others(&self.hub, me, |it| !leaves(it)));
-        elsewhere.released.extend(releases.iter().flat_map(|it| released::ids(&self.hub, it)));
-        for (key, other) in self.hub.cache.all(GROUP, "Kustomization") {
+        releases.extend(released::listing_any(to, &ids));
+        releases.retain(|it| !leaves(it) && to.has_owner(it));
+        elsewhere.released.extend(sharers::awaited_by_others(to, me, |it| !leaves(it)));
+        elsewhere.released.extend(releases.iter().flat_map(|it| released::ids(to, it)));
+        for (key, other) in to.owners(KUSTOMIZATION) {
             let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
             // A Kustomization that also left Git takes over nothing, and no object waits until it
             // can be built.

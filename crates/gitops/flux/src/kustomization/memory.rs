@@ -70,6 +70,10 @@ impl LastApply {
         }
     }
 
+    pub fn is_newer_than(&self, live: &Object) -> bool {
+        live.revision < self.revision
+    }
+
     pub fn has_rival(&self) -> bool {
         self.rival.is_some()
     }

@@ -2,7 +2,7 @@
 //!
 //! Reading order: this file follows an attempt from source to status. `spec`, `dependencies`,
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
-//! and `takeover` those of an object. `build` reads Git, `apply` writes to the hub, and `waiting`
+//! and `takeover` those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
 //! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide which changes start an attempt, and `decide` the time until the next one.
 //! `sandbox` and `masking` serve plans.
@@ -10,6 +10,7 @@
 mod apply;
 mod build;
 mod changes;
+mod children;
 mod decide;
 mod dependencies;
 mod health;
@@ -34,7 +35,7 @@ mod waiting;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::Mutex,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -65,7 +66,7 @@ use self::{
     triggers::Triggers,
 };
 use super::rules::{
-    IgnoreRules,
+    HealthRules, IgnoreRules,
     ownership::kustomization_of as owner,
     placeable::{self, Before},
 };
@@ -73,7 +74,9 @@ use super::source;
 use crate::{
     artifacts::{git::Git, sources::SourceFiles},
     context::Shared,
-    tenancy::{self, Identity},
+    destination::{Clients, Destination, Place},
+    instances::Parents,
+    tenancy,
 };
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
@@ -90,6 +93,7 @@ pub struct KustomizationController {
     /// In a plan: the namespaces and names of the Kustomizations whose last build has placeholders.
     with_placeholders: Mutex<BTreeSet<(String, String)>>,
 
+    parents: Parents,
     memory: Memory,
     changes: PendingChanges,
     triggers: Triggers,
@@ -100,6 +104,7 @@ pub struct KustomizationController {
 impl KustomizationController {
     pub fn new(hub: Shared, git: Git) -> Self {
         Self {
+            parents: Parents::new(hub.clone(), KUSTOMIZATION),
             hub,
             git,
             live: None,
@@ -117,16 +122,59 @@ impl KustomizationController {
         serde_json::from_value(self.hub.cache.value(&key)?).ok()
     }
 
+    /// Makes an attempt, and reports it.
+    async fn advance(
+        &self,
+        key: &ObjectKey,
+        it: &Kustomization,
+        owner: &Value,
+    ) -> Result<Requeue, Error> {
+        let (started, request) = (Instant::now(), request_id::generate());
+        let to = Destination::open(&self.hub, it.into()).await.for_request(&request);
+        if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
+            return Ok(Some(Clients::NEXT_TRY));
+        }
+        let makes_templates = !to.is_remote();
+        let mut attempt = self.attempt((key, to), it, owner).await?;
+        attempt.details.duration = started.elapsed();
+        attempt.details.changes = self.changes.get(key);
+        attempt.details.commit = self.commit(it, &attempt.revision).await;
+        attempt.origin_revision = self.origin_revision(it, &attempt.revision);
+        let owned = attempt.inventory.as_deref().unwrap_or_else(|| entries(it));
+        // The inventory of this attempt is written in any case, or objects would be forgotten.
+        let warning = self.warning(it, owned).await.unwrap_or_else(|error| {
+            tracing::warn!(target: "kogge_hub::controllers::kustomization", object = %key, %key, error = error.chain(), "could not look up missing rights");
+            None
+        });
+        let before = Before { conditions: &it.status.conditions, inventory: entries(it) };
+        let allow = it.metadata.annotations.get(placeable::ALLOW);
+        let unplaceable = placeable::check(key, owned, &before, allow).filter(|_| makes_templates);
+        let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
+        self.report_attempt(key, it, owner, (&attempt, &request)).await?;
+        self.hub.creations.release(key);
+        if attempt.used_approval {
+            self.remove_approval(key).await?;
+        }
+        let again = requeue_after(&it.spec, &attempt);
+        let is_recovering = self.hub.recovery.is_active();
+        Ok(Some(if is_recovering { again.min(AFTER_RECOVERY) } else { again }))
+    }
+
     async fn attempt(
         &self,
-        me: &ObjectKey,
+        (me, to): (&ObjectKey, Destination),
         kustomization: &Kustomization,
         object: &Value,
-        request: &str,
     ) -> Result<Attempt, Error> {
-        let identity = self.hub.tenants.identity(kustomization);
-        if let Some(message) = self.denied(&identity, kustomization).await? {
+        if let Some(message) = self.denied(&to, kustomization).await? {
             return Ok(Attempt::failed("", reason::ACCESS_DENIED, message));
+        }
+        if let Some(message) = spec::unsupported(&kustomization.spec).refusal() {
+            return Ok(Attempt::failed("", condition::UNSUPPORTED, message));
+        }
+        if let Some(why) = to.unavailable.clone() {
+            let attempt = Attempt::blocked("", why.reason, why.message);
+            return Ok(Attempt { recheck: Some(Clients::NEXT_TRY), ..attempt });
         }
         let rules = match waiting::health_rules(kustomization).await {
             Ok(rules) => rules,
@@ -144,10 +192,7 @@ impl KustomizationController {
             Err(attempt) => return Ok(attempt),
         };
         let is_unchanged = prune::is_unchanged(kustomization, &revision, !self.memory.has(me));
-        let applier = Applier {
-            ignore,
-            ..self.applier(me, kustomization, identity, &revision).for_request(request)
-        };
+        let applier = Applier { ignore, ..self.applier(me, kustomization, to, &revision) };
         let (refused, mut done) = match applier.apply(&rendered).await {
             Ok(done) => (None, done),
             Err((refused, done)) => (Some(refused), done),
@@ -156,22 +201,42 @@ impl KustomizationController {
         if let Some(refused) = refused {
             return Ok(partly(kustomization, &done, failure(&revision, refused)));
         }
-        let pruned = self.plan_prune(&applier, kustomization, &done.entries, is_unchanged).await?;
-        if let Err(error) = self.prune(&applier, &pruned, object, &revision).await {
-            return Ok(partly(
+        let applied = (revision.as_str(), &done);
+        match self.complete(&applier, (kustomization, object), applied, (rules, is_unchanged)).await
+        {
+            // The hub's own errors pass at once, and those of a cluster may last.
+            Err(error) if applier.to.is_remote() => Ok(partly(
                 kustomization,
                 &done,
-                Attempt::failed(&revision, PRUNE_FAILED, error.chain()),
-            ));
+                failure(&revision, Refused::Invalid(error.chain())),
+            )),
+            attempt => attempt,
+        }
+    }
+
+    /// Prunes and checks the health, after all objects of a revision are applied.
+    async fn complete(
+        &self,
+        applier: &Applier<'_>,
+        (kustomization, object): (&Kustomization, &Value),
+        (revision, done): (&str, &Done),
+        (rules, is_unchanged): (Arc<HealthRules>, bool),
+    ) -> Result<Attempt, Error> {
+        let pruned = self.plan_prune(applier, kustomization, &done.entries, is_unchanged).await?;
+        if let Err(error) = self.prune(applier, &pruned, object, revision).await {
+            let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());
+            return Ok(partly(kustomization, done, attempt));
         }
         let attempt = match (pruned.forbidden, pruned.held) {
-            (Some(message), _) => Attempt::failed(&revision, PRUNE_FAILED, message),
-            (None, Some(message)) => Attempt::failed(&revision, condition::PRUNE_HELD, message),
-            (None, None) => self.await_health(me, kustomization, (&revision, &done), rules).await?,
+            (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
+            (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),
+            (None, None) => {
+                self.await_health(applier, kustomization, (revision, done), rules).await?
+            }
         };
         Ok(Attempt {
             inventory: Some(pruned.keep),
-            overlap: done.overlap,
+            overlap: done.overlap.clone(),
             used_approval: pruned.used_approval,
             prunes_later: pruned.waits_for.is_some(),
             details: Details { held: pruned.held_ids, ..Details::default() },
@@ -183,7 +248,7 @@ impl KustomizationController {
         &'a self,
         me: &'a ObjectKey,
         kustomization: &'a Kustomization,
-        identity: Identity,
+        to: Destination,
         revision: &str,
     ) -> Applier<'a> {
         let already_applied: BTreeSet<&str> = if has_applied(kustomization, revision) {
@@ -197,8 +262,7 @@ impl KustomizationController {
             memory: &self.memory,
             changes: &self.changes,
             me,
-            client: self.hub.tenants.client(&identity),
-            identity,
+            to,
             force: kustomization.spec.force,
             ignore: IgnoreRules::default(),
             already_applied,
@@ -318,7 +382,7 @@ impl Controller for KustomizationController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         if !tenancy::is_trust_list(&change.key) {
-            return Vec::new();
+            return self.parents.affected_keys(change);
         }
         self.hub.cache.keys(|(group, kind)| group == GROUP && kind == "Kustomization")
     }
@@ -326,6 +390,9 @@ impl Controller for KustomizationController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         if let Some(wait) = self.triggers.wait(key, &self.git).await {
             return Ok(Some(wait));
+        }
+        if let Some(again) = Box::pin(self.parents.reconcile(key)).await? {
+            return Ok(again);
         }
         let Some(owner) = self.hub.cache.value(key) else {
             locks::lock(&self.waiting).remove(key);
@@ -338,6 +405,9 @@ impl Controller for KustomizationController {
         let Ok(it) = serde_json::from_value::<Kustomization>(owner.clone()) else {
             return Ok(None);
         };
+        let Some(_turn) = self.hub.clients.turn(&Place::of(&owner)) else {
+            return Ok(Some(Clients::NEXT_TURN));
+        };
         if it.metadata.deletion_timestamp.is_some() {
             return self.finish(key, &it, &owner).await;
         }
@@ -349,29 +419,6 @@ impl Controller for KustomizationController {
         {
             self.set_finalizers(key, &owner, |all| all.push(FLUX_FINALIZER.to_owned())).await?;
         }
-        let (started, request) = (Instant::now(), request_id::generate());
-        let mut attempt = self.attempt(key, &it, &owner, &request).await?;
-        attempt.details.duration = started.elapsed();
-        attempt.details.changes = self.changes.get(key);
-        attempt.details.commit = self.commit(&it, &attempt.revision).await;
-        attempt.origin_revision = self.origin_revision(&it, &attempt.revision);
-        let owned = attempt.inventory.as_deref().unwrap_or_else(|| entries(&it));
-        // The inventory of this attempt is written in any case, or objects would be forgotten.
-        let warning = self.warning(&it, owned).await.unwrap_or_else(|error| {
-            tracing::warn!(target: "kogge_hub::controllers::kustomization", object = %key, %key, error = error.chain(), "could not look up missing rights");
-            None
-        });
-        let before = Before { conditions: &it.status.conditions, inventory: entries(&it) };
-        let allow = it.metadata.annotations.get(placeable::ALLOW);
-        let unplaceable = placeable::check(key, owned, &before, allow);
-        let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
-        self.report_attempt(key, &it, &owner, (&attempt, &request)).await?;
-        self.hub.creations.release(key);
-        if attempt.used_approval {
-            self.remove_approval(key).await?;
-        }
-        let again = requeue_after(&it.spec, &attempt);
-        let is_recovering = self.hub.recovery.is_active();
-        Ok(Some(if is_recovering { again.min(AFTER_RECOVERY) } else { again }))
+        self.advance(key, &it, &owner).await
     }
 }

@@ -20,7 +20,11 @@ use super::{
     inventory::{self, entries},
     prune::{self, Elsewhere, Fate, Pruned, deletes_objects, fate, left_git},
 };
-use crate::{rules::ownership::named, tenancy::Identity};
+use crate::{
+    destination::{Clients, Destination, Place},
+    rules::ownership::named,
+    tenancy::Identity,
+};
 
 /// The time between two checks whether the objects are deleted.
 const DELETION_CHECK: Duration = Duration::from_secs(1);
@@ -37,9 +41,10 @@ impl KustomizationController {
         is_unchanged: bool,
     ) -> Result<Pruned, Error> {
         let (departed, me) = (left_git(kustomization, rendered), applier.me);
-        let elsewhere = self.elsewhere(me, kustomization, &departed).await;
+        applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
+        let elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
         let fates = departed.into_iter().map(|entry| {
-            let live = inventory::key(&entry).and_then(|it| self.hub.cache.value(&it));
+            let live = removable(&applier.to, &entry);
             let fate = fate(&entry.id, live.as_ref(), me, &elsewhere);
             (entry, fate)
         });
@@ -94,7 +99,7 @@ impl KustomizationController {
         }
         if deletes_objects(&kustomization.spec)
             && !kustomization.spec.suspend
-            && let Some(again) = self.delete_objects(me, kustomization, object).await?
+            && let Some(again) = self.remove_all(me, kustomization, object).await?
         {
             return Ok(Some(again));
         }
@@ -104,41 +109,62 @@ impl KustomizationController {
 
     /// Deletes all objects of a Kustomization. Returns the time until the next check if it has to
     /// stay.
-    async fn delete_objects(
+    async fn remove_all(
         &self,
         me: &ObjectKey,
         kustomization: &Kustomization,
         object: &Value,
     ) -> Result<Requeue, Error> {
+        let request = kogge_apiserver::request_id::generate();
+        let to = Destination::open(&self.hub, kustomization.into()).await.for_request(&request);
+        if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
+            return Ok(Some(Clients::NEXT_TRY));
+        }
+        let applier = self.applier(me, kustomization, to.clone(), "");
+        let error = match self.delete_objects(&applier, kustomization, (object, &request)).await {
+            Err(error) if to.is_remote() => error,
+            done => return done,
+        };
+        if to.gives_up(&kustomization.metadata, error.is_forbidden()).await {
+            let message = format!("the objects stay on {}: {}", to.place, error.fault);
+            self.report(object, "", vec![(true, PRUNE_FAILED, message)]);
+            return Ok(None);
+        }
+        let attempt = Attempt::failed("", PRUNE_FAILED, error.chain());
+        self.report_attempt(me, kustomization, object, (&attempt, &request)).await?;
+        Ok(Some(Clients::NEXT_TRY))
+    }
+
+    async fn delete_objects(
+        &self,
+        applier: &Applier<'_>,
+        kustomization: &Kustomization,
+        (object, request): (&Value, &str),
+    ) -> Result<Requeue, Error> {
+        let Applier { me, to, .. } = applier;
+        to.load(entries(kustomization).iter().filter_map(inventory::key).collect()).await?;
         // A user deleted this Kustomization, so it does not wait for others that cannot be built.
         let elsewhere = Elsewhere {
             unknown: None,
-            ..self.elsewhere(me, kustomization, entries(kustomization)).await
+            ..self.elsewhere((me, to), kustomization, entries(kustomization)).await
         };
-        let plan = self.last_prune(me, kustomization, &elsewhere);
-        let applier = self.applier(me, kustomization, self.hub.tenants.identity(kustomization), "");
-        let request = kogge_apiserver::request_id::generate();
-        let applier = applier.for_request(&request);
+        let plan = last_prune(applier, kustomization, &elsewhere);
         let missing = applier.cannot_prune(&plan).await?;
-        if self.lost_its_rights(&applier.identity, missing.is_some()) {
+        if !to.is_remote() && self.lost_its_rights(&to.identity, missing.is_some()) {
             if !plan.delete.is_empty() {
-                self.report(
-                    object,
-                    "",
-                    vec![(true, PRUNE_FAILED, orphaned(&applier.identity, &plan))],
-                );
+                self.report(object, "", vec![(true, PRUNE_FAILED, orphaned(&to.identity, &plan))]);
             }
             return Ok(None);
         }
         if let Some(message) = missing {
             let attempt = Attempt::failed("", PRUNE_FAILED, message);
-            self.report_attempt(me, kustomization, object, (&attempt, &request)).await?;
+            self.report_attempt(me, kustomization, object, (&attempt, request)).await?;
             return Ok(Some(RIGHTS_CHECK));
         }
-        self.prune(&applier, &plan, object, &kustomization.status.last_applied_revision).await?;
+        self.prune(applier, &plan, object, &kustomization.status.last_applied_revision).await?;
         let waits = kustomization.spec.deletion_policy.as_deref() == Some("WaitForTermination");
         let is_waiting =
-            waits && self.is_terminating(kustomization, !plan.delete.is_empty(), object);
+            waits && self.is_terminating(to, kustomization, !plan.delete.is_empty(), object);
         Ok(is_waiting.then_some(DELETION_CHECK))
     }
 
@@ -152,32 +178,11 @@ impl KustomizationController {
         !self.hub.tenants.exists(identity) || is_forbidden && is_deleting
     }
 
-    /// Plans the removal of everything that the Kustomization owns. A user deleted it, so even many
-    /// deletions need no approval.
-    fn last_prune(
-        &self,
-        me: &ObjectKey,
-        kustomization: &Kustomization,
-        elsewhere: &Elsewhere,
-    ) -> Pruned {
-        let mut plan = Pruned::default();
-        for entry in entries(kustomization) {
-            let live = inventory::key(entry).and_then(|it| self.hub.cache.value(&it));
-            // An object that is being deleted needs no second deletion.
-            let live = live.filter(|it| !object::is_deleting(it));
-            match fate(&entry.id, live.as_ref(), me, elsewhere) {
-                Fate::Deleted => plan.delete.push(entry.clone()),
-                Fate::HandedOver(other) => plan.hand_over.push((entry.clone(), other)),
-                Fate::Ignored | Fate::Waits(_) => {}
-            }
-        }
-        plan
-    }
-
     /// Whether the Kustomization has to wait: objects are still on the hub or on clusters, and the
     /// timeout has not passed.
     fn is_terminating(
         &self,
+        to: &Destination,
         kustomization: &Kustomization,
         deleted_now: bool,
         object: &Value,
@@ -185,10 +190,10 @@ impl KustomizationController {
         let keys = entries(kustomization).iter().filter_map(inventory::key);
         let remaining: Vec<String> = keys
             .filter_map(|key| {
-                if let Some(live) = self.hub.cache.value(&key) {
+                if let Some(live) = to.value(&key) {
                     return object::is_deleting(&live).then(|| key.to_string());
                 }
-                let clusters = self.hub.fleet.running_on(&key).join(", ");
+                let clusters = to.fleet()?.running_on(&key).join(", ");
                 (!clusters.is_empty()).then(|| format!("{key} on {clusters}"))
             })
             .collect();
@@ -219,11 +224,16 @@ impl Applier<'_> {
         let mut deleted = Vec::new();
         for key in keys {
             self.memory.forget(self.me, &key);
-            let Some(live) = self.hub.cache.value(&key) else { continue };
-            let resource = self.hub.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
+            let Some(live) = self.to.value(&key) else { continue };
+            let resource = self.to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
             let uid = Some(object::uid(&live).to_owned());
             let options = DeleteOptions { uid, ..DeleteOptions::default() };
-            match self.client.delete(&resource, &key.namespace, &key.name, &options).await {
+            match self
+                .to
+                .client_for(&key)
+                .delete(&resource, &key.namespace, &key.name, &options)
+                .await
+            {
                 Err(error) if !error.is_not_found() => return Err(error),
                 _ => deleted.push(key),
             }
@@ -235,11 +245,15 @@ impl Applier<'_> {
     /// Sets the owner labels of an object to another Kustomization, which then applies it.
     pub async fn hand_over(&self, key: &ObjectKey, other: &ObjectKey) -> Result<(), Error> {
         self.memory.forget(self.me, key);
-        let Some(live) = self.hub.cache.value(key) else { return Ok(()) };
+        let Some(live) = self.to.value(key) else { return Ok(()) };
         let api_version = object::text(&live, "/apiVersion");
-        let resource = self.hub.resource(api_version, &key.kind).await?;
+        let resource = self.to.resource(api_version, &key.kind).await?;
+        let name = match &self.to.place {
+            Place::Cluster(_) => other.name.rsplit_once('.').map_or("", |it| it.0),
+            _ => &other.name,
+        };
         let labels = BTreeMap::from([
-            (KUSTOMIZATION_NAME, other.name.as_str()),
+            (KUSTOMIZATION_NAME, name),
             (KUSTOMIZATION_NAMESPACE, other.namespace.as_str()),
         ]);
         let mut patch = json!({"apiVersion": api_version, "kind": key.kind,
@@ -247,11 +261,36 @@ impl Applier<'_> {
         if !key.namespace.is_empty() {
             patch["metadata"]["namespace"] = key.namespace.as_str().into();
         }
-        match self.client.merge_as(&resource, &patch, MANAGER).await {
+        match self.to.client_for(key).merge_as(&resource, &patch, MANAGER).await {
             Err(error) if !error.is_not_found() => Err(error),
             _ => Ok(()),
         }
     }
+}
+
+/// The live object of an entry, unless templates need it too.
+fn removable(to: &Destination, entry: &InventoryEntry) -> Option<Value> {
+    to.value(&inventory::key(entry)?).filter(|it| !to.is_copy(it))
+}
+
+/// Plans the removal of everything that the Kustomization owns. A user deleted it, so even many
+/// deletions need no approval.
+fn last_prune(
+    applier: &Applier<'_>,
+    kustomization: &Kustomization,
+    elsewhere: &Elsewhere,
+) -> Pruned {
+    let mut plan = Pruned::default();
+    for entry in entries(kustomization) {
+        // An object that is being deleted needs no second deletion.
+        let live = removable(&applier.to, entry).filter(|it| !object::is_deleting(it));
+        match fate(&entry.id, live.as_ref(), applier.me, elsewhere) {
+            Fate::Deleted => plan.delete.push(entry.clone()),
+            Fate::HandedOver(other) => plan.hand_over.push((entry.clone(), other)),
+            Fate::Ignored | Fate::Waits(_) => {}
+        }
+    }
+    plan
 }
 
 fn orphaned(identity: &Identity, plan: &Pruned) -> String {

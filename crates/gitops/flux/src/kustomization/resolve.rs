@@ -32,13 +32,20 @@ impl Applier<'_> {
         let (mut items, mut late) = (Vec::new(), Vec::new());
         for it in rendered {
             let key = ObjectKey::of(&it.value);
-            match self.hub.resource(object::text(&it.value, "/apiVersion"), &key.kind).await {
+            match self.to.resource(object::text(&it.value, "/apiVersion"), &key.kind).await {
                 Ok(resource) => items.push(Item::new(it, resource, &self.ignore)),
                 Err(error) if matches!(error.fault, Fault::NoSuchKind { .. }) => {
                     if brought.contains(&(key.group.as_str(), key.kind.as_str())) {
                         late.push(it);
                     } else {
-                        return Err(refused(&place(it), &it.value, &error));
+                        return Err(Refused::Invalid(format!(
+                            "{}: {} does not serve kind {} of {}; {}",
+                            place(it),
+                            self.to.place,
+                            key.kind,
+                            object::text(&it.value, "/apiVersion"),
+                            advice_for_missing(&key.group)
+                        )));
                     }
                 }
                 Err(error) => return Err(refused(&place(it), &it.value, &error)),
@@ -47,7 +54,7 @@ impl Applier<'_> {
         Ok((items, late))
     }
 
-    /// Returns the objects whose kind came with the set, once the hub serves it.
+    /// Returns the objects whose kind came with the set, once the server serves it.
     pub(super) async fn served_now(
         &self,
         late: Vec<&RenderedObject>,
@@ -55,9 +62,12 @@ impl Applier<'_> {
         let mut items = Vec::new();
         for it in late {
             let key = ObjectKey::of(&it.value);
-            let found = self.hub.client.resource_of_kind(&key.group, &key.kind).await;
-            let mut resource = found
-                .map_err(|error| Refused::NotYet(format!("{}: {}", place(it), error.fault)))?;
+            let found = self.to.resource_of(&key).await.map_err(|error| error.fault.to_string());
+            let found = found.and_then(|it| {
+                it.ok_or_else(|| format!("{} does not serve its kind yet", self.to.place))
+            });
+            let mut resource =
+                found.map_err(|why| Refused::NotYet(format!("{}: {why}", place(it))))?;
             let version = object::text(&it.value, "/apiVersion");
             version.rsplit_once('/').map_or(version, |it| it.1).clone_into(&mut resource.version);
             items.push(Item::new(it, resource, &self.ignore));
@@ -67,16 +77,20 @@ impl Applier<'_> {
     }
 }
 
+/// Some groups of Kubernetes have no definition, and the hub lacks them.
+fn advice_for_missing(group: &str) -> &'static str {
+    match group {
+        "resource.k8s.io" | "flowcontrol.apiserver.k8s.io" | "storagemigration.k8s.io" => {
+            "it is built into Kubernetes, so apply it with instances to clusters that have it"
+        }
+        _ => "apply its CustomResourceDefinition first",
+    }
+}
+
 /// Converts an error of the API server. Its text may quote the object, so for an object with secrets
 /// only the reason and the fields are kept.
 pub(super) fn refused(place: &str, object: &Value, error: &Error) -> Refused {
-    let message = match &error.fault {
-        Fault::NoSuchKind { api_version, kind } => format!(
-            "{place}: the hub does not serve kind {kind} of {api_version}; apply its \
-             CustomResourceDefinition first"
-        ),
-        fault => format!("{place}: {}", without_values_of(object, fault.to_string())),
-    };
+    let message = format!("{place}: {}", without_values_of(object, error.fault.to_string()));
     match error.fault {
         Fault::Server(_)
         | Fault::Unreachable(_)

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     context::Context,
+    destination::{Destination, Place, Writer},
     tenancy::{Action, Identity, no_account},
 };
 
@@ -26,17 +27,16 @@ impl KustomizationController {
     /// Returns the reason why the Kustomization may not be built, if there is one.
     pub(super) async fn denied(
         &self,
-        identity: &Identity,
+        to: &Destination,
         kustomization: &Kustomization,
     ) -> Result<Option<String>, Error> {
-        let tenants = &self.hub.tenants;
-        if !tenants.exists(identity) {
-            return Ok(Some(no_account(identity)));
+        if !to.is_remote() && !self.hub.tenants.exists(&to.identity) {
+            return Ok(Some(no_account(&to.identity)));
         }
         if !self.may_use_source(kustomization) {
             return Ok(Some(foreign_source(kustomization)));
         }
-        self.unreadable(identity, kustomization).await
+        self.unreadable(to, kustomization).await
     }
 
     /// The warning for a Kustomization that has the hub's rights only until its namespace is
@@ -48,7 +48,11 @@ impl KustomizationController {
         owned: &[InventoryEntry],
     ) -> Result<Option<String>, Error> {
         let tenants = &self.hub.tenants;
-        let Some(identity) = tenants.identity_after_switch(kustomization) else { return Ok(None) };
+        let identity = tenants.identity_after_switch(kustomization);
+        let Some(identity) = identity.filter(|_| Writer::from(kustomization).place() == Place::Hub)
+        else {
+            return Ok(None);
+        };
         let may_refer_to =
             |to: &str| tenants.allows_reference_after_switch(&kustomization.metadata.namespace, to);
         let mut obstacles = Vec::new();
@@ -79,14 +83,21 @@ impl KustomizationController {
     /// Returns the missing right to read the dependencies and the objects of `spec.healthChecks`.
     async fn unreadable(
         &self,
-        identity: &Identity,
+        to: &Destination,
         kustomization: &Kustomization,
     ) -> Result<Option<String>, Error> {
+        let identity = &to.identity;
         if *identity == Identity::Hub {
             return Ok(None);
         }
-        let keys =
+        let mut keys =
             references(kustomization, |namespace| self.may_refer_to(kustomization, namespace));
+        // A cluster checks the rights to its own objects.
+        let is_checked = |it: &ObjectKey| {
+            (to.is_on_hub(it) || KUSTOMIZATION.matches(it))
+                && !self.may_refer_to(kustomization, &it.namespace)
+        };
+        keys.retain(|it| !to.is_remote() || is_checked(it));
         let read = self.resolve_keys(keys).await?;
         let actions: Vec<Action<'_>> =
             read.iter().map(|(resource, key)| Action::new("get", resource, key)).collect();
@@ -121,7 +132,11 @@ impl KustomizationController {
         departed: &'a [InventoryEntry],
     ) -> Vec<&'a InventoryEntry> {
         let identity = self.hub.tenants.identity(other);
-        if identity == Identity::Hub || from.metadata.namespace == other.metadata.namespace {
+        let is_remote = Writer::from(from).place() != Place::Hub;
+        if identity == Identity::Hub
+            || is_remote
+            || from.metadata.namespace == other.metadata.namespace
+        {
             return departed.iter().collect();
         }
         let live = on_hub(&self.hub, departed.iter().collect()).await;
@@ -162,8 +177,11 @@ fn references(
 }
 
 impl Applier<'_> {
-    /// Refuses a set if the ServiceAccount may not write each of its objects.
+    /// Refuses a set if the ServiceAccount may not write each of its templates.
     pub(super) fn check_rights(&self, items: &[Item]) -> Result<(), Refused> {
+        if self.to.is_remote() {
+            return Ok(());
+        }
         let mut actions = Vec::new();
         // An object that Git itself leaves alone needs no right.
         let is_written = |it: &&Item| treatment(&it.value, None) != Treatment::LeaveAlone;
@@ -172,13 +190,13 @@ impl Applier<'_> {
             let verbs: &[&'static str] = if exists { &["patch"] } else { &["create", "patch"] };
             actions.extend(verbs.iter().map(|verb| Action::new(verb, &item.resource, &item.key)));
         }
-        let missing = self.hub.tenants.missing(&self.identity, &actions);
+        let missing = self.hub.tenants.missing(&self.to.identity, &actions);
         missing.map_or(Ok(()), |message| Err(Refused::Invalid(message)))
     }
 
     /// Returns the missing right to delete objects and to hand others over.
     pub(super) async fn cannot_prune(&self, plan: &Pruned) -> Result<Option<String>, Error> {
-        if self.identity == Identity::Hub {
+        if self.to.identity == Identity::Hub || self.to.is_remote() {
             return Ok(None);
         }
         let deleted = on_hub(self.hub, plan.delete.iter().collect()).await;
@@ -187,7 +205,7 @@ impl Applier<'_> {
         let deletions = deleted.iter().map(|it| it.action("delete"));
         let changes = handed_over.iter().map(|it| it.action("patch"));
         let actions: Vec<Action<'_>> = deletions.chain(changes).collect();
-        Ok(self.hub.tenants.missing(&self.identity, &actions))
+        Ok(self.hub.tenants.missing(&self.to.identity, &actions))
     }
 }
 

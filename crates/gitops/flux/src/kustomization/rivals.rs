@@ -20,8 +20,9 @@ use super::{
 };
 use crate::{
     context::Fleet,
+    destination::Destination,
     rules::{
-        ownership::{conflict, fingerprint, overwrites, release_of, reserve},
+        ownership::{check_on_cluster, conflict, fingerprint, overwrites, release_of, reserve},
         sharers::{self, Change},
     },
 };
@@ -29,6 +30,7 @@ use crate::{
 /// The comparisons of one attempt.
 pub(super) struct Rivals<'a> {
     controller: &'a KustomizationController,
+    to: &'a Destination,
     me: &'a ObjectKey,
     items: &'a [Item],
     /// `None` for a Kustomization that cannot be built.
@@ -40,19 +42,20 @@ pub(super) struct Rivals<'a> {
 impl<'a> Rivals<'a> {
     pub fn new(
         controller: &'a KustomizationController,
+        to: &'a Destination,
         me: &'a ObjectKey,
         items: &'a [Item],
     ) -> Self {
-        Self { controller, me, items, renders: BTreeMap::new(), fleet: None }
+        Self { controller, to, me, items, renders: BTreeMap::new(), fleet: None }
     }
 
     /// Returns the first conflict of the objects that the attempt would write.
     pub async fn check_writes(&mut self, written: &[&Item]) -> Result<(), String> {
-        let KustomizationController { hub, memory, .. } = self.controller;
-        reserve(hub, self.me, written.iter().map(|it| &it.value))?;
+        let (to, memory) = (self.to, &self.controller.memory);
+        reserve(to, self.me, written.iter().map(|it| &it.value))?;
         let mut changes = Vec::new();
         for item in written {
-            let Some(live) = hub.cache.value(&item.key) else { continue };
+            let Some(live) = to.value(&item.key) else { continue };
             let merges =
                 matches!(treatment(&item.value, None), Treatment::Apply { merge: true, .. });
             let mut others = memory.sharers(&item.key);
@@ -68,22 +71,25 @@ impl<'a> Rivals<'a> {
             others.remove(self.me);
             for other in others {
                 if self.differs(item, &live, &other).await {
-                    return Err(conflict(&item.key, self.me, &other));
+                    return Err(conflict(to, &item.key, [self.me, &other]));
                 }
             }
         }
-        sharers::check(hub, self.me, &changes, |it| !self.is_leaving(it))
+        if to.is_remote() {
+            return check_on_cluster(to, self.me, written.iter().map(|it| &it.value));
+        }
+        sharers::check(to, self.me, &changes, |it| !self.is_leaving(it))
     }
 
     /// Returns the first conflict of the objects that stay with other Kustomizations, as an earlier
     /// release may have left them. The equal ones are recorded as shared.
     pub async fn check_left(&mut self, left: &[&Item]) -> Option<String> {
-        let (KustomizationController { hub, memory, .. }, mut found) = (self.controller, None);
+        let (to, memory, mut found) = (self.to, &self.controller.memory, None);
         for item in left {
-            let Some(live) = hub.cache.value(&item.key) else { continue };
+            let Some(live) = to.value(&item.key) else { continue };
             let Some(other) = owner(&live).filter(|it| it != self.me) else { continue };
             if self.differs(item, &live, &other).await {
-                found.get_or_insert_with(|| conflict(&item.key, self.me, &other));
+                found.get_or_insert_with(|| conflict(to, &item.key, [self.me, &other]));
             } else {
                 memory.share(self.me, &item.key);
             }
@@ -93,7 +99,7 @@ impl<'a> Rivals<'a> {
 
     /// Whether `other` still has the object, with other content or for other clusters.
     async fn differs(&mut self, item: &Item, live: &Value, other: &ObjectKey) -> bool {
-        if self.is_leaving(other) {
+        if self.is_leaving(other) || !self.to.has_owner(other) {
             return false;
         }
         let controller = self.controller;
@@ -106,10 +112,8 @@ impl<'a> Rivals<'a> {
         // The placement of a Namespace does not count, and most shared objects are Namespaces.
         let (present, items) = (&*controller.hub.fleet, self.items);
         let later = || present.with_policies(&items.iter().map(|it| &it.value).collect::<Vec<_>>());
-        let fleet = match item.key.kind.as_str() {
-            "Namespace" => present,
-            _ => &**self.fleet.get_or_insert_with(later),
-        };
+        let is_placed = !self.to.is_remote() && !item.key.is_namespace();
+        let fleet = if is_placed { Some(&**self.fleet.get_or_insert_with(later)) } else { None };
         let hash = |it: &Value| fingerprint(it, fleet);
         manifest(rendered, item).is_some_and(|theirs| {
             treatment(&theirs, Some(&Value::Null)) != Treatment::LeaveAlone

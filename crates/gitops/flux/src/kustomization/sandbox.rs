@@ -11,6 +11,10 @@ use kogge_client::Error;
 use kogge_model::{ObjectKey, object};
 
 use super::{GROUP, KustomizationController, decide::Outcome, source_of};
+use crate::{
+    destination::{Destination, Place},
+    instances::is_parent,
+};
 
 /// The reason why a Kustomization would not apply or prune everything.
 pub enum Obstacle {
@@ -57,6 +61,10 @@ impl KustomizationController {
     pub async fn apply_once(&self, key: &ObjectKey) -> Option<Obstacle> {
         let (mut it, object) = (self.find(&key.namespace, &key.name)?, self.hub.cache.value(key)?);
         let failed = |error: Error| Obstacle::Fails(error.chain());
+        if Place::of(&object) != Place::Hub || is_parent(&self.hub, &object) {
+            let message = "not planned: it applies its objects to clusters, and makes no templates";
+            return Some(Obstacle::Waits(message.to_owned()));
+        }
         if it.metadata.deletion_timestamp.is_some() {
             return self.finish(key, &it, &object).await.err().map(failed);
         }
@@ -73,7 +81,8 @@ impl KustomizationController {
         }
         skip_waits(&mut it);
         self.record_placeholders(&it, &[]);
-        let attempt = self.attempt(key, &it, &object, "plan").await;
+        let to = Destination::open(&self.hub, (&it).into()).await.for_request("plan");
+        let attempt = self.attempt((key, to), &it, &object).await;
         match attempt.map_or_else(|error| Some(failed(error)), |it| obstacle(it.outcome))? {
             Obstacle::Fails(why) if self.has_placeholders(&it) => Some(Obstacle::Waits(format!(
                 "not planned, possibly since placeholders stand for its secrets: {why}"

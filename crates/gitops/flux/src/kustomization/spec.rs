@@ -1,10 +1,10 @@
 //! Reads a Kustomization's spec: the options for the renderer, and fields that kogge does not
 //! support.
 
-use kogge_api::flux::{Kustomization, KustomizationSpec};
+use kogge_api::flux::{Instance, Kustomization, KustomizationSpec};
 use kogge_engine::cache::Cache;
 use kogge_git::{BuildError, Options};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, well_known::KUSTOMIZATION_NAME};
 use serde_json::json;
 
 use crate::source::Unsupported;
@@ -31,5 +31,10 @@ pub(super) fn render_options(
 ) -> Result<Options, BuildError> {
     let namespace = &kustomization.metadata.namespace;
     let lookup = |kind: &str, name: &str| cache.value(&ObjectKey::new("", kind, namespace, name));
-    Ok(Options { marks_secrets: true, ..Options::of(kustomization, &lookup)? })
+    let mut options = Options::of(kustomization, &lookup)?;
+    options.labels.insert(
+        KUSTOMIZATION_NAME.to_owned(),
+        Instance::plain_name(&kustomization.metadata).to_owned(),
+    );
+    Ok(Options { marks_secrets: true, ..options })
 }

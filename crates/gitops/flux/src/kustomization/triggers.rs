@@ -11,6 +11,7 @@ use std::{
 };
 
 use kogge_api::{
+    ObjectMeta,
     flux::{Kustomization, KustomizationSpec},
     kind::KUSTOMIZATION,
 };
@@ -29,6 +30,7 @@ use super::{
 };
 use crate::{
     artifacts::{git::Git, sources::SourceFiles},
+    destination::inputs,
     source,
 };
 
@@ -125,19 +127,20 @@ impl State {
         /// Skips the status, which is most of the object.
         #[derive(Deserialize)]
         struct WithoutStatus {
+            metadata: ObjectMeta,
             spec: KustomizationSpec,
         }
         let read = object.and_then(|it| serde_json::from_slice(&it.bytes).ok());
-        let Some(WithoutStatus { spec }) = read else {
+        let Some(WithoutStatus { metadata, spec }) = read else {
             self.references.set(key, Vec::new());
             self.awaited.set(key, Vec::new());
             self.paths.remove(key);
             return;
         };
-        let mut it = Kustomization { spec, ..Kustomization::default() };
-        it.metadata.namespace.clone_from(&key.namespace);
+        let it = Kustomization { metadata, spec, ..Kustomization::default() };
+        let inputs = spec::inputs(&it).into_iter().map(|key| inputs::on_hub(&it.metadata, &key));
         let dependencies = it.spec.depends_on.iter().map(|on| dependencies::key(&it, on));
-        let references = dependencies.chain([source_of(&it)]).chain(spec::inputs(&it));
+        let references = dependencies.chain([source_of(&it)]).chain(inputs);
         self.references.set(key, references.collect());
         self.paths.insert(key.clone(), it.spec.path);
     }

@@ -11,15 +11,20 @@ use tokio::time::Instant;
 
 use super::{
     KustomizationController,
-    apply::Done,
+    apply::{Applier, Done},
     decide::{Attempt, Outcome, timeout},
     dependencies::{self, Unmet},
     health::{self, Health},
 };
-use crate::rules::{HealthRules, Observed};
+use crate::{
+    destination::Destination,
+    rules::{HealthRules, Observed},
+};
 
 /// Health can also change with time alone, such as that of a pod that cannot be scheduled.
 const RECHECK: Duration = Duration::from_secs(10);
+/// The first wait before the objects on a cluster are read again. Later ones are longer.
+const POLL: Duration = Duration::from_secs(1);
 /// The longest time for the CEL rules of all objects of one Kustomization.
 const RULES_TIME: Duration = Duration::from_secs(5);
 
@@ -51,11 +56,12 @@ impl KustomizationController {
     /// Checks the objects that have to be healthy.
     pub(super) async fn await_health(
         &self,
-        me: &ObjectKey,
+        applier: &Applier<'_>,
         kustomization: &Kustomization,
         (revision, done): (&str, &Done),
         rules: Arc<HealthRules>,
     ) -> Result<Attempt, Error> {
+        let (me, to) = (applier.me, &applier.to);
         if self.hub.recovery.is_active() {
             // Statuses do not change until the recovery ends, and the recovery waits for this
             // Kustomization.
@@ -64,13 +70,13 @@ impl KustomizationController {
         let keys = if kustomization.spec.wait {
             done.keys.clone()
         } else {
-            self.listed(kustomization).await?
+            listed(to, kustomization).await?
         };
         if !keys.is_empty() {
             // The cache may still have the objects as they were before the apply, and healthy.
             self.hub.revisions.reached_revision(done.written).await;
         }
-        let found = self.assess(me, keys, rules).await?;
+        let found = self.assess((me, to), keys, rules).await?;
         let mut waiting = locks::lock(&self.waiting);
         let (has_failed, message) = match found {
             Health::NotChecked | Health::Healthy => {
@@ -92,28 +98,15 @@ impl KustomizationController {
         if has_failed || remaining.is_zero() {
             return Ok(Attempt::failed(revision, reason::HEALTH_CHECK_FAILED, message));
         }
-        let recheck = Some(remaining.min(RECHECK));
+        let pause =
+            if to.is_remote() { (since.1.elapsed() / 8).clamp(POLL, RECHECK) } else { RECHECK };
+        let recheck = Some(remaining.min(pause));
         Ok(Attempt { recheck, ..Attempt::of(revision, Outcome::Waiting(message)) })
-    }
-
-    /// The objects of `spec.healthChecks`, without a namespace if their kind has none.
-    async fn listed(&self, kustomization: &Kustomization) -> Result<Vec<ObjectKey>, Error> {
-        let mut keys = health::listed(kustomization);
-        for key in &mut keys {
-            match self.hub.client.resource_of_kind(&key.group, &key.kind).await {
-                Ok(resource) if !resource.namespaced => key.namespace.clear(),
-                Err(error) if !matches!(error.fault, Fault::NoSuchKind { .. }) => {
-                    return Err(error);
-                }
-                _ => {}
-            }
-        }
-        Ok(keys)
     }
 
     async fn assess(
         &self,
-        me: &ObjectKey,
+        (me, to): (&ObjectKey, &Destination),
         mut keys: Vec<ObjectKey>,
         rules: Arc<HealthRules>,
     ) -> Result<Health, Error> {
@@ -122,24 +115,37 @@ impl KustomizationController {
         if keys.is_empty() {
             return Ok(Health::NotChecked);
         }
-        self.triggers.await_health(me, &keys);
-        let (hub, started) = (self.hub.clone(), Instant::now());
+        let on_hub: Vec<ObjectKey> = keys.iter().filter(|it| to.is_on_hub(it)).cloned().collect();
+        self.triggers.await_health(me, &on_hub);
+        let (hub, to, started) = (self.hub.clone(), to.clone(), Instant::now());
         let fleet = hub.fleet.health_rules();
         let of = move |key: &ObjectKey| {
             if !rules.covers(key) && is_custom(key) {
-                let seen = Observed::of(&hub, key);
+                let seen = Observed::of(&to, key);
                 return health::of_custom(key, seen.as_ref(), &fleet, (hub.now)());
             }
             if !rules.covers(key) {
-                return health::of(key, hub.cache.value(key).as_ref(), (hub.now)());
+                return health::of(key, to.value(key).as_ref(), (hub.now)());
             }
             if RULES_TIME < started.elapsed() {
                 return Health::InProgress("spec.healthCheckExprs takes too long".to_owned());
             }
-            health::by_rule(key, Observed::of(&hub, key).and_then(|it| rules.assess(&it)))
+            health::by_rule(key, Observed::of(&to, key).and_then(|it| rules.assess(&it)))
         };
         blocking(move || health::combine(keys.iter().map(of))).await
     }
+}
+
+/// Loads the objects of `spec.healthChecks`. Their keys have no namespace if their kind has none.
+async fn listed(to: &Destination, kustomization: &Kustomization) -> Result<Vec<ObjectKey>, Error> {
+    let mut keys = health::listed(kustomization);
+    for key in &mut keys {
+        if to.resource_of(key).await?.is_some_and(|it| !it.namespaced) {
+            key.namespace.clear();
+        }
+    }
+    to.load(keys.clone()).await?;
+    Ok(keys)
 }
 
 /// Compiles `spec.healthCheckExprs`.

@@ -5,12 +5,14 @@
 use std::{sync::Arc, time::Duration};
 
 use http::StatusCode;
+use jiff::Timestamp;
 use kogge_api::{
     Condition, LocalReference, condition,
     flux::{Alert, Provider},
 };
 use kogge_engine::{events::Event, runner::Handle};
 use kogge_fetch::{Client, Options, Proxy, Retry, SecretData, Tls};
+use kogge_git::GitHubApp;
 use kogge_model::{ObjectKey, duration};
 use kogge_notify::provider::{Destination, Notification, Request, Service};
 use tokio::time::Instant;
@@ -129,8 +131,8 @@ impl Sender {
     async fn try_once(&self, provider: Provider, delivery: Arc<Delivery>) -> Result<(), Failure> {
         let permits = self.outbox.permits(&provider.metadata.namespace);
         let _permit = permits.acquire().await;
-        let connection = Connection::of(&self.hub, provider)?;
-        let sent = tokio::task::spawn_blocking(move || connection.send(&delivery)).await;
+        let (connection, now) = (Connection::of(&self.hub, provider)?, (self.hub.now)());
+        let sent = tokio::task::spawn_blocking(move || connection.send(&delivery, now)).await;
         sent.map_err(|it| it.to_string())?
     }
 
@@ -156,6 +158,7 @@ pub(super) fn service(hub: &Context, provider: &ObjectKey) -> Option<Service> {
 pub(super) struct Connection {
     destination: Destination,
     client: Client,
+    app: Option<GitHubApp>,
 }
 
 impl Connection {
@@ -178,11 +181,21 @@ impl Connection {
             ..Options::new(hub.tenants.access(namespace))
         };
         let client = Client::new(&options).map_err(|it| it.reason())?;
-        Ok(Self { destination: Destination::new(provider, &fields)?, client })
+        let destination = Destination::new(provider, &fields)?;
+        let app =
+            if destination.lacks_token() { GitHubApp::from_secret(&fields) } else { Ok(None) };
+        Ok(Self { destination, client, app: app.map_err(|it| it.reason())? })
     }
 
     /// Blocks.
-    fn send(&self, delivery: &Delivery) -> Result<(), Failure> {
+    fn send(mut self, delivery: &Delivery, now: Timestamp) -> Result<(), Failure> {
+        if let Some(app) = &self.app {
+            let token = app.token(&self.client, now).map_err(|error| Failure {
+                message: format!("the GitHub App got no token: {}", error.reason()),
+                retry: Some(error.retry()).filter(|it| *it != Retry::Late),
+            })?;
+            self.destination.set_token(token);
+        }
         let alert = &delivery.filter.alert;
         match self.destination.notification(&delivery.event.for_alert(&alert.spec), alert)? {
             Notification::Message(request) => {
@@ -211,6 +224,9 @@ impl Connection {
         if status.is_success() {
             // The notification has arrived, also if the response ends early.
             return Ok(response.bytes(LARGEST_RESPONSE).unwrap_or_default());
+        }
+        if let Some(app) = self.app.as_ref().filter(|_| status == StatusCode::UNAUTHORIZED) {
+            app.forget_token();
         }
         // GitLab answers 409 while it updates another status of the commit.
         let may_pass = status.is_server_error() || status == StatusCode::CONFLICT;

@@ -12,9 +12,9 @@ use kogge_release::{
 use kogge_sync::health::State;
 use serde_json::Value;
 
-use super::{ReleaseController, Stop, Subject, chart::Origin, inputs::Inputs, objects};
+use super::{ReleaseController, Stop, Subject, chart::Origin, inputs::Inputs, objects, rivals};
 use crate::{
-    context::Shared,
+    destination::Destination,
     rules::{HealthRules, Observed},
 };
 
@@ -61,7 +61,7 @@ impl ReleaseController {
     async fn unlock(&self, subject: &Subject) -> Result<(), kogge_client::Error> {
         let Some(secret) = Storage::unlocked(&self.secrets(subject).await?) else { return Ok(()) };
         let secret = objects::typed(secret, &Resource::secrets());
-        subject.client.update(&Resource::secrets(), &secret).await.map(drop)
+        subject.to.client.update(&Resource::secrets(), &secret).await.map(drop)
     }
 
     async fn start_helm(
@@ -80,7 +80,7 @@ impl ReleaseController {
         tracing::info!(target: "kogge_hub::controllers::release::act", object = %subject.key, request = &*request, "queued a run of helm");
         let is_uninstall = matches!(done.action, Action::Uninstall | Action::UninstallFailed);
         let (is_shared, keeps_objects) =
-            self.shared(subject, storage.latest.as_ref(), is_uninstall);
+            rivals::shared(subject, storage.latest.as_ref().filter(|_| is_uninstall)).await;
         let mut release = subject.it.clone();
         // Helm would wait for the end of the objects that stay.
         release.spec.uninstall.disable_wait |= keeps_objects;
@@ -93,14 +93,14 @@ impl ReleaseController {
             was_applied_on_server: self.was_applied_on_server(subject, done.action, storage).await,
             is_recovering: self.hub.recovery.is_active(),
             access: self.hub.tenants.access(&subject.key.namespace),
-            client: subject.client.for_request(Some(&request)),
-            judge: self.judge(health),
-            guard: self.guard(subject),
+            client: subject.to.client.for_request(Some(&request)),
+            judge: judge(subject.to.clone(), health),
+            guard: rivals::guard(subject),
         };
-        let hub = self.hub.clone();
-        self.runs.start(&subject.key, &subject.it, done, move |rendering| async move {
+        let (to, place) = (subject.to.clone(), self.hub.clients.runs(&subject.to.place));
+        self.runs.start((&subject.key, place), &subject.it, done, move |rendering| async move {
             let run = async {
-                let job = prepare(&hub, job, origin).await?;
+                let job = prepare(&to, job, origin).await?;
                 helm::run(&program, &job, || drop(rendering)).await
             };
             run.await.map_err(|error| helm::shortened(&secrets.hide(&error)))
@@ -133,26 +133,25 @@ impl ReleaseController {
         secrets.retain(|it| object::label(it, "version") == Some(&version.to_string()));
         Ok(Storage::of(&secrets).ok().and_then(|it| it.latest))
     }
+}
 
-    /// Applies `healthCheckExprs` to an object and its copies on the clusters.
-    fn judge(&self, rules: HealthRules) -> Judge {
-        let hub = self.hub.clone();
-        Arc::new(move |live: &Value| {
-            let key = Some(ObjectKey::of(live)).filter(|it| rules.covers(it))?;
-            // The cache may be behind the watch.
-            let copies = Observed::of(&hub, &key).map(|it| it.copies).unwrap_or_default();
-            let health = rules.assess(&Observed { template: live.clone(), copies })?;
-            Some(match health.state {
-                State::Current => Readiness::Ready,
-                State::Failed => Readiness::Failed(health.message),
-                _ => Readiness::InProgress(health.message),
-            })
+/// Applies `healthCheckExprs` to an object and its copies on the clusters.
+fn judge(to: Destination, rules: HealthRules) -> Judge {
+    Arc::new(move |live: &Value| {
+        let key = Some(ObjectKey::of(live)).filter(|it| rules.covers(it))?;
+        // The cache may be behind the watch.
+        let copies = Observed::of(&to, &key).map(|it| it.copies).unwrap_or_default();
+        let health = rules.assess(&Observed { template: live.clone(), copies })?;
+        Some(match health.state {
+            State::Current => Readiness::Ready,
+            State::Failed => Readiness::Failed(health.message),
+            _ => Readiness::InProgress(health.message),
         })
-    }
+    })
 }
 
 /// Adds the chart to an install or an upgrade, and applies its CustomResourceDefinitions.
-async fn prepare(hub: &Shared, mut job: Job, origin: Option<Origin>) -> Result<Job, String> {
+async fn prepare(to: &Destination, mut job: Job, origin: Option<Origin>) -> Result<Job, String> {
     let (options, origin) = match (job.action, origin) {
         (Action::Install, Some(origin)) => (&job.release.spec.install, origin),
         (Action::Upgrade, Some(origin)) => (&job.release.spec.upgrade, origin),
@@ -168,7 +167,7 @@ async fn prepare(hub: &Shared, mut job: Job, origin: Option<Origin>) -> Result<J
         (job, found)
     });
     let (job, found) = search.await.map_err(|it| it.to_string())?;
-    let applied = objects::apply_definitions(hub, &job.client, found?, policy).await;
+    let applied = objects::apply_definitions(to, &job.client, found?, policy).await;
     applied.map_err(|it| format!("failed to apply CustomResourceDefinitions: {}", it.chain()))?;
     Ok(job)
 }

@@ -1,21 +1,26 @@
-//! The chart of a HelmRelease: its own HelmChart, another one, or an OCIRepository.
+//! The chart of a HelmRelease: its own HelmChart, another one, an OCIRepository or an
+//! ExternalArtifact.
 
 use std::fmt::Display;
 
 use kogge_api::{
     condition, find_condition,
-    flux::{Artifact, HelmChart, HelmRelease},
+    flux::{Artifact, ChartTemplate, HelmChart, HelmRelease, Instance},
     reason,
 };
 use kogge_charts::Chart;
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_model::{ObjectKey, chain, object};
 use kogge_release::{ChartVersion, Obstacle, origin, origin_labels};
+use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 use super::{ReleaseController, Stop, key_of};
 use crate::{
-    artifacts::{git::Git, sources::SourceFiles},
+    artifacts::{
+        git::Git,
+        sources::{SourceFiles, is_verified},
+    },
     charts::Charts,
     source,
 };
@@ -59,21 +64,36 @@ async fn with_chart<T: Send + 'static>(
     task.await.map_err(|it| it.to_string())?
 }
 
-/// The HelmChart or OCIRepository with the chart.
+/// The source with the chart. Instances with the same chart share one HelmChart.
 pub(super) fn source_of(release: &HelmRelease) -> Option<ObjectKey> {
     let (home, name) = (&release.metadata.namespace, &release.metadata.name);
     if let Some(template) = &release.spec.chart {
         let namespace = template.spec.source_ref.namespace.as_ref().unwrap_or(home);
-        return Some(ObjectKey::new(
-            source::GROUP,
-            HELM_CHART,
-            namespace,
-            &format!("{home}-{name}"),
-        ));
+        let name = match Instance::of_metadata(&release.metadata) {
+            Some(instance) => {
+                let content = json!([template.metadata, chart_spec(release, template)]);
+                format!(
+                    "{home}-{}-{}",
+                    instance.name,
+                    &canonical::hash(&canonical::bytes(&content))[..10]
+                )
+            }
+            None => format!("{home}-{name}"),
+        };
+        return Some(ObjectKey::new(source::GROUP, HELM_CHART, namespace, &name));
     }
     let reference = release.spec.chart_ref.as_ref()?;
     let namespace = reference.namespace.as_ref().unwrap_or(home);
     Some(ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name))
+}
+
+/// An ExternalArtifact may have the revision of a HelmChart, which has no digest.
+fn version_of(chart: &Chart, revision: &str) -> Result<ChartVersion, String> {
+    if revision.contains(':') {
+        return ChartVersion::of_artifact(chart.name(), chart.version(), revision);
+    }
+    let (name, version) = (chart.name().to_owned(), chart.version().to_owned());
+    Ok(ChartVersion { name, version, oci_digest: String::new() })
 }
 
 fn path(key: &ObjectKey) -> String {
@@ -150,18 +170,29 @@ impl ReleaseController {
         let Some((namespace, name)) = release.status.helm_chart.split_once('/') else {
             return Ok(());
         };
-        let live =
-            self.hub.cache.value(&ObjectKey::new(source::GROUP, HELM_CHART, namespace, name));
-        let is_own = |live: &Value| {
-            origin(live) == Some((&release.metadata.namespace, &release.metadata.name))
+        let key = ObjectKey::new(source::GROUP, HELM_CHART, namespace, name);
+        let live = self.hub.cache.value(&key).filter(|it| origin(it) == Some(label_names(release)));
+        let Some(live) = live.filter(|_| !self.is_used_by_sibling(release, &key)) else {
+            return Ok(());
         };
-        let Some(live) = live.filter(is_own) else { return Ok(()) };
         let resource = self.hub.resource(source::API_VERSION, HELM_CHART).await?;
         let options = DeleteOptions { uid: Some(object::uid(&live).into()), ..Default::default() };
         match self.hub.client.delete(&resource, namespace, name, &options).await {
             Err(error) if error.is_not_found() => Ok(()),
             other => other,
         }
+    }
+
+    /// Whether another instance of the same name has this HelmChart.
+    fn is_used_by_sibling(&self, release: &HelmRelease, chart: &ObjectKey) -> bool {
+        let Some(instance) = Instance::of_metadata(&release.metadata) else { return false };
+        let prefix = key_of(&release.metadata.namespace, &Instance::name_on_hub(instance.name, ""));
+        let siblings = self.hub.cache.with_prefix(&prefix, |it| it != release.metadata.name);
+        let mut siblings =
+            siblings.iter().filter_map(kogge_engine::cache::Object::read::<HelmRelease>);
+        siblings.any(|it| {
+            it.metadata.deletion_timestamp.is_none() && source_of(&it).as_ref() == Some(chart)
+        })
     }
 
     pub(super) async fn chart(
@@ -175,8 +206,12 @@ impl ReleaseController {
         let waits = |why: String| {
             Obstacle::new(reason::SOURCE_NOT_READY, format!("{name} is not ready: {why}"))
         };
-        if let Some(why) = not_ready(&source) {
+        // An ExternalArtifact has no observedGeneration, and is ready with its artifact.
+        if let Some(why) = not_ready(&source).filter(|_| key.kind != "ExternalArtifact") {
             return Err(waits(why));
+        }
+        if !is_verified(&key.kind, &source) {
+            return Err(waits("it has no artifact with a verified signature".to_owned()));
         }
         if key.kind == HELM_CHART {
             let status = serde_json::from_value::<HelmChart>(source).unwrap_or_default().status;
@@ -197,8 +232,7 @@ impl ReleaseController {
         }
         let snapshot = SourceFiles::read(&key, &source).map_err(|it| waits(it.to_string()))?;
         let revision = snapshot.artifact.revision.clone();
-        let version =
-            move |it: Chart| ChartVersion::of_artifact(it.name(), it.version(), &revision);
+        let version = move |it: Chart| version_of(&it, &revision);
         let chart = with_chart(self.git.clone(), snapshot.clone(), version).await;
         let chart = chart.map_err(unloadable)?;
         let chart = chart.map_err(|why| Obstacle::new("ChartMutateError", why))?;
@@ -222,7 +256,7 @@ impl ReleaseController {
     fn check_owner(&self, release: &HelmRelease, key: &ObjectKey) -> Result<(), Obstacle> {
         let live = self.hub.cache.value(key).unwrap_or_default();
         let is_other = |owner: &(&str, &str)| {
-            *owner != (&release.metadata.namespace, &release.metadata.name)
+            *owner != label_names(release)
                 && self.hub.cache.get(&key_of(owner.0, owner.1)).is_some()
         };
         let Some((namespace, name)) = origin(&live).filter(is_other) else { return Ok(()) };
@@ -233,15 +267,26 @@ impl ReleaseController {
     }
 }
 
+/// The namespace and the name in the labels of a release's HelmChart.
+fn label_names(release: &HelmRelease) -> (&str, &str) {
+    (&release.metadata.namespace, Instance::plain_name(&release.metadata))
+}
+
 /// The HelmChart of `spec.chart`.
 fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
-    let template = release.spec.chart.clone()?;
-    let (mut metadata, mut spec, source) =
-        (template.metadata, template.spec.rest, template.spec.source_ref);
+    let template = release.spec.chart.as_ref()?;
+    let mut metadata = template.metadata.clone();
     metadata.labels.extend(origin_labels(release));
+    Some(
+        json!({"apiVersion": source::API_VERSION, "kind": HELM_CHART, "spec": chart_spec(release, template),
+        "metadata": {"name": key.name, "namespace": key.namespace,
+            "labels": metadata.labels, "annotations": metadata.annotations}}),
+    )
+}
+
+fn chart_spec(release: &HelmRelease, template: &ChartTemplate) -> Value {
+    let (mut spec, source) = (template.spec.rest.clone(), &template.spec.source_ref);
     spec.insert("sourceRef".into(), json!({"kind": source.kind, "name": source.name}));
     spec.entry("interval").or_insert_with(|| release.spec.interval.clone().into());
-    Some(json!({"apiVersion": source::API_VERSION, "kind": HELM_CHART, "spec": spec,
-        "metadata": {"name": key.name, "namespace": key.namespace,
-            "labels": metadata.labels, "annotations": metadata.annotations}}))
+    spec.into()
 }

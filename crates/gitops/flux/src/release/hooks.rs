@@ -107,7 +107,7 @@ impl ReleaseController {
 
     async fn clusters_of(&self, subject: &Subject, stored: &Stored) -> Names {
         let mut names = Names::new();
-        for entry in self.inventory(&subject.it, stored).await.entries {
+        for entry in self.inventory(subject, stored).await.entries {
             let Some(id) = Id::parse(&entry.id) else { continue };
             let key = ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name);
             let binding = self.hub.cache.binding(&key).unwrap_or_default();

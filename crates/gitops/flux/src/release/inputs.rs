@@ -2,7 +2,7 @@
 
 use kogge_api::{
     Condition, condition, find_condition,
-    flux::{Dependency, HelmRelease},
+    flux::{Dependency, HelmRelease, ValuesReference},
     kind::HELM_RELEASE,
     reason,
 };
@@ -16,9 +16,10 @@ use serde_json::Value;
 
 use super::{KIND, ReleaseController, Stop, Subject, chart::Origin, key_of};
 use crate::{
+    destination,
     rules::{HealthRules, IgnoreRules},
     source::Unsupported,
-    tenancy::{self, Action, Identity},
+    tenancy::{self, Action},
 };
 
 pub(super) struct Inputs {
@@ -50,7 +51,7 @@ impl ReleaseController {
         let ignored =
             IgnoreRules::compile(spec.drift_detection.ignore.clone(), "spec.driftDetection.ignore");
         let ignored = ignored.map_err(|why| super::state_error(&why))?;
-        self.check_rights(&subject.it)?;
+        self.check_access(subject)?;
         // The chart is fetched while the release waits for its dependencies.
         self.apply_chart(&mut subject.it).await?;
         for (key, dependency) in dependencies(&subject.it) {
@@ -58,28 +59,36 @@ impl ReleaseController {
         }
         let it = &subject.it;
         let (chart, origin) = self.chart(it).await?;
-        let namespace = &it.metadata.namespace;
-        let composed = values::compose(it, |it| {
-            self.hub.cache.value(&ObjectKey::new("", &it.kind, namespace, &it.name))
-        });
+        let key = |from: &ValuesReference| {
+            ObjectKey::new("", &from.kind, &it.metadata.namespace, &from.name)
+        };
+        let (keys, account) = (
+            it.spec.values_from.iter().map(key).collect(),
+            it.spec.service_account_name.as_deref(),
+        );
+        let found = destination::inputs::read(&self.hub, &it.metadata, account, keys).await;
+        let composed = found.and_then(|found| values::compose(it, |from| found.value(&key(from))));
         let Composed { values, secrets } =
             composed.map_err(|it| Obstacle::new("ValuesError", it))?;
         Ok(Inputs { wanted: Wanted::new(it, chart, values), origin, secrets, health, ignored })
     }
 
-    pub(super) fn identity(&self, release: &HelmRelease) -> Identity {
-        let given = release.spec.service_account_name.as_deref();
-        self.hub.tenants.identity_in(&release.metadata.namespace, given)
-    }
-
-    /// Checks that the ServiceAccount can read Helm's Secrets. Helm reports other missing rights.
-    pub(super) fn check_rights(&self, release: &HelmRelease) -> Result<(), Obstacle> {
-        let (identity, tenants) = (self.identity(release), &self.hub.tenants);
+    /// Checks that the ServiceAccount can read Helm's Secrets. Helm reports other missing rights,
+    /// and a cluster checks them itself.
+    pub(super) fn check_access(&self, subject: &Subject) -> Result<(), Obstacle> {
+        let (Subject { it: release, to, .. }, tenants) = (subject, &self.hub.tenants);
+        if to.is_remote() {
+            return to
+                .unavailable
+                .clone()
+                .map_or(Ok(()), |it| Err(Obstacle::new(it.reason, it.message)));
+        }
+        let identity = &to.identity;
         let (resource, storage) = (Resource::secrets(), Target::present(release).storage);
         let list = Action { verb: "list", resource: &resource, namespace: &storage, name: "" };
-        let message = if !tenants.exists(&identity) {
-            tenancy::no_account(&identity)
-        } else if let Some(missing) = tenants.missing(&identity, &[list]) {
+        let message = if !tenants.exists(identity) {
+            tenancy::no_account(identity)
+        } else if let Some(missing) = tenants.missing(identity, &[list]) {
             format!("Helm stores its releases in Secrets, but {missing}")
         } else {
             return Ok(());
@@ -89,13 +98,14 @@ impl ReleaseController {
 
     /// Whether the rights for an uninstall are gone for good. The deletion of a namespace removes
     /// its RoleBindings, and must not wait forever for its HelmReleases.
-    pub(super) fn is_orphaned(&self, release: &HelmRelease) -> bool {
+    pub(super) fn is_orphaned(&self, subject: &Subject) -> bool {
+        let release = &subject.it;
         let is_going = |name: &str| {
             let namespace = self.hub.cache.value(&ObjectKey::new("", "Namespace", "", name));
             namespace.is_none_or(|it| object::is_deleting(&it))
         };
         let namespaces = [release.metadata.namespace.as_str(), &release.status.storage_namespace];
-        self.check_rights(release).is_err() && namespaces.into_iter().any(is_going)
+        self.check_access(subject).is_err() && namespaces.into_iter().any(is_going)
     }
 
     fn check_dependency(
@@ -106,9 +116,9 @@ impl ReleaseController {
     ) -> Result<(), Obstacle> {
         let tenants = &self.hub.tenants;
         if !tenants.allows_reference(&subject.key.namespace, &key.namespace) {
-            let identity = self.identity(&subject.it);
             let resource = HELM_RELEASE.resource();
-            if let Some(message) = tenants.missing(&identity, &[Action::new("get", &resource, key)])
+            if let Some(message) =
+                tenants.missing(&subject.to.identity, &[Action::new("get", &resource, key)])
             {
                 return Err(Obstacle::new(reason::ACCESS_DENIED, message));
             }

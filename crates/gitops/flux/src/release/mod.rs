@@ -1,4 +1,4 @@
-//! Installs and upgrades the charts of HelmReleases, with `helm` against the hub's own API.
+//! Installs and upgrades the charts of HelmReleases, with `helm` against the hub or a cluster.
 //!
 //! The rules are in the crate `kogge-release`. One reconcile starts at most one action, and a later
 //! one records its result.
@@ -24,10 +24,15 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::flux::{DriftMode, HelmRelease};
-use kogge_client::{Client, Error};
+use kogge_api::{
+    flux::{DriftMode, HelmRelease},
+    kind::HELM_RELEASE,
+    reason,
+};
+use kogge_client::Error;
 use kogge_engine::{
     cache::Changed,
+    events::Event,
     runner::{Controller, Handle, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, locks};
@@ -39,7 +44,12 @@ use self::{
     runs::{Progress, Runs},
 };
 use super::charts::Charts;
-use crate::{artifacts::git::Git, context::Shared};
+use crate::{
+    artifacts::git::Git,
+    context::Shared,
+    destination::{Clients, Destination, Place, Writer},
+    instances::Parents,
+};
 
 const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
 const KIND: &str = "HelmRelease";
@@ -54,6 +64,7 @@ pub(crate) struct ReleaseController {
     git: Git,
     charts: Charts,
 
+    parents: Parents,
     runs: Runs,
     waits: Mutex<BTreeMap<ObjectKey, Wait>>,
 }
@@ -63,8 +74,7 @@ struct Subject {
     key: ObjectKey,
     object: Value,
     it: HelmRelease,
-    /// Has the rights of the HelmRelease.
-    client: Client,
+    to: Destination,
 }
 
 /// The reason why a reconcile ends early.
@@ -89,16 +99,35 @@ impl ReleaseController {
     /// The caller sets `queue` to this controller's own. The end of a Helm enqueues its key there.
     pub fn new(hub: Shared, git: Git, charts: Charts, queue: Arc<OnceLock<Handle>>) -> Self {
         let runs = Runs::new(queue, hub.server.metrics());
-        Self { hub, git, charts, runs, waits: Mutex::default() }
+        let parents = Parents::new(hub.clone(), HELM_RELEASE);
+        Self { hub, git, charts, parents, runs, waits: Mutex::default() }
     }
 
-    fn subject(&self, key: &ObjectKey) -> Option<Subject> {
+    fn read(&self, key: &ObjectKey) -> Option<(Value, HelmRelease)> {
         let object = self.hub.cache.value(key).filter(|_| !self.hub.is_left_to_clusters(key))?;
         let mut it: HelmRelease = serde_json::from_value(object.clone()).ok()?;
         // Clusters get no test pods until the recovery ends, and the recovery waits for releases.
         it.spec.test.enable &= !self.hub.recovery.is_active();
-        let client = self.hub.tenants.client(&self.identity(&it));
-        Some(Subject { key: key.clone(), object, it, client })
+        Some((object, it))
+    }
+
+    /// Takes the next step of a HelmRelease that runs for the fleet or for one cluster.
+    async fn step(
+        &self,
+        subject: &mut Subject,
+        progress: Option<Progress>,
+    ) -> Result<Requeue, Stop> {
+        match progress {
+            Some(Progress::Queued) => Ok(None),
+            Some(Progress::Running(started, begun)) => {
+                self.supervise(subject, &started, begun.elapsed()).await?;
+                Ok(Some(WHILE_RUNNING))
+            }
+            Some(Progress::Ended(_, done)) => self.record(subject, &done).await,
+            None if subject.it.metadata.deletion_timestamp.is_some() => self.finish(subject).await,
+            None if subject.it.spec.suspend => Ok(None),
+            None => self.advance(subject).await,
+        }
     }
 
     /// Observes, decides, and starts the next action.
@@ -116,7 +145,9 @@ impl ReleaseController {
             plan = self.decide(subject, Some(&inputs), &storage, &drift);
         }
         self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
-        if let Some(stored) = storage.latest.as_ref().filter(|_| plan.is_settled()) {
+        if let Some(stored) =
+            storage.latest.as_ref().filter(|_| plan.is_settled() && !subject.to.is_remote())
+        {
             let missed = self.missed_hooks(subject, stored).await?;
             self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
         }
@@ -125,20 +156,38 @@ impl ReleaseController {
 
     /// Uninstalls the release of a deleted HelmRelease, and then lets the object go.
     async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
-        let it = &subject.it;
-        if !it.spec.suspend {
-            // As in Flux, the objects stay if their ServiceAccount is gone.
-            let may_exist = !it.status.storage_namespace.is_empty();
-            if may_exist && self.hub.tenants.exists(&self.identity(it)) && !self.is_orphaned(it) {
-                let storage = self.storage(subject).await?;
-                let plan = self.decide(subject, None, &storage, &[]);
-                if plan.action.is_some() || plan.wait.is_some() {
-                    return self.apply(subject, plan, None, &storage).await;
-                }
+        let is_suspended = subject.it.spec.suspend;
+        if !is_suspended && let Some(storage) = self.last_storage(subject).await? {
+            let plan = self.decide(subject, None, &storage, &[]);
+            if plan.action.is_some() || plan.wait.is_some() {
+                return self.apply(subject, plan, None, &storage).await;
             }
+        }
+        // The hub suspends the instances of a cluster that has left.
+        if !is_suspended || matches!(subject.to.place, Place::Cluster(_)) {
             self.delete_chart(&subject.it).await?;
         }
         self.let_go(subject).await?;
+        Ok(None)
+    }
+
+    /// The storage of a deleted HelmRelease. `None` if there is no release, or if it has to stay.
+    async fn last_storage(&self, subject: &Subject) -> Result<Option<Storage>, Stop> {
+        let Subject { it, to, .. } = subject;
+        // As in Flux, the objects stay if their ServiceAccount is gone.
+        let is_orphaned = || !self.hub.tenants.exists(&to.identity) || self.is_orphaned(subject);
+        if it.status.storage_namespace.is_empty() || !to.is_remote() && is_orphaned() {
+            return Ok(None);
+        }
+        let obstacle = match self.storage(subject).await {
+            Err(Stop::Blocked(obstacle)) if to.is_remote() => obstacle,
+            found => return found.map(Some),
+        };
+        if !to.gives_up(&it.metadata, obstacle.reason == reason::ACCESS_DENIED).await {
+            return Err(obstacle.into());
+        }
+        let message = format!("the release stays on {}: {}", to.place, obstacle.message);
+        self.hub.events.record(Event::about(&subject.object, true, "UninstallFailed", message));
         Ok(None)
     }
 
@@ -165,8 +214,8 @@ impl ReleaseController {
         let has_history = !plan.status.history.is_empty();
         let latest = storage.latest.as_ref().filter(|it| has_history && it.status != "uninstalled");
         if let Some(stored) = latest {
-            plan.status.inventory = Some(self.inventory(&subject.it, stored).await);
-            if done.result.is_ok() {
+            plan.status.inventory = Some(self.inventory(subject, stored).await);
+            if done.result.is_ok() && !subject.to.is_remote() {
                 self.record_hooks(subject, done.action, stored).await?;
             }
         }
@@ -185,12 +234,27 @@ impl ReleaseController {
 
     async fn secrets(&self, subject: &Subject) -> Result<Vec<Value>, Error> {
         let target = Target::present(&subject.it);
-        subject.client.list(&Resource::secrets(), &target.storage, &target.selector()).await
+        subject.to.client.list(&Resource::secrets(), &target.storage, &target.selector()).await
     }
 
     async fn storage(&self, subject: &Subject) -> Result<Storage, Stop> {
-        self.check_rights(&subject.it)?;
-        Ok(Storage::of(&self.secrets(subject).await?).map_err(|it| state_error(&it.to_string()))?)
+        self.check_access(subject)?;
+        let secrets = match self.secrets(subject).await {
+            Err(error) if subject.to.is_remote() => {
+                let why = if error.is_forbidden() {
+                    reason::ACCESS_DENIED
+                } else {
+                    reason::CLUSTER_NOT_REACHABLE
+                };
+                let message = format!(
+                    "could not read Helm's Secrets on {}: {}",
+                    subject.to.place, error.fault
+                );
+                return Err(Obstacle::new(why, message).into());
+            }
+            found => found?,
+        };
+        Ok(Storage::of(&secrets).map_err(|it| state_error(&it.to_string()))?)
     }
 }
 
@@ -206,34 +270,41 @@ impl Controller for ReleaseController {
     const NAME: &'static str = "release";
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
-        triggers::affected_keys(&self.hub.cache, change)
+        [triggers::affected_keys(&self.hub.cache, change), self.parents.affected_keys(change)]
+            .concat()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
-        let Some(mut subject) = self.subject(key) else {
+        if !self.runs.has(key)
+            && !self.hub.is_left_to_clusters(key)
+            && let Some(again) = Box::pin(self.parents.reconcile(key)).await?
+        {
+            return Ok(again);
+        }
+        let Some((object, mut it)) = self.read(key) else {
             self.runs.remove(key);
             self.hub.creations.release(key);
             locks::lock(&self.waits).remove(key);
             return Ok(None);
         };
-        let result = match self.runs.progress(key, &subject.it) {
-            Some(Progress::Queued) => return Ok(None),
-            Some(Progress::Running(started, begun)) => {
-                self.supervise(&subject, &started, begun.elapsed()).await?;
-                return Ok(Some(WHILE_RUNNING));
-            }
-            Some(Progress::Ended(started, done)) => {
-                let client = self.hub.tenants.client(&self.identity(&started));
-                (subject.it, subject.client) = (*started, client);
-                self.record(&subject, &done).await
-            }
-            None if subject.it.metadata.deletion_timestamp.is_some() => {
-                self.finish(&mut subject).await
-            }
-            None if subject.it.spec.suspend => return Ok(None),
-            None => self.advance(&mut subject).await,
+        let progress = self.runs.progress(key, &it);
+        if let Some(Progress::Ended(started, _)) = &progress {
+            it.clone_from(started);
+        }
+        let place = Writer::from(&it).place();
+        if place != Place::Hub && matches!(progress, Some(Progress::Queued | Progress::Running(..)))
+        {
+            return Ok(None);
+        }
+        let Some(_turn) = self.hub.clients.turn(&place) else {
+            return Ok(Some(Clients::NEXT_TURN));
         };
-        match result {
+        let to = Destination::open(&self.hub, (&it).into()).await;
+        if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
+            return Ok(Some(Clients::NEXT_TRY));
+        }
+        let mut subject = Subject { key: key.clone(), object, it, to };
+        match self.step(&mut subject, progress).await {
             Ok(again) if self.hub.recovery.is_active() => Ok(again.map(|it| it.min(WHILE_BLOCKED))),
             Ok(again) => Ok(again),
             Err(Stop::Failed(error)) => Err(error),

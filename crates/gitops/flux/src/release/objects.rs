@@ -1,16 +1,23 @@
-//! The objects of a release on the hub: their inventory and their drift.
+//! The objects of a release: their inventory and their drift.
 
-use kogge_api::flux::{HelmRelease, Inventory, InventoryEntry};
+use std::time::Duration;
+
+use kogge_api::flux::{HelmRelease, Instance, Inventory, InventoryEntry};
 use kogge_client::{Apply, Client, Error};
 use kogge_engine::cache::without_status;
-use kogge_model::{ObjectKey, Resource, object, text::first_lines, well_known::DEFINITION_GROUP};
+use kogge_model::{
+    ObjectKey, Resource, object,
+    text::first_lines,
+    well_known::{DEFINITION_GROUP, HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE},
+};
 use kogge_release::{GROUP, Stored, crds::Policy, origin};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
+use tokio::time::sleep;
 
-use super::{ReleaseController, Subject, triggers::mentions};
+use super::{ReleaseController, Subject, rivals::is_taken, triggers::mentions};
 use crate::{
-    context::Context,
+    destination::Destination,
     kinds::DEFINITION,
     rules::{IgnoreRules, Owner, preserving, without},
 };
@@ -23,32 +30,16 @@ const OWNER: Owner = Owner { labels: &[], can_remove: |manager| manager == MANAG
 /// A label or an annotation. With the value `disabled`, changes of the object are no drift.
 const DRIFT_DETECTION: &str = "helm.toolkit.fluxcd.io/driftDetection";
 
+/// A cluster gets this many pauses to serve a new kind. Helm reports a kind that is still missing.
+const MOST_PAUSES: usize = 150;
+const PAUSE: Duration = Duration::from_millis(200);
+
 /// The number of objects that a message names.
 const MOST_NAMED: usize = 10;
 
 impl ReleaseController {
-    /// The objects of a revision with their namespaces. Kinds that the hub does not serve are
-    /// errors.
-    async fn resolve(&self, stored: &Stored) -> Vec<Result<(Resource, Value), Error>> {
-        let mut all = Vec::new();
-        for mut it in stored.objects() {
-            let kind = (object::text(&it, "/apiVersion"), object::text(&it, "/kind"));
-            all.push(self.hub.resource(kind.0, kind.1).await.map(|resource| {
-                if !resource.namespaced {
-                    it["metadata"].as_object_mut().map(|it| it.remove("namespace"));
-                } else if object::namespace(&it).is_empty() {
-                    it["metadata"]["namespace"] = stored.namespace.as_str().into();
-                }
-                (resource, it)
-            }));
-        }
-        all
-    }
-
-    pub(super) async fn inventory(&self, release: &HelmRelease, stored: &Stored) -> Inventory {
-        let objects = self.resolve(stored).await.into_iter().flatten().map(|it| it.1);
-        let definitions =
-            self.labelled(release, &ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", ""));
+    pub(super) async fn inventory(&self, subject: &Subject, stored: &Stored) -> Inventory {
+        let objects = resolve(subject, stored).await.into_iter().flatten().map(|it| it.1);
         let entry = |manifest: Value| {
             let v = object::text(&manifest, "/apiVersion")
                 .rsplit('/')
@@ -57,10 +48,22 @@ impl ReleaseController {
                 .into();
             InventoryEntry { id: Id::of(&manifest).to_string(), v }
         };
+        let definitions = self.definitions(subject).await;
         let mut entries: Vec<InventoryEntry> = objects.chain(definitions).map(entry).collect();
         entries.sort();
         entries.dedup();
         Inventory { entries }
+    }
+
+    /// The definitions that the hub has applied for a release. A tenant may be unable to list them.
+    async fn definitions(&self, subject: &Subject) -> Vec<Value> {
+        let Subject { it, to, .. } = subject;
+        if !to.is_remote() {
+            return self.labelled(it, &ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", ""));
+        }
+        let (name, namespace) = (Instance::plain_name(&it.metadata), &it.metadata.namespace);
+        let selector = format!("{HELM_RELEASE_NAME}={name},{HELM_RELEASE_NAMESPACE}={namespace}");
+        to.client.list(&Resource::definitions(), "", &selector).await.unwrap_or_default()
     }
 
     /// The objects with the origin labels of a HelmRelease, of the kind and namespace of `like`.
@@ -73,18 +76,18 @@ impl ReleaseController {
         .collect()
     }
 
-    /// Creates the objects of a revision that the hub lacks. Returns their names.
+    /// Creates the objects of a revision that are missing. Returns their names.
     pub(super) async fn create_missing(
         &self,
         subject: &Subject,
         stored: &Stored,
     ) -> Result<Vec<String>, String> {
         let mut created = Vec::new();
-        for it in self.resolve(stored).await {
+        for it in resolve(subject, stored).await {
             let (resource, it) = it.map_err(|it| it.chain())?;
             let failed = |error| explain(&it, &error);
-            if live(&subject.client, &resource, &it).await.map_err(failed)?.is_none() {
-                subject.client.apply(&resource, &it, APPLY).await.map_err(failed)?;
+            if live(&subject.to.client, &resource, &it).await.map_err(failed)?.is_none() {
+                subject.to.client.apply(&resource, &it, APPLY).await.map_err(failed)?;
                 created.push(name(&it));
             }
         }
@@ -100,16 +103,13 @@ impl ReleaseController {
         corrects: bool,
     ) -> Result<Vec<String>, String> {
         let mut lines = Vec::new();
-        for it in self.resolve(stored).await {
+        for it in resolve(subject, stored).await {
             let (resource, it) = it.map_err(|it| it.chain())?;
-            if self.is_taken(&subject.key, &it) {
-                continue;
-            }
             let failed = |error| explain(&it, &error);
-            let found = correction(&subject.client, &resource, &it, &ignored.paths(&it)).await;
+            let found = correction(subject, &resource, &it, &ignored.paths(&it)).await;
             let Some((manifest, exists)) = found.map_err(failed)? else { continue };
             if corrects {
-                subject.client.apply(&resource, &manifest, APPLY).await.map_err(failed)?;
+                subject.to.client.apply(&resource, &manifest, APPLY).await.map_err(failed)?;
             }
             let words = if corrects { ["created", "configured"] } else { ["removed", "changed"] };
             lines.push(format!("{} {}", name(&it), words[usize::from(exists)]));
@@ -118,9 +118,14 @@ impl ReleaseController {
     }
 }
 
+/// The objects of a revision with their namespaces. Kinds that the server lacks are errors.
+async fn resolve(subject: &Subject, stored: &Stored) -> Vec<Result<(Resource, Value), Error>> {
+    subject.to.locate(stored.objects(), &stored.namespace).await
+}
+
 /// Returns the manifest that undoes the drift of an object, and whether the object exists.
 async fn correction(
-    client: &Client,
+    subject: &Subject,
     resource: &Resource,
     released: &Value,
     ignored: &[String],
@@ -129,13 +134,14 @@ async fn correction(
         [object::label(object, DRIFT_DETECTION), object::annotation(object, DRIFT_DETECTION)]
             .contains(&Some("disabled"))
     };
+    let client = &subject.to.client;
     if is_disabled(released) || ignored.iter().any(String::is_empty) {
         return Ok(None);
     }
     let Some(live) = live(client, resource, released).await? else {
         return Ok(Some((released.clone(), false)));
     };
-    if is_disabled(&live) {
+    if is_disabled(&live) || is_taken(subject, &live) {
         return Ok(None);
     }
     let manifest = preserving(released, &live, ignored, &OWNER);
@@ -158,16 +164,35 @@ async fn live(
 /// Applies the definitions of a chart's folder `crds`. A definition that exists needs no right
 /// unless it is replaced.
 pub(super) async fn apply_definitions(
-    hub: &Context,
+    to: &Destination,
     client: &Client,
     all: Vec<Value>,
     policy: Policy,
 ) -> Result<(), Error> {
+    to.load(all.iter().map(ObjectKey::of).collect()).await?;
+    let mut applied = Vec::new();
     for it in all {
-        if policy == Policy::CreateReplace || hub.cache.get(&ObjectKey::of(&it)).is_none() {
-            let resource = hub.resource(object::text(&it, "/apiVersion"), DEFINITION).await?;
-            hub.revisions.reached(&client.apply(&resource, &it, APPLY).await?).await;
+        if policy == Policy::CreateReplace || to.get(&ObjectKey::of(&it)).is_none() {
+            let resource = to.resource(object::text(&it, "/apiVersion"), DEFINITION).await?;
+            applied.push(client.apply(&resource, &it, APPLY).await?);
         }
+    }
+    for it in applied {
+        if to.is_remote() {
+            await_established(client, object::name(&it)).await?;
+        } else {
+            to.hub.revisions.reached(&it).await;
+        }
+    }
+    Ok(())
+}
+
+async fn await_established(client: &Client, name: &str) -> Result<(), Error> {
+    for _ in 0..MOST_PAUSES {
+        if object::is_true(&client.get(&Resource::definitions(), "", name).await?, "Established") {
+            break;
+        }
+        sleep(PAUSE).await;
     }
     Ok(())
 }

@@ -8,7 +8,10 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use kogge_api::{kind::KUSTOMIZATION, reason};
+use kogge_api::{
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+    reason,
+};
 use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
@@ -19,91 +22,105 @@ use kogge_release::{
 };
 use kogge_sync::inventory::Id;
 use serde_json::Value;
+use tokio::runtime::Handle;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
-    context::Context,
+    destination::Destination,
     rules::{
-        ownership::{fingerprint, inventory_of, release_of, reserve},
-        released::{self, located, released_by},
+        ownership::{check_on_cluster, fingerprint, inventory_of, release_of, reserve},
+        released::{self, released_by},
         sharers::{self, Change},
     },
 };
 
+type Manifests = BTreeMap<ObjectKey, Value>;
+
 impl ReleaseController {
-    pub(super) fn guard(&self, subject: &Subject) -> Guard {
-        let (hub, me) = (self.hub.clone(), subject.key.clone());
-        let namespace = subject.it.target_namespace().to_owned();
-        Arc::new(move |rendered| {
-            let manifests = located(&hub, rendered, &namespace);
-            reserve(&hub, &me, manifests.values())?;
-            check(&hub, &me, &manifests)
-        })
-    }
-
-    /// Returns the test for objects of the release that another owner has too, and whether there
-    /// is one. Only an uninstall gets the second result, since it reads all releases.
-    pub(super) fn shared(
-        &self,
-        subject: &Subject,
-        latest: Option<&Stored>,
-        is_uninstall: bool,
-    ) -> (Shared, bool) {
-        let (hub, me, others) = (self.hub.clone(), subject.key.clone(), OnceLock::new());
-        let is_shared: Shared = Arc::new(move |live| {
-            // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
-            let (key, id) = (ObjectKey::of(live), Id::of(live).to_string());
-            object::annotation(live, HELM_HOOK).is_none()
-                && !key.name.starts_with(HELM_REVISION_PREFIX)
-                && others.get_or_init(|| objects_of_others(&hub, &me)).contains(&id)
-        });
-        let own = latest.filter(|_| is_uninstall);
-        let own = own.map(|it| located(&self.hub, it.objects(), &it.namespace)).unwrap_or_default();
-        let has_any = own.values().any(|it| is_shared(it));
-        (is_shared, has_any)
-    }
-
     pub(super) async fn check_rollback(&self, subject: &Subject, version: i64) -> Result<(), Stop> {
         let Some(stored) = self.revision(subject, version).await? else { return Ok(()) };
-        let manifests = located(&self.hub, stored.objects(), &stored.namespace);
-        check(&self.hub, &subject.key, &manifests).map_err(|why| {
+        let manifests = located(&subject.to, stored.objects(), &stored.namespace).await;
+        let checked = load(&subject.to, &manifests).await;
+        checked.and_then(|()| check(&subject.to, &subject.key, &manifests)).map_err(|why| {
             let message = format!(
                 "the upgrade has failed, and the rollback to revision {version} waits: {why}"
             );
             Obstacle::new(reason::OBJECT_CONFLICT, message).into()
         })
     }
-
-    /// Whether another HelmRelease has taken an object. Correcting its drift would take it back.
-    pub(super) fn is_taken(&self, me: &ObjectKey, manifest: &Value) -> bool {
-        let owner = self.hub.cache.value(&ObjectKey::of(manifest)).as_ref().and_then(release_of);
-        owner.is_some_and(|it| it != *me && self.hub.cache.get(&it).is_some())
-    }
 }
 
-fn check(
-    hub: &Context,
+/// The guard runs on a thread that may block.
+pub(super) fn guard(subject: &Subject) -> Guard {
+    let (to, me, runtime) = (subject.to.clone(), subject.key.clone(), Handle::current());
+    let namespace = subject.it.target_namespace().to_owned();
+    Arc::new(move |rendered| {
+        let manifests = runtime.block_on(located(&to, rendered, &namespace));
+        runtime.block_on(load(&to, &manifests))?;
+        reserve(&to, &me, manifests.values())?;
+        check(&to, &me, &manifests)
+    })
+}
 
-    me: &ObjectKey,
-    manifests: &BTreeMap<ObjectKey, Value>,
-) -> Result<(), String> {
-    let (before, mut changes) = (released_by(hub, me).unwrap_or_default(), Vec::new());
-    let hash = |it| fingerprint(it, &*hub.fleet);
+/// Returns the test for objects of the release that another owner has too, and whether
+/// `uninstalled` has one. Other actions pass no revision, since the answer reads all releases.
+pub(super) async fn shared(subject: &Subject, uninstalled: Option<&Stored>) -> (Shared, bool) {
+    let (to, me, others) = (subject.to.clone(), subject.key.clone(), OnceLock::new());
+    let is_shared: Shared = Arc::new(move |live| {
+        // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
+        let (key, id) = (ObjectKey::of(live), Id::of(live).to_string());
+        object::annotation(live, HELM_HOOK).is_none()
+            && !key.name.starts_with(HELM_REVISION_PREFIX)
+            && (to.is_copy(live)
+                || others.get_or_init(|| objects_of_others(&to, &me)).contains(&id))
+    });
+    let Some(stored) = uninstalled else { return (is_shared, false) };
+    let own = located(&subject.to, stored.objects(), &stored.namespace).await;
+    // Helm meets the same error, and reports it.
+    let _ = load(&subject.to, &own).await;
+    let has_any = own.into_iter().any(|(key, it)| is_shared(&subject.to.value(&key).unwrap_or(it)));
+    (is_shared, has_any)
+}
+
+/// Whether another HelmRelease or a template has taken an object. Correcting its drift would take
+/// it back.
+pub(super) fn is_taken(subject: &Subject, live: &Value) -> bool {
+    let Subject { key, to, .. } = subject;
+    let owner = release_of(&to.with_hub_names(live.clone()));
+    to.is_copy(live) || owner.is_some_and(|it| it != *key && to.has_owner(&it))
+}
+
+/// Leaves out the kinds that the server lacks.
+async fn located(to: &Destination, manifests: Vec<Value>, namespace: &str) -> Manifests {
+    let all = to.locate(manifests, namespace).await.into_iter().flatten();
+    all.map(|(_, it)| (ObjectKey::of(&it), it)).collect()
+}
+
+async fn load(to: &Destination, manifests: &Manifests) -> Result<(), String> {
+    let loaded = to.load(manifests.keys().cloned().collect()).await;
+    loaded.map_err(|it| format!("on {}: {}", to.place, it.fault))
+}
+
+fn check(to: &Destination, me: &ObjectKey, manifests: &Manifests) -> Result<(), String> {
+    if to.is_remote() {
+        return check_on_cluster(to, me, manifests.values());
+    }
+    let (before, mut changes) = (released_by(&to.hub, me).unwrap_or_default(), Vec::new());
+    let hash = |it| fingerprint(it, to.fleet());
     for (key, manifest) in manifests {
-        let Some(live) = hub.cache.value(key) else { continue };
+        let Some(live) = to.value(key) else { continue };
         let is_own = release_of(&live).as_ref() == Some(me);
         if !is_own || before.get(key).is_none_or(|it| hash(it) != hash(manifest)) {
             changes.push(Change { manifest, live });
         }
     }
-    sharers::check(hub, me, &changes, |_| true)
+    sharers::check(to, me, &changes, |_| true)
 }
 
 /// The ids of the objects that other owners have or wait for.
-fn objects_of_others(hub: &Context, me: &ObjectKey) -> BTreeSet<String> {
-    let releases = hub.cache.all(&me.group, &me.kind).into_iter().filter(|it| it.0 != *me);
-    let kustomizations = hub.cache.values(KUSTOMIZATION.group, KUSTOMIZATION.name);
-    let ids = releases.flat_map(|it| released::ids(hub, &it.0));
-    let ids = ids.chain(sharers::awaited_by_others(hub, me, |_| true));
-    ids.chain(kustomizations.iter().flat_map(inventory_of)).collect()
+fn objects_of_others(to: &Destination, me: &ObjectKey) -> BTreeSet<String> {
+    let releases = to.owners(HELM_RELEASE).into_iter().filter(|it| it.0 != *me);
+    let ids = releases.flat_map(|it| released::ids(to, &it.0));
+    let ids = ids.chain(sharers::awaited_by_others(to, me, |_| true));
+    ids.chain(to.owners(KUSTOMIZATION).iter().flat_map(|it| inventory_of(&it.1.value()))).collect()
 }

@@ -13,7 +13,7 @@ use kogge_metrics::{ControllerMetrics, Outcome, Registry};
 use kogge_model::{ObjectKey, locks};
 use kogge_release::{Finished, helm::Program};
 use tokio::{
-    sync::{Notify, OnceCell},
+    sync::{Notify, OnceCell, Semaphore},
     task::JoinSet,
     time::Instant,
 };
@@ -78,10 +78,10 @@ impl Runs {
     }
 
     /// Runs `work` when a slot is free. It must drop its argument when it has rendered its chart. The
-    /// key is enqueued at the start and at the end.
+    /// key is enqueued at the start and at the end. `place` limits the runs of one cluster.
     pub fn start<F: Future<Output = Result<(), String>> + Send>(
         &self,
-        key: &ObjectKey,
+        (key, place): (&ObjectKey, Arc<Semaphore>),
         release: &HelmRelease,
         mut done: Finished,
         work: impl FnOnce(Slot) -> F + Send + 'static,
@@ -97,6 +97,7 @@ impl Runs {
                 locks::lock(&shared).progress = progress;
                 queue.get().inspect(|it| it.enqueue(own.clone()));
             };
+            let _permit = place.acquire_owned().await;
             let (_slot, rendering) =
                 slots.acquire(&own.namespace, 0 < started.status.failures).await;
             let (begun, measured) = (Instant::now(), queued.start());
@@ -140,6 +141,10 @@ impl Runs {
                 run.interrupt.notify_one();
             }
         }
+    }
+
+    pub fn has(&self, key: &ObjectKey) -> bool {
+        locks::lock(&self.all).contains_key(key)
     }
 
     pub fn remove(&self, key: &ObjectKey) {

@@ -58,6 +58,7 @@ impl ReleaseController {
         let before = Before { conditions: &subject.it.status.conditions, inventory };
         let allow = subject.it.metadata.annotations.get(placeable::ALLOW);
         let found = placeable::check(&subject.key, entries(status), &before, allow);
+        let found = found.filter(|_| !subject.to.is_remote());
         self.set_finding(subject, status, PLACEABLE, found);
     }
 

@@ -9,7 +9,7 @@ use kogge_model::{ObjectKey, object};
 use kogge_sync::health::{Health, State, all_conditions, is_stale};
 use serde_json::Value;
 
-use crate::context::{Context, Copies};
+use crate::{context::Copies, destination::Destination};
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthRules(KindChecks);
@@ -78,10 +78,13 @@ impl Observed {
         all.max_by_key(|it| it.state).unwrap_or_else(|| judge(&self.template))
     }
 
-    /// `None` if the hub has no such object.
-    pub fn of(hub: &Context, key: &ObjectKey) -> Option<Self> {
-        let template = hub.cache.value(key)?;
-        Some(Self { copies: hub.fleet.copies(key, &template), template })
+    /// `None` if there is no such object.
+    pub fn of(to: &Destination, key: &ObjectKey) -> Option<Self> {
+        let template = to.value(key)?;
+        Some(Self {
+            copies: to.fleet().map(|it| it.copies(key, &template)).unwrap_or_default(),
+            template,
+        })
     }
 }
 

@@ -7,7 +7,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{
-    flux::HAS_SECRETS,
+    flux::{HAS_SECRETS, Instance},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_engine::cache::Cache;
@@ -20,7 +20,7 @@ use kogge_model::{
 use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
-use crate::context::{Context, Fleet};
+use crate::{context::Fleet, destination::Destination};
 
 /// The field manager of everything that comes from Git.
 pub(crate) const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
@@ -39,11 +39,13 @@ const MARKS: [&str; 9] = [
     "postrenderer.helm.sh/postrender-filename",
 ];
 
-/// The Kustomization that an object's labels name.
+/// The Kustomization that an object's labels name. That of an instance is an instance too.
 pub(crate) fn kustomization_of(object: &Value) -> Option<ObjectKey> {
     let name = object::label(object, KUSTOMIZATION_NAME)?;
     let namespace = object::label(object, KUSTOMIZATION_NAMESPACE)?;
-    Some(KUSTOMIZATION.key(namespace, name))
+    let name = Instance::of(object)
+        .map_or_else(|| name.to_owned(), |it| Instance::name_on_hub(name, it.cluster));
+    Some(KUSTOMIZATION.key(namespace, &name))
 }
 
 /// The HelmRelease that an object's labels name.
@@ -54,8 +56,9 @@ pub(crate) fn release_of(object: &Value) -> Option<ObjectKey> {
 
 /// A hash of a manifest without its owner's marks, and of its placement. Policies often select by
 /// these marks, so another owner may mean other clusters. A Namespace follows its objects anyway.
-pub(crate) fn fingerprint(manifest: &Value, fleet: &dyn Fleet) -> String {
-    let placement = fleet.placement(manifest).filter(|_| manifest["kind"] != "Namespace");
+pub(crate) fn fingerprint(manifest: &Value, fleet: Option<&dyn Fleet>) -> String {
+    let placement =
+        fleet.filter(|_| manifest["kind"] != "Namespace").and_then(|it| it.placement(manifest));
     let all = json!([content(manifest), placement]);
     canonical::hash(&canonical::bytes(&all))
 }
@@ -140,7 +143,19 @@ fn differs(a: &Value, b: &Value) -> bool {
 }
 
 /// The message about an object that two owners render in different ways.
-pub(crate) fn conflict(object: &ObjectKey, me: &ObjectKey, other: &ObjectKey) -> String {
+pub(crate) fn conflict(
+    to: &Destination,
+    object: &ObjectKey,
+    [me, other]: [&ObjectKey; 2],
+) -> String {
+    if to.is_remote() {
+        return format!(
+            "{} and {} both have {object} on {}, with other content; remove it from one of them",
+            named(me),
+            named(other),
+            to.place
+        );
+    }
     format!(
         "{} and {} both have {object}, with other content or for other clusters. The hub stores one \
          object of each name. Remove it from one of them, or give it another name or namespace. \
@@ -150,26 +165,58 @@ pub(crate) fn conflict(object: &ObjectKey, me: &ObjectKey, other: &ObjectKey) ->
     )
 }
 
+/// Returns the first conflict of manifests with the objects on a cluster, which must be loaded. An
+/// object there has one owner. Others may have it too while they change none of its fields.
+pub(crate) fn check_on_cluster<'a>(
+    to: &Destination,
+    me: &ObjectKey,
+    manifests: impl Iterator<Item = &'a Value>,
+) -> Result<(), String> {
+    for manifest in manifests {
+        let key = ObjectKey::of(manifest);
+        let Some(live) = to.value(&key).filter(|_| !key.is_namespace()) else { continue };
+        if to.is_copy(&live) {
+            return Err(format!(
+                "{} has {key}, which a policy has placed on {} from the hub's template of that \
+                 name; remove it from one of them",
+                named(me),
+                to.place
+            ));
+        }
+        // Kustomizations compare their renders instead. Users apply newer definitions than a chart has.
+        let counts = |other: &ObjectKey| {
+            if other.kind == me.kind { HELM_RELEASE.matches(me) } else { !key.is_definition() }
+        };
+        let owners = release_of(&live).into_iter().chain(kustomization_of(&live));
+        let mut rivals = owners.filter(|it| it != me && counts(it) && to.has_owner(it));
+        if let Some(other) = rivals.find(|it| overwrites(&to.hub.cache, it, manifest, &live)) {
+            return Err(conflict(to, &key, [me, &other]));
+        }
+    }
+    Ok(())
+}
+
 /// `Kustomization infra/app`
 pub(crate) fn named(key: &ObjectKey) -> String {
     format!("{} {}/{}", key.kind, key.namespace, key.name)
 }
 
-/// Reserves the objects that the hub lacks or that have no owner, or returns the conflict with
+/// Reserves the objects that the server lacks or that have no owner, or returns the conflict with
 /// another reservation. The caller checks the existing objects afterwards, so it misses none.
 pub(crate) fn reserve<'a>(
-    hub: &Context,
+    to: &Destination,
     me: &ObjectKey,
     manifests: impl Iterator<Item = &'a Value>,
 ) -> Result<(), String> {
     let all = manifests.map(|it| (ObjectKey::of(it), it));
     let has_owner = |live: Value| {
         let mut owners = release_of(&live).into_iter().chain(kustomization_of(&live));
-        owners.any(|it| hub.cache.get(&it).is_some())
+        owners.any(|it| to.hub.cache.get(&it).is_some())
     };
-    let free = all.filter(|it| !hub.cache.value(&it.0).is_some_and(has_owner));
-    let own = free.map(|(key, it)| (key, fingerprint(it, &*hub.fleet)));
-    hub.creations.reserve(me, own).map_err(|it| conflict(&it.0, me, &it.1))
+    let free = all.filter(|it| !to.value(&it.0).is_some_and(has_owner));
+    let own = free.map(|(key, it)| (key, fingerprint(it, to.fleet())));
+    let reserved = to.hub.creations.reserve(me, own, |it| to.has_owner(it));
+    reserved.map_err(|it| conflict(to, &it.0, [me, &it.1]))
 }
 
 #[cfg(test)]

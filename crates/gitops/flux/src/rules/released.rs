@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::flux::HelmRelease;
+use kogge_api::{flux::HelmRelease, kind::HELM_RELEASE};
 use kogge_engine::cache::Object;
 use kogge_model::{ObjectKey, object};
 use kogge_release::{Storage, Stored, Target};
@@ -10,11 +10,16 @@ use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::ownership::inventory_of;
-use crate::context::Context;
+use crate::{context::Context, destination::Destination};
 
 /// The ids of the objects in the latest revision. A running upgrade has given the others up, so the
 /// last of several owners that drop an object deletes it. After a failure the inventory counts too.
-pub(crate) fn ids(hub: &Context, key: &ObjectKey) -> BTreeSet<String> {
+/// For a release on a cluster only the inventory counts.
+pub(crate) fn ids(to: &Destination, key: &ObjectKey) -> BTreeSet<String> {
+    let hub = &to.hub;
+    if to.is_remote() {
+        return hub.cache.value(key).iter().flat_map(inventory_of).collect();
+    }
     let Some(stored) = latest(hub, key) else { return BTreeSet::new() };
     let id = |it: &Value| Id::of(it).to_string();
     let mut ids: BTreeSet<_> = manifests(hub, &stored).values().map(id).collect();
@@ -26,8 +31,8 @@ pub(crate) fn ids(hub: &Context, key: &ObjectKey) -> BTreeSet<String> {
 
 /// The HelmReleases with one of these ids in their inventory. It is cheap to read, but lags behind
 /// an upgrade.
-pub(crate) fn listing_any(hub: &Context, ids: &BTreeSet<String>) -> Vec<ObjectKey> {
-    let all = hub.cache.all(kogge_release::GROUP, "HelmRelease").into_iter();
+pub(crate) fn listing_any(to: &Destination, ids: &BTreeSet<String>) -> Vec<ObjectKey> {
+    let all = to.owners(HELM_RELEASE).into_iter();
     let lists_any = |it: &Object| inventory_of(&it.value()).iter().any(|id| ids.contains(id));
     all.filter(|it| lists_any(&it.1)).map(|it| it.0).collect()
 }
@@ -53,11 +58,7 @@ fn latest(hub: &Context, key: &ObjectKey) -> Option<Stored> {
 }
 
 /// Sets the namespace that each object's kind needs. Leaves out kinds that the hub does not serve.
-pub(crate) fn located(
-    hub: &Context,
-    manifests: Vec<Value>,
-    namespace: &str,
-) -> BTreeMap<ObjectKey, Value> {
+fn located(hub: &Context, manifests: Vec<Value>, namespace: &str) -> BTreeMap<ObjectKey, Value> {
     let registry = hub.server.registry();
     let locate = |mut manifest: Value| {
         let key = ObjectKey::of(&manifest);

@@ -1,4 +1,4 @@
-//! The rule that an owner changes an object that others have too only together with them.
+//! The rule that an owner changes a template that others have too only together with them.
 //!
 //! A release is rendered only while Helm runs. So an owner that has to wait leaves its manifests
 //! behind. The last owner finds that they agree with its own, and writes first.
@@ -17,7 +17,7 @@ use super::{
     },
     released::{listing_any, released_by},
 };
-use crate::{context::Context, tenancy::Identity};
+use crate::{destination::Destination, tenancy::Identity};
 
 /// A manifest that is new for its owner, and the object on the hub.
 pub(crate) struct Change<'a> {
@@ -28,18 +28,18 @@ pub(crate) struct Change<'a> {
 /// Returns the first conflict of a release with any owner, or of a Kustomization with a release.
 /// `stays` selects the owners that count.
 pub(crate) fn check(
-    hub: &Context,
+    to: &Destination,
     me: &ObjectKey,
     changes: &[Change<'_>],
     stays: impl Fn(&ObjectKey) -> bool,
 ) -> Result<(), String> {
-    let releases = releases_with(hub, me, changes);
+    let releases = releases_with(to, me, changes);
     let mut first = None;
     for change in changes {
         let (key, Change { manifest, live }) = (ObjectKey::of(&change.live), change);
         let agrees = |other: &ObjectKey, theirs: &Value| {
             if other.kind == me.kind {
-                return fingerprint(manifest, &*hub.fleet) == fingerprint(theirs, &*hub.fleet);
+                return fingerprint(manifest, to.fleet()) == fingerprint(theirs, to.fleet());
             }
             // Helm never updates a chart's definitions by default, so users apply newer ones.
             key.is_definition()
@@ -48,22 +48,23 @@ pub(crate) fn check(
         };
         let differs = |it: &&(_, BTreeMap<_, _>)| it.1.get(&key).is_some_and(|x| !agrees(&it.0, x));
         let rivals = releases.iter().filter(differs).map(|it| it.0.clone());
-        let rivals = rivals.chain(changed_kustomizations(hub, me, change));
-        let follows = |it: &ObjectKey| hub.creations.held(it, &key).is_some_and(|x| agrees(it, &x));
+        let rivals = rivals.chain(changed_kustomizations(to, me, change));
+        let follows =
+            |it: &ObjectKey| to.hub.creations.held(it, &key).is_some_and(|x| agrees(it, &x));
         if let Some(other) = rivals.filter(&stays).find(|it| !follows(it)) {
-            first.get_or_insert_with(|| conflict(&key, me, &other));
+            first.get_or_insert_with(|| conflict(to, &key, [me, &other]));
         }
     }
     // One conflict holds all changes back.
     let held = changes.iter().filter(|_| first.is_some());
     let held = held.map(|it| (ObjectKey::of(&it.live), it.manifest.clone())).collect();
-    hub.creations.hold(me, held, |it| hub.cache.get(it).is_some());
+    to.hub.creations.hold(me, held, |it| to.hub.cache.get(it).is_some());
     first.map_or(Ok(()), Err)
 }
 
 /// The other releases that may have one of the objects, each with its manifests.
 fn releases_with(
-    hub: &Context,
+    to: &Destination,
     me: &ObjectKey,
     changes: &[Change<'_>],
 ) -> Vec<(ObjectKey, BTreeMap<ObjectKey, Value>)> {
@@ -71,14 +72,14 @@ fn releases_with(
     let mut all: BTreeSet<_> = changes.iter().filter_map(|it| release_of(&it.live)).collect();
     if !all.is_empty() {
         let ids = changes.iter().map(|it| Id::of(&it.live).to_string()).collect();
-        all.extend(listing_any(hub, &ids));
+        all.extend(listing_any(to, &ids));
     }
     all.remove(me);
-    all.into_iter().filter_map(|it| released_by(hub, &it).map(|found| (it, found))).collect()
+    all.into_iter().filter_map(|it| released_by(&to.hub, &it).map(|found| (it, found))).collect()
 }
 
 /// The Kustomizations whose fields a release would change.
-fn changed_kustomizations(hub: &Context, me: &ObjectKey, change: &Change<'_>) -> Vec<ObjectKey> {
+fn changed_kustomizations(to: &Destination, me: &ObjectKey, change: &Change<'_>) -> Vec<ObjectKey> {
     let Change { manifest, live } = change;
     let is_exempt = me.kind == KUSTOMIZATION.name || ObjectKey::of(live).is_definition();
     if is_exempt || !changes_applied(manifest, live) {
@@ -86,9 +87,9 @@ fn changed_kustomizations(hub: &Context, me: &ObjectKey, change: &Change<'_>) ->
     }
     let id = Id::of(live).to_string();
     let has_it = |owner: &Value| inventory_of(owner).contains(&id);
-    let labelled = kustomization_of(live).and_then(|it| hub.cache.value(&it)).filter(has_it);
+    let labelled = kustomization_of(live).and_then(|it| to.hub.cache.value(&it)).filter(has_it);
     // The labels may name a Kustomization that has dropped the object.
-    let all = || hub.cache.values(KUSTOMIZATION.group, KUSTOMIZATION.name);
+    let all = || to.owners(KUSTOMIZATION).iter().map(|it| it.1.value()).collect();
     let owners = labelled.map_or_else(all, |it| vec![it]);
     owners.iter().filter(|it| has_it(it)).map(ObjectKey::of).collect()
 }
@@ -96,14 +97,14 @@ fn changed_kustomizations(hub: &Context, me: &ObjectKey, change: &Change<'_>) ->
 /// The ids of the objects that other owners wait to write. `stays` selects the owners that count.
 /// A tenant keeps no object of another namespace's owner from being deleted.
 pub(crate) fn awaited_by_others(
-    hub: &Context,
+    to: &Destination,
     me: &ObjectKey,
     stays: impl Fn(&ObjectKey) -> bool,
 ) -> Vec<String> {
-    hub.creations.awaited_ids(|other| {
+    to.hub.creations.awaited_ids(|other| {
         let is_trusted = other.namespace == me.namespace
-            || hub.tenants.identity_in(&other.namespace, None) == Identity::Hub;
-        let exists = hub.cache.value(other).is_some_and(|it| !object::is_deleting(&it));
-        other != me && is_trusted && exists && stays(other)
+            || to.hub.tenants.identity_in(&other.namespace, None) == Identity::Hub;
+        let exists = to.hub.cache.value(other).is_some_and(|it| !object::is_deleting(&it));
+        other != me && is_trusted && exists && to.has_owner(other) && stays(other)
     })
 }

@@ -8,6 +8,7 @@ use kogge_api::{
     flux::{Artifact, SourceStatus, VerificationMode},
     reason, set_condition,
 };
+use kogge_cosign::Proof;
 use kogge_fetch::Retry;
 use kogge_model::{duration, well_known::REQUESTED_AT};
 
@@ -39,8 +40,8 @@ pub(super) struct Fetched<Settings> {
     /// The artifact has no time yet.
     pub artifact: Artifact,
     pub settings: Settings,
-    /// The checks of signatures that have passed, with their message.
-    pub verified: Option<(VerificationMode, String)>,
+    /// The checks of signatures that have passed, with their message. Only Git has a mode.
+    pub verified: Option<(Option<VerificationMode>, String)>,
     /// Whether the local copy lacked the earlier artifact.
     pub was_lost: bool,
     /// Set if the GitRepository uses the hub's files or SSH keys, and loses this right when an
@@ -113,7 +114,7 @@ fn succeed<S: Clone>(
     let last_update_time = since.or(Some(now));
     status.artifact = Some(Artifact { last_update_time, ..fetched.artifact.clone() });
     status.observed = fetched.settings.clone();
-    status.source_verification_mode = fetched.verified.as_ref().map(|it| it.0);
+    status.source_verification_mode = fetched.verified.as_ref().and_then(|it| it.0);
     let holds = |kind, message: &str| Condition::new(kind, true, SUCCEEDED, message);
     let mut conditions =
         vec![holds(condition::READY, &message), holds(condition::ARTIFACT_IN_STORAGE, &message)];
@@ -131,12 +132,13 @@ fn fail<S>(status: &mut SourceStatus<S>, failure: &Failure) -> (Vec<Condition>, 
     } else {
         Condition::new(condition::RECONCILING, true, reason::PROGRESSING_WITH_RETRY, message)
     });
-    if let Some((artifact, revision)) = status.artifact.as_ref().zip(revision.as_ref()) {
+    if let Some((artifact, revision)) = status.artifact.as_mut().zip(revision.as_ref()) {
         if !is_unverified {
             conditions.extend(outdated(artifact, revision, failure.has_new_includes));
         } else if artifact.revision == *revision {
             // The key of the artifact in use is no longer trusted.
             status.source_verification_mode = None;
+            Proof::record(None, &mut artifact.metadata);
         }
     }
     let is_new = find_condition(&status.conditions, condition::READY)
@@ -260,7 +262,7 @@ mod tests {
     #[test]
     fn artifact_stays_verified_until_its_own_signature_fails() {
         let mut it = SourceStatus::default();
-        let verified = Some((VerificationMode::Head, String::new()));
+        let verified = Some((Some(VerificationMode::Head), String::new()));
         let good = Ok(Fetched { verified, ..fetched("v1", "a") });
         check(&mut it, &good, "Ready ArtifactInStorage SourceVerified", "NewArtifact");
         let bad = |revision| Err(failure(SOURCE_VERIFIED, "Bad").at(revision));

@@ -6,7 +6,8 @@ use kogge_git::{ComposeError, FetchError, lacks_space};
 use kogge_model::chain;
 
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
-pub(super) const SOURCE_VERIFIED: &str = "SourceVerified";
+pub(crate) const SOURCE_VERIFIED: &str = "SourceVerified";
+pub(crate) const VERIFICATION_ERROR: &str = "VerificationError";
 
 pub(super) const INVALID_MODE: &str = "InvalidVerificationMode";
 const TOO_LARGE: &str = "TooLarge";

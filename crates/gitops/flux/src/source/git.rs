@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use kogge_api::flux::{
-    Artifact, GitObserved, GitRepository, GitRepositorySpec, SourceStatus, Verification,
-    VerificationMode,
+use kogge_api::{
+    flux::{
+        Artifact, GitObserved, GitRepository, GitRepositorySpec, SourceStatus, Verification,
+        VerificationMode,
+    },
+    reason,
 };
 use kogge_git::{
     Composition, Credentials, Reference, Remote, Repository, Revision, SignatureError, TrustedKeys,
@@ -15,7 +18,7 @@ use kogge_model::ObjectKey;
 use super::{
     Fetch,
     decide::Fetched,
-    failure::{Failure, INVALID_MODE, SOURCE_VERIFIED},
+    failure::{Failure, INVALID_MODE, SOURCE_VERIFIED, VERIFICATION_ERROR},
     includes::{self, Included},
     inputs::Inputs,
     timeout,
@@ -83,6 +86,11 @@ impl Fetch for GitFetch {
             account.measure(repository.directory(), Some(&repository));
             fetched = attempt();
         }
+        if let Some(app) = &self.remote.credentials.github_app
+            && fetched.as_ref().is_err_and(|it| it.reason == reason::AUTHENTICATION_FAILED)
+        {
+            app.forget_token();
+        }
         Ok(Fetched { was_lost, ..fetched? })
     }
 }
@@ -136,7 +144,7 @@ impl GitFetch {
 impl Check {
     fn new(inputs: &Inputs<'_>, spec: &Verification) -> Result<Self, Failure> {
         let secret = inputs.secret(&spec.secret_ref.name);
-        let secret = secret.map_err(|it| unverified("VerificationError", it.message))?;
+        let secret = secret.map_err(|it| unverified(VERIFICATION_ERROR, it.message))?;
         Ok(Self {
             mode: spec.mode,
             keys: TrustedKeys::from_secret(&secret),
@@ -150,7 +158,7 @@ impl Check {
         repository: &Repository,
         reference: &Reference,
         revision: &Revision,
-    ) -> Result<(VerificationMode, String), Failure> {
+    ) -> Result<(Option<VerificationMode>, String), Failure> {
         let mut verified = Vec::new();
         if self.mode.covers(VerificationMode::Tag) {
             if !reference.is_tag() {
@@ -174,7 +182,7 @@ impl Check {
                 })?;
             verified.push(format!("commit '{commit}' with key '{key}'"));
         }
-        Ok((self.mode, format!("verified signature of {}", verified.join(" and of "))))
+        Ok((Some(self.mode), format!("verified signature of {}", verified.join(" and of "))))
     }
 }
 
@@ -187,13 +195,30 @@ fn remote(inputs: &Inputs<'_>, spec: &GitRepositorySpec) -> Result<Remote, Failu
         Some(reference) => Credentials::from_secret(&inputs.secret(&reference.name)?)?,
         None => Credentials::default(),
     };
+    if credentials.github_app.is_some() {
+        check_provider(spec)?;
+    }
     Ok(Remote {
         credentials,
         timeout: timeout(spec.timeout.as_deref()),
         access: inputs.access(),
         proxy: inputs.proxy(spec.proxy_secret_ref.as_ref())?,
+        now: (inputs.hub.now)(),
         ..Remote::new(spec.url.clone())
     })
+}
+
+/// Checks a GitRepository whose Secret has a GitHub App. Without an app, `provider: github` uses the
+/// Secret's other credentials, as in earlier releases.
+fn check_provider(spec: &GitRepositorySpec) -> Result<(), Failure> {
+    let message = if spec.provider.as_deref() != Some("github") {
+        "the Secret has the keys of a GitHub App; set spec.provider to github"
+    } else if !["https://", "http://"].iter().any(|it| spec.url.starts_with(it)) {
+        "a GitHub App needs a spec.url with https://"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::fetch("InvalidProviderConfiguration", message.to_owned()))
 }
 
 fn reference(spec: &GitRepositorySpec) -> Reference {

@@ -41,8 +41,12 @@ use self::{
     oci::OciFetch,
 };
 
-pub(crate) use self::decide::time_until_fetch;
 pub use self::unsupported::Unsupported;
+pub(crate) use self::{
+    decide::time_until_fetch,
+    failure::{SOURCE_VERIFIED, VERIFICATION_ERROR},
+    oci::key_secret,
+};
 use crate::{
     artifacts::{disk::Account, git::Git},
     context::Shared,
@@ -54,6 +58,7 @@ pub const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
 
 const GIT: &str = "GitRepository";
 const OCI: &str = "OCIRepository";
+const EXTERNAL: &str = "ExternalArtifact";
 
 const URL: &str = "/spec/url";
 const DIGEST: &str = "/status/artifact/digest";
@@ -150,7 +155,7 @@ impl SourceController {
                     let source = hub.cache.value(&key)?;
                     (git.path(&key, object::text(&source, URL)) == path).then_some((key, source))
                 };
-                match [GIT, OCI].into_iter().find_map(user) {
+                match [GIT, OCI, EXTERNAL].into_iter().find_map(user) {
                     Some((key, it)) => {
                         let account =
                             git.disk.account(&key, hub.tenants.source_storage(&namespace));
@@ -208,7 +213,7 @@ impl SourceController {
 }
 
 /// Makes `patch` remove the fields of `old` that it lacks, at any depth.
-fn remove_others(patch: &mut Value, old: &Value) {
+pub(crate) fn remove_others(patch: &mut Value, old: &Value) {
     if let (Some(fields), Some(old)) = (patch.as_object_mut(), old.as_object()) {
         for (name, old) in old {
             remove_others(fields.entry(name).or_insert(Value::Null), old);

@@ -1,4 +1,5 @@
-//! Pulls an OCIRepository: selects the tag and the layer, and stores the layer's files as a tree.
+//! Pulls an OCIRepository: selects the tag, verifies its signature, and stores the files of a layer
+//! as a tree.
 
 use std::{
     io::{self, Seek as _},
@@ -12,16 +13,24 @@ use kogge_api::{
     },
     reason,
 };
+use kogge_cosign::{Proof, PublicKeys};
 use kogge_fetch::{
     Client, Error, Location, Login, Manifest, Options, Registry, Retry, Tls, archive,
 };
 use kogge_git::{
     Charged, Quota as _, Range, Repository, UNPACKING, lacks_space, on_disk, version_of,
 };
-use kogge_model::{ObjectKey, chain};
+use kogge_model::{ObjectKey, chain, object};
 use regex::bytes::RegexBuilder;
+use serde_json::Value;
 
-use super::{Fetch, decide::Fetched, failure::Failure, inputs::Inputs, timeout};
+use super::{
+    Fetch,
+    decide::Fetched,
+    failure::{Failure, SOURCE_VERIFIED, VERIFICATION_ERROR},
+    inputs::Inputs,
+    timeout,
+};
 use crate::artifacts::{disk::Account, git::Git};
 
 /// The largest layer, and the most that it may unpack to. Its files are held in memory.
@@ -40,6 +49,8 @@ pub(super) struct OciFetch {
     registry: Registry,
     reference: OciRef,
     layer: LayerSelector,
+    /// The keys of `spec.verify`.
+    keys: Option<PublicKeys>,
     settings: OciObserved,
     before: SourceStatus<OciObserved>,
 }
@@ -57,6 +68,7 @@ impl Fetch for OciFetch {
             registry: registry(inputs, &repository.spec)?,
             reference: repository.spec.reference.clone().unwrap_or_default(),
             layer: layer_selector.clone().unwrap_or_default(),
+            keys: repository.spec.verify.as_ref().map(|it| keys(inputs, it)).transpose()?,
             settings: OciObserved { ignore, layer_selector },
             before: repository.status.clone(),
         })
@@ -70,23 +82,35 @@ impl Fetch for OciFetch {
         let is_same_layer = self.settings.layer_selector == self.before.observed.layer_selector;
         let (name, is_stored) = (self.select()?, is_same_layer && !was_lost);
         let last = known.revision.rsplit('@').next().unwrap_or_default();
+        let proof = Proof::of(&known.metadata).filter(|it| it.digest == last);
+        let proof = proof.filter(|it| self.keys.as_ref().is_some_and(|keys| keys.trust(it)));
         let is_current = is_stored
+            && proof.is_some() == self.keys.is_some()
             && revision_of(&name, last) == known.revision
             && self.registry.still_names(&name, last).map_err(|it| failure(PULL_FAILED, &it))?;
-        let artifact = if is_current {
-            Artifact { last_update_time: None, ..known }
+        let (mut artifact, proof) = if is_current {
+            (Artifact { last_update_time: None, ..known }, proof)
         } else {
             let manifest = self.registry.manifest(&name).map_err(|it| failure(PULL_FAILED, &it))?;
             let revision = revision_of(&name, &manifest.digest);
+            let proof = match proof.filter(|it| it.digest == manifest.digest) {
+                None => self.verify(&manifest.digest).map_err(|it| it.at(&revision))?,
+                earlier => earlier,
+            };
             let digest = if is_stored && revision == known.revision {
                 known.digest
             } else {
                 let pulled = self.pull(&manifest, &repository, account);
                 pulled.map_err(|it| after_pull(it).at(&revision))?
             };
-            Artifact { revision, digest, metadata: manifest.annotations, ..Artifact::default() }
+            let metadata = manifest.annotations;
+            (Artifact { revision, digest, metadata, ..Artifact::default() }, proof)
         };
-        Ok(Fetched { artifact, settings: self.settings, verified: None, was_lost, warning: None })
+        // This also removes an annotation that poses as a proof.
+        Proof::record(proof.as_ref(), &mut artifact.metadata);
+        let verified =
+            proof.map(|_| (None, format!("verified signature of revision {}", artifact.revision)));
+        Ok(Fetched { artifact, settings: self.settings, verified, was_lost, warning: None })
     }
 }
 
@@ -105,6 +129,15 @@ impl OciFetch {
         } else {
             "latest".to_owned()
         })
+    }
+
+    /// `None` without `spec.verify`.
+    fn verify(&self, digest: &str) -> Result<Option<Proof>, Failure> {
+        let verified =
+            self.keys.as_ref().map(|it| kogge_cosign::verify(&self.registry, digest, it));
+        verified
+            .transpose()
+            .map_err(|error| after_pull(unverified(chain(&error)).retrying(error.retry())))
     }
 
     /// Stores the files of the layer, and returns the digest of their tree.
@@ -143,6 +176,21 @@ impl OciFetch {
         account.charge(bytes).map_err(Failure::no_space)?;
         Ok(repository.import(&files, "")?.digest())
     }
+}
+
+/// The name of the Secret in `spec.verify` of an OCIRepository or a HelmChart.
+pub(crate) fn key_secret(verify: &Value) -> &str {
+    object::text(verify, "/secretRef/name")
+}
+
+fn keys(inputs: &Inputs<'_>, verify: &Value) -> Result<PublicKeys, Failure> {
+    let name = key_secret(verify);
+    let secret = inputs.secret(name).map_err(|it| unverified(it.message))?;
+    PublicKeys::from_secret(&secret).map_err(|it| unverified(format!("Secret {name}: {it}")))
+}
+
+fn unverified(message: String) -> Failure {
+    Failure::new(SOURCE_VERIFIED, VERIFICATION_ERROR, message)
 }
 
 /// The revision of a tag or a digest, whose manifest has `digest`.

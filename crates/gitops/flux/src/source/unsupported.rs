@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use kogge_api::{Condition, condition, reason, set_condition, upstream};
 use serde_json::{Value, json};
 
-use super::{GIT, OCI};
+use super::{EXTERNAL, GIT, OCI};
 
 /// Fields of a GitRepository that may be ignored: credentials come from the Secret all the same.
 const HARMLESS: [&str; 2] = ["spec.provider", "spec.serviceAccountName"];
@@ -15,7 +15,7 @@ const IGNORED_BY_FLUX: &str = "spec.accessFrom";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unsupported {
-    /// `applied`, `fetched` or `released`
+    /// `applied`, `built`, `fetched` or `released`
     done: &'static str,
     /// Ignoring these would give another result than the user requested, so nothing is done.
     pub(crate) blocking: Vec<String>,
@@ -33,11 +33,17 @@ impl Unsupported {
         let used = fields.filter(|it| *it != "spec.provider" || spec["provider"] != "generic");
         let (ignored, mut blocking): (Vec<String>, Vec<String>) =
             used.map(str::to_owned).partition(is_harmless);
-        if applies && [GIT, OCI].iter().all(|it| spec["sourceRef"]["kind"] != *it) {
+        if applies && [GIT, OCI, EXTERNAL].iter().all(|it| spec["sourceRef"]["kind"] != *it) {
             blocking.push("spec.sourceRef.kind".to_owned());
         }
         if kind == "HelmChart" && spec["sourceRef"]["kind"] == "Bucket" {
             blocking.push("spec.sourceRef.kind".to_owned());
+        }
+        if kind == "ArtifactGenerator" {
+            let sources = spec["sources"].as_array().into_iter().flatten().enumerate();
+            let buckets = sources.filter(|it| it.1["kind"] == "Bucket");
+            blocking.extend(buckets.map(|it| format!("spec.sources[{}].kind: \"Bucket\"", it.0)));
+            return Self { done: "built", blocking, ignored };
         }
         if kind == "HelmRelease" {
             return Self::of_release(spec, blocking);
@@ -54,7 +60,6 @@ impl Unsupported {
             (*found == value).then(|| format!("spec.{field}: {value}"))
         };
         blocking.extend(with("chart.spec.sourceRef.kind", "Bucket".into()));
-        blocking.extend(with("chartRef.kind", "ExternalArtifact".into()));
         ignored.extend(with("waitStrategy.name", "legacy".into()));
         ignored.extend(with("persistentClient", false.into()));
         Self { done: "released", blocking, ignored }
@@ -134,17 +139,19 @@ mod tests {
     #[test]
     fn fields_of_a_git_repository_without_effect_are_named() {
         check("GitRepository", &json!({"provider": "generic", "url": "https://a"}), &[]);
+        check("GitRepository", &json!({"provider": "github"}), &[]);
         check("GitRepository", &json!({"provider": "azure"}), &["spec.provider has no effect yet"]);
     }
 
     #[test]
-    fn signatures_and_cloud_providers_block_an_oci_repository() {
+    fn keyless_signatures_and_cloud_providers_block_an_oci_repository() {
         check("OCIRepository", &json!({"provider": "generic", "serviceAccountName": "a"}), &[]);
         check(
             "OCIRepository",
             &json!({"provider": "aws", "verify": {"provider": "cosign"}}),
             &[
-                "spec.provider, spec.verify are not supported yet; nothing is fetched while they are set",
+                "spec.provider, spec.verify without secretRef are not supported yet; nothing is fetched \
+                 while they are set",
             ],
         );
     }

@@ -129,6 +129,12 @@ impl Tenancy {
 }
 
 impl Identity {
+    /// The name under which an API server knows the ServiceAccount.
+    pub fn user(&self) -> Option<String> {
+        self.service_account()
+            .map(|(namespace, name)| format!("system:serviceaccount:{namespace}:{name}"))
+    }
+
     /// `None` for the hub itself.
     pub fn service_account(&self) -> Option<(&str, &str)> {
         match self {

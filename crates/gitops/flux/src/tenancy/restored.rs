@@ -4,7 +4,10 @@
 //! trusted namespaces, so a restored Kustomization may have no rights, and a restored policy may be
 //! in a reserved namespace.
 
-use kogge_api::{Condition, condition, find_condition, flux::Kustomization};
+use kogge_api::{
+    Condition, condition, find_condition,
+    flux::{Instance, Kustomization},
+};
 use kogge_client::{Client, Error};
 use kogge_engine::recovery;
 use kogge_model::{Resource, object, text::list, well_known};
@@ -51,7 +54,7 @@ fn message(
     policies: &[Value],
     reserved: &Reserved,
 ) -> Option<String> {
-    let waiting = kustomizations.iter().filter(|it| !is_restored(it));
+    let waiting = kustomizations.iter().filter(|it| makes_templates(it) && !is_restored(it));
     let powerless = policies.iter().filter(|it| reserved.has(object::namespace(it)));
     let mut reasons = Vec::new();
     if let Some(names) = names(waiting) {
@@ -60,7 +63,8 @@ fn message(
              For the reasons, run: kubectl get kustomizations -A."
         ));
     }
-    if let Some(names) = names(releases.iter().filter(|it| !is_released(it))) {
+    if let Some(names) = names(releases.iter().filter(|it| makes_templates(it) && !is_released(it)))
+    {
         reasons.push(format!(
             "These HelmReleases are not ready: {names}. \
              For the reasons, run: kubectl get helmreleases -A."
@@ -81,6 +85,12 @@ fn message(
             recovery::RECOVERED
         )
     })
+}
+
+/// Agents delete only the copies of templates.
+fn makes_templates(owner: &Value) -> bool {
+    let is_instance = Instance::of(owner).is_some() || object::is_true(owner, condition::INSTANCES);
+    !is_instance && owner["spec"]["kubeConfig"].is_null()
 }
 
 /// Whether the hub has the objects of a Kustomization, or is not meant to have them.

@@ -119,8 +119,12 @@ impl Tenants {
 
     /// Whether switching a namespace would change something.
     fn is_unswitched(&self, namespace: &str) -> bool {
-        let has_tenants = self.tenancy.default_service_account.is_some();
-        has_tenants && self.trust(namespace) == Trust::UntilSwitched
+        self.has_tenants() && self.trust(namespace) == Trust::UntilSwitched
+    }
+
+    /// Whether any namespace lacks the hub's own rights.
+    pub(crate) fn has_tenants(&self) -> bool {
+        self.tenancy.default_service_account.is_some()
     }
 
     /// The reasons why a recovering hub may still lack objects that its clusters run:
@@ -132,10 +136,7 @@ impl Tenants {
 
     /// A client with the rights of `identity` and no others.
     pub(crate) fn client(&self, identity: &Identity) -> Client {
-        let Some((namespace, name)) = identity.service_account() else {
-            return self.hub.client.clone();
-        };
-        let user = User::new(user_name(namespace, name), groups(namespace));
+        let Some(user) = user(identity) else { return self.hub.client.clone() };
         kogge_client::from_service(self.hub.server.local(user))
     }
 
@@ -153,8 +154,7 @@ impl Tenants {
         identity: &Identity,
         actions: &[Action<'a>],
     ) -> Vec<Action<'a>> {
-        let Some((namespace, name)) = identity.service_account() else { return Vec::new() };
-        let user = User::new(user_name(namespace, name), groups(namespace));
+        let Some(user) = user(identity) else { return Vec::new() };
         let is_refused = |it: &&Action<'_>| !self.hub.server.allows(&user, &request(it));
         actions.iter().filter(is_refused).copied().collect()
     }
@@ -214,10 +214,9 @@ fn request(action: &Action<'_>) -> RequestInfo {
     }
 }
 
-fn user_name(namespace: &str, name: &str) -> String {
-    format!("system:serviceaccount:{namespace}:{name}")
-}
-
-fn groups(namespace: &str) -> [String; 2] {
-    ["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")]
+fn user(identity: &Identity) -> Option<User> {
+    let (namespace, _) = identity.service_account()?;
+    let groups =
+        ["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")];
+    Some(User::new(identity.user()?, groups))
 }

@@ -11,7 +11,7 @@ use gix_transport::client::blocking_io::Transport;
 use gix_transport::client::blocking_io::http::{
     self, GetResponse, Http, PostBodyDataKind, PostResponse,
 };
-use kogge_fetch::{Host, Options, Response, Retry, Tls};
+use kogge_fetch::{Host, Login, Options, Response, Retry, Tls};
 use kogge_model::locks;
 
 use super::Fault;
@@ -29,7 +29,7 @@ pub(super) struct Connector {
 
 impl Connector {
     pub(super) fn new(mut url: gix::Url, remote: &Remote) -> Result<Self, FetchError> {
-        let authorization = remote.credentials.authorization(&url)?;
+        let mut authorization = remote.credentials.authorization(&url)?;
         url.set_user(None);
         url.set_password(None);
         let credentials = &remote.credentials;
@@ -43,7 +43,24 @@ impl Connector {
         // Hubs of earlier releases may rely on one variable for both schemes.
         let http = kogge_fetch::Client::new(&options).map(kogge_fetch::Client::with_any_proxy);
         let http = http.map_err(|it| FetchError::BadCredentials { reason: it.reason() })?;
+        if let Some(app) = &credentials.github_app {
+            let password = app.token(&http, remote.now).map_err(|it| no_token(&it, remote))?;
+            authorization = Some(Login { username: "x-access-token".into(), password }.header());
+        }
         Ok(Self { url, redacted: remote.redacted(), http, authorization })
+    }
+}
+
+fn no_token(error: &kogge_fetch::Error, remote: &Remote) -> FetchError {
+    let reason = format!("the GitHub App got no token: {error}");
+    match error {
+        kogge_fetch::Error::Busy { wait, .. } => {
+            FetchError::Busy { url: remote.redacted(), reason, wait: *wait }
+        }
+        kogge_fetch::Error::Unreachable { .. } => {
+            FetchError::Unreachable { url: remote.redacted(), reason }
+        }
+        _ => FetchError::AuthRefused { url: remote.redacted(), reason },
     }
 }
 

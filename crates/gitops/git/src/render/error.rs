@@ -17,7 +17,7 @@ pub enum BuildError {
     /// A file is invalid. Line 0 stands for the whole file.
     #[error("{}: {reason}", place(.file, *.line))]
     Invalid { file: String, line: usize, reason: String },
-    /// A remote base or file that `file` mentions could not be fetched.
+    /// A remote base or file that `file` mentions could not be fetched, or its key service failed.
     #[error("{file}: {reason}")]
     Remote { file: String, reason: String, retry: Retry },
     /// kustomize failed.

@@ -18,11 +18,17 @@ pub(super) fn finish(built: Built, options: &Options) -> Result<Vec<RenderedObje
     objects.retain(|it| !is_kustomization(&it.value));
     let mut substitution = options.variables.as_ref().map(Substitution::new);
     let mut memory = Memory::default();
+    let decryptor = options.decryption.decryptor(options.access);
     for RenderedObject { value, file, line } in &mut objects {
         // The name in the file, since the final one may contain a secret.
         let name = describe(value);
         let invalid = |reason| BuildError::invalid(file, *line, format!("{name}: {reason}"));
-        let mut has_secrets = options.decryption.object(value).map_err(invalid)?;
+        let mut has_secrets = match &decryptor {
+            Some(it) => {
+                it.object(value).map_err(|why| it.error(file, *line, format!("{name}: {why}")))?
+            }
+            None => false,
+        };
         if options.decryption.refuses(value) {
             return Err(BuildError::Encrypted {
                 object: format!("{}: {name}", place(file, *line)),

@@ -22,7 +22,7 @@ const REPOSITORY: &str = "repository";
 const MEMORY: &str = "/dev/shm";
 
 pub(super) fn build(files: &BuildFiles, options: &Options) -> Result<Built, BuildError> {
-    let contents = files.contents(&options.decryption)?;
+    let contents = files.contents(options.decryption.decryptor(options.access).as_ref())?;
     let has_decrypted = !contents.decrypted.is_empty();
     // Remote bases are cloned into the directory, and may not fit into memory.
     let place = private_directory(

@@ -40,7 +40,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 pub use confine::try_system_calls;
-pub use decryption::Decryption;
+pub use decryption::{Decryption, DecryptionKeys};
 pub use error::BuildError;
 pub use memo::Renderer;
 pub use options::Options;

@@ -5,10 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kogge_sops::Keys;
 use serde_json::{Value, json};
 
-use super::{Decryption, Variables};
+use super::{Decryption, DecryptionKeys, Variables};
 use crate::remote::Access;
 use crate::space::Quota;
 
@@ -97,7 +96,7 @@ impl Options {
         let components = json!([self.components, self.ignore_missing_components]);
         let fields = json!([names, self.images, self.patches, components, self.build_metadata]);
         let is_masked = matches!(self.decryption, Decryption::Masked(_));
-        let keys = (self.decryption.keys().map(Keys::recipients), is_masked);
+        let keys = (self.decryption.keys().map(DecryptionKeys::id), is_masked);
         json!([fields, keys, self.ignore, self.kustomize, self.access == Access::Machine])
             .to_string()
     }

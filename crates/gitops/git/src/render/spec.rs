@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::flux::{InvalidField, Kustomization, STRICT_SUBSTITUTE, SubstituteStrategy};
 use kogge_model::well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE};
-use kogge_sops::Keys;
 use serde_json::Value;
 
-use super::{BuildError, Decryption, Options, Variables};
+use super::{BuildError, Decryption, DecryptionKeys, Options, Variables};
 
 /// The end of the names of a Secret's entries that hold age keys.
 const AGE_KEYS: &str = ".agekey";
@@ -92,7 +91,7 @@ fn decryption(
         let reason = "the provider must be sops".to_owned();
         return Err(InvalidField { field: "decryption", reason }.into());
     }
-    let mut keys = Keys::default();
+    let mut keys = DecryptionKeys::default();
     if let Some(name) = decryption.secret_ref.map(|it| it.name) {
         let refuse = |reason| BuildError::invalid("spec.decryption", 0, reason);
         let secret = lookup("Secret", &name);
@@ -102,13 +101,15 @@ fn decryption(
     Ok(Decryption::With(keys))
 }
 
-/// Adds the age keys of a Secret. Entries for other key services are left out. A file that needs
-/// one gets an error that names the service.
-pub fn add_keys(keys: &mut Keys, secret: &Value) -> Result<(), String> {
-    for (name, text) in entries(secret) {
+/// Adds the age keys of a Secret, and its credentials for AWS KMS and Vault. Entries for other key
+/// services are left out. A file that needs one gets an error that names the service.
+pub fn add_keys(keys: &mut DecryptionKeys, secret: &Value) -> Result<(), String> {
+    let all = entries(secret);
+    keys.services.add(&|name| all.get(name).map(|it| it.clone().unwrap_or_default()));
+    for (name, text) in all {
         let text = text.unwrap_or_default();
         if name.ends_with(AGE_KEYS) {
-            keys.add(&text).map_err(|error| format!("{name}: {error}"))?;
+            keys.age.add(&text).map_err(|error| format!("{name}: {error}"))?;
         } else if text.contains("AGE-SECRET-KEY-") && keys_are_misnamed(secret) {
             return Err(format!("{name} has an age key, so its name must end with {AGE_KEYS}"));
         }

@@ -111,8 +111,12 @@ impl Destination {
         let address = field("address").unwrap_or_else(|| provider.spec.address.clone());
         let is_git = service.sets_status();
         let token = field("token").or_else(|| field("password").filter(|_| is_git));
-        if token.is_none() && (is_git || service == Service::Webhook { is_signed: true }) {
-            return Err(missing_token(kind, secret));
+        let is_app = service == Service::Git(GitHost::GitHub) && field("githubAppID").is_some();
+        let needs_token = is_git && !is_app || service == Service::Webhook { is_signed: true };
+        if token.is_none() && needs_token {
+            return Err(format!(
+                "the type {kind} needs spec.secretRef, a Secret with the key token"
+            ));
         }
         if token.as_deref().is_some_and(|it| HeaderValue::from_str(it).is_err()) {
             return Err("the key token of the Secret contains a control character".to_owned());
@@ -120,6 +124,15 @@ impl Destination {
         let headers = field("headers").map_or(Ok(Vec::new()), |it| headers(&it))?;
         let it = Self { provider, service, address, token, headers };
         it.check().map(|()| it)
+    }
+
+    /// Whether the Secret has a GitHub App in place of a token. The caller signs in.
+    pub fn lacks_token(&self) -> bool {
+        self.token.is_none() && self.service.sets_status()
+    }
+
+    pub fn set_token(&mut self, token: String) {
+        self.token = Some(token);
     }
 
     fn check(&self) -> Result<(), String> {
@@ -193,13 +206,6 @@ fn add_default(headers: &mut Headers, name: &str, value: &str) {
     if !headers.iter().any(|it| it.0.eq_ignore_ascii_case(name)) {
         headers.push((name.to_owned(), value.to_owned()));
     }
-}
-
-fn missing_token(kind: &str, secret: &SecretData) -> String {
-    if secret.contains_key("githubAppID") {
-        return "GitHub Apps are not supported yet. Add the key token to the Secret".to_owned();
-    }
-    format!("the type {kind} needs spec.secretRef, a Secret with the key token")
 }
 
 /// Reads the key `headers` of a Secret, a YAML map.

@@ -180,7 +180,7 @@ fn faults_name_their_field_and_no_secret() {
         fault("slack", &[("token", "a\nb")]),
         fault("generic", &[("headers", "a: \"b\\r\\nc: d\"")]),
         fault("generic-hmac", &[]),
-        fault("github", &[("githubAppID", "1")]),
+        fault("gitlab", &[("githubAppID", "1")]),
         fault("github", &[("token", "a"), ("address", "https://github.com/hidden")]),
     ];
     insta::assert_snapshot!(all.join("\n"), @r"
@@ -189,7 +189,7 @@ fn faults_name_their_field_and_no_secret() {
     the key token of the Secret contains a control character
     the key headers of the Secret is not a YAML map of HTTP headers
     the type generic-hmac needs spec.secretRef, a Secret with the key token
-    GitHub Apps are not supported yet. Add the key token to the Secret
+    the type gitlab needs spec.secretRef, a Secret with the key token
     the path of the address must be OWNER/REPOSITORY
     ");
 }

@@ -86,7 +86,7 @@ pub(crate) fn file(text: &str) -> Result<Value, String> {
 }
 
 /// Merges maps at any depth. Other values of `from` replace those of `into`, null too.
-pub(crate) fn merge(into: &mut Value, from: &Value) {
+pub fn merge(into: &mut Value, from: &Value) {
     match (into, from) {
         (Value::Object(into), Value::Object(from)) => {
             for (key, value) in from {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, bail};
 use kogge_api::flux::Kustomization;
-use kogge_git::{Decryption, add_keys};
+use kogge_git::{Decryption, DecryptionKeys, add_keys};
 use kogge_sops::{Format, Keys};
 use serde_json::{Map, Value, json};
 
@@ -43,12 +43,12 @@ struct Input {
 impl Inputs {
     pub fn read(flags: &Flags) -> anyhow::Result<Self> {
         let unreadable = |file: &Path| format!("could not read {}", file.display());
-        let (mut keys, mut objects) = (Keys::default(), Vec::new());
+        let (mut keys, mut objects) = (DecryptionKeys::default(), Vec::new());
         for file in &flags.decryption_keys {
             read_keys(file, &mut keys).with_context(|| unreadable(file))?;
         }
         for file in &flags.substitute_from {
-            objects.extend(read_variables(file, &keys).with_context(|| unreadable(file))?);
+            objects.extend(read_variables(file, &keys.age).with_context(|| unreadable(file))?);
         }
         let decryption = match (flags.keep_encrypted, flags.decryption_keys.is_empty()) {
             (true, _) => Decryption::Keep,
@@ -89,9 +89,9 @@ impl Inputs {
     }
 }
 
-fn read_keys(file: &Path, keys: &mut Keys) -> anyhow::Result<()> {
+fn read_keys(file: &Path, keys: &mut DecryptionKeys) -> anyhow::Result<()> {
     let text = text::read_file(file)?;
-    let Some(objects) = manifests(&text) else { return Ok(keys.add(&text)?) };
+    let Some(objects) = manifests(&text) else { return Ok(keys.age.add(&text)?) };
     objects.iter().try_for_each(|it| add_keys(keys, it)).map_err(|reason| anyhow!(reason))
 }
 

@@ -5,6 +5,8 @@ mod charts;
 mod complaints;
 pub(crate) mod followed;
 mod health;
+mod instances;
+mod key_services;
 mod notify;
 mod releases;
 mod render;

@@ -16,6 +16,9 @@ rules:
     [helm.toolkit.fluxcd.io, kustomize.toolkit.fluxcd.io, notification.toolkit.fluxcd.io, source.toolkit.fluxcd.io]
   resources: [alerts, gitrepositories, helmcharts, helmreleases, helmrepositories, kustomizations, ocirepositories]
   verbs: [get, list, watch]
+- apiGroups: [source.extensions.fluxcd.io, source.toolkit.fluxcd.io]
+  resources: [artifactgenerators, externalartifacts]
+  verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

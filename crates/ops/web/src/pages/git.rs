@@ -41,11 +41,15 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     let held = holds::card(visit, &holds).await?;
     let kustomizations = table(visit, "Kustomizations", "Path", &kustomizations).await?;
     let repositories = table(visit, "Repositories", "URL", &repositories).await?;
+    let mut generated = matching(visit, kind::ARTIFACT_GENERATOR.resource()).await?;
+    generated.extend(matching(visit, kind::EXTERNAL_ARTIFACT.resource()).await?);
+    let artifacts = table(visit, "Artifacts", "Made from", &generated).await?;
     let body = html! {
         (form::filter(visit, &[], form::text(visit, "q", "Name, path or status")))
         (held)
         (kustomizations)
         (repositories)
+        @if !generated.is_empty() { (artifacts) }
         @if !latest.is_empty() { (card("Latest changes", "", commits(visit, &latest))) }
     };
     let lead = html! {

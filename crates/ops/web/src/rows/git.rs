@@ -2,7 +2,10 @@
 
 use kogge_api::{
     Condition, ConditionStatus, condition, find_condition,
-    flux::{Artifact, GitRepository, Kustomization, OciRepository, Snapshot},
+    flux::{
+        Artifact, ArtifactGenerator, ExternalArtifact, GitRepository, Kustomization, OciRepository,
+        Snapshot,
+    },
     kind, reason,
 };
 use kogge_model::ObjectKey;
@@ -141,7 +144,7 @@ impl GitObject {
     fn of_kustomization(object: &Value) -> Self {
         let (Kustomization { metadata, spec, status, .. }, unreadable) = read_or_default(object);
         let source = &spec.source_ref;
-        let kind = [kind::GIT_REPOSITORY, kind::OCI_REPOSITORY]
+        let kind = [kind::GIT_REPOSITORY, kind::OCI_REPOSITORY, kind::EXTERNAL_ARTIFACT]
             .into_iter()
             .find(|it| it.name == source.kind);
         let namespace = source.namespace.as_ref().unwrap_or(&metadata.namespace);
@@ -165,6 +168,16 @@ impl Row for GitObject {
             let (OciRepository { spec, status, .. }, unreadable) = read_or_default(object);
             Self::new(object, spec.suspend, &status.conditions, unreadable)
                 .fetched(&spec.url, status.artifact)
+        } else if object["kind"] == kind::EXTERNAL_ARTIFACT.name {
+            let (ExternalArtifact { spec, status, .. }, unreadable) = read_or_default(object);
+            let producer = spec.source_ref.map(|it| format!("{} {}", it.kind, it.name));
+            Self::new(object, false, &status.conditions, unreadable)
+                .fetched(&producer.unwrap_or_default(), status.artifact)
+        } else if object["kind"] == kind::ARTIFACT_GENERATOR.name {
+            let (it, unreadable): (ArtifactGenerator, _) = read_or_default(object);
+            let sources = it.spec.sources.iter().map(|it| format!("{} {}", it.kind, it.name));
+            Self::new(object, it.is_suspended(), &it.status.conditions, unreadable)
+                .fetched(&kogge_model::text::list(sources, 3), None)
         } else {
             Self::of_kustomization(object)
         }

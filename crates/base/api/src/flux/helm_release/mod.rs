@@ -38,6 +38,7 @@ pub struct HelmReleaseSpec {
     pub depends_on: Vec<Dependency>,
     pub max_history: Option<i64>,
     pub service_account_name: Option<String>,
+    pub kube_config: Value,
     pub drift_detection: DriftDetection,
     pub install: Action,
     pub upgrade: Action,

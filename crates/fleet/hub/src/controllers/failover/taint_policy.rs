@@ -16,7 +16,7 @@ use kogge_placement::{
 };
 use serde_json::{Value, json};
 
-use crate::state::overrides::INACTIVE;
+use kogge_model::well_known::INACTIVE;
 
 pub(crate) const KIND: &str = "ClusterTaintPolicy";
 

@@ -87,12 +87,17 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// The spec of the binding that the plan writes.
-    pub fn spec(&self) -> Option<&BindingSpec> {
+    /// The annotations and the spec of the binding that the plan writes.
+    pub fn binding(&self) -> Option<(&BTreeMap<&'static str, String>, &BindingSpec)> {
         self.effects.iter().find_map(|effect| match effect {
-            Effect::CreateBinding { spec, .. } | Effect::UpdateBinding { spec, .. } => Some(spec),
+            Effect::CreateBinding { annotations, spec }
+            | Effect::UpdateBinding { annotations, spec } => Some((annotations, spec)),
             _ => None,
         })
+    }
+
+    pub fn spec(&self) -> Option<&BindingSpec> {
+        self.binding().map(|it| it.1)
     }
 }
 

@@ -1,23 +1,18 @@
 //! Describes a decision for the condition `Scheduled`, for events and for `kogge why`.
 
 use kogge_model::command;
+use kogge_model::well_known::INACTIVE;
 use kogge_placement::{Policy, Reason};
 use serde_json::Value;
 
 use super::{decide::Observed, rebalance, spill};
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{
-        overrides::INACTIVE,
-        policies::{TAKE_OVER, names_kind_of},
-    },
+    state::policies::{TAKE_OVER, names_kind_of},
 };
 
 pub(crate) fn name_of(policy: &Policy) -> String {
-    match &policy.namespace {
-        Some(namespace) => format!("PropagationPolicy {namespace}/{}", policy.name),
-        None => format!("ClusterPropagationPolicy {}", policy.name),
-    }
+    policy.to_string()
 }
 
 /// Returns the policy's name and the planner's message, then a line for each omitted cluster, and

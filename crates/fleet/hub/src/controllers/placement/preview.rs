@@ -17,11 +17,8 @@ pub(crate) struct Preview {
 pub(crate) fn preview(seen: &Observed) -> Preview {
     let plan = decide(seen);
     let stored = seen.binding.as_ref().map(|it| &it.spec);
-    let spec = plan.effects.iter().fold(stored, |before, effect| match effect {
-        Effect::CreateBinding { spec, .. } | Effect::UpdateBinding { spec, .. } => Some(spec),
-        Effect::DeleteBinding => None,
-        Effect::RecordEvent { .. } | Effect::RecordMove { .. } => before,
-    });
+    let is_deleted = plan.effects.iter().any(|it| matches!(it, Effect::DeleteBinding));
+    let spec = plan.spec().or(stored.filter(|_| !is_deleted));
     let clusters = spec.map(|it| it.clusters.clone()).unwrap_or_default();
     let (scheduled, message) = match plan.decision {
         Some(it) => (it.scheduled, it.message),

@@ -34,13 +34,8 @@ struct Draft {
 
 impl Draft {
     fn written_by(plan: &Plan) -> Option<Self> {
-        plan.effects.iter().find_map(|effect| match effect {
-            Effect::CreateBinding { annotations, spec }
-            | Effect::UpdateBinding { annotations, spec } => {
-                Some(Self { annotations: annotations.clone(), spec: spec.clone() })
-            }
-            _ => None,
-        })
+        let (annotations, spec) = plan.binding()?;
+        Some(Self { annotations: annotations.clone(), spec: spec.clone() })
     }
 
     fn stored(binding: &ResourceBinding) -> Self {

@@ -13,7 +13,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 pub(crate) use self::{cron::CronController, hpa::HpaController};
-use crate::{context::Context, state::overrides::INACTIVE};
+use crate::context::Context;
+use kogge_model::well_known::INACTIVE;
 
 /// The key of a changed autoscaler of this kind, unless only its status has changed.
 fn changed_key(change: &Changed, kind: &str) -> Vec<ObjectKey> {

@@ -37,7 +37,7 @@ fn fields(kind: &str) -> &'static [(&'static str, &'static str)] {
         "HelmChart" => {
             &[REVISION, ("chart_name", "/spec/chart"), ("chart_version", "/spec/version")]
         }
-        "GitRepository" | "HelmRepository" | "OCIRepository" => &[REVISION],
+        "ExternalArtifact" | "GitRepository" | "HelmRepository" | "OCIRepository" => &[REVISION],
         _ => &[],
     }
 }

@@ -21,7 +21,7 @@ use super::{
 use crate::state::{policies, quotas::is_quota, rollouts::is_rollout};
 
 /// The kinds by group.
-pub(super) const KINDS: [(&str, &[&str]); 10] = [
+pub(super) const KINDS: [(&str, &[&str]); 11] = [
     (AUTOSCALER.group, &[AUTOSCALER.name]),
     (kogge_api::scaling::GROUP, &["FederatedHPA"]),
     ("federation.k8s.io", &["Federation"]),
@@ -31,9 +31,10 @@ pub(super) const KINDS: [(&str, &[&str]); 10] = [
     (kogge_api::services::GROUP, &["ServiceImport"]),
     (NOTIFICATION_GROUP, &["Alert", "Provider", "Receiver"]),
     (policies::GROUP, &["FederatedResourceQuota"]),
+    ("source.extensions.fluxcd.io", &["ArtifactGenerator"]),
     (
         "source.toolkit.fluxcd.io",
-        &["GitRepository", "HelmChart", "HelmRepository", "OCIRepository"],
+        &["ExternalArtifact", "GitRepository", "HelmChart", "HelmRepository", "OCIRepository"],
     ),
 ];
 

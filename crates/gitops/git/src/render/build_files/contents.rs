@@ -4,7 +4,7 @@ use super::{BuildFiles, Content, original_path};
 use crate::error::TreeError;
 use crate::render::mentions::Kind;
 use crate::render::plain::refuse_pointer;
-use crate::render::{BuildError, Decryption};
+use crate::render::{BuildError, decryption::Decryptor};
 
 /// The total size of the files that a build can read.
 const MAX_SIZE: usize = 64 << 20;
@@ -21,7 +21,7 @@ impl BuildFiles {
     /// Reads and decrypts the files.
     pub(in crate::render) fn contents(
         &self,
-        decryption: &Decryption,
+        decryptor: Option<&Decryptor<'_>>,
     ) -> Result<Contents<'_>, BuildError> {
         let (mut contents, mut size) = (Contents::default(), 0);
         for (path, content) in &self.files {
@@ -33,7 +33,8 @@ impl BuildFiles {
                 Content::Written(text) => (text.clone().into_bytes(), None),
             };
             if let Some(format) = self.formats.get(file)
-                && let Some(decrypted) = decryption.file(file, &content, *format)?
+                && let Some(decryptor) = decryptor
+                && let Some(decrypted) = decryptor.file(file, &content, *format)?
             {
                 content = decrypted;
                 contents.decrypted.push(kind.unwrap_or(Kind::Yaml));

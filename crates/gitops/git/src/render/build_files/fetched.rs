@@ -5,9 +5,9 @@ use kogge_fetch::{digest, redacted};
 use super::{BuildFiles, Content, ELSEWHERE, Reach};
 use crate::path::{join, split};
 use crate::remote::Access;
+use crate::render::BuildError;
 use crate::render::bases::{Bases, Fetched};
 use crate::render::mentions::{Kind, Mention};
-use crate::render::{BuildError, Decryption};
 use crate::source::Source;
 use crate::tree::Tree;
 
@@ -73,7 +73,7 @@ impl BuildFiles {
         bases.depth += 1;
         base.visit(None, bases)?;
         bases.depth -= 1;
-        let files = base.contents(&Decryption::Keep)?.files;
+        let files = base.contents(None)?.files;
         Ok(files.into_iter().map(|(name, content)| (name.to_owned(), content)).collect())
     }
 }

@@ -2,7 +2,9 @@
 //!
 //! The syntax is that of Flux's envsubst, which is close to bash. `$name` stays as it is, and `$$`
 //! is a dollar sign. Only a default can mix text and expressions. Any other argument is one or the
-//! other.
+//! other. The variables of a cluster stay, since the hub replaces them later.
+
+use kogge_api::policy::ClusterVariable;
 
 use super::Variables;
 use super::operators::{Extent, Operator, Side};
@@ -47,7 +49,7 @@ impl<'a> Expander<'a> {
         while let Some(at) = input.0.find('$') {
             out.push_str(&input.0[..at]);
             input.0 = &input.0[at..];
-            if input.0.starts_with("${") {
+            if input.0.starts_with("${") && ClusterVariable::at_start(input.0).is_none() {
                 let expression = input.expression(0);
                 let expression = expression.ok_or_else(|| Fault::Syntax(quote(input.0)))?;
                 out.push_str(&self.evaluate(&expression)?);

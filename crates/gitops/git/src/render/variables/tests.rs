@@ -34,6 +34,12 @@ fn variables_add_no_more_than_an_object_can_have() {
 }
 
 #[test]
+fn variables_of_a_cluster_stay() {
+    check(&[("${MEMBER-CLUSTER-NAME}-${n}", "${MEMBER-CLUSTER-NAME}-4")]);
+    check(&[("${MEMBER-CLUSTER-LABEL-KEY-a.b/c}", "${MEMBER-CLUSTER-LABEL-KEY-a.b/c}")]);
+}
+
+#[test]
 fn only_braces_start_an_expression() {
     check(&[("$v $(v) ${v}$", "$v $(v) abc.Def.abc$"), ("$${v} $$v $$$$", "${v} $v $$")]);
     check(&[("$$${n}", "$4"), ("$${a=${n}}", "${a=4}"), (r"\\ \/ }", r"\\ \/ }")]);

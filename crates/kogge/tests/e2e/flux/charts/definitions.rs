@@ -63,7 +63,6 @@ fn definition_of_a_built_in_kind_changes_nothing() {
     assert!(error.unwrap_err().contains("delete each HelmRepository first"));
     hub.kubectl(&format!("delete {REPOSITORIES} {git}"));
     hub.reconcile("helmrepo/stable");
-    assert!(apply(&hub.kubectl, POLICY).unwrap().contains("the hub runs each HelmRelease itself"));
     role_edit_only_reads(&hub);
 }
 

@@ -1,8 +1,9 @@
 //! Receivers, Alerts and Providers of a real hub. All other parties are servers of the test.
 
 mod alerts;
+mod github_app;
 mod receivers;
-mod server;
+pub(super) mod server;
 mod services;
 
 use std::{fs, path::PathBuf};

@@ -1,5 +1,7 @@
 //! Sources beyond a plain commit: includes, submodules, signatures and OCI artifacts.
 
+mod cosign;
+mod generators;
 mod git;
 #[cfg(target_os = "linux")]
 mod memory;

@@ -53,11 +53,17 @@ impl Charts {
     /// Runs helm as the hub's administrator, and returns its output with single spaces.
     #[track_caller]
     pub fn helm(&self, hub: &Kubectl, line: &str) -> String {
+        self.output(hub, line).split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Like `helm`, with the output as it is.
+    #[track_caller]
+    pub fn output(&self, hub: &Kubectl, line: &str) -> String {
         let mut command = Command::new(&self.helm);
         command.env_clear().env("HOME", self.dir.path()).env("KUBECONFIG", &hub.kubeconfig);
         let output = command.current_dir(self.dir.path()).args(line.split(' ')).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ")
+        String::from_utf8_lossy(&output.stdout).into_owned()
     }
 }
 

@@ -2,6 +2,7 @@
 //! The hub needs helm on its PATH.
 
 pub mod charts;
+pub mod instances;
 
 use self::charts::{ALL_KINDS, Charts, apply, namespace, shows_ready};
 use crate::common::Kubectl;

@@ -4,7 +4,10 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition, Kind, ObjectMeta, condition,
     flux::{Dependency, HelmRelease, Kustomization, SourceRef},
-    kind::{GIT_REPOSITORY, HELM_RELEASE, HELM_REPOSITORY, KUSTOMIZATION, OCI_REPOSITORY},
+    kind::{
+        ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT, GIT_REPOSITORY, HELM_RELEASE, HELM_REPOSITORY,
+        KUSTOMIZATION, OCI_REPOSITORY,
+    },
     reason,
 };
 use kogge_model::{ObjectKey, well_known::APPROVE_DELETIONS};
@@ -13,7 +16,8 @@ use super::{explanation, has_passed, having};
 use crate::health::status::{BASE, SETTLE, START};
 use crate::{Cluster, Command, Finding, Fix, Rule, Snapshot, Target};
 
-const SOURCES: [Kind; 3] = [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY];
+const SOURCES: [Kind; 5] =
+    [GIT_REPOSITORY, OCI_REPOSITORY, HELM_REPOSITORY, ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT];
 
 pub const SOURCE_FAILED: Rule = Rule {
     id: "source-failed",
@@ -82,6 +86,21 @@ fn failed_sources(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         let finding = failed(key, failure(metadata, suspend, conditions, snapshot.now)?);
         Some(finding.advice("Check the source's URL, reference and credentials."))
     });
+    findings.chain(failed_artifacts(snapshot, hub)).collect()
+}
+
+fn failed_artifacts(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
+    let (generators, artifacts) = (&hub.typed().generators, &hub.typed().external_artifacts);
+    let generators = generators
+        .iter()
+        .map(|(key, it)| (key, &it.metadata, it.is_suspended(), &it.status.conditions));
+    let artifacts =
+        artifacts.iter().map(|(key, it)| (key, &it.metadata, false, &it.status.conditions));
+    let findings =
+        generators.chain(artifacts).filter_map(|(key, metadata, suspend, conditions)| {
+            let finding = failed(key, failure(metadata, suspend, conditions, snapshot.now)?);
+            Some(finding.advice("Check the sources and the paths of the ArtifactGenerator."))
+        });
     findings.collect()
 }
 

@@ -24,8 +24,10 @@ use crate::adopt::tool::without;
 const MAX_DEPTH: usize = 16;
 
 /// The fields of `spec` that name other objects of Flux, each one or a list.
-const REFERENCES: [&str; 8] = [
+const REFERENCES: [&str; 10] = [
     "sourceRef",
+    "sources",
+    "artifacts",
     "chartRef",
     "chart/spec/sourceRef",
     "dependsOn",
@@ -58,6 +60,9 @@ pub fn renamed(clusters: &BTreeMap<String, Installation>) -> BTreeSet<ObjectKey>
                 let spec = edits.edited(it, 0).0["spec"].take();
                 if *specs.entry(key).or_insert_with(|| spec.clone()) != spec {
                     next.insert(key.clone());
+                }
+                if renamed.contains(key) {
+                    next.extend(artifacts(it));
                 }
             }
         }
@@ -178,6 +183,15 @@ impl<'a> Edits<'a> {
     }
 }
 
+/// Returns the ExternalArtifacts of a generator. With a `pathPattern`, its spec has their patterns.
+fn artifacts(generator: &Value) -> impl Iterator<Item = ObjectKey> {
+    let all =
+        ["/spec/artifacts", "/status/inventory"].into_iter().flat_map(|it| items(generator, it));
+    all.filter_map(|it| {
+        marks::key("ExternalArtifact", object::namespace(generator), text(it, "/name"))
+    })
+}
+
 /// Returns the objects of Flux that an object names, each with the JSON pointer of that name.
 fn references(object: &Value) -> Vec<(String, ObjectKey)> {
     let mut found = Vec::new();
@@ -186,7 +200,11 @@ fn references(object: &Value) -> Vec<(String, ObjectKey)> {
         let listed = (0..items(object, &at).len()).map(|index| format!("{at}/{index}"));
         for at in listed.chain([at.clone()]) {
             let Some(reference) = object.pointer(&at) else { continue };
-            let usual = if field == "providerRef" { "Provider" } else { text(object, "/kind") };
+            let usual = match field {
+                "providerRef" => "Provider",
+                "artifacts" => "ExternalArtifact",
+                _ => text(object, "/kind"),
+            };
             let kind = reference["kind"].as_str().unwrap_or(usual);
             let namespace = reference["namespace"].as_str().unwrap_or(object::namespace(object));
             let key = marks::key(kind, namespace, text(reference, "/name"));

@@ -54,15 +54,18 @@ impl Installation {
 
     /// `labelled` are the objects of other kinds that have the labels of an owner.
     pub fn of(flux: Vec<Value>, labelled: &[Value]) -> Self {
-        // A HelmRelease creates its own HelmChart.
+        // A HelmRelease creates its own HelmChart, and a generator its ExternalArtifacts.
         let charts = flux.iter().map(|it| text(it, "/status/helmChart").to_owned());
         let charts: BTreeSet<String> = charts.collect();
         let mut found = Self::default();
         for it in flux.into_iter().filter(|it| !object::is_deleting(it)) {
             let key = ObjectKey::of(&it);
-            if key.kind != "HelmChart"
-                || !charts.contains(&format!("{}/{}", key.namespace, key.name))
-            {
+            let is_made = match key.kind.as_str() {
+                "HelmChart" => charts.contains(&format!("{}/{}", key.namespace, key.name)),
+                "ExternalArtifact" => it["spec"]["sourceRef"]["kind"] == "ArtifactGenerator",
+                _ => false,
+            };
+            if !is_made {
                 found.flux.insert(key, before_stop(it));
             }
         }

@@ -1,6 +1,6 @@
 //! Flux's kinds, labels and field managers. Pure.
 
-use kogge_api::placing::owner_labels;
+use kogge_api::{kind::ARTIFACT_GENERATOR, placing::owner_labels};
 use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
 use serde_json::Value;
 
@@ -16,14 +16,15 @@ pub const COMPONENTS: &str = "app.kubernetes.io/part-of=flux,app.kubernetes.io/i
 /// The label of the objects that the takeover has suspended or scaled to zero on a cluster.
 pub const STOPPED: &str = "kogge.dev/stopped";
 
-/// The kinds of Flux that a hub runs, with their groups.
-const KINDS: [(&str, &str); 9] = [
+/// The kinds of Flux's toolkit that a hub runs, with their groups.
+const KINDS: [(&str, &str); 10] = [
     (KUSTOMIZATION, "kustomize"),
     (RELEASE, "helm"),
     ("GitRepository", "source"),
     ("OCIRepository", "source"),
     ("HelmRepository", "source"),
     ("HelmChart", "source"),
+    ("ExternalArtifact", "source"),
     ("Alert", "notification"),
     ("Provider", "notification"),
     ("Receiver", "notification"),
@@ -63,6 +64,9 @@ pub fn manager(kind: &str) -> &'static str {
 
 /// Returns `None` unless a hub runs the kind.
 pub fn key(kind: &str, namespace: &str, name: &str) -> Option<ObjectKey> {
+    if kind == ARTIFACT_GENERATOR.name {
+        return Some(ARTIFACT_GENERATOR.key(namespace, name));
+    }
     let (_, group) = KINDS.iter().find(|it| it.0 == kind)?;
     Some(ObjectKey::new(&format!("{group}.toolkit.fluxcd.io"), kind, namespace, name))
 }

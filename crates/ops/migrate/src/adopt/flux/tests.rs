@@ -88,6 +88,24 @@ fn new_name_reaches_the_dependents_and_the_parent() {
 }
 
 #[test]
+fn generators_that_differ_rename_their_artifacts() {
+    let cluster = |name| {
+        let generator = json!({"apiVersion": "source.extensions.fluxcd.io/v1beta1",
+            "kind": "ArtifactGenerator", "metadata": {"namespace": "flux-system", "name": "parts"},
+            "spec": {"artifacts": [{"name": "part", "copy": [{"from": name}]}]}});
+        let artifact = json!({"apiVersion": "source.toolkit.fluxcd.io/v1",
+            "kind": "ExternalArtifact", "metadata": {"namespace": "flux-system", "name": "part"},
+            "spec": {"sourceRef": {"kind": "ArtifactGenerator", "name": "parts"}}});
+        let source = json!({"sourceRef": {"kind": "ExternalArtifact", "name": "part"}});
+        (name, vec![generator, artifact, kustomization("apps", &source)])
+    };
+    let combined = combine([cluster("eu"), cluster("us")]);
+    assert_eq!(item(&combined, "parts-us")["spec"]["artifacts"][0]["name"], "part-us");
+    assert_eq!(item(&combined, "apps-us")["spec"]["sourceRef"]["name"], "part-us");
+    assert!(combined.items.keys().all(|it| it.kind != "ExternalArtifact"));
+}
+
+#[test]
 fn objects_that_differ_between_clusters_are_conflicts() {
     let cluster =
         |name, color| (name, vec![kustomization("a", &json!({})), config_map("a", color)]);

@@ -141,6 +141,7 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
 async fn git_failures(visit: &Visit) -> Result<Markup> {
     let mut all = visit.visible::<GitObject>(Query::all(kind::GIT_REPOSITORY.resource())).await?;
     all.extend(visit.visible(Query::all(kind::OCI_REPOSITORY.resource())).await?);
+    all.extend(visit.visible(Query::all(kind::ARTIFACT_GENERATOR.resource())).await?);
     all.extend(visit.visible(Query::all(kind::KUSTOMIZATION.resource())).await?);
     all.retain(|it| it.status.tone == Tone::Bad);
     let failure = |failed: &GitObject| {

@@ -1,0 +1,49 @@
+//! The marks of an instance: an object of Flux's kinds that the hub runs for one cluster.
+
+use kogge_model::{object, well_known::CLUSTER_LABEL};
+use serde_json::Value;
+
+use crate::ObjectMeta;
+
+/// With `true` on a Kustomization or a HelmRelease, the hub never runs it for the fleet. With
+/// `false` on a policy, the policy makes no instances.
+pub const INSTANCES: &str = "kogge.dev/instances";
+/// The annotation that makes an object an instance. See [`Instance::home`].
+pub const INSTANCE_HOME: &str = "kogge.dev/instance-home";
+/// The name of the parent, on an instance that a policy has made.
+pub const INSTANCE_OF: &str = "kogge.dev/instance-of";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Instance<'a> {
+    /// The name without the cluster. Releases and labels on the cluster have it.
+    pub name: &'a str,
+    pub cluster: &'a str,
+    /// The only namespace of the hub in which the instance reads ConfigMaps and Secrets.
+    pub home: &'a str,
+}
+
+impl<'a> Instance<'a> {
+    pub fn of(object: &'a Value) -> Option<Self> {
+        let home = object::annotation(object, INSTANCE_HOME)?;
+        Self::new(object::name(object), object::label(object, CLUSTER_LABEL)?, home)
+    }
+
+    pub fn of_metadata(metadata: &'a ObjectMeta) -> Option<Self> {
+        let home = metadata.annotations.get(INSTANCE_HOME)?;
+        Self::new(&metadata.name, metadata.labels.get(CLUSTER_LABEL)?, home)
+    }
+
+    fn new(on_hub: &'a str, cluster: &'a str, home: &'a str) -> Option<Self> {
+        Some(Self { name: on_hub.strip_suffix(cluster)?.strip_suffix('.')?, cluster, home })
+    }
+
+    /// `NAME.CLUSTER`
+    pub fn name_on_hub(name: &str, cluster: &str) -> String {
+        format!("{name}.{cluster}")
+    }
+
+    /// The name of any object on its cluster.
+    pub fn plain_name(metadata: &'a ObjectMeta) -> &'a str {
+        Self::of_metadata(metadata).map_or(&metadata.name, |it| it.name)
+    }
+}

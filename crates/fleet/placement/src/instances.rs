@@ -1,0 +1,63 @@
+//! Chooses the clusters that get an instance of a Kustomization or a HelmRelease.
+//!
+//! An instance belongs to its cluster, so nothing divides or moves it. It stays on a cluster that is
+//! tainted, silent or being drained, since the workloads there may need it.
+
+use kogge_api::policy::PolicySpec;
+
+use crate::{
+    Cluster, Policy,
+    filter::{matches, takes_new, untolerated},
+};
+
+/// Whether a cluster gets an instance, or keeps the one that it has.
+pub fn selects(policy: &Policy, cluster: &Cluster, has_it: bool) -> bool {
+    let placement = &policy.spec.placement;
+    let tolerations = &placement.cluster_tolerations;
+    let is_open = !cluster.deleting
+        && policy.namespace.as_ref().is_none_or(|it| !cluster.reserved.contains(it))
+        && untolerated(&cluster.taints, tolerations).is_none()
+        && takes_new(cluster, tolerations);
+    placement.cluster_affinity.as_ref().is_none_or(|it| matches(it, cluster)) && (has_it || is_open)
+}
+
+/// The fields in use that would choose other clusters or another time, and that instances lack.
+pub fn unsupported(spec: &PolicySpec) -> Vec<&'static str> {
+    let placement = &spec.placement;
+    let fields = [
+        ("spec.placement.clusterAffinities", !placement.cluster_affinities.is_empty()),
+        ("spec.placement.spreadConstraints", !placement.spread_constraints.is_empty()),
+        ("spec.placement.workloadAffinity", placement.workload_affinity.is_some()),
+        ("spec.suspension", spec.suspension.is_some()),
+        ("spec.activationPreference", spec.activation_preference.is_some()),
+    ];
+    fields.into_iter().filter(|it| it.1).map(|it| it.0).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::cluster::Taint;
+
+    #[test]
+    fn only_the_affinity_takes_an_instance_away() {
+        let spec = json!({"placement": {"clusterAffinity": {"exclude": ["other"]}}});
+        let (namespace, spec) = (Some("shop".to_owned()), serde_json::from_value(spec).unwrap());
+        let policy = Policy { namespace, name: "dns".into(), spec };
+        let open = Cluster { name: "eu-1".into(), ready: true, ..Cluster::default() };
+        let taint = Taint { key: "a".into(), effect: "NoExecute".into(), ..Taint::default() };
+        let both = |cluster: &Cluster| [false, true].map(|it| selects(&policy, cluster, it));
+        assert_eq!(both(&open), [true, true]);
+        assert_eq!(both(&Cluster { name: "other".into(), ..open.clone() }), [false, false]);
+        for closed in [
+            Cluster { ready: false, ..open.clone() },
+            Cluster { deleting: true, ..open.clone() },
+            Cluster { taints: vec![taint], ..open.clone() },
+            Cluster { reserved: ["shop".to_owned()].into(), ..open.clone() },
+        ] {
+            assert_eq!(both(&closed), [false, true], "{closed:?}");
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! The API server to which a Kustomization or a HelmRelease writes: the hub, or one cluster.
+//!
+//! Rules read objects without waiting. The hub's cache has all of its own. Those of a cluster must
+//! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
+//! an instance applies are on the hub, so each key chooses its server.
+//!
+//! Reading order: `place`, this file, `clients` with `kubeconfig`, `inputs`.
+
+mod clients;
+pub(crate) mod inputs;
+mod kubeconfig;
+mod place;
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use kogge_api::{Kind, ObjectMeta, flux::Instance};
+use kogge_client::{Client, Error, Fault};
+use kogge_engine::cache::{Cache, Object};
+use kogge_model::{
+    ObjectKey, Resource, object,
+    well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
+};
+use serde_json::Value;
+
+pub(crate) use self::{
+    clients::{Clients, Unavailable},
+    place::{Place, Writer},
+};
+use crate::{
+    context::{Fleet, Shared},
+    kinds,
+    tenancy::Identity,
+};
+
+/// The requests of one attempt that are open at the same time.
+const AT_ONCE: usize = 8;
+/// The time after a deletion in which a cluster must let the hub remove the objects, unless the hub
+/// can wait for it.
+const GIVE_UP_AFTER: Duration = Duration::from_mins(2);
+
+/// Cheap to clone. Clones share the loaded objects.
+#[derive(Clone)]
+pub(crate) struct Destination {
+    pub hub: Shared,
+    pub place: Place,
+    pub identity: Identity,
+    /// Has the rights of `identity` at the place.
+    pub client: Client,
+    /// The reason why all requests would fail.
+    pub unavailable: Option<Unavailable>,
+    /// Has the rights of the agent or of the kubeconfig.
+    own: Client,
+    loaded: Cache,
+}
+
+impl Destination {
+    pub async fn open(hub: &Shared, writer: Writer<'_>) -> Self {
+        let place = writer.place();
+        let identity = hub.tenants.identity_in(&writer.metadata.namespace, writer.account);
+        let opened = match &place {
+            Place::Hub => Ok([hub.tenants.client(&identity), hub.client.clone()]),
+            _ => hub.clients.open(hub, writer, &identity).await,
+        };
+        let ([client, own], unavailable) = match opened {
+            Ok(clients) => (clients, None),
+            Err(why) => ([why.client(), why.client()], Some(why)),
+        };
+        Self {
+            hub: hub.clone(),
+            place,
+            identity,
+            client,
+            unavailable,
+            own,
+            loaded: Cache::default(),
+        }
+    }
+
+    /// Gives all writes one request id.
+    pub fn for_request(self, id: &str) -> Self {
+        Self { client: self.client.for_request(Some(id)), ..self }
+    }
+
+    pub fn is_remote(&self) -> bool {
+        self.place != Place::Hub
+    }
+
+    pub fn is_on_hub(&self, key: &ObjectKey) -> bool {
+        match self.place {
+            Place::Hub => true,
+            Place::Cluster(_) => kinds::runs_on_hub(&self.hub.cache, key),
+            Place::KubeConfig { .. } => false,
+        }
+    }
+
+    /// The fleet, if its policies place the objects.
+    pub fn fleet(&self) -> Option<&dyn Fleet> {
+        (!self.is_remote()).then_some(&*self.hub.fleet)
+    }
+
+    /// The client that writes an object. Only the hub may write an instance, so the caller has to
+    /// check the rights to one.
+    pub fn client_for(&self, key: &ObjectKey) -> &Client {
+        if self.is_remote() && self.is_on_hub(key) { &self.hub.client } else { &self.client }
+    }
+
+    fn server_of(&self, group: &str, kind: &str) -> &Client {
+        let is_on_hub = self.is_on_hub(&ObjectKey::new(group, kind, "", ""));
+        if is_on_hub { &self.hub.client } else { &self.own }
+    }
+
+    pub async fn resource(&self, api_version: &str, kind: &str) -> Result<Resource, Error> {
+        self.server_of(object::group_of(api_version), kind).resource(api_version, kind).await
+    }
+
+    /// `None` if the server lacks the kind.
+    pub async fn resource_of(&self, key: &ObjectKey) -> Result<Option<Resource>, Error> {
+        match self.server_of(&key.group, &key.kind).resource_of_kind(&key.group, &key.kind).await {
+            Err(error) if matches!(error.fault, Fault::NoSuchKind { .. }) => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    /// Adds its resource to each manifest, and the namespace that its kind needs.
+    pub async fn locate(
+        &self,
+        manifests: Vec<Value>,
+        namespace: &str,
+    ) -> Vec<Result<(Resource, Value), Error>> {
+        let mut all = Vec::new();
+        for mut it in manifests {
+            let kind = (object::text(&it, "/apiVersion"), object::text(&it, "/kind"));
+            all.push(self.resource(kind.0, kind.1).await.map(|resource| {
+                if !resource.namespaced {
+                    it["metadata"].as_object_mut().map(|it| it.remove("namespace"));
+                } else if object::namespace(&it).is_empty() {
+                    it["metadata"]["namespace"] = namespace.into();
+                }
+                (resource, it)
+            }));
+        }
+        all
+    }
+
+    pub fn get(&self, key: &ObjectKey) -> Option<Object> {
+        if self.is_on_hub(key) { &self.hub.cache } else { &self.loaded }.get(key)
+    }
+
+    pub fn value(&self, key: &ObjectKey) -> Option<Value> {
+        self.get(key).map(|it| it.value())
+    }
+
+    /// Reads those of these objects that are on the cluster.
+    pub async fn load(&self, keys: Vec<ObjectKey>) -> Result<(), Error> {
+        let mut remote = Vec::new();
+        for key in keys.into_iter().filter(|it| !self.is_on_hub(it)) {
+            remote.extend(self.resource_of(&key).await?.map(|it| (it, key)));
+        }
+        for some in remote.chunks(AT_ONCE) {
+            let requests: Vec<_> = some.iter().map(|it| self.load_one(&it.0, &it.1)).collect();
+            join_all(requests).await.into_iter().collect::<Result<(), _>>()?;
+        }
+        Ok(())
+    }
+
+    async fn load_one(&self, resource: &Resource, key: &ObjectKey) -> Result<(), Error> {
+        match self.client.get(resource, &key.namespace, &key.name).await {
+            Ok(live) => drop(self.record(key, live)),
+            Err(error) if error.is_not_found() => drop(self.loaded.update(key, None)),
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Stores the response to a write. Returns the object as [`Self::value`] will.
+    pub fn record(&self, key: &ObjectKey, live: Value) -> Value {
+        if self.is_on_hub(key) {
+            return live;
+        }
+        let live = self.with_hub_names(live);
+        let revision = object::resource_version(&live).parse().unwrap_or(u64::MAX);
+        self.loaded.update(key, Some(Object { bytes: live.to_string().into(), revision }));
+        live
+    }
+
+    /// Gives the owners in the labels of a cluster's object the names that they have on the hub.
+    pub fn with_hub_names(&self, mut live: Value) -> Value {
+        let Place::Cluster(cluster) = &self.place else { return live };
+        for label in [KUSTOMIZATION_NAME, HELM_RELEASE_NAME] {
+            if let Some(name) = object::label(&live, label) {
+                live["metadata"]["labels"][label] = Instance::name_on_hub(name, cluster).into();
+            }
+        }
+        live
+    }
+
+    /// Whether an object on a cluster is the copy of a template. The Namespace of a copy counts too.
+    pub fn is_copy(&self, live: &Value) -> bool {
+        let key = ObjectKey::of(live);
+        let has_templates = || match &self.place {
+            Place::Cluster(name) => self.hub.fleet.running_on(&key).contains(name),
+            _ => false,
+        };
+        !self.is_on_hub(&key)
+            && (kogge_sync::ownership::is_applied(live) || key.is_namespace() && has_templates())
+    }
+
+    /// Whether a Kustomization or a HelmRelease exists, and writes to the same place.
+    pub fn has_owner(&self, key: &ObjectKey) -> bool {
+        self.hub.cache.get(key).is_some_and(|it| self.place.is_of(key, &it))
+    }
+
+    /// The Kustomizations or the HelmReleases that write to the same place.
+    pub fn owners(&self, kind: Kind) -> Vec<(ObjectKey, Object)> {
+        let mut all = self.hub.cache.all(kind.group, kind.name);
+        all.retain(|(key, it)| self.place.is_of(key, it));
+        all
+    }
+
+    /// Whether a deleted owner must go without its objects, after a failure to remove them. An
+    /// instance waits for its cluster, since nothing waits for the instance but its namespace.
+    pub async fn gives_up(&self, owner: &ObjectMeta, is_forbidden: bool) -> bool {
+        let namespace = self.hub.cache.get(&ObjectKey::new("", "Namespace", "", &owner.namespace));
+        let is_awaited = namespace.is_none_or(|it| it.is_deleting())
+            || matches!(self.place, Place::KubeConfig { .. });
+        let is_late =
+            owner.deletion_timestamp.is_some_and(|it| it + GIVE_UP_AFTER < (self.hub.now)());
+        let account = self.identity.service_account().filter(|_| is_forbidden);
+        let lacks_account = match account {
+            Some((namespace, name)) => {
+                let found = self.own.get(&Resource::service_accounts(), namespace, name).await;
+                found.is_err_and(|it| it.is_not_found())
+            }
+            None => false,
+        };
+        is_awaited && is_late
+            || lacks_account
+            || self.unavailable.as_ref().is_some_and(|it| it.is_final)
+    }
+}

@@ -1,0 +1,100 @@
+//! Finds the API server to which a Kustomization or a HelmRelease writes. Pure.
+
+use std::fmt;
+
+use kogge_api::{
+    ObjectMeta,
+    flux::{HelmRelease, INSTANCE_HOME, Instance, Kustomization},
+};
+use kogge_engine::cache::Object;
+use kogge_model::{ObjectKey, object};
+use serde_json::Value;
+
+const KUBE_CONFIG: &str = "kubeConfig";
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Place {
+    /// The objects become templates.
+    Hub,
+    /// The cluster of an instance.
+    Cluster(String),
+    /// The cluster in the Secret of `spec.kubeConfig`.
+    KubeConfig { namespace: String, secret: String },
+}
+
+/// The parts of a Kustomization or a HelmRelease that choose its place and its rights.
+#[derive(Clone, Copy)]
+pub(crate) struct Writer<'a> {
+    pub metadata: &'a ObjectMeta,
+    /// `spec.serviceAccountName`
+    pub account: Option<&'a str>,
+    pub kube_config: &'a Value,
+}
+
+impl<'a> From<&'a Kustomization> for Writer<'a> {
+    fn from(it: &'a Kustomization) -> Self {
+        let kube_config = it.spec.rest.get(KUBE_CONFIG).unwrap_or(&Value::Null);
+        Self {
+            metadata: &it.metadata,
+            account: it.spec.service_account_name.as_deref(),
+            kube_config,
+        }
+    }
+}
+
+impl<'a> From<&'a HelmRelease> for Writer<'a> {
+    fn from(it: &'a HelmRelease) -> Self {
+        let kube_config = &it.spec.kube_config;
+        Self {
+            metadata: &it.metadata,
+            account: it.spec.service_account_name.as_deref(),
+            kube_config,
+        }
+    }
+}
+
+impl Writer<'_> {
+    pub fn place(&self) -> Place {
+        Place::new(Instance::of_metadata(self.metadata), &self.metadata.namespace, self.kube_config)
+    }
+}
+
+impl Place {
+    pub fn of(owner: &Value) -> Self {
+        Self::new(Instance::of(owner), object::namespace(owner), &owner["spec"][KUBE_CONFIG])
+    }
+
+    fn new(instance: Option<Instance<'_>>, namespace: &str, kube_config: &Value) -> Self {
+        match instance {
+            Some(it) => Self::Cluster(it.cluster.to_owned()),
+            None if kube_config.is_null() => Self::Hub,
+            None => Self::KubeConfig {
+                namespace: namespace.to_owned(),
+                secret: object::text(kube_config, "/secretRef/name").to_owned(),
+            },
+        }
+    }
+
+    /// Whether this is the place of a stored owner. Most owners are not parsed for the answer.
+    pub fn is_of(&self, key: &ObjectKey, owner: &Object) -> bool {
+        let is_plain = || !owner.mentions(INSTANCE_HOME) && !owner.mentions(KUBE_CONFIG);
+        match self {
+            Self::Hub if is_plain() => true,
+            Self::Cluster(name) if !key.name.ends_with(name) => false,
+            Self::KubeConfig { namespace, .. } if key.namespace != *namespace => false,
+            _ => Self::of(&owner.value()) == *self,
+        }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Hub => f.write_str("the hub"),
+            Self::Cluster(name) => write!(f, "cluster {name}"),
+            Self::KubeConfig { namespace, secret } => {
+                write!(f, "the cluster of Secret {namespace}/{secret}")
+            }
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Decides which clusters have an instance of a parent, and which instances go. Pure.
+
+use std::collections::BTreeMap;
+
+use kogge_model::{
+    ObjectKey, command, object,
+    text::{count, list},
+    well_known::{APPROVE_DELETIONS, DEFINITION_GROUP},
+};
+use kogge_placement::{Cluster, Policy, instances};
+use kogge_sync::{inventory::Id, ownership::is_custom};
+use serde_json::Value;
+
+const MOST_NAMED: usize = 5;
+
+pub(super) struct Observed<'a> {
+    pub parent: &'a Value,
+    pub policy: Option<&'a Policy>,
+    pub clusters: &'a [Cluster],
+    /// By cluster.
+    pub instances: &'a BTreeMap<String, Value>,
+    /// The hub may lack clusters, labels or policies.
+    pub is_recovering: bool,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Plan {
+    /// The clusters that have an instance afterwards.
+    pub clusters: Vec<String>,
+    /// The clusters whose instance is deleted.
+    pub removed: Vec<String>,
+    /// The message about instances that wait for an approval to be deleted.
+    pub held: Option<String>,
+    /// The message about a policy for which no instance may be written.
+    pub refusal: Option<String>,
+    /// The explanation of `clusters`.
+    pub message: String,
+}
+
+pub(super) fn decide(seen: &Observed<'_>) -> Plan {
+    let present = || seen.instances.keys().cloned().collect();
+    let stay = |why: String| Plan {
+        clusters: present(),
+        message: format!("{why}, so the instances stay where they are"),
+        ..Plan::default()
+    };
+    let Some(policy) = seen.policy else { return stay("no policy selects it".to_owned()) };
+    if let Some(why) = refusal(policy) {
+        return Plan { refusal: Some(why.clone()), ..stay(why) };
+    }
+    let has_it = |name: &str| seen.instances.get(name).is_some_and(|it| !object::is_deleting(it));
+    let selected =
+        seen.clusters.iter().filter(|it| instances::selects(policy, it, has_it(&it.name)));
+    let mut clusters: Vec<String> = selected.map(|it| it.name.clone()).collect();
+    if clusters.is_empty() {
+        return stay(format!("{policy} selects no cluster"));
+    }
+    let message = format!("{policy} selects {}", count(clusters.len(), "cluster"));
+    let mut leaving: Vec<String> = present();
+    leaving.retain(|it| has_it(it) && !clusters.contains(it));
+    let is_paused = seen.is_recovering || seen.parent["spec"]["suspend"] == true;
+    let is_approved = object::annotation(seen.parent, APPROVE_DELETIONS) == Some("true");
+    let held = why_held(seen, &leaving).filter(|_| !is_approved);
+    if is_paused || held.is_some() {
+        clusters.append(&mut leaving);
+        clusters.sort();
+    }
+    Plan { clusters, removed: leaving, held, refusal: None, message }
+}
+
+fn refusal(policy: &Policy) -> Option<String> {
+    let (fields, missing) = (instances::unsupported(&policy.spec), &policy.spec.missing_overrides);
+    if fields.is_empty() {
+        let names = list(missing, MOST_NAMED);
+        (!missing.is_empty()).then(|| format!("{policy} waits for its dependentOverrides {names}"))
+    } else {
+        Some(format!("{policy} has {}, which instances do not support", fields.join(", ")))
+    }
+}
+
+fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
+    let mut all = leaving.iter().map(|it| &seen.instances[it]);
+    let why = match all.find_map(first_with_data) {
+        Some(key) => format!("that could delete {key}"),
+        None if 1 < leaving.len() && seen.instances.len() < 2 * leaving.len() => {
+            "these are most of its clusters".to_owned()
+        }
+        None => return None,
+    };
+    let ObjectKey { kind, namespace, name, .. } = ObjectKey::of(seen.parent);
+    Some(format!(
+        "the policy no longer selects {}, but {why}; to delete it there, run: {run}",
+        list(leaving, MOST_NAMED),
+        run = command!(
+            "kubectl annotate {} {} -n {} {}=true",
+            kind.to_lowercase(),
+            name,
+            namespace,
+            APPROVE_DELETIONS
+        )
+    ))
+}
+
+/// An object of an instance that may hold data or define a kind. Further instances count as such.
+fn first_with_data(instance: &Value) -> Option<ObjectKey> {
+    let entries = object::items(instance, "/status/inventory/entries").iter();
+    let mut ids = entries.filter_map(|it| Id::parse(object::text(it, "/id")));
+    let id = ids.find(|id| match (id.group.as_str(), id.kind.as_str()) {
+        ("", kind) => ["Namespace", "PersistentVolume", "PersistentVolumeClaim"].contains(&kind),
+        ("apps", kind) => kind == "StatefulSet",
+        (group, _) => group == DEFINITION_GROUP || is_custom(group),
+    })?;
+    Some(ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const MAP: &str = "shop_a__ConfigMap";
+
+    /// The clusters `a`, `b` and `c` each have an instance with one object.
+    fn plan(placement: Option<Value>, id: &str, parent: &Value) -> Plan {
+        let cluster = |name: &str| Cluster { name: name.into(), ready: true, ..Cluster::default() };
+        let instance = json!({"status": {"inventory": {"entries": [{"id": id}]}}});
+        let instances = ["a", "b", "c"].map(|it| (it.to_owned(), instance.clone())).into();
+        let spec = placement.map(|it| serde_json::from_value(json!({"placement": it})).unwrap());
+        let policy = spec.map(|spec| Policy { namespace: None, name: "dns".into(), spec });
+        let (policy, clusters) = (policy.as_ref(), &["a", "b", "c", "d"].map(cluster));
+        decide(&Observed { parent, policy, clusters, instances: &instances, is_recovering: false })
+    }
+
+    fn only(names: &[&str]) -> Option<Value> {
+        Some(json!({"clusterAffinity": {"clusterNames": names}})).filter(|_| !names.is_empty())
+    }
+
+    #[test]
+    fn instances_follow_the_policy() {
+        let Plan { clusters, removed, held, .. } = plan(only(&["a", "b", "d"]), MAP, &json!({}));
+        assert_eq!((clusters.concat(), removed.concat(), held), ("abd".into(), "c".into(), None));
+    }
+
+    #[test]
+    fn data_definitions_and_most_clusters_need_an_approval() {
+        let approved = json!({"metadata": {"annotations": {APPROVE_DELETIONS: "true"}}});
+        for (stay, id) in [
+            (&["a", "b"][..], "shop_a__PersistentVolumeClaim"),
+            (&["a", "b"], "_carts.example.com_apiextensions.k8s.io_CustomResourceDefinition"),
+            (&["a", "b"], "shop_db.c_helm.toolkit.fluxcd.io_HelmRelease"),
+            (&["a"], MAP),
+        ] {
+            let Plan { clusters, removed, held, .. } = plan(only(stay), id, &json!({}));
+            assert_eq!((clusters.concat(), removed.len(), held.is_some()), ("abc".into(), 0, true));
+            assert_eq!(plan(only(stay), id, &approved).clusters, stay, "{id}");
+        }
+    }
+
+    #[test]
+    fn nothing_goes_without_a_usable_policy_or_while_suspended() {
+        let spread = Some(json!({"spreadConstraints": [{"maxGroups": 1}]}));
+        let (plain, suspended) = (json!({}), json!({"spec": {"suspend": true}}));
+        for (placement, parent) in [
+            (only(&[]), &plain),
+            (only(&["x"]), &plain),
+            (spread, &plain),
+            (only(&["a", "b"]), &suspended),
+        ] {
+            let Plan { clusters, removed, .. } = plan(placement, MAP, parent);
+            assert_eq!((clusters.concat(), removed.len()), ("abc".into(), 0));
+        }
+    }
+}

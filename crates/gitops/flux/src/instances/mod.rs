@@ -1,0 +1,57 @@
+//! Runs a Kustomization or a HelmRelease once for each cluster that a policy selects.
+//!
+//! The object that a user wrote is the *parent*. It applies nothing itself. Its *instances* are
+//! objects of the same kind, which the usual controllers run against their clusters. Flux's kinds
+//! in the result of an instance become further instances.
+//!
+//! Reading order: `manifest` (the content of an instance), `parent` with `decide` and `status`,
+//! `children` (the result of an instance), `departed` (clusters that have left), `triggers`.
+
+pub(crate) mod children;
+mod decide;
+mod departed;
+mod manifest;
+mod parent;
+mod status;
+mod triggers;
+
+use kogge_api::{
+    condition,
+    flux::{INSTANCES, Instance},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_model::{ObjectKey, object};
+use serde_json::Value;
+
+pub(crate) use self::{departed::DepartedController, parent::Parents, triggers::References};
+use crate::{context::Context, destination::Place};
+
+/// Whether an object has instances, or is about to get them.
+pub(crate) fn is_parent(hub: &Context, object: &Value) -> bool {
+    is_asked(hub, object) && !has_results(object)
+}
+
+/// Whether the hub has found that an object has instances. It then never runs for the fleet.
+pub(crate) fn has_instances(object: &Value) -> bool {
+    object::is_true(object, condition::INSTANCES)
+}
+
+/// Whether an object asks for instances, or a policy does.
+fn is_asked(hub: &Context, object: &Value) -> bool {
+    let key = ObjectKey::of(object);
+    (KUSTOMIZATION.matches(&key) || HELM_RELEASE.matches(&key))
+        && Place::of(object) == Place::Hub
+        && (has_instances(object)
+            || object::annotation(object, INSTANCES) == Some("true")
+            || hub.fleet.instance_policy(object).is_some())
+}
+
+/// Whether an object has applied anything for the fleet.
+fn has_results(object: &Value) -> bool {
+    !object::items(object, "/status/inventory/entries").is_empty()
+        || !object::text(object, "/status/storageNamespace").is_empty()
+}
+
+fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
+    ObjectKey { name: Instance::name_on_hub(&plain.name, cluster), ..plain.clone() }
+}

@@ -1,0 +1,342 @@
+//! Writes the instances of a parent, and its status.
+//!
+//! The controller of the parent's kind calls this first. So one object never runs for the fleet and
+//! gets instances at the same time.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+    time::Duration,
+};
+
+use futures::future::join_all;
+use kogge_api::{
+    Condition, Kind, condition,
+    flux::{INSTANCE_OF, INSTANCES, Instance},
+    set_condition,
+};
+use kogge_client::{Apply, Error, Fault};
+use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
+use kogge_model::{
+    ObjectKey, locks, object,
+    well_known::{
+        APPROVE_DELETIONS, FLUX_FINALIZER, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+        LAST_APPLIED, REQUESTED_AT,
+    },
+};
+use kogge_placement::{Cluster, variables};
+use kogge_sync::{canonical, secrets::without_values_of};
+use serde_json::{Map, Value, json};
+use tokio::time::Instant;
+
+use super::{
+    decide::{Observed, Plan, decide},
+    departed::delete,
+    has_instances, has_results, is_asked, key_on, manifest, status,
+    triggers::Targets,
+};
+use crate::{context::Shared, destination::Place};
+
+const MANAGER: &str = "kogge-instances";
+/// The annotation with the hash of an instance's manifest.
+const HASH: &str = "kogge.dev/instance-hash";
+/// The annotations with which users ask for a run. An instance gets each value once.
+const REQUESTS: [&str; 3] =
+    [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
+/// The time for the policies that `kubectl apply` sends after an object.
+const SETTLE: Duration = Duration::from_millis(500);
+/// The time until a refused write or the end of a recovery is noticed.
+const RETRY: Duration = Duration::from_secs(10);
+
+pub(crate) struct Parents {
+    hub: Shared,
+    kind: Kind,
+    /// The objects that wait for their policies, and since when.
+    settling: Mutex<BTreeMap<ObjectKey, Instant>>,
+    /// The objects that have asked for instances.
+    known: Mutex<BTreeSet<ObjectKey>>,
+}
+
+impl Parents {
+    pub fn new(hub: Shared, kind: Kind) -> Self {
+        Self { hub, kind, settling: Mutex::default(), known: Mutex::default() }
+    }
+
+    pub fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        super::triggers::affected_keys(&self.hub, self.kind, &locks::lock(&self.known), change)
+    }
+
+    /// Returns `None` if the caller has to run the object itself.
+    pub async fn reconcile(&self, key: &ObjectKey) -> Result<Option<Requeue>, Error> {
+        let Some(object) = self.hub.cache.value(key) else {
+            locks::lock(&self.settling).remove(key);
+            locks::lock(&self.known).remove(key);
+            self.hub.references.forget(key);
+            return Ok(None);
+        };
+        if Place::of(&object) != Place::Hub && !has_instances(&object) {
+            return Ok(None);
+        }
+        let instances = self.instances(key);
+        let is_asked =
+            has_instances(&object) || !instances.is_empty() || is_asked(&self.hub, &object);
+        locks::lock(&self.known).extend(is_asked.then(|| key.clone()));
+        let is_parent = is_asked && !has_results(&object);
+        if object::is_deleting(&object) {
+            return if is_parent { self.finish(key, &object, &instances).await } else { Ok(None) };
+        }
+        let is_new =
+            object["status"]["conditions"].is_null() || is_parent && !has_instances(&object);
+        if let Some(wait) = self.settle(key, is_new) {
+            return Ok(Some(Some(wait)));
+        }
+        if is_parent {
+            return self.advance(key, &object, &instances).await.map(Some);
+        }
+        let has_written = self.report_refusal(key, &object, is_asked).await?;
+        Ok(has_written.then_some(Some(Duration::ZERO)))
+    }
+
+    fn settle(&self, key: &ObjectKey, is_new: bool) -> Option<Duration> {
+        let mut all = locks::lock(&self.settling);
+        if !is_new {
+            all.remove(key);
+            return None;
+        }
+        let since = all.entry(key.clone()).or_insert_with(Instant::now);
+        Some(SETTLE.saturating_sub(since.elapsed())).filter(|it| !it.is_zero())
+    }
+
+    /// The instances on the clusters of the fleet, by cluster.
+    fn instances(&self, parent: &ObjectKey) -> BTreeMap<String, Value> {
+        let stored = self.hub.cache.with_prefix(&key_on("", parent), |_| true);
+        let clusters = self.hub.fleet.clusters();
+        let own = stored.iter().map(kogge_engine::cache::Object::value).filter_map(|it| {
+            let cluster = Instance::of(&it)?.cluster.to_owned();
+            let is_own = object::annotation(&it, INSTANCE_OF) == Some(&parent.name);
+            (is_own && clusters.iter().any(|it| it.name == cluster)).then_some((cluster, it))
+        });
+        own.collect()
+    }
+
+    async fn advance(
+        &self,
+        key: &ObjectKey,
+        parent: &Value,
+        instances: &BTreeMap<String, Value>,
+    ) -> Result<Requeue, Error> {
+        self.set_finalizer(key, parent, true).await?;
+        let (policy, clusters) =
+            (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
+        let (policy, is_recovering) = (policy.as_ref(), self.hub.recovery.is_active());
+        let plan =
+            decide(&Observed { parent, policy, clusters: &clusters, instances, is_recovering });
+        let mut targets = Targets::of_parent(&self.hub);
+        let mut writes = Vec::new();
+        for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
+            let manifest = self.manifest(parent, cluster, &mut targets);
+            let manifest = if plan.refusal.is_some() { None } else { Some(manifest) };
+            writes.push(self.write(parent, &cluster.name, instances.get(&cluster.name), manifest));
+        }
+        targets.record(key);
+        let written: status::Instances =
+            join_all(writes).await.into_iter().collect::<Result<_, _>>()?;
+        for cluster in &plan.removed {
+            delete(&self.hub, &key_on(cluster, key), false).await?;
+            let message = format!("deleted the instance of cluster {cluster}");
+            self.hub.events.record(Event::about(parent, false, "Pruned", message));
+        }
+        if object::annotation(parent, APPROVE_DELETIONS).is_some() {
+            self.merge(key, &json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}}))
+                .await?;
+        }
+        self.report(key, parent, &plan, &written).await?;
+        Ok((is_recovering || written.values().any(Result::is_err)).then_some(RETRY))
+    }
+
+    fn manifest(
+        &self,
+        parent: &Value,
+        cluster: &Cluster,
+        targets: &mut Targets<'_>,
+    ) -> Result<Value, String> {
+        let (name, namespace) = (object::name(parent), object::namespace(parent));
+        let mut it = json!({"apiVersion": parent["apiVersion"], "kind": parent["kind"],
+            "metadata": {"name": name, "namespace": namespace}, "spec": parent["spec"]});
+        let own = [
+            KUSTOMIZATION_NAME,
+            KUSTOMIZATION_NAMESPACE,
+            LAST_APPLIED,
+            APPROVE_DELETIONS,
+            INSTANCES,
+        ];
+        for field in ["labels", "annotations"] {
+            let mut all = parent["metadata"][field].as_object().cloned().unwrap_or_default();
+            all.retain(|name, _| {
+                !own.contains(&name.as_str()) && !REQUESTS.contains(&name.as_str())
+            });
+            it["metadata"][field] = all.into();
+        }
+        variables::substitute_all(&mut it["spec"], cluster)?;
+        let mut it = self.hub.fleet.overridden(it, cluster, namespace)?;
+        if it["spec"]["suspend"] != true {
+            // The field then belongs to a user who suspends one instance.
+            manifest::map(&mut it, "spec").remove("suspend");
+        }
+        manifest::for_cluster(&mut it, (&cluster.name, namespace), |key| {
+            targets.is_own(key, &cluster.name)
+        });
+        it["metadata"]["annotations"][INSTANCE_OF] = name.into();
+        it["metadata"]["annotations"][HASH] = canonical::hash(&canonical::bytes(&it)).into();
+        Ok(it)
+    }
+
+    /// Applies the manifest of one cluster if it has changed, and passes on new requests.
+    async fn write(
+        &self,
+        parent: &Value,
+        cluster: &str,
+        stored: Option<&Value>,
+        manifest: Option<Result<Value, String>>,
+    ) -> Result<(String, Result<Value, String>), Error> {
+        let key = key_on(cluster, &ObjectKey::of(parent));
+        let written = match (stored, manifest) {
+            (_, Some(Err(why))) => Err(why),
+            (None, _) if self.hub.cache.get(&key).is_some() => {
+                Err(format!("{key} exists, and is no instance of this one; rename one of them"))
+            }
+            (Some(stored), Some(Ok(new)))
+                if object::is_deleting(stored)
+                    || object::annotation(stored, HASH) == object::annotation(&new, HASH) =>
+            {
+                Ok(stored.clone())
+            }
+            (_, Some(Ok(new))) => self.apply(&new).await?,
+            (stored, None) => stored.cloned().ok_or_else(|| "it has no instance".to_owned()),
+        };
+        let request = object::annotation(parent, REQUESTED_AT);
+        if written.is_ok()
+            && request.is_some_and(|it| parent["status"]["lastHandledReconcileAt"] != it)
+        {
+            let value =
+                |name: &&str| Some(((*name).to_owned(), object::annotation(parent, name)?.into()));
+            let requests: Map<_, _> = REQUESTS.iter().filter_map(value).collect();
+            let merged = self.merge(&key, &json!({"metadata": {"annotations": requests}})).await?;
+            return Ok((cluster.to_owned(), Ok(merged)));
+        }
+        Ok((cluster.to_owned(), written))
+    }
+
+    /// The inner error is a refusal that the user has to fix.
+    async fn apply(&self, manifest: &Value) -> Result<Result<Value, String>, Error> {
+        let options = Apply { manager: MANAGER, force: true, dry_run: false };
+        match self.hub.client.apply(&self.kind.resource(), manifest, options).await {
+            Ok(written) => {
+                self.hub.revisions.reached(&written).await;
+                Ok(Ok(written))
+            }
+            Err(Error { fault: Fault::Invalid(why) | Fault::Forbidden(why), .. }) => {
+                Ok(Err(without_values_of(manifest, why)))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn merge(&self, key: &ObjectKey, patch: &Value) -> Result<Value, Error> {
+        let resource = self.kind.resource();
+        let written =
+            self.hub.client.merge(&resource, &key.namespace, &key.name, None, patch).await?;
+        self.hub.revisions.reached(&written).await;
+        Ok(written)
+    }
+
+    async fn report(
+        &self,
+        key: &ObjectKey,
+        parent: &Value,
+        plan: &Plan,
+        instances: &status::Instances,
+    ) -> Result<(), Error> {
+        let status = status::of(parent, plan, instances, (self.hub.now)());
+        let written = self.hub.replace_status(&self.kind.api_version(), key, &status).await?;
+        let Some(written) = written else { return Ok(()) };
+        self.hub.revisions.reached(&written).await;
+        let [before, now] = [parent, &written].map(|it| object::condition(it, condition::READY));
+        let now = now.filter(|it| it["status"] != "Unknown");
+        if let Some(now) = now.filter(|now| before.is_none_or(|it| it["reason"] != now["reason"])) {
+            let [reason, message] =
+                ["/reason", "/message"].map(|it| object::text(now, it).to_owned());
+            let event = Event::about(parent, now["status"] != "True", reason, message);
+            self.hub
+                .events
+                .record(event.with_revision(object::text(&status, "/lastAttemptedRevision")));
+        }
+        Ok(())
+    }
+
+    /// Sets or removes the condition of an object that stays with the fleet. Returns whether it did.
+    async fn report_refusal(
+        &self,
+        key: &ObjectKey,
+        object: &Value,
+        is_asked: bool,
+    ) -> Result<bool, Error> {
+        const RUNS_FOR_FLEET: &str = "RunsForFleet";
+        if object::condition(object, condition::INSTANCES).is_some() == is_asked {
+            return Ok(false);
+        }
+        let mut conditions = status::conditions(object);
+        conditions.retain(|it| it.kind != condition::INSTANCES);
+        if is_asked {
+            let message = format!(
+                "it gets no instances, since its objects are templates on the hub, and would be \
+                 deleted and installed again; to do that, delete this {} and create it again",
+                key.kind
+            );
+            let refusal = Condition::new(condition::INSTANCES, false, RUNS_FOR_FLEET, &message);
+            set_condition(&mut conditions, refusal, (self.hub.now)());
+            self.hub.events.record(Event::about(object, true, RUNS_FOR_FLEET, message));
+        }
+        let status = json!({"conditions": conditions});
+        if let Some(written) = self.hub.patch_status(&self.kind.api_version(), key, &status).await?
+        {
+            self.hub.revisions.reached(&written).await;
+        }
+        Ok(true)
+    }
+
+    /// Deletes the instances, and lets the parent go. It waits for no cluster.
+    async fn finish(
+        &self,
+        key: &ObjectKey,
+        parent: &Value,
+        instances: &BTreeMap<String, Value>,
+    ) -> Result<Option<Requeue>, Error> {
+        let policy = self.hub.fleet.instance_policy(parent);
+        let keeps_objects = parent["spec"]["suspend"] == true
+            || policy.is_some_and(|it| it.spec.preserve_resources_on_deletion == Some(true));
+        for cluster in instances.keys() {
+            delete(&self.hub, &key_on(cluster, key), keeps_objects).await?;
+        }
+        self.set_finalizer(key, parent, false).await?;
+        Ok(Some(None))
+    }
+
+    async fn set_finalizer(
+        &self,
+        key: &ObjectKey,
+        parent: &Value,
+        holds: bool,
+    ) -> Result<(), Error> {
+        let mut all = kogge_model::json::strings(&parent["metadata"]["finalizers"]);
+        if all.iter().any(|it| it == FLUX_FINALIZER) == holds {
+            return Ok(());
+        }
+        all.retain(|it| it != FLUX_FINALIZER);
+        all.extend(holds.then(|| FLUX_FINALIZER.to_owned()));
+        let version = object::resource_version(parent);
+        self.merge(key, &json!({"metadata": {"finalizers": all, "resourceVersion": version}}))
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,156 @@
+//! The status of a parent. It is ready only if the instance of each cluster is. Pure.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use kogge_api::{Condition, ConditionStatus, condition, reason, set_condition};
+use kogge_model::{
+    object,
+    text::{count, cut, list},
+    well_known::REQUESTED_AT,
+};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::decide::Plan;
+
+/// The characters of an instance's message that its parent quotes.
+const MAX_QUOTED: usize = 500;
+const MOST_NAMED: usize = 5;
+/// The fields that a parent has if all its instances agree on them.
+const REVISIONS: [&str; 2] = ["lastAppliedRevision", "lastAttemptedRevision"];
+/// With these reasons an instance waits, and has not failed.
+const WAITS: [&str; 2] = [reason::DEPENDENCY_NOT_READY, reason::SOURCE_NOT_READY];
+
+/// By cluster: the instance, or the reason why it could not be written.
+pub(super) type Instances = BTreeMap<String, Result<Value, String>>;
+
+pub(super) fn of(parent: &Value, plan: &Plan, instances: &Instances, now: Timestamp) -> Value {
+    let generation = object::count(parent, "/metadata/generation");
+    let mut conditions = conditions(parent);
+    let (holds, why, message) = ready(plan, instances);
+    let mut new = vec![
+        Condition::new(condition::INSTANCES, true, "ByPolicy", &plan.message),
+        Condition::new(condition::READY, holds, why, &message),
+    ];
+    if holds != ConditionStatus::True {
+        new.push(Condition::new(condition::RECONCILING, true, reason::PROGRESSING, message));
+    }
+    conditions.retain(|old| new.iter().any(|it| it.kind == old.kind));
+    for it in new {
+        set_condition(&mut conditions, it.observed(generation), now);
+    }
+    let mut status = json!({"observedGeneration": generation, "conditions": conditions});
+    if let Some(request) = object::annotation(parent, REQUESTED_AT) {
+        status["lastHandledReconcileAt"] = request.into();
+    }
+    for field in REVISIONS {
+        let mut all = instances.values().map(|it| it.as_ref().ok()?["status"][field].as_str());
+        if let Some(first) = all.next().flatten().filter(|first| all.all(|it| it == Some(*first))) {
+            status[field] = first.into();
+        }
+    }
+    status
+}
+
+pub(super) fn conditions(object: &Value) -> Vec<Condition> {
+    Vec::deserialize(&object["status"]["conditions"]).unwrap_or_default()
+}
+
+fn ready(plan: &Plan, instances: &Instances) -> (ConditionStatus, &'static str, String) {
+    let mut unready: Vec<_> =
+        instances.iter().filter_map(|it| Some((it.0, fault(it.1)?))).collect();
+    unready.sort_by_key(|(_, (has_failed, _))| !has_failed);
+    let sum =
+        format!("{} of {}", instances.len() - unready.len(), count(instances.len(), "cluster"));
+    let failed = |why, message: &str| (ConditionStatus::False, why, format!("{sum}; {message}"));
+    if let Some(message) = &plan.refusal {
+        return failed(reason::NOT_ACTED_ON, message);
+    }
+    if let Some(message) = &plan.held {
+        return failed(condition::PRUNE_HELD, message);
+    }
+    let Some(((cluster, (has_failed, message)), others)) = unready.split_first() else {
+        if instances.is_empty() {
+            return failed(reason::NO_POLICY, &plan.message);
+        }
+        return (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, sum);
+    };
+    let mut message = format!("{cluster}: {}", cut(message, MAX_QUOTED, "..."));
+    if !others.is_empty() {
+        message = format!(
+            "{message}; also not ready: {}",
+            list(others.iter().map(|it| it.0), MOST_NAMED)
+        );
+    }
+    if *has_failed {
+        failed("InstanceFailed", &message)
+    } else {
+        (ConditionStatus::Unknown, reason::PROGRESSING, format!("{sum}; {message}"))
+    }
+}
+
+/// Returns whether an instance that is not ready has failed, and its message.
+fn fault(instance: &Result<Value, String>) -> Option<(bool, String)> {
+    let instance = match instance {
+        Ok(it) => it,
+        Err(why) => return Some((true, why.clone())),
+    };
+    let status = &instance["status"];
+    let is_current = instance["metadata"]["generation"] == status["observedGeneration"]
+        && object::annotation(instance, REQUESTED_AT)
+            .is_none_or(|it| status["lastHandledReconcileAt"] == it);
+    let waits = |why: &str| Some((false, why.to_owned()));
+    match object::condition(instance, condition::READY) {
+        _ if object::is_deleting(instance) => waits("its instance is being deleted"),
+        _ if instance["spec"]["suspend"] == true => waits("its instance is suspended"),
+        Some(ready) if is_current && ready["status"] == "True" => None,
+        Some(ready) if ready["status"] != "True" => {
+            let has_failed = is_current
+                && ready["status"] == "False"
+                && !WAITS.contains(&object::text(ready, "/reason"));
+            Some((has_failed, object::text(ready, "/message").to_owned()))
+        }
+        _ => waits("its instance has not reported yet"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn instance(status: &str, why: &str, observed: i64) -> Value {
+        let ready = json!({"type": "Ready", "status": status, "reason": why, "message": why});
+        json!({"metadata": {"generation": 2}, "status": {"observedGeneration": observed,
+            "conditions": [ready], "lastAppliedRevision": format!("v{observed}")}})
+    }
+
+    #[track_caller]
+    fn check(other: Result<Value, String>, want: &str) {
+        let instances = [("a".into(), Ok(instance("True", "", 2))), ("b".into(), other)].into();
+        let status =
+            json!({"status": of(&json!({}), &Plan::default(), &instances, Timestamp::UNIX_EPOCH)});
+        let ready = object::condition(&status, condition::READY).unwrap();
+        let [holds, message] = ["/status", "/message"].map(|it| object::text(ready, it));
+        let revision = object::text(&status, "/status/lastAppliedRevision");
+        assert_eq!(format!("{holds} [{revision}] {message}"), want);
+    }
+
+    #[test]
+    fn a_parent_is_never_greener_than_its_worst_instance() {
+        check(Ok(instance("True", "", 2)), "True [v2] 2 of 2 clusters");
+        check(
+            Ok(instance("True", "", 1)),
+            "Unknown [] 1 of 2 clusters; b: its instance has not reported yet",
+        );
+        check(
+            Ok(instance("False", "InstallFailed", 2)),
+            "False [v2] 1 of 2 clusters; b: InstallFailed",
+        );
+        check(
+            Ok(instance("False", WAITS[0], 2)),
+            "Unknown [v2] 1 of 2 clusters; b: DependencyNotReady",
+        );
+        check(Err("no label".into()), "False [] 1 of 2 clusters; b: no label");
+    }
+}

@@ -1,0 +1,145 @@
+//! Finds the targets of an instance's references, and the parents and instances that a change
+//! affects.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex,
+};
+
+use kogge_api::{
+    Kind, condition,
+    flux::{INSTANCE_HOME, INSTANCE_OF, Instance},
+    kind::{CLUSTER, KUSTOMIZATION, POLICY},
+};
+use kogge_engine::{
+    cache::{Changed, Object},
+    links::Links,
+};
+use kogge_model::{ObjectKey, locks, object};
+
+use super::{is_asked, is_parent, key_on};
+use crate::{context::Context, kinds};
+
+/// For each writer of instances, the objects whose existence decides on their references.
+#[derive(Default)]
+pub(crate) struct References(Mutex<Links>);
+
+impl References {
+    pub(super) fn forget(&self, writer: &ObjectKey) {
+        locks::lock(&self.0).set(writer, Vec::new());
+    }
+}
+
+/// Decides for one writer whether a reference means the cluster's own instance of its target.
+pub(super) struct Targets<'a> {
+    hub: &'a Context,
+    /// The plain keys of the objects that the writer makes now. `None` for a parent.
+    made: Option<BTreeSet<ObjectKey>>,
+    /// Whether each plain target is a parent. `None` if it does not exist.
+    plain: BTreeMap<ObjectKey, Option<bool>>,
+    own: BTreeSet<ObjectKey>,
+}
+
+impl<'a> Targets<'a> {
+    pub fn of_parent(hub: &'a Context) -> Self {
+        Self { hub, made: None, plain: BTreeMap::new(), own: BTreeSet::new() }
+    }
+
+    pub fn of_children(hub: &'a Context, made: BTreeSet<ObjectKey>) -> Self {
+        Self { made: Some(made), ..Self::of_parent(hub) }
+    }
+
+    /// A target that does not exist yet comes from where its referrer came: from a user, or from Git.
+    pub fn is_own(&mut self, target: &ObjectKey, cluster: &str) -> bool {
+        let (hub, own) = (self.hub, key_on(cluster, target));
+        let read = |key: &ObjectKey| hub.cache.value(key).map(|it| is_parent(hub, &it));
+        let plain = *self.plain.entry(target.clone()).or_insert_with_key(read);
+        let exists = hub.cache.get(&own).is_some();
+        self.own.insert(own);
+        exists
+            || self.made.as_ref().is_some_and(|it| it.contains(target))
+            || plain.unwrap_or(self.made.is_some())
+    }
+
+    /// Lets a change of the targets trigger the writer.
+    pub fn record(self, writer: &ObjectKey) {
+        let keys = self.plain.into_keys().chain(self.own).collect();
+        locks::lock(&self.hub.references.0).set(writer, keys);
+    }
+}
+
+/// The objects of `kind` that a change affects because they are parents or instances. `known` has
+/// those that have asked for instances.
+pub(super) fn affected_keys(
+    hub: &Context,
+    kind: Kind,
+    known: &BTreeSet<ObjectKey>,
+    change: &Changed,
+) -> Vec<ObjectKey> {
+    let key = &change.key;
+    let versions = || change.object.iter().chain(&change.previous);
+    if CLUSTER.matches(key) {
+        return of_cluster(hub, kind, known, change);
+    }
+    if key.group == POLICY.group {
+        return of_policy(hub, kind, known, change);
+    }
+    if !kinds::is_served(&key.group, &key.kind) {
+        return Vec::new();
+    }
+    let parent = versions()
+        .next()
+        .filter(|it| kind.matches(key) && it.mentions(INSTANCE_OF))
+        .and_then(|it| {
+            object::annotation(&it.value(), INSTANCE_OF).map(|name| kind.key(&key.namespace, name))
+        });
+    let marker = format!("\"type\":\"{}\"", condition::INSTANCES);
+    let [now, before] =
+        [&change.object, &change.previous].map(|it| it.as_ref().map(|it| it.mentions(&marker)));
+    let references = locks::lock(&hub.references.0);
+    let referrers = references.referrers(key).filter(|it| now != before && kind.matches(it));
+    referrers.cloned().chain(parent).collect()
+}
+
+fn of_cluster(
+    hub: &Context,
+    kind: Kind,
+    known: &BTreeSet<ObjectKey>,
+    change: &Changed,
+) -> Vec<ObjectKey> {
+    let is_ready = |it: &Option<Object>| it.as_ref().map(|it| object::is_ready(&it.value()));
+    let suffix = Instance::name_on_hub("", &change.key.name);
+    let mut keys = Vec::new();
+    if !change.is_status_only() || is_ready(&change.object) != is_ready(&change.previous) {
+        if change.previous.is_some() {
+            keys = hub.cache.keys(|it| it.0 == kind.group && it.1 == kind.name);
+            keys.retain(|it| it.name.ends_with(&suffix));
+        }
+        keys.extend(known.iter().cloned());
+    }
+    keys
+}
+
+fn of_policy(
+    hub: &Context,
+    kind: Kind,
+    known: &BTreeSet<ObjectKey>,
+    change: &Changed,
+) -> Vec<ObjectKey> {
+    let select = |wanted: &dyn Fn(&Object) -> bool| {
+        let all = hub.cache.all(kind.group, kind.name).into_iter();
+        all.filter(|it| wanted(&it.1)).map(|it| it.0).chain(known.iter().cloned()).collect()
+    };
+    let names_kind =
+        || change.object.iter().chain(&change.previous).any(|it| it.mentions(kind.name));
+    if change.key.kind.ends_with("OverridePolicy") && !known.is_empty() {
+        // Overrides also apply to the instances in an instance's inventory.
+        select(&|it| {
+            kind == KUSTOMIZATION && it.mentions(INSTANCE_HOME) && it.mentions(".fluxcd.io_")
+        })
+    } else if change.key.kind.ends_with("PropagationPolicy") && names_kind() {
+        select(&|it| !it.mentions(INSTANCE_HOME) && is_asked(hub, &it.value()))
+    } else {
+        Vec::new()
+    }
+}

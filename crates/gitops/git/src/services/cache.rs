@@ -1,0 +1,57 @@
+//! Secrets that a service has handed out, each until its end. They never reach the disk.
+
+use std::{collections::BTreeMap, sync::Mutex, time::Instant};
+
+use kogge_model::locks;
+
+/// The id of an entry is a digest that covers the credentials. So only their holders find it.
+pub(super) struct Cache<T, Time = Instant> {
+    capacity: usize,
+    entries: Mutex<BTreeMap<String, (Time, T)>>,
+}
+
+impl<T: Clone, Time: Copy + Ord> Cache<T, Time> {
+    pub const fn new(capacity: usize) -> Self {
+        Self { capacity, entries: Mutex::new(BTreeMap::new()) }
+    }
+
+    pub fn get(&self, id: &str, now: Time) -> Option<T> {
+        locks::lock(&self.entries).get(id).filter(|it| now < it.0).map(|it| it.1.clone())
+    }
+
+    /// A full cache drops the entry that ends first.
+    pub fn insert(&self, id: String, value: T, until: Time) {
+        let mut entries = locks::lock(&self.entries);
+        entries.insert(id, (until, value));
+        if entries.len() > self.capacity
+            && let Some(first) = entries.iter().min_by_key(|it| it.1.0).map(|it| it.0.clone())
+        {
+            entries.remove(&first);
+        }
+    }
+
+    pub fn remove(&self, id: &str) {
+        locks::lock(&self.entries).remove(id);
+    }
+}
+
+/// The id for a list of texts.
+pub(super) fn id(parts: &[&str]) -> String {
+    kogge_fetch::digest(format!("{parts:?}").as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entry_lasts_until_its_end_or_until_the_cache_is_full() {
+        let cache = Cache::new(2);
+        for (id, until) in [("a", 20), ("b", 10), ("c", 30)] {
+            cache.insert(id.to_owned(), until, until);
+        }
+        let found = |now| ["a", "b", "c"].map(|it| cache.get(it, now));
+        assert_eq!(found(0), [Some(20), None, Some(30)]);
+        assert_eq!(found(20), [None, None, Some(30)]);
+    }
+}

@@ -1,0 +1,88 @@
+//! Instances of a Kustomization, and the instances that they write.
+
+use std::fs;
+
+use jiff::Timestamp;
+use kogge_git::commit_all;
+
+use super::{Fleet, author, kustomization};
+use crate::{
+    flux::followed::file,
+    scenarios::helm::{
+        charts::apply,
+        instances::{policy, ready},
+    },
+};
+
+const HOME: &str = "kogge-system";
+
+fn config_map(name: &str, data: &str) -> String {
+    format!(
+        "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: env}}\ndata: {{{data}}}\n"
+    )
+}
+
+fn files() -> Vec<(String, String)> {
+    let apps =
+        "path: ./apps, wait: true, postBuild: {substituteFrom: [{kind: ConfigMap, name: vars}]}";
+    let flux = "---\napiVersion: v1\nkind: Service\nspec: {ports: [{port: 80}]}\nmetadata: {name: source-controller, \
+        namespace: env, labels: {app.kubernetes.io/part-of: flux, app.kubernetes.io/version: v2.7.0}}\n";
+    let common = "apiVersion: v1\nkind: Namespace\nmetadata: {name: env}\n".to_owned()
+        + flux
+        + &kustomization((HOME, "root"), "clusters", "path: ./elsewhere")
+        + &kustomization((HOME, "apps"), "clusters", apps);
+    vec![
+        file("member1/all.yaml", &(common.clone() + &config_map("only-here", ""))),
+        file("member2/all.yaml", &common),
+        file("apps/app.yaml", &config_map("app", "tier: '${tier}'")),
+        file("apps/old.yaml", &config_map("old", "")),
+    ]
+}
+
+pub(super) fn each_cluster_runs_its_own_directory(fleet: &Fleet) {
+    let hub = &fleet.hub;
+    fleet.repository((HOME, "clusters"), &files());
+    hub.line("-n kogge-system create configmap vars --from-literal=tier=hub").ok();
+    fleet.members[1].line("-n kogge-system create configmap vars --from-literal=tier=own").ok();
+    let root =
+        kustomization((HOME, "root"), "clusters", "path: './${MEMBER-CLUSTER-NAME}', wait: true");
+    apply(hub, &(root + &policy("Kustomization", "root", "")));
+    ready(hub, HOME, "ks/root", "True ReconciliationSucceeded: 2 of 2 clusters");
+    assert_eq!(fleet.on_members("-n env configmap/app", ".data.tier"), ["hub", "own"]);
+    assert_eq!(fleet.on_members("-n env configmap/only-here", ".kind"), ["ConfigMap", ""]);
+    assert_eq!(fleet.on_members("-n env service/source-controller", ".kind"), [""; 2]);
+    let owner = r".metadata.labels.kustomize\.toolkit\.fluxcd\.io/name";
+    assert_eq!(fleet.on_members("-n env configmap/app", owner), ["apps"; 2]);
+    hub.line("get namespace env").fails("NotFound");
+
+    fleet.members[0].line("-n env delete configmap app").ok();
+    let repository = fleet.dir.path().join("clusters");
+    fs::remove_file(repository.join("apps/old.yaml")).unwrap();
+    let commit = commit_all(&repository, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    hub.line("-n kogge-system annotate gitrepository clusters reconcile.fluxcd.io/requestedAt=1")
+        .ok();
+    for instance in ["ks/apps.member1", "ks/apps.member2"] {
+        ready(hub, HOME, instance, &format!("Applied revision: main@sha1:{commit}"));
+    }
+    assert_eq!(fleet.on_members("-n env configmap/old", ".kind"), [""; 2]);
+    assert_eq!(fleet.on_members("-n env configmap/app", ".data.tier"), ["hub", "own"]);
+
+    let rival = kustomization(
+        (HOME, "rival"),
+        "clusters",
+        "path: ./apps, postBuild: {substitute: {tier: x}}",
+    );
+    apply(hub, &(policy("Kustomization", "rival", "clusterNames: [member2]") + &rival));
+    ready(
+        hub,
+        HOME,
+        "ks/rival",
+        "rival.member2 and Kustomization kogge-system/apps.member2 both have",
+    );
+
+    hub.line("-n kogge-system delete ks rival root").ok();
+    hub.wait_gone(&["-n", HOME, "get", "ks", "apps.member1"]);
+    for member in &fleet.members {
+        member.wait_gone(&["get", "namespace", "env"]);
+    }
+}

@@ -1,0 +1,96 @@
+//! HelmReleases and Kustomizations with an instance for each cluster, and `spec.kubeConfig`. The
+//! steps share one fleet, and run at the same time.
+
+mod environments;
+mod examples;
+mod releases;
+mod tenants;
+
+use std::{path::Path, thread};
+
+use jiff::Timestamp;
+use kogge_git::{Author, init_with};
+use kogge_testkit::{Process, TempDir, kubectl, skip};
+
+use crate::{
+    common::{Kubectl, path_with_helm, up_with},
+    scenarios::helm::charts::{Charts, apply},
+};
+
+struct Fleet {
+    hub: Kubectl,
+    members: [Kubectl; 2],
+    charts: Charts,
+    process: Process,
+    dir: TempDir,
+}
+
+impl Fleet {
+    fn or_skip(args: &[&str]) -> Option<Self> {
+        let dir = tempfile::tempdir().unwrap();
+        let hub = Kubectl::or_skip(dir.path().join("data/kubeconfig"))?;
+        skip::unless(kubectl::helm(), "helm is missing")?;
+        let process = start(dir.path(), args);
+        let (members, charts) =
+            (["member1", "member2"].map(|it| hub.member(it)), Charts::or_skip(&hub, "shop")?);
+        Some(Self { hub, members, charts, process, dir })
+    }
+
+    /// Makes a repository of files, and a GitRepository `NAMESPACE/NAME` for it.
+    fn repository(&self, (namespace, name): (&str, &str), files: &[(String, String)]) {
+        let path = self.dir.path().join(name);
+        let files: Vec<(&str, &str)> = files.iter().map(|it| (&*it.0, &*it.1)).collect();
+        init_with(&path, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
+        let source = format!(
+            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
+             metadata: {{name: {name}, namespace: {namespace}}}\n\
+             spec: {{url: 'file://{}', interval: 1h, ref: {{branch: main}}}}\n",
+            path.display()
+        );
+        apply(&self.hub, &source);
+    }
+
+    /// A field of an object on each cluster. It is empty if the object is missing.
+    fn on_members(&self, object: &str, path: &str) -> [String; 2] {
+        let line = format!("get {object} --ignore-not-found -o jsonpath={{{path}}}");
+        self.members.each_ref().map(|it| it.line(&line).ok())
+    }
+}
+
+fn start(dir: &Path, args: &[&str]) -> Process {
+    up_with(&dir.join("data"), &[&["--members=2"], args].concat(), &[("PATH", &path_with_helm())])
+}
+
+fn author() -> Author {
+    Author { name: "test".into(), email: "test@localhost".into() }
+}
+
+/// A Kustomization of a GitRepository in `kogge-system`, with more fields.
+fn kustomization((namespace, name): (&str, &str), source: &str, more: &str) -> String {
+    format!(
+        "---\napiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
+         metadata: {{name: {name}, namespace: {namespace}}}\n\
+         spec: {{interval: 1h, retryInterval: 1s, prune: true, \
+         sourceRef: {{kind: GitRepository, name: {source}, namespace: kogge-system}}, {more}}}\n"
+    )
+}
+
+#[test]
+fn each_cluster_gets_its_own_instance() {
+    let args = ["--default-service-account=default"];
+    let Some(mut fleet) = Fleet::or_skip(&args) else { return };
+    let steps: [fn(&Fleet); 6] = [
+        releases::add_on_follows_the_labels_of_clusters,
+        releases::failed_cluster_holds_only_its_own_dependents,
+        releases::release_that_runs_for_the_fleet_stays_there,
+        environments::each_cluster_runs_its_own_directory,
+        tenants::instance_has_only_the_rights_of_its_service_account,
+        tenants::kubeconfig_reaches_a_cluster_without_plugins,
+    ];
+    thread::scope(|scope| {
+        for step in &steps {
+            scope.spawn(|| step(&fleet));
+        }
+    });
+    releases::cluster_that_leaves_keeps_its_release(&mut fleet, &args);
+}

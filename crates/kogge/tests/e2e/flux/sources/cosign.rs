@@ -1,0 +1,103 @@
+//! OCIRepositories and HelmCharts with `spec.verify`. cosign has signed the files of its crate.
+
+use std::{collections::BTreeMap, fs};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_testkit::registry::Server;
+use serde_json::json;
+
+use super::{Hub, config_map};
+
+const VERIFY: &str = "verify: {provider: cosign, secretRef: {name: keys}}";
+
+fn file(name: &str) -> String {
+    let path = format!("{}/../gitops/cosign/tests/files/{name}", env!("CARGO_MANIFEST_DIR"));
+    fs::read_to_string(path).expect(name)
+}
+
+fn registry() -> Server {
+    let stored: BTreeMap<String, String> = serde_json::from_str(&file("registry.json")).unwrap();
+    let server = Server::start();
+    for (path, body) in stored {
+        server.put(&path, STANDARD.decode(body).unwrap());
+    }
+    server
+}
+
+fn trust(hub: &Hub, key: &str) {
+    let secret = json!({"apiVersion": "v1", "kind": "Secret",
+        "metadata": {"name": "keys", "namespace": "kogge-system"},
+        "stringData": {"cosign.pub": file(key)}});
+    hub.kubectl.send("apply", &secret.to_string());
+}
+
+#[test]
+fn artifact_is_used_only_while_a_trusted_key_has_signed_it() {
+    let Some(hub) = Hub::start() else { return };
+    let registry = registry();
+    let files = [("deploy/shop.yaml".into(), config_map("shop", "unsigned").into())];
+    let layer = kogge_fetch::archive::write(&files.into());
+    registry.push("tag-p256/web", "2.0.0", ("config", b"{}"), &[("layer", &layer)], &[]);
+    let pull = |tag: &str, more: &str| {
+        let url = format!("url: 'oci://{}/tag-p256/web', insecure: true", registry.host());
+        hub.source("OCIRepository", "shop", "1h", &format!("{url}, ref: {{tag: {tag}}}, {more}"));
+    };
+    pull("2.0.0", "");
+    hub.follow("OCIRepository", "shop");
+    hub.has("shop", "unsigned");
+    pull("2.0.0", VERIFY);
+    hub.reports("ocirepo/shop", "SourceVerified=False VerificationError Secret kogge-system/keys");
+    hub.reports("ks/shop", "no artifact with a verified signature");
+    trust(&hub, "p256.pub");
+    pull("1.0.0", VERIFY);
+    hub.reports(
+        "ocirepo/shop",
+        "SourceVerified=True Succeeded verified signature of revision 1.0.0@",
+    );
+    hub.has("shop", "signed");
+
+    pull("2.0.0", VERIFY);
+    hub.reports("ocirepo/shop", "SourceVerified=False VerificationError the registry has no sig");
+    hub.restores("shop", "signed");
+    pull("1.0.0", VERIFY);
+    hub.reports("ocirepo/shop", "Ready=True");
+    let signature_reads = registry.requests().into_iter().filter(|it| it.path.ends_with(".sig"));
+    assert_eq!(signature_reads.filter(|it| it.status == 200).count(), 1);
+
+    trust(&hub, "rsa.pub");
+    hub.reports("ocirepo/shop", "no key of spec.verify.secretRef has signed sha256:");
+    hub.reports("ks/shop", "no artifact with a verified signature");
+    pull("1.0.0", "verify: {provider: notation, secretRef: {name: keys}}");
+    hub.reports("ocirepo/shop", "Stalled=True Unsupported spec.verify with a provider other than");
+}
+
+#[test]
+fn chart_is_used_only_while_a_trusted_key_has_signed_it() {
+    let Some(hub) = Hub::start() else { return };
+    let registry = registry();
+    let url = format!("type: oci, url: 'oci://{}/bundle-p256', insecure: true", registry.host());
+    hub.source("HelmRepository", "charts", "1h", &url);
+    let chart = |source: &str| {
+        format!("chart: web, version: 1.0.0, sourceRef: {{kind: {source}, name: charts}}, {VERIFY}")
+    };
+    trust(&hub, "p256.pub");
+    hub.source("HelmChart", "web", "1h", &chart("HelmRepository"));
+    hub.reports("hc/web", "SourceVerified=True Succeeded verified signature of version 1.0.0");
+
+    trust(&hub, "rsa.pub");
+    hub.reports("hc/web", "SourceVerified=False ChartVerificationError no key of spec.verify");
+    let release = |name: &str, chart: &str| {
+        let object = format!(
+            "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
+             metadata: {{name: {name}, namespace: kogge-system}}\nspec: {{interval: 1h, {chart}}}"
+        );
+        hub.kubectl.send("apply", &object);
+    };
+    release("shared", "chartRef: {kind: HelmChart, name: web}");
+    hub.reports("hr/shared", "no artifact with a verified signature");
+    release("own", &format!("chart: {{spec: {{{}}}}}", chart("HelmRepository")));
+    hub.reports("hr/own", "is not ready: no key of spec.verify.secretRef has signed");
+
+    hub.source("HelmChart", "git", "1h", &chart("GitRepository"));
+    hub.reports("hc/git", "Unsupported spec.verify needs a HelmRepository with the type oci");
+}

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, io::Read as _};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
+use kogge_api::{ObjectMeta, flux::Instance};
 use kogge_api::{
     flux::{ReleaseSnapshot, Test, TestHook},
     whole_seconds,
@@ -187,7 +188,8 @@ impl Stored {
     }
 
     /// Whether the hub or Flux made this revision for a HelmRelease.
-    pub(crate) fn is_made_for(&self, namespace: &str, name: &str) -> bool {
+    pub(crate) fn is_made_for(&self, release: &ObjectMeta) -> bool {
+        let (namespace, name) = (&release.namespace, Instance::plain_name(release));
         self.maker().is_some_and(|it| it == format!("{namespace}/{name}"))
     }
 

@@ -120,7 +120,8 @@ impl KustomizationController {
         let (hub, to, started) = (self.hub.clone(), to.clone(), Instant::now());
         let fleet = hub.fleet.health_rules();
         let of = move |key: &ObjectKey| {
-            if !rules.covers(key) && is_custom(key) {
+            // On a cluster Flux's rules apply alone, so a repository behaves as it did there.
+            if !rules.covers(key) && is_custom(key) && !to.is_remote() {
                 let seen = Observed::of(&to, key);
                 return health::of_custom(key, seen.as_ref(), &fleet, (hub.now)());
             }

@@ -52,7 +52,7 @@ pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) 
         draft.keep_history_before(stored);
         let fits = stored.status == "deployed"
             && wanted.is_like(stored)
-            && stored.is_made_for(&it.metadata.namespace, &it.metadata.name);
+            && stored.is_made_for(&it.metadata);
         return Next::Run(if fits && !is_forced { Action::TakeOver } else { Action::Upgrade });
     }
     if stored.status != "deployed" {
@@ -69,8 +69,7 @@ pub(super) fn next(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) 
 fn is_own(release: &HelmRelease, stored: &Stored) -> bool {
     let is_known =
         release.status.history.first().is_some_and(|it| it.namespace == stored.namespace);
-    stored.is_made_for(&release.metadata.namespace, &release.metadata.name)
-        || (is_known && stored.maker().is_none())
+    stored.is_made_for(&release.metadata) || (is_known && stored.maker().is_none())
 }
 
 fn conflict(release: &HelmRelease, stored: &Stored) -> Next {

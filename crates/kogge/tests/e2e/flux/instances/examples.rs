@@ -12,6 +12,8 @@ use crate::scenarios::helm::{
 };
 
 const ENVIRONMENTS: [&str; 2] = ["staging", "production"];
+/// The scheme `oci` has no variant for a registry without TLS.
+const PLAIN_HTTP: &str = "\n  insecure: true";
 
 /// A fleet whose server has all charts, and whose GitRepository `flux-system` has an example.
 fn start(example: &str, charts: &[(&str, &str)]) -> Option<Fleet> {
@@ -35,8 +37,8 @@ fn start(example: &str, charts: &[(&str, &str)]) -> Option<Fleet> {
     for (_, text) in &mut files {
         let local = |line: &str| match line.trim().strip_prefix("url: ") {
             Some(url) if url.starts_with("https://") => line.replace(url, &server.url()),
-            Some(url) if url.ends_with("/charts") => line.replace(url, &registry),
-            Some(url) => line.replace(url.rsplit_once('/').unwrap().0, &registry),
+            Some(url) if url.ends_with("/charts") => line.replace(url, &registry) + PLAIN_HTTP,
+            Some(url) => line.replace(url.rsplit_once('/').unwrap().0, &registry) + PLAIN_HTTP,
             None => line.to_owned(),
         };
         *text = text.lines().map(|it| local(it) + "\n").collect();

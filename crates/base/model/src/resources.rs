@@ -36,6 +36,12 @@ impl ResourceName {
         fixed.map_or_else(|| Self::Other(Arc::from(name)), |(_, r)| r)
     }
 
+    /// Whether the resource counts GPUs. Slices of NVIDIA's MIG do not count.
+    pub fn is_gpu(&self) -> bool {
+        let name = self.as_str();
+        name.ends_with("/gpu") || matches!(name, "nvidia.com/gpu.shared" | "gpu.intel.com/i915")
+    }
+
     /// The key in a resource list.
     pub fn as_str(&self) -> &str {
         match self {

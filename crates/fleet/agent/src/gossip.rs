@@ -215,9 +215,7 @@ fn largest_fit(capacity: &[FreeCapacity]) -> [u16; 8] {
     let mut sizes = [0; 8];
     for (at, size) in sizes.iter_mut().enumerate() {
         let one = Resources::new(MIN_MILLI_CPU << at, MIN_MEMORY << at);
-        let fits =
-            |it: &FreeCapacity| it.free.capacity_for(&one).max(0).saturating_mul(it.nodes.into());
-        let all = capacity.iter().map(fits).fold(0, i64::saturating_add);
+        let all = FreeCapacity::count(capacity, &one);
         *size = u16::try_from(all).unwrap_or(u16::MAX);
     }
     sizes

@@ -106,8 +106,8 @@ pub(crate) struct Drain {
     pub pods: usize,
     /// The uids of the controllers of all pods that had to leave.
     pub owners: BTreeSet<String>,
-    /// The number of their pods that had no node before the first eviction.
-    pub waiting: usize,
+    /// The number of pods that had no node before the first eviction, by controller.
+    pub waited: BTreeMap<String, usize>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

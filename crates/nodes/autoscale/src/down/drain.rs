@@ -1,6 +1,6 @@
 //! The steps of one drain: cordon, evict, wait for the moved pods, remove. A drain that hangs ends.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::SignedDuration;
 use kogge_api::{nodes::NodeChange, reason};
@@ -110,7 +110,7 @@ fn update(round: &mut Round<'_>, candidate: &Candidate) -> Drain {
         machine.pods.iter().map(|it| &round.observed.pods[*it]).filter(|it| has_to_move(it));
     drain.owners.extend(moving.filter_map(|pod| Some(pod.owner.as_ref()?.uid.clone())));
     if is_new {
-        drain.waiting = unready(round.observed, drain).filter(|it| it.node.is_none()).count();
+        drain.waited = waiting(round.observed, drain);
     }
     drain.clone()
 }
@@ -126,21 +126,28 @@ fn unready<'a>(observed: &'a Observed, drain: &Drain) -> impl Iterator<Item = &'
     observed.pods.iter().map(Arc::as_ref).filter(is_unready)
 }
 
+/// Counts the pods without a node for each of the drained node's controllers that has some.
+fn waiting(observed: &Observed, drain: &Drain) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for owner in unready(observed, drain).filter(|it| it.node.is_none()).flat_map(|it| &it.owner) {
+        *counts.entry(owner.uid.clone()).or_default() += 1;
+    }
+    counts
+}
+
 /// Returns a replacement of an evicted pod that is not ready, if possible one without a node.
 fn unsettled<'a>(round: &Round<'a>, drain: &Drain) -> Option<&'a Pod> {
     if drain.owners.is_empty() {
         return None;
     }
     // A pod that was waiting before may take the place of the replacement, which then waits instead.
-    let waiting = unready(round.observed, drain).filter(|it| it.node.is_none()).count();
+    let waiting = waiting(round.observed, drain);
     let is_unsettled = |pod: &&Pod| {
         // A creation time has whole seconds, and comes from another clock.
         let is_new = -CORDON_TIME <= pod.created.duration_since(drain.since);
-        if pod.node.is_some() {
-            is_new || 0 < drain.waiting
-        } else {
-            is_new && drain.waiting < waiting
-        }
+        let [before, now] =
+            [&drain.waited, &waiting].map(|all| all.get(&pod.owner.as_ref()?.uid).copied());
+        if pod.node.is_some() { is_new || before.is_some() } else { is_new && before < now }
     };
     unready(round.observed, drain).filter(is_unsettled).min_by_key(|it| it.node.is_some())
 }

@@ -78,12 +78,13 @@ pub fn divide_budget(budget: Amounts, holders: &[Holder], now: Timestamp) -> Vec
 
 /// Returns the limit that each live holder should have, in the order in which they are served: its
 /// use, the nodes that it lacks, and an equal part of the rest. Small needs come first, since a
-/// part of a large one may not buy a node.
+/// part of a large one may not buy a node. A need without a node is one that the budget cannot pay.
 fn targets(holders: &[Holder], unused: Amounts) -> Vec<(usize, Usage, Amounts)> {
     let live = holders.iter().enumerate().filter_map(|(at, it)| Some((at, it.live_usage()?)));
     let mut targets: Vec<_> = live.map(|(at, usage)| (at, usage, usage.used)).collect();
     targets.sort_by_key(|(_, Usage { lacking, .. }, _)| {
-        (*lacking == Amounts::ZERO, lacking.gpus, lacking.price, lacking.nodes)
+        let order = (*lacking == Amounts::ZERO, lacking.nodes == 0, !unused.covers(*lacking));
+        (order, lacking.gpus, lacking.price, lacking.nodes)
     });
     let mut rest = unused;
     for (_, usage, target) in &mut targets {

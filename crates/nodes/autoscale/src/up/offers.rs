@@ -64,7 +64,7 @@ fn is_spot(node: &Node) -> bool {
 /// that no pod requests wastes as much as all their CPU.
 fn size(node: &Resources, requests: &Resources) -> u64 {
     let is_paid = |name: &ResourceName| {
-        matches!(name, ResourceName::Cpu | ResourceName::Memory) || name.as_str().ends_with("gpu")
+        matches!(name, ResourceName::Cpu | ResourceName::Memory) || name.is_gpu()
     };
     let part = |(name, amount): (ResourceName, i64)| {
         let least = match name {

@@ -211,6 +211,23 @@ fn drained_node_stays_if_the_scheduler_refuses_a_moved_pod() {
 }
 
 #[test]
+fn waiting_pod_of_another_workload_does_not_excuse_a_moved_one() {
+    let gate = json!({"schedulingGates": [{"name": "odd"}]});
+    let mut world = with_guest(&json!({}), &plain("web", 200));
+    world.run_on("g-2", &plain("api", 100));
+    world.deploy(&pod("web", 200, &gate), 1);
+    world.deploy(&pod("api", 100, &gate), 2);
+    for _ in 0..1000 {
+        if world.evictions() == 0 {
+            world.tick(usize::MAX);
+        }
+    }
+    world.deploy(&plain("api", 100), 1);
+    world.run(7);
+    assert!(world.why("g-2").ends_with("a moved pod has found no node"), "{}", world.why("g-2"));
+}
+
+#[test]
 fn large_pod_is_evicted_before_a_small_one_can_take_its_gap() {
     let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 3)]);
     world.run_on("g-1", &plain("one", 2500));

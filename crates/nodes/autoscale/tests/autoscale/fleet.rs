@@ -85,6 +85,20 @@ fn no_grant_rises_while_the_nodes_of_a_lost_cluster_are_unknown() {
 }
 
 #[test]
+fn rest_of_the_budget_goes_to_the_cluster_that_can_buy_a_node_with_it() {
+    let holder = |lacking| Holder {
+        usage: Some(Usage { lacking, ..Usage::default() }),
+        is_ready: true,
+        ..Holder::default()
+    };
+    let (short, node) =
+        (Amounts { price: 30, ..Amounts::ZERO }, Amounts { nodes: 1, gpus: 1, price: 20 });
+    let budget = Amounts { price: 20, ..Amounts::UNLIMITED };
+    let shares = divide_budget(budget, &[holder(short), holder(node)], Timestamp::UNIX_EPOCH);
+    assert_eq!(shares[1].budget.unwrap().limit.price, 20);
+}
+
+#[test]
 fn minimum_buys_nothing_before_the_first_grant() {
     let mut world = World::new(&json!({}), &[group("g", 4, "0.2", 0)]);
     send(&mut world, &json!({"fleetBudget": {"nodes": 9}, "minAvailable": 2}), &json!({}));

@@ -283,7 +283,8 @@ fn place_nothing(
 ) -> Plan {
     let mut effects = Vec::new();
     if seen.binding.is_none() {
-        let spec = spec(template, policy, &[], None);
+        let mut spec = spec(template, policy, &[], None);
+        spec.moves_waiting_replicas = spill::moves_by_default(seen, &policy.spec.placement);
         let annotations = annotations(policy, None, None);
         effects.push(Effect::CreateBinding { annotations, spec });
     }

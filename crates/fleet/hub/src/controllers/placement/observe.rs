@@ -5,9 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use kogge_api::nodes::FreeCapacity;
+use kogge_api::{nodes::FreeCapacity, work::ResourceBinding};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, changes, spill::Pods};
+use kogge_sync::health::State;
 use serde_json::Value;
 
 use super::{binding, decide::Observed, place, requests::requirements, spill::Replicas};
@@ -88,7 +89,12 @@ pub(super) fn count_capacity(reports: &Reports, seen: &mut Observed) {
 
 /// Sets the waiting replicas of each cluster of the binding, and the ready ones if a move needs them.
 fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
-    let Some(spec) = seen.binding.as_ref().map(|it| &it.spec) else { return };
+    let Some(ResourceBinding { spec, status, .. }) = &seen.binding else { return };
+    // A cluster that is unreachable, or that a staged rollout holds back, runs an older version.
+    let is_newest = |name: &str| {
+        let mut items = status.aggregated_status.iter();
+        items.any(|it| it.cluster_name == name && it.applied && it.state == State::Current.as_str())
+    };
     let has_rules = seen.policy.as_ref().is_some_and(|it| it.spec.placement.capacity.is_some());
     let names = spec.clusters.iter().filter(|it| it.replicas.is_some()).map(|it| &it.name);
     let all: Vec<_> = names.map(|name| (name, reports.waiting_pods(key, name))).collect();
@@ -104,7 +110,7 @@ fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
         let status = report.status.unwrap_or_default();
         let [pods, updated, ready] = ["/replicas", "/updatedReplicas", "/availableReplicas"]
             .map(|it| object::count(&status, it));
-        is_complete |= 0 < ready && pods == updated;
+        is_complete |= 0 < ready && pods == updated && is_newest(name);
         is_rolling |= waiting.as_ref().is_some_and(|it| it.rolling);
         let mut pods = Pods { ready: u32::try_from(ready).unwrap_or(0), ..Pods::default() };
         if let Some(it) = waiting {

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::{policy::Placement, work::BindingSpec};
+use kogge_api::{
+    policy::Placement,
+    work::{BindingSpec, CapacityMove},
+};
 use kogge_model::{
     object::{self, items, pod_template},
     well_known::RETAIN_REPLICAS,
@@ -90,15 +93,21 @@ pub(super) fn correct(
     }
     let last = seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref());
     if obstacle(seen, template).is_some() {
-        decided.capacity_move = last.map(interrupted);
+        decided.capacity_move = last.map(|it| suspended_return(seen, it));
         return;
     }
     let (rules, replicas) = (request.placement.capacity.unwrap_or_default(), &seen.replicas);
     let mut pods = replicas.pods.clone();
-    if replicas.is_unreported || replicas.is_unproven || !moves_waiting(seen, request.placement) {
-        for it in pods.values_mut() {
-            it.waiting = 0;
-        }
+    let most = if replicas.is_unreported || !moves_waiting(seen, request.placement) {
+        0
+    } else if replicas.is_unproven {
+        // Without a second cluster nothing could prove the new version, so one replica tries it.
+        u32::from(request.previous.len() == 1)
+    } else {
+        u32::MAX
+    };
+    for it in pods.values_mut() {
+        it.waiting = it.waiting.min(most);
     }
     let spill = Spill {
         now: replicas.now,
@@ -111,6 +120,15 @@ pub(super) fn correct(
         last,
     };
     adjust(request, &spill, decided);
+}
+
+/// Takes a return back, except on suspended clusters. They keep their returning replicas, which
+/// would otherwise count as surplus and stop the ready ones elsewhere.
+fn suspended_return(seen: &Observed, last: &CapacityMove) -> CapacityMove {
+    let suspension = seen.policy.as_ref().and_then(|it| suspended::of(it));
+    let mut held = last.clone();
+    held.returning.retain(|name, _| suspension.as_ref().is_some_and(|it| it.holds(name)));
+    if held.returning.is_empty() { interrupted(last) } else { held }
 }
 
 /// Replicas that do not become ready must be gone before the workload fails over for them.

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use kogge_api::kind::{AUTOSCALER, BINDING, NODE_GROUP};
+use kogge_api::kind::{AUTOSCALER, BINDING, NODE_GROUP, ROLLOUT};
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
@@ -224,4 +224,43 @@ async fn replicas_leave_during_a_rollout_only_if_the_new_version_runs_elsewhere(
         seconds(100).await;
         assert_eq!(ready(&rig, "web").await, want);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_replica_tries_the_new_version_of_a_workload_on_a_single_cluster() {
+    for (selector, want) in [(json!({}), [0, 4, 4]), (json!({"no": "node"}), [0, 4, 0])] {
+        let home = json!({"affinityName": "home", "clusterNames": ["eu"],
+            "overflowAffinities": [{"affinityName": "other", "clusterNames": ["us"]}]});
+        let placement = json!({"clusterAffinities": [home], "capacity": {"moveWaitingReplicas": true},
+            "replicaScheduling": {"replicaDivisionPreference": "Aggregated"}});
+        let rig = start(json!({"minAvailable": 1}), placement).await;
+        set_stock(&rig, "eu", Some("1")).await;
+        let mut web = deployment("web", 8);
+        apply(&rig, &web).await;
+        seconds(10).await;
+        web["spec"]["template"]["spec"]["containers"][0]["image"] = "new".into();
+        web["spec"]["template"]["spec"]["nodeSelector"] = selector;
+        apply(&rig, &web).await;
+        seconds(150).await;
+        assert_eq!(ready(&rig, "web").await, want);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn cluster_that_a_staged_rollout_holds_back_proves_no_version() {
+    let placement = json!({"clusterAffinity": {"exclude": ["asia"]}, "replicaScheduling": {},
+        "capacity": {"moveWaitingReplicas": true}});
+    let rig = start(json!({"minAvailable": 1}), placement).await;
+    let mut web = deployment("web", 8);
+    apply(&rig, &web).await;
+    seconds(20).await;
+    let stages =
+        json!([{"name": "first", "targetCluster": {"clusterNames": ["eu"]}}, {"name": "rest"}]);
+    let rollout = plain(&ROLLOUT.api_version(), ROLLOUT.name, NAMESPACE, "web");
+    apply(&rig, &with_spec(rollout, json!({"stages": stages}))).await;
+    seconds(20).await;
+    web["spec"]["template"]["spec"]["nodeSelector"] = json!({"no": "node"});
+    apply(&rig, &web).await;
+    seconds(100).await;
+    assert_eq!(ready(&rig, "web").await, [0, 3, 4]);
 }

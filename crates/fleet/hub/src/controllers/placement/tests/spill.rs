@@ -81,3 +81,39 @@ fn suspension_or_a_deleted_policy_takes_a_return_back() {
         life.check("eu=4 us=7");
     }
 }
+
+#[test]
+fn suspended_cluster_keeps_its_returning_replicas_and_no_other_stops() {
+    let spec = divided("static", &json!({"moveWaitingReplicas": true}));
+    let home = json!({"dispatchingOnClusters": {"clusterNames": ["eu"]}});
+    for suspension in [home, json!({"dispatching": true})] {
+        let mut life = waiting(&spec);
+        life.check("eu=1 us=7");
+        let ready = |ready| Pods { ready, ..Pods::default() };
+        life.replicas.pods = [("eu".into(), ready(1)), ("us".into(), ready(7))].into();
+        life.replicas.now += jiff::SignedDuration::from_mins(5);
+        life.check("eu=4 us=7");
+        let suspended = with(spec.clone(), &json!({"suspension": suspension}));
+        let original =
+            std::mem::replace(&mut life.policies, vec![policy("shop", "web", &suspended)]);
+        life.check("eu=4 us=7");
+        life.check("eu=4 us=7");
+        life.policies = original;
+        life.check("eu=4 us=7");
+        life.replicas.pods.insert("eu".into(), ready(4));
+        life.check("eu=4 us=4");
+    }
+}
+
+#[test]
+fn workload_that_first_waited_for_its_policy_moves_by_default() {
+    let spec = divided("dynamic", &Value::Null);
+    let withheld = with(spec.clone(), &json!({"suspension": {"scheduling": true}}));
+    let mut life = Life::new(8, [policy("shop", "web", &withheld)]);
+    life.run();
+    life.policies = vec![policy("shop", "web", &spec)];
+    life.check("eu=4 us=4");
+    let pods = Pods { ready: 1, waiting: 3, placed: 1, cause: "no stock".into() };
+    life.replicas.pods.insert("eu".into(), pods);
+    life.check("eu=1 us=7");
+}

@@ -6,7 +6,7 @@
 //! policy with `preemption: Always` takes it over.
 //!
 //! A policy that selects by `kind: "*"` comes after every policy that names the template's kind,
-//! and loses the template to such a policy at any time.
+//! and loses the template to such a policy at any time. [`system`] objects have a stricter rule.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,6 +14,8 @@ use std::fmt;
 
 use kogge_api::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
 use kogge_model::object::group_of;
+
+use crate::system;
 
 /// An object to place. `namespace` is empty for cluster-scoped kinds.
 #[derive(Clone, Copy, Debug)]
@@ -235,7 +237,7 @@ impl PolicyIndex {
     fn matches(&self, (i, j): Entry, template: &Template<'_>) -> Option<(Rank<'_>, usize)> {
         let policy = &self.policies[i];
         let selector = &policy.spec.resource_selectors[j];
-        let matched_by = matched_by(selector, template)?;
+        let matched_by = selected_by(policy, selector, template)?;
         Some(((Reverse(policy.spec.priority), matched_by, &policy.name), i))
     }
 }
@@ -271,8 +273,17 @@ fn selects(policy: &Policy, template: &Template<'_>, kind: &str) -> bool {
         && policy.spec.resource_selectors.iter().any(|selector| {
             selector.kind == kind
                 && versions(template, kind).any(|version| version == selector.api_version)
-                && matched_by(selector, template).is_some()
+                && selected_by(policy, selector, template).is_some()
         })
+}
+
+fn selected_by(
+    policy: &Policy,
+    selector: &ResourceSelector,
+    template: &Template<'_>,
+) -> Option<Match> {
+    let is_named = || policy.namespace.is_none() && system::is_named_by(selector);
+    matched_by(selector, template).filter(|_| !system::is_system(template) || is_named())
 }
 
 fn matched_by(selector: &ResourceSelector, template: &Template<'_>) -> Option<Match> {

@@ -21,6 +21,7 @@ mod notification;
 mod release;
 mod rules;
 mod source;
+mod system_objects;
 mod tenancy;
 
 use std::{path::PathBuf, sync::Arc};
@@ -31,6 +32,7 @@ pub use self::{
     artifacts::git::Git,
     context::{Context, Copies, Fleet},
     generator::GeneratorController,
+    instances::for_cluster,
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
     notification::Webhooks,
     rules::ignore::IgnoreRules,

@@ -119,6 +119,27 @@ impl Repository {
         self.write_with(name, |store| write_files(store, files))
     }
 
+    /// Copies the tree with this [`Tree::digest`] from another cache, and sends no request. The
+    /// description of `commit` is copied too, if that cache has it.
+    pub fn copy_from(
+        &self,
+        other: &Self,
+        (digest, commit): (&str, Option<&str>),
+        quota: Option<&dyn Quota>,
+    ) -> Result<Tree, FetchError> {
+        let source = other.store();
+        let from = source.repository.to_thread_local();
+        self.write_with(digest, |to| {
+            let tree = id_of(digest).ok_or("the digest names no tree")?;
+            copy(&from, to, tree, quota)?;
+            let commit = commit.and_then(|it| ObjectId::from_hex(it.as_bytes()).ok());
+            if let Some(commit) = commit.filter(|it| from.has_object(it)) {
+                copy(&from, to, commit, quota)?;
+            }
+            Ok(tree)
+        })
+    }
+
     /// Makes the tree that `write` stores the newest revision.
     pub(crate) fn write_with(
         &self,

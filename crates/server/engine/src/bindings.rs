@@ -3,7 +3,9 @@
 use kogge_api::work::ObjectReference;
 use kogge_model::{
     ObjectKey, names,
-    well_known::{self, CLUSTER_ADMINS, RBAC_GROUP, ROOT_CA},
+    well_known::{
+        self, CLUSTER_ADMINS, KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM, RBAC_GROUP, ROOT_CA,
+    },
 };
 use serde_json::Value;
 
@@ -40,6 +42,21 @@ const OWN_KINDS: [&str; 10] = [
 /// The roles that every API server creates, beside those named `system:*`.
 const OWN_ROLES: [&str; 5] = ["cluster-admin", "admin", "edit", "view", CLUSTER_ADMINS];
 
+/// The ends of the names `system:*` of the roles that the hub creates, beside `system:kogge:*`.
+const OWN_SYSTEM_ROLES: [&str; 8] = [
+    "aggregate-to-admin",
+    "aggregate-to-edit",
+    "aggregate-to-view",
+    "auth-delegator",
+    "basic-user",
+    "discovery",
+    "monitoring",
+    "public-info-viewer",
+];
+
+/// The namespaces that every cluster has, beside `default`.
+pub const OWN_NAMESPACES: [&str; 3] = [KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM];
+
 /// Whether every API server creates this object.
 fn is_made_by_servers(key: &ObjectKey) -> bool {
     let name = (key.namespace.as_str(), key.name.as_str());
@@ -50,19 +67,44 @@ fn is_made_by_servers(key: &ObjectKey) -> bool {
     }
 }
 
-/// Whether a policy may select the object. The hub's own objects, those in `kube-*` and Helm's
-/// releases are no templates.
+/// Whether the object is one in which the hub stores its own state, such as a key or a deletion.
+pub fn is_hub_state(key: &ObjectKey) -> bool {
+    key.namespace == KUBE_SYSTEM
+        && key.name.starts_with("kogge-")
+        && ["ConfigMap", "Secret"].contains(&key.kind.as_str())
+}
+
+/// Whether every policy may select the object: it [may be placed](may_be_placed), and is no system
+/// object.
 pub fn may_be_template(key: &ObjectKey) -> bool {
-    let reserved = |name: &str| name.starts_with("kube-") || name == well_known::SYSTEM_NAMESPACE;
-    let in_reserved = reserved(&key.namespace) || (key.kind == "Namespace" && reserved(&key.name));
+    let is_system = key.namespace.starts_with("kube-")
+        || key.kind == "Namespace" && key.name.starts_with("kube-")
+        || key.group == RBAC_GROUP && key.name.starts_with("system:")
+        || key.kind == "APIService";
+    !is_system && may_be_placed(key)
+}
+
+/// Whether any policy may select the object. That excludes the hub's own objects and Helm's
+/// releases. A system object needs a ClusterPropagationPolicy that names it.
+pub fn may_be_placed(key: &ObjectKey) -> bool {
+    if (key.group.as_str(), key.kind.as_str()) == ("apiregistration.k8s.io", "APIService") {
+        return true;
+    }
+    let name = key.name.as_str();
+    let is_own_namespace = OWN_NAMESPACES.contains(&name) || name == well_known::SYSTEM_NAMESPACE;
+    let in_reserved = key.namespace == well_known::SYSTEM_NAMESPACE
+        || key.kind == "Namespace" && is_own_namespace
+        || key.kind == "Namespace" && !key.group.is_empty() && name.starts_with("kube-")
+        || key.namespace.starts_with("kube-") && key.group.ends_with(".fluxcd.io");
     let is_own_kind = OWN_KINDS.contains(&key.kind.as_str());
+    let is_made_by_hub = |it: &str| it.starts_with("kogge:") || OWN_SYSTEM_ROLES.contains(&it);
     let is_own_role = key.group == RBAC_GROUP
-        && (key.name.starts_with("system:")
-            || key.kind.starts_with("Cluster") && OWN_ROLES.contains(&key.name.as_str()));
+        && (name.strip_prefix("system:").is_some_and(is_made_by_hub)
+            || key.kind.starts_with("Cluster") && OWN_ROLES.contains(&name));
     let is_release = key.group.is_empty()
         && ["ConfigMap", "Secret"].contains(&key.kind.as_str())
         && key.name.starts_with(well_known::HELM_REVISION_PREFIX);
-    let is_own = is_own_kind || is_own_role || is_made_by_servers(key);
+    let is_own = is_own_kind || is_own_role || is_made_by_servers(key) || is_hub_state(key);
     !in_reserved && !is_own && !is_release && !HUB_GROUPS.contains(&key.group.as_str())
 }
 

@@ -41,6 +41,7 @@ pub(super) fn review(
     let mut warnings = warnings(&spec, &policies.clusters());
     warnings.extend(ignored_marks(&request.object));
     warnings.extend(super::flux::advise_policy(&request.object, &spec));
+    warnings.extend(system_warning(&request.object, &spec));
     if spec.resource_selectors.is_empty() {
         warnings.push("spec.resourceSelectors is empty: the policy selects nothing".into());
         return Ok(warnings);
@@ -71,6 +72,21 @@ pub(crate) fn checked_spec(
     spec.takes_over = policies::takes_over(object);
     let faults = new_faults(&spec, old);
     if faults.is_empty() { Ok(spec) } else { Err(faults) }
+}
+
+fn system_warning(policy: &Value, spec: &PolicySpec) -> Option<String> {
+    let cause = if !policies::names_system(spec) {
+        return None;
+    } else if !object::namespace(policy).is_empty() {
+        "use a ClusterPropagationPolicy".to_owned()
+    } else if policies::spares_system(policy) {
+        format!("remove its annotation {}", kogge_placement::system::SYSTEM_OBJECTS)
+    } else {
+        return None;
+    };
+    Some(format!(
+        "this policy places no objects in kube-*, APIServices or roles named system:*; {cause}"
+    ))
 }
 
 fn reserved_warning(namespace: &str) -> String {

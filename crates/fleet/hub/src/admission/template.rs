@@ -128,7 +128,8 @@ pub(super) fn advise(
         && policies.select(object).is_none()
     {
         let binding = cache.binding(&key).filter(|_| !is_new);
-        warnings.push(unselected(&key.kind, binding));
+        let is_system = binding.is_none() && !bindings::may_be_template(&key);
+        warnings.push(if is_system { unnamed(&key) } else { unselected(&key.kind, binding) });
     }
     warnings
 }
@@ -149,6 +150,15 @@ fn runs_nowhere(key: &ObjectKey) -> Option<String> {
              instead, or use a cluster's context (kogge kubeconfig)"
         )
     })
+}
+
+fn unnamed(key: &ObjectKey) -> String {
+    let field = if key.namespace.starts_with("kube-") { "namespace" } else { "name" };
+    format!(
+        "no policy selects this {}; as a system object, it needs a ClusterPropagationPolicy with \
+         its apiVersion, kind and {field} in one selector",
+        key.kind
+    )
 }
 
 fn unselected(kind: &str, binding: Option<ResourceBinding>) -> String {

@@ -41,7 +41,7 @@ impl DeletionsController {
 /// Records a deletion that a change begins or ends. Call it before the cache has the change.
 /// `is_listed`: the object comes from a list, so it may have replaced the cached one.
 pub(crate) fn observe(hub: &Context, key: &ObjectKey, now: Option<&Object>, is_listed: bool) {
-    if !bindings::may_be_template(key) {
+    if !bindings::may_be_placed(key) {
         return;
     }
     let before = || hub.cache.value(key);

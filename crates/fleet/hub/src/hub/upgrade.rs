@@ -5,8 +5,8 @@
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
 //! Pods stay unplaced, since older releases stored them without running them. Override and taint
 //! policies and autoscalers stay inactive, since they would change workloads. Stored definitions of
-//! Flux's kinds keep replacing the built-in ones. Policies make no instances, and `spec.kubeConfig`
-//! reaches no cluster.
+//! Flux's kinds keep replacing the built-in ones. Policies make no instances and place no system
+//! objects, and `spec.kubeConfig` reaches no cluster.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,10 @@ use kogge_model::{
     Resource, object,
     well_known::{self, INACTIVE, UNPLACED},
 };
-use kogge_placement::reserved::{ALLOW_OVERWRITE, RESERVED};
+use kogge_placement::{
+    reserved::{ALLOW_OVERWRITE, RESERVED},
+    system::SYSTEM_OBJECTS,
+};
 use serde_json::{Value, json};
 
 use super::binding_names;
@@ -43,6 +46,7 @@ const INSTANCES_DONE: &str = "kogge.dev/instances-recorded";
 const OVERRIDES_DONE: &str = "kogge.dev/overrides-recorded";
 const PODS_DONE: &str = "kogge.dev/pods-recorded";
 const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
+const SYSTEM_DONE: &str = "kogge.dev/system-objects-recorded";
 const TAINTS_DONE: &str = "kogge.dev/taint-policies-recorded";
 
 /// Must run before users can write to the hub.
@@ -55,6 +59,7 @@ pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), E
     record_flux(client).await?;
     record_artifacts(client).await?;
     record_instances(client).await?;
+    record_system(client).await?;
     binding_names::record(client).await?;
     record_pods(client).await
 }
@@ -127,6 +132,25 @@ fn without_instances(stored: &Value) -> Option<(Value, String)> {
         let advice = format!("has lost its annotation {INSTANCE_HOME}, which only the hub may set");
         object::annotation(stored, INSTANCE_HOME).map(|_| (json!({INSTANCE_HOME: null}), advice))
     }
+}
+
+async fn record_system(client: &Client) -> Result<(), Error> {
+    if is_done(client, SYSTEM_DONE).await? {
+        return Ok(());
+    }
+    let resource = CLUSTER_POLICY.resource();
+    for stored in list(client, &resource).await? {
+        if policies::policy(&stored).is_some_and(|it| policies::names_system(&it.spec)) {
+            let name = object::name(&stored);
+            annotate(client, &resource, ("", name), &json!({SYSTEM_OBJECTS: "false"})).await?;
+            tracing::warn!(
+                name,
+                "this {} places no system objects until you remove its annotation {SYSTEM_OBJECTS}",
+                resource.kind
+            );
+        }
+    }
+    mark_done(client, SYSTEM_DONE).await
 }
 
 async fn deactivate(client: &Client, group: &str, kinds: &[&str], mark: &str) -> Result<(), Error> {

@@ -183,7 +183,7 @@ impl Sandbox {
             let previous = change.previous.clone().map(|bytes| Object { bytes, revision: 0 });
             if let Some((key, object)) = cached(change)
                 && self.scope.has(&key)
-                && (bindings::may_be_template(&key) || bindings::is_binding(&key))
+                && (bindings::may_be_placed(&key) || bindings::is_binding(&key))
                 && !Changed::new(key, object, previous).is_status_only()
             {
                 return true;

@@ -36,7 +36,7 @@ pub(crate) async fn render(sandbox: &mut Sandbox) -> Result<Rendered, Error> {
     }
     let before = hub.works.snapshot();
     templates.extend(affected(&controller, &sandbox.log));
-    templates.retain(|it| bindings::may_be_template(it) && sandbox.scope.has(it));
+    templates.retain(|it| bindings::may_be_placed(it) && sandbox.scope.has(it));
     for key in &templates {
         if may_freeze(live, &sandbox.state, key) {
             hub.works.copy_overridden(&live.hub.works, key);

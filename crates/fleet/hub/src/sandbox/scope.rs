@@ -16,7 +16,7 @@ pub(crate) struct Scope {
 impl Scope {
     /// Adds the templates that a change of this object can affect.
     pub fn add(&mut self, key: &ObjectKey) {
-        let is_local = bindings::may_be_template(key) || bindings::is_binding(key);
+        let is_local = bindings::may_be_placed(key) || bindings::is_binding(key);
         self.is_everything |= namespace(key).is_empty() && !is_local;
         self.namespaces.insert(namespace(key).to_owned());
     }

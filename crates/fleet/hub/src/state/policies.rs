@@ -18,6 +18,7 @@ use kogge_placement::{
     changes::is_affected_by_labels,
     cluster::Taint,
     reserved::{self, PolicyRights, Reserved},
+    system::{self, SYSTEM_OBJECTS},
 };
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -281,6 +282,16 @@ pub(crate) fn is_parent_kind(group: &str, kind: &str) -> bool {
     [KUSTOMIZATION, HELM_RELEASE].iter().any(|it| (it.group, it.name) == (group, kind))
 }
 
+/// Whether a selector of a policy names system objects.
+pub(crate) fn names_system(spec: &PolicySpec) -> bool {
+    spec.resource_selectors.iter().any(system::is_named_by)
+}
+
+/// Whether the annotation of a policy keeps it from selecting system objects.
+pub(crate) fn spares_system(policy: &Value) -> bool {
+    object::annotation(policy, SYSTEM_OBJECTS) == Some("false")
+}
+
 pub(crate) fn takes_over(policy: &Value) -> bool {
     object::annotation(policy, TAKE_OVER) == Some("true")
 }
@@ -323,6 +334,7 @@ pub(crate) fn policy(object: &Value) -> Option<Policy> {
     let mut spec: PolicySpec = serde_json::from_value(object.get("spec")?.clone()).ok()?;
     spec.ignored = ignored(object::text(object, "/kind"), object);
     spec.takes_over = takes_over(object);
+    spec.resource_selectors.retain(|it| !(spares_system(object) && system::is_named_by(it)));
     let namespace = object::namespace(object);
     Some(Policy {
         namespace: Some(namespace.to_owned()).filter(|it| !it.is_empty()),

@@ -14,17 +14,24 @@ use kogge_placement::LastPolicy;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-/// [`bindings::may_be_template`], without the objects of Flux that this hub runs itself.
+/// [`bindings::may_be_placed`], without the objects of Flux that this hub runs itself.
 pub(crate) fn is_template(cache: &Cache, key: &ObjectKey) -> bool {
     let is_optional = kinds::definition_of(&key.group, &key.kind).is_some();
-    bindings::may_be_template(key) && (!is_optional || kinds::is_left_to_clusters(cache, key))
+    bindings::may_be_placed(key) && (!is_optional || kinds::is_left_to_clusters(cache, key))
 }
 
 /// The keys of all templates.
 pub(crate) fn all(cache: &Cache) -> Vec<ObjectKey> {
     let mut kinds = cache.kinds();
     kinds.retain(|id| is_template(cache, &ObjectKey::new(&id.0, &id.1, "any", "any")));
-    cache.keys(|id| kinds.contains(id)).into_iter().filter(bindings::may_be_template).collect()
+    cache.keys(|id| kinds.contains(id)).into_iter().filter(bindings::may_be_placed).collect()
+}
+
+/// The namespace that is placed with a template. `None` for those that every cluster has.
+pub(crate) fn namespace_of(key: &ObjectKey) -> Option<ObjectKey> {
+    let name = key.namespace.as_str();
+    let is_everywhere = name == "default" || bindings::OWN_NAMESPACES.contains(&name);
+    (!name.is_empty() && !is_everywhere).then(|| ObjectKey::new("", "Namespace", "", name))
 }
 
 /// The annotation of a binding whose policy selects by `*`, and yields to a policy that names the
@@ -85,7 +92,9 @@ pub(crate) fn replicas(template: &Value) -> Option<u32> {
 
 /// The objects that a template's pods name: ConfigMaps, Secrets, its ServiceAccount and the like.
 pub(crate) fn dependencies(template: &Value) -> Vec<ObjectKey> {
-    kogge_placement::dependencies::of(template)
+    let mut all = kogge_placement::dependencies::of(template);
+    all.retain(|it| !bindings::is_hub_state(it));
+    all
 }
 
 #[cfg(test)]

@@ -171,8 +171,7 @@ fn is_suspended(binding: &BindingSpec, cluster: &str) -> bool {
 /// namespace.
 pub(crate) fn desired_after_deletion(key: &ObjectKey, binding: &BindingSpec) -> DesiredObjects {
     let mut held = vec![render::held(key, &binding.resource.api_version)];
-    if !matches!(key.namespace.as_str(), "" | "default") {
-        let namespace = ObjectKey::new("", "Namespace", "", &key.namespace);
+    if let Some(namespace) = templates::namespace_of(key) {
         let namespace = (*render::held(&namespace, "v1")).clone();
         held.push(Arc::new(Work { mode: Mode::Ensure, ..namespace }));
     }

@@ -3,7 +3,7 @@
 use std::{fs, io::Write as _};
 
 use kogge_api::{
-    LocalReference, condition,
+    condition,
     flux::{Artifact, HelmChartSpec},
 };
 use kogge_charts::{Built, Request, Source};
@@ -15,15 +15,23 @@ use kogge_engine::{
 };
 use kogge_fetch::digest;
 use kogge_model::{ObjectKey, object};
+use serde_json::{Value, json};
 
 use super::{
-    CHART, Charts, GROUP, REPOSITORY, Stored,
+    Aged, CHART, Charts, GROUP, REPOSITORY, Stored,
     decide::{NewArtifact, Outcome, current},
     failure::{Failure, NO_ARTIFACT, NO_SOURCE},
     repository::StoredRepository,
 };
 use crate::{
-    artifacts::sources::{SourceFiles, Unavailable, artifact_changed},
+    artifacts::{
+        sources::{SourceFiles, Unavailable, artifact_changed},
+        twins::{self, Twin},
+    },
+    destination::{
+        Clients,
+        credentials::{self, Credentials},
+    },
     kinds,
     rules::ownership::named,
     source::{VERIFICATION_ERROR, key_secret},
@@ -33,6 +41,25 @@ type StoredChart = Stored<HelmChartSpec>;
 
 /// The chart, unless it is the known one, and the revision of its source.
 type Found = (Option<Built>, String);
+
+/// The name and the version of a chart.
+type Version = (String, String);
+
+/// The result of a build, as the twins of a HelmChart get it.
+#[derive(Clone)]
+struct Selected {
+    version: Option<Version>,
+    /// `None` if the HelmChart has this version already.
+    new: Option<NewArtifact>,
+    source_revision: String,
+}
+
+/// The credentials with which a chart is built.
+struct Secrets {
+    own: Credentials,
+    /// `None` for another kind of source. The chart's keys are checked even after this failure.
+    repository: Option<Result<(StoredRepository, Credentials), Failure>>,
+}
 
 pub(crate) struct ChartController(pub Charts);
 
@@ -49,7 +76,7 @@ impl Controller for ChartController {
             _ => Vec::new(),
         };
         let of_sources = sources.iter().flat_map(|it| self.0.charts_of(it));
-        of_sources.chain(self.0.charts_verified_by(key)).collect()
+        of_sources.chain(credentials::readers(&self.0.hub.cache, (GROUP, CHART), key)).collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
@@ -60,6 +87,12 @@ impl Controller for ChartController {
         if it.typed.spec.suspend || it.typed.metadata.deletion_timestamp.is_some() {
             self.0.measure(key);
             return Ok(None);
+        }
+        let source = self.0.hub.cache.value(&source_of(&it)).filter(|it| it["kind"] == REPOSITORY);
+        for reader in [&it.value, &source.unwrap_or_default()] {
+            if credentials::must_wait(&self.0.hub, reader).await {
+                return Ok(Some(Clients::NEXT_TRY));
+            }
         }
         let copy = it.clone();
         let outcome = self.0.blocking(move |charts| charts.update_archive(&copy)).await;
@@ -76,7 +109,10 @@ impl Charts {
             if let Some(archive) = charts.read_archive(&key, &artifact) {
                 return Ok(archive);
             }
-            let build = |it: StoredChart| charts.build(&it, charts.keys(&it)?, None);
+            let build = |it: StoredChart| {
+                let secrets = charts.secrets(&it)?;
+                charts.build(&it, &secrets, keys(&it, &secrets.own)?, None)
+            };
             let built = charts.stored(&key).map(build).transpose()?;
             let archive = built.and_then(|it| it.0).map(|it| it.archive);
             let lost =
@@ -102,53 +138,82 @@ impl Charts {
         all.iter().map(ObjectKey::of).collect()
     }
 
-    fn charts_verified_by(&self, secret: &ObjectKey) -> Vec<ObjectKey> {
-        if !secret.group.is_empty() || secret.kind != "Secret" {
-            return Vec::new();
-        }
-        let mut all = self.all(CHART, &secret.namespace);
-        all.retain(|it| key_secret(&it["spec"]["verify"]) == secret.name);
-        all.iter().map(ObjectKey::of).collect()
+    /// Fails if an unsupported field is set. Blocks.
+    fn secrets(&self, chart: &StoredChart) -> Result<Secrets, Failure> {
+        chart.check_support()?;
+        let read = |object: &Value| self.credentials(object).map_err(|it| Failure::of_chart(&it));
+        let source = source_of(chart);
+        let repository = (source.kind == REPOSITORY).then(|| {
+            let repository = self.usable_repository(&source)?;
+            read(&repository.value).map(|it| (repository, it))
+        });
+        Ok(Secrets { own: read(&chart.value)?, repository })
     }
 
-    /// The keys of `spec.verify`. Fails if an unsupported field is set.
-    fn keys(&self, chart: &StoredChart) -> Result<Option<PublicKeys>, Failure> {
-        chart.check_support()?;
-        let Some(name) = chart.typed.spec.verify.as_ref().map(key_secret) else { return Ok(None) };
-        let reference = LocalReference { name: name.to_owned(), namespace: None };
-        let secret = self.secret(&chart.key.namespace, Some(&reference)).map_err(|it| it.reason());
-        let keys = secret.and_then(|it| {
-            PublicKeys::from_secret(&it).map_err(|reason| format!("Secret {name}: {reason}"))
-        });
-        keys.map(Some).map_err(|it| Failure::new(VERIFICATION_ERROR, it))
+    /// Charts are twins if their HelmRepositories are. The generation may be part of the version.
+    fn twin(&self, chart: &StoredChart, secrets: &Secrets) -> Option<Twin> {
+        let (repository, credentials) = secrets.repository.as_ref()?.as_ref().ok()?;
+        let source = twins::identity(&self.hub, &repository.value, credentials)?;
+        let index = repository.typed.status.artifact.as_ref().map(|it| &it.digest);
+        let mut spec = chart.value["spec"].clone();
+        spec["sourceRef"].take();
+        let has_values = !chart.typed.spec.values_files.is_empty();
+        let generation = has_values.then_some(chart.typed.metadata.generation);
+        let identity = json!([CHART, spec, generation, secrets.own.digest(), source, index]);
+        Some(Twin::new(&chart.value, &identity, (self.hub.now)()))
     }
 
     /// Blocks.
-    fn update_archive(&self, chart: &StoredChart) -> Result<Outcome, Failure> {
+    fn update_archive(&self, chart: &StoredChart) -> Result<Aged, Failure> {
         let Stored { key, typed, .. } = chart;
-        let keys = self.keys(chart)?;
+        let secrets = self.secrets(chart)?;
+        let keys = keys(chart, &secrets.own)?;
         let proof = typed.status.artifact.as_ref().and_then(|it| Proof::of(&it.metadata));
         let distrusts_artifact =
             keys.as_ref().is_some_and(|keys| !proof.is_some_and(|it| keys.trust(&it)));
         let known = current(&typed.status, &typed.metadata).filter(|_| !distrusts_artifact);
         let known = known.filter(|it| self.read_archive(key, it).is_some());
         let known = known.map(|it| (typed.status.observed_chart_name.clone(), it.revision.clone()));
-        let (built, source_revision) =
-            self.build(chart, keys, known).map_err(|it| Failure { distrusts_artifact, ..it })?;
-        let Some(built) = built else { return Ok(Outcome::Stored { new: None, source_revision }) };
-        let new = describe(&built, &typed.spec);
+        let adopt = |twin: &ObjectKey, it: Selected| {
+            if it.version == known {
+                return Some(Selected { new: None, ..it });
+            }
+            self.copy(twin, key, &it.new.as_ref()?.digest).map(|()| it)
+        };
+        let fetch = || {
+            let found = self.build(chart, &secrets, keys, known.clone())?;
+            self.store(chart, found, known.clone())
+        };
+        let (selected, age) = self.twins.fetch(self.twin(chart, &secrets).as_ref(), adopt, fetch);
+        let outcome =
+            selected.map(|it| Outcome::Stored { new: it.new, source_revision: it.source_revision });
+        Ok((outcome.map_err(|it| Failure { distrusts_artifact, ..it }), age))
+    }
+
+    /// Blocks.
+    fn store(
+        &self,
+        chart: &StoredChart,
+        (built, source_revision): Found,
+        known: Option<Version>,
+    ) -> Result<Selected, Failure> {
+        let Some(built) = built else {
+            return Ok(Selected { version: known, new: None, source_revision });
+        };
+        let (key, new) = (&chart.key, describe(&built, &chart.typed.spec));
         let file =
             self.storage.create(key).and_then(|mut it| it.write_all(&built.archive).map(|()| it));
         self.keep(key, &new.digest, file.map_err(|it| Failure::of_storage(&it))?)?;
-        Ok(Outcome::Stored { new: Some(new), source_revision })
+        Ok(Selected { version: Some((built.name, built.version)), new: Some(new), source_revision })
     }
 
     /// Blocks.
     fn build(
         &self,
         chart: &StoredChart,
+        secrets: &Secrets,
         keys: Option<PublicKeys>,
-        known: Option<(String, String)>,
+        known: Option<Version>,
     ) -> Result<Found, Failure> {
         let spec = &chart.typed.spec;
         let request = Request {
@@ -161,22 +226,17 @@ impl Charts {
             known,
             keys,
         };
-        let source = ObjectKey::new(
-            GROUP,
-            &spec.source_ref.kind,
-            &chart.key.namespace,
-            &spec.source_ref.name,
-        );
-        if source.kind == REPOSITORY {
-            self.pull(&source, &request)
+        if let Some(found) = &secrets.repository {
+            let (repository, credentials) = found.as_ref().map_err(Clone::clone)?;
+            self.pull(repository, credentials, &request)
         } else if request.keys.is_some() {
             Err(needs_registry())
         } else {
-            self.package(&source, request, spec.reconcile_strategy == "Revision")
+            self.package(&source_of(chart), request, spec.reconcile_strategy == "Revision")
         }
     }
 
-    fn pull(&self, source: &ObjectKey, request: &Request) -> Result<Found, Failure> {
+    fn usable_repository(&self, source: &ObjectKey) -> Result<StoredRepository, Failure> {
         if self.hub.is_left_to_clusters(source)
             && let Some(definition) = kinds::definition_of(GROUP, REPOSITORY)
         {
@@ -188,6 +248,15 @@ impl Charts {
         let it: StoredRepository = self.stored(source).ok_or_else(missing)?;
         it.check_usable()
             .map_err(|it| Failure::new(it.reason, format!("{}: {}", named(source), it.message)))?;
+        Ok(it)
+    }
+
+    fn pull(
+        &self,
+        it: &StoredRepository,
+        credentials: &Credentials,
+        request: &Request,
+    ) -> Result<Found, Failure> {
         let revision = match &it.typed.status.artifact {
             _ if it.typed.spec.is_oci() => String::new(),
             _ if request.keys.is_some() => return Err(needs_registry()),
@@ -195,11 +264,11 @@ impl Charts {
             None => {
                 return Err(Failure::new(
                     NO_ARTIFACT,
-                    format!("{} has no index yet", named(source)),
+                    format!("{} has no index yet", named(&it.key)),
                 ));
             }
         };
-        let built = self.repository(&it).and_then(|it| request.pull(&it));
+        let built = self.repository(it, credentials).and_then(|it| request.pull(&it));
         Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
     }
 
@@ -220,10 +289,24 @@ impl Charts {
         let built = Request { commit, ..request }.package(&Source {
             root: &root,
             ignore: snapshot.ignore.as_deref(),
-            repository: &|url| self.repository_at(&source.namespace, url),
+            repository: &|url| self.repository_at(source, url),
         });
         Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
     }
+}
+
+fn source_of(chart: &StoredChart) -> ObjectKey {
+    let source = &chart.typed.spec.source_ref;
+    ObjectKey::new(GROUP, &source.kind, &chart.key.namespace, &source.name)
+}
+
+/// The keys of `spec.verify`.
+fn keys(chart: &StoredChart, credentials: &Credentials) -> Result<Option<PublicKeys>, Failure> {
+    let Some(name) = chart.typed.spec.verify.as_ref().map(key_secret) else { return Ok(None) };
+    let keys = credentials.secret(name).and_then(|it| {
+        PublicKeys::from_secret(&it).map_err(|reason| format!("Secret {name}: {reason}"))
+    });
+    keys.map(Some).map_err(|it| Failure::new(VERIFICATION_ERROR, it))
 }
 
 fn needs_registry() -> Failure {

@@ -5,7 +5,10 @@ use kogge_charts::Error;
 use kogge_fetch::Retry;
 use kogge_model::chain;
 
-use crate::source::{SOURCE_VERIFIED, VERIFICATION_ERROR};
+use crate::{
+    artifacts::twins::Retries,
+    source::{SOURCE_VERIFIED, VERIFICATION_ERROR},
+};
 
 pub(super) const NO_SOURCE: &str = "SourceUnavailable";
 pub(super) const NO_ARTIFACT: &str = "NoSourceArtifact";
@@ -27,6 +30,12 @@ pub(super) struct Failure {
     pub retry: Retry,
     /// Whether the key that signed the stored artifact has left the Secret.
     pub distrusts_artifact: bool,
+}
+
+impl Retries for Failure {
+    fn retry(&self) -> Retry {
+        self.retry
+    }
 }
 
 impl Failure {

@@ -12,8 +12,11 @@ mod storage;
 
 use std::{
     collections::BTreeMap,
+    fs::File,
+    io,
     path::PathBuf,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use kogge_api::{Object, condition, flux::HelmChartStatus};
@@ -33,8 +36,13 @@ use self::{
 };
 use super::source::{API_VERSION, GROUP, Unsupported, remove_others};
 use crate::{
-    artifacts::{disk::Account, git::Git},
+    artifacts::{
+        disk::Account,
+        git::Git,
+        twins::{self, Twins},
+    },
     context::Shared,
+    destination::credentials::Credentials,
 };
 
 const REPOSITORY: &str = "HelmRepository";
@@ -48,7 +56,11 @@ pub(crate) struct Charts {
     storage: Storage,
     /// The last index of each HelmRepository, for conditional requests.
     indexes: Arc<Mutex<BTreeMap<ObjectKey, kogge_charts::Index>>>,
+    twins: Twins,
 }
+
+/// The result of a fetch or a build, and its age.
+type Aged = (Result<Outcome, Failure>, Duration);
 
 /// A HelmRepository or a HelmChart.
 #[derive(Clone)]
@@ -62,7 +74,8 @@ struct Stored<Spec> {
 impl Charts {
     /// Stores the files in `directory`, which may be deleted at any time.
     pub fn new(hub: Shared, git: Git, directory: PathBuf) -> Self {
-        Self { hub, git, storage: Storage::new(directory), indexes: Arc::default() }
+        let (indexes, twins) = Default::default();
+        Self { hub, git, storage: Storage::new(directory), indexes, twins }
     }
 
     fn account(&self, key: &ObjectKey) -> Arc<Account> {
@@ -77,6 +90,23 @@ impl Charts {
         self.storage.keep(key, digest, file).map_err(|it| Failure::of_storage(&it))?;
         account.measure(&self.storage.directory(key), None);
         Ok(())
+    }
+
+    /// Copies the file of a twin's artifact, unless the object has it. Blocks.
+    fn copy(&self, twin: &ObjectKey, key: &ObjectKey, digest: &str) -> Option<()> {
+        if self.storage.path(key, digest).is_file() {
+            return Some(());
+        }
+        let mut from = File::open(self.storage.path(twin, digest)).ok()?;
+        let mut file = self.storage.create(key).ok()?;
+        io::copy(&mut from, file.as_file_mut()).ok()?;
+        self.keep(key, digest, file).ok()
+    }
+
+    /// Blocks.
+    fn credentials(&self, object: &Value) -> kogge_charts::Result<Credentials> {
+        let read = tokio::runtime::Handle::current().block_on(Credentials::read(&self.hub, object));
+        read.map_err(|reason| kogge_fetch::Error::BadCredentials { reason }.into())
     }
 
     /// Counts the files of an object again.
@@ -122,8 +152,9 @@ impl Charts {
     async fn apply<Spec: Sync>(
         &self,
         stored: &Stored<Spec>,
-        outcome: Result<Outcome, Failure>,
+        done: Result<Aged, Failure>,
     ) -> Result<Requeue, Error> {
+        let (outcome, age) = done.unwrap_or_else(|it| (Err(it), Duration::ZERO));
         let Stored { key, value, typed, unsupported } = stored;
         let plan = decide(&Observed {
             metadata: &typed.metadata,
@@ -150,7 +181,7 @@ impl Charts {
         let previous = typed.status.artifact.as_ref().map_or("", |it| &it.digest);
         self.storage.retain(key, &[&artifact.digest, previous]);
         self.measure(key);
-        Ok(plan.next_check)
+        Ok(twins::due(plan.next_check, age))
     }
 }
 

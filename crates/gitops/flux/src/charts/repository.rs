@@ -2,7 +2,11 @@
 
 use std::time::Duration;
 
-use kogge_api::{LocalReference, flux::HelmRepositorySpec, reason};
+use kogge_api::{
+    LocalReference,
+    flux::{HelmRepositorySpec, Instance},
+    reason,
+};
 use kogge_charts::{Index, Repository, Settings};
 use kogge_client::Error;
 use kogge_engine::{
@@ -10,17 +14,21 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_fetch::{Options, Saved, SecretData, Tls};
-use kogge_model::{
-    ObjectKey, duration, locks,
-    object::{self, secret_fields},
-};
+use kogge_model::{ObjectKey, duration, locks, object};
 
 use super::{
-    Charts, GROUP, REPOSITORY, Stored,
+    Aged, Charts, GROUP, REPOSITORY, Stored,
     decide::{NewArtifact, Outcome, current},
     failure::Failure,
 };
-use crate::tenancy;
+use crate::{
+    artifacts::twins::{self, Twin},
+    destination::{
+        Clients,
+        credentials::{self, Credentials},
+    },
+    tenancy,
+};
 
 pub(super) type StoredRepository = Stored<HelmRepositorySpec>;
 
@@ -49,8 +57,11 @@ impl Controller for RepositoryController {
             self.0.measure(key);
             return Ok(None);
         }
+        if credentials::must_wait(&self.0.hub, &it.value).await {
+            return Ok(Some(Clients::NEXT_TRY));
+        }
         let copy = it.clone();
-        let outcome = self.0.blocking(move |charts| charts.fetch_index(&copy)).await;
+        let outcome = self.0.blocking(move |charts| charts.update_index(&copy)).await;
         self.0.apply(&it, outcome).await
     }
 }
@@ -60,20 +71,23 @@ impl Charts {
     pub(super) fn repositories_that_use(&self, key: &ObjectKey) -> Vec<ObjectKey> {
         if tenancy::is_trust_list(key) {
             return self.hub.cache.keys(|id| id.0 == GROUP && id.1 == REPOSITORY);
-        } else if !key.group.is_empty() || key.kind != "Secret" {
-            return Vec::new();
         }
-        let fields = ["/spec/secretRef/name", "/spec/certSecretRef/name"];
-        let mut all = self.all(REPOSITORY, &key.namespace);
-        all.retain(|it| fields.iter().any(|field| object::text(it, field) == key.name));
-        all.iter().map(ObjectKey::of).collect()
+        credentials::readers(&self.hub.cache, (GROUP, REPOSITORY), key)
     }
 
     /// A client for a HelmRepository, with its Secrets and the index that the hub has stored.
-    pub(super) fn repository(&self, stored: &StoredRepository) -> kogge_charts::Result<Repository> {
+    pub(super) fn repository(
+        &self,
+        stored: &StoredRepository,
+        credentials: &Credentials,
+    ) -> kogge_charts::Result<Repository> {
         let (spec, namespace) = (&stored.typed.spec, &stored.key.namespace);
-        let secret = self.secret(namespace, spec.secret_ref.as_ref())?;
-        let certificates = self.secret(namespace, spec.cert_secret_ref.as_ref())?;
+        let read = |reference: &Option<LocalReference>| {
+            let found =
+                reference.as_ref().map_or(Ok(SecretData::new()), |it| credentials.secret(&it.name));
+            found.map_err(|reason| kogge_fetch::Error::BadCredentials { reason })
+        };
+        let (secret, certificates) = (read(&spec.secret_ref)?, read(&spec.cert_secret_ref)?);
         let mut options = Options::new(self.hub.tenants.access(namespace));
         // Flux once read the certificates from `secretRef`, and still accepts them there.
         options.tls =
@@ -93,18 +107,23 @@ impl Charts {
         })
     }
 
-    /// The HelmRepository of the namespace with this URL, else a client without credentials.
+    /// The HelmRepository with this URL beside a source, else a client without credentials. An
+    /// instance counts only for a source of its cluster, and then comes first.
     pub(super) fn repository_at(
         &self,
-        namespace: &str,
+        source: &ObjectKey,
         url: &str,
     ) -> kogge_charts::Result<Repository> {
-        let all = self.all(REPOSITORY, namespace);
+        let (namespace, source) = (&source.namespace, self.hub.cache.value(source));
+        let cluster = source.as_ref().and_then(Instance::of).map(|it| it.cluster);
+        let mut all = self.all(REPOSITORY, namespace);
+        all.retain(|it| Instance::of(it).is_none_or(|it| Some(it.cluster) == cluster));
+        all.sort_by_key(|it| Instance::of(it).is_none());
         let has_url = |it: &&_| {
             object::text(it, "/spec/url").trim_end_matches('/') == url.trim_end_matches('/')
         };
         match all.iter().filter(has_url).find_map(|it| self.stored(&ObjectKey::of(it))) {
-            Some(it) => self.repository(&it),
+            Some(it) => self.repository(&it, &self.credentials(&it.value)?),
             None => Repository::new(Settings {
                 quota: Some(self.account(&ObjectKey::new(GROUP, REPOSITORY, namespace, ""))),
                 ..Settings::new(url, Options::new(self.hub.tenants.access(namespace)))
@@ -112,24 +131,44 @@ impl Charts {
         }
     }
 
-    pub(super) fn secret(
-        &self,
-        namespace: &str,
-        reference: Option<&LocalReference>,
-    ) -> kogge_fetch::Result<SecretData> {
-        let Some(LocalReference { name, .. }) = reference else { return Ok(SecretData::new()) };
-        let secret = self.hub.cache.value(&ObjectKey::new("", "Secret", namespace, name));
-        let reason = format!("Secret {namespace}/{name} does not exist");
-        secret.map(|it| secret_fields(&it)).ok_or(kogge_fetch::Error::BadCredentials { reason })
+    /// Blocks.
+    fn update_index(&self, stored: &StoredRepository) -> Result<Aged, Failure> {
+        let Stored { key, value, typed, .. } = stored;
+        stored.check_usable()?;
+        if typed.spec.is_oci() {
+            return Ok((Ok(Outcome::Registry), Duration::ZERO));
+        }
+        let credentials = self.credentials(value).map_err(|it| Failure::of_repository(&it))?;
+        let identity = twins::identity(&self.hub, value, &credentials);
+        let twin = identity.map(|it| Twin::new(value, &it, (self.hub.now)()));
+        let adopt = |twin: &ObjectKey, index: Index| {
+            self.copy(twin, key, &index.saved.digest).map(|()| index)
+        };
+        let (index, age) =
+            self.twins.fetch(twin.as_ref(), adopt, || self.fetch_index(stored, &credentials));
+        let outcome = index.map(|index| {
+            let saved = index.saved.clone();
+            locks::lock(&self.indexes).insert(key.clone(), index);
+            let new = NewArtifact {
+                reason: "Succeeded",
+                message: format!("stored artifact: revision '{}'", saved.digest),
+                revision: saved.digest.clone(),
+                digest: saved.digest,
+                size: saved.size,
+                ..NewArtifact::default()
+            };
+            Outcome::Stored { new: Some(new), source_revision: String::new() }
+        });
+        Ok((outcome, age))
     }
 
     /// Blocks.
-    fn fetch_index(&self, stored: &StoredRepository) -> Result<Outcome, Failure> {
+    fn fetch_index(
+        &self,
+        stored: &StoredRepository,
+        credentials: &Credentials,
+    ) -> Result<Index, Failure> {
         let Stored { key, typed, .. } = stored;
-        stored.check_usable()?;
-        if typed.spec.is_oci() {
-            return Ok(Outcome::Registry);
-        }
         let known = current(&typed.status, &typed.metadata).map(|it| it.digest.clone());
         let known = known.filter(|it| self.storage.path(key, it).is_file()).map(|digest| {
             let last = locks::lock(&self.indexes).get(key).cloned();
@@ -138,23 +177,13 @@ impl Charts {
         });
         let mut file = self.storage.create(key).map_err(|it| Failure::of_storage(&it))?;
         let index = self
-            .repository(stored)
+            .repository(stored, credentials)
             .and_then(|it| it.fetch_index(file.as_file_mut(), known.as_ref()));
         let index = index.map_err(|it| Failure::of_repository(&it))?;
-        let saved = index.saved.clone();
-        if known.is_none_or(|it| it.saved.digest != saved.digest) {
-            self.keep(key, &saved.digest, file)?;
+        if known.is_none_or(|it| it.saved.digest != index.saved.digest) {
+            self.keep(key, &index.saved.digest, file)?;
         }
-        locks::lock(&self.indexes).insert(key.clone(), index);
-        let new = NewArtifact {
-            reason: "Succeeded",
-            message: format!("stored artifact: revision '{}'", saved.digest),
-            revision: saved.digest.clone(),
-            digest: saved.digest,
-            size: saved.size,
-            ..NewArtifact::default()
-        };
-        Ok(Outcome::Stored { new: Some(new), source_revision: String::new() })
+        Ok(index)
     }
 }
 

@@ -35,6 +35,7 @@ pub(crate) async fn read(
         let resource = match key.kind.as_str() {
             "ConfigMap" => Resource::config_maps(),
             "Secret" => Resource::secrets(),
+            "ServiceAccount" => Resource::service_accounts(),
             _ => continue,
         };
         let fallback = hub.cache.get(&on_hub(reader, &key));

@@ -4,9 +4,10 @@
 //! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
 //! an instance applies are on the hub, so each key chooses its server.
 //!
-//! Reading order: `place`, this file, `clients` with `kubeconfig`, `inputs`.
+//! Reading order: `place`, this file, `clients` with `kubeconfig`, `inputs`, `credentials`.
 
 mod clients;
+pub(crate) mod credentials;
 pub(crate) mod inputs;
 mod kubeconfig;
 mod place;

@@ -29,7 +29,7 @@ const REFERENCES: [(&str, &str, &str, &str); 12] = [
 ];
 
 /// `is_own` answers whether a reference means the cluster's instance of its target.
-pub(super) fn for_cluster(
+pub fn for_cluster(
     object: &mut Value,
     (cluster, home): (&str, &str),
     mut is_own: impl FnMut(&ObjectKey) -> bool,

@@ -23,6 +23,7 @@ use kogge_api::{
 use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
+pub use self::manifest::for_cluster;
 pub(crate) use self::{departed::DepartedController, parent::Parents, triggers::References};
 use crate::{context::Context, destination::Place};
 

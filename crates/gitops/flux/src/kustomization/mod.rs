@@ -148,7 +148,9 @@ impl KustomizationController {
         });
         let before = Before { conditions: &it.status.conditions, inventory: entries(it) };
         let allow = it.metadata.annotations.get(placeable::ALLOW);
-        let unplaceable = placeable::check(key, owned, &before, allow).filter(|_| makes_templates);
+        let placed = crate::system_objects::placed(&self.hub, owned);
+        let unplaceable =
+            placeable::check(key, (owned, &placed), &before, allow).filter(|_| makes_templates);
         let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
         self.report_attempt(key, it, owner, (&attempt, &request)).await?;
         self.hub.creations.release(key);
@@ -382,7 +384,9 @@ impl Controller for KustomizationController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         if !tenancy::is_trust_list(&change.key) {
-            return self.parents.affected_keys(change);
+            let kind = kogge_api::kind::KUSTOMIZATION;
+            let placed = crate::system_objects::affected_keys(&self.hub.cache, kind, change);
+            return [self.parents.affected_keys(change), placed].concat();
         }
         self.hub.cache.keys(|(group, kind)| group == GROUP && kind == "Kustomization")
     }

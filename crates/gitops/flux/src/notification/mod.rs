@@ -12,12 +12,18 @@ mod sender;
 mod status;
 mod webhooks;
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 pub(crate) use kogge_api::flux::NOTIFICATION_GROUP as GROUP;
-use kogge_api::{Condition, condition, flux::ObjectSelector, reason, set_condition};
+use kogge_api::{
+    Condition, ObjectMeta, condition,
+    flux::{Instance, ObjectSelector},
+    reason, set_condition,
+};
 use kogge_engine::{cache::Changed, controllers::Starter};
 use kogge_fetch::SecretData;
-use kogge_model::{ObjectKey, object::secret_fields};
+use kogge_model::ObjectKey;
 use kogge_notify::namespace_of;
 use serde::de::DeserializeOwned;
 
@@ -25,6 +31,7 @@ pub use self::webhooks::Webhooks;
 use self::{outbox::Outbox, receiver::ReceiverController, status::NotificationStatusController};
 use crate::{
     context::{Context, Shared},
+    destination::credentials::{self, Credentials},
     tenancy,
 };
 
@@ -43,9 +50,18 @@ fn read<T: DeserializeOwned>(hub: &Context, key: &ObjectKey) -> Option<T> {
     serde_json::from_slice(&object.bytes).ok()
 }
 
-fn secret(hub: &Context, namespace: &str, name: &str) -> Result<SecretData, String> {
-    let found = hub.cache.value(&ObjectKey::new("", "Secret", namespace, name));
-    found.map(|it| secret_fields(&it)).ok_or_else(|| format!("Secret {name} does not exist"))
+async fn credentials_of(hub: &Context, key: &ObjectKey) -> Result<Credentials, String> {
+    Credentials::read(hub, &hub.cache.value(key).unwrap_or_default()).await
+}
+
+fn secret(credentials: &Credentials, name: &str) -> Result<SecretData, String> {
+    credentials.secret(name).map_err(|_| credentials.missing(&format!("Secret {name}")))
+}
+
+/// The time until an object that lacks its credentials reads them again. `None` if a change on the
+/// hub triggers that.
+fn next_read(metadata: &ObjectMeta) -> Option<Duration> {
+    Instance::of_metadata(metadata).map(|_| Duration::from_secs(15))
 }
 
 /// Returns a sentence for each entry of `field` with a namespace that `own` may not refer to.
@@ -64,16 +80,15 @@ fn denied<'a>(
         .collect()
 }
 
-/// The objects of a kind that a change affects: the object itself, those beside a changed Secret or
-/// Provider, and all of them if the trust in namespaces changed.
+/// The objects of a kind that a change affects: the object itself, the readers of a Secret, those
+/// beside a changed Provider, and all of them if the trust in namespaces changed.
 fn affected(hub: &Context, kind: &str, change: &Changed) -> Vec<ObjectKey> {
     let key = &change.key;
     let all = || hub.cache.all(GROUP, kind).into_iter().map(|it| it.0);
     match (key.group.as_str(), key.kind.as_str(), kind) {
         (GROUP, changed, _) if changed == kind => vec![key.clone()],
-        ("", "Secret", "Provider" | "Receiver") | (GROUP, "Provider", "Alert") => {
-            all().filter(|it| it.namespace == key.namespace).collect()
-        }
+        ("", "Secret", _) => credentials::readers(&hub.cache, (GROUP, kind), key),
+        (GROUP, "Provider", "Alert") => all().filter(|it| it.namespace == key.namespace).collect(),
         _ if tenancy::is_trust_list(key) => all().collect(),
         _ => Vec::new(),
     }

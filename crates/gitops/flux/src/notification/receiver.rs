@@ -18,8 +18,13 @@ use kogge_model::{ObjectKey, duration, well_known::REQUESTED_AT};
 use kogge_notify::{InvalidTrigger, Triggers, unsupported, webhook};
 use serde_json::json;
 
-use super::{Webhooks, affected, denied, read, report_unsupported, secret};
-use crate::context::Context;
+use super::{
+    Webhooks, affected, credentials_of, denied, next_read, read, report_unsupported, secret,
+};
+use crate::{
+    context::Context,
+    destination::{Clients, credentials},
+};
 
 const API_VERSION: &str = "notification.toolkit.fluxcd.io/v1";
 const TOKEN_NOT_FOUND: &str = "TokenNotFound";
@@ -38,11 +43,12 @@ pub(super) struct Observed {
 /// The reason and the message of a Receiver that is not ready.
 type Fault = (&'static str, String);
 
-pub(super) fn observe(hub: &Context, receiver: &Receiver) -> Observed {
+pub(super) async fn observe(hub: &Context, key: &ObjectKey, receiver: &Receiver) -> Observed {
+    let credentials = credentials_of(hub, key).await;
     let namespace = &receiver.metadata.namespace;
     let token = || {
         let name = &receiver.spec.secret_ref.as_ref().ok_or("spec.secretRef is required")?.name;
-        let token = secret(hub, namespace, name)?.remove("token").filter(|it| !it.is_empty());
+        let token = secret(&credentials?, name)?.remove("token").filter(|it| !it.is_empty());
         token.ok_or_else(|| format!("Secret {name} needs the key token, with a value"))
     };
     let selectors = receiver.spec.resources.iter().map(|it| &it.selector);
@@ -120,14 +126,19 @@ impl Controller for ReceiverController {
             self.0.set_path(key, None);
             return Ok(None);
         };
-        let observed = observe(hub, &it);
+        if credentials::must_wait(hub, &hub.cache.value(key).unwrap_or_default()).await {
+            return Ok(Some(Clients::NEXT_TRY));
+        }
+        let observed = observe(hub, key, &it).await;
         self.0.set_path(key, observed.path(&it).as_deref());
         if it.spec.suspend {
             return Ok(None);
         }
         let status = decide(&it, &observed, (hub.now)());
         hub.replace_status(API_VERSION, key, &json!(status)).await?;
-        Ok(it.spec.interval.as_deref().and_then(duration::parse_go).map(|it| it.max(MIN_INTERVAL)))
+        let interval = it.spec.interval.as_deref().and_then(duration::parse_go);
+        let retry = next_read(&it.metadata).filter(|_| observed.token.is_err());
+        Ok(retry.or(interval).map(|it| it.max(MIN_INTERVAL)))
     }
 }
 

@@ -17,8 +17,11 @@ use kogge_model::{ObjectKey, duration};
 use kogge_notify::provider::{Destination, Notification, Request, Service};
 use tokio::time::Instant;
 
-use super::{GROUP, Outbox, outbox::Delivery, read, secret};
-use crate::context::{Context, Shared};
+use super::{GROUP, Outbox, credentials_of, outbox::Delivery, read, secret};
+use crate::{
+    context::{Context, Shared},
+    destination::{credentials::Credentials, inputs::on_hub},
+};
 
 /// The default of `spec.timeout`, as in Flux.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -85,7 +88,7 @@ impl Sender {
         {
             let generation = provider.metadata.generation;
             let version = self.version(key);
-            let result = self.try_once(provider, delivery.clone()).await;
+            let result = self.try_once(key, provider, delivery.clone()).await;
             let condition = match &result {
                 Ok(()) => Condition::new(
                     condition::DELIVERED,
@@ -109,14 +112,14 @@ impl Sender {
         Ok(())
     }
 
-    /// The generation of a Provider, and the revision of its Secret.
+    /// The generation of a Provider, and the revision of its Secret on the hub.
     fn version(&self, key: &ObjectKey) -> Option<(i64, Option<u64>)> {
-        let it = read::<Provider>(&self.hub, key)?;
+        let Provider { metadata, spec, .. } = read(&self.hub, key)?;
         let secret =
-            it.spec.secret_ref.map(|it| ObjectKey::new("", "Secret", &key.namespace, &it.name));
+            spec.secret_ref.map(|it| ObjectKey::new("", "Secret", &key.namespace, &it.name));
         Some((
-            it.metadata.generation,
-            secret.and_then(|it| Some(self.hub.cache.get(&it)?.revision)),
+            metadata.generation,
+            secret.and_then(|it| Some(self.hub.cache.get(&on_hub(&metadata, &it))?.revision)),
         ))
     }
 
@@ -128,10 +131,18 @@ impl Sender {
         }
     }
 
-    async fn try_once(&self, provider: Provider, delivery: Arc<Delivery>) -> Result<(), Failure> {
+    async fn try_once(
+        &self,
+        key: &ObjectKey,
+        provider: Provider,
+        delivery: Arc<Delivery>,
+    ) -> Result<(), Failure> {
+        let unread = |message| Failure { message, retry: Some(Retry::Soon) };
+        let credentials = credentials_of(&self.hub, key).await.map_err(unread)?;
         let permits = self.outbox.permits(&provider.metadata.namespace);
         let _permit = permits.acquire().await;
-        let (connection, now) = (Connection::of(&self.hub, provider)?, (self.hub.now)());
+        let (connection, now) =
+            (Connection::of(&self.hub, provider, &credentials)?, (self.hub.now)());
         let sent = tokio::task::spawn_blocking(move || connection.send(&delivery, now)).await;
         sent.map_err(|it| it.to_string())?
     }
@@ -163,10 +174,14 @@ pub(super) struct Connection {
 
 impl Connection {
     /// The error names the fault in the Provider or in a Secret.
-    pub fn of(hub: &Context, provider: Provider) -> Result<Self, String> {
+    pub fn of(
+        hub: &Context,
+        provider: Provider,
+        credentials: &Credentials,
+    ) -> Result<Self, String> {
         let (namespace, spec) = (&provider.metadata.namespace, &provider.spec);
         let read = |reference: &Option<LocalReference>| {
-            reference.as_ref().map(|it| secret(hub, namespace, &it.name)).transpose()
+            reference.as_ref().map(|it| secret(credentials, &it.name)).transpose()
         };
         let fields = read(&spec.secret_ref)?.unwrap_or_default();
         let is_git = Service::of(&spec.kind).is_some_and(Service::sets_status);

@@ -14,8 +14,14 @@ use kogge_model::ObjectKey;
 use kogge_notify::{Filter, unsupported};
 use serde_json::{Value, json};
 
-use super::{GROUP, Outbox, affected, denied, read, report_unsupported, sender::Connection};
-use crate::context::Shared;
+use super::{
+    GROUP, Outbox, affected, credentials_of, denied, next_read, read, report_unsupported,
+    sender::Connection,
+};
+use crate::{
+    context::Shared,
+    destination::{Clients, credentials},
+};
 
 const API_VERSION: &str = "notification.toolkit.fluxcd.io/v1beta3";
 const INVALID: &str = "InvalidConfig";
@@ -43,11 +49,12 @@ impl NotificationStatusController {
         Condition::new("Valid", false, INVALID, faults.join("; "))
     }
 
-    fn delivered(&self, key: &ObjectKey, provider: Provider) -> Condition {
+    async fn delivered(&self, key: &ObjectKey, provider: Provider) -> Condition {
         let generation = Some(provider.metadata.generation);
         // The stored result counts after a restart.
         let stored = find_condition(&provider.status.conditions, condition::DELIVERED).cloned();
-        if let Err(fault) = Connection::of(&self.hub, provider) {
+        let credentials = credentials_of(&self.hub, key).await;
+        if let Err(fault) = credentials.and_then(|it| Connection::of(&self.hub, provider, &it)) {
             self.outbox.forget_result(key);
             return Condition::new(condition::DELIVERED, false, INVALID, fault);
         }
@@ -63,19 +70,22 @@ impl NotificationStatusController {
             })
     }
 
-    fn status(&self, key: &ObjectKey) -> Option<NotificationStatus> {
+    async fn status(&self, key: &ObjectKey) -> Option<(NotificationStatus, Requeue)> {
         let object: Value = read(&self.hub, key)?;
+        let mut again = None;
         let (mut status, generation, condition) = if key.kind == "Alert" {
             let it: Alert = read(&self.hub, key)?;
             (it.status.clone(), it.metadata.generation, self.valid(it))
         } else {
             let it: Provider = read(&self.hub, key)?;
-            (it.status.clone(), it.metadata.generation, self.delivered(key, it))
+            again = next_read(&it.metadata);
+            (it.status.clone(), it.metadata.generation, self.delivered(key, it).await)
         };
+        let again = again.filter(|_| condition.reason == INVALID);
         let (conditions, now) = (&mut status.conditions, (self.hub.now)());
         set_condition(conditions, condition.observed(generation), now);
         report_unsupported(conditions, &unsupported(&key.kind, &object["spec"]), generation, now);
-        Some(status)
+        Some((status, again))
     }
 }
 
@@ -87,11 +97,14 @@ impl Controller for NotificationStatusController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
-        let Some(status) = self.status(key) else {
+        if credentials::must_wait(&self.hub, &self.hub.cache.value(key).unwrap_or_default()).await {
+            return Ok(Some(Clients::NEXT_TRY));
+        }
+        let Some((status, again)) = self.status(key).await else {
             self.outbox.forget_result(key);
             return Ok(None);
         };
         self.hub.replace_status(API_VERSION, key, &json!(status)).await?;
-        Ok(None)
+        Ok(again)
     }
 }

@@ -74,7 +74,7 @@ impl Webhooks {
     /// Returns the number of annotated objects.
     async fn receive(&self, key: &ObjectKey, request: Request<Incoming>) -> Result<usize, Failure> {
         let receiver: Receiver = read(&self.hub, key).ok_or_else(not_found)?;
-        let observed = observe(&self.hub, &receiver);
+        let observed = observe(&self.hub, key, &receiver).await;
         // The controller may not have seen a new token yet.
         let is_current = |it: String| lookup_key(&it) == lookup_key(request.uri().path());
         let token = observed.token.as_ref().map_err(|_| not_found())?;

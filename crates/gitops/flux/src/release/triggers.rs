@@ -23,6 +23,7 @@ pub(super) fn affected_keys(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
     let all = || cache.all(GROUP, KIND).into_iter().map(|it| it.1).collect();
     let mut keys = drifted(cache, change);
     keys.extend(with_new_clusters(cache, change));
+    keys.extend(crate::system_objects::affected_keys(cache, kogge_api::kind::HELM_RELEASE, change));
     if tenancy::is_trust_list(key) {
         keys.extend(find(all(), "", |_| true));
     } else if key.group == source::GROUP {

@@ -74,10 +74,15 @@ impl ReleaseController {
                 "no policy selects {names}, and the hub runs no pods; add the kind to the \
                  resourceSelectors of a PropagationPolicy in namespace {namespace}"
             ))
+        } else if bindings::may_be_placed(&like(("", "Pod"))) {
+            Some(format!(
+                "no policy selects {names}, and the hub runs no pods; add the kind and the \
+                 namespace {namespace} to the resourceSelectors of a ClusterPropagationPolicy"
+            ))
         } else {
             Some(format!(
-                "no cluster gets {names}, since objects in kogge-system and kube-* stay on the hub; \
-                 set spec.targetNamespace to another namespace"
+                "no cluster gets {names}, since objects in kogge-system stay on the hub; set \
+                 spec.targetNamespace to another namespace"
             ))
         }
     }

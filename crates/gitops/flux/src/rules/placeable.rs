@@ -1,15 +1,14 @@
-//! Finds the objects of a Kustomization or a HelmRelease that no cluster can ever get. Pure.
+//! Finds the objects of a Kustomization or a HelmRelease that no cluster can get: the hub's own,
+//! and system objects that no policy names. Pure.
 //!
 //! Such an object makes its owner not ready. It is only a warning if the owner had it before the hub
 //! checked this: after an upgrade of kogge, or a takeover from Flux.
 
+use std::collections::BTreeSet;
+
 use kogge_api::{Condition, find_condition, flux::InventoryEntry};
 use kogge_engine::bindings;
-use kogge_model::{
-    ObjectKey, command,
-    text::first_lines,
-    well_known::{self, KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM},
-};
+use kogge_model::{ObjectKey, command, text::first_lines, well_known};
 use kogge_sync::inventory::Id;
 
 use crate::kinds::is_flux;
@@ -37,28 +36,22 @@ const WORKLOADS: [&str; 8] = [
     "StatefulSet",
 ];
 
-/// Every cluster has these.
-const NAMESPACES: [&str; 4] =
-    [well_known::SYSTEM_NAMESPACE, KUBE_NODE_LEASE, KUBE_PUBLIC, KUBE_SYSTEM];
-
 /// The owner's status before this attempt.
 pub(crate) struct Before<'a> {
     pub conditions: &'a [Condition],
     pub inventory: &'a [InventoryEntry],
 }
 
-/// Returns the condition of an owner with this inventory. `allow` is its annotation [`ALLOW`].
+/// Returns the condition of an owner with this inventory. `placed` has its system objects that
+/// clusters get. `allow` is its annotation [`ALLOW`].
 pub(crate) fn check(
     me: &ObjectKey,
-    inventory: &[InventoryEntry],
+    (inventory, placed): (&[InventoryEntry], &BTreeSet<ObjectKey>),
     before: &Before<'_>,
     allow: Option<&String>,
 ) -> Option<Condition> {
-    let with_key = |entry: &InventoryEntry| {
-        let id = Id::parse(&entry.id)?;
-        Some((entry.id.clone(), ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name)))
-    };
-    let lost: Vec<_> = inventory.iter().filter_map(with_key).filter(|it| is_lost(&it.1)).collect();
+    let all = inventory.iter().filter_map(|it| Some((it.id.clone(), key_of(it)?)));
+    let lost: Vec<_> = all.filter(|it| is_lost(&it.1) && !placed.contains(&it.1)).collect();
     if lost.is_empty() {
         return None;
     }
@@ -66,16 +59,17 @@ pub(crate) fn check(
         || find_condition(before.conditions, PLACEABLE).is_some_and(|it| it.reason == NEVER_PLACED);
     let names = first_lines(lost.iter().map(|it| it.1.to_string()), MOST_NAMED);
     let message = format!(
-        "no cluster can get {}. The hub keeps the objects in kogge-system and kube-*, APIServices, \
-         roles named system:* and the kinds that each API server manages itself",
+        "no cluster can get {}. Objects in kube-*, APIServices and roles named system:* need a \
+         ClusterPropagationPolicy that names them. The hub keeps its own objects, those in \
+         kogge-system, and the kinds that each API server manages itself",
         names.join(", ")
     );
     if !is_new || allow.is_some_and(|it| it == "true") {
         return Some(Condition::new(PLACEABLE, false, TOLERATED, message));
     }
     let message = format!(
-        "{message}. Give them another namespace or name. If you apply them to the clusters \
-         yourself, or they are meant for the hub, run: {run}",
+        "{message}. If you apply them to the clusters yourself, or they are meant for the hub, \
+         run: {run}",
         run = command!(
             "kubectl annotate {} {} -n {} {}=true",
             me.kind.to_lowercase(),
@@ -87,13 +81,19 @@ pub(crate) fn check(
     Some(Condition::new(PLACEABLE, false, NEVER_PLACED, message))
 }
 
-/// Whether an object is meant for clusters, although no policy can select it.
+pub(crate) fn key_of(entry: &InventoryEntry) -> Option<ObjectKey> {
+    let id = Id::parse(&entry.id)?;
+    Some(ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name))
+}
+
+/// Whether an object is meant for clusters, although not every policy can select it. A Namespace
+/// is placed with its objects.
 fn is_lost(key: &ObjectKey) -> bool {
     let kind = key.kind.as_str();
     let is_for_hub = (bindings::HUB_GROUPS.contains(&key.group.as_str()) && kind != "APIService")
         || is_flux(&key.group)
         || kind == "ClusterAutoscaler"
-        || (kind == "Namespace" && NAMESPACES.contains(&key.name.as_str()))
+        || key.is_namespace()
         || (key.namespace == well_known::SYSTEM_NAMESPACE && !WORKLOADS.contains(&kind));
     !is_for_hub && !bindings::may_be_template(key)
 }
@@ -108,7 +108,8 @@ mod tests {
 
     fn reason(id: &str, before: &Before<'_>, allow: &str) -> Option<String> {
         let me = ObjectKey::new("", "HelmRelease", "infra", "web");
-        check(&me, &entries(id), before, Some(&allow.to_owned())).map(|it| it.reason)
+        let placed = [ObjectKey::new("", "Service", "kube-system", "named")].into();
+        check(&me, (&entries(id), &placed), before, Some(&allow.to_owned())).map(|it| it.reason)
     }
 
     #[test]
@@ -117,7 +118,8 @@ mod tests {
             ("kube-system_lease_rbac.authorization.k8s.io_Role", true),
             ("_v1beta1.metrics.k8s.io_apiregistration.k8s.io_APIService", true),
             ("_system__metrics-server_rbac.authorization.k8s.io_ClusterRole", true),
-            ("_kube-monitoring__Namespace", true),
+            ("kube-system_named__Service", false),
+            ("_kube-monitoring__Namespace", false),
             ("kogge-system_web_apps_Deployment", true),
             ("kogge-system_git__Secret", false),
             ("_kube-system__Namespace", false),

@@ -5,6 +5,8 @@ use kogge_fetch::Retry;
 use kogge_git::{ComposeError, FetchError, lacks_space};
 use kogge_model::chain;
 
+use crate::artifacts::twins::Retries;
+
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
 pub(crate) const SOURCE_VERIFIED: &str = "SourceVerified";
 pub(crate) const VERIFICATION_ERROR: &str = "VerificationError";
@@ -70,6 +72,12 @@ impl Failure {
     /// Whether only a change of the spec helps.
     pub fn is_stalled(&self) -> bool {
         [condition::UNSUPPORTED, reason::URL_INVALID, INVALID_MODE].contains(&self.reason)
+    }
+}
+
+impl Retries for Failure {
+    fn retry(&self) -> Retry {
+        self.retry
     }
 }
 

@@ -12,13 +12,21 @@ use kogge_model::{ObjectKey, locks, object::secret_fields};
 use serde_json::Value;
 
 use super::{GROUP, failure::Failure};
-use crate::{artifacts::sources::artifact_changed, context::Context};
+use crate::{
+    artifacts::sources::artifact_changed,
+    context::Context,
+    destination::{credentials::Credentials, inputs::on_hub},
+};
 
 /// For each source, the objects that its last fetch has read or missed.
 #[derive(Default)]
 pub(super) struct References(Mutex<BTreeMap<ObjectKey, BTreeSet<ObjectKey>>>);
 
 impl References {
+    pub fn add(&self, source: &ObjectKey, keys: impl IntoIterator<Item = ObjectKey>) {
+        locks::lock(&self.0).entry(source.clone()).or_default().extend(keys);
+    }
+
     pub fn forget(&self, source: &ObjectKey) {
         locks::lock(&self.0).remove(source);
     }
@@ -35,18 +43,16 @@ impl References {
     }
 }
 
-/// The hub as one source sees it. All references stay in the source's namespace.
+/// The hub as one source sees it. All references stay in the source's namespace, but for the
+/// [`Credentials`] of an instance.
 pub(super) struct Inputs<'a> {
     pub hub: &'a Context,
     pub key: &'a ObjectKey,
-    references: &'a References,
+    pub references: &'a References,
+    pub credentials: &'a Credentials,
 }
 
-impl<'a> Inputs<'a> {
-    pub fn new(hub: &'a Context, references: &'a References, key: &'a ObjectKey) -> Self {
-        Self { hub, key, references }
-    }
-
+impl Inputs<'_> {
     pub fn access(&self) -> Access {
         self.hub.tenants.access(&self.key.namespace)
     }
@@ -55,15 +61,15 @@ impl<'a> Inputs<'a> {
     /// missed.
     pub fn refer(&self, group: &str, kind: &str, name: &str) -> ObjectKey {
         let key = ObjectKey::new(group, kind, &self.key.namespace, name);
-        locks::lock(&self.references.0).entry(self.key.clone()).or_default().insert(key.clone());
+        self.references.add(self.key, [key.clone()]);
         key
     }
 
     /// Reads an object of the core group.
     pub fn object(&self, kind: &str, name: &str) -> Result<Value, Failure> {
-        let found = self.hub.cache.value(&self.refer("", kind, name));
-        let missing = || format!("{kind} {}/{name} does not exist", self.key.namespace);
-        found.ok_or_else(|| Failure::authentication(missing()))
+        let key = on_hub(&self.credentials.reader, &self.credentials.key(kind, name));
+        self.references.add(self.key, [key]);
+        self.credentials.object(kind, name).map_err(Failure::authentication)
     }
 
     pub fn secret(&self, name: &str) -> Result<SecretData, Failure> {

@@ -2,8 +2,10 @@
 //! the tree, which `artifacts/sources` reads.
 //!
 //! Reading order: [`decide`] holds the rules of the status, and this file writes around it. `git`
-//! and `oci` fetch. `inputs` reads the objects that a source refers to.
+//! and `oci` fetch. `inputs` reads the objects that a source refers to. `copy` takes the result of
+//! an equal source instead of a fetch.
 
+mod copy;
 mod decide;
 mod failure;
 mod git;
@@ -34,6 +36,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
 use self::{
+    copy::LocalCopy,
     decide::{Fetched, Observed, decide, progressing},
     failure::Failure,
     git::GitFetch,
@@ -48,8 +51,16 @@ pub(crate) use self::{
     oci::key_secret,
 };
 use crate::{
-    artifacts::{disk::Account, git::Git},
+    artifacts::{
+        disk::Account,
+        git::Git,
+        twins::{self, Twin, Twins},
+    },
     context::Shared,
+    destination::{
+        Clients,
+        credentials::{self, Credentials},
+    },
     tenancy,
 };
 
@@ -72,7 +83,14 @@ type Source<F> = Object<<F as Fetch>::Spec, SourceStatus<<F as Fetch>::Settings>
 trait Fetch: Send + Sized + 'static {
     type Spec: DeserializeOwned + Default + Send + Sync;
     /// The settings with which an artifact was made.
-    type Settings: Serialize + DeserializeOwned + Clone + Default + PartialEq + Send + Sync;
+    type Settings: Serialize
+        + DeserializeOwned
+        + Clone
+        + Default
+        + PartialEq
+        + Send
+        + Sync
+        + 'static;
 
     /// Reads all that the fetch needs from the hub.
     fn prepare(inputs: &Inputs<'_>, source: &Source<Self>) -> Result<Self, Failure>;
@@ -85,25 +103,32 @@ pub struct SourceController {
     hub: Shared,
     git: Git,
     references: References,
+    twins: Twins,
     /// Whether the copies of earlier runs of the hub were checked.
     has_swept: AtomicBool,
 }
 
 impl SourceController {
     pub fn new(hub: Shared, git: Git) -> Self {
-        Self { hub, git, references: References::default(), has_swept: AtomicBool::new(false) }
+        let (references, twins, has_swept) = Default::default();
+        Self { hub, git, references, twins, has_swept }
     }
 
-    fn prepare<F: Fetch>(
+    async fn prepare<F: Fetch>(
         &self,
         key: &ObjectKey,
         object: &Value,
         source: &Source<F>,
-    ) -> Result<F, Failure> {
+    ) -> Result<(F, Option<Twin>), Failure> {
         if let Some(message) = Unsupported::of(&key.kind, &object["spec"]).refusal() {
             return Err(Failure::unsupported(message));
         }
-        F::prepare(&Inputs::new(&self.hub, &self.references, key), source)
+        let (hub, references) = (&*self.hub, &self.references);
+        references.add(key, credentials::on_hub(object));
+        let credentials = &Credentials::read(hub, object).await.map_err(Failure::authentication)?;
+        let identity = twins::identity(hub, object, credentials);
+        let fetch = F::prepare(&Inputs { hub, key, references, credentials }, source)?;
+        Ok((fetch, identity.map(|it| Twin::new(object, &it, (hub.now)()))))
     }
 
     async fn reconcile_as<F: Fetch>(
@@ -112,9 +137,9 @@ impl SourceController {
         object: &Value,
     ) -> Result<Requeue, Error> {
         let Ok(it) = serde_json::from_value::<Source<F>>(object.clone()) else { return Ok(None) };
-        let fetched = match self.prepare::<F>(key, object, &it) {
+        let (fetched, age) = match self.prepare::<F>(key, object, &it).await {
             Ok(fetch) => self.run(key, object, &it, fetch).await,
-            Err(failure) => Err(failure),
+            Err(failure) => (Err(failure), Duration::ZERO),
         };
         let unsupported = Unsupported::of(&key.kind, &object["spec"]);
         let (metadata, status, now) = (&it.metadata, &it.status, (self.hub.now)());
@@ -134,7 +159,8 @@ impl SourceController {
         }
         let (interval, retry) =
             (object["spec"]["interval"].as_str(), fetched.err().map(|it| it.retry));
-        Ok(Some(time_until_fetch(interval, retry, (metadata, &status.conditions), now)))
+        let next = time_until_fetch(interval, retry, (metadata, &status.conditions), now);
+        Ok(twins::due(Some(next), age))
     }
 
     fn account(&self, key: &ObjectKey) -> Arc<Account> {
@@ -174,18 +200,27 @@ impl SourceController {
         drop(tokio::task::spawn_blocking(sweep).await);
     }
 
+    /// Also returns the age of the result.
     async fn run<F: Fetch>(
         &self,
         key: &ObjectKey,
         object: &Value,
         stored: &Source<F>,
-        fetch: F,
-    ) -> Result<Fetched<F::Settings>, Failure> {
-        let (git, account) = (self.git.clone(), self.account(key));
+        (fetch, twin): (F, Option<Twin>),
+    ) -> (Result<Fetched<F::Settings>, Failure>, Duration) {
+        let (git, account, twins) = (self.git.clone(), self.account(key), self.twins.clone());
         let [url, in_use] = [URL, DIGEST].map(|it| object::text(object, it).to_owned());
         let source = key.clone();
         let mut running = tokio::task::spawn_blocking(move || {
-            let fetched = fetch.run(&git, &account);
+            let copy = LocalCopy {
+                git: &git,
+                key: &source,
+                url: &url,
+                in_use: &in_use,
+                account: &account,
+            };
+            let adopt = |twin: &ObjectKey, fetched| copy.adopt(twin, fetched);
+            let fetched = twins.fetch(twin.as_ref(), adopt, || fetch.run(&git, &account));
             git.measure(&account, &source, &url, &in_use);
             fetched
         });
@@ -198,7 +233,7 @@ impl SourceController {
             }
             running.await
         };
-        ended.unwrap_or_else(|error| Err(Failure::fetch("Failed", error.to_string())))
+        ended.unwrap_or_else(|it| (Err(Failure::fetch("Failed", it.to_string())), Duration::ZERO))
     }
 
     async fn write_status(&self, key: &ObjectKey, mut status: Value) -> Result<(), Error> {
@@ -265,6 +300,9 @@ impl Controller for SourceController {
         }
         if object["spec"]["suspend"] == true || object::is_deleting(&object) {
             return Ok(None);
+        }
+        if credentials::must_wait(&self.hub, &object).await {
+            return Ok(Some(Clients::NEXT_TRY));
         }
         match key.kind.as_str() {
             GIT => self.reconcile_as::<GitFetch>(key, &object).await,

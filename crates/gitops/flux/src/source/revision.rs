@@ -26,7 +26,8 @@ impl SourceController {
         let Ok(it) = serde_json::from_value::<GitRepository>(object.clone()) else {
             return Ok(None);
         };
-        let mut fetch = self.prepare::<GitFetch>(key, &object, &it).map_err(|it| it.message)?;
+        let prepared = self.prepare::<GitFetch>(key, &object, &it).await;
+        let (mut fetch, _) = prepared.map_err(|it| it.message)?;
         if let Some(remote) = fetch.submodules.as_mut().filter(|_| !is_trusted) {
             (remote.credentials, remote.access) = (Credentials::default(), Access::Network);
         }

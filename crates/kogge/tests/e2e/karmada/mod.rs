@@ -11,4 +11,5 @@ mod scaling;
 mod service_faults;
 mod shop;
 mod stages;
+mod system_objects;
 mod taints;

@@ -187,6 +187,15 @@ fn object_that_no_cluster_can_get_is_named(fleet: &Fleet) {
     fleet.hub.line("annotate kustomization dns -n kogge-system kogge.dev/allow-unplaced=true").ok();
     fleet.shows("kustomization/dns", "Ready=True");
     fleet.shows("kustomization/dns", "Placeable=False Tolerated");
+
+    fleet.repository("named", &[("named/a.yaml", &config_map("kube-system", "named", "1"))]);
+    fleet.follow("named", "named");
+    fleet.shows("kustomization/named", "Ready=False NeverPlaced");
+    let naming = "apiVersion: policy.karmada.io/v1alpha1\nkind: ClusterPropagationPolicy\n\
+                  metadata: {name: named}\nspec: {placement: {}, resourceSelectors: \
+                  [{apiVersion: v1, kind: ConfigMap, namespace: kube-system, name: named}]}";
+    crate::scenarios::helm::charts::apply(&fleet.hub, naming);
+    fleet.shows("kustomization/named", "Ready=True");
 }
 
 fn refused_policy_in_a_new_namespace_stops_the_revision(fleet: &Fleet) {

@@ -25,7 +25,12 @@ use self::frozen::Freezer;
 use crate::{
     context::Shared,
     reports::{Reports, is_silent},
-    state::{kinds::cluster_key, policies::Policies, services, templates},
+    state::{
+        kinds::cluster_key,
+        policies::Policies,
+        services,
+        templates::{self, namespace_of},
+    },
     works::{
         DesiredObjects,
         desired::{desired_after_deletion, is_data},
@@ -145,12 +150,6 @@ impl WorksController {
     }
 }
 
-/// The namespace that is placed with a template. `default` exists everywhere.
-fn namespace_of(key: &ObjectKey) -> Option<ObjectKey> {
-    let name = key.namespace.as_str();
-    (!name.is_empty() && name != "default").then(|| ObjectKey::new("", "Namespace", "", name))
-}
-
 fn is_default(key: &ObjectKey) -> bool {
     key.is_namespace() && key.name == "default"
 }
@@ -175,7 +174,7 @@ impl Controller for WorksController {
     /// Updates the workloads of autoscalers.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        if change.is_status_only() || !is_autoscaler(key) || !bindings::may_be_template(key) {
+        if change.is_status_only() || !is_autoscaler(key) || !bindings::may_be_placed(key) {
             return Vec::new();
         }
         self.record_autoscaler(change)
@@ -195,7 +194,7 @@ impl Controller for WorksController {
         if ignored::have_changed(change) {
             return templates::all(&self.hub.cache);
         }
-        if !bindings::may_be_template(&change.key) {
+        if !bindings::may_be_placed(&change.key) {
             return Vec::new();
         }
         let mut keys: Vec<ObjectKey> =

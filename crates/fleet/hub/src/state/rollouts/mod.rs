@@ -88,7 +88,7 @@ pub(crate) fn numbers(status: &RolloutStatus) -> BTreeSet<u32> {
 /// Jobs and Pods run once and cannot be changed. Objects of every revision need their Namespace.
 pub(crate) fn may_be_staged(key: &ObjectKey) -> bool {
     let kind = (key.group.as_str(), key.kind.as_str());
-    bindings::may_be_template(key) && !matches!(kind, ("batch", "Job") | ("", "Pod" | "Namespace"))
+    bindings::may_be_placed(key) && !matches!(kind, ("batch", "Job") | ("", "Pod" | "Namespace"))
 }
 
 pub(crate) fn is_rollout(group: &str, kind: &str) -> bool {

@@ -4,6 +4,7 @@
 mod environments;
 mod examples;
 mod releases;
+mod sources;
 mod tenants;
 
 use std::{path::Path, thread};

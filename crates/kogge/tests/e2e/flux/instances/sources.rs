@@ -1,0 +1,175 @@
+//! Sources, Providers and Receivers that are instances: their credentials, and shared fetches.
+
+use std::fs;
+
+use jiff::Timestamp;
+use kogge_fetch::archive;
+use kogge_git::{commit_all, init_with};
+use kogge_testkit::{
+    git,
+    registry::{Auth, Server},
+};
+
+use super::{Fleet, author, kustomization};
+use crate::{
+    flux::followed::file,
+    scenarios::helm::{
+        charts::{apply, watch},
+        instances::{policy, ready},
+    },
+};
+
+const HOME: &str = "kogge-system";
+/// The children are in another namespace than their home.
+const NAMESPACE: &str = "sources";
+
+/// Objects of the kinds, each named `app`, with the fields of their spec. Each cluster gets an
+/// instance of them.
+fn follow(fleet: &Fleet, objects: &[(&str, String)]) {
+    let mut text = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {NAMESPACE}}}\n");
+    for (kind, spec) in objects {
+        let version = match *kind {
+            "Kustomization" => "kustomize.toolkit.fluxcd.io/v1",
+            "Provider" => "notification.toolkit.fluxcd.io/v1beta3",
+            "Receiver" => "notification.toolkit.fluxcd.io/v1",
+            _ => "source.toolkit.fluxcd.io/v1",
+        };
+        text += &format!(
+            "---\napiVersion: {version}\nkind: {kind}\n\
+             metadata: {{name: app, namespace: {NAMESPACE}}}\nspec: {{interval: 1h, {spec}}}\n"
+        );
+    }
+    fleet.repository((HOME, "root"), &[file("all.yaml", &text)]);
+    let root = kustomization((HOME, "root"), "root", "path: .");
+    apply(&fleet.hub, &(policy("Kustomization", "root", "") + &root));
+    ready(&fleet.hub, HOME, "ks/root", "2 of 2 clusters");
+}
+
+fn both_report(fleet: &Fleet, kind: &str, text: &str) {
+    for cluster in ["member1", "member2"] {
+        ready(&fleet.hub, NAMESPACE, &format!("{kind}/app.{cluster}"), text);
+    }
+}
+
+fn request(fleet: &Fleet, object: &str) {
+    let line = format!("-n {NAMESPACE} annotate {object} reconcile.fluxcd.io/requestedAt=1");
+    fleet.hub.line(&line).ok();
+}
+
+fn config_map(value: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: app, namespace: default}}\n\
+         data: {{a: {value}}}\n"
+    )
+}
+
+/// Pushes the artifact `app`, and returns the fields of its OCIRepository.
+fn artifact(registry: &Server) -> String {
+    let layer = archive::write(&[("a.yaml".to_owned(), config_map("oci").into_bytes())].into());
+    registry.push("app", "latest", ("config", b"{}"), &[("layer", &layer)], &[]);
+    format!("url: 'oci://{}/app', insecure: true", registry.host())
+}
+
+const CHART: &str = "chart: shop, sourceRef: {kind: HelmRepository, name: app}";
+
+#[test]
+fn equal_sources_of_all_clusters_are_fetched_once() {
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    ready(&fleet.hub, HOME, "helmrepository/shop", "True");
+    let (path, first) = (fleet.dir.path().join("served/app"), config_map("first"));
+    init_with(&path, &[("a.yaml", &first)], "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    let server = git::Server::start(fleet.dir.path().join("served"), None);
+    let (registry, charts) = (Server::start(), &fleet.charts.server);
+    let objects = [
+        ("GitRepository", format!("url: 'http://{}/app', ref: {{branch: main}}", server.address())),
+        ("OCIRepository", artifact(&registry)),
+        ("HelmRepository", format!("url: '{}'", charts.url())),
+        ("HelmChart", CHART.to_owned()),
+        ("Kustomization", "prune: true, sourceRef: {kind: GitRepository, name: app}".to_owned()),
+    ];
+    let earlier = charts.requests().len();
+    follow(&fleet, &objects);
+    for (kind, _) in &objects {
+        both_report(&fleet, kind, "True");
+    }
+    assert_eq!(fleet.on_members("configmap/app", ".data.a"), ["first"; 2]);
+    let listings = || server.requests().iter().filter(|it| it.ends_with("/info/refs")).count();
+    let count = |all: &[kogge_testkit::registry::Request], part: &str| {
+        all.iter().filter(|it| it.path.contains(part)).count()
+    };
+    let (pulls, downloads) = (registry.requests(), charts.requests().split_off(earlier));
+    assert_eq!(listings(), 1);
+    assert_eq!([count(&pulls, "/manifests/"), count(&pulls, "/blobs/")], [1; 2]);
+    assert_eq!([count(&downloads, "index.yaml"), count(&downloads, ".tgz")], [1; 2]);
+
+    // Each can fetch into its copy, whichever has fetched before.
+    for (member, name) in fleet.members.iter().zip(["member1", "member2"]) {
+        fs::write(path.join("a.yaml"), config_map(name)).unwrap();
+        commit_all(&path, name, &author(), Timestamp::UNIX_EPOCH).unwrap();
+        request(&fleet, &format!("gitrepository/app.{name}"));
+        member.shows("get configmap app -o jsonpath={.data.a}", name);
+        assert_eq!(listings(), 1);
+    }
+}
+
+#[test]
+fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    ready(&fleet.hub, HOME, "helmrepository/shop", "True");
+    let (registry, charts) = (Server::start(), &fleet.charts.server);
+    let login = |user: &str| {
+        let auths = format!(
+            r#"{{"auths":{{"{}":{{"username":"{user}","password":"secret"}}}}}}"#,
+            registry.host()
+        );
+        format!(
+            "create secret generic login --from-literal=username={user} \
+             --from-literal=password=secret --from-literal=token={user} \
+             --from-literal=.dockerconfigjson={auths}"
+        )
+    };
+    for server in [&registry, charts] {
+        server.require(Auth::Basic("home", "secret"));
+    }
+    fleet.hub.line(&format!("create namespace {NAMESPACE}")).ok();
+    fleet.hub.line(&format!("-n {NAMESPACE} {}", login("home"))).ok();
+    let secret = "secretRef: {name: login}";
+    let objects = [
+        ("OCIRepository", format!("{}, {secret}", artifact(&registry))),
+        ("HelmRepository", format!("url: '{}', {secret}", charts.url())),
+        ("HelmChart", CHART.to_owned()),
+        ("Provider", format!("type: generic, address: '{}', {secret}", registry.url())),
+        (
+            "Receiver",
+            format!("type: generic, resources: [{{kind: HelmChart, name: app}}], {secret}"),
+        ),
+    ];
+    follow(&fleet, &objects);
+    let provider = |text: &str| {
+        let path = "{.status.conditions[*].message}";
+        watch(&fleet.hub, NAMESPACE, "provider/app.member1", path, |it| it.contains(text));
+    };
+    let missing = "does not exist on cluster member1, nor in namespace kogge-system of the hub";
+    for kind in ["OCIRepository", "HelmRepository", "Receiver"] {
+        ready(&fleet.hub, NAMESPACE, &format!("{kind}/app.member1"), missing);
+    }
+    provider(missing);
+
+    fleet.members[1].line(&format!("-n {NAMESPACE} {}", login("other"))).ok();
+    fleet.hub.line(&format!("-n {HOME} {}", login("home"))).ok();
+    for kind in ["OCIRepository", "HelmRepository", "HelmChart", "Receiver"] {
+        ready(&fleet.hub, NAMESPACE, &format!("{kind}/app.member1"), "True");
+    }
+    provider("nothing was sent yet");
+    // The server refuses the login of member2, and the result of member1 does not count for it.
+    for kind in ["OCIRepository", "HelmRepository"] {
+        let object = format!("{kind}/app.member2");
+        ready(&fleet.hub, NAMESPACE, &object, "401");
+        let line = format!("-n {NAMESPACE} get {object} -o jsonpath={{.status.artifact}}");
+        assert_eq!(fleet.hub.line(&line).ok(), "");
+    }
+
+    fleet.members[1].line(&format!("-n {NAMESPACE} delete secret login")).ok();
+    request(&fleet, "helmrepository/app.member2");
+    both_report(&fleet, "HelmChart", "True");
+}

@@ -291,10 +291,16 @@ groups:
       runbook: docs/operations/faults.md#an-object-is-not-as-it-should-be
 
   # Silent for suspended objects, for those that wait for another one, and for health checks while a cluster is lost.
+  # Also silent for the instances of a lost cluster, and for a parent that repeats the state of an instance.
   - alert: KoggeGitSyncFailing
     expr: |
-      max by (kind, namespace, name) (
-        kogge_object_condition{job="kogge-hub",kind=~".+Repository|ArtifactGenerator|ExternalArtifact|HelmChart|HelmRelease|Kustomization",condition="Ready",status!="true",reason!="DependencyNotReady"}
+      max by (kind, namespace, name, cluster) (
+        kogge_object_condition{job="kogge-hub",kind=~".+Repository|ArtifactGenerator|ExternalArtifact|HelmChart|HelmRelease|Kustomization",condition="Ready",status!="true",reason!~"DependencyNotReady|InstanceFailed"}
+        unless on (cluster) kogge_cluster_ready{job="kogge-hub"} == 0
+        unless (
+          kogge_object_condition{job="kogge-hub",condition="Ready",reason="Progressing"}
+          and on (kind, namespace, name) kogge_object_condition{job="kogge-hub",condition="Instances",status="true"}
+        )
         unless (
           kogge_object_condition{job="kogge-hub",condition="Ready",reason=~"HealthCheckFailed|Progressing"}
           and on () kogge_cluster_ready{job="kogge-hub"} == 0

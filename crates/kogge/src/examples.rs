@@ -103,6 +103,7 @@ pub const WHY: &str = "\
 Examples:
   kogge why deploy/web            Where Deployment web runs, and why there
   kogge why service/web -n shop   An object in namespace shop
+  kogge why hr/dns -n addons      An add-on, with its version on each cluster
   kogge why cluster/eu-1          What is wrong with a cluster
   kogge why node/pool-3.eu-1      Why a node stays, came or went";
 

@@ -21,6 +21,7 @@ export const PAGES = [
   ["move", "/ui/actions/move/Deployment.apps/shop/checkout?to=member2&to=member3", "deleted"],
   ["git", "/ui/git", "A first version"],
   ["kustomization", "/ui/git/kogge-system/my-project", "created"],
+  ["add-ons", "/ui/add-ons", "No add-on is visible"],
   ["cluster", "/ui/clusters/member1", "vouch for it"],
   ["checks", "/ui/checks", "rules passed"],
   ["upgrade", "/ui/upgrade", "blocker"],

@@ -74,3 +74,9 @@ pub const FIELDS_NOT_SUPPORTED: &str = "FieldsNotSupported";
 pub const PENDING_RELEASE: &str = "PendingRelease";
 pub const ROLLBACK_SUCCEEDED: &str = "RollbackSucceeded";
 pub const UNINSTALL_SUCCEEDED: &str = "UninstallSucceeded";
+
+// Parents of instances.
+/// The parent only repeats the failure of an instance.
+pub const INSTANCE_FAILED: &str = "InstanceFailed";
+/// The hub cannot write the instance of a cluster, so only the parent reports that.
+pub const INSTANCE_NOT_WRITTEN: &str = "InstanceNotWritten";

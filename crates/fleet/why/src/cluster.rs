@@ -29,7 +29,7 @@ pub enum State {
     HubOnly,
 }
 
-#[derive(Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct OnCluster {
     pub name: String,
@@ -42,6 +42,9 @@ pub struct OnCluster {
     pub replicas: Option<i64>,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
+    /// The chart version or the commit that an instance has applied.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub revision: String,
     /// Whether the cluster refuses the object.
     #[serde(skip)]
     pub is_refused: bool,
@@ -64,6 +67,7 @@ impl OnCluster {
             ready: replicas.map(|_| ready.unwrap_or(0)),
             replicas,
             message: item.applied_message.clone(),
+            revision: String::new(),
             is_refused: !item.applied && item.health == "Unhealthy",
             has_failed: has_failed(kind, status),
         }
@@ -78,6 +82,7 @@ impl OnCluster {
             ready: None,
             replicas: None,
             message: "no report yet".to_owned(),
+            revision: String::new(),
             is_refused: false,
             has_failed: false,
         }
@@ -93,6 +98,9 @@ impl OnCluster {
         let mut text = state.to_owned();
         if let (Some(ready), Some(replicas)) = (self.ready, self.replicas) {
             text.push_str(&format!(", {ready} of {replicas} ready"));
+        }
+        if !self.revision.is_empty() {
+            text.push_str(&format!(", at {}", self.revision));
         }
         if !message.is_empty() {
             text.push_str(&format!(": {message}"));

@@ -83,7 +83,7 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
         waits_for: typed.volume_claims.iter().filter_map(|it| unbound(&it.0, &it.1)).collect(),
         waiting_pods: waiting_pods(&observed.key, &observed.decisions),
         wrong: problems(observed, &typed, state),
-        events: events(observed),
+        events: events(&observed.events),
         state,
         summary,
         clusters,
@@ -274,7 +274,7 @@ fn describe(condition: &Value) -> String {
 
 /// Returns the newest events. Events about placement and refusals are omitted, since other lines
 /// show the present ones.
-fn events(observed: &Observed) -> Vec<Event> {
+pub(crate) fn events(all: &[Value]) -> Vec<Event> {
     const REPEATED: [&str; 5] = [
         reason::SCHEDULE_BINDING_SUCCEED,
         reason::SCHEDULE_BINDING_FAILED,
@@ -289,5 +289,5 @@ fn events(observed: &Observed) -> Vec<Event> {
         reason: text(found, "/reason").to_owned(),
         message: text(found, "/message").replace('\n', "; "),
     };
-    observed.events.iter().filter(is_new).take(MAX_EVENTS).map(event).collect()
+    all.iter().filter(is_new).take(MAX_EVENTS).map(event).collect()
 }

@@ -3,11 +3,13 @@
 //! `kogge why` and the console show the result. The reasons are the unchanged messages of
 //! conditions and events on the hub. Reading order: `observed` is the input, `explain` evaluates it,
 //! `cluster` does this for an object on one cluster, `fleet_cluster` for a cluster itself, and
-//! `text` formats the result. `nodes` explains the decisions of node autoscalers.
+//! `text` formats the result. `nodes` explains the decisions of node autoscalers, and `instances`
+//! the Kustomizations and HelmReleases that run once for each cluster.
 
 mod cluster;
 mod explain;
 pub mod fleet_cluster;
+pub mod instances;
 pub mod nodes;
 mod observed;
 #[cfg(test)]

@@ -1,6 +1,9 @@
 //! Selects the events of an Alert.
 
-use kogge_api::flux::{Alert, ObjectSelector};
+use kogge_api::{
+    flux::{Alert, ObjectSelector},
+    reason,
+};
 use regex::bytes::{Regex, RegexBuilder};
 
 use crate::{
@@ -47,10 +50,14 @@ impl Filter {
     }
 
     /// Whether the Alert sends an event. The caller checks the right to read another namespace.
+    ///
+    /// The name of a parent also selects its instances. So its repetition of their failures is left
+    /// out.
     pub fn selects(&self, event: &Event) -> bool {
         let spec = &self.alert.spec;
         let matches = |all: &[Regex]| all.iter().any(|it| it.is_match(event.message.as_bytes()));
         !spec.suspend
+            && event.reason != reason::INSTANCE_FAILED
             && (event.is_error || spec.event_severity != "error")
             && spec.event_sources.iter().any(|it| self.is_source(it, event))
             && (spec.inclusion_list.is_empty() || matches(&self.inclusions))
@@ -60,7 +67,9 @@ impl Filter {
     fn is_source(&self, source: &ObjectSelector, event: &Event) -> bool {
         source.kind == event.kind
             && namespace_of(source, &self.alert.metadata.namespace) == event.namespace
-            && (source.name == ALL || source.name == event.name)
+            && (source.name == ALL
+                || source.name == event.name
+                || event.instance().is_some_and(|it| it.0 == source.name))
             && has_labels(source, |key| event.labels.get(key).map(String::as_str))
     }
 }
@@ -106,6 +115,17 @@ mod tests {
         check(source(json!({"kind": kind, "name": "*", "matchLabels": {"team": "a"}})), true);
         check(source(json!({"kind": kind, "name": "*", "matchLabels": {"team": "b"}})), false);
         check(json!({"suspend": true}), false);
+    }
+
+    #[test]
+    fn name_of_a_parent_selects_each_failure_of_its_instances_once() {
+        let labels = [("kogge.dev/cluster".into(), "eu".into())].into();
+        let instance = Event { name: "web.eu".into(), labels, ..Event::failure() };
+        let parent = Event { reason: reason::INSTANCE_FAILED.into(), ..Event::failure() };
+        let other = Event { name: "web.eu".into(), ..Event::failure() };
+        let web = filter(json!({"eventSources": [{"kind": "Kustomization", "name": "web"}]}));
+        assert_eq!([&instance, &parent, &other].map(|it| web.selects(it)), [true, false, false]);
+        assert_eq!(instance.for_alert(&web.alert.spec).metadata["cluster"], "eu");
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_api::flux::AlertSpec;
+use kogge_model::well_known::CLUSTER_LABEL;
 use serde_json::{Value, json};
 
 /// The controllers' metadata that no Provider sends.
@@ -31,11 +32,15 @@ pub struct Event {
 }
 
 impl Event {
-    /// Returns the event with the metadata that an Alert sends. The object's annotations have the
-    /// lowest precedence, then the Alert's fields, then the controller's facts.
+    /// Returns the event with the metadata that an Alert sends. The cluster of an instance has the
+    /// lowest precedence, then the object's annotations, the Alert's fields, and the controller's
+    /// facts.
     #[must_use]
     pub fn for_alert(&self, alert: &AlertSpec) -> Self {
         let mut metadata = self.annotations.clone();
+        if let Some((_, cluster)) = self.instance() {
+            metadata.entry("cluster".to_owned()).or_insert_with(|| cluster.to_owned());
+        }
         metadata.extend(alert.event_metadata.clone());
         if !alert.summary.is_empty() {
             metadata.insert("summary".to_owned(), alert.summary.clone());
@@ -46,6 +51,12 @@ impl Event {
             metadata.insert("commit_status".to_owned(), "update".to_owned());
         }
         Self { metadata, labels: BTreeMap::new(), ..self.clone() }
+    }
+
+    /// The plain name and the cluster, if the object is an instance.
+    pub(crate) fn instance(&self) -> Option<(&str, &str)> {
+        let cluster = self.labels.get(CLUSTER_LABEL)?.as_str();
+        Some((self.name.strip_suffix(cluster)?.strip_suffix('.')?, cluster))
     }
 
     /// The object as chats name it: `kustomization/shop.flux-system`.

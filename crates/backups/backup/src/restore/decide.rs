@@ -7,7 +7,7 @@ use kogge_model::{
 };
 use serde_json::{Value, json};
 
-use super::{Difference, Prepared, RestoreRules, Skip, compare, marks::is_managed, skip};
+use super::{Difference, Prepared, RestoreRules, Skip, compare, marks::is_managed, parents, skip};
 use crate::{
     json::set,
     names::{BACKUP_NAME_LABEL, RESTORE_NAME_LABEL},
@@ -31,7 +31,8 @@ pub enum Action {
 impl RestoreRules {
     pub fn decide(&self, prepared: &Prepared, live: Option<&Value>) -> Action {
         let Some(live) = live else { return Action::Create };
-        let (resource, object) = (prepared.at.resource.as_str(), &prepared.object);
+        let resource = prepared.at.resource.as_str();
+        let object = &*parents::for_live(&prepared.object, live);
         if let Some(time) = live["metadata"]["deletionTimestamp"].as_str() {
             let path = "metadata.deletionTimestamp".to_owned();
             return Action::Leave(vec![Difference { path, backup: None, live: Some(time.into()) }]);

@@ -11,6 +11,7 @@ mod mapping;
 mod marks;
 mod modifiers;
 mod order;
+mod parents;
 mod placement;
 mod scrub;
 mod selection;
@@ -207,6 +208,7 @@ impl RestoreRules {
             return Preparation::Skip(at, reason);
         }
         let was_placed = self.was_placed(&at, &object);
+        parents::mark(&mut object);
         let status = self.scrub(resource, &mut object);
         self.storage_classes.apply(resource, &mut object);
         if let Err(reason) = self.modify(resource, &mut object) {

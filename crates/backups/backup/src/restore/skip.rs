@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use kogge_api::flux::Instance;
 use kogge_model::{
     json::{items, text},
     object::{annotation, label, name, namespace},
@@ -72,6 +73,9 @@ pub(super) fn anywhere(resource: &str, object: &Value) -> Option<Skip> {
         Some(Skip::Terminating)
     } else if is_finished(resource, object) {
         Some(Skip::Finished)
+    } else if resource.ends_with(".fluxcd.io") && Instance::of(object).is_some() {
+        // The hub writes instances again, for the clusters that the policies select now.
+        Some(Skip::Controlled)
     } else {
         is_generated(resource, object).then_some(Skip::Generated)
     }

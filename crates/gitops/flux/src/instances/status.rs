@@ -60,7 +60,7 @@ pub(super) fn conditions(object: &Value) -> Vec<Condition> {
 fn ready(plan: &Plan, instances: &Instances) -> (ConditionStatus, &'static str, String) {
     let mut unready: Vec<_> =
         instances.iter().filter_map(|it| Some((it.0, fault(it.1)?))).collect();
-    unready.sort_by_key(|(_, (has_failed, _))| !has_failed);
+    unready.sort_by_key(|(cluster, (has_failed, _))| (!has_failed, instances[*cluster].is_ok()));
     let sum =
         format!("{} of {}", instances.len() - unready.len(), count(instances.len(), "cluster"));
     let failed = |why, message: &str| (ConditionStatus::False, why, format!("{sum}; {message}"));
@@ -83,8 +83,10 @@ fn ready(plan: &Plan, instances: &Instances) -> (ConditionStatus, &'static str, 
             list(others.iter().map(|it| it.0), MOST_NAMED)
         );
     }
-    if *has_failed {
-        failed("InstanceFailed", &message)
+    if instances[*cluster].is_err() {
+        failed(reason::INSTANCE_NOT_WRITTEN, &message)
+    } else if *has_failed {
+        failed(reason::INSTANCE_FAILED, &message)
     } else {
         (ConditionStatus::Unknown, reason::PROGRESSING, format!("{sum}; {message}"))
     }

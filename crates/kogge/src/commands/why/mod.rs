@@ -1,17 +1,19 @@
 //! `kogge why`: explains the placement of an object, its state on each cluster, and its problems.
 //!
-//! `read` and `node` get the objects from the hub, and the crate `why` evaluates them.
+//! `read`, `instances` and `node` get the objects from the hub, and the crate `why` evaluates them.
 
+mod instances;
 mod node;
 mod read;
 
 use std::io::Write;
 
+use anyhow::Context as _;
 use clap::ValueEnum;
 use kogge_why::{explain, text};
 
-use self::read::{read, resolve};
-use crate::{clock, examples, kubeconfig::Target};
+use self::read::{read, split};
+use crate::{clock, examples, kinds::resource_named, kubeconfig::Target};
 
 /// Explain where an object runs, why there, and what is wrong
 ///
@@ -40,11 +42,11 @@ Fields of -o json and -o yaml. Later releases keep these and may add others:
   state              Healthy, Applied (a kind without a status), Complete, RollingOut, Running,
                      Pending, NotApplied, Unhealthy, Unknown, Deleting, Nowhere or HubOnly
   summary            the text of the first line, without the object
-  from               the Kustomization that created the object
+  from               the Kustomization, parent or instances that created the object
   placed             the placement, with a reason for each cluster that was not chosen
   failover           moves off failed clusters, finished or waiting
-  clusters[]         name, state, applied, replicas, ready, message
-  waitsFor[]         volume claims that are not bound
+  clusters[]         name, state, applied, replicas, ready, message, revision
+  waitsFor[]         volume claims that are not bound, or the wait of a parent
   waitingPods[]      cluster, count, reason, message: the node autoscaler's answer
   wrong[]            conditions that report a problem
   events[]           time, type, reason, message; the newest first
@@ -69,13 +71,21 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Some(name) => format!("{}/{name}", args.object),
         None => args.object.clone(),
     };
-    let (resource, name) = resolve(&client, &argument).await?;
-    let text = if resource.group.is_empty() && resource.kind == "Node" {
+    let (kind, name) = split(&argument)?;
+    let resource = resource_named(&client, kind).await?;
+    let text = if resource.as_ref().is_some_and(|it| it.group.is_empty() && it.kind == "Node") {
         let explanation = node::explain(&client, name).await?;
         args.output.format(&explanation, explanation.text(clock::now()))?
     } else {
-        let observed = read(&client, &resource, name, &args.namespace).await?;
-        let explanation = explain(&observed, clock::now());
+        let wanted = instances::Wanted { kind, name, namespace: &args.namespace };
+        let explanation = match instances::read(&client, resource.as_ref(), wanted).await? {
+            Some(observed) => kogge_why::instances::explain(&observed),
+            None => {
+                let resource =
+                    resource.with_context(|| format!("the hub serves no kind named {kind}"))?;
+                explain(&read(&client, &resource, name, &args.namespace).await?, clock::now())
+            }
+        };
         args.output.format(&explanation, text(&explanation, clock::now()))?
     };
     out.write_all(text.as_bytes())?;

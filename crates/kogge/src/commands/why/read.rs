@@ -17,22 +17,17 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::node::on_pods;
-use crate::kinds::{readable, resource_named, served};
+use crate::kinds::{readable, served};
 
 /// The kinds that are placed together with the workloads that refer to them.
 const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
 
-/// Returns the resource and the name of an argument of the form `KIND/NAME`.
-pub(super) async fn resolve<'a>(
-    client: &Client,
-    argument: &'a str,
-) -> anyhow::Result<(Resource, &'a str)> {
+/// Returns the parts of an argument of the form `KIND/NAME`.
+pub(super) fn split(argument: &str) -> anyhow::Result<(&str, &str)> {
     let parts = argument.split_once('/').filter(|it| !it.0.is_empty() && !it.1.is_empty());
-    let Some((kind, name)) = parts else {
-        bail!("{argument} is not an object; write KIND/NAME, such as deploy/web");
-    };
-    let resource = resource_named(client, kind).await?;
-    Ok((resource.with_context(|| format!("the hub serves no kind named {kind}"))?, name))
+    parts.with_context(|| {
+        format!("{argument} is not an object; write KIND/NAME, such as deploy/web")
+    })
 }
 
 pub(super) async fn read(
@@ -68,7 +63,7 @@ pub(super) async fn read(
     let has_pods = key.kind == "Pod" || object::pod_template_path(&key.group, &key.kind).is_some();
     Ok(Observed {
         decisions: if has_pods { on_pods(client, namespace).await? } else { Vec::new() },
-        may_run: kogge_engine::bindings::may_be_template(&key)
+        may_run: kogge_engine::bindings::may_be_placed(&key)
             && !(binding.is_null() && kogge_flux::kinds::is_run_by_hub(client, &key).await),
         source: source(client, &found).await?,
         clusters: clusters(client, &found, &binding).await?,
@@ -177,7 +172,7 @@ async fn source(client: &Client, found: &Value) -> Result<Value, Error> {
 }
 
 /// Returns the events of an object, the newest first.
-async fn events(client: &Client, key: &ObjectKey) -> Result<Vec<Value>, Error> {
+pub(super) async fn events(client: &Client, key: &ObjectKey) -> Result<Vec<Value>, Error> {
     let resource = Resource::events();
     let namespace = if key.namespace.is_empty() { "default" } else { &key.namespace };
     let mut events = stored(client, &resource, namespace).await?;

@@ -33,7 +33,7 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     let holds: Vec<Hold> = kustomizations.iter().flat_map(|it| it.holds.clone()).collect();
     let mut latest: Vec<_> = kustomizations
         .iter()
-        .flat_map(|it| it.commits.iter().map(|commit| (&it.key, commit)))
+        .flat_map(|it| it.commits.iter().map(|commit| (&**it, commit)))
         .collect();
     latest.retain(|it| it.1.changes().next().is_some() || it.1.status.tone.is_problem());
     latest.sort_by(|a, b| b.1.time.cmp(&a.1.time));
@@ -136,15 +136,24 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     let mut inventory = GitObject::inventory(&object);
     inventory.sort_by_key(|it| !kinds::is_workload(it));
     let objects = Paged::of(&visit.params, "objects", &inventory, 30);
-    let leaves = leaves(visit, objects.items).await?;
-    let history: Vec<_> = row.commits.iter().map(|commit| (&row.key, commit)).collect();
+    let leaves = leaves(visit, &row, objects.items).await?;
+    let history: Vec<_> = row.commits.iter().map(|commit| (&row, commit)).collect();
     let body = html! {
         (held)
         @for failed in source.iter().chain([&row]).filter(|it| it.status.tone == Tone::Bad) {
             (parts::notice(Tone::Bad, &failed.message))
         }
-        (card("From Git to the hub", &objects, flow(source.as_ref(), &row, &leaves)))
-        (card("Commits", "", commits(visit, &history)))
+        @if kogge_why::instances::is_parent(&object) {
+            (parts::notice(Tone::Idle, html! {
+                "It has an instance for each cluster. See "
+                a href={ (Section::ADD_ONS.path) (link::query(&[("q", name)])) } { "Add-ons" }
+                "."
+            }))
+        } @else {
+            @let title = format!("From Git to {}", row.cluster.as_deref().unwrap_or("the hub"));
+            (card(&title, &objects, flow(source.as_ref(), &row, &leaves)))
+            (card("Commits", "", commits(visit, &history)))
+        }
         (tables::conditions(visit, &object))
     };
     Ok(Page {
@@ -171,12 +180,24 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     })
 }
 
+/// The link to an object that an instance has applied to its cluster. Flux's kinds stay on the hub.
+fn link_on_cluster(kustomization: &GitObject, key: &ObjectKey) -> Option<String> {
+    let cluster = kustomization.cluster.as_ref().filter(|it| {
+        !(key.group.ends_with(".fluxcd.io") && key.name.ends_with(&format!(".{it}")))
+    })?;
+    Some(link::on_cluster(key, cluster))
+}
+
 /// The objects of a Kustomization, each with its health on the clusters.
-async fn leaves(visit: &Visit, objects: &[ObjectKey]) -> Result<Markup> {
+async fn leaves(visit: &Visit, kustomization: &GitObject, objects: &[ObjectKey]) -> Result<Markup> {
     let mut chips = Vec::new();
     for key in objects {
-        let status = Binding::find(visit, key).await.optional()?.flatten().map(|it| it.status());
-        let link = visit.link_to(key).await;
+        let (status, link) = if let Some(link) = link_on_cluster(kustomization, key) {
+            (None, Some(link))
+        } else {
+            let binding = Binding::find(visit, key).await.optional()?.flatten();
+            (binding.map(|it| it.status()), visit.link_to(key).await)
+        };
         chips.push(html! {
             a.chip.status.(status.as_ref().map_or(Tone::Idle, |it| it.tone).class()) href=[link] {
                 small { (key.kind) }
@@ -209,7 +230,7 @@ fn flow(source: Option<&GitObject>, kustomization: &GitObject, leaves: &Markup) 
 }
 
 /// Each commit comes with the Kustomization that has applied it.
-fn commits(visit: &Visit, commits: &[(&ObjectKey, &Commit)]) -> Markup {
+fn commits(visit: &Visit, commits: &[(&GitObject, &Commit)]) -> Markup {
     html! {
         @if commits.is_empty() { (parts::empty("The hub has not recorded a commit yet.", "")) }
         ol.commits {
@@ -223,17 +244,17 @@ fn commits(visit: &Visit, commits: &[(&ObjectKey, &Commit)]) -> Markup {
                     p.facts {
                         code { (short_revision(&it.revision)) }
                         span { (it.author) }
-                        span { (kustomization.name) }
+                        span { (kustomization.key.name) }
                         span { (parts::age(&it.time, visit.now)) " ago" }
                     }
-                    (changes(it))
+                    (changes(kustomization, it))
                 }
             }
         }
     }
 }
 
-fn changes(commit: &Commit) -> Markup {
+fn changes(kustomization: &GitObject, commit: &Commit) -> Markup {
     html! {
         ul.changes {
             @for (verb, key, fields) in commit.changes() {
@@ -246,7 +267,13 @@ fn changes(commit: &Commit) -> Markup {
                 li {
                     span.verb.(tone.class()) { (verb) }
                     span.muted { (key.kind) }
-                    @if verb == "deleted" { (key.name) } @else { (parts::object_link(&key)) }
+                    @if verb == "deleted" {
+                        (key.name)
+                    } @else if let Some(link) = link_on_cluster(kustomization, &key) {
+                        a href=(link) { (key.name) }
+                    } @else {
+                        (parts::object_link(&key))
+                    }
                     @if !fields.is_empty() {
                         code { (fields.replace(',', ", ")) }
                     }

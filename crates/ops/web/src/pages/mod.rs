@@ -1,5 +1,6 @@
 //! A function for each URL. It reads through a [`Visit`] and returns a [`Page`].
 
+mod add_ons;
 mod backups;
 mod checks;
 mod cluster;
@@ -34,6 +35,7 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
         ["workloads"] => workloads::page(visit).boxed(),
         ["git"] => git::list(visit).boxed(),
         ["git", namespace, name] => git::page(visit, namespace, name).boxed(),
+        ["add-ons"] => add_ons::page(visit).boxed(),
         ["checks"] => checks::page(visit).boxed(),
         ["upgrade"] => upgrade::page(visit).boxed(),
         ["backups"] => backups::page(visit).boxed(),
@@ -58,6 +60,7 @@ pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
     let rights = visit.rights("").await?;
     let may_list = |resource| rights.allow("list", &resource, "");
     let sees_git = !visit.namespaces(&kind::KUSTOMIZATION.resource()).await?.is_empty();
+    let sees_releases = !visit.namespaces(&kind::HELM_RELEASE.resource()).await?.is_empty();
     let backups = backups::resource("Backup");
     let sees_backups = may_list(backups.clone())
         || visit.rights(well_known::SYSTEM_NAMESPACE).await?.allow("list", &backups, "");
@@ -65,6 +68,7 @@ pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
         (Section::FLEET, may_list(kind::CLUSTER.resource())),
         (Section::WORKLOADS, true),
         (Section::GIT, sees_git || may_list(kind::GIT_REPOSITORY.resource())),
+        (Section::ADD_ONS, sees_git || sees_releases),
         (Section::CHECKS, may_list(kind::CLUSTER.resource())),
         (Section::UPGRADE, may_list(kind::CLUSTER.resource())),
         (Section::BACKUPS, sees_backups),

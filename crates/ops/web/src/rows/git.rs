@@ -3,8 +3,8 @@
 use kogge_api::{
     Condition, ConditionStatus, condition, find_condition,
     flux::{
-        Artifact, ArtifactGenerator, ExternalArtifact, GitRepository, Kustomization, OciRepository,
-        Snapshot,
+        Artifact, ArtifactGenerator, ExternalArtifact, GitRepository, Instance, Kustomization,
+        OciRepository, Snapshot,
     },
     kind, reason,
 };
@@ -21,6 +21,8 @@ use crate::{
 #[derive(Debug, PartialEq)]
 pub struct GitObject {
     pub key: ObjectKey,
+    /// The cluster of an instance.
+    pub cluster: Option<String>,
     /// The URL of a repository, or the path of a Kustomization.
     pub location: String,
     pub source: Option<ObjectKey>,
@@ -125,6 +127,7 @@ impl GitObject {
         let message = unreadable.as_ref().map(|it| &it.text).or(ready.map(|it| &it.message));
         Self {
             key: ObjectKey::of(object),
+            cluster: Instance::of(object).map(|it| it.cluster.to_owned()),
             location: String::new(),
             source: None,
             revision: String::new(),

@@ -1,5 +1,6 @@
 //! The fields of each kind that pages show, and the health that follows from them.
 
+mod add_on;
 mod binding;
 mod cluster;
 mod event;
@@ -13,6 +14,7 @@ pub mod workload;
 pub use kogge_plan::Hold;
 
 pub use self::{
+    add_on::AddOn,
     binding::{Binding, Share, omission, policy_of, reference},
     cluster::{Cluster, Usage},
     event::Event,

@@ -30,6 +30,11 @@ impl Section {
         path: "/ui/git",
         icon: "M1.5 10h5M13.5 10h5M13.5 10a3.5 3.5 0 1 1-7 0 3.5 3.5 0 0 1 7 0",
     };
+    pub const ADD_ONS: Self = Self {
+        name: "Add-ons",
+        path: "/ui/add-ons",
+        icon: "M7 2v4M13 2v4M4.5 6h11v3a5.5 5.5 0 0 1-11 0zM10 14.5V18",
+    };
     pub const CHECKS: Self =
         Self { name: "Checks", path: "/ui/checks", icon: "M3 3h14v14H3zM6.5 10l2.5 2.5 4.5-5" };
     pub const UPGRADE: Self =

@@ -2,7 +2,7 @@
 //! that its alerts and tables work. Pure.
 
 use jiff::Timestamp;
-use kogge_api::{condition, reason};
+use kogge_api::{condition, flux::Instance, reason};
 use kogge_model::{duration, object};
 use serde_json::Value;
 
@@ -55,6 +55,7 @@ pub(super) fn add(series: &mut Series, labels: &[(&'static str, &str)], object: 
         ("customresource_version", version),
         ("exported_namespace", object::namespace(object)),
         ("name", object::name(object)),
+        ("cluster", cluster(object)),
         ("ready", ready),
         ("suspended", suspended(object)),
         ("url", &url),
@@ -69,6 +70,11 @@ pub(super) fn add(series: &mut Series, labels: &[(&'static str, &str)], object: 
     if let Some(duration) = durations.into_iter().find_map(|it| duration::parse_go(text(it))) {
         series.add(DURATION, labels, duration.as_secs_f64());
     }
+}
+
+/// The cluster of an instance. Empty for other objects.
+pub(super) fn cluster(object: &Value) -> &str {
+    Instance::of(object).map_or("", |it| it.cluster)
 }
 
 pub(super) fn suspended(object: &Value) -> &'static str {

@@ -60,7 +60,9 @@ impl ObjectSummary {
         let conditions = object::items(object, "/status/conditions").iter();
         let conditions: Vec<_> =
             conditions.filter_map(|it| Condition::deserialize(it).ok()).collect();
-        let labels = [("kind", &*key.kind), ("namespace", &key.namespace), ("name", &key.name)];
+        let cluster = ("cluster", if is_flux(&key.group) { flux::cluster(object) } else { "" });
+        let labels =
+            [("kind", &*key.kind), ("namespace", &key.namespace), ("name", &key.name), cluster];
         let mut own = Series::default();
         for condition in &conditions {
             own.add_condition(CONDITION, &labels, condition);

@@ -3,6 +3,7 @@
 
 mod environments;
 mod examples;
+mod operations;
 mod releases;
 mod sources;
 mod tenants;

@@ -170,6 +170,31 @@ tests:
   alert_rule_test:
   - {alertname: KoggeGitSyncFailing, eval_time: 20m}
 
+- name: a failed instance has one alert, with its cluster
+  interval: 1m
+  input_series:
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="HelmRelease",namespace="a",name="dns",condition="Ready",status="false",reason="InstanceFailed"}', values: 1x20}
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="HelmRelease",namespace="a",name="dns.eu",cluster="eu",condition="Ready",status="false",reason="InstallFailed"}', values: 1x20}
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="HelmRelease",namespace="a",name="dns.lost",cluster="lost",condition="Ready",status="false",reason="InstallFailed"}', values: 1x20}
+  - {series: 'kogge_cluster_ready{job="kogge-hub",cluster="lost"}', values: 0x20}
+  alert_rule_test:
+  - alertname: KoggeGitSyncFailing
+    eval_time: 20m
+    exp_alerts:
+    - exp_labels: {severity: warning, kind: HelmRelease, namespace: a, name: dns.eu, cluster: eu}
+      exp_annotations:
+        summary: A source, Kustomization or HelmRelease is not ready.
+        description: '`kubectl get HelmRelease dns.eu -n a` shows the reason.'
+        runbook: docs/guide/git.md#if-it-fails
+
+- name: a parent that waits for an instance has no alert
+  interval: 1m
+  input_series:
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="HelmRelease",namespace="a",name="dns",condition="Ready",status="unknown",reason="Progressing"}', values: 1x20}
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="HelmRelease",namespace="a",name="dns",condition="Instances",status="true",reason="ByPolicy"}', values: 1x20}
+  alert_rule_test:
+  - {alertname: KoggeGitSyncFailing, eval_time: 20m}
+
 - name: a restart of the hub has no alert
   interval: 1m
   input_series:

@@ -12,7 +12,7 @@ use kogge_api::{
 };
 use kogge_model::{ObjectKey, well_known::APPROVE_DELETIONS};
 
-use super::{explanation, has_passed, having};
+use super::{explanation, has_passed, having, instances};
 use crate::health::status::{BASE, SETTLE, START};
 use crate::{Cluster, Command, Finding, Fix, Rule, Snapshot, Target};
 
@@ -62,6 +62,8 @@ fn failure<'a>(
     let has_failed = match ready.reason.as_str() {
         reason::DEPENDENCY_NOT_READY | reason::PROGRESSING => has_lasted(START),
         reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => has_lasted(SETTLE),
+        // The instance has the finding.
+        reason::INSTANCE_FAILED => false,
         _ => true,
     };
     (has_failed && !is_suspended && metadata.deletion_timestamp.is_none()).then_some(ready)
@@ -112,7 +114,7 @@ fn failed_kustomizations(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         let ready = failure(metadata, spec.suspend, &status.conditions, snapshot.now)?;
         let dependency = dependencies(key, &spec.depends_on).find(is_unready);
         let finding = failed_consumer(key, ready, Some(&spec.source_ref), dependency);
-        Some(match (ready.reason.as_str(), status.approval()) {
+        let finding = match (ready.reason.as_str(), status.approval()) {
             (condition::PRUNE_HELD, Some(approval)) => {
                 let annotation = format!("{APPROVE_DELETIONS}={approval}");
                 finding.fix(Fix::Run(Command::on("annotate", key, &[&annotation, "--overwrite"])))
@@ -120,7 +122,8 @@ fn failed_kustomizations(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
             (reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY, _) => finding,
             // The files of a Kustomization are in its source, so no edit on the hub helps.
             _ => finding.fix(Fix::Advice),
-        })
+        };
+        Some(instances::adapt(finding, hub, metadata, &status.conditions))
     });
     findings.collect()
 }
@@ -133,7 +136,8 @@ fn failed_releases(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
         let ready = failure(metadata, spec.suspend, &status.conditions, snapshot.now)?;
         let source = spec.chart_ref.as_ref().or(spec.chart.as_ref().map(|it| &it.spec.source_ref));
         let dependency = dependencies(key, &spec.depends_on).find(is_unready);
-        Some(failed_consumer(key, ready, source, dependency))
+        let finding = failed_consumer(key, ready, source, dependency);
+        Some(instances::adapt(finding, hub, metadata, &status.conditions))
     });
     findings.collect()
 }

@@ -2,6 +2,7 @@
 
 pub mod git;
 pub mod halted;
+mod instances;
 pub mod objects;
 pub mod placement;
 

@@ -1,0 +1,134 @@
+//! Reads a parent, an instance, or the instances that have applied an object.
+
+use kogge_api::{
+    flux::{INSTANCE_OF, Instance},
+    kind::{CLUSTER, HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_client::{Client, Error};
+use kogge_model::{ObjectKey, Resource, object, well_known::CLUSTER_LABEL};
+use kogge_sync::inventory::Id;
+use kogge_why::instances::{Observed, Subject, is_parent};
+use serde_json::Value;
+
+use super::read::{events, or_null};
+
+/// The object as the user has named it.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    pub kind: &'a str,
+    /// The plain name, or `NAME.CLUSTER`.
+    pub name: &'a str,
+    pub namespace: &'a str,
+}
+
+/// Returns `None` for an object without instances. `resource` is `None` if only clusters have the
+/// kind.
+pub(super) async fn read(
+    client: &Client,
+    resource: Option<&Resource>,
+    wanted: Wanted<'_>,
+) -> Result<Option<Observed>, Error> {
+    let found = match resource {
+        Some(it) => {
+            let namespace = if it.namespaced { wanted.namespace } else { "" };
+            // The reading of a template reports the error.
+            let Ok(found) = or_null(client.get(it, namespace, wanted.name).await) else {
+                return Ok(None);
+            };
+            found
+        }
+        None => Value::Null,
+    };
+    let is_flux = |it: &&Resource| kogge_flux::kinds::is_served(&it.group, &it.kind);
+    let chosen = if let Some(resource) = resource.filter(is_flux) {
+        of_flux(client, resource, wanted, found).await?
+    } else if found.is_null() || object::label(&found, CLUSTER_LABEL).is_some() {
+        of_applied(client, resource, wanted).await?
+    } else {
+        None
+    };
+    let Some((key, subject, instances)) = chosen else { return Ok(None) };
+    let clusters = visible(client, &CLUSTER.resource(), "", "").await?;
+    let unready = clusters.iter().filter(|it| !object::is_ready(it));
+    let unready = unready.map(|it| object::name(it).to_owned()).collect();
+    let is_on_hub = !matches!(subject, Subject::Applied);
+    let events = if is_on_hub { events(client, &key).await? } else { Vec::new() };
+    Ok(Some(Observed { key, subject, instances, unready, events }))
+}
+
+type Chosen = Option<(ObjectKey, Subject, Vec<Value>)>;
+
+/// `found` is null if the hub has no object of this name.
+async fn of_flux(
+    client: &Client,
+    resource: &Resource,
+    wanted: Wanted<'_>,
+    found: Value,
+) -> Result<Chosen, Error> {
+    let key = ObjectKey::new(&resource.group, &resource.kind, wanted.namespace, wanted.name);
+    if Instance::of(&found).is_some() {
+        return Ok(Some((key, Subject::Instances, vec![found])));
+    }
+    if is_parent(&found) {
+        let mut all = client.list(resource, wanted.namespace, CLUSTER_LABEL).await?;
+        all.retain(|it| object::annotation(it, INSTANCE_OF) == Some(wanted.name));
+        return Ok(Some((key, Subject::Parent(found), all)));
+    }
+    if !found.is_null() {
+        return Ok(None);
+    }
+    let mut all = visible(client, resource, wanted.namespace, CLUSTER_LABEL).await?;
+    all.retain(|it| Instance::of(it).is_some_and(|it| it.name == wanted.name));
+    Ok((!all.is_empty()).then_some((key, Subject::Instances, all)))
+}
+
+/// Searches the inventories. A user who may not list all instances searches one namespace.
+async fn of_applied(
+    client: &Client,
+    resource: Option<&Resource>,
+    wanted: Wanted<'_>,
+) -> Result<Chosen, Error> {
+    let (mut key, mut owners) = (None, Vec::new());
+    for kind in [HELM_RELEASE, KUSTOMIZATION] {
+        let mut all = visible(client, &kind.resource(), "", CLUSTER_LABEL).await?;
+        if all.is_empty() {
+            all = visible(client, &kind.resource(), wanted.namespace, CLUSTER_LABEL).await?;
+        }
+        for instance in all {
+            if let Some(id) = entry(&instance, resource, wanted) {
+                key = Some(ObjectKey::new(&id.group, &id.kind, &id.namespace, wanted.name));
+                owners.push(instance);
+            }
+        }
+    }
+    Ok(key.map(|it| (it, Subject::Applied, owners)))
+}
+
+fn entry(instance: &Value, resource: Option<&Resource>, wanted: Wanted<'_>) -> Option<Id> {
+    let cluster = Instance::of(instance)?.cluster;
+    let has_kind = |id: &Id| match resource {
+        Some(it) => it.group == id.group && it.kind == id.kind,
+        None => [id.kind.clone(), format!("{}.{}", id.kind, id.group)]
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(wanted.kind)),
+    };
+    let entries = object::items(instance, "/status/inventory/entries").iter();
+    entries.filter_map(|it| Id::parse(object::text(it, "/id"))).find(|id| {
+        ["", wanted.namespace].contains(&id.namespace.as_str())
+            && (id.name == wanted.name || Instance::name_on_hub(&id.name, cluster) == wanted.name)
+            && has_kind(id)
+    })
+}
+
+/// The list is empty if the user may not read it, or if the hub leaves the kind to clusters.
+async fn visible(
+    client: &Client,
+    resource: &Resource,
+    namespace: &str,
+    labels: &str,
+) -> Result<Vec<Value>, Error> {
+    match client.list(resource, namespace, labels).await {
+        Err(error) if error.is_forbidden() || error.is_not_found() => Ok(Vec::new()),
+        listed => listed,
+    }
+}

@@ -1,0 +1,193 @@
+//! `kogge why`, checks, metrics, Alerts, the console and backups, on a hub with instances.
+//!
+//! The hub is a process of its own, so that it can be lost while its clusters run.
+
+use std::{fs, path::Path};
+
+use jiff::Timestamp;
+use kogge_git::init_with;
+use serde_json::Value;
+
+use super::{author, kustomization};
+use crate::{
+    common::{Kubectl, in_browser},
+    flux::notify::server::Server,
+    pulled::{Hub, Member, admit_admins},
+    scenarios::helm::{
+        charts::{Charts, apply},
+        instances::{policy, ready, release, value_override},
+    },
+};
+
+const HOME: &str = "kogge-system";
+const CLUSTERS: [&str; 2] = ["member1", "member2"];
+
+#[test]
+fn tools_for_operations_know_instances() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let Some(_charts) = Charts::or_skip(&hub.kubectl, "shop") else { return };
+    let members = CLUSTERS.map(|name| {
+        let member = Member::start(dir.path(), name, &hub.kubectl);
+        admit_admins(&member.kubectl);
+        let kubeconfig = member.kubectl.kubeconfig.display().to_string();
+        hub.ok(&["join", name, "--cluster-kubeconfig", &kubeconfig]);
+        member
+    });
+    let receiver = Server::start(|_| (200, "application/json", Vec::new()));
+    install(&hub.kubectl, dir.path(), &receiver.url);
+
+    why_explains_parents_instances_and_their_objects(&hub.kubectl);
+    failure_is_reported_once_with_its_cluster(&hub.kubectl, &receiver);
+    in_browser("add-ons.mjs", Some(&hub.kubectl.kubeconfig));
+
+    hub.kubectl.line(&format!("-n {HOME} delete hr cni")).ok();
+    hub.kubectl.wait_gone(&["-n", HOME, "get", "hr", "cni.member1"]);
+    let before = versions(&members);
+    let vault = dir.path().join("vault").display().to_string();
+    hub.ok(&["backup", "create", "all", "--hub-only", "--to", &vault]);
+    let compared = hub.ok(&["restore", "all", "--dry-run"]);
+    assert!(!compared.contains("Different"), "{compared}");
+    lost_hub_returns(&mut hub, dir.path(), &vault);
+    assert_eq!(versions(&members), before);
+    user_restores_a_parent(&hub.kubectl, &vault);
+    assert_eq!(versions(&members), before);
+}
+
+/// `dns` works, and `cni` fails on `member2`. The parent `root` has the Kustomization `flags`.
+fn install(hub: &Kubectl, dir: &Path, receiver: &str) {
+    let flags = kustomization((HOME, "flags"), "repo", "path: ./flags");
+    let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: flags, namespace: default}}";
+    let (repository, files) = (dir.join("repo"), [("root/a.yaml", &*flags), ("flags/a.yaml", map)]);
+    init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    let mut all = format!(
+        "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
+         metadata: {{name: repo, namespace: {HOME}}}\n\
+         spec: {{url: 'file://{}', interval: 1h, ref: {{branch: main}}}}\n---\n\
+         apiVersion: notification.toolkit.fluxcd.io/v1beta3\nkind: Provider\n\
+         metadata: {{name: hook, namespace: {HOME}}}\n\
+         spec: {{type: generic, address: '{receiver}/hook'}}\n---\n\
+         apiVersion: notification.toolkit.fluxcd.io/v1beta3\nkind: Alert\n\
+         metadata: {{name: hook, namespace: {HOME}}}\n\
+         spec: {{providerRef: {{name: hook}}, eventSources: [{{kind: HelmRelease, name: cni}}]}}\n",
+        repository.display()
+    );
+    all += &value_override("cni", ("refuse", "here"), "clusterNames: [member2]");
+    all += &policy("Kustomization", "root", "");
+    all += &kustomization((HOME, "root"), "repo", "path: ./root");
+    for name in ["dns", "cni"] {
+        let spec = format!(
+            "releaseName: {name}, targetNamespace: kube-system, storageNamespace: kube-system, \
+             install: {{disableHooks: true}}, uninstall: {{disableHooks: true}}"
+        );
+        all += &(policy("HelmRelease", name, "") + &release((HOME, name), "shop", &spec));
+    }
+    apply(hub, &all);
+    ready(hub, HOME, "hr/cni", "InstanceFailed: 1 of 2 clusters");
+    wait_ready(hub);
+}
+
+fn wait_ready(hub: &Kubectl) {
+    ready(hub, HOME, "hr/dns", "True ReconciliationSucceeded: 2 of 2 clusters");
+    for cluster in CLUSTERS {
+        ready(hub, HOME, &format!("ks/flags.{cluster}"), "True ReconciliationSucceeded");
+    }
+}
+
+fn why_explains_parents_instances_and_their_objects(hub: &Kubectl) {
+    for (object, namespace, want) in [
+        ("hr/dns", HOME, ["is healthy on 2 of 2 clusters", "member2 healthy, at 1.0.0"]),
+        ("hr/cni", HOME, ["is unhealthy on 1 of 2 clusters", "member2 unhealthy: Helm install"]),
+        ("hr/cni.member2", HOME, ["from HelmRelease kogge-system/cni placed", "refused here"]),
+        ("ks/flags", HOME, ["healthy on 2 of 2", "from Kustomization kogge-system/root.member1,"]),
+        ("deploy/dns", "kube-system", ["is applied on 2 of 2", "kogge-system/dns.member2"]),
+        ("deploy/dns.member1", "kube-system", ["on 1 of 1 cluster", "member1 applied, at 1.0.0"]),
+        ("cm/flags", "default", ["is applied on 2 of 2", "kogge-system/flags.member1"]),
+        ("customresourcedefinition/carts.shop.example.com", "default", ["applied", "dns.member1"]),
+    ] {
+        let text = hub.why(object, namespace).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(want.iter().all(|it| text.contains(it)), "{text}");
+    }
+    hub.kogge("why deploy/dns").fails("is not in namespace default");
+    hub.kogge("why nothing/dns").fails("the hub serves no kind named nothing");
+}
+
+fn failure_is_reported_once_with_its_cluster(hub: &Kubectl, receiver: &Server) {
+    let report = hub.kogge("check health").out;
+    assert!(report.contains("HelmRelease kogge-system/cni.member2, on the hub"), "{report}");
+    assert!(report.contains("1 error, 0 warnings"), "{report}");
+
+    let series = r#"name="cni.member2",cluster="member2",condition="Ready",status="false""#;
+    hub.shows("get --raw /metrics", series);
+
+    for (reason, cluster) in [("InstallSucceeded", "member1"), ("InstallFailed", "member2")] {
+        assert_eq!(receiver.wait("POST", reason).json()["metadata"]["cluster"], cluster);
+    }
+    let reasons: Vec<Value> =
+        receiver.requests("POST").iter().map(|it| it.json()["reason"].take()).collect();
+    assert!(!reasons.contains(&"InstanceFailed".into()), "{reasons:?}");
+}
+
+/// These change with each install, upgrade or deletion on a cluster.
+fn versions(members: &[Member; 2]) -> [String; 2] {
+    let line = "get deployments,configmaps,secrets -A \
+                -l helm.toolkit.fluxcd.io/name!=cni,name!=cni \
+                --field-selector metadata.namespace!=kogge-system \
+                -o custom-columns=:.kind,:.metadata.name,:.metadata.uid,:.metadata.resourceVersion";
+    let found = members.each_ref().map(|it| it.kubectl.line(line).ok());
+    assert!(found.iter().all(|it| it.contains("flags") && it.contains(".dns.v1")), "{found:?}");
+    found
+}
+
+fn lost_hub_returns(hub: &mut Hub, dir: &Path, vault: &str) {
+    let (port, data) = (hub.port(), dir.join("hub-data"));
+    hub.kubectl.kogge("identity export ../identity.json --data-dir .").ok();
+    let outside = Kubectl { binary: hub.kubectl.binary.clone(), kubeconfig: dir.join("old") };
+    fs::copy(&hub.kubectl.kubeconfig, &outside.kubeconfig).unwrap();
+    hub.process.kill().unwrap();
+    fs::remove_dir_all(data).unwrap();
+    let line = format!("restore --from {vault} --data-dir hub-data --identity identity.json");
+    outside.kogge(&line).ok();
+    hub.start_at(&port);
+    hub.ok(&["identity", "recovered"]);
+    // The restored statuses are ready, so only a request proves a new run.
+    let hub = &hub.kubectl;
+    for object in ["hr/dns", "ks/flags"] {
+        for instance in CLUSTERS.map(|it| format!("-n {HOME} {object}.{it}")) {
+            hub.line(&format!("annotate {instance} reconcile.fluxcd.io/requestedAt=back")).ok();
+            let path = r#"{..lastHandledReconcileAt},{..conditions[?(@.type=="Ready")].status}"#;
+            hub.shows(&format!("get {instance} -o jsonpath={path}"), "back,True");
+        }
+    }
+    wait_ready(hub);
+}
+
+/// A suspended parent leaves its releases behind. The user may write only HelmReleases, and the
+/// policy returns after the parent.
+fn user_restores_a_parent(hub: &Kubectl, vault: &str) {
+    hub.line(&format!(r#"-n {HOME} patch hr dns --type=merge -p {{"spec":{{"suspend":true}}}}"#))
+        .ok();
+    hub.line(&format!("-n {HOME} delete hr/dns clusterpropagationpolicy/dns")).ok();
+    for cluster in CLUSTERS {
+        hub.wait_gone(&["-n", HOME, "get", "hr", &format!("dns.{cluster}")]);
+    }
+    for line in [
+        "create serviceaccount ann",
+        "create clusterrole releases --verb=get,list,create --resource=helmreleases,namespaces",
+        "create clusterrolebinding ann --clusterrole=releases --serviceaccount=default:ann",
+    ] {
+        hub.line(line).ok();
+    }
+    let ann =
+        Kubectl { binary: hub.binary.clone(), kubeconfig: hub.kubeconfig.with_extension("a") };
+    fs::copy(&hub.kubeconfig, &ann.kubeconfig).unwrap();
+    let token = hub.line("create token ann").ok();
+    ann.line(&format!("config set-credentials ann --token={}", token.trim())).ok();
+    ann.line("config set-context --current --user=ann").ok();
+    let report = ann.kogge(&format!("restore all --from {vault} --include-resources helmreleases"));
+    let report = report.ok();
+    assert!(report.contains("1 created") && report.contains("2 skipped"), "{report}");
+    ready(hub, HOME, "hr/dns", "False NoPolicy");
+    apply(hub, &policy("HelmRelease", "dns", ""));
+    wait_ready(hub);
+}

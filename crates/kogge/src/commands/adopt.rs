@@ -55,7 +55,8 @@ struct KarmadaArgs {
 ///
 /// Without --yes the command prints its plan and changes nothing. With --yes it joins the clusters,
 /// stops Flux on each, and moves sources, Kustomizations, HelmReleases and notifications to the
-/// hub. New policies keep each object on its clusters. Nothing is deleted.
+/// hub. New policies keep each object on its clusters. If objects of one name differ between the
+/// clusters, each cluster gets its own instances. Nothing is deleted.
 ///
 /// If the plan has risks, such as an object that would change on a cluster, the command lists them
 /// and exits with 1. An interrupted run can be repeated.
@@ -65,6 +66,9 @@ struct FluxArgs {
     /// for each cluster
     #[arg(long, value_name = "NAME=FILE", value_parser = named_file, required = true)]
     cluster_kubeconfig: Vec<(String, PathBuf)>,
+    /// Give each cluster its own instances, also if the clusters are equal now
+    #[arg(long)]
+    instances: bool,
     #[command(flatten)]
     consent: Consent,
 }
@@ -92,14 +96,18 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let karmada = kubeconfig::from_file(&args.karmada_kubeconfig, context).await?;
             (Source::Karmada(karmada), &args.cluster_kubeconfig, &args.consent)
         }
-        Command::Flux(args) => (Source::Flux, &args.cluster_kubeconfig, &args.consent),
+        Command::Flux(args) => (
+            Source::Flux { has_instances: args.instances },
+            &args.cluster_kubeconfig,
+            &args.consent,
+        ),
     };
     let (locked_out, next) = match source {
         Source::Karmada(_) => (
             "Karmada's access to the clusters is read-only",
             "Point your tools at the hub, then uninstall Karmada",
         ),
-        Source::Flux => (
+        Source::Flux { .. } => (
             "Flux applies and deletes nothing any more",
             "See: kubectl get kustomizations,helmreleases -A",
         ),

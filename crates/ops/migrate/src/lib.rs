@@ -5,3 +5,4 @@
 
 pub mod adopt;
 pub mod argocd;
+mod parent;

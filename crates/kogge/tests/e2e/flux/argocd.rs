@@ -15,7 +15,7 @@ kind: AppProject
 metadata: {name: shop}
 spec:
   sourceRepos: ['*']
-  destinations: [{name: '*', namespace: shop}]
+  destinations: [{name: '*', namespace: 'shop*'}]
 ---
 apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet
@@ -46,6 +46,39 @@ spec:
   revisionHistoryLimit: 3
 ";
 
+/// A value and a path follow from each cluster's name and labels. A list has the other values.
+const FOR_EACH_CLUSTER: &str = r#"
+---
+apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: dns}
+spec:
+  goTemplate: true
+  generators: [{clusters: {selector: {matchLabels: {tier: gold}}}}]
+  template:
+    metadata: {name: 'dns-{{.name}}'}
+    spec:
+      source:
+        repoURL: 'REPOSITORY'
+        path: chart
+        helm: {values: 'a: {{.name}}', parameters: [{name: b, value: '{{index .metadata.labels "tier"}}'}]}
+      destination: {server: '{{.server}}', namespace: kube-system}
+      syncPolicy: {automated: {prune: true, selfHeal: true}}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: settings}
+spec:
+  generators: [{list: {elements: [{cluster: member1, env: test}, {cluster: member3, env: live}]}}]
+  template:
+    metadata: {name: 'settings-{{cluster}}'}
+    spec:
+      project: shop
+      source: {repoURL: 'REPOSITORY', path: 'settings/{{env}}'}
+      destination: {name: '{{cluster}}', namespace: shop-2}
+      syncPolicy: {automated: {prune: true, selfHeal: true}, retry: {backoff: {duration: 1s}}}
+"#;
+
 #[test]
 fn imported_applications_run_on_their_clusters() {
     let dir = tempfile::tempdir().unwrap();
@@ -58,6 +91,8 @@ fn imported_applications_run_on_their_clusters() {
         ("web/web.yaml", named("web")),
         ("web/draft.yaml", named("draft")),
         ("web/old/old.yaml", named("old")),
+        ("settings/test/all.yaml", named("settings") + "data: {env: test}"),
+        ("settings/live/all.yaml", named("settings") + "data: {env: live}"),
         ("chart/Chart.yaml", "{apiVersion: v2, name: cache, version: 1.0.0}".to_owned()),
         ("chart/values.yaml", "{a: default, b: default, c: default}".to_owned()),
         ("chart/eu.yaml", "{b: file, c: file}".to_owned()),
@@ -69,7 +104,8 @@ fn imported_applications_run_on_their_clusters() {
         .unwrap();
     let _fleet = up_with(&data, &[], &[("PATH", &path_with_helm())]);
     let url = format!("file://{}", repository.display());
-    fs::write(data.join("argocd.yaml"), ARGO_CD.replace("REPOSITORY", &url)).unwrap();
+    let input = [ARGO_CD, FOR_EACH_CLUSTER].concat().replace("REPOSITORY", &url);
+    fs::write(data.join("argocd.yaml"), input).unwrap();
 
     let imported = hub.kogge("import argocd -f argocd.yaml --cluster in-cluster=member3");
     let objects = imported.warns("spec.revisionHistoryLimit: not carried over");
@@ -84,4 +120,18 @@ fn imported_applications_run_on_their_clusters() {
     hub.member("member2").line("get cm web -n shop").fails("NotFound");
     hub.line("label cluster member2 tier=gold").ok();
     hub.member("member2").shows("get cm web -n shop", "web");
+    each_cluster_has_its_own_values(&hub);
+}
+
+fn each_cluster_has_its_own_values(hub: &Kubectl) {
+    for name in ["member1", "member2"] {
+        let values = "get cm cache -n kube-system -o jsonpath={.data.all}";
+        hub.member(name).shows(values, &format!("{name} gold default"));
+        let revision = format!("sh.helm.release.v1.dns-{name}.v1");
+        hub.member(name).shows(&format!("get secret {revision} -n kube-system"), &revision);
+    }
+    for (name, env) in [("member1", "test"), ("member3", "live")] {
+        hub.member(name).shows("get cm settings -n shop-2 -o jsonpath={.data.env}", env);
+    }
+    hub.member("member2").line("get cm settings -n shop-2").fails("NotFound");
 }

@@ -3,9 +3,10 @@
 //! Objects get the labels, field managers, finalizers and inventories that the controllers write.
 //! The real helm installs the chart. Flux's own components are reduced to their names and labels.
 
+mod environments;
 mod takeover;
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path, process::Command, thread};
 
 use kogge_git::Author;
 use kogge_model::{
@@ -13,9 +14,17 @@ use kogge_model::{
     yaml::{self, Reading},
 };
 use kogge_sync::inventory::Id;
+use kogge_testkit::{
+    Process,
+    kube::{Cluster, Options},
+};
 use serde_json::{Value, json};
 
-use crate::{clusters::path, common::Kubectl, pulled::now};
+use crate::{
+    clusters::{path, sim_nodes},
+    common::Kubectl,
+    pulled::now,
+};
 
 pub const CLUSTERS: [&str; 2] = ["production", "staging"];
 
@@ -73,12 +82,40 @@ fn components() -> String {
     let all = [namespace].into_iter().chain(definitions).chain(controllers).map(|mut it| {
         it["metadata"]["labels"]["app.kubernetes.io/part-of"] = "flux".into();
         it["metadata"]["labels"]["app.kubernetes.io/instance"] = "flux-system".into();
+        it["metadata"]["labels"]["app.kubernetes.io/version"] = "v2.7.0".into();
         format!("---\n{}", yaml::to_string(&it))
     });
     all.collect()
 }
 
-pub fn install(cluster: &Kubectl, name: &str, repository: &Path, helm: &Path) {
+/// Starts the [`CLUSTERS`] with nodes and with Flux. `tiers` has a value of the release for each.
+pub fn start_clusters(
+    hub: &Kubectl,
+    (binary, helm): (&Path, &Path),
+    repository: &Path,
+    tiers: [&str; 2],
+) -> [(Kubectl, Process, Cluster); 2] {
+    let start = |at: usize| {
+        let cluster = Cluster::start(binary, &Options::named(CLUSTERS[at])).unwrap();
+        let nodes = sim_nodes(repository.parent().unwrap(), CLUSTERS[at], &cluster);
+        let kubectl =
+            Kubectl { binary: hub.binary.clone(), kubeconfig: cluster.kubeconfig().into() };
+        install(&kubectl, (CLUSTERS[at], tiers[at]), repository, helm);
+        (kubectl, nodes, cluster)
+    };
+    thread::scope(|scope| {
+        [0, 1].map(|it| scope.spawn(move || start(it))).map(|it| it.join().unwrap())
+    })
+}
+
+pub fn adopt_line(members: [&Kubectl; 2]) -> String {
+    let flag = |at: usize| {
+        format!("--cluster-kubeconfig {}={}", CLUSTERS[at], path(&members[at].kubeconfig))
+    };
+    format!("adopt flux {} {}", flag(0), flag(1))
+}
+
+fn install(cluster: &Kubectl, (name, tier): (&str, &str), repository: &Path, helm: &Path) {
     let build = |dir: &str| cluster.ok(&["kustomize", path(&repository.join(dir))]);
     cluster.send("apply --server-side --field-manager=flux", &components());
     // Git has an object of this kind, but not its definition.
@@ -89,7 +126,7 @@ pub fn install(cluster: &Kubectl, name: &str, repository: &Path, helm: &Path) {
     reconcile(cluster, "flux-system", &format!("{root}---\n{own}"));
     reconcile(cluster, "infra", &build("infra"));
     reconcile(cluster, "apps", &build(&format!("apps/{name}")));
-    release(cluster, &repository.join("chart"), helm);
+    release(cluster, &repository.join("chart"), helm, tier);
 }
 
 fn reconcile(cluster: &Kubectl, name: &str, manifests: &str) {
@@ -108,11 +145,12 @@ fn reconcile(cluster: &Kubectl, name: &str, manifests: &str) {
     finish(cluster, &format!("kustomization {name} -n flux-system"), status);
 }
 
-fn release(cluster: &Kubectl, chart: &Path, helm: &Path) {
-    let values = "--from-literal=values.yaml={\"replicas\":2}";
+fn release(cluster: &Kubectl, chart: &Path, helm: &Path, tier: &str) {
+    let values = format!("--from-literal=values.yaml={}", json!({"replicas": 2, "tier": tier}));
     cluster.line(&format!("create secret generic cache-values -n cert-manager {values}")).ok();
     let mut command = Command::new(helm);
     command.args(["install", "cache", path(chart), "-n", "cert-manager", "--set", "replicas=2"]);
+    command.arg(format!("--set=tier={tier}"));
     let output = command.env("KUBECONFIG", &cluster.kubeconfig).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     // helm-controller runs the same code under its own name. An Apply entry is always the first.

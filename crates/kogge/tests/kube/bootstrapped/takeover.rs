@@ -1,16 +1,13 @@
 //! `kogge adopt flux` for two clusters with one repository. They share `infra`, and each has its
 //! own `apps`.
 
-use std::{path::Path, thread};
+use std::path::Path;
 
-use kogge_testkit::{
-    kube::{self, Cluster, Options},
-    kubectl, skip, wait_until,
-};
+use kogge_testkit::{kube, kubectl, skip, wait_until};
 
-use super::{CLUSTERS, commit, create_repository, install};
+use super::{adopt_line, commit, create_repository, start_clusters};
 use crate::{
-    clusters::{self, path, sim_nodes},
+    clusters,
     common::{Kubectl, SOON},
 };
 
@@ -22,17 +19,7 @@ fn clusters_of_flux_are_adopted_without_restarts() {
     let Some(fleet) = clusters::hub(dir.path()) else { return };
     let (hub, repository) = (&fleet.kubectl, &dir.path().join("repository"));
     create_repository(repository);
-    let start = |name: &str| {
-        let cluster = Cluster::start(&binary, &Options::named(name)).unwrap();
-        let nodes = sim_nodes(dir.path(), name, &cluster);
-        let kubectl =
-            Kubectl { binary: hub.binary.clone(), kubeconfig: cluster.kubeconfig().into() };
-        install(&kubectl, name, repository, &helm);
-        (kubectl, nodes, cluster)
-    };
-    let real = thread::scope(|scope| {
-        CLUSTERS.map(|it| scope.spawn(move || start(it))).map(|it| it.join().unwrap())
-    });
+    let real = start_clusters(hub, (&binary, &helm), repository, ["any"; 2]);
     let members = real.each_ref().map(|it| &it.0);
     // Git does not set the replicas, as for a workload with an autoscaler.
     members[0].line("scale deploy web -n shop-production --replicas=3").ok();
@@ -40,11 +27,8 @@ fn clusters_of_flux_are_adopted_without_restarts() {
         Some(workloads(members)).filter(|it| it.matches("Pod/").count() == 8)
     });
 
-    let flag = |at: usize| {
-        format!("--cluster-kubeconfig {}={}", CLUSTERS[at], path(&members[at].kubeconfig))
-    };
-    let adopt = format!("adopt flux {} {}", flag(0), flag(1));
-    plan_risks_and_conflicts_change_nothing(hub, members[0], repository, &adopt);
+    let adopt = adopt_line(members);
+    plan_and_risks_change_nothing(hub, members[0], repository, &adopt);
     interrupted_run_is_finished_by_the_next(hub, &format!("{adopt} --yes"));
     hub.line("wait --for=condition=Ready kustomizations,helmreleases --all -A --timeout=60s").ok();
     assert_eq!(workloads(members), before);
@@ -57,7 +41,7 @@ fn clusters_of_flux_are_adopted_without_restarts() {
 }
 
 /// The uids and specs of all workloads, and the uids of their pods.
-fn workloads(members: [&Kubectl; 2]) -> String {
+pub fn workloads(members: [&Kubectl; 2]) -> String {
     let list = |member: &Kubectl, kinds: &str, field: &str| {
         let format = format!(
             "-o=jsonpath={{range .items[*]}}{{.kind}}/{{.metadata.uid}}{{{field}}} {{end}}"
@@ -75,12 +59,7 @@ fn workloads(members: [&Kubectl; 2]) -> String {
     members.into_iter().map(both).collect()
 }
 
-fn plan_risks_and_conflicts_change_nothing(
-    hub: &Kubectl,
-    member: &Kubectl,
-    git: &Path,
-    adopt: &str,
-) {
+fn plan_and_risks_change_nothing(hub: &Kubectl, member: &Kubectl, git: &Path, adopt: &str) {
     let state = || {
         hub.line("get clusters,ns,cpp -o name").ok()
             + &member.line("get ns,cm,secret,kustomizations,helmreleases -A -o yaml").ok()
@@ -94,17 +73,10 @@ fn plan_risks_and_conflicts_change_nothing(
     refused.fails("nothing was changed");
     commit(git, "apps/base/web.yaml", "nginx:1.30", "nginx:1.29");
     assert_eq!(state(), before);
-    let set_interval = |it| {
-        let patch = format!(r#"--type=merge -p {{"spec":{{"interval":"{it}"}}}}"#);
-        member.line(&format!("patch helmrelease cache -n cert-manager {patch}")).ok()
-    };
-    set_interval("5m");
-    hub.kogge(&format!("{adopt} --yes --force")).fails("and staging in spec.interval");
-    set_interval("10m");
 }
 
 /// A terminating namespace on the hub stops the first run after the handover.
-fn interrupted_run_is_finished_by_the_next(hub: &Kubectl, adopt: &str) {
+pub fn interrupted_run_is_finished_by_the_next(hub: &Kubectl, adopt: &str) {
     let metadata = "{name: flux-system, finalizers: [example.com/hold]}";
     hub.send("create", &format!("apiVersion: v1\nkind: Namespace\nmetadata: {metadata}"));
     hub.line("delete ns flux-system --wait=false").ok();
@@ -114,7 +86,7 @@ fn interrupted_run_is_finished_by_the_next(hub: &Kubectl, adopt: &str) {
     hub.kogge(adopt).ok();
 }
 
-fn flux_is_stopped(member: &Kubectl) {
+pub fn flux_is_stopped(member: &Kubectl) {
     let replicas = member.line("get deploy -n flux-system -o jsonpath={.items[*].spec.replicas}");
     assert_eq!(replicas.ok(), "0 0");
     let fields = "jsonpath={.items[*].spec.suspend}{.items[*].metadata.finalizers}";

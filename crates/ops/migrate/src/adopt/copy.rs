@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::kind::POLICY;
+use kogge_api::{flux::INSTANCES, kind::POLICY};
 use kogge_client::{
     Apply, Client, DeleteOptions, Error, Fault,
     command_error::{Context as _, Result, require},
@@ -64,6 +64,10 @@ impl Item {
         self.key.group == POLICY.group && POLICIES.contains(&self.key.kind.as_str())
     }
 
+    pub fn is_parent(&self) -> bool {
+        object::annotation(&self.object, INSTANCES) == Some("true")
+    }
+
     /// A template follows all policies that may select it. The other kinds of Karmada and Flux
     /// come last, so that a quota, an autoscaler or a HelmRelease finds its objects in place.
     fn stage(&self) -> (u8, u8) {
@@ -75,6 +79,8 @@ impl Item {
             "ClusterPropagationPolicy" => 2,
             "CustomResourceDefinition" | "Namespace" => 3,
             _ if self.is_policy() => 4,
+            // A parent would create its instances, and these would start at once.
+            _ if self.is_parent() => LAST_PHASE + 1,
             _ if group.ends_with(".karmada.io") || group.ends_with(".fluxcd.io") => LAST_PHASE,
             _ => 5,
         };

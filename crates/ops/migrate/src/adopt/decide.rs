@@ -55,6 +55,8 @@ pub enum Action {
     /// kogge becomes the owner of these fields, given as `FieldsV1`. With `None` it inherits
     /// the tool's fields, and its next apply removes those that its work lacks.
     Take(Option<Value>),
+    /// The hub's field manager replaces the tool's. An instance applies the object from now on.
+    Succeed,
     /// The object loses the tool's marks and keeps running without an owner.
     Release,
     /// kogge owns the object already.
@@ -123,7 +125,7 @@ fn release(tool: &Tool, live: &Value) -> Option<(Action, Option<String>)> {
     }
 }
 
-fn describe(paths: BTreeSet<String>) -> Option<String> {
+pub fn describe(paths: BTreeSet<String>) -> Option<String> {
     let restarts = paths.iter().any(|it| it.starts_with("spec.template"));
     let end = if restarts { "; its pods would restart" } else { "" };
     let paths = Vec::from_iter(paths).join(", ");

@@ -23,7 +23,9 @@ use super::{
 const ATTEMPTS: u32 = 10;
 
 pub async fn apply(tool: &Tool, cluster: &Client, steps: &[Step]) -> Result<()> {
-    let writes = steps.iter().filter(|it| matches!(it.action, Action::Take(_) | Action::Release));
+    let writes = steps
+        .iter()
+        .filter(|it| matches!(it.action, Action::Take(_) | Action::Succeed | Action::Release));
     let writes = writes.map(|step| async move {
         let written = write(tool, cluster, step).await;
         written.map_err(|error| {
@@ -46,6 +48,10 @@ async fn write(tool: &Tool, cluster: &Client, step: &Step) -> Result<(), Error> 
 
 /// Returns the merge patch for an action. It fails if the object has changed since it was read.
 pub fn patch(tool: &Tool, live: &Value, action: &Action) -> Value {
+    if *action == Action::Succeed {
+        let version = object::resource_version(live);
+        return json!({"metadata": {"resourceVersion": version, "managedFields": (tool.successors)(live)}});
+    }
     let mut metadata = json!({"resourceVersion": object::resource_version(live), "labels": {ADOPTED: tool.name.to_lowercase()}});
     for map in MAPS {
         let entries = live["metadata"][map].as_object().into_iter().flatten();

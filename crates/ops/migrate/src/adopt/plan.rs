@@ -63,13 +63,13 @@ impl Plan {
         sandbox: &Sandbox,
         sent: &BTreeMap<String, Objects>,
     ) -> Result<()> {
-        for Cluster { name, client, .. } in &self.clusters {
+        let clusters =
+            Vec::from_iter(self.clusters.iter().map(|it| (it.name.clone(), it.client.clone())));
+        for (name, client) in &clusters {
             let sent = sent.get(name).cloned().unwrap_or_default();
             let steps = observe::steps(self.tool, client, sandbox, name, &sent).await;
             let steps = steps.with_context(|| format!("could not check the objects on {name}"))?;
-            let risk = |it: &Step| Some(format!("{} on {name}: {}", it.key, it.risk.as_ref()?));
-            self.risks.extend(steps.iter().filter_map(risk));
-            self.steps.insert(name.clone(), steps);
+            self.add_steps(name, steps);
         }
         let unplaced = sandbox.unplaced.iter();
         self.risks.extend(unplaced.map(|(key, why)| format!("{key} cannot be placed: {why}")));
@@ -78,6 +78,12 @@ impl Plan {
             self.risks.extend(new.map(|it| format!("{} on {name}: kogge would create it", it.key)));
         }
         Ok(())
+    }
+
+    pub fn add_steps(&mut self, cluster: &str, steps: Vec<Step>) {
+        let risk = |it: &Step| Some(format!("{} on {cluster}: {}", it.key, it.risk.as_ref()?));
+        self.risks.extend(steps.iter().filter_map(risk));
+        self.steps.entry(cluster.to_owned()).or_default().extend(steps);
     }
 
     /// Loads the objects that the hub will have, and waits for their works.

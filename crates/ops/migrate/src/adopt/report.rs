@@ -63,7 +63,7 @@ fn objects(plan: &Plan) -> Vec<String> {
 
 fn verb(step: &Step) -> &'static str {
     match step.action {
-        Action::Take(_) => "take over",
+        Action::Take(_) | Action::Succeed => "take over",
         Action::Release => "release",
         Action::Keep => "keep",
         Action::Create => "create",

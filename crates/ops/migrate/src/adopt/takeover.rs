@@ -22,7 +22,8 @@ use super::{
 pub enum Source {
     /// With a client of Karmada's API server.
     Karmada(Client),
-    Flux,
+    /// With `has_instances`, equal clusters get instances too.
+    Flux { has_instances: bool },
 }
 
 pub struct Request {
@@ -87,7 +88,7 @@ impl Takeover {
     pub async fn lock_out(&self) -> Result<bool> {
         match self.request.source {
             Source::Karmada(_) => all(self.access.iter().map(Access::lock_karmada_out)).await?,
-            Source::Flux => all(self.printed.clusters.iter().map(flux::stop::apply)).await?,
+            Source::Flux { .. } => all(self.printed.clusters.iter().map(flux::stop::apply)).await?,
         };
         Ok(self.access.iter().all(|it| it.missing_role.is_none()))
     }

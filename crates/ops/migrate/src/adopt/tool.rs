@@ -17,6 +17,8 @@ pub struct Tool {
     pub is_record: fn(&str) -> bool,
     /// Whether the handover removes a label or an annotation.
     pub is_removed: fn(&str) -> bool,
+    /// The `managedFields` of an object that an instance takes over. Only Flux has instances.
+    pub successors: fn(&Value) -> Value,
     pub unplaced: fn(&Value) -> Unplaced,
 }
 

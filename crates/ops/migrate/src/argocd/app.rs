@@ -54,6 +54,10 @@ pub struct App {
     /// The labels and annotations of the destination's Namespace.
     pub namespace_metadata: Value,
     pub parts: Vec<Part>,
+    /// Whether its parts get an instance for each cluster, and make no templates.
+    pub has_instances: bool,
+    /// By cluster: the parts that replace `parts` there.
+    pub variants: BTreeMap<String, Vec<Part>>,
 }
 
 /// The settings that all sources of an Application share.
@@ -95,9 +99,14 @@ pub fn convert(
     let mut parts = parts(&mut spec, &context)?;
     // A source may replace the destination's namespace. The project gets roles in each of them.
     let used = parts.iter().map(|it| object::text(&it.spec, "/targetNamespace"));
+    let mut has_instances = false;
     for namespace in used.chain([context.namespace.as_str()]) {
         project::check(input, &application.object, cluster.as_ref(), namespace)?;
-        if !kogge_engine::bindings::may_be_template(&ObjectKey::new("", "Pod", namespace, &name)) {
+        if is_clusters_own(namespace) {
+            has_instances = true;
+        } else if !kogge_engine::bindings::may_be_template(&ObjectKey::new(
+            "", "Pod", namespace, &name,
+        )) {
             return Err(spec.about("destination", &format!("kogge places nothing in {namespace}")));
         }
     }
@@ -112,7 +121,15 @@ pub fn convert(
     let labels = application.object["metadata"]["labels"].clone();
     let mut notes = spec.finish();
     notes.extend(annotation_notes(&application.object));
-    Ok((App { name, project, labels, clusters, namespace_metadata, parts }, notes))
+    let variants = BTreeMap::new();
+    let app =
+        App { name, project, labels, clusters, namespace_metadata, parts, has_instances, variants };
+    Ok((app, notes))
+}
+
+/// Whether a namespace belongs to the components of each cluster.
+pub fn is_clusters_own(namespace: &str) -> bool {
+    namespace.starts_with("kube-")
 }
 
 /// Returns the server and the name of the destination. One of them may be empty.

@@ -11,6 +11,7 @@ use super::{
     output::Output,
     project,
     set::{self, Rollout},
+    variables,
 };
 
 const GENERAL: &str = "\
@@ -38,7 +39,7 @@ struct Group {
 pub fn convert(input: &Input) -> Converted {
     let mut converted = Converted::default();
     let mut groups = converted.groups(input);
-    suspend_collisions(&mut groups);
+    separate_collisions(&mut groups);
     let mut output = Output::new(input);
     let accounts = converted.accounts(input, &groups, &mut output);
     for Group { subject, apps, rollout } in groups {
@@ -60,6 +61,11 @@ impl Converted {
         for it in input.all("ApplicationSet") {
             let name = object::name(it);
             let subject = format!("ApplicationSet {name}");
+            if let Some(group) = self.with_variables(it, &subject, input) {
+                groups.push(group);
+                expanded.insert(name);
+                continue;
+            }
             match set::expand(it, input) {
                 Ok(set::Expanded { applications, strategy, notes }) => {
                     self.note(&subject, notes);
@@ -82,6 +88,33 @@ impl Converted {
             groups.push(Group { subject, apps, rollout: None });
         }
         groups
+    }
+
+    /// Returns `None` unless variables express all that differs between the clusters of a set.
+    fn with_variables(&mut self, set: &Value, subject: &str, input: &Input) -> Option<Group> {
+        let (name, mut apps) = (object::name(set), Vec::new());
+        let set::Expanded { applications, strategy, mut notes } =
+            set::expand(&variables::insert(set)?, input).ok()?;
+        for it in &applications {
+            let (app, more) = app::convert(it, input).ok()?;
+            apps.push(variables::restore(app, name)?);
+            notes.extend(more);
+        }
+        let is_covered = |it: &Application| {
+            app::convert(it, input).is_ok_and(|own| variables::covers(&apps, (it, &own.0), input))
+        };
+        if input.secrets("cluster").next().is_none() {
+            let note =
+                "its variables are always strings; add Argo CD's cluster Secrets to check them";
+            notes.insert(format!("spec.template: {note}"));
+        } else if !set::expand(set, input).ok()?.applications.iter().all(is_covered) {
+            return None;
+        }
+        let note = "its variables need the names, labels and annotations of Argo CD's clusters in the fleet";
+        notes.insert(format!("spec.template: {note}"));
+        let (rollout, more) = strategy.map(|it| it.rollout(name, &apps)).unzip();
+        self.note(subject, notes.into_iter().chain(more.into_iter().flatten()));
+        Some(Group { subject: subject.to_owned(), apps, rollout })
     }
 
     fn apps(&mut self, subject: &str, applications: &[Application], input: &Input) -> Vec<App> {
@@ -118,6 +151,10 @@ impl Converted {
             if let Some(project) = project::find(input, name) {
                 let rights = project::rights(project, &namespaces, &input.namespace);
                 self.note(&subject, rights.notes);
+                let apps = groups.iter().flat_map(|it| &it.apps);
+                for app in apps.filter(|it| it.has_instances && it.project == name) {
+                    output.place_roles(&rights.objects, app);
+                }
                 output.rules.extend(rights.objects);
                 accounts.extend(rights.account.map(|it| (name.to_owned(), it)));
             }
@@ -150,30 +187,63 @@ fn owner(application: &Value) -> &str {
     owners.find(|it| it["kind"] == "ApplicationSet").map_or("", |it| text(it, "/name"))
 }
 
-/// Combines Applications that differ only in their cluster. A single result gets the set's name.
+/// Combines Applications that differ only in their cluster, and then the variants of one Application
+/// for different clusters. A single result gets the set's name.
 fn merged(apps: Vec<App>, set: &str) -> Vec<App> {
-    let (count, mut merged) = (apps.len(), Vec::<App>::new());
-    for app in apps {
-        let is_equal = |it: &&mut App| it.parts == app.parts && it.project == app.project;
-        match (merged.iter_mut().find(is_equal), &app.clusters) {
-            (Some(App { clusters: Clusters::Named(all), labels, .. }), Clusters::Named(own)) => {
-                all.extend(own.iter().cloned());
-                if let Value::Object(labels) = labels {
-                    labels.retain(|name, value| app.labels[name] == *value);
-                }
-            }
-            _ => merged.push(app),
-        }
-    }
+    let count = apps.len();
+    let equal = combined(apps, |a, b| a.parts == b.parts);
+    let mut merged = combined(equal, is_variant);
     if let ([only], 2..) = (merged.as_mut_slice(), count) {
         set.clone_into(&mut only.name);
     }
     merged
 }
 
-/// The hub has one object of each name, so variants for different clusters would overwrite each
-/// other. Without a render, only equal releases and equal repositories point to such variants.
-fn suspend_collisions(groups: &mut [Group]) {
+fn combined(apps: Vec<App>, fits: impl Fn(&App, &App) -> bool) -> Vec<App> {
+    let mut merged = Vec::<App>::new();
+    for app in apps {
+        let first = merged.iter_mut().find(|it| it.project == app.project && fits(it, &app));
+        let Some(first) = first else {
+            merged.push(app);
+            continue;
+        };
+        let (Clusters::Named(all), Clusters::Named(own)) = (&mut first.clusters, &app.clusters)
+        else {
+            merged.push(app);
+            continue;
+        };
+        all.extend(own.iter().cloned());
+        if let Value::Object(labels) = &mut first.labels {
+            labels.retain(|name, value| app.labels[name] == *value);
+        }
+        if first.parts != app.parts {
+            first.has_instances = true;
+            first.variants.extend(own.iter().map(|it| (it.clone(), app.parts.clone())));
+        }
+    }
+    merged
+}
+
+/// Whether two Applications put the same kind of content into one namespace of different clusters.
+fn is_variant(a: &App, b: &App) -> bool {
+    let (Clusters::Named(first), Clusters::Named(second)) = (&a.clusters, &b.clusters) else {
+        return false;
+    };
+    let is_alike = |(a, b): (&Part, &Part)| {
+        let is_equal = |path: &str| a.spec.pointer(path) == b.spec.pointer(path);
+        (a.kind, &a.obstacles) == (b.kind, &b.obstacles)
+            && is_equal("/targetNamespace")
+            && is_equal("/chart/spec/chart")
+    };
+    first.is_disjoint(second)
+        && a.namespace_metadata == b.namespace_metadata
+        && a.parts.len() == b.parts.len()
+        && a.parts.iter().zip(&b.parts).all(is_alike)
+}
+
+/// The hub has one template of each name, so Applications for different clusters with the same
+/// objects need instances. Without a render, only equal releases and repositories point to those.
+fn separate_collisions(groups: &mut [Group]) {
     let identity = |part: &Part| {
         let name = part.spec.get("releaseName").unwrap_or(&part.source.spec["url"]);
         format!("{} {name}", part.spec["targetNamespace"])
@@ -185,12 +255,7 @@ fn suspend_collisions(groups: &mut [Group]) {
         }
     }
     for app in groups.iter_mut().flat_map(|it| &mut it.apps) {
-        for part in &mut app.parts {
-            if clusters[&identity(part)].iter().any(|it| *it != app.clusters) {
-                part.obstacles.insert(
-                    "an Application for other clusters may have the same objects in its namespace",
-                );
-            }
-        }
+        let collides = |part| clusters[&identity(part)].iter().any(|it| *it != app.clusters);
+        app.has_instances |= app.parts.iter().any(collides);
     }
 }

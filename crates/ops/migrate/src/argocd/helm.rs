@@ -9,10 +9,10 @@ use super::{
     input::normalized,
     manifests::check_manifests,
     source::{Origin, joined},
-    values,
+    values, variables,
 };
 
-const MISSING_VALUES: &str = "some of its values are missing";
+pub const MISSING_VALUES: &str = "some of its values are missing";
 
 pub fn convert(
     source: &mut Fields,
@@ -22,7 +22,7 @@ pub fn convert(
     let mut part = chart(source, origin, app);
     let mut name = source.text("helm.releaseName");
     if name.is_empty() {
-        if app.is_for_any_cluster {
+        if app.is_for_any_cluster && !variables::is_in(&app.name) {
             source.note("helm.releaseName", &format!("is {} on all clusters", app.name));
         }
         name.clone_from(&app.name);

@@ -3,7 +3,8 @@
 //! Reading order: `input` reads Argo CD's objects. All other modules are pure. `convert` is the
 //! overview. `set` expands an ApplicationSet to Applications, and `app` converts one of them with
 //! `source`, `sync`, `manifests` and `helm`. `project` converts an AppProject, and `output`
-//! names the objects. `fields` finds the fields that no rule has converted.
+//! names the objects. `variables` keeps the parameters of a cluster. `fields` finds the fields that no
+//! rule has converted.
 
 mod app;
 mod convert;
@@ -19,6 +20,7 @@ mod sync;
 #[cfg(test)]
 mod tests;
 mod values;
+mod variables;
 
 pub use self::{
     convert::{Converted, convert},

@@ -1,6 +1,6 @@
 //! Names the converted objects, and adds their Namespaces and policies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
     kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION},
@@ -10,14 +10,17 @@ use kogge_model::object::text;
 use serde_json::{Value, json};
 
 use super::{
-    app::{App, Clusters, Part, sanitized},
-    fields::{merge, put},
+    app::{App, Clusters, Part, is_clusters_own, sanitized},
+    fields::{is_set, merge, put},
     input::Input,
     source::Source,
 };
+use crate::parent::{self, Specs};
 
 /// Helm's limit for the name of a release. It also fits into a label.
 const LONGEST_NAME: usize = 53;
+/// A Namespace or a role may reach a cluster after the first attempt of an instance.
+const RETRY_INTERVAL: &str = "30s";
 
 pub struct Output<'a> {
     input: &'a Input,
@@ -30,39 +33,117 @@ pub struct Output<'a> {
     /// Roles, policies and rollouts. They precede the objects that they apply to.
     pub rules: Vec<Value>,
     objects: Vec<Value>,
+    /// The selector of each object that instances need on their clusters, with these clusters.
+    needed: Vec<(Value, Clusters)>,
 }
 
 impl<'a> Output<'a> {
     pub fn new(input: &'a Input) -> Self {
         let namespaces = [(input.namespace.clone(), json!({}))].into();
-        let (sources, names, rules, objects) = Default::default();
-        Self { input, namespaces, sources, names, rules, objects }
+        let (sources, names, rules, objects, needed) = Default::default();
+        Self { input, namespaces, sources, names, rules, objects, needed }
     }
 
-    /// Adds the objects of an Application. Returns the selectors of the objects that these create.
+    /// Adds the objects of an Application. Returns the selectors of its parents, or else of the
+    /// templates that its objects create.
     pub fn add(&mut self, app: &App, account: Option<&str>) -> Vec<Value> {
         let mut selectors = Vec::new();
-        for part in &app.parts {
+        for (at, part) in app.parts.iter().enumerate() {
             let name = self.unique(part.kind, &app.name);
-            let mut spec = self.with_source(part);
-            put(&mut spec, "serviceAccountName", account);
-            put(&mut spec, "suspend", !part.obstacles.is_empty());
-            if let Some(namespace) = spec["targetNamespace"].as_str() {
-                let metadata = self.namespaces.entry(namespace.to_owned()).or_default();
-                merge(metadata, app.namespace_metadata.clone());
-            }
-            selectors.push(owner_selector(part.kind, &self.input.namespace, &name));
+            let spec = self.spec(app, part, account);
             let mut object = self.object(part.kind, &name, &spec);
             put(&mut object, "metadata.labels", app.labels.clone());
+            self.add_namespace(app, &spec);
+            if app.has_instances {
+                parent::mark(&mut object);
+                selectors.push(parent::selector(&object));
+                self.add_variants(&mut object, (app, at), account);
+            } else {
+                selectors.push(owner_selector(part.kind, &self.input.namespace, &name));
+            }
             self.objects.push(object);
         }
-        let name = format!("argocd-{}", self.unique("policy", &app.name));
-        let mut policy = policy(&name, &selectors, &affinity(&app.clusters));
+        self.add_policy(&app.name, &selectors, &app.clusters);
+        selectors
+    }
+
+    /// An instance acts as the ServiceAccount of its project on each cluster.
+    pub fn place_roles(&mut self, rights: &[Value], app: &App) {
+        let is_used = |rule: &&Value| {
+            let namespace = &rule["metadata"]["namespace"];
+            namespace.is_null()
+                || app.parts.iter().any(|it| it.spec["targetNamespace"] == *namespace)
+        };
+        for it in rights.iter().filter(|it| it["kind"] != "ServiceAccount").filter(is_used) {
+            self.need(parent::selector(it), &app.clusters);
+        }
+    }
+
+    fn add_policy(&mut self, name: &str, selectors: &[Value], clusters: &Clusters) {
+        let name = format!("argocd-{}", self.unique("policy", name));
+        let mut policy = policy(&name, selectors, &affinity(clusters));
         if self.input.overwrites {
             policy["spec"]["conflictResolution"] = "Overwrite".into();
         }
         self.rules.push(policy);
-        selectors
+    }
+
+    fn spec(&mut self, app: &App, part: &Part, account: Option<&str>) -> Value {
+        let mut spec = self.with_source(part);
+        put(&mut spec, "serviceAccountName", account);
+        put(&mut spec, "suspend", !part.obstacles.is_empty());
+        if app.has_instances && part.kind == HELM_RELEASE.name {
+            put(&mut spec, "install.createNamespace", account.is_none());
+        } else if app.has_instances && spec["retryInterval"].is_null() {
+            spec["retryInterval"] = RETRY_INTERVAL.into();
+        }
+        spec
+    }
+
+    fn add_variants(
+        &mut self,
+        object: &mut Value,
+        (app, at): (&App, usize),
+        account: Option<&str>,
+    ) {
+        let name = format!("argocd-{}", self.unique("override", text(object, "/metadata/name")));
+        let Clusters::Named(names) = &app.clusters else {
+            return self.rules.extend(parent::move_release_name(object, &name));
+        };
+        let mut specs = Specs::new();
+        for name in names {
+            let part = &app.variants.get(name).unwrap_or(&app.parts)[at];
+            specs.insert(name.clone(), self.spec(app, part, account));
+        }
+        self.rules.extend(parent::set_spec(object, &name, &specs));
+    }
+
+    fn add_namespace(&mut self, app: &App, spec: &Value) {
+        let Some(name) = spec["targetNamespace"].as_str().filter(|it| !is_clusters_own(it)) else {
+            return;
+        };
+        merge(self.namespaces.entry(name.to_owned()).or_default(), app.namespace_metadata.clone());
+        let is_created =
+            spec["install"]["createNamespace"] == true && !is_set(&app.namespace_metadata);
+        if app.has_instances && !is_created {
+            self.need(
+                json!({"apiVersion": "v1", "kind": "Namespace", "name": name}),
+                &app.clusters,
+            );
+        }
+    }
+
+    /// For a label selector the object goes to all clusters. Otherwise a changed label would remove
+    /// it while the instance still runs.
+    fn need(&mut self, selector: Value, clusters: &Clusters) {
+        let at = self.needed.iter().position(|it| it.0 == selector).unwrap_or_else(|| {
+            self.needed.push((selector, Clusters::Named(BTreeSet::new())));
+            self.needed.len() - 1
+        });
+        match (&mut self.needed[at].1, clusters) {
+            (Clusters::Named(all), Clusters::Named(more)) => all.extend(more.iter().cloned()),
+            (all, _) => *all = Clusters::Selected(Value::Null),
+        }
     }
 
     fn with_source(&mut self, Part { kind, spec, source, .. }: &Part) -> Value {
@@ -107,7 +188,13 @@ impl<'a> Output<'a> {
     }
 
     /// Returns all objects in an order in which they can be applied.
-    pub fn finish(self) -> Vec<Value> {
+    pub fn finish(mut self) -> Vec<Value> {
+        let mut needed = std::mem::take(&mut self.needed);
+        while let Some((_, clusters)) = needed.first().cloned() {
+            let selectors: Vec<Value> =
+                needed.extract_if(.., |it| it.1 == clusters).map(|it| it.0).collect();
+            self.add_policy("prerequisites", &selectors, &clusters);
+        }
         let namespaces = self.namespaces.into_iter().map(|(name, mut metadata)| {
             metadata["name"] = name.into();
             json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})

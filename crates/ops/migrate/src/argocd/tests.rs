@@ -27,7 +27,13 @@ fn converted(manifests: &str, files: &[(&str, &str)]) -> String {
     });
     let mut text = String::new();
     for it in result.objects.iter().filter(|it| it["kind"] != "Namespace") {
-        let parts = ["/spec/placement/clusterAffinity", "/spec/stages", "/spec", "/rules"];
+        let parts = [
+            "/spec/placement/clusterAffinity",
+            "/spec/stages",
+            "/spec/overrideRules",
+            "/spec",
+            "/rules",
+        ];
         let content = parts.iter().find_map(|at| it.pointer(at)).map(ToString::to_string);
         let content = content.unwrap_or_default().replace('"', "");
         let line = format!("{} {} {content}", object::text(it, "/kind"), object::name(it));
@@ -158,7 +164,7 @@ spec:
 }
 
 #[test]
-fn equal_applications_merge_and_variants_of_one_namespace_are_suspended() {
+fn equal_applications_merge_and_variants_of_one_namespace_become_instances() {
     let set = "
 kind: ApplicationSet
 metadata: {name: web}
@@ -179,16 +185,46 @@ spec:
     let clusters =
         "[{cluster: eu, env: prod}, {cluster: asia, env: prod}, {cluster: us, env: prod}]";
     assert_snapshot!(converted(set, &[("clusters/all/config.json", clusters)]), @"
-    ClusterPropagationPolicy argocd-web-eu {clusterNames:[asia,eu]}
-    ClusterPropagationPolicy argocd-web-us {clusterNames:[us]}
+    ClusterOverridePolicy argocd-web [{overriders:{plaintext:[{operator:add,path:/spec/path,value:./web/test}]},targetCluster:{clusterNames:[us]}}]
+    ClusterPropagationPolicy argocd-web {clusterNames:[asia,eu,us]}
+    ClusterPropagationPolicy argocd-prerequisites {clusterNames:[asia,eu,us]}
     GitRepository shop {interval:3m,ref:{branch:main},url:https://git.example.com/shop.git}
-    Kustomization web-eu {deletionPolicy:Delete,interval:3m,path:./web/prod,prune:false,sourceRef:{kind:GitRepository,name:shop},suspend:true,targetNamespace:web}
-    Kustomization web-us {deletionPolicy:Delete,interval:3m,path:./web/test,prune:false,sourceRef:{kind:GitRepository,name:shop},suspend:true,targetNamespace:web}
+    Kustomization web {deletionPolicy:Delete,interval:3m,path:./web/prod,prune:false,retryInterval:30s,sourceRef:{kind:GitRepository,name:shop},targetNamespace:web}
     ApplicationSet web:
       spec.generators[0].merge.generators[0].git: is expanded once, from the checkout; import it again for new paths
-      web-eu is suspended: an Application for other clusters may have the same objects in its namespace
-      web-us is suspended: an Application for other clusters may have the same objects in its namespace
     ");
+}
+
+#[test]
+fn parameters_of_a_cluster_become_variables_unless_their_values_would_change() {
+    let set = "
+kind: ApplicationSet
+metadata: {name: dns}
+spec:
+  generators: [{clusters: {selector: {matchLabels: {tier: gold}}}}]
+  template:
+    metadata: {name: '{{name}}-dns'}
+    spec:
+      source: {repoURL: REPO, chart: dns, helm: {values: 'size: {{metadata.labels.size}}'}}
+      destination: {server: '{{server}}', namespace: kube-system}
+      syncPolicy: {automated: {prune: true, selfHeal: true}}
+";
+    let secret = |name: &str, size: &str| {
+        format!(
+            "---\napiVersion: v1\nkind: Secret\nstringData: {{name: {name}, server: {name}}}\nmetadata: \
+             {{name: {name}, labels: {{argocd.argoproj.io/secret-type: cluster, tier: gold, size: '{size}'}}}}\n"
+        )
+    };
+    let with_size =
+        |size| converted(&[set, &secret("eu", "small"), &secret("us", size)].concat(), &[]);
+    for text in [converted(set, &[]), with_size("large")] {
+        assert!(text.contains("argocd-dns {labelSelector:{matchLabels:{tier:gold}}}"), "{text}");
+        assert!(text.contains("releaseName,value:${MEMBER-CLUSTER-NAME}-dns}"), "{text}");
+        assert!(text.contains("values:{size:${MEMBER-CLUSTER-LABEL-KEY-size}}"), "{text}");
+    }
+    let text = with_size("3");
+    assert!(text.contains("path:/spec/values/size,value:3}"), "{text}");
+    assert!(text.contains("argocd-dns {clusterNames:[eu,us]}"), "{text}");
 }
 
 #[test]
@@ -290,7 +326,7 @@ spec:
 ---
 kind: Application
 metadata: {name: metrics}
-spec: {source: {repoURL: REPO, path: web}, destination: {name: eu, namespace: kube-system}}
+spec: {source: {repoURL: REPO, path: web}, destination: {name: eu, namespace: kogge-system}}
 ---
 kind: Application
 metadata: {name: web}
@@ -306,7 +342,7 @@ spec:
     Application elsewhere:
       left out: spec.project: shop does not allow the destination
     Application metrics:
-      left out: spec.destination: kogge places nothing in kube-system
+      left out: spec.destination: kogge places nothing in kogge-system
     Application web:
       spec.source.targetRevision: becomes a branch; a commit needs all 40 digits
       web is suspended: Argo CD syncs it only by hand

@@ -19,6 +19,8 @@ use crate::adopt::{copy::Item, requests::MANAGER, tool::without};
 /// The number of differing fields that a conflict names.
 const NAMED_FIELDS: usize = 3;
 
+pub const STRICT: &str = "kogge.dev/strict-substitute";
+
 #[derive(Default)]
 pub struct Combined {
     /// Each item with the first cluster that has it.
@@ -26,7 +28,7 @@ pub struct Combined {
     pub start: Start,
     pub notes: BTreeSet<String>,
     pub risks: BTreeSet<String>,
-    /// Objects of one name that differ between clusters. The hub can store only one of them.
+    /// The obstacles that `--force` cannot remove, such as templates of one name that differ.
     pub conflicts: BTreeSet<String>,
     placements: Placements,
 }
@@ -44,7 +46,7 @@ impl Combined {
             combined.add_flux(&edits);
             rights::add(&mut combined, &edits);
         }
-        combined.add_namespaces();
+        combined.add_namespaces(&json!({}));
         combined.notes.extend(combined.placements.notes());
         for policy in combined.placements.policies() {
             combined.add_new(&policy);
@@ -66,7 +68,7 @@ impl Combined {
     }
 
     /// Describes how an item differs from that of an earlier cluster, without values.
-    fn difference(&self, cluster: &str, item: &Item) -> Option<String> {
+    pub fn difference(&self, cluster: &str, item: &Item) -> Option<String> {
         let (first, known) = self.items.get(&item.key).filter(|it| it.0 != cluster)?;
         let content = |item: &Item| {
             let is_configuration = marks::is_fluxs_group(&item.key.group);
@@ -157,18 +159,18 @@ impl Combined {
     }
 
     /// The hub needs the Namespace of each object, also if Flux does not own it.
-    fn add_namespaces(&mut self) {
+    pub fn add_namespaces(&mut self, annotations: &Value) {
         let names: BTreeSet<String> = self.items.keys().map(|it| it.namespace.clone()).collect();
         for name in names.iter().filter(|it| !it.is_empty()) {
             self.add_new(
-                &json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}),
+                &json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "annotations": annotations}}),
             );
         }
     }
 }
 
 /// Until version 2.8, Flux replaces a variable without a value with nothing.
-fn keep_substitution(kustomization: &mut Value, found: &Installation) {
+pub fn keep_substitution(kustomization: &mut Value, found: &Installation) {
     let version =
         found.controllers.iter().find_map(|it| object::label(it, "app.kubernetes.io/version"));
     let minor = version.and_then(|it| it.split('.').nth(1)?.parse::<u32>().ok());
@@ -176,12 +178,12 @@ fn keep_substitution(kustomization: &mut Value, found: &Installation) {
     let has_gate = |value| gates.contains(&format!("StrictPostBuildSubstitutions={value}"));
     let is_strict = has_gate(true) || minor.is_some_and(|it| it > 8) && !has_gate(false);
     if kustomization["spec"]["postBuild"].is_object() && !is_strict {
-        kustomization["metadata"]["annotations"]["kogge.dev/strict-substitute"] = "false".into();
+        kustomization["metadata"]["annotations"][STRICT] = "false".into();
     }
 }
 
 /// Gives the fields from Git to the hub's manager. Fields that people have set stay theirs.
-fn with_successors(mut object: Value) -> Value {
+pub fn with_successors(mut object: Value) -> Value {
     if let Some(Value::Array(entries)) = object["metadata"].get_mut("managedFields") {
         let is_stop = |it: &Value| it["manager"] == MANAGER;
         entries.retain(|it| it["fieldsV1"]["f:spec"].is_object() && !is_stop(it));

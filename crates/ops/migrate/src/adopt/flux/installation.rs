@@ -83,7 +83,7 @@ impl Installation {
     }
 
     /// The labels are not enough, since controllers copy them to their own objects.
-    fn owns(&self, owner: &ObjectKey, live: &Value) -> bool {
+    pub fn owns(&self, owner: &ObjectKey, live: &Value) -> bool {
         let Some(owner) = self.flux.get(owner) else { return false };
         if owner["kind"] == RELEASE {
             let is_hook = object::annotation(live, HELM_HOOK).is_some();
@@ -137,6 +137,15 @@ pub async fn list(
 ) -> Result<Vec<Value>, Error> {
     let lists = all(kinds.iter().map(|it| cluster.list(it, "", selector))).await?;
     Ok(lists.into_iter().flatten().collect())
+}
+
+/// Lists the objects of other kinds than Flux's that the Kustomizations of a hub have applied.
+pub async fn applied_by_kustomizations(hub: &Client) -> Result<Vec<Value>, Error> {
+    let mut kinds = stored_kinds(hub).await?;
+    kinds.retain(|it| !marks::is_fluxs_group(&it.group));
+    let mut labelled = list(hub, &kinds, owner_labels(KUSTOMIZATION)[1]).await?;
+    labelled.retain(|it| !object::is_deleting(it) && !manifest::entries(it).is_empty());
+    all(labelled.into_iter().map(|it| in_applied_version(hub, it))).await
 }
 
 pub async fn controllers(cluster: &Client) -> Result<Vec<Value>, Error> {

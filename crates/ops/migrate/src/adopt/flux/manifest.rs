@@ -7,7 +7,7 @@ use kogge_agent::FIELD_MANAGER;
 use kogge_model::object;
 use serde_json::{Map, Value};
 
-use super::marks;
+use super::marks::{self, unite};
 use crate::adopt::tool::{is_kogges, without};
 
 /// Returns Flux's entries of `managedFields`. After a handover kogge's entry has their fields. That
@@ -48,15 +48,6 @@ pub fn of(live: &Value) -> Value {
     let is_handed_over = entries(live).iter().any(|it| it["manager"] == FIELD_MANAGER);
     let drops_own = is_handed_over || live["kind"] == "Namespace";
     without(manifest, |it| drops_own && is_kogges(it))
-}
-
-fn unite(all: &mut Value, more: &Value) {
-    if !all.is_object() {
-        *all = Map::new().into();
-    }
-    for (name, inner) in more.as_object().into_iter().flatten() {
-        unite(&mut all[name], inner);
-    }
 }
 
 /// Returns the parts of a value that a `FieldsV1` set lists. A leaf of the set stands for all.

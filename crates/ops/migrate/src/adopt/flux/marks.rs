@@ -2,7 +2,7 @@
 
 use kogge_api::{kind::ARTIFACT_GENERATOR, placing::owner_labels};
 use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::adopt::tool::{ADOPTED, Tool, Unplaced};
 
@@ -37,6 +37,7 @@ pub static FLUX: Tool = Tool {
     is_record: is_owner_label,
     // The hub's Kustomizations and HelmReleases set the same labels.
     is_removed: |_| false,
+    successors,
     unplaced: |_| Unplaced::Needed,
 };
 
@@ -50,10 +51,37 @@ fn owns(live: &Value) -> bool {
 pub fn successor(entry: &Value) -> Option<&'static str> {
     match object::text(entry, "/manager") {
         _ if entry["subresource"].is_string() => None,
-        "kustomize-controller" => Some(manager(KUSTOMIZATION)),
+        "kustomize-controller" | "kogge-kustomization" => Some(manager(KUSTOMIZATION)),
         // Flux may have taken over a release of the helm program.
         "helm-controller" | "helm" => Some(manager(RELEASE)),
         _ => None,
+    }
+}
+
+/// After the way back, an object has Flux's manager and the hub's. Their entries become one.
+fn successors(live: &Value) -> Value {
+    let mut all: Vec<Value> = Vec::new();
+    for entry in object::items(live, "/metadata/managedFields") {
+        let mut entry = entry.clone();
+        if let Some(manager) = successor(&entry) {
+            entry["manager"] = manager.into();
+        }
+        let id = ["manager", "operation", "apiVersion", "subresource"];
+        match all.iter_mut().find(|it| id.iter().all(|name| it[name] == entry[name])) {
+            Some(known) => unite(&mut known["fieldsV1"], &entry["fieldsV1"]),
+            None => all.push(entry),
+        }
+    }
+    all.into()
+}
+
+/// Adds the fields of one `FieldsV1` set to another.
+pub fn unite(all: &mut Value, more: &Value) {
+    if !all.is_object() {
+        *all = Map::new().into();
+    }
+    for (name, inner) in more.as_object().into_iter().flatten() {
+        unite(&mut all[name], inner);
     }
 }
 

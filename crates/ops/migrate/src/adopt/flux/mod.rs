@@ -5,11 +5,13 @@
 //!
 //! Reading order: `installation` reads one cluster, and `marks` and `manifest` one object.
 //! `combined` merges the clusters, with `edits`, `policies`, `rights` and `risks`. `stop` ends
-//! Flux's work on a cluster, and `start` begins that of a hub.
+//! Flux's work on a cluster, and `start` begins that of a hub. Clusters that differ get
+//! `instances` in place of templates, and their plan is a `trial` for each cluster.
 
 mod combined;
 mod edits;
 mod installation;
+mod instances;
 mod manifest;
 mod marks;
 pub mod plan;
@@ -20,3 +22,4 @@ pub mod start;
 pub mod stop;
 #[cfg(test)]
 mod tests;
+mod trial;

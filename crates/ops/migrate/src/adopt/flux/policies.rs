@@ -72,7 +72,8 @@ impl Placements {
         let shared = self.parents.iter().filter(|it| it.1.len() > 1).map(|(key, owners)| {
             let names: Vec<&str> = owners.iter().map(|it| it.name.as_str()).collect();
             format!(
-                "{key} belongs to {}; a change by one reaches all its clusters",
+                "{key} belongs to {}; a change by one reaches all its clusters, unless you add \
+                 --instances",
                 names.join(" and ")
             )
         });

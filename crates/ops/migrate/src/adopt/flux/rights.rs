@@ -1,11 +1,52 @@
 //! Gives Kustomizations and HelmReleases the rights on the hub that they have in Flux. Pure.
 
+use std::collections::BTreeMap;
+
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use serde_json::{Value, json};
 
-use super::{combined::Combined, edits::Edits, marks, risks::chart_source};
+use super::{
+    combined::Combined, edits::Edits, installation::Installation, instances::writer, marks,
+    risks::chart_source,
+};
 
 pub fn add(combined: &mut Combined, edits: &Edits<'_>) {
+    for (_, account) in add_known(combined, edits) {
+        if account.name != "default" && !edits.found.manifests.contains_key(&account) {
+            combined.risks.insert(format!(
+                "{account} is not from Flux; create it and its role bindings on the hub"
+            ));
+        }
+    }
+}
+
+/// An instance has the rights of its ServiceAccount on the cluster. It needs rights on the hub only
+/// for instances in other namespaces.
+pub fn add_for_instances(combined: &mut Combined, edits: &Edits<'_>) {
+    let accounts = add_known(combined, edits);
+    for (key, _) in edits.kept() {
+        let account = writer(edits.found, key).and_then(|it| accounts.get(&it));
+        if let Some(account) = account.filter(|it| it.namespace != key.namespace) {
+            combined.risks.insert(format!(
+                "{account} applies {key}; give it the rights to create and patch that on the hub"
+            ));
+        }
+    }
+}
+
+/// The objects that let each Kustomization run in a sandbox. Its real rights are on its cluster.
+pub fn for_trial(found: &Installation) -> Vec<Value> {
+    let owners = found.flux.iter().filter(|it| marks::is_owner(it.0));
+    let accounts = owners.flat_map(|(key, it)| {
+        let named = it["spec"]["serviceAccountName"].as_str().filter(|it| !it.is_empty());
+        administrator(&key.namespace, named.unwrap_or("default"))
+    });
+    accounts.collect()
+}
+
+/// Adds the rights that Flux's own controllers have. Returns the ServiceAccount of each other owner.
+fn add_known(combined: &mut Combined, edits: &Edits<'_>) -> BTreeMap<ObjectKey, ObjectKey> {
+    let mut others = BTreeMap::new();
     for (key, it) in edits.kept().filter(|it| marks::is_owner(it.0)) {
         let namespace = key.namespace.as_str();
         let named = it["spec"]["serviceAccountName"].as_str().filter(|it| !it.is_empty());
@@ -33,12 +74,11 @@ pub fn add(combined: &mut Combined, edits: &Edits<'_>) {
                 combined.add_new(&it);
             }
             combined.notes.insert(format!("{account} becomes cluster-admin of the hub"));
-        } else if name != "default" && !edits.found.manifests.contains_key(&account) {
-            combined.risks.insert(format!(
-                "{account} is not from Flux; create it and its role bindings on the hub"
-            ));
+        } else {
+            others.insert(key.clone(), account);
         }
     }
+    others
 }
 
 /// Flux gave such a namespace one cluster. The hub gives it the whole fleet.

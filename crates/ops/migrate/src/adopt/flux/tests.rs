@@ -1,9 +1,10 @@
 use std::collections::BTreeMap;
 
 use kogge_model::ObjectKey;
+use kogge_sync::inventory::Id;
 use serde_json::{Value, json};
 
-use super::{combined::Combined, installation::Installation, manifest, marks};
+use super::{combined::Combined, installation::Installation, instances, manifest, marks};
 
 fn labels(owner: &str) -> Value {
     json!({"kustomize.toolkit.fluxcd.io/name": owner,
@@ -113,6 +114,43 @@ fn objects_that_differ_between_clusters_are_conflicts() {
     let conflicts = combine([cluster("eu", "red"), cluster("us", "blue")]).conflicts;
     let want = "configmap/a -n shop differs between eu and us in data.color";
     assert_eq!(Vec::from_iter(conflicts), [want]);
+}
+
+/// A cluster after `flux bootstrap`, with a branch and one further Kustomization.
+fn bootstrapped(name: &str, branch: &str, more: &Value) -> (String, Installation) {
+    let spec = json!({"path": name, "sourceRef": {"kind": "GitRepository", "name": "root"}});
+    let source = json!({"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository",
+        "metadata": {"namespace": "flux-system", "name": "root", "labels": labels("root")},
+        "spec": {"ref": {"branch": branch}}});
+    let mut flux = vec![kustomization("root", &spec), kustomization("apps", more), source];
+    let entries = flux.iter().map(|it| json!({"id": Id::of(it).to_string(), "v": "v1"})).collect();
+    flux[0]["status"]["inventory"]["entries"] = entries;
+    (name.to_owned(), Installation::of(flux, &[]))
+}
+
+#[test]
+fn source_of_a_root_is_shared_only_if_it_is_equal() {
+    for (branch, source) in [("main", "root"), ("next", "root.us")] {
+        let clusters =
+            [("eu", "main"), ("us", branch)].map(|it| bootstrapped(it.0, it.1, &json!({})));
+        let combined = instances::combine(&clusters.into());
+        let key = |kind, name| marks::key(kind, "flux-system", name).unwrap();
+        let root = key("Kustomization", "root.us");
+        assert_eq!(combined.items[&root].1.object["spec"]["sourceRef"]["name"], source);
+        assert_eq!(
+            combined.items[&key("GitRepository", source)].1.object["spec"]["ref"]["branch"],
+            branch
+        );
+        let child = "flux-system_apps.us_kustomize.toolkit.fluxcd.io_Kustomization";
+        assert_eq!(combined.start.inventories[&root], [json!({"id": child, "v": "v1"})]);
+    }
+}
+
+#[test]
+fn kustomization_for_a_remote_cluster_gets_no_instance() {
+    let remote = json!({"kubeConfig": {"secretRef": {"name": "spoke"}}});
+    let conflicts = instances::combine(&[bootstrapped("eu", "main", &remote)].into()).conflicts;
+    assert!(conflicts.first().is_some_and(|it| it.contains("spec.kubeConfig")), "{conflicts:?}");
 }
 
 #[test]

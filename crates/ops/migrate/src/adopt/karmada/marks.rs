@@ -19,6 +19,7 @@ pub static KARMADA: Tool = Tool {
     is_manager: |it| it["fieldsV1"]["f:metadata"]["f:labels"][format!("f:{MANAGED}")].is_object(),
     is_record: is_karmadas,
     is_removed: is_karmadas,
+    successors: |it| it["metadata"]["managedFields"].clone(),
     unplaced,
 };
 

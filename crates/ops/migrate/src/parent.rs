@@ -1,0 +1,160 @@
+//! Writes a Kustomization or a HelmRelease that has an instance for each cluster. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_api::{flux::INSTANCES, kind::CLUSTER_POLICY};
+use kogge_model::object;
+use serde_json::{Value, json};
+
+pub const NAME_VARIABLE: &str = "${MEMBER-CLUSTER-NAME}";
+
+/// The fields whose schema allows a variable.
+const FREE_TEXTS: [&str; 3] = ["path", "postBuild", "values"];
+
+/// The spec of each instance, by its cluster.
+pub type Specs = BTreeMap<String, Value>;
+
+/// Makes an object a parent. It then never runs for the fleet, also before its policy arrives.
+pub fn mark(parent: &mut Value) {
+    parent["metadata"]["annotations"][INSTANCES] = "true".into();
+}
+
+/// Selects one object by its kind and its name.
+pub fn selector(object: &Value) -> Value {
+    let mut selector = json!({"apiVersion": object["apiVersion"], "kind": object["kind"],
+        "name": object::name(object)});
+    if !object::namespace(object).is_empty() {
+        selector["namespace"] = object::namespace(object).into();
+    }
+    selector
+}
+
+/// Gives a parent the spec of the first cluster. A text that differs only in the cluster's name
+/// gets a variable. Returns the override policy `name` for all other differences.
+pub fn set_spec(parent: &mut Value, name: &str, specs: &Specs) -> Option<Value> {
+    let mut specs = specs.clone();
+    let mut paths = Vec::new();
+    for field in FREE_TEXTS {
+        text_paths(&specs.values().next()?[field], &child("", field), &mut paths);
+    }
+    for path in paths {
+        insert_name(&mut specs, &path);
+    }
+    let base = specs.values().next()?;
+    parent["spec"] = base.clone();
+    let mut groups: Vec<(Vec<Value>, Vec<&String>)> = Vec::new();
+    for (cluster, spec) in specs.iter().filter(|it| it.1 != base) {
+        let changes = changes("/spec", base, spec);
+        match groups.iter_mut().find(|it| it.0 == changes) {
+            Some(group) => group.1.push(cluster),
+            None => groups.push((changes, vec![cluster])),
+        }
+    }
+    let rule = |(changes, clusters): (Vec<Value>, Vec<&String>)| {
+        let target = json!({"clusterNames": clusters});
+        json!({"targetCluster": target, "overriders": {"plaintext": changes}})
+    };
+    let rules: Vec<Value> = groups.into_iter().map(rule).collect();
+    (!rules.is_empty()).then(|| override_policy(parent, name, &rules))
+}
+
+/// The schema allows no variable in `spec.releaseName`. Moves one to the override policy `name`.
+pub fn move_release_name(parent: &mut Value, name: &str) -> Option<Value> {
+    let own = parent["spec"]["releaseName"].as_str().filter(|it| it.contains('$'))?.to_owned();
+    parent["spec"].as_object_mut()?.remove("releaseName");
+    let changes = changes("/spec/releaseName", &Value::Null, &own.into());
+    Some(override_policy(parent, name, &[json!({"overriders": {"plaintext": changes}})]))
+}
+
+fn override_policy(parent: &Value, name: &str, rules: &[Value]) -> Value {
+    json!({"apiVersion": CLUSTER_POLICY.api_version(), "kind": "ClusterOverridePolicy",
+        "metadata": {"name": name},
+        "spec": {"resourceSelectors": [selector(parent)], "overrideRules": rules}})
+}
+
+fn child(path: &str, name: &str) -> String {
+    format!("{path}/{}", name.replace('~', "~0").replace('/', "~1"))
+}
+
+fn text_paths(value: &Value, path: &str, found: &mut Vec<String>) {
+    match value {
+        Value::String(_) => found.push(path.to_owned()),
+        Value::Array(items) => {
+            for (at, it) in items.iter().enumerate() {
+                text_paths(it, &format!("{path}/{at}"), found);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, it) in fields {
+                text_paths(it, &child(path, name), found);
+            }
+        }
+        _ => {}
+    }
+}
+
+fn insert_name(specs: &mut Specs, path: &str) {
+    let general = |(cluster, spec): (&String, &Value)| {
+        Some(spec.pointer(path)?.as_str()?.replace(cluster, NAME_VARIABLE))
+    };
+    let mut texts: BTreeSet<Option<String>> = specs.iter().map(general).collect();
+    if let (2.., 1, Some(Some(text))) = (specs.len(), texts.len(), texts.pop_first()) {
+        for it in specs.values_mut().filter_map(|it| it.pointer_mut(path)) {
+            *it = text.as_str().into();
+        }
+    }
+}
+
+/// Returns the overriders that turn `base` into `wanted`. They replace a list as a whole.
+fn changes(path: &str, base: &Value, wanted: &Value) -> Vec<Value> {
+    let add = |path: &str, value: &Value| json!({"path": path, "operator": "add", "value": value});
+    let (Value::Object(old), Value::Object(new)) = (base, wanted) else {
+        return Vec::from_iter((base != wanted).then(|| add(path, wanted)));
+    };
+    // An overrider cannot have null as its value. For Helm, null removes a default.
+    if new.iter().any(|(name, it)| it.is_null() && old.get(name) != Some(it)) {
+        return vec![add(path, wanted)];
+    }
+    let removed = old.keys().filter(|it| !new.contains_key(*it));
+    let mut all: Vec<Value> =
+        removed.map(|it| json!({"path": child(path, it), "operator": "remove"})).collect();
+    for (name, it) in new {
+        all.extend(changes(&child(path, name), &base[name], it));
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn split(specs: Value) -> (Value, Value) {
+        let mut parent = json!({});
+        let policy = set_spec(&mut parent, "web", &serde_json::from_value(specs).unwrap());
+        (parent["spec"].take(), policy.unwrap_or_default()["spec"]["overrideRules"].clone())
+    }
+
+    #[test]
+    fn name_of_the_cluster_becomes_a_variable_only_if_all_clusters_agree() {
+        let spec = |path: &str| json!({"path": path, "zone": "eu"});
+        let found = split(json!({"eu": spec("./eu"), "us": spec("./us")}));
+        assert_eq!(found, (spec("./${MEMBER-CLUSTER-NAME}"), Value::Null));
+        assert_eq!(split(json!({"eu": spec("./eu")})), (spec("./eu"), Value::Null));
+    }
+
+    #[test]
+    fn clusters_with_equal_differences_share_a_rule() {
+        let other = json!({"values": {"a/b": 2, "same": 1}, "limits": {"cpu": null}});
+        let first = json!({"values": {"a/b": 1, "same": 1, "old": 1}, "limits": {}});
+        let (spec, rules) = split(json!({"a": first, "b": other, "c": other}));
+        assert_eq!((spec, rules.as_array().unwrap().len()), (first, 1));
+        assert_eq!(rules[0]["targetCluster"]["clusterNames"], json!(["b", "c"]));
+        let changes = rules[0]["overriders"]["plaintext"].as_array().unwrap();
+        let want = [
+            json!({"path": "/spec/limits", "operator": "add", "value": {"cpu": null}}),
+            json!({"path": "/spec/values/old", "operator": "remove"}),
+            json!({"path": "/spec/values/a~1b", "operator": "add", "value": 2}),
+        ];
+        assert!(changes.len() == 3 && want.iter().all(|it| changes.contains(it)), "{changes:?}");
+    }
+}

@@ -41,6 +41,7 @@ pub const ARTIFACT_IN_STORAGE: &str = "ArtifactInStorage";
 pub const FETCH_FAILED: &str = "FetchFailed";
 pub const DELIVERED: &str = "Delivered";
 pub const INSTANCES: &str = "Instances";
+pub const STAGED: &str = "Staged";
 pub const PRUNE_HELD: &str = "PruneHeld";
 pub const REMOVAL_HELD: &str = "RemovalHeld";
 

@@ -1,5 +1,7 @@
 //! `StagedRollout`: changes of a group of templates reach the clusters stage by stage.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
@@ -74,6 +76,10 @@ pub struct StageStatus {
     pub revision: u32,
     /// Number of its clusters.
     pub clusters: usize,
+    /// Clusters that wait for their turn, each with the revision that it keeps.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(each("A revision."))]
+    pub waiting: BTreeMap<String, u32>,
 }
 
 /// The state of the last stage that has received the newest revision.
@@ -160,6 +166,17 @@ impl RolloutStatus {
         let found = self.stages.iter().find(|it| it.name == stage);
         found.map_or(self.stable_revision, |it| it.revision)
     }
+
+    /// The revision of a cluster in its stage.
+    pub fn revision_on(&self, stage: &str, cluster: &str) -> u32 {
+        let found = self.stages.iter().find(|it| it.name == stage);
+        found.and_then(|it| it.waiting.get(cluster).copied()).unwrap_or(self.revision_of(stage))
+    }
+
+    /// The revisions that clusters run. A number may come several times.
+    pub fn running(&self) -> impl Iterator<Item = u32> {
+        self.stages.iter().flat_map(|it| it.waiting.values().copied().chain([it.revision]))
+    }
 }
 
 pub(crate) fn rows() -> Vec<Row> {
@@ -178,10 +195,12 @@ pub(crate) fn rows() -> Vec<Row> {
 }
 
 fn spec() -> Schema {
+    let at_a_time = u32::schema().about("Clusters that get a change at a time. By default all.");
     let stage = [
         ("name", text("Name of the stage.").pattern("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")),
         ("targetCluster", affinity_schema("Clusters of the stage. By default all others.")),
         ("approval", boolean("The stage begins only after an approval.")),
+        ("maxConcurrency", at_a_time.range(1, 100_000)),
         ("timeout", duration("Time to become healthy. Then the rollout stops.").default("10m")),
         ("soak", duration("Time that the stage must stay healthy before the next one begins.")),
     ];

@@ -4,18 +4,15 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use kogge_agent::link::Outcome;
-use kogge_api::{
-    kind::{CLUSTER, HELM_RELEASE},
-    policy::Placement,
-};
+use kogge_api::{flux::InstanceStage, kind::CLUSTER, policy::Placement};
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
-use kogge_flux::{Copies, Fleet};
+use kogge_flux::{Copies, Fleet, Staged};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
-use kogge_placement::{Cluster, Policy, overrides};
+use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
 use kogge_sync::{health::State, status::is_aggregated};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::{
     access::ClusterApi,
@@ -53,18 +50,29 @@ impl Fleet for HubState {
         self.policies.select_for_instances(object)
     }
 
-    fn overridden(&self, object: Value, cluster: &Cluster, home: &str) -> Result<Value, String> {
-        let all = self.policies.overrides();
-        let mut policies = all.candidates(&ObjectKey::of(&object));
-        policies.retain(|it| it.covers(home));
-        if policies.is_empty() {
-            return Ok(object);
-        }
-        let mut defaulted = object.clone();
-        if object["kind"] == HELM_RELEASE.name && object["spec"]["values"].is_null() {
-            defaulted["spec"]["values"] = json!({});
-        }
-        overrides::apply(&policies, cluster, object, defaulted).map(|it| it.0)
+    fn overrides(&self, key: &ObjectKey) -> Vec<OverridePolicy> {
+        self.policies.overrides().candidates(key).into_iter().cloned().collect()
+    }
+
+    fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged> {
+        let key = ObjectKey::of(parent);
+        let rollout = self.hub.rollouts.of(&key, Some(parent))?;
+        let stage = &rollout.spec.stages[rollout.spec.stage_of(cluster)?].name;
+        let number = rollout.status.revision_on(stage, &cluster.name);
+        let explanation = rollout.explain(stage, number);
+        let revision = rollout.revision(number);
+        let Some((revision, version)) = revision.and_then(|it| Some((it, it.objects.get(&key)?)))
+        else {
+            return Some(Staged { explanation, ..Staged::default() });
+        };
+        let newest = rollout.revision(rollout.status.revision);
+        Some(Staged {
+            parent: Some(version.object()),
+            stage: InstanceStage { revision: number, sources: version.sources.clone() },
+            overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
+            is_behind: newest.is_none_or(|it| !it.has_same(revision, &key)),
+            explanation,
+        })
     }
 
     fn client(&self, cluster: &str, user: Option<String>) -> Client {

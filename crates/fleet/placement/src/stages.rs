@@ -27,6 +27,8 @@ pub struct Stage {
     pub name: String,
     pub target_cluster: ClusterAffinity,
     pub approval: bool,
+    /// The number of clusters that get a change at a time. `None` stands for all.
+    pub max_concurrency: Option<usize>,
     /// This field and the next are Go durations, or empty.
     pub timeout: String,
     pub soak: String,

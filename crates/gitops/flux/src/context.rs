@@ -3,12 +3,12 @@
 use std::{ops::Deref, sync::Arc};
 
 use futures::future::BoxFuture;
-use kogge_api::policy::Placement;
+use kogge_api::{flux::InstanceStage, policy::Placement};
 use kogge_client::Client;
 use kogge_engine::Engine;
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
-use kogge_placement::{Cluster, Policy};
+use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
 use serde_json::Value;
 
 use crate::{
@@ -17,6 +17,19 @@ use crate::{
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
+
+/// A parent in the revision of one cluster's stage.
+#[derive(Default)]
+pub struct Staged {
+    /// `None` if the revision lacks the parent.
+    pub parent: Option<Value>,
+    pub stage: InstanceStage,
+    pub overrides: Vec<OverridePolicy>,
+    /// The newest revision has another version of the parent, its overrides or its sources.
+    pub is_behind: bool,
+    /// The state of the rollout, for messages.
+    pub explanation: String,
+}
 
 /// The policies and the clusters of a hub.
 pub trait Fleet: Send + Sync {
@@ -28,8 +41,11 @@ pub trait Fleet: Send + Sync {
     /// The policy that makes instances of a Kustomization or a HelmRelease.
     fn instance_policy(&self, object: &Value) -> Option<Policy>;
 
-    /// Applies the override policies that may change objects of both its namespace and `home`.
-    fn overridden(&self, object: Value, cluster: &Cluster, home: &str) -> Result<Value, String>;
+    /// The override policies that may change an object.
+    fn overrides(&self, key: &ObjectKey) -> Vec<OverridePolicy>;
+
+    /// The version of a parent that a cluster gets, if a staged rollout selects the parent.
+    fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged>;
 
     /// A client that impersonates `user` on a cluster, or else has the rights of its agent.
     fn client(&self, cluster: &str, user: Option<String>) -> Client;

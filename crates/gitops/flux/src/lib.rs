@@ -30,9 +30,9 @@ use kogge_engine::controllers::Starter;
 
 pub use self::{
     artifacts::git::Git,
-    context::{Context, Copies, Fleet},
+    context::{Context, Copies, Fleet, Staged},
     generator::GeneratorController,
-    instances::for_cluster,
+    instances::{for_cluster, stages},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
     notification::Webhooks,
     rules::ignore::IgnoreRules,

@@ -3,7 +3,7 @@
 //! It is a bare repository that can be deleted at any time. Objects of a repository on this machine
 //! are not copied but read through `objects/info/alternates`, as after `git clone --shared`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard};
@@ -40,11 +40,13 @@ pub struct Repository {
 }
 
 /// The trees that the next store gets as well.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Default)]
 struct Kept {
     in_use: Option<ObjectId>,
     /// The newest tree, which its source may not have published yet.
     newest: Option<ObjectId>,
+    /// Older trees that readers have asked for since this store was made.
+    pinned: BTreeSet<ObjectId>,
 }
 
 /// The bytes that a smaller copy of a store may still take.
@@ -174,6 +176,11 @@ impl Repository {
         locks::lock(&self.kept).in_use = id_of(digest);
     }
 
+    /// Carries a tree over into the next store. A reader that needs it for longer asks again.
+    pub fn pin(&self, digest: &str) {
+        locks::lock(&self.kept).pinned.extend(id_of(digest));
+    }
+
     pub(crate) fn made(&self, tree: ObjectId) {
         locks::lock(&self.kept).newest = Some(tree);
     }
@@ -238,11 +245,16 @@ impl Repository {
 
     /// Copies the kept trees into `next`, and makes it the current store.
     fn replace_store(&self, next: Store, quota: Option<&dyn Quota>) -> Result<(), FetchError> {
-        let (old, Kept { in_use, newest }) = (self.store(), *locks::lock(&self.kept));
+        let (old, mut kept) = (self.store(), locks::lock(&self.kept));
+        let (in_use, newest, pinned) = (kept.in_use, kept.newest, std::mem::take(&mut kept.pinned));
+        drop(kept);
         let (from, to) = (old.repository.to_thread_local(), next.repository.to_thread_local());
         for tree in in_use.into_iter().chain(newest).filter(|it| from.has_object(it)) {
             copy(&from, &to, tree, quota).map_err(|it| next.error(it))?;
             next.record(tree)?;
+        }
+        for tree in pinned.into_iter().filter(|it| from.has_object(it)) {
+            copy(&from, &to, tree, quota).map_err(|it| next.error(it))?;
         }
         next.set_current(true);
         old.set_current(false);

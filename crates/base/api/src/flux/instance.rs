@@ -1,8 +1,12 @@
 //! The marks of an instance: an object of Flux's kinds that the hub runs for one cluster.
 
-use kogge_model::{object, well_known::CLUSTER_LABEL};
+use std::collections::BTreeMap;
+
+use kogge_model::{ObjectKey, object, well_known::CLUSTER_LABEL};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::Artifact;
 use crate::ObjectMeta;
 
 /// With `true` on a Kustomization or a HelmRelease, the hub never runs it for the fleet. With
@@ -12,6 +16,33 @@ pub const INSTANCES: &str = "kogge.dev/instances";
 pub const INSTANCE_HOME: &str = "kogge.dev/instance-home";
 /// The name of the parent, on an instance that a policy has made.
 pub const INSTANCE_OF: &str = "kogge.dev/instance-of";
+/// The annotation with an [`InstanceStage`], as JSON.
+pub const INSTANCE_STAGE: &str = "kogge.dev/instance-stage";
+
+/// The revision of a staged rollout that an instance runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct InstanceStage {
+    pub revision: u32,
+    /// The artifacts that replace the newest ones of their sources, by [`InstanceStage::id`].
+    pub sources: BTreeMap<String, Artifact>,
+}
+
+impl InstanceStage {
+    pub fn of(object: &Value) -> Option<Self> {
+        Instance::of(object)?;
+        serde_json::from_str(object::annotation(object, INSTANCE_STAGE)?).ok()
+    }
+
+    pub fn of_metadata(metadata: &ObjectMeta) -> Option<Self> {
+        Instance::of_metadata(metadata)?;
+        serde_json::from_str(metadata.annotations.get(INSTANCE_STAGE)?).ok()
+    }
+
+    pub fn id(source: &ObjectKey) -> String {
+        format!("{}/{}/{}", source.kind, source.namespace, source.name)
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Instance<'a> {

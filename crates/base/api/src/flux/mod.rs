@@ -33,7 +33,9 @@ pub use helm_release::{
     Remediation, RetryStrategy, Test, TestFilter, TestHook, ValuesReference,
 };
 pub use helm_repository::{HelmRepository, HelmRepositorySpec};
-pub use instance::{INSTANCE_HOME, INSTANCE_OF, INSTANCES, Instance};
+pub use instance::{
+    INSTANCE_HOME, INSTANCE_OF, INSTANCE_STAGE, INSTANCES, Instance, InstanceStage,
+};
 pub use kustomization::{
     Dependency, HAS_SECRETS, Inventory, InventoryEntry, Kustomization, KustomizationSpec,
     KustomizationStatus, STRICT_SUBSTITUTE, Snapshot, SourceRef, has_secrets,

@@ -16,10 +16,7 @@ use super::{
     overrides::check_rights,
     policy::{cause, read},
 };
-use crate::state::{
-    policies::{Policies, is_parent_kind},
-    rollouts::may_be_staged,
-};
+use crate::state::{policies::Policies, rollouts::may_be_staged};
 
 /// `server` is `None` while the hub starts. Only the hub itself writes then.
 pub(super) fn review(
@@ -103,9 +100,7 @@ fn warnings(spec: &RolloutSpec, policies: &Policies) -> Vec<String> {
     }
     for (i, it) in spec.resource_selectors.iter().enumerate() {
         let group = group_of(&it.api_version);
-        if !may_be_staged(&ObjectKey::new(group, &it.kind, "", ""))
-            || is_parent_kind(group, &it.kind)
-        {
+        if !may_be_staged(&ObjectKey::new(group, &it.kind, "", "")) {
             found.push(format!("spec.resourceSelectors[{i}]: a {} is never staged", it.kind));
         }
     }

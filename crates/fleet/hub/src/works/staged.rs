@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_agent::link::Work;
-use kogge_api::{rollout::Phase, work::BindingSpec};
+use kogge_api::work::BindingSpec;
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
 use serde_json::Value;
@@ -60,7 +60,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             continue;
         }
         let stage = input.stage_of(name);
-        let revision = stage.map_or(0, |it| rollout.status.revision_of(it));
+        let revision = stage.map_or(0, |it| rollout.status.revision_on(it, name));
         let newest = rendered.0.by_cluster.get(name).cloned().unwrap_or_default();
         // An undo must not delete a volume claim that the newest revision has added.
         rendered.0.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
@@ -73,7 +73,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         }
         let works = rendered.0.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
-        let waits = stage.filter(|_| is_behind).map(|it| input.explain(it, revision));
+        let waits = stage.filter(|_| is_behind).map(|it| rollout.explain(it, revision));
         let copy = StagedCopy {
             revision,
             objects: works.iter().map(|it| it.key.clone()).collect(),
@@ -198,16 +198,5 @@ impl StagingInput<'_> {
         }
         wanted.outdated.remove(cluster);
         overridden.remove(cluster);
-    }
-
-    fn explain(&self, stage: &str, revision: u32) -> String {
-        let Rollout { key, status, .. } = self.rollout;
-        let state = match status.phase {
-            Phase::Stopped => "has stopped",
-            Phase::Undone => "was undone",
-            Phase::WaitingForApproval => "waits for an approval",
-            _ => "is in progress",
-        };
-        format!("{} {} {state}, and stage {stage} runs revision {revision}", key.kind, key.name)
     }
 }

@@ -4,7 +4,8 @@
 //! source's local copy. `status.artifact.digest` is its id. `source` and `generator` write the trees.
 
 use kogge_api::{
-    flux::{Artifact, Verification, VerificationMode},
+    ObjectMeta,
+    flux::{Artifact, InstanceStage, Verification, VerificationMode},
     kind::EXTERNAL_ARTIFACT,
 };
 use kogge_cosign::Proof;
@@ -32,6 +33,8 @@ pub(crate) struct SourceFiles {
     pub ignore: Option<String>,
     /// If true, the files may change while the revision stays the same.
     pub has_includes: bool,
+    /// A staged rollout has chosen the artifact.
+    is_pinned: bool,
 }
 
 /// The reason why the files of a source cannot be read.
@@ -53,6 +56,17 @@ impl SourceFiles {
         Self::read(key, &source.ok_or_else(|| Unavailable::NoSource(missing()))?)
     }
 
+    /// Like [`SourceFiles::of`], but with the artifact of the reader's stage.
+    pub fn for_reader(
+        cache: &Cache,
+        key: &ObjectKey,
+        reader: &ObjectMeta,
+    ) -> Result<Self, Unavailable> {
+        let newest = Self::of(cache, key)?;
+        let Some(artifact) = pinned(key, reader) else { return Ok(newest) };
+        Ok(Self { artifact, is_pinned: true, ..newest })
+    }
+
     pub fn read(key: &ObjectKey, source: &Value) -> Result<Self, Unavailable> {
         let (spec, status) = (&source["spec"], &source["status"]);
         let waits = |message: &str| Unavailable::NoArtifact(message.to_owned());
@@ -72,6 +86,7 @@ impl SourceFiles {
             artifact,
             ignore: spec["ignore"].as_str().filter(|_| !is_copy).map(str::to_owned),
             has_includes: is_external || !spec["include"][0].is_null(),
+            is_pinned: false,
         })
     }
 
@@ -93,14 +108,18 @@ impl SourceFiles {
         let repository = git.stored(&self.key, &self.url);
         let repository = repository.map_err(|it| Unavailable::NoArtifact(chain(&it)))?;
         let Artifact { revision, digest, .. } = &self.artifact;
+        if let Some(repository) = repository.as_ref().filter(|_| self.is_pinned) {
+            repository.pin(digest);
+        }
         let root = repository.and_then(|repository| match self.commit_id() {
             // An earlier release stored no digest.
             Some(commit) if digest.is_empty() => repository.tree(commit, "").ok(),
             Some(commit) => repository.root(digest, &format!("commit {commit}")),
             None => repository.root(digest, &format!("revision {revision}")),
         });
-        let lost =
-            || format!("the hub has no copy of {revision} until the source is fetched again");
+        let end =
+            if self.is_pinned { "the rollout goes on" } else { "the source is fetched again" };
+        let lost = || format!("the hub has no copy of {revision} until {end}");
         let root = root.ok_or_else(|| Unavailable::NoArtifact(lost()))?;
         root.at(path).map_err(|it| Unavailable::Unreadable(chain(&it)))
     }
@@ -120,6 +139,11 @@ impl SourceFiles {
     fn commit_id(&self) -> Option<&str> {
         self.artifact.revision.rsplit_once("sha1:").map(|it| it.1)
     }
+}
+
+/// The artifact that a staged rollout gives the reader of a source.
+pub(crate) fn pinned(source: &ObjectKey, reader: &ObjectMeta) -> Option<Artifact> {
+    InstanceStage::of_metadata(reader)?.sources.remove(&InstanceStage::id(source))
 }
 
 /// Whether the artifact has passed the checks of `spec.verify`. It may be older than that field.

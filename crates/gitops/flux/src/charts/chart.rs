@@ -109,7 +109,11 @@ impl Charts {
             if let Some(archive) = charts.read_archive(&key, &artifact) {
                 return Ok(archive);
             }
-            let build = |it: StoredChart| {
+            let build = |mut it: StoredChart| {
+                // A staged rollout may need a version that is no longer the newest of its range.
+                if it.typed.spec.values_files.is_empty() {
+                    it.typed.spec.version.clone_from(&artifact.revision);
+                }
                 let secrets = charts.secrets(&it)?;
                 charts.build(&it, &secrets, keys(&it, &secrets.own)?, None)
             };

@@ -91,7 +91,7 @@ impl GeneratorController {
             return Err(Failure::invalid(message.to_owned()));
         }
         let found = generator.spec.sources.iter().zip(&keys).map(|(source, key)| {
-            match SourceFiles::of(&self.hub.cache, key) {
+            match SourceFiles::for_reader(&self.hub.cache, key, &generator.metadata) {
                 Ok(files) => Ok((source.alias.clone(), files)),
                 Err(Unavailable::NoSource(why)) => Err(Failure::new(SOURCE_FETCH_FAILED, why)),
                 Err(other) => Err(unavailable(key, other)),

@@ -41,6 +41,7 @@ use crate::{
     artifacts::{external, git::Git, sources::artifact_changed},
     charts::Charts,
     context::Shared,
+    instances::stages,
     kinds,
     source::{self, Unsupported},
     tenancy,
@@ -92,6 +93,7 @@ impl GeneratorController {
             locks::lock(&self.links).set(key, Vec::new());
             return Ok(None);
         };
+        let revisions = stages::revisions(&self.hub.cache, &object);
         let (generator, outcome) = match kogge_api::read::<ArtifactGenerator>(&object) {
             Ok(it) => {
                 let outcome = self.attempt(key, &it, &object).await;
@@ -99,7 +101,13 @@ impl GeneratorController {
             }
             Err(it) => (ArtifactGenerator::default(), Outcome::Failed(Failure::invalid(it.cause))),
         };
-        let plan = decide(&generator, &outcome, (self.hub.now)());
+        let mut plan = decide(&generator, &outcome, (self.hub.now)());
+        stages::report(
+            &mut plan.status.conditions,
+            &generator.metadata,
+            &revisions,
+            (self.hub.now)(),
+        );
         let (api_version, status) = (ARTIFACT_GENERATOR.api_version(), json!(plan.status));
         if let Some(written) = self.hub.replace_status(&api_version, key, &status).await? {
             // The next run compares the sources with the status in the cache.

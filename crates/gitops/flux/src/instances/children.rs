@@ -4,14 +4,14 @@
 //! since the hub does their work. Its ServiceAccounts and roles stay, since repositories name them.
 
 use kogge_api::{
-    flux::{Instance, Kustomization},
+    flux::{INSTANCE_STAGE, Instance, Kustomization},
     kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT, KUSTOMIZATION},
 };
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use serde_json::Value;
 
-use super::{manifest, triggers::Targets};
+use super::{manifest, stages, triggers::Targets};
 use crate::{context::Context, kinds, tenancy::Identity};
 
 /// The name of the Kustomization that `flux bootstrap` writes.
@@ -46,12 +46,14 @@ pub(crate) fn adapt(
         let written = child["apiVersion"].take();
         let (group, version) = kinds::group_and_version(&key.kind).unwrap_or_default();
         child["apiVersion"] = format!("{group}/{version}").into();
-        *child = hub
-            .fleet
-            .overridden(child.take(), cluster, home)
+        *child = manifest::overridden(child.take(), &hub.fleet.overrides(&key), (cluster, home))
             .map_err(|it| format!("{key}: {it}"))?;
         child["apiVersion"] = written;
         manifest::for_cluster(child, (&cluster.name, home), |it| targets.is_own(it, &cluster.name));
+        let stage = writer.metadata.annotations.get(INSTANCE_STAGE);
+        if let Some(stage) = stage.filter(|_| stages::reads_sources(&key)) {
+            child["metadata"]["annotations"][INSTANCE_STAGE] = stage.as_str().into();
+        }
     }
     targets.record(&KUSTOMIZATION.key(&writer.metadata.namespace, &writer.metadata.name));
     Ok(())

@@ -33,6 +33,8 @@ pub(super) struct Plan {
     pub held: Option<String>,
     /// The message about a policy for which no instance may be written.
     pub refusal: Option<String>,
+    /// By cluster: the reason why a staged rollout gives it an older version.
+    pub behind: BTreeMap<String, String>,
     /// The explanation of `clusters`.
     pub message: String,
 }
@@ -65,7 +67,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         clusters.append(&mut leaving);
         clusters.sort();
     }
-    Plan { clusters, removed: leaving, held, refusal: None, message }
+    Plan { clusters, removed: leaving, held, message, ..Plan::default() }
 }
 
 fn refusal(policy: &Policy) -> Option<String> {

@@ -3,11 +3,15 @@
 //! The stored references already name their targets on the hub. So no controller and no tool needs
 //! a rule for finding the cluster's own source or dependency.
 
-use kogge_api::flux::{HelmRelease, INSTANCE_HOME, INSTANCE_OF, Instance};
+use kogge_api::flux::{HelmRelease, INSTANCE_HOME, INSTANCE_OF, INSTANCE_STAGE, Instance};
 use kogge_model::{ObjectKey, object, well_known::CLUSTER_LABEL};
+use kogge_placement::{
+    Cluster,
+    overrides::{self, OverridePolicy},
+};
 use kogge_release::Target;
 use serde::Deserialize as _;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::kinds;
 
@@ -53,7 +57,25 @@ pub fn for_cluster(
     rename(metadata, cluster);
     map(metadata, "labels").insert(CLUSTER_LABEL.to_owned(), cluster.into());
     map(metadata, "annotations").insert(INSTANCE_HOME.to_owned(), home.into());
-    map(metadata, "annotations").remove(INSTANCE_OF);
+    map(metadata, "annotations")
+        .retain(|name, _| ![INSTANCE_OF, INSTANCE_STAGE].contains(&&**name));
+}
+
+/// Applies those of the policies that may also change objects of the namespace `home`.
+pub(super) fn overridden(
+    object: Value,
+    policies: &[OverridePolicy],
+    (cluster, home): (&Cluster, &str),
+) -> Result<Value, String> {
+    let policies: Vec<_> = policies.iter().filter(|it| it.covers(home)).collect();
+    if policies.is_empty() {
+        return Ok(object);
+    }
+    let mut defaulted = object.clone();
+    if object["kind"] == "HelmRelease" && object["spec"]["values"].is_null() {
+        defaulted["spec"]["values"] = json!({});
+    }
+    overrides::apply(&policies, cluster, object, defaulted).map(|it| it.0)
 }
 
 /// Sets the fields whose default is a name that is about to change.

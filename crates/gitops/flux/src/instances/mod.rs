@@ -5,13 +5,14 @@
 //! in the result of an instance become further instances.
 //!
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide` and `status`,
-//! `children` (the result of an instance), `departed` (clusters that have left), `triggers`.
+//! `children` (the result of an instance), `stages` (staged rollouts), `departed` (clusters that have left), `triggers`.
 
 pub(crate) mod children;
 mod decide;
 mod departed;
 mod manifest;
 mod parent;
+pub mod stages;
 mod status;
 mod triggers;
 

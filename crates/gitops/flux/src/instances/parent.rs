@@ -12,17 +12,14 @@ use std::{
 use futures::future::join_all;
 use kogge_api::{
     Condition, Kind, condition,
-    flux::{INSTANCE_OF, INSTANCES, Instance},
+    flux::{INSTANCE_OF, INSTANCE_STAGE, Instance},
     set_condition,
 };
 use kogge_client::{Apply, Error, Fault};
 use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
 use kogge_model::{
     ObjectKey, locks, object,
-    well_known::{
-        APPROVE_DELETIONS, FLUX_FINALIZER, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
-        LAST_APPLIED, REQUESTED_AT,
-    },
+    well_known::{APPROVE_DELETIONS, FLUX_FINALIZER, REQUESTED_AT},
 };
 use kogge_placement::{Cluster, variables};
 use kogge_sync::{canonical, secrets::without_values_of};
@@ -32,17 +29,19 @@ use tokio::time::Instant;
 use super::{
     decide::{Observed, Plan, decide},
     departed::delete,
-    has_instances, has_results, is_asked, key_on, manifest, status,
+    has_instances, has_results, is_asked, key_on, manifest,
+    stages::{self, REQUESTS},
+    status,
     triggers::Targets,
 };
-use crate::{context::Shared, destination::Place};
+use crate::{
+    context::{Shared, Staged},
+    destination::Place,
+};
 
 const MANAGER: &str = "kogge-instances";
 /// The annotation with the hash of an instance's manifest.
 const HASH: &str = "kogge.dev/instance-hash";
-/// The annotations with which users ask for a run. An instance gets each value once.
-const REQUESTS: [&str; 3] =
-    [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
 /// The time for the policies that `kubectl apply` sends after an object.
 const SETTLE: Duration = Duration::from_millis(500);
 /// The time until a refused write or the end of a recovery is noticed.
@@ -129,18 +128,9 @@ impl Parents {
         let (policy, clusters) =
             (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
         let (policy, is_recovering) = (policy.as_ref(), self.hub.recovery.is_active());
-        let plan =
+        let mut plan =
             decide(&Observed { parent, policy, clusters: &clusters, instances, is_recovering });
-        let mut targets = Targets::of_parent(&self.hub);
-        let mut writes = Vec::new();
-        for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
-            let manifest = self.manifest(parent, cluster, &mut targets);
-            let manifest = if plan.refusal.is_some() { None } else { Some(manifest) };
-            writes.push(self.write(parent, &cluster.name, instances.get(&cluster.name), manifest));
-        }
-        targets.record(key);
-        let written: status::Instances =
-            join_all(writes).await.into_iter().collect::<Result<_, _>>()?;
+        let written = self.write_all(parent, &mut plan, instances).await?;
         for cluster in &plan.removed {
             delete(&self.hub, &key_on(cluster, key), false).await?;
             let message = format!("deleted the instance of cluster {cluster}");
@@ -154,31 +144,48 @@ impl Parents {
         Ok((is_recovering || written.values().any(Result::is_err)).then_some(RETRY))
     }
 
+    async fn write_all(
+        &self,
+        parent: &Value,
+        plan: &mut Plan,
+        instances: &BTreeMap<String, Value>,
+    ) -> Result<status::Instances, Error> {
+        let (content, clusters) = (stages::content(parent), self.hub.fleet.clusters());
+        let mut targets = Targets::of_parent(&self.hub);
+        let (mut writes, mut withheld) = (Vec::new(), status::Instances::new());
+        for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
+            let (name, staged) = (&cluster.name, self.hub.fleet.staged(parent, cluster));
+            if let Some(it) = &staged
+                && (it.is_behind || it.parent.as_ref() != Some(&content))
+            {
+                plan.behind.insert(name.clone(), it.explanation.clone());
+            }
+            if staged.as_ref().is_some_and(|it| it.parent.is_none()) {
+                withheld.insert(name.clone(), Ok(instances.get(name).cloned().unwrap_or_default()));
+                continue;
+            }
+            let manifest = self.manifest(parent, (cluster, staged), &mut targets);
+            let manifest = plan.refusal.is_none().then_some(manifest);
+            writes.push(self.write(parent, name, instances.get(name), manifest));
+        }
+        targets.record(&ObjectKey::of(parent));
+        join_all(writes).await.into_iter().chain(withheld.into_iter().map(Ok)).collect()
+    }
+
     fn manifest(
         &self,
         parent: &Value,
-        cluster: &Cluster,
+        (cluster, staged): (&Cluster, Option<Staged>),
         targets: &mut Targets<'_>,
     ) -> Result<Value, String> {
         let (name, namespace) = (object::name(parent), object::namespace(parent));
-        let mut it = json!({"apiVersion": parent["apiVersion"], "kind": parent["kind"],
-            "metadata": {"name": name, "namespace": namespace}, "spec": parent["spec"]});
-        let own = [
-            KUSTOMIZATION_NAME,
-            KUSTOMIZATION_NAMESPACE,
-            LAST_APPLIED,
-            APPROVE_DELETIONS,
-            INSTANCES,
-        ];
-        for field in ["labels", "annotations"] {
-            let mut all = parent["metadata"][field].as_object().cloned().unwrap_or_default();
-            all.retain(|name, _| {
-                !own.contains(&name.as_str()) && !REQUESTS.contains(&name.as_str())
-            });
-            it["metadata"][field] = all.into();
-        }
+        let (mut it, overrides, stage) = match staged {
+            Some(Staged { parent: Some(it), overrides, stage, .. }) => (it, overrides, Some(stage)),
+            _ => (stages::content(parent), self.hub.fleet.overrides(&ObjectKey::of(parent)), None),
+        };
+        it["spec"]["suspend"] = (parent["spec"]["suspend"] == true).into();
         variables::substitute_all(&mut it["spec"], cluster)?;
-        let mut it = self.hub.fleet.overridden(it, cluster, namespace)?;
+        let mut it = manifest::overridden(it, &overrides, (cluster, namespace))?;
         if it["spec"]["suspend"] != true {
             // The field then belongs to a user who suspends one instance.
             manifest::map(&mut it, "spec").remove("suspend");
@@ -187,6 +194,9 @@ impl Parents {
             targets.is_own(key, &cluster.name)
         });
         it["metadata"]["annotations"][INSTANCE_OF] = name.into();
+        if let Some(stage) = stage {
+            it["metadata"]["annotations"][INSTANCE_STAGE] = json!(stage).to_string().into();
+        }
         it["metadata"]["annotations"][HASH] = canonical::hash(&canonical::bytes(&it)).into();
         Ok(it)
     }

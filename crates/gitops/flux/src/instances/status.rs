@@ -12,7 +12,7 @@ use kogge_model::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::decide::Plan;
+use super::{decide::Plan, stages};
 
 /// The characters of an instance's message that its parent quotes.
 const MAX_QUOTED: usize = 500;
@@ -22,7 +22,8 @@ const REVISIONS: [&str; 2] = ["lastAppliedRevision", "lastAttemptedRevision"];
 /// With these reasons an instance waits, and has not failed.
 const WAITS: [&str; 2] = [reason::DEPENDENCY_NOT_READY, reason::SOURCE_NOT_READY];
 
-/// By cluster: the instance, or the reason why it could not be written.
+/// By cluster: the instance, or the reason why it could not be written. Null stands for an instance
+/// that a staged rollout holds back.
 pub(super) type Instances = BTreeMap<String, Result<Value, String>>;
 
 pub(super) fn of(parent: &Value, plan: &Plan, instances: &Instances, now: Timestamp) -> Value {
@@ -58,8 +59,13 @@ pub(super) fn conditions(object: &Value) -> Vec<Condition> {
 }
 
 fn ready(plan: &Plan, instances: &Instances) -> (ConditionStatus, &'static str, String) {
+    let state = |cluster: &String, instance| {
+        let (own, behind) = (fault(instance), plan.behind.get(cluster));
+        let has_failed = own.as_ref().is_some_and(|it| it.0);
+        behind.filter(|_| !has_failed).map(|why| (false, why.clone())).or(own)
+    };
     let mut unready: Vec<_> =
-        instances.iter().filter_map(|it| Some((it.0, fault(it.1)?))).collect();
+        instances.iter().filter_map(|it| Some((it.0, state(it.0, it.1)?))).collect();
     unready.sort_by_key(|(cluster, (has_failed, _))| (!has_failed, instances[*cluster].is_ok()));
     let sum =
         format!("{} of {}", instances.len() - unready.len(), count(instances.len(), "cluster"));
@@ -106,7 +112,9 @@ fn fault(instance: &Result<Value, String>) -> Option<(bool, String)> {
     match object::condition(instance, condition::READY) {
         _ if object::is_deleting(instance) => waits("its instance is being deleted"),
         _ if instance["spec"]["suspend"] == true => waits("its instance is suspended"),
-        Some(ready) if is_current && ready["status"] == "True" => None,
+        Some(ready) if is_current && ready["status"] == "True" && stages::is_handled(instance) => {
+            None
+        }
         Some(ready) if ready["status"] != "True" => {
             let has_failed = is_current
                 && ready["status"] == "False"

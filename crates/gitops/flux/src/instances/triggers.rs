@@ -9,7 +9,7 @@ use std::{
 use kogge_api::{
     Kind, condition,
     flux::{INSTANCE_HOME, INSTANCE_OF, Instance},
-    kind::{CLUSTER, KUSTOMIZATION, POLICY},
+    kind::{CLUSTER, CLUSTER_ROLLOUT, KUSTOMIZATION, POLICY, ROLLOUT},
 };
 use kogge_engine::{
     cache::{Changed, Object},
@@ -80,6 +80,9 @@ pub(super) fn affected_keys(
     let versions = || change.object.iter().chain(&change.previous);
     if CLUSTER.matches(key) {
         return of_cluster(hub, kind, known, change);
+    }
+    if ROLLOUT.matches(key) || CLUSTER_ROLLOUT.matches(key) {
+        return known.iter().cloned().collect();
     }
     if key.group == POLICY.group {
         return of_policy(hub, kind, known, change);

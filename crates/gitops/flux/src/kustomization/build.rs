@@ -43,19 +43,21 @@ pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 pub(super) type Failure = (&'static str, String, Option<Retry>);
 
 impl KustomizationController {
+    pub(super) fn files(&self, reader: &Kustomization) -> Result<SourceFiles, Unavailable> {
+        SourceFiles::for_reader(&self.hub.cache, &source_of(reader), &reader.metadata)
+    }
+
     /// Returns the source's revision and the rendered objects, or the reason why there are none.
     pub(super) async fn render(
         &self,
         kustomization: &Kustomization,
     ) -> Result<(String, Rendered), Attempt> {
-        let source = SourceFiles::of(&self.hub.cache, &source_of(kustomization)).map_err(
-            |error| match error {
-                Unavailable::NoArtifact(message) => {
-                    Attempt::blocked("", reason::ARTIFACT_FAILED, message)
-                }
-                other => Attempt::failed("", reason::ARTIFACT_FAILED, other.to_string()),
-            },
-        )?;
+        let source = self.files(kustomization).map_err(|error| match error {
+            Unavailable::NoArtifact(message) => {
+                Attempt::blocked("", reason::ARTIFACT_FAILED, message)
+            }
+            other => Attempt::failed("", reason::ARTIFACT_FAILED, other.to_string()),
+        })?;
         let revision = source.artifact.revision.clone();
         self.await_dependencies(kustomization, &revision).await?;
         match self.build(kustomization, source).await {
@@ -90,8 +92,7 @@ impl KustomizationController {
         if !needs_commit(kustomization, revision) {
             return None;
         }
-        let (git, source) =
-            (self.git.clone(), SourceFiles::of(&self.hub.cache, &source_of(kustomization)).ok());
+        let (git, source) = (self.git.clone(), self.files(kustomization).ok());
         let source = source.filter(|it| it.artifact.revision == revision)?;
         tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
     }
@@ -99,7 +100,7 @@ impl KustomizationController {
     /// The objects that another Kustomization has in Git now. `None` if it cannot be built.
     pub(super) async fn rendered_by(&self, key: &ObjectKey) -> Option<Rendered> {
         let it = self.find(&key.namespace, &key.name).filter(|it| self.may_use_source(it))?;
-        self.build(&it, SourceFiles::of(&self.hub.cache, &source_of(&it)).ok()?).await.ok()
+        self.build(&it, self.files(&it).ok()?).await.ok()
     }
 
     async fn build(
@@ -207,7 +208,7 @@ impl KustomizationController {
         let applies = !other.spec.suspend
             && unsupported(&other.spec).blocking.is_empty()
             && self.may_use_source(other);
-        let source = SourceFiles::of(&self.hub.cache, &key).ok();
+        let source = self.files(other).ok();
         // A Kustomization that waits for an object does not have it in its inventory yet.
         let ready = find_condition(&other.status.conditions, condition::READY);
         let waits = ready.is_some_and(|it| it.reason == reason::OBJECT_CONFLICT);

@@ -15,6 +15,7 @@ use super::{
     spec::unsupported,
 };
 use crate::{
+    instances::stages,
     rules::placeable::{NEVER_PLACED, PLACEABLE},
     tenancy,
 };
@@ -166,6 +167,7 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     }
     unsupported(&before.spec).report(&mut status.conditions, generation, now);
     tenancy::report(&mut status.conditions, attempt.warning.as_deref(), generation, now);
+    stages::report(&mut status.conditions, &before.metadata, &attempt.revision, now);
     history::record(&mut status, before, &attempt.revision, &attempt.details, now);
     let warnings = set_faults(&mut status, attempt, now);
     Plan { status: Some(status).filter(|it| *it != before.status), event, warnings }

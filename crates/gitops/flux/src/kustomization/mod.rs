@@ -3,7 +3,7 @@
 //! Reading order: this file follows an attempt from source to status. `spec`, `dependencies`,
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
 //! and `takeover` those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
-//! observes the result. `changes` and `history` record the effect of each revision. `triggers` and
+//! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide which changes start an attempt, and `decide` the time until the next one.
 //! `sandbox` and `masking` serve plans.
 
@@ -22,6 +22,7 @@ mod masking;
 mod memory;
 mod prune;
 mod removal;
+mod report;
 mod resolve;
 mod rights;
 mod rivals;
@@ -44,7 +45,6 @@ use kogge_apiserver::request_id;
 use kogge_client::Error;
 use kogge_engine::{
     cache::Changed,
-    events::Event,
     runner::{Controller, Requeue},
 };
 use kogge_model::{
@@ -58,7 +58,7 @@ pub use self::sandbox::Obstacle;
 use self::{
     apply::{Applier, Done, Refused},
     changes::PendingChanges,
-    decide::{Attempt, Outcome, PRUNE_FAILED, decide, requeue_after},
+    decide::{Attempt, Outcome, PRUNE_FAILED, requeue_after},
     history::Details,
     inventory::{entries, grown},
     memory::Memory,
@@ -72,11 +72,11 @@ use super::rules::{
 };
 use super::source;
 use crate::{
-    artifacts::{git::Git, sources::SourceFiles},
+    artifacts::git::Git,
     context::Shared,
     destination::{Clients, Destination, Place},
     instances::Parents,
-    tenancy,
+    system_objects, tenancy,
 };
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
@@ -126,38 +126,41 @@ impl KustomizationController {
     async fn advance(
         &self,
         key: &ObjectKey,
-        it: &Kustomization,
+        kustomization: &Kustomization,
         owner: &Value,
     ) -> Result<Requeue, Error> {
         let (started, request) = (Instant::now(), request_id::generate());
-        let to = Destination::open(&self.hub, it.into()).await.for_request(&request);
+        let to = Destination::open(&self.hub, kustomization.into()).await.for_request(&request);
         if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
             return Ok(Some(Clients::NEXT_TRY));
         }
         let makes_templates = !to.is_remote();
-        let mut attempt = self.attempt((key, to), it, owner).await?;
+        let mut attempt = self.attempt((key, to), kustomization, owner).await?;
         attempt.details.duration = started.elapsed();
         attempt.details.changes = self.changes.get(key);
-        attempt.details.commit = self.commit(it, &attempt.revision).await;
-        attempt.origin_revision = self.origin_revision(it, &attempt.revision);
-        let owned = attempt.inventory.as_deref().unwrap_or_else(|| entries(it));
+        attempt.details.commit = self.commit(kustomization, &attempt.revision).await;
+        attempt.origin_revision = self.origin_revision(kustomization, &attempt.revision);
+        let owned = attempt.inventory.as_deref().unwrap_or_else(|| entries(kustomization));
         // The inventory of this attempt is written in any case, or objects would be forgotten.
-        let warning = self.warning(it, owned).await.unwrap_or_else(|error| {
+        let warning = self.warning(kustomization, owned).await.unwrap_or_else(|error| {
             tracing::warn!(target: "kogge_hub::controllers::kustomization", object = %key, %key, error = error.chain(), "could not look up missing rights");
             None
         });
-        let before = Before { conditions: &it.status.conditions, inventory: entries(it) };
-        let allow = it.metadata.annotations.get(placeable::ALLOW);
-        let placed = crate::system_objects::placed(&self.hub, owned);
+        let before = Before {
+            conditions: &kustomization.status.conditions,
+            inventory: entries(kustomization),
+        };
+        let allow = kustomization.metadata.annotations.get(placeable::ALLOW);
+        let placed = system_objects::placed(&self.hub, owned);
         let unplaceable =
             placeable::check(key, (owned, &placed), &before, allow).filter(|_| makes_templates);
         let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
-        self.report_attempt(key, it, owner, (&attempt, &request)).await?;
+        self.report_attempt(key, kustomization, owner, (&attempt, &request)).await?;
         self.hub.creations.release(key);
         if attempt.used_approval {
             self.remove_approval(key).await?;
         }
-        let again = requeue_after(&it.spec, &attempt);
+        let again = requeue_after(&kustomization.spec, &attempt);
         let is_recovering = self.hub.recovery.is_active();
         Ok(Some(if is_recovering { again.min(AFTER_RECOVERY) } else { again }))
     }
@@ -271,58 +274,6 @@ impl KustomizationController {
         }
     }
 
-    fn report(&self, object: &Value, revision: &str, events: Vec<(bool, &'static str, String)>) {
-        for (warning, reason, message) in events {
-            let event = Event::about(object, warning, reason, message);
-            self.hub.events.record(event.with_revision(revision));
-        }
-    }
-
-    /// The commit that an OCI artifact was built from, or `""`.
-    fn origin_revision(&self, kustomization: &Kustomization, revision: &str) -> String {
-        let source = SourceFiles::of(&self.hub.cache, &source_of(kustomization)).ok();
-        let source = source.filter(|it| it.artifact.revision == revision);
-        source.map(|it| it.origin_revision().to_owned()).unwrap_or_default()
-    }
-
-    /// Writes the status and the event of an attempt.
-    async fn report_attempt(
-        &self,
-        key: &ObjectKey,
-        kustomization: &Kustomization,
-        object: &Value,
-        (attempt, request): (&Attempt, &str),
-    ) -> Result<(), Error> {
-        let plan = decide(kustomization, attempt, (self.hub.now)());
-        let revision = attempt.revision.as_str();
-        if let Some((true, reason, error)) = &plan.event {
-            tracing::info!(target: "kogge_hub::controllers::kustomization", object = %key, revision, request, reason, error, "an attempt failed");
-        } else if !attempt.details.changes.is_empty() {
-            tracing::info!(target: "kogge_hub::controllers::kustomization", object = %key, revision, request, "applied a revision");
-        }
-        if let Some(status) = plan.status
-            && let Some(written) = self.hub.replace_status(API_VERSION, key, &json!(status)).await?
-        {
-            // The next attempt adds to the history that it finds in the cache.
-            self.hub.revisions.reached(&written).await;
-        }
-        self.changes.clear(key);
-        let event = |warning, reason, message| {
-            let event = Event::about(object, warning, reason, message);
-            event.with_revision(&attempt.revision).with("originRevision", &attempt.origin_revision)
-        };
-        for (reason, message) in plan.warnings {
-            self.hub.events.record(event(true, reason, message));
-        }
-        if let Some(message) = changes::summary(&attempt.details.changes) {
-            self.hub.events.record(event(false, reason::PROGRESSING, message));
-        }
-        if let Some((warning, reason, message)) = plan.event {
-            self.hub.events.record(event(warning, reason, message).as_commit_status());
-        }
-        Ok(())
-    }
-
     /// Removes the approval, which was for the present deletions and not for later ones.
     async fn remove_approval(&self, key: &ObjectKey) -> Result<(), Error> {
         let resource = KUSTOMIZATION.resource();
@@ -384,8 +335,7 @@ impl Controller for KustomizationController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         if !tenancy::is_trust_list(&change.key) {
-            let kind = kogge_api::kind::KUSTOMIZATION;
-            let placed = crate::system_objects::affected_keys(&self.hub.cache, kind, change);
+            let placed = system_objects::affected_keys(&self.hub.cache, KUSTOMIZATION, change);
             return [self.parents.affected_keys(change), placed].concat();
         }
         self.hub.cache.keys(|(group, kind)| group == GROUP && kind == "Kustomization")

@@ -19,7 +19,7 @@ use super::{ReleaseController, Stop, key_of};
 use crate::{
     artifacts::{
         git::Git,
-        sources::{SourceFiles, is_verified},
+        sources::{SourceFiles, is_verified, pinned},
     },
     charts::Charts,
     source,
@@ -37,6 +37,14 @@ pub(super) enum Origin {
 }
 
 impl Origin {
+    /// The revision of the source's artifact.
+    pub fn revision(&self) -> &str {
+        match self {
+            Self::HelmChart(_, _, artifact) => &artifact.revision,
+            Self::Artifact(_, files, _) => &files.artifact.revision,
+        }
+    }
+
     /// The packed chart.
     pub async fn archive(self) -> Result<Vec<u8>, String> {
         match self {
@@ -215,7 +223,7 @@ impl ReleaseController {
         }
         if key.kind == HELM_CHART {
             let status = serde_json::from_value::<HelmChart>(source).unwrap_or_default().status;
-            let artifact = status.artifact.unwrap_or_default();
+            let artifact = pinned(&key, &release.metadata).or(status.artifact).unwrap_or_default();
             let named = (status.observed_chart_name, artifact.revision.clone());
             let latest = release.status.history.first();
             // A repository's index may differ from Chart.yaml, which Helm stores. With the index's
@@ -230,7 +238,8 @@ impl ReleaseController {
             let chart = ChartVersion { name, version, oci_digest: String::new() };
             return Ok((chart, Origin::HelmChart(self.charts.clone(), key, artifact)));
         }
-        let snapshot = SourceFiles::read(&key, &source).map_err(|it| waits(it.to_string()))?;
+        let snapshot = SourceFiles::for_reader(&self.hub.cache, &key, &release.metadata);
+        let snapshot = snapshot.map_err(|it| waits(it.to_string()))?;
         let revision = snapshot.artifact.revision.clone();
         let version = move |it: Chart| version_of(&it, &revision);
         let chart = with_chart(self.git.clone(), snapshot.clone(), version).await;

@@ -48,7 +48,7 @@ use crate::{
     artifacts::git::Git,
     context::Shared,
     destination::{Clients, Destination, Place, Writer},
-    instances::Parents,
+    instances::{Parents, stages},
 };
 
 const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
@@ -151,6 +151,8 @@ impl ReleaseController {
             let missed = self.missed_hooks(subject, stored).await?;
             self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
         }
+        let (conditions, now) = (&mut plan.status.conditions, (self.hub.now)());
+        stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
         self.apply(subject, plan, Some(inputs), &storage).await
     }
 

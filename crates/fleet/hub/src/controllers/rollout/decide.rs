@@ -33,8 +33,8 @@ pub(super) struct Observed<'a> {
     pub rollout: &'a Rollout,
     /// `None` if the hub's objects equal the newest revision.
     pub change: Option<Change>,
-    /// One for each stage.
-    pub cluster_counts: Vec<usize>,
+    /// The names of each stage's clusters, sorted.
+    pub clusters: Vec<Vec<String>>,
     /// One for each of the first stages, as far as they have the newest revision.
     pub gates: Vec<Gate>,
     /// The hub still has the templates of the stable revision.
@@ -58,12 +58,12 @@ impl Change {
     ) -> Option<Self> {
         let status = &rollout.status;
         let since = |number| rollout.revision(number).map(|it| present.changes_since(it));
-        if since(status.revision).is_some_and(|it| it.is_empty()) {
-            return None;
-        }
-        let changes = since(status.stable_revision);
         let complete =
             rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
+        if since(status.revision).is_some_and(|it| it.is_empty()) {
+            return complete.filter(|it| present.adds_sources(it)).map(|_| Self::Proven);
+        }
+        let changes = since(status.stable_revision);
         if status.revision == 0
             || complete.is_some_and(|it| present.only_reselects(it, exists))
             || changes.as_ref().is_some_and(Vec::is_empty)
@@ -80,12 +80,12 @@ type Step = (Phase, String);
 
 pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     let Rollout { spec, status: before, metadata, .. } = seen.rollout;
-    let stages =
-        spec.stages.iter().zip(&seen.cluster_counts).map(|(stage, &clusters)| StageStatus {
-            name: stage.name.clone(),
-            revision: before.revision_of(&stage.name),
-            clusters,
-        });
+    let stages = spec.stages.iter().zip(&seen.clusters).map(|(Stage { name, .. }, clusters)| {
+        let revision = before.revision_of(name);
+        let own = clusters.iter().map(|it| (it.clone(), before.revision_on(name, it)));
+        let waiting = own.filter(|it| it.1 != revision).collect();
+        StageStatus { name: name.clone(), revision, clusters: clusters.len(), waiting }
+    });
     let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
     if let Some((phase, mut message)) = step(seen, &mut status) {
         record_unjudged(seen, &mut status);
@@ -169,14 +169,11 @@ fn is_requested(seen: &Observed<'_>, status: &RolloutStatus, request: RolloutReq
 fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
     let (stages, reached) = (&seen.rollout.spec.stages, status.reached());
     let revision = status.revision;
-    if let Some(index) = reached.checked_sub(1)
-        && !is_requested(seen, status, RolloutRequest::Promote)
-    {
-        let stage = &stages[index];
-        let progress = status.progress.take().filter(|it| it.stage == stage.name);
-        let progress = status.progress.insert(progress.unwrap_or_else(|| begin(stage, seen.now)));
-        if let Some((phase, state)) = check(stage, &gate_of(seen, index), progress, seen.now) {
-            return (phase, format!("revision {revision}: stage {} {state}", stage.name));
+    if let Some(index) = reached.checked_sub(1) {
+        if is_requested(seen, status, RolloutRequest::Promote) {
+            status.stages[index].waiting.clear();
+        } else if let Some((phase, state)) = check_stage(seen, status, index) {
+            return (phase, format!("revision {revision}: stage {} {state}", stages[index].name));
         }
     }
     let Some(next) = stages.get(reached) else {
@@ -188,9 +185,41 @@ fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
         let message = format!("revision {revision}: stage {name} waits for an approval");
         return (Phase::WaitingForApproval, message);
     }
+    let earlier =
+        seen.clusters[reached].iter().map(|it| (it.clone(), status.revision_on(name, it)));
+    status.stages[reached].waiting = earlier.collect();
     status.stages[reached].revision = revision;
+    release(next, &mut status.stages[reached]);
     status.progress = Some(begin(next, seen.now));
     (Phase::Progressing, format!("revision {revision}: stage {name} has begun"))
+}
+
+/// Returns `None` if all clusters of the current stage have passed.
+fn check_stage(seen: &Observed<'_>, status: &mut RolloutStatus, index: usize) -> Option<Step> {
+    let (stage, gate) = (&seen.rollout.spec.stages[index], gate_of(seen, index));
+    let progress = status.progress.take().filter(|it| it.stage == stage.name);
+    let progress = status.progress.insert(progress.unwrap_or_else(|| begin(stage, seen.now)));
+    let own = &mut status.stages[index];
+    if own.waiting.is_empty() {
+        return check(stage, &gate, progress, seen.now);
+    }
+    // The soak begins when all clusters have the revision.
+    let batch = Stage { soak: String::new(), ..stage.clone() };
+    if gate.rating != Rating::Skipped
+        && let Some(step) = check(&batch, &gate, progress, seen.now)
+    {
+        return Some(step);
+    }
+    release(stage, own);
+    *progress = begin(stage, seen.now);
+    let done = own.clusters - own.waiting.len();
+    Some((Phase::Progressing, format!("has reached {done} of {} clusters", own.clusters)))
+}
+
+/// Gives the next clusters of a stage its revision.
+fn release(stage: &Stage, status: &mut StageStatus) {
+    let waiting = std::mem::take(&mut status.waiting).into_iter();
+    status.waiting = waiting.skip(stage.max_concurrency.unwrap_or(usize::MAX)).collect();
 }
 
 fn begin(stage: &Stage, now: Timestamp) -> Progress {
@@ -271,6 +300,7 @@ fn restore(status: &mut RolloutStatus) -> Step {
 fn assign_to_all(status: &mut RolloutStatus, revision: u32) {
     for stage in &mut status.stages {
         stage.revision = revision;
+        stage.waiting.clear();
     }
     status.stable_revision = revision;
     status.progress = None;

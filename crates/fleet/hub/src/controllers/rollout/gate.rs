@@ -2,10 +2,11 @@
 
 use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
-use kogge_api::work::APPLICATION_FAILURE;
+use kogge_api::{condition, reason, work::APPLICATION_FAILURE};
+use kogge_flux::stages::{self, Health};
 use kogge_health::{FleetRules, UNJUDGED};
-use kogge_model::ObjectKey;
-use kogge_placement::Cluster;
+use kogge_model::{ObjectKey, object};
+use kogge_placement::{Cluster, instances, stages::Stage};
 use kogge_sync::{
     health::{self, State},
     status::is_built_in,
@@ -15,7 +16,7 @@ use serde_json::Value;
 use super::RolloutController;
 use crate::{
     reports::{ObjectReport, copy::on_cluster},
-    state::rollouts::Rollout,
+    state::{policies::is_parent_kind, rollouts::Rollout},
 };
 
 /// The longest reason, in characters. A cluster's refusal may list every field.
@@ -64,7 +65,7 @@ impl Gate {
 }
 
 impl RolloutController {
-    /// Rates the first stages, as far as they have the newest revision.
+    /// Rates the first stages and their clusters, as far as they have the newest revision.
     pub(super) fn gates(&self, rollout: &Rollout, clusters: &[Vec<&Cluster>]) -> Vec<Gate> {
         let status = &rollout.status;
         let Some(newest) = rollout.revision(status.revision) else { return Vec::new() };
@@ -73,12 +74,57 @@ impl RolloutController {
         let deleted =
             stable.flat_map(|it| it.objects.keys()).filter(|it| self.hub.cache.get(it).is_none());
         let templates: Vec<_> = newest.objects.keys().chain(deleted).filter(is_placed).collect();
+        let parents = newest.objects.keys().filter(|it| is_parent_kind(&it.group, &it.kind));
+        let parents = parents.filter_map(|it| self.hub.cache.value(it));
+        let parents: Vec<_> = parents.filter(stages::is_parent).collect();
         let of_cluster = |cluster: &&Cluster| {
-            templates.iter().map(|it| self.rate_template(rollout, it, cluster)).max()
+            let instances = parents.iter().map(|it| self.rate_parent(it, cluster, status.revision));
+            templates
+                .iter()
+                .map(|it| self.rate_template(rollout, it, cluster))
+                .chain(instances)
+                .max()
+        };
+        let of_stage = |(stage, clusters): (&Stage, &Vec<&Cluster>)| {
+            let has_it =
+                |it: &&&Cluster| status.revision_on(&stage.name, &it.name) == status.revision;
+            clusters.iter().filter(has_it).filter_map(of_cluster).max().unwrap_or_default()
         };
         let stages = rollout.spec.stages.iter().zip(clusters);
         let reached = stages.take_while(|it| status.revision_of(&it.0.name) == status.revision);
-        reached.map(|it| it.1.iter().filter_map(of_cluster).max().unwrap_or_default()).collect()
+        reached.map(of_stage).collect()
+    }
+
+    fn rate_parent(&self, parent: &Value, cluster: &Cluster, revision: u32) -> Gate {
+        let (key, name) = (ObjectKey::of(parent), &cluster.name);
+        let health = stages::health(&self.hub.cache, &key, name, revision);
+        let policy = || self.policies.select_for_instances(parent);
+        if health.is_none() && policy().is_none_or(|it| !instances::selects(&it, cluster, false)) {
+            return Gate::default();
+        }
+        match health {
+            _ if cluster.is_dead() => {
+                Gate::new(Rating::Skipped, &format!("cluster {name} is dead"))
+            }
+            _ if !cluster.ready => {
+                Gate::new(Rating::Silent, &format!("cluster {name} is not ready"))
+            }
+            Some(Health::Suspended) => {
+                Gate::new(Rating::Skipped, "it is suspended").about(&key, name)
+            }
+            Some(Health::Ready) => Gate::new(Rating::Healthy, ""),
+            Some(Health::Unready(why)) => Gate::new(Rating::Unhealthy, &why),
+            Some(Health::Stalled(why)) => Gate::new(Rating::Failed, &why),
+            // Only the parent has the reason why an instance cannot be written.
+            waiting => match (object::condition(parent, condition::READY), waiting) {
+                (Some(ready), _) if ready["reason"] == reason::INSTANCE_NOT_WRITTEN => Gate::new(
+                    Rating::Changing,
+                    &format!("{key}: {}", object::text(ready, "/message")),
+                ),
+                (_, Some(Health::Waiting(why))) => Gate::new(Rating::Changing, &why),
+                _ => Gate::new(Rating::Changing, "it has no instance yet").about(&key, name),
+            },
+        }
     }
 
     fn rate_template(&self, rollout: &Rollout, key: &ObjectKey, cluster: &Cluster) -> Gate {

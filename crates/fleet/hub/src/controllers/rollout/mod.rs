@@ -22,6 +22,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
+use kogge_placement::Cluster;
 use serde_json::json;
 
 use self::decide::{Change, Observed, awaits_cause, decide};
@@ -82,10 +83,11 @@ impl RolloutController {
         let is_whole = |revision: &Revision| {
             revision.objects.iter().all(|(key, it)| it.is_dependency || exists(key))
         };
+        let names = |stage: &Vec<&Cluster>| stage.iter().map(|it| it.name.clone()).collect();
         Observed {
             rollout,
             change: present.and_then(|it| Change::of(rollout, it, exists)),
-            cluster_counts: clusters.iter().map(Vec::len).collect(),
+            clusters: clusters.iter().map(names).collect(),
             gates: if is_checked { self.gates(rollout, &clusters) } else { Vec::new() },
             can_restore_stable: stable.is_some_and(is_whole),
             now: (self.hub.now)(),
@@ -148,14 +150,19 @@ impl Controller for RolloutController {
         // A rollout that completes may hand templates over to another one.
         let is_complete =
             || self.hub.rollouts.get(key).is_some_and(|it| it.status.phase == Phase::Complete);
-        if !is_input || (change.is_status_only() && !is_complete()) {
+        let all = self.hub.rollouts.all();
+        // A parent may read a source of another namespace.
+        let concerns_parents = !all.is_empty() && kogge_flux::stages::is_input(change);
+        let concerns_templates = is_input && (!change.is_status_only() || is_complete());
+        if !concerns_parents && !concerns_templates {
             return Vec::new();
         }
         let is_in_scope = |it: &ObjectKey| {
             it.namespace.is_empty() || ["", it.namespace.as_str()].contains(&key.namespace.as_str())
         };
-        let all = self.hub.rollouts.all().into_iter().map(|it| it.key.clone());
-        let affected: Vec<ObjectKey> = all.filter(is_in_scope).collect();
+        let keys = all.iter().map(|it| it.key.clone());
+        let affected: Vec<ObjectKey> =
+            keys.filter(|it| concerns_parents || is_in_scope(it)).collect();
         locks::lock(&self.outdated).extend(affected.clone());
         affected
     }

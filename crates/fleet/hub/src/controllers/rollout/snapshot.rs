@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
 use kogge_engine::cache::Object;
+use kogge_flux::stages;
 use kogge_model::ObjectKey;
 use kogge_placement::overrides::OverridePolicy;
 use serde_json::{Value, json};
@@ -24,6 +25,16 @@ impl RolloutController {
         let (templates, dependencies) = self.members(rollout);
         let newest = rollout.revision(rollout.status.revision);
         let (mut objects, mut policies) = (BTreeMap::new(), BTreeSet::new());
+        for (key, parent) in self.parents(rollout) {
+            let mut version = Version::of(stages::content(&parent));
+            version.sources = stages::sources(cache, &parent);
+            version.is_new = match newest.and_then(|it| it.objects.get(&key)) {
+                Some(known) => known.is_new,
+                None => stages::instances(cache, &key).is_empty(),
+            };
+            objects.insert(key, version);
+            policies.extend(self.overrides_of(&parent));
+        }
         for key in templates.union(&dependencies) {
             let Some(stored) = cache.value(key) else { continue };
             let binding = cache.stored_binding(key);
@@ -49,6 +60,17 @@ impl RolloutController {
             Some((key, Version::of(policy)))
         });
         Revision::new(objects, policies.collect())
+    }
+
+    /// The Kustomizations and HelmReleases of a rollout that have instances.
+    fn parents(&self, rollout: &Rollout) -> Vec<(ObjectKey, Value)> {
+        let cache = &self.hub.cache;
+        let keys = cache.keys(|it| policies::is_parent_kind(&it.0, &it.1)).into_iter();
+        let stored = keys.filter(|it| rollout.covers(it)).filter_map(|it| cache.value(&it));
+        let is_own = |(key, parent): &(ObjectKey, Value)| {
+            self.hub.rollouts.of(key, Some(parent)).is_some_and(|it| it.key == rollout.key)
+        };
+        stored.filter(stages::is_parent).map(|it| (ObjectKey::of(&it), it)).filter(is_own).collect()
     }
 
     /// The placed templates of a rollout, and their placed dependencies.

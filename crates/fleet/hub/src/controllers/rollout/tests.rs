@@ -54,10 +54,11 @@ impl Run {
     }
 
     fn decide(&mut self, change: Option<Change>, ratings: &[Rating]) -> &mut Self {
+        let names = |all: &[&str]| all.iter().map(|it| (*it).to_owned()).collect();
         self.rollout.status = decide(&Observed {
             rollout: &self.rollout,
             change,
-            cluster_counts: vec![1, 1],
+            clusters: [&["a"][..], &["b", "c", "d"]].map(names).into(),
             gates: ratings.iter().map(|it| Gate::new(*it, "why")).collect(),
             can_restore_stable: true,
             now: self.now,
@@ -101,6 +102,25 @@ fn next_stage_begins_after_health_soak_and_approval() {
     run.after(1, &[Healthy]).is(WaitingForApproval, [2, 1]);
     run.ask(Approve, &[Healthy]).is(Progressing, [2, 2]);
     run.after(1, &[Healthy, Healthy]).is(Complete, [2, 2]);
+}
+
+#[test]
+fn stage_with_a_limit_goes_on_only_after_its_clusters_are_healthy() {
+    let on = |run: &Run| ["b", "c", "d"].map(|it| run.rollout.status.revision_on("rest", it));
+    let mut run = Run::new();
+    run.rollout.spec.stages[1].max_concurrency = Some(1);
+    assert_eq!(on(run.soak().ask(Approve, &[Healthy])), [2, 1, 1]);
+    assert_eq!(on(run.after(1, &[Healthy, Changing])), [2, 1, 1]);
+    assert_eq!(on(run.after(1, &[Healthy, Healthy])), [2, 2, 1]);
+    run.after(30, &[Healthy, Failed]).is(Stopped, [2, 2]);
+    assert_eq!(on(run.change().soak().ask(Approve, &[Healthy])), [3, 2, 1]);
+    assert_eq!(super::rollouts::numbers(&run.rollout.status), [1, 2, 3].into());
+    assert_eq!(on(run.after(1, &[Healthy, Skipped])), [3, 3, 1]);
+    assert_eq!(on(run.after(1, &[Healthy, Healthy])), [3, 3, 3]);
+    run.is(Progressing, [3, 3]);
+    run.after(1, &[Healthy, Healthy]).is(Complete, [3, 3]);
+    assert_eq!(on(run.change().soak().ask(Approve, &[Healthy])), [4, 3, 3]);
+    assert_eq!(on(run.ask(Undo, &[Healthy, Healthy])), [3, 3, 3]);
 }
 
 #[test]

@@ -69,8 +69,24 @@ impl Rollout {
 
     /// The revisions that the stages run, and the stable one, which an undo restores.
     fn in_use(&self) -> impl Iterator<Item = &Revision> {
-        let running = self.status.stages.iter().map(|it| it.revision);
-        running.chain([self.status.stable_revision]).filter_map(|it| self.revision(it))
+        self.status
+            .running()
+            .chain([self.status.stable_revision])
+            .filter_map(|it| self.revision(it))
+    }
+
+    /// The reason why a cluster of a stage has an older revision.
+    pub fn explain(&self, stage: &str, revision: u32) -> String {
+        let Self { key, status, .. } = self;
+        let state = match status.phase {
+            Phase::Stopped => "has stopped",
+            Phase::Undone => "was undone",
+            Phase::WaitingForApproval => "waits for an approval",
+            _ => "is in progress",
+        };
+        let has_turn = status.revision_of(stage) == revision;
+        let subject = if has_turn { "stage" } else { "this cluster of stage" };
+        format!("{} {} {state}, and {subject} {stage} runs revision {revision}", key.kind, key.name)
     }
 
     /// The objects of all its revisions. A key may come several times.
@@ -82,13 +98,14 @@ impl Rollout {
 /// The numbers of the revisions that a status refers to.
 pub(crate) fn numbers(status: &RolloutStatus) -> BTreeSet<u32> {
     let named = [status.revision, status.stable_revision, status.previous_revision];
-    status.stages.iter().map(|it| it.revision).chain(named).filter(|it| *it != 0).collect()
+    status.running().chain(named).filter(|it| *it != 0).collect()
 }
 
 /// Jobs and Pods run once and cannot be changed. Objects of every revision need their Namespace.
 pub(crate) fn may_be_staged(key: &ObjectKey) -> bool {
     let kind = (key.group.as_str(), key.kind.as_str());
-    bindings::may_be_placed(key) && !matches!(kind, ("batch", "Job") | ("", "Pod" | "Namespace"))
+    let runs_once = matches!(kind, ("batch", "Job") | ("", "Pod" | "Namespace"));
+    bindings::may_be_placed(key) && !runs_once || policies::is_parent_kind(kind.0, kind.1)
 }
 
 pub(crate) fn is_rollout(group: &str, kind: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::flux::Artifact;
 use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -31,6 +32,9 @@ pub(crate) struct Version {
     pub has_binding: bool,
     /// No cluster had it when it entered the rollout. So older revisions may delete it.
     pub is_new: bool,
+    /// For a parent of instances: the artifacts of its sources.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sources: BTreeMap<String, Artifact>,
 }
 
 impl Version {
@@ -58,10 +62,14 @@ impl Version {
         object
     }
 
-    /// An object that was deleted and created again differs, even with the same content.
+    /// An object that was deleted and created again differs, even with the same content. Sources
+    /// that only one version has do not count, since the rollout's progress adds and removes them.
     fn differs_from(&self, other: &Self) -> bool {
         let is_replaced = !self.uid.is_empty() && !other.uid.is_empty() && self.uid != other.uid;
-        self.content != other.content || is_replaced
+        let has_other_files = |(id, own): (&String, &Artifact)| {
+            other.sources.get(id).is_some_and(|it| it.digest != own.digest)
+        };
+        self.content != other.content || is_replaced || self.sources.iter().any(has_other_files)
     }
 
     pub fn has_replicas(&self) -> bool {
@@ -83,14 +91,24 @@ impl Revision {
     pub fn only_reselects(&self, older: &Self, exists: impl Fn(&ObjectKey) -> bool) -> bool {
         let keys = || self.objects.keys().chain(older.objects.keys());
         let is_untouched = |key| match (older.objects.get(key), self.objects.get(key)) {
-            (Some(before), Some(now)) => {
-                !before.differs_from(now)
-                    && older.overrides.candidates(key) == self.overrides.candidates(key)
-            }
+            (Some(_), Some(_)) => self.has_same(older, key),
             (None, Some(now)) => !now.is_new,
             (_, None) => exists(key),
         };
         self.templates().ne(older.templates()) && keys().all(is_untouched)
+    }
+
+    /// Whether both revisions have an object in one version, and with the same override policies.
+    pub fn has_same(&self, other: &Self, key: &ObjectKey) -> bool {
+        let versions = self.objects.get(key).zip(other.objects.get(key));
+        versions.is_some_and(|it| !it.0.differs_from(it.1))
+            && self.overrides.candidates(key) == other.overrides.candidates(key)
+    }
+
+    /// Whether a parent has a source that it lacks in the older revision.
+    pub fn adds_sources(&self, older: &Self) -> bool {
+        let knows = |key, id| older.objects.get(key).is_some_and(|it| it.sources.contains_key(id));
+        self.objects.iter().any(|(key, version)| version.sources.keys().any(|id| !knows(key, id)))
     }
 
     fn templates(&self) -> impl Iterator<Item = &ObjectKey> {

@@ -6,6 +6,7 @@ mod examples;
 mod operations;
 mod releases;
 mod sources;
+mod stages;
 mod tenants;
 
 use std::{path::Path, thread};

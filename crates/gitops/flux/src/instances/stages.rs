@@ -1,0 +1,220 @@
+//! The part of instances in a staged rollout: the content of a revision, and its health.
+//!
+//! A revision holds a parent and the artifacts of its sources. Each instance gets these artifacts in
+//! an annotation, and passes them on to the instances in its result. Its condition `Staged` names
+//! the revision and the artifacts of its last run, since neither changes its generation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use kogge_api::{
+    Condition, ObjectMeta, condition,
+    flux::{Artifact, INSTANCE_OF, INSTANCES, Instance, InstanceStage},
+    kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
+    set_condition,
+};
+use kogge_engine::cache::{Cache, Changed, Object};
+use kogge_model::{
+    ObjectKey,
+    object::{self, items, text},
+    well_known::{
+        APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, REQUESTED_AT,
+    },
+};
+use kogge_sync::inventory::Id;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::{has_instances, key_on};
+use crate::{artifacts::sources::artifact_changed, kinds};
+
+/// The annotations with which users ask for a run. An instance gets each value once.
+pub(super) const REQUESTS: [&str; 3] =
+    [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
+
+/// The labels and annotations that only concern a parent itself.
+const OWN: [&str; 5] =
+    [KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, APPROVE_DELETIONS, INSTANCES];
+
+/// The state of a revision on one cluster. A parent has the greatest one of its instances there.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Health {
+    Suspended,
+    Ready,
+    Waiting(String),
+    Unready(String),
+    Stalled(String),
+}
+
+/// Whether an object has instances, and so can be in a revision.
+pub fn is_parent(object: &Value) -> bool {
+    has_instances(object) && !object::is_deleting(object)
+}
+
+/// The part of a parent that its instances get. A suspension never waits for a rollout.
+pub fn content(parent: &Value) -> Value {
+    let (name, namespace) = (object::name(parent), object::namespace(parent));
+    let mut content = json!({"apiVersion": parent["apiVersion"], "kind": parent["kind"],
+        "metadata": {"name": name, "namespace": namespace}, "spec": parent["spec"]});
+    content["spec"].as_object_mut().map(|it| it.remove("suspend"));
+    for field in ["labels", "annotations"] {
+        let mut all = parent["metadata"][field].as_object().cloned().unwrap_or_default();
+        all.retain(|name, _| !OWN.contains(&name.as_str()) && !REQUESTS.contains(&name.as_str()));
+        content["metadata"][field] = all.into();
+    }
+    content
+}
+
+/// The instances of a parent, without those in their results.
+pub fn instances(cache: &Cache, parent: &ObjectKey) -> Vec<Value> {
+    let all = cache.with_prefix(&key_on("", parent), |_| true).into_iter().map(|it| it.value());
+    all.filter(|it| object::annotation(it, INSTANCE_OF) == Some(&parent.name)).collect()
+}
+
+/// The newest artifacts of the sources that the clusters of a parent share.
+///
+/// A source that is an instance itself is left out, since the rollout's own progress changes it. So
+/// is a chart with one exact version.
+pub fn sources(cache: &Cache, parent: &Value) -> BTreeMap<String, Artifact> {
+    let readers = with_results(cache, instances(cache, &ObjectKey::of(parent)));
+    let keys: BTreeSet<ObjectKey> = readers.iter().chain([parent]).flat_map(source_keys).collect();
+    let staged = |key: &ObjectKey| {
+        let source = cache.value(key)?;
+        let artifact = Artifact::deserialize(&source["status"]["artifact"]).ok()?;
+        let origins: Vec<_> =
+            source_keys(&source).iter().filter_map(|it| cache.value(it)).collect();
+        let is_shared = origins.iter().chain([&source]).all(|it| Instance::of(it).is_none());
+        let is_exact = source["spec"]["version"] == artifact.revision.as_str();
+        (is_shared && !is_exact).then(|| (InstanceStage::id(key), artifact))
+    };
+    keys.iter().filter_map(staged).collect()
+}
+
+/// Whether a change may add a parent or a source to a revision, or an artifact to a source.
+pub fn is_input(change: &Changed) -> bool {
+    let key = &change.key;
+    if !reads_sources(key) {
+        return kinds::is_served(&key.group, &key.kind) && artifact_changed(change);
+    }
+    let links = |stored: &Object| {
+        let it = stored.value();
+        (has_instances(&it), source_keys(&it), results(&it))
+    };
+    change.object.as_ref().map(links) != change.previous.as_ref().map(links)
+}
+
+/// Rates a revision of a parent on one cluster. `None` if the cluster has no instance.
+pub fn health(cache: &Cache, parent: &ObjectKey, cluster: &str, revision: u32) -> Option<Health> {
+    let root = cache.value(&key_on(cluster, parent)).filter(|it| !object::is_deleting(it))?;
+    if root["spec"]["suspend"] == true {
+        return Some(Health::Suspended);
+    }
+    let all = with_results(cache, vec![root]);
+    all.iter().map(|it| rate(it, revision, &revisions(cache, it))).max()
+}
+
+/// `revisions` are those that the instance has to read now.
+fn rate(instance: &Value, revision: u32, revisions: &str) -> Health {
+    let key = ObjectKey::of(instance);
+    let about = |why: &str| format!("{} {}/{}: {why}", key.kind, key.namespace, key.name);
+    let observed = &instance["status"]["observedGeneration"];
+    let is_current = observed.is_null() || *observed == instance["metadata"]["generation"];
+    let waits = || Health::Waiting(about("it has not run this revision yet"));
+    if !reads_sources(&key) {
+        // The readers of a source report its faults.
+        return if is_current { Health::Ready } else { waits() };
+    }
+    if InstanceStage::of(instance).is_none_or(|it| it.revision != revision) {
+        return waits();
+    }
+    let Some(ready) = object::condition(instance, condition::READY) else { return waits() };
+    let has_run = is_current && reported(instance) == message(revision, revisions);
+    let why = about(text(ready, "/message"));
+    match text(ready, "/status") {
+        "True" if has_run => Health::Ready,
+        "True" => waits(),
+        _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
+        "False" => Health::Unready(why),
+        _ => Health::Waiting(why),
+    }
+}
+
+pub(super) fn reads_sources(key: &ObjectKey) -> bool {
+    [KUSTOMIZATION, HELM_RELEASE, ARTIFACT_GENERATOR].iter().any(|it| it.matches(key))
+}
+
+/// Whether an instance has run with the revision in its annotation, if it has one.
+pub(super) fn is_handled(instance: &Value) -> bool {
+    InstanceStage::of(instance)
+        .is_none_or(|it| reported(instance).starts_with(&message(it.revision, "")))
+}
+
+/// The revisions of the artifacts that an object gets from its sources.
+pub(crate) fn revisions(cache: &Cache, reader: &Value) -> String {
+    let Some(InstanceStage { sources, .. }) = InstanceStage::of(reader) else {
+        return String::new();
+    };
+    let revision = |key: &ObjectKey| match sources.get(&InstanceStage::id(key)) {
+        Some(pinned) => pinned.revision.clone(),
+        None => text(&cache.value(key).unwrap_or_default(), "/status/artifact/revision").to_owned(),
+    };
+    source_keys(reader).iter().map(revision).collect::<Vec<_>>().join(", ")
+}
+
+/// Sets or removes the condition `Staged`, after a run that has read these `revisions`.
+pub(crate) fn report(
+    conditions: &mut Vec<Condition>,
+    reader: &ObjectMeta,
+    revisions: &str,
+    now: Timestamp,
+) {
+    let Some(stage) = InstanceStage::of_metadata(reader) else {
+        return conditions.retain(|it| it.kind != condition::STAGED);
+    };
+    let message = message(stage.revision, revisions);
+    let staged = Condition::new(condition::STAGED, true, "ByRollout", message);
+    set_condition(conditions, staged.observed(reader.generation), now);
+}
+
+fn message(revision: u32, revisions: &str) -> String {
+    format!("revision {revision} of the rollout, with {revisions}")
+}
+
+fn reported(instance: &Value) -> &str {
+    object::condition(instance, condition::STAGED).map_or("", |it| text(it, "/message"))
+}
+
+/// These instances, and all that they have written. A suspended one in a result is left out.
+fn with_results(cache: &Cache, mut found: Vec<Value>) -> Vec<Value> {
+    let (mut seen, mut next) = (BTreeSet::new(), 0);
+    while let Some(instance) = found.get(next) {
+        let keys = results(instance).into_iter().filter(|it| seen.insert(it.clone()));
+        let children = keys.filter_map(|it| cache.value(&it));
+        found.extend(children.filter(|it| it["spec"]["suspend"] != true));
+        next += 1;
+    }
+    found
+}
+
+fn results(instance: &Value) -> Vec<ObjectKey> {
+    if instance["kind"] != KUSTOMIZATION.name {
+        return Vec::new();
+    }
+    let entries = items(instance, "/status/inventory/entries").iter();
+    let ids = entries.filter_map(|it| Id::parse(text(it, "/id")));
+    let ids = ids.filter(|it| kinds::is_served(&it.group, &it.kind));
+    ids.map(|it| ObjectKey::new(&it.group, &it.kind, &it.namespace, &it.name)).collect()
+}
+
+fn source_keys(reader: &Value) -> Vec<ObjectKey> {
+    if let Some((namespace, name)) = text(reader, "/status/helmChart").split_once('/') {
+        return vec![HELM_CHART.key(namespace, name)];
+    }
+    let single = ["/spec/sourceRef", "/spec/chartRef"].map(|it| reader.pointer(it));
+    let key = |reference: &Value| {
+        let namespace = reference["namespace"].as_str().unwrap_or(object::namespace(reader));
+        let (kind, name) = (text(reference, "/kind"), text(reference, "/name"));
+        Some(ObjectKey::new(kinds::group_and_version(kind)?.0, kind, namespace, name))
+    };
+    single.into_iter().flatten().chain(items(reader, "/spec/sources")).filter_map(key).collect()
+}

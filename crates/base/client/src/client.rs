@@ -30,6 +30,7 @@ pub struct Client {
     /// `None` if `kube` has no timeouts, and so can forward requests itself.
     forwarder: Option<Arc<Forwarder>>,
     request_id: Option<header::HeaderValue>,
+    user: Option<header::HeaderValue>,
     write_check: Option<WriteCheck>,
 }
 
@@ -57,8 +58,8 @@ pub struct DeleteOptions {
 impl Client {
     pub fn new(kube: kube::Client) -> Self {
         let reconnects = tokio::sync::watch::Sender::new(());
-        let (forwarder, request_id, write_check) = (None, None, None);
-        Self { kube, kinds: Arc::default(), reconnects, forwarder, request_id, write_check }
+        let (forwarder, request_id, user, write_check) = (None, None, None, None);
+        Self { kube, kinds: Arc::default(), reconnects, forwarder, request_id, user, write_check }
     }
 
     /// Returns a client whose verbs call `check` before each write. A refused write fails as
@@ -75,7 +76,15 @@ impl Client {
         Self { request_id: id.and_then(|it| it.parse().ok()), ..self.clone() }
     }
 
-    fn with_id<B>(&self, mut request: Request<B>) -> Request<B> {
+    /// Returns a client whose verbs impersonate a user. `None` if no header can have that name.
+    pub fn impersonating(&self, user: &str) -> Option<Self> {
+        Some(Self { user: Some(user.parse().ok()?), ..self.clone() })
+    }
+
+    fn with_headers<B>(&self, mut request: Request<B>) -> Request<B> {
+        if let Some(user) = &self.user {
+            request.headers_mut().insert(forward::IMPERSONATE_USER, user.clone());
+        }
         if let Some(id) = &self.request_id {
             request.headers_mut().insert("audit-id", id.clone());
         }
@@ -89,7 +98,7 @@ impl Client {
     /// Sends any request with this client's credentials, without a time limit. Returns the response
     /// with any status. `hyper::upgrade::on` takes over its connection after status 101.
     pub async fn forward(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Error> {
-        let (path, request) = (request.uri().path().to_owned(), self.with_id(request));
+        let (path, request) = (request.uri().path().to_owned(), self.with_headers(request));
         let response = match &self.forwarder {
             Some(forwarder) => forwarder.send(request).boxed().await,
             None => forward::send(&self.kube, request).boxed().await,
@@ -317,7 +326,7 @@ impl Client {
             }
             let timed_out = || Fault::Unreachable("no answer within a minute".to_owned());
             let response = tokio::select! {
-                response = self.kube.request(self.with_id(request)) => response.map_err(Fault::from),
+                response = self.kube.request(self.with_headers(request)) => response.map_err(Fault::from),
                 () = self.aborted() => Err(Fault::Aborted),
                 () = tokio::time::sleep(REQUEST_TIMEOUT) => Err(timed_out()),
             };

@@ -299,7 +299,7 @@ async fn leave_to_cluster(
     }
 }
 
-fn present(found: Result<Value, Error>) -> Result<Option<Value>, Error> {
+pub(crate) fn present(found: Result<Value, Error>) -> Result<Option<Value>, Error> {
     match found {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.is_not_found() => Ok(None),

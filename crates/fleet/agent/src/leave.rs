@@ -8,7 +8,7 @@ use kogge_model::{Resource, object, well_known::MANAGED_LABEL};
 use kogge_sync::fields::paths;
 use serde_json::{Value, json};
 
-use crate::{FIELD_MANAGER, Namespaces, inventory, tracked_object::owned_fields};
+use crate::{FIELD_MANAGER, Namespaces, instances, inventory, tracked_object::owned_fields};
 
 /// Removes kogge's label from all objects of a cluster.
 pub async fn unmark(client: &Client) -> Result<(), Error> {
@@ -17,6 +17,7 @@ pub async fn unmark(client: &Client) -> Result<(), Error> {
 
 /// Like [`unmark`], within some namespaces. Skips the kinds that the agent may not list.
 pub async fn unmark_in(client: &Client, namespaces: &Namespaces) -> Result<(), Error> {
+    instances::forget(client).await?;
     for (api_version, kind) in inventory::kinds(client).await? {
         let Ok(resource) = client.resource(&api_version, &kind).await else { continue };
         let mut objects = Vec::new();

@@ -4,8 +4,9 @@
 //! It runs inside the hub for clusters that the hub connects to, and as `kogge agent` beside
 //! clusters that connect to the hub. Reading order: [`link`] (the messages between hub and agent),
 //! `tracked_object` (the state of one object), `decide` (the rules, pure), `run` (the loop),
-//! `effects` (writes to the cluster). `scale` adds and removes nodes. [`remote_link`] connects to a
-//! hub over HTTP, and `cached_link` stores the last desired state on disk. [`election`] selects one
+//! `effects` (writes to the cluster). `scale` adds and removes nodes, and `instances` repairs the
+//! objects that the hub has applied itself. [`remote_link`] connects to a hub over HTTP,
+//! and `cached_link` stores the last desired state on disk. [`election`] selects one
 //! of several agents, and [`summary`] prepares the hub for the loss of an agent.
 
 use kogge_model::well_known::SLICE_MANAGER_LABEL;
@@ -22,6 +23,7 @@ mod gossip;
 mod guard;
 mod heal_backoff;
 pub mod identity;
+mod instances;
 mod inventory;
 mod leave;
 pub mod link;

@@ -27,6 +27,10 @@ impl Namespaces {
         Self(names.into())
     }
 
+    pub(crate) fn is_limited(&self) -> bool {
+        !self.0.is_empty()
+    }
+
     /// Returns the namespaces in which to list a resource. An empty name stands for all.
     pub(crate) fn of(&self, resource: &Resource) -> Vec<&str> {
         if self.0.is_empty() || !resource.namespaced {

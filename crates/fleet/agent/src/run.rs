@@ -72,6 +72,7 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
         () = view.follow(&config.client, config.now) => {}
         () = crate::other_autoscalers::follow(&config.client, view, config.now) => {}
         () = scaler.run() => {}
+        () = crate::instances::repair(&config, &shared.namespaces) => {}
         () = autoscaled::follow(&config.client, &shared.autoscaled) => {}
     }
     tracing::info!(cluster = config.cluster, "agent stopped");

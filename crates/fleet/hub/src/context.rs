@@ -4,6 +4,7 @@ use std::{ops::Deref, sync::Arc};
 
 use kogge_engine::Engine;
 use kogge_flux::Tenants;
+use kogge_model::ObjectKey;
 
 use crate::{
     access::ClusterApis,
@@ -36,6 +37,15 @@ pub(crate) struct Context {
 pub(crate) type Shared = Arc<Context>;
 
 impl Context {
+    /// Whether an object of the hub is an instance for this cluster.
+    pub fn has_instance(&self, cluster: &str, key: &ObjectKey) -> bool {
+        let stored = self.cache.value(key).filter(|_| kogge_flux::kinds::is_flux(&key.group));
+        stored
+            .as_ref()
+            .and_then(kogge_api::flux::Instance::of)
+            .is_some_and(|it| it.cluster == cluster)
+    }
+
     pub fn new(
         engine: Engine,
         tenants: Tenants,

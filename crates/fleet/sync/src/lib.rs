@@ -4,9 +4,10 @@
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
 //! `env`, `cluster_fields` (with `pod`), `steered` (with `pointer`). Then back: `admission`, `drift`
 //! (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`, `inventory`, `prune`
-//! and `diff`.
+//! and `diff`. `applied` has the objects of an instance, which are no works.
 
 pub mod admission;
+pub mod applied;
 pub mod canonical;
 pub mod cluster_fields;
 pub mod couple;

@@ -20,7 +20,7 @@ pub const ANNOTATION: &str = "kogge.dev/ignore-fields";
 
 /// The annotation in which an apply records the paths that it has left to others, where the field
 /// managers no longer show that: weights in a list that kogge has replaced, and removed fields.
-const RECORD: &str = "kogge.dev/steered-fields";
+pub(crate) const RECORD: &str = "kogge.dev/steered-fields";
 
 /// Parts of the field managers of Argo Rollouts, its plugin for the Gateway API, and Flagger. Other
 /// owners of weights are mostly tools that have delivered the object before kogge did.

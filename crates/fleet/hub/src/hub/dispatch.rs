@@ -288,7 +288,8 @@ impl Dispatch {
     }
 
     fn record_drift(&self, cluster: &str, drift: &Drift) {
-        let templates = self.hub.works.templates(cluster, &drift.key);
+        let mut templates = self.hub.works.templates(cluster, &drift.key);
+        templates.extend(self.hub.has_instance(cluster, &drift.key).then(|| drift.key.clone()));
         for template in drifted_templates(&drift.key, templates) {
             if let Some(object) = self.hub.cache.value(&template) {
                 let dependency =

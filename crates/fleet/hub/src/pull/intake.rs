@@ -194,7 +194,8 @@ impl Intake {
             Report::Status { ref key, .. } => is_placed(key).then_some(report),
             Report::Drift(mut drift) => {
                 drift.what = message(drift.what);
-                let is_accepted = is_placed(&drift.key) && self.allows_event(cluster, now);
+                let is_known = is_placed(&drift.key) || hub.has_instance(cluster, &drift.key);
+                let is_accepted = is_known && self.allows_event(cluster, now);
                 is_accepted.then_some(Report::Drift(drift))
             }
             Report::Cluster(mut state) => {

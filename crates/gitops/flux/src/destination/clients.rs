@@ -125,7 +125,7 @@ impl Clients {
         Ok([identity, &Identity::Hub].map(|it| self.of_cluster(hub, &name, it)))
     }
 
-    pub(super) fn of_cluster(&self, hub: &Context, name: &str, identity: &Identity) -> Client {
+    pub fn of_cluster(&self, hub: &Context, name: &str, identity: &Identity) -> Client {
         let id = (Place::Cluster(name.to_owned()), identity.user(), String::new());
         self.find(&id).unwrap_or_else(|| self.keep(id, hub.fleet.client(name, identity.user())))
     }

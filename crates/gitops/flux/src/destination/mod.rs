@@ -4,13 +4,14 @@
 //! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
 //! an instance applies are on the hub, so each key chooses its server.
 //!
-//! Reading order: `place`, this file, `clients` with `kubeconfig`, `inputs`, `credentials`.
+//! Reading order: `place`, this file, `clients` with `kubeconfig`, `inputs`, `credentials`, `repair`.
 
 mod clients;
 pub(crate) mod credentials;
 pub(crate) mod inputs;
 mod kubeconfig;
 mod place;
+mod repair;
 
 use std::time::Duration;
 

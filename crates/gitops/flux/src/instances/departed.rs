@@ -1,4 +1,7 @@
 //! Deletes the instances of a cluster that has left the fleet. Their objects keep running there.
+//! On the other clusters it ends the repair for instances that are gone or suspended.
+
+use std::time::Duration;
 
 use kogge_api::{
     flux::{INSTANCE_HOME, Instance},
@@ -6,18 +9,50 @@ use kogge_api::{
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::{
-    cache::Changed,
+    cache::{Changed, Object},
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
+use kogge_sync::applied;
 use serde_json::json;
 
 use crate::{
     context::{Context, Shared},
     kinds,
+    tenancy::Identity,
 };
 
+/// The time until the next sweep of a cluster that does not answer.
+const NEXT_SWEEP: Duration = Duration::from_secs(10);
+
 pub(crate) struct DepartedController(pub Shared);
+
+impl DepartedController {
+    async fn sweep(&self, cluster: &str) -> Result<Requeue, Error> {
+        let (hub, secrets) = (&self.0, Resource::secrets());
+        if hub.fleet.outage(cluster).await.is_some() {
+            return Ok(Some(NEXT_SWEEP));
+        }
+        let client = hub.clients.of_cluster(hub, cluster, &Identity::Hub);
+        let stored = match client.list(&secrets, SYSTEM_NAMESPACE, applied::LABEL).await {
+            Err(error) if error.is_forbidden() => return Ok(None),
+            listed => listed?,
+        };
+        let mut owners = hub.cache.keys(|it| kinds::is_served(&it.0, &it.1));
+        owners.retain(|it| it.name.ends_with(cluster));
+        owners.retain(|key| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true));
+        let active: Vec<String> = owners.iter().map(applied::secret_name).collect();
+        for name in
+            stored.iter().map(object::name).filter(|name| active.iter().all(|it| it != name))
+        {
+            match client.delete(&secrets, SYSTEM_NAMESPACE, name, &DeleteOptions::default()).await {
+                Err(error) if !error.is_not_found() => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(None)
+    }
+}
 
 impl Controller for DepartedController {
     const NAME: &'static str = "instances";
@@ -25,6 +60,11 @@ impl Controller for DepartedController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let Changed { key, object, previous, .. } = change;
+        let is_idle = object.as_ref().is_none_or(|it| it.mentions(r#""suspend":true"#));
+        if is_idle && (KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key)) {
+            let last = object.as_ref().or(previous.as_ref()).map(Object::value).unwrap_or_default();
+            return Instance::of(&last).map(|it| CLUSTER.key("", it.cluster)).into_iter().collect();
+        }
         let cluster = match object {
             None => CLUSTER.matches(key).then(|| key.clone()),
             Some(it) if previous.is_none() && kinds::is_served(&key.group, &key.kind) => {
@@ -37,6 +77,9 @@ impl Controller for DepartedController {
 
     async fn reconcile(&self, cluster: &ObjectKey) -> Result<Requeue, Error> {
         let cache = &self.0.cache;
+        if cache.get(cluster).is_some() {
+            return self.sweep(&cluster.name).await;
+        }
         let mut keys = cache.keys(|it| kinds::is_served(&it.0, &it.1));
         keys.retain(|it| it.name.ends_with(&cluster.name));
         for key in keys {

@@ -13,7 +13,7 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_sync::{order, secrets::without_values_of};
+use kogge_sync::{applied::AppliedSet, order, secrets::without_values_of};
 use serde_json::{Value, json};
 
 use super::{
@@ -61,6 +61,8 @@ pub(super) struct Done {
     pub written: u64,
     /// The message about an object that another Kustomization took, and renders in another way.
     pub overlap: Option<String>,
+    /// The objects of an instance, unless its agent has them already.
+    pub unpublished: Option<AppliedSet>,
     /// For each event: whether it is a warning, its reason and its message.
     pub events: Vec<(bool, &'static str, String)>,
 }
@@ -110,13 +112,37 @@ impl Applier<'_> {
                 self.try_out(item, mode, &items).await?;
             }
         }
+        let mut is_published = false;
+        if let Some(set) = self.applied_set(&items) {
+            let kept = if late.is_empty() {
+                self.to.keep_only(&set).await
+            } else {
+                self.to.withdraw(self.me).await.map(|()| false)
+            };
+            is_published = kept.map_err(|it| self.refused_by_cluster(&it))?;
+        }
         for item in &items {
             self.put(item, done).await?;
         }
         for item in self.served_now(late).await? {
             self.put(&item, done).await?;
+            items.push(item);
         }
+        done.unpublished = if is_published { None } else { self.applied_set(&items) };
         Ok(())
+    }
+
+    fn applied_set(&self, items: &[Item]) -> Option<AppliedSet> {
+        let mut set = self.to.applied_set(self.me, MANAGER, marks::exemptions())?;
+        for item in items.iter().filter(|it| !self.to.is_on_hub(&it.key)) {
+            set.add(item.value.clone(), item.ignored.clone());
+        }
+        set.objects.sort_by_cached_key(|it| ObjectKey::of(&it.manifest));
+        Some(set)
+    }
+
+    fn refused_by_cluster(&self, error: &Error) -> Refused {
+        refused(&self.to.place.to_string(), &Value::Null, error)
     }
 
     /// Reads the objects that are on a cluster.
@@ -124,7 +150,7 @@ impl Applier<'_> {
         let keys: Vec<ObjectKey> =
             items.iter().map(|it| it.key.clone()).filter(|it| !self.to.is_on_hub(it)).collect();
         let loaded = self.to.load(keys.clone()).await;
-        loaded.map_err(|error| refused(&self.to.place.to_string(), &Value::Null, &error))?;
+        loaded.map_err(|it| self.refused_by_cluster(&it))?;
         for key in keys {
             // A cluster that was restored from a snapshot has older revisions.
             let is_older =

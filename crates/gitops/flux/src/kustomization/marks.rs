@@ -34,6 +34,12 @@ pub(super) fn treatment(manifest: &Value, live: Option<&Value>) -> Treatment {
     Treatment::Apply { merge: either("ssa", "Merge"), force: either("force", "enabled") }
 }
 
+/// The marks with which no apply changes an object that exists.
+pub(super) fn exemptions() -> Vec<(String, String)> {
+    let all = [("reconcile", "disabled"), ("ssa", "Ignore"), ("ssa", "IfNotPresent")];
+    all.map(|(name, value)| (key(name), value.to_owned())).into()
+}
+
 /// Whether an object stays on the hub after it left Git.
 pub(super) fn is_kept(live: &Value) -> bool {
     has(live, "prune", "disabled")

@@ -227,6 +227,9 @@ impl KustomizationController {
         (revision, done): (&str, &Done),
         (rules, is_unchanged): (Arc<HealthRules>, bool),
     ) -> Result<Attempt, Error> {
+        if let Some(set) = &done.unpublished {
+            applier.to.publish(set).await;
+        }
         let pruned = self.plan_prune(applier, kustomization, &done.entries, is_unchanged).await?;
         if let Err(error) = self.prune(applier, &pruned, object, revision).await {
             let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());

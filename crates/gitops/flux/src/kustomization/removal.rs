@@ -142,6 +142,7 @@ impl KustomizationController {
         (object, request): (&Value, &str),
     ) -> Result<Requeue, Error> {
         let Applier { me, to, .. } = applier;
+        to.withdraw(me).await?;
         to.load(entries(kustomization).iter().filter_map(inventory::key).collect()).await?;
         // A user deleted this Kustomization, so it does not wait for others that cannot be built.
         let elsewhere = Elsewhere {

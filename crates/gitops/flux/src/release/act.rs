@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kogge_api::reason;
 use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
@@ -36,6 +37,10 @@ impl ReleaseController {
             }
             None => None,
         };
+        if plan.action.is_some_and(|it| it != Action::Test && it != Action::CorrectDrift) {
+            let withdrawn = subject.to.withdraw(&subject.key).await;
+            withdrawn.map_err(|it| Obstacle::new(reason::CLUSTER_NOT_REACHABLE, it.chain()))?;
+        }
         self.write(subject, &plan).await?;
         subject.it.status = plan.status;
         let Some(action) = plan.action else {

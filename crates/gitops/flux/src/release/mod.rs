@@ -36,7 +36,9 @@ use kogge_engine::{
     runner::{Controller, Handle, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, locks};
-use kogge_release::{Action, Finished, GROUP, Observed, Obstacle, Plan, Storage, Target, Wait};
+use kogge_release::{
+    Action, Finished, GROUP, Observed, Obstacle, Plan, Storage, Stored, Target, Wait,
+};
 use serde_json::Value;
 
 use self::{
@@ -150,6 +152,14 @@ impl ReleaseController {
         {
             let missed = self.missed_hooks(subject, stored).await?;
             self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
+        }
+        let is_own =
+            |it: &&Stored| plan.status.history.first().is_some_and(|own| own.version == it.version);
+        if let Some(stored) = storage.latest.as_ref().filter(is_own)
+            && stored.status == "deployed"
+            && plan.action.is_none()
+        {
+            objects::publish(subject, stored, &inputs.ignored).await?;
         }
         let (conditions, now) = (&mut plan.status.conditions, (self.hub.now)());
         stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);

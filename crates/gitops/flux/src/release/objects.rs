@@ -118,6 +118,30 @@ impl ReleaseController {
     }
 }
 
+/// Lets the agent of an instance repair the objects of a revision, unless `driftDetection.mode`
+/// forbids corrections. Without a mode it spares the changes of controllers and of the chart's hooks.
+pub(super) async fn publish(
+    subject: &Subject,
+    stored: &Stored,
+    ignored: &IgnoreRules,
+) -> Result<(), Error> {
+    let Subject { key, to, object: release, .. } = subject;
+    let exemptions = vec![(DRIFT_DETECTION.to_owned(), "disabled".to_owned())];
+    let Some(mut set) = to.applied_set(key, MANAGER, exemptions) else { return Ok(()) };
+    let mode = &release["spec"]["driftDetection"]["mode"];
+    set.spares_programs = mode.is_null();
+    if mode.is_null() || mode == "enabled" {
+        for (_, manifest) in resolve(subject, stored).await.into_iter().flatten() {
+            let paths = ignored.paths(&manifest);
+            set.add(manifest, paths);
+        }
+    }
+    if !to.keep_only(&set).await? {
+        to.publish(&set).await;
+    }
+    Ok(())
+}
+
 /// The objects of a revision with their namespaces. Kinds that the server lacks are errors.
 async fn resolve(subject: &Subject, stored: &Stored) -> Vec<Result<(Resource, Value), Error>> {
     subject.to.locate(stored.objects(), &stored.namespace).await

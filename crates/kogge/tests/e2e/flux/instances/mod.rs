@@ -5,6 +5,7 @@ mod environments;
 mod examples;
 mod operations;
 mod releases;
+mod repair;
 mod sources;
 mod stages;
 mod tenants;

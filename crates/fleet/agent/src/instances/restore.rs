@@ -1,0 +1,60 @@
+//! Compares one object of an instance with its manifest, and applies that if they differ.
+
+use kogge_client::{Apply, Client, Error};
+use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
+use kogge_sync::applied::AppliedSet;
+use serde_json::Value;
+
+use crate::effects::present;
+
+/// The content of one Secret.
+pub(super) struct Stored {
+    set: AppliedSet,
+    name: String,
+    uid: String,
+}
+
+/// `None` if the hub has withdrawn the Secret.
+pub(super) async fn read(client: &Client, name: &str) -> Result<Option<Stored>, Error> {
+    let secret = present(client.get(&Resource::secrets(), SYSTEM_NAMESPACE, name).await)?;
+    Ok(secret.and_then(|it| {
+        let (name, uid) = (name.to_owned(), object::uid(&it).to_owned());
+        Some(Stored { set: AppliedSet::of_secret(&it)?, name, uid })
+    }))
+}
+
+impl Stored {
+    /// Returns the instance and the reverted change, if there was one.
+    pub async fn restore(
+        &self,
+        agent: &Client,
+        key: &ObjectKey,
+    ) -> Result<Option<(ObjectKey, String)>, Error> {
+        let set = &self.set;
+        let applied = set.objects.iter().find(|it| ObjectKey::of(&it.manifest) == *key);
+        let client = set.user.as_ref().map_or(Some(agent.clone()), |it| agent.impersonating(it));
+        let Some((applied, client)) = applied.zip(client) else { return Ok(None) };
+        let resource =
+            agent.resource(object::text(&applied.manifest, "/apiVersion"), &key.kind).await?;
+        let options = Apply { manager: &set.manager, force: true, dry_run: false };
+        let (payload, change) =
+            match present(client.get(&resource, &key.namespace, &key.name).await)? {
+                None => (applied.manifest.clone(), "deleted".to_owned()),
+                Some(live) => {
+                    let Some(payload) = set.payload(applied, &live) else { return Ok(None) };
+                    let after = client
+                        .apply(&resource, &payload, Apply { dry_run: true, ..options })
+                        .await?;
+                    let Some(change) = set.drift(&live, &after) else { return Ok(None) };
+                    (payload, change)
+                }
+            };
+        // The hub may have made the change, after it has withdrawn the Secret.
+        let secret = agent.get_metadata(&Resource::secrets(), SYSTEM_NAMESPACE, &self.name).await;
+        if present(secret)?.is_none_or(|it: Value| object::uid(&it) != self.uid) {
+            return Ok(None);
+        }
+        client.apply(&resource, &payload, options).await?;
+        Ok(Some((set.owner.clone(), change)))
+    }
+}

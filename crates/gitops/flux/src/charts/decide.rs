@@ -30,6 +30,7 @@ pub(super) struct Observed<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "one value for each reconcile")]
 pub(super) enum Outcome {
     /// A registry has no index to fetch.
     Registry,

@@ -134,6 +134,7 @@ impl Decryption {
     }
 
     /// `None` without keys. `access` limits the addresses of key services.
+    #[expect(clippy::disallowed_methods, reason = "a timeout decides nothing else")]
     pub(super) fn decryptor(&self, access: Access) -> Option<Decryptor<'_>> {
         Some(Decryptor {
             keys: self.keys()?,

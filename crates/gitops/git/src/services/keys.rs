@@ -50,6 +50,7 @@ impl KeyServices {
     }
 
     /// Decrypts any one of `sealed`. Starts no request after `deadline`. Blocks.
+    #[expect(clippy::disallowed_methods, reason = "only a timeout and a cache depend on the time")]
     pub fn open(
         &self,
         sealed: &[Sealed],

@@ -3,7 +3,8 @@
 //!
 //! Reading order: `source` and `charts` fetch into `artifacts`, and `generator` combines these.
 //! `kustomization` and `release` apply them, with the rights of `tenancy` and the `rules` that both
-//! share. `notification` has webhooks and alerts. [`Fleet`] is all that they need of policies and
+//! share. `notification` has webhooks and alerts, and `preview` renders for plans.
+//! [`Fleet`] is all that they need of policies and
 //! clusters.
 //!
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
@@ -18,6 +19,7 @@ mod instances;
 pub mod kinds;
 mod kustomization;
 mod notification;
+pub mod preview;
 mod release;
 mod rules;
 mod source;

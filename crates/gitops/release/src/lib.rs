@@ -17,6 +17,6 @@ pub use decide::{
     Action, Event, Finished, Observed, Obstacle, Plan, Wait, awaits_objects, blocked, decide,
     next_check, record, timeout,
 };
-pub use stored::{InstallHook, Storage, Stored, StoredError};
+pub use stored::{InstallHook, Storage, Stored, StoredError, mark};
 pub use target::{GROUP, Target, origin, origin_labels};
 pub use wanted::{ChartVersion, Wanted};

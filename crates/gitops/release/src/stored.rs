@@ -69,6 +69,18 @@ pub struct InstallHook {
 #[error("Secret {0} is not a release of Helm")]
 pub struct StoredError(String);
 
+/// Adds the label and the annotations with which Helm applies an object of a release.
+pub fn mark(object: &mut Value, release: &str, namespace: &str) {
+    let owner = json!({"metadata": {
+        "labels": {"app.kubernetes.io/managed-by": "Helm"},
+        "annotations": {
+            "meta.helm.sh/release-name": release,
+            "meta.helm.sh/release-namespace": namespace,
+        },
+    }});
+    values::merge(object, &owner);
+}
+
 impl Storage {
     /// Decodes only the latest of a release's Secrets.
     pub fn of(secrets: &[Value]) -> Result<Self, StoredError> {
@@ -174,15 +186,8 @@ impl Stored {
     pub fn objects(&self) -> Vec<Value> {
         let documents = yaml::objects(&self.manifest, Reading::Kubectl).unwrap_or_default();
         let mut objects: Vec<Value> = documents.into_iter().map(|it| it.value).collect();
-        let owner = json!({"metadata": {
-            "labels": {"app.kubernetes.io/managed-by": "Helm"},
-            "annotations": {
-                "meta.helm.sh/release-name": self.name,
-                "meta.helm.sh/release-namespace": self.namespace,
-            },
-        }});
         for it in &mut objects {
-            values::merge(it, &owner);
+            mark(it, &self.name, &self.namespace);
         }
         objects
     }

@@ -34,6 +34,8 @@ pub(super) struct GitSync<'a> {
     changes_generator: bool,
     /// The number of handled changes in the sandbox's log.
     seen: usize,
+    /// The caller could make the hub itself build each planned revision.
+    pub is_trusted: bool,
 }
 
 impl<'a> GitSync<'a> {
@@ -53,6 +55,7 @@ impl<'a> GitSync<'a> {
             selected,
             changes_generator: false,
             seen: 0,
+            is_trusted: true,
         }
     }
 
@@ -73,6 +76,7 @@ impl<'a> GitSync<'a> {
                 Ok(Some((label, status))) => {
                     if !is_trusted {
                         self.controller.restrict_builds();
+                        self.is_trusted = false;
                     }
                     sandbox.run(hub.patch_status(SOURCE_API_VERSION, &key, &status)).await?;
                     plan.revisions.push(Remark::new(&key, label));

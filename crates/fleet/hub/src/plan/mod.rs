@@ -4,9 +4,10 @@
 //! own. It has no agents, writes no events, and ends with the plan.
 //!
 //! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
-//! renders it. `compare`, `live` and `remarks` describe the result, as far as `reader` allows.
+//! renders it, with `charts`. `compare`, `live` and `remarks` describe the result, as far as `reader` allows.
 
 mod approval;
+mod charts;
 mod compare;
 mod files;
 mod git;
@@ -74,7 +75,7 @@ async fn run(
 ) -> Result<Plan, PlanError> {
     let mut sandbox = Sandbox::copy(live).await?;
     let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
-    let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git));
+    let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git.clone()));
     let mut plan = Plan::default();
     let is_approval = matches!(request, Request::Approval(_));
     match request {
@@ -106,11 +107,14 @@ async fn run(
             return Ok(plan);
         }
     }
+    sync.settle(&mut sandbox, &mut plan).await;
+    let [live_git, git] = git;
+    let git = [live_git, if sync.is_trusted { git } else { git.restricted() }];
+    let preview = charts::render((&reader, &runtime), &mut sandbox, git).await?;
+    placer.settle(&mut sandbox).await?;
     // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
-    for _ in 0..2 {
-        sync.settle(&mut sandbox, &mut plan).await;
-        placer.settle(&mut sandbox).await?;
-    }
+    sync.settle(&mut sandbox, &mut plan).await;
+    placer.settle(&mut sandbox).await?;
     let rendered = render::render(&mut sandbox).await?;
     compare::describe(&reader, &sandbox, &rendered, &mut plan);
     remarks::add_unplaced(&reader, &sandbox, &mut plan);
@@ -120,5 +124,6 @@ async fn run(
     } else {
         remarks::describe(&reader, &sandbox, &rendered, &mut plan);
     }
+    charts::describe(&reader, preview, &mut plan);
     Ok(plan)
 }

@@ -18,9 +18,10 @@ use crate::{
 };
 
 /// The kinds of the hub whose controllers run in the copy. Clusters count in part.
-const PLANNED: [&str; 6] = [
+const PLANNED: [&str; 7] = [
     "ClusterOverridePolicy",
     "ClusterPropagationPolicy",
+    "HelmRelease",
     "Kustomization",
     "OverridePolicy",
     "PropagationPolicy",

@@ -123,6 +123,12 @@ impl Git {
         Ok((Self { directory, open, held: Arc::default(), ..self.clone() }, scratch))
     }
 
+    /// The same copies, for builds that have the limits of tenants.
+    #[must_use]
+    pub fn restricted(self) -> Self {
+        Self { is_untrusted: true, ..self }
+    }
+
     /// Counts the downloads of an account as long as this fork exists.
     pub(crate) fn hold(&self, account: Arc<Account>) {
         locks::lock(&self.held).push(account);

@@ -6,14 +6,14 @@ use kogge_api::{
     condition,
     flux::{Artifact, HelmChartSpec},
 };
-use kogge_charts::{Built, Request, Source};
+use kogge_charts::{Built, Repository, Request, Settings, Source};
 use kogge_client::Error;
 use kogge_cosign::{Proof, PublicKeys};
 use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_fetch::digest;
+use kogge_fetch::{Access, Options, digest};
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
@@ -34,7 +34,7 @@ use crate::{
     },
     kinds,
     rules::ownership::named,
-    source::{VERIFICATION_ERROR, key_secret},
+    source::{Unsupported, VERIFICATION_ERROR, key_secret},
 };
 
 type StoredChart = Stored<HelmChartSpec>;
@@ -126,6 +126,33 @@ impl Charts {
                 .ok_or(Failure::new(NO_ARTIFACT, lost))
         });
         read.await.map_err(|it| it.message)
+    }
+
+    /// Builds a HelmChart that is not stored, and checks no signature. With `public`, the chart comes
+    /// from this HelmRepository, with the rights of an anonymous tenant.
+    pub async fn preview(&self, chart: Value, public: Option<Value>) -> Result<Vec<u8>, String> {
+        let built = self.blocking(move |charts| {
+            let unsupported = Unsupported::of(CHART, &chart["spec"]);
+            let typed = serde_json::from_value(chart.clone()).unwrap_or_default();
+            let mut it: StoredChart =
+                Stored { key: ObjectKey::of(&chart), value: chart, typed, unsupported };
+            it.value["spec"]["verify"].take();
+            let Some(repository) = public else {
+                return charts.build(&it, &charts.secrets(&it)?, None, None).map(|it| it.0);
+            };
+            let settings = Settings {
+                is_insecure: repository["spec"]["insecure"] == true,
+                quota: Some(charts.account(&ObjectKey::of(&repository))),
+                ..Settings::new(
+                    object::text(&repository, "/spec/url"),
+                    Options::new(Access::Network),
+                )
+            };
+            let pulled = Repository::new(settings).and_then(|from| request(&it).pull(&from));
+            pulled.map_err(|it| Failure::of_chart(&it))
+        });
+        let built = built.await.map_err(|it| it.message)?;
+        built.map(|it| it.archive).ok_or_else(|| "the chart was not built".to_owned())
     }
 
     fn read_archive(&self, key: &ObjectKey, artifact: &Artifact) -> Option<Vec<u8>> {
@@ -220,16 +247,7 @@ impl Charts {
         known: Option<Version>,
     ) -> Result<Found, Failure> {
         let spec = &chart.typed.spec;
-        let request = Request {
-            chart: spec.chart.clone(),
-            version: spec.version.clone(),
-            values_files: spec.values_files.clone(),
-            ignores_missing_values_files: spec.ignore_missing_values_files,
-            generation: chart.typed.metadata.generation,
-            commit: None,
-            known,
-            keys,
-        };
+        let request = Request { known, keys, ..request(chart) };
         if let Some(found) = &secrets.repository {
             let (repository, credentials) = found.as_ref().map_err(Clone::clone)?;
             self.pull(repository, credentials, &request)
@@ -296,6 +314,18 @@ impl Charts {
             repository: &|url| self.repository_at(source, url),
         });
         Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
+    }
+}
+
+fn request(chart: &StoredChart) -> Request {
+    let spec = &chart.typed.spec;
+    Request {
+        chart: spec.chart.clone(),
+        version: spec.version.clone(),
+        values_files: spec.values_files.clone(),
+        ignores_missing_values_files: spec.ignore_missing_values_files,
+        generation: chart.typed.metadata.generation,
+        ..Request::default()
     }
 }
 

@@ -13,7 +13,7 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_fetch::{Options, Saved, SecretData, Tls};
+use kogge_fetch::{Access, Options, Saved, SecretData, Tls};
 use kogge_model::{ObjectKey, duration, locks, object};
 
 use super::{
@@ -122,11 +122,16 @@ impl Charts {
         let has_url = |it: &&_| {
             object::text(it, "/spec/url").trim_end_matches('/') == url.trim_end_matches('/')
         };
+        let access = if self.git.is_untrusted {
+            Access::Network
+        } else {
+            self.hub.tenants.access(namespace)
+        };
         match all.iter().filter(has_url).find_map(|it| self.stored(&ObjectKey::of(it))) {
             Some(it) => self.repository(&it, &self.credentials(&it.value)?),
             None => Repository::new(Settings {
                 quota: Some(self.account(&ObjectKey::new(GROUP, REPOSITORY, namespace, ""))),
-                ..Settings::new(url, Options::new(self.hub.tenants.access(namespace)))
+                ..Settings::new(url, Options::new(access))
             }),
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
+    ObjectMeta,
     flux::ArtifactGenerator,
     kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT, HELM_CHART},
     reason,
@@ -90,8 +91,10 @@ impl GeneratorController {
             let message = "spec.sources leads in a circle to an artifact of this generator";
             return Err(Failure::invalid(message.to_owned()));
         }
+        // A plan shows the state after all stages.
+        let reader = if self.is_sandbox() { &ObjectMeta::default() } else { &generator.metadata };
         let found = generator.spec.sources.iter().zip(&keys).map(|(source, key)| {
-            match SourceFiles::for_reader(&self.hub.cache, key, &generator.metadata) {
+            match SourceFiles::for_reader(&self.hub.cache, key, reader) {
                 Ok(files) => Ok((source.alias.clone(), files)),
                 Err(Unavailable::NoSource(why)) => Err(Failure::new(SOURCE_FETCH_FAILED, why)),
                 Err(other) => Err(unavailable(key, other)),

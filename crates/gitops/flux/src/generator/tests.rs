@@ -54,7 +54,7 @@ fn run(operations: &[&str]) -> Result<Listing, String> {
 
 #[track_caller]
 fn check(operations: &[&str], want: &str) {
-    let found = run(operations).map(|it| Vec::from_iter(it.into_keys()).join(" "));
+    let found = run(operations).map(|it| it.into_keys().collect::<Vec<_>>().join(" "));
     assert_eq!(found.unwrap_or_else(|error| error), want);
 }
 
@@ -202,5 +202,5 @@ fn artifact_keeps_the_namespaces_of_its_files() {
     let mut object = decide::artifact_object(&ArtifactGenerator::default(), &output);
     object["status"] = json!({"artifact": made});
     let source = SourceFiles::read(&EXTERNAL_ARTIFACT.key("home", "a"), &object).unwrap();
-    assert_eq!(Vec::from_iter(source.namespaces()), ["home", "team"]);
+    assert_eq!(source.namespaces().collect::<Vec<_>>(), ["home", "team"]);
 }

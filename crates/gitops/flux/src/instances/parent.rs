@@ -144,6 +144,29 @@ impl Parents {
         Ok((is_recovering || written.values().any(Result::is_err)).then_some(RETRY))
     }
 
+    /// The instances that a parent has when no rollout holds them back, by cluster. Also returns the
+    /// message about those that wait for an approval or a policy.
+    pub fn preview(
+        &self,
+        parent: &Value,
+    ) -> (BTreeMap<String, Result<Value, String>>, Option<String>) {
+        let (policy, clusters) =
+            (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
+        let (policy, instances) = (policy.as_ref(), &self.instances(&ObjectKey::of(parent)));
+        let plan = decide(&Observed {
+            parent,
+            policy,
+            clusters: &clusters,
+            instances,
+            is_recovering: false,
+        });
+        let mut targets = Targets::of_parent(&self.hub);
+        let selected = clusters.iter().filter(|it| plan.clusters.contains(&it.name));
+        let all =
+            selected.map(|it| (it.name.clone(), self.manifest(parent, (it, None), &mut targets)));
+        (all.collect(), plan.refusal.or(plan.held))
+    }
+
     async fn write_all(
         &self,
         parent: &Value,

@@ -179,7 +179,7 @@ fn spoil_guesses(secret: &mut Value, real: &Value, is_unchanged: impl Fn(&str, &
 }
 
 /// Replaces the values of a Secret, or of a ConfigMap with secrets. `stored` is its version on the hub.
-fn mask(mut object: Value, stored: &Value) -> Value {
+pub(super) fn mask(mut object: Value, stored: &Value) -> Value {
     let is_secret = object["kind"] == "Secret";
     if !is_secret && !has_secrets(&object) {
         return object;
@@ -237,7 +237,8 @@ fn restore_all(planned: &mut [RenderedObject], masked: &[RenderedObject], real: 
     }
 }
 
-fn restore(planned: &mut Value, masked: &Value, real: &Value) {
+/// Gives each part of `planned` that equals that of `masked` its `real` value.
+pub(crate) fn restore(planned: &mut Value, masked: &Value, real: &Value) {
     match planned {
         _ if planned == masked => planned.clone_from(real),
         Value::Object(fields) => {

@@ -54,6 +54,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+pub(crate) use self::masking::restore;
 pub use self::sandbox::Obstacle;
 use self::{
     apply::{Applier, Done, Refused},

@@ -1,22 +1,26 @@
 //! Runs a Kustomization in a hub in memory, for a plan or for a takeover.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use kogge_api::{
     condition,
-    flux::{Kustomization, has_secrets},
+    flux::{Kustomization, STRICT_SUBSTITUTE, has_secrets},
     reason,
 };
 use kogge_client::Error;
-use kogge_model::{ObjectKey, object};
+use kogge_engine::cache::{Cache, Object};
+use kogge_git::{Decryption, Options};
+use kogge_model::{ObjectKey, chain, object};
+use serde_json::{Value, json};
 
-use super::{GROUP, KustomizationController, decide::Outcome, source_of};
+use super::{GROUP, KustomizationController, decide::Outcome, masking::mask, source_of, spec};
 use crate::{
     destination::{Destination, Place},
-    instances::is_parent,
+    instances::{children, is_parent},
 };
 
 /// The reason why a Kustomization would not apply or prune everything.
+#[derive(Clone, PartialEq, Eq)]
 pub enum Obstacle {
     Waits(String),
     Fails(String),
@@ -49,11 +53,47 @@ impl KustomizationController {
         let reads = |key: &ObjectKey| {
             let it = self.find(&key.namespace, &key.name);
             it.is_some_and(|kustomization| {
-                super::spec::inputs(&kustomization).iter().any(|it| objects.contains(it))
+                spec::inputs(&kustomization).iter().any(|it| objects.contains(it))
             })
         };
         let all = self.hub.cache.all(GROUP, "Kustomization");
         all.into_iter().map(|it| it.0).filter(reads).collect()
+    }
+
+    /// Renders an instance without its cluster and without secrets. `find` returns its ConfigMaps and
+    /// Secrets. Variables from one that it lacks are empty.
+    pub(crate) async fn preview(
+        &self,
+        instance: &Kustomization,
+        find: &(dyn Fn(&ObjectKey) -> Option<Value> + Sync),
+    ) -> Result<Vec<Value>, Obstacle> {
+        if !self.may_use_source(instance) {
+            return Err(Obstacle::Fails(
+                "the hub blocks references to other namespaces".to_owned(),
+            ));
+        }
+        let source = self.files(instance).map_err(|it| Obstacle::Waits(it.to_string()))?;
+        let mut instance = instance.clone();
+        let decrypts = instance.spec.rest.remove("decryption").is_some();
+        let (inputs, mut is_whole) = (Cache::default(), !decrypts);
+        for key in spec::inputs(&instance) {
+            let found = find(&key);
+            is_whole &= found.as_ref().is_some_and(|it| key.kind != "Secret" && !has_secrets(it));
+            let masked = found.map_or(json!({}), |it| mask(it.clone(), &it));
+            inputs.update(&key, Some(Object { bytes: masked.to_string().into(), revision: 0 }));
+        }
+        if !is_whole {
+            instance.metadata.annotations.insert(STRICT_SUBSTITUTE.to_owned(), "false".to_owned());
+        }
+        // The real inputs may give another result.
+        let refuse = if is_whole { Obstacle::Fails } else { Obstacle::Waits };
+        let options = spec::render_options(&instance, &inputs).map_err(|it| refuse(chain(&it)))?;
+        let decryption = if decrypts { Decryption::Keep } else { Decryption::Refuse };
+        let built = self.build_with(&instance, source, Options { decryption, ..options }).await;
+        let mut objects = Arc::unwrap_or_clone(built.map_err(|it| refuse(it.1))?);
+        children::adapt(&self.hub, (&instance, &source_of(&instance)), &mut objects)
+            .map_err(refuse)?;
+        Ok(objects.into_iter().map(|it| it.value).collect())
     }
 
     /// Applies and prunes once. Nothing runs in the copy, so it waits neither for health nor for
@@ -61,9 +101,16 @@ impl KustomizationController {
     pub async fn apply_once(&self, key: &ObjectKey) -> Option<Obstacle> {
         let (mut it, object) = (self.find(&key.namespace, &key.name)?, self.hub.cache.value(key)?);
         let failed = |error: Error| Obstacle::Fails(error.chain());
-        if Place::of(&object) != Place::Hub || is_parent(&self.hub, &object) {
-            let message = "not planned: it applies its objects to clusters, and makes no templates";
-            return Some(Obstacle::Waits(message.to_owned()));
+        match Place::of(&object) {
+            Place::Hub if !is_parent(&self.hub, &object) => {}
+            Place::KubeConfig { .. } => {
+                return Some(Obstacle::Waits("not planned: it has spec.kubeConfig".to_owned()));
+            }
+            _ if it.metadata.deletion_timestamp.is_some() => {
+                return self.set_finalizers(key, &object, Vec::clear).await.err().map(failed);
+            }
+            // `preview` plans parents and instances.
+            _ => return None,
         }
         if it.metadata.deletion_timestamp.is_some() {
             return self.finish(key, &it, &object).await.err().map(failed);

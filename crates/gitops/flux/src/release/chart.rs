@@ -73,7 +73,7 @@ async fn with_chart<T: Send + 'static>(
 }
 
 /// The source with the chart. Instances with the same chart share one HelmChart.
-pub(super) fn source_of(release: &HelmRelease) -> Option<ObjectKey> {
+pub(crate) fn source_of(release: &HelmRelease) -> Option<ObjectKey> {
     let (home, name) = (&release.metadata.namespace, &release.metadata.name);
     if let Some(template) = &release.spec.chart {
         let namespace = template.spec.source_ref.namespace.as_ref().unwrap_or(home);
@@ -282,7 +282,7 @@ fn label_names(release: &HelmRelease) -> (&str, &str) {
 }
 
 /// The HelmChart of `spec.chart`.
-fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
+pub(crate) fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
     let template = release.spec.chart.as_ref()?;
     let mut metadata = template.metadata.clone();
     metadata.labels.extend(origin_labels(release));

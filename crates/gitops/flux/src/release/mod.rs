@@ -41,6 +41,7 @@ use kogge_release::{
 };
 use serde_json::Value;
 
+pub(crate) use self::chart::{helm_chart, source_of};
 use self::{
     inputs::Inputs,
     runs::{Progress, Runs},

@@ -4,12 +4,14 @@
 //! and that makes each request with the rights of the HelmRelease.
 //!
 //! Reading order: this file, `program`, `arguments`, `schemas`, `gateway` with `waiting`, `post_render`.
+//! `template` only renders, for plans.
 
 mod arguments;
 mod gateway;
 mod post_render;
 mod program;
 mod schemas;
+mod template;
 mod waiting;
 
 use std::{ffi::OsString, fs, io, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
@@ -28,6 +30,7 @@ use self::{
 pub use self::{
     gateway::Shared,
     program::Program,
+    template::{Template, template},
     waiting::{Judge, Readiness},
 };
 use crate::{Action, Target, Wanted};

@@ -62,7 +62,7 @@ pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Resu
     pipe.write_all(result.as_bytes()).await.map_err(failed)
 }
 
-fn post_render(release: &HelmRelease, rendered: &str) -> Result<Vec<Value>, String> {
+pub(super) fn post_render(release: &HelmRelease, rendered: &str) -> Result<Vec<Value>, String> {
     let strategy = release.spec.post_render_strategy.as_str();
     if !["nohooks", "separate"].contains(&strategy) {
         return transform(release, rendered.to_owned());
@@ -76,7 +76,7 @@ fn post_render(release: &HelmRelease, rendered: &str) -> Result<Vec<Value>, Stri
     Ok([transform(release, to_text(&others))?, hooks].concat())
 }
 
-fn is_hook(object: &Value) -> bool {
+pub(super) fn is_hook(object: &Value) -> bool {
     object::annotation(object, HELM_HOOK).is_some()
 }
 

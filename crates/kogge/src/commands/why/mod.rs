@@ -78,13 +78,13 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         args.output.format(&explanation, explanation.text(clock::now()))?
     } else {
         let wanted = instances::Wanted { kind, name, namespace: &args.namespace };
-        let explanation = match instances::read(&client, resource.as_ref(), wanted).await? {
-            Some(observed) => kogge_why::instances::explain(&observed),
-            None => {
-                let resource =
-                    resource.with_context(|| format!("the hub serves no kind named {kind}"))?;
-                explain(&read(&client, &resource, name, &args.namespace).await?, clock::now())
-            }
+        let found = instances::read(&client, resource.as_ref(), wanted).await?;
+        let explanation = if let Some(observed) = found {
+            kogge_why::instances::explain(&observed)
+        } else {
+            let resource =
+                resource.with_context(|| format!("the hub serves no kind named {kind}"))?;
+            explain(&read(&client, &resource, name, &args.namespace).await?, clock::now())
         };
         args.output.format(&explanation, text(&explanation, clock::now()))?
     };

@@ -194,7 +194,7 @@ fn object_that_no_cluster_can_get_is_named(fleet: &Fleet) {
     let naming = "apiVersion: policy.karmada.io/v1alpha1\nkind: ClusterPropagationPolicy\n\
                   metadata: {name: named}\nspec: {placement: {}, resourceSelectors: \
                   [{apiVersion: v1, kind: ConfigMap, namespace: kube-system, name: named}]}";
-    crate::scenarios::helm::charts::apply(&fleet.hub, naming);
+    apply(&fleet.hub, naming);
     fleet.shows("kustomization/named", "Ready=True");
 }
 

@@ -64,7 +64,7 @@ impl Plan {
         sent: &BTreeMap<String, Objects>,
     ) -> Result<()> {
         let clusters =
-            Vec::from_iter(self.clusters.iter().map(|it| (it.name.clone(), it.client.clone())));
+            self.clusters.iter().map(|it| (it.name.clone(), it.client.clone())).collect::<Vec<_>>();
         for (name, client) in &clusters {
             let sent = sent.get(name).cloned().unwrap_or_default();
             let steps = observe::steps(self.tool, client, sandbox, name, &sent).await;

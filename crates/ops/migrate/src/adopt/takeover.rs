@@ -19,6 +19,7 @@ use super::{
 };
 
 /// The tool that manages the clusters now.
+#[expect(clippy::large_enum_variant, reason = "a command has one")]
 pub enum Source {
     /// With a client of Karmada's API server.
     Karmada(Client),

@@ -90,7 +90,7 @@ async fn read(visit: &Visit) -> Result<BTreeMap<ObjectKey, Release>> {
                 release.fault.clone_from(ready);
             }
             AddOn::Instance(key, it) => {
-                all.entry(key.clone()).or_default().clusters.push(it.clone())
+                all.entry(key.clone()).or_default().clusters.push(it.clone());
             }
             AddOn::Other => {}
         }

@@ -125,7 +125,7 @@ pub(super) fn correct(
 /// Takes a return back, except on suspended clusters. They keep their returning replicas, which
 /// would otherwise count as surplus and stop the ready ones elsewhere.
 fn suspended_return(seen: &Observed, last: &CapacityMove) -> CapacityMove {
-    let suspension = seen.policy.as_ref().and_then(|it| suspended::of(it));
+    let suspension = seen.policy.as_ref().and_then(suspended::of);
     let mut held = last.clone();
     held.returning.retain(|name, _| suspension.as_ref().is_some_and(|it| it.holds(name)));
     if held.returning.is_empty() { interrupted(last) } else { held }

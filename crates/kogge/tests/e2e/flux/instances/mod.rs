@@ -4,6 +4,7 @@
 mod environments;
 mod examples;
 mod operations;
+mod plans;
 mod releases;
 mod repair;
 mod sources;

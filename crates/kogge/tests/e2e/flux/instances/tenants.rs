@@ -29,7 +29,7 @@ pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Fleet)
     fleet.repository(("kogge-system", "team"), &files);
     hub.line("create namespace team").ok();
     let follow = |path: &str| {
-        apply(hub, &kustomization(("team", "team"), "team", &format!("path: ./{path}")))
+        apply(hub, &kustomization(("team", "team"), "team", &format!("path: ./{path}")));
     };
     apply(hub, &policy("Kustomization", "team", "clusterNames: [member1]"));
     follow("near");

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use kogge_fetch::{Access, Client, Login, Options};
 use kogge_git::GitHubApp;
 use kogge_testkit::{git, skip};
@@ -32,7 +32,7 @@ fn github(pem: &str) -> Server {
         Some(serde_json::from_slice::<Value>(&claims).ok()?["iss"] == "7")
     };
     Server::start(move |it| {
-        let expires = Timestamp::now() + SignedDuration::from_hours(1);
+        let expires = crate::pulled::now() + SignedDuration::from_hours(1);
         let (status, body) = match it.line.as_str() {
             line if line.contains("/repos/") => (200, json!([])),
             _ if is_app(&it.headers["authorization"]) != Some(true) => {
@@ -67,14 +67,14 @@ fn token_is_kept_until_shortly_before_it_expires() {
     let (it, client) =
         (read(&fields).unwrap(), Client::new(&Options::new(Access::Machine)).unwrap());
     for (minutes, requests) in [(0, 1), (45, 1), (55, 2)] {
-        let now = Timestamp::now() + SignedDuration::from_mins(minutes);
+        let now = crate::pulled::now() + SignedDuration::from_mins(minutes);
         assert_eq!(it.token(&client, now).unwrap(), TOKEN);
         assert_eq!(api.requests("POST").len(), requests, "{minutes}");
     }
     fields["githubAppInstallationID"] = "42".into();
     assert!(read(&fields).is_err_and(|it| it.contains("needs either githubAppInstallationID or")));
     fields["githubAppInstallationOwner"] = "".into();
-    assert_eq!(read(&fields).unwrap().token(&client, Timestamp::now()).unwrap(), TOKEN);
+    assert_eq!(read(&fields).unwrap().token(&client, crate::pulled::now()).unwrap(), TOKEN);
     fields["githubAppPrivateKey"] = pem[..200].into();
     assert!(read(&fields).is_err_and(|it| it.starts_with("githubAppPrivateKey must be")));
 }

@@ -61,7 +61,8 @@ fn artifact_is_used_only_while_a_trusted_key_has_signed_it() {
     hub.restores("shop", "signed");
     pull("1.0.0", VERIFY);
     hub.reports("ocirepo/shop", "Ready=True");
-    let signature_reads = registry.requests().into_iter().filter(|it| it.path.ends_with(".sig"));
+    let signature_reads =
+        registry.requests().into_iter().filter(|it| it.path.rsplit('.').next() == Some("sig"));
     assert_eq!(signature_reads.filter(|it| it.status == 200).count(), 1);
 
     trust(&hub, "rsa.pub");

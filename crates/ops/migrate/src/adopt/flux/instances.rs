@@ -60,7 +60,7 @@ pub fn combine(clusters: &BTreeMap<String, Installation>) -> Combined {
     for (key, (mut parent, specs)) in roots {
         let name = format!("flux-{}.{}.{}", key.kind.to_lowercase(), key.namespace, key.name);
         let overrides = parent::set_spec(&mut parent, &name, &specs);
-        let affinity = json!({"clusterNames": Vec::from_iter(specs.keys())});
+        let affinity = json!({"clusterNames": specs.keys().collect::<Vec<_>>()});
         let policy = policy(&name, &[parent::selector(&parent)], &affinity);
         for it in overrides.iter().chain([&policy, &parent]) {
             combined.add_new(it);

@@ -107,7 +107,7 @@ async fn with_instances(
             combined.conflicts.insert(format!("{key}: {why}"));
         }
     }
-    let conflicts = Vec::from_iter(combined.conflicts.iter().cloned()).join("\n  ");
+    let conflicts = combined.conflicts.iter().cloned().collect::<Vec<_>>().join("\n  ");
     let refusal =
         format!("the clusters cannot get instances, so nothing was changed:\n  {conflicts}");
     require(conflicts.is_empty(), refusal)?;

@@ -1,0 +1,228 @@
+//! Plans charts and instances: renders the hub's version and the planned one, and compares the two.
+//!
+//! Both are rendered in the same way, without clusters and without secrets. So the author of a change
+//! cannot make a plan print a secret, and values that only a cluster has cause no difference.
+//!
+//! Reading order: `side` expands the instances of one version, `releases` renders charts, and this
+//! file pairs the results.
+
+mod releases;
+mod side;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+    time::Duration,
+};
+
+use kogge_api::{
+    flux::{HelmRelease, Instance, has_secrets},
+    kind::HELM_RELEASE,
+};
+use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_model::{ObjectKey, object};
+use kogge_sync::strip::strip;
+use serde::Deserialize as _;
+use serde_json::Value;
+use tokio::time::{Instant, timeout_at};
+
+use self::{
+    releases::Renderer,
+    side::{Expanded, Owner, Side},
+};
+use crate::{
+    artifacts::git::Git,
+    context::Context,
+    destination::Place,
+    instances::is_parent,
+    kustomization::{Obstacle, restore},
+};
+
+/// A plan has a minute, and needs a part of it for its templates.
+const TIME: Duration = Duration::from_secs(40);
+
+type Objects = BTreeMap<ObjectKey, Value>;
+
+#[derive(Default)]
+pub struct Preview {
+    /// The changes of instances.
+    pub differences: Vec<Difference>,
+    /// The HelmReleases that run for the fleet, each with its present and its planned objects.
+    pub releases: Vec<(Value, [Objects; 2])>,
+    pub obstacles: Vec<(Origin, Obstacle)>,
+    /// The time has ended before all clusters were compared.
+    pub is_cut_short: bool,
+}
+
+/// The place of an object or of an obstacle. The keys have plain names.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Origin {
+    /// The Kustomization or the HelmRelease that has rendered the object.
+    pub owner: ObjectKey,
+    /// The object that a user has written.
+    pub root: ObjectKey,
+    /// Empty for all clusters.
+    pub cluster: String,
+}
+
+pub struct Difference {
+    pub origin: Origin,
+    pub key: ObjectKey,
+    /// The present version and the planned one.
+    pub versions: [Option<Value>; 2],
+}
+
+/// Takes the hub and its changed copy, each with its sources.
+pub async fn compare(hubs: [(Arc<Context>, Git); 2]) -> io::Result<Preview> {
+    let scratch = tempfile::tempdir()?;
+    let sides = hubs.map(|(hub, git)| Side::new(hub, git, scratch.path()));
+    let mut preview = Preview::default();
+    let done = timeout_at(Instant::now() + TIME, Box::pin(preview.fill(&sides))).await;
+    Ok(Preview { is_cut_short: done.is_err(), ..preview })
+}
+
+impl Preview {
+    async fn fill(&mut self, sides: &[Side; 2]) {
+        let mut renderer = Renderer::new(sides);
+        self.add_releases(sides, &mut renderer).await;
+        let [(mut before, known), (mut after, found)] = sides.each_ref().map(Side::roots);
+        self.obstacles.extend(found.into_iter().filter(|it| !known.contains(it)));
+        let clusters: BTreeSet<String> = before.keys().chain(after.keys()).cloned().collect();
+        for cluster in &clusters {
+            let old = sides[0].expand(before.remove(cluster).unwrap_or_default(), None).await;
+            let new = sides[1].expand(after.remove(cluster).unwrap_or_default(), Some(&old)).await;
+            self.add_cluster([old, new], &mut renderer).await;
+        }
+    }
+
+    async fn add_releases(&mut self, sides: &[Side; 2], renderer: &mut Renderer<'_>) {
+        let all =
+            sides.iter().flat_map(|it| it.hub.cache.all(HELM_RELEASE.group, HELM_RELEASE.name));
+        let keys: BTreeSet<ObjectKey> = all.map(|it| it.0).collect();
+        for key in keys.into_iter().filter(|it| !sides[1].hub.is_left_to_clusters(it)) {
+            let versions = sides.each_ref().map(|side| {
+                let runs = |it: &Value| Place::of(it) == Place::Hub && !is_parent(&side.hub, it);
+                side.hub.cache.value(&key).filter(|it| runs(it) && !object::is_deleting(it))
+            });
+            let Some(last) = versions.iter().flatten().next_back().cloned() else { continue };
+            let origin = Origin { owner: key.clone(), root: key, cluster: String::new() };
+            let nothing = [Expanded::default(), Expanded::default()];
+            let has_secret = versions.iter().flatten().any(has_secrets);
+            let [old, new] = versions.each_ref().map(|it| it.as_ref().map(|it| &it["spec"]));
+            if last["spec"]["suspend"] == true || has_secret {
+                let why = if has_secret {
+                    side::HAS_SECRETS
+                } else {
+                    "it is suspended, so it applies nothing"
+                };
+                self.obstacles
+                    .extend((old != new).then(|| (origin, Obstacle::Waits(why.to_owned()))));
+                continue;
+            }
+            match renderer.render(versions.each_ref().map(Option::as_ref), &nothing, "").await {
+                Ok([old, new]) if old == new => {}
+                Ok(objects) => self.releases.push((last, objects)),
+                Err(obstacle) => self.obstacles.push((origin, obstacle)),
+            }
+        }
+    }
+
+    async fn add_cluster(&mut self, mut both: [Expanded; 2], renderer: &mut Renderer<'_>) {
+        let owners = both.iter().flat_map(|it| &it.owners);
+        let owners: BTreeMap<ObjectKey, Origin> =
+            owners.map(|it| (it.0.clone(), it.1.origin.clone())).collect();
+        let mut unknown = BTreeSet::new();
+        for (key, origin) in &owners {
+            let [old, new] = both.each_ref().map(|it| it.owners.get(key));
+            // The failed version of a writer has no children.
+            let is_orphan = |side: &Expanded| old.or(new).is_some_and(|it| side.lacks_writer(it));
+            let failures = [old, new].map(|it| it.and_then(|owner| owner.failure.clone()));
+            if both.iter().any(is_orphan) || failures.iter().any(Option::is_some) {
+                unknown.insert(origin.owner.clone());
+                self.obstacles.extend(news(failures).map(|it| (origin.clone(), it)));
+            } else if HELM_RELEASE.matches(key) {
+                let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
+                match renderer.render(versions, &both, &origin.cluster).await {
+                    Ok(rendered) => {
+                        both.iter_mut().zip(rendered).for_each(|it| it.0.add(origin, it.1));
+                    }
+                    Err(obstacle) => self.obstacles.push((origin.clone(), obstacle)),
+                }
+            }
+        }
+        let [mut old, mut new] = both;
+        let keys: BTreeSet<ObjectKey> =
+            old.objects.keys().chain(new.objects.keys()).cloned().collect();
+        for key in keys {
+            let (before, after) = (old.objects.remove(&key), new.objects.remove(&key));
+            let origins = || before.iter().chain(&after).map(|it| &it.0);
+            let Some(origin) = origins().next_back().cloned() else { continue };
+            let is_unknown = origins().any(|it| unknown.contains(&it.owner));
+            let versions = [before, after].map(|it| it.map(|found| found.1));
+            let stays = matches!(&versions, [Some(it), None] if is_kept(it, &origin, [&new, &old]));
+            if !is_unknown && !stays && versions[0] != versions[1] {
+                self.differences.push(Difference { origin, key, versions });
+            }
+        }
+    }
+}
+
+/// The obstacle that the change causes, or that hides its effect.
+fn news(failures: [Option<Obstacle>; 2]) -> Option<Obstacle> {
+    match failures {
+        [old, new] if old == new => None,
+        [Some(Obstacle::Waits(why) | Obstacle::Fails(why)), None] => {
+            Some(Obstacle::Waits(format!("not planned, since its present version fails: {why}")))
+        }
+        [_, new] => new,
+    }
+}
+
+/// Whether an object stays on its cluster when its owner no longer has it.
+fn is_kept(object: &Value, origin: &Origin, sides: [&Expanded; 2]) -> bool {
+    let name = Instance::name_on_hub(&origin.owner.name, &origin.cluster);
+    let key = ObjectKey { name, ..origin.owner.clone() };
+    let keeps_all =
+        |it: &Owner| !HELM_RELEASE.matches(&key) && it.manifest["spec"]["prune"] != true;
+    let has = |name, value| {
+        [object::label(object, name), object::annotation(object, name)].contains(&Some(value))
+    };
+    sides.iter().find_map(|it| it.owners.get(&key)).is_some_and(keeps_all)
+        || has("helm.sh/resource-policy", "keep")
+        || has("kustomize.toolkit.fluxcd.io/prune", "disabled")
+}
+
+/// Writes the changes of a release to a hub's copy, with the release's rights. Fields that the change
+/// leaves alone keep the values that the hub has.
+pub async fn apply(
+    hub: &Context,
+    (release, [old, new]): &(Value, [Objects; 2]),
+) -> Result<(), Error> {
+    let release = HelmRelease::deserialize(release).unwrap_or_default();
+    let account = release.spec.service_account_name.as_deref();
+    let client = hub.tenants.client(&hub.tenants.identity_in(&release.metadata.namespace, account));
+    let mut all: Vec<_> =
+        new.iter().chain(old.iter().filter(|it| !new.contains_key(it.0))).collect();
+    all.sort_by_key(|it| kogge_sync::order::phase(it.1));
+    for (key, manifest) in all.into_iter().filter(|it| old.get(it.0) != new.get(it.0)) {
+        let resource = hub.resource(object::text(manifest, "/apiVersion"), &key.kind).await?;
+        let (mut planned, live) = (manifest.clone(), hub.cache.value(key));
+        if !new.contains_key(key) {
+            if live.is_some_and(|it| {
+                object::annotation(&it, "helm.sh/resource-policy") != Some("keep")
+            }) {
+                client
+                    .delete(&resource, &key.namespace, &key.name, &DeleteOptions::default())
+                    .await?;
+            }
+            continue;
+        }
+        if let Some((before, live)) = old.get(key).zip(live) {
+            restore(&mut planned, before, &strip(live));
+        }
+        let options = Apply { manager: "helm", force: true, dry_run: false };
+        hub.revisions.reached(&client.apply(&resource, &planned, options).await?).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,231 @@
+//! Renders the two versions of a HelmRelease, if their inputs differ. Equal inputs are rendered once.
+
+use std::collections::BTreeMap;
+
+use kogge_api::{
+    flux::{HelmRelease, has_secrets},
+    kind::{CLUSTER, HELM_CHART},
+};
+use kogge_model::{ObjectKey, object};
+use kogge_release::{
+    Target,
+    helm::{self, Program, Template},
+    values,
+};
+use kogge_sync::canonical;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::{
+    Objects,
+    side::{Expanded, Side, unfetched},
+};
+use crate::{
+    artifacts::sources::SourceFiles,
+    kustomization::Obstacle,
+    release::{helm_chart, source_of},
+    source,
+};
+
+/// The fields of a HelmRelease that change its objects, beside its chart and its values.
+const RENDERED: [&str; 5] =
+    ["commonMetadata", "postRenderers", "releaseName", "targetNamespace", "upgrade"];
+
+/// All that a render depends on.
+struct Input {
+    /// It has no chart yet.
+    template: Template,
+    /// The HelmChart, if the chart has one.
+    chart: Option<Value>,
+    source: ObjectKey,
+    /// The source as Git or the hub has it. Null if it is missing.
+    source_object: Value,
+    /// No value from a Secret or from a cluster is missing.
+    is_whole: bool,
+    hash: String,
+}
+
+pub(super) struct Renderer<'a> {
+    sides: &'a [Side; 2],
+    program: Option<Program>,
+    known: BTreeMap<[Option<String>; 2], Result<[Objects; 2], Obstacle>>,
+}
+
+impl<'a> Renderer<'a> {
+    pub fn new(sides: &'a [Side; 2]) -> Self {
+        Self { sides, program: None, known: BTreeMap::new() }
+    }
+
+    /// Returns no objects for equal inputs. `cluster` is empty for a release of the fleet.
+    pub async fn render(
+        &mut self,
+        releases: [Option<&Value>; 2],
+        expanded: &[Expanded; 2],
+        cluster: &str,
+    ) -> Result<[Objects; 2], Obstacle> {
+        let read =
+            |at: usize| releases[at].map(|it| input(&self.sides[at], it, &expanded[at], cluster));
+        let inputs = match [read(0), read(1)] {
+            [Some(Err(old)), Some(Err(new))] if old == new => return Ok(Default::default()),
+            [old, new] => {
+                [old.transpose().map_err(present)?, new.transpose().map_err(Obstacle::Fails)?]
+            }
+        };
+        let hashes = inputs.each_ref().map(|it| it.as_ref().map(|input| input.hash.clone()));
+        if hashes[0] == hashes[1] {
+            return Ok(Default::default());
+        }
+        if let Some(known) = self.known.get(&hashes) {
+            return known.clone();
+        }
+        let rendered = Box::pin(self.render_both(inputs, &expanded[0])).await;
+        self.known.insert(hashes, rendered.clone());
+        rendered
+    }
+
+    async fn render_both(
+        &mut self,
+        [old, new]: [Option<Input>; 2],
+        before: &Expanded,
+    ) -> Result<[Objects; 2], Obstacle> {
+        let mut planned = Objects::new();
+        if let Some(mut new) = new {
+            let stored = || self.sides[0].hub.cache.value(&new.source);
+            let known = before.get(&new.source).cloned().or_else(stored).unwrap_or_default();
+            let is_changed = known["spec"] != new.source_object["spec"];
+            if is_changed && new.source.kind != "HelmRepository" {
+                return Err(unfetched(&new.source));
+            }
+            let archive = archive(&self.sides[1], &new, is_changed).await;
+            let refuse =
+                if new.is_whole && !is_changed { Obstacle::Fails } else { Obstacle::Waits };
+            new.template.chart =
+                archive.map_err(|it| Obstacle::Waits(format!("not planned: {it}")))?;
+            planned = self.template(new.template).await.map_err(refuse)?;
+        }
+        let Some(mut old) = old else { return Ok([Objects::new(), planned]) };
+        old.template.chart = archive(&self.sides[0], &old, false).await.map_err(present)?;
+        let first = self.template(old.template.clone()).await.map_err(present)?;
+        // A second render shows the random values, such as passwords and certificates.
+        for (key, again) in self.template(old.template).await.map_err(present)? {
+            if let Some((new, first)) = planned.get_mut(&key).zip(first.get(&key)) {
+                keep_random(new, first, &again);
+            }
+        }
+        Ok([first, planned])
+    }
+
+    async fn template(&mut self, template: Template) -> Result<Objects, String> {
+        let program = match &self.program {
+            Some(found) => found,
+            None => self.program.insert(Program::find().await?),
+        };
+        let Target { name, namespace, .. } = Target::wanted(&template.release);
+        let rendered =
+            helm::template(program, template).await.map_err(|it| helm::shortened(&it))?;
+        let mut objects = Objects::new();
+        for mut it in rendered {
+            let kind = (object::text(&it, "/apiVersion"), object::text(&it, "/kind"));
+            let resource = self.sides[0].hub.resource(kind.0, kind.1).await;
+            if object::namespace(&it).is_empty() && resource.is_ok_and(|found| found.namespaced) {
+                it["metadata"]["namespace"] = namespace.as_str().into();
+            }
+            kogge_release::mark(&mut it, &name, &namespace);
+            objects.insert(ObjectKey::of(&it), it);
+        }
+        Ok(objects)
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the signature of map_err")]
+fn present(why: String) -> Obstacle {
+    Obstacle::Waits(format!("not planned, since its present version fails: {why}"))
+}
+
+fn input(
+    side: &Side,
+    manifest: &Value,
+    expanded: &Expanded,
+    cluster: &str,
+) -> Result<Input, String> {
+    let (hub, mut is_whole) = (&side.hub, true);
+    let mut release = HelmRelease::deserialize(manifest).map_err(|it| it.to_string())?;
+    let (home, named) = (release.metadata.namespace.clone(), source_of(&release));
+    let named = named.ok_or("spec.chart or spec.chartRef must be set")?;
+    if !hub.tenants.allows_reference(&home, &named.namespace) {
+        return Err("the hub blocks references to other namespaces".to_owned());
+    }
+    let find = |key: &ObjectKey| expanded.get(key).cloned().or_else(|| hub.cache.value(key));
+    let chart = helm_chart(&release, &named)
+        .or_else(|| find(&named).filter(|_| HELM_CHART.matches(&named)));
+    let source = chart.as_ref().map_or(named.clone(), |chart| {
+        let [kind, name] =
+            ["/spec/sourceRef/kind", "/spec/sourceRef/name"].map(|it| object::text(chart, it));
+        ObjectKey::new(source::GROUP, kind, &named.namespace, name)
+    });
+    let readable = |kind: &str, name: &str| {
+        let found = side.input(manifest, &ObjectKey::new("", kind, &home, name), expanded);
+        found.filter(|it| kind == "ConfigMap" && !has_secrets(it))
+    };
+    for from in &mut release.spec.values_from {
+        let is_missing = readable(&from.kind, &from.name).is_none();
+        (is_whole, from.optional) = (is_whole && !is_missing, from.optional || is_missing);
+    }
+    let values = values::compose(&release, |it| readable(&it.kind, &it.name))?.values;
+    let (source_object, (version, apis)) =
+        (find(&source).unwrap_or_default(), capabilities(side, cluster));
+    let files =
+        SourceFiles::of(&hub.cache, &source).ok().filter(|_| source.kind != "HelmRepository");
+    let mut wanted = chart.as_ref().map(|it| it["spec"].clone()).unwrap_or_default();
+    // Clusters share a render although each has its own instance of the source.
+    wanted.as_object_mut().map(|it| [it.remove("sourceRef"), it.remove("interval")]);
+    let hash = json!([
+        [object::namespace(manifest), kogge_api::flux::Instance::plain_name(&release.metadata)],
+        RENDERED.map(|it| &manifest["spec"][it]),
+        [wanted, json!(values), source_object["spec"].clone()],
+        (files.map(|it| it.artifact.digest), &version, &apis),
+    ]);
+    let hash = canonical::hash(&canonical::bytes(&hash));
+    let template = Template { release, chart: Vec::new(), values, version, apis };
+    Ok(Input { template, chart, source, source_object, is_whole, hash })
+}
+
+/// The version of Kubernetes and the APIs that a cluster has reported.
+fn capabilities(side: &Side, cluster: &str) -> (String, Vec<String>) {
+    let stored = side.hub.cache.value(&CLUSTER.key("", cluster)).unwrap_or_default();
+    let (clusters, mut apis) = (side.hub.fleet.clusters(), Vec::new());
+    let served = clusters.iter().filter(|it| it.name == cluster).flat_map(|it| &it.apis);
+    for (version, kinds) in served.flatten() {
+        apis.push(version.clone());
+        apis.extend(kinds.iter().map(|it| format!("{version}/{it}")));
+    }
+    (object::text(&stored, "/status/kubernetesVersion").to_owned(), apis)
+}
+
+/// `is_public`: the HelmRepository is new or changed, so it gets no credentials.
+async fn archive(side: &Side, input: &Input, is_public: bool) -> Result<Vec<u8>, String> {
+    if let Some(chart) = input.chart.clone() {
+        return side.charts.preview(chart, is_public.then(|| input.source_object.clone())).await;
+    }
+    let files = SourceFiles::of(&side.hub.cache, &input.source).map_err(|it| it.to_string())?;
+    let git = side.git.clone();
+    let packed = tokio::task::spawn_blocking(move || files.archive(&git)).await;
+    packed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())
+}
+
+/// Gives `new` the values of `first` where two renders of one input differ.
+fn keep_random(new: &mut Value, first: &Value, second: &Value) {
+    match new {
+        _ if first == second => {}
+        Value::Object(fields) => {
+            fields.iter_mut().for_each(|(name, it)| keep_random(it, &first[name], &second[name]));
+        }
+        Value::Array(items) => {
+            items
+                .iter_mut()
+                .enumerate()
+                .for_each(|(at, it)| keep_random(it, &first[at], &second[at]));
+        }
+        _ => new.clone_from(first),
+    }
+}

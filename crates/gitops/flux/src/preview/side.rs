@@ -1,0 +1,197 @@
+//! One version of the hub, and the objects that its Kustomizations give one cluster.
+
+use std::{collections::BTreeMap, path::Path};
+
+use kogge_api::{
+    Kind,
+    flux::{Instance, Kustomization, has_secrets},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_model::{ObjectKey, object};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::{Objects, Origin};
+use crate::{
+    artifacts::git::Git,
+    charts::Charts,
+    context::Shared,
+    instances::{Parents, is_parent},
+    kustomization::{KustomizationController, Obstacle},
+    source,
+};
+
+pub(super) const HAS_SECRETS: &str = "not planned: a Kustomization has put a secret into it";
+
+pub(super) struct Side {
+    pub hub: Shared,
+    pub git: Git,
+    pub charts: Charts,
+    kustomizations: KustomizationController,
+}
+
+/// An instance of a Kustomization or of a HelmRelease.
+pub(super) struct Owner {
+    pub manifest: Value,
+    pub origin: Origin,
+    /// The instances through which the root has written this one.
+    writers: Vec<ObjectKey>,
+    pub failure: Option<Obstacle>,
+}
+
+#[derive(Default)]
+pub(super) struct Expanded {
+    /// By their keys on the hub.
+    pub owners: BTreeMap<ObjectKey, Owner>,
+    pub objects: BTreeMap<ObjectKey, (Origin, Value)>,
+}
+
+/// By cluster: the instances of parents, by their keys on the hub.
+type Roots = BTreeMap<String, BTreeMap<ObjectKey, Owner>>;
+
+impl Expanded {
+    pub fn add(&mut self, origin: &Origin, objects: Objects) {
+        self.objects.extend(objects.into_iter().map(|(key, it)| (key, (origin.clone(), it))));
+    }
+
+    pub fn lacks_writer(&self, owner: &Owner) -> bool {
+        owner.writers.iter().filter_map(|it| self.owners.get(it)).any(|it| it.failure.is_some())
+    }
+
+    pub fn get(&self, key: &ObjectKey) -> Option<&Value> {
+        self.objects.get(key).map(|it| &it.1)
+    }
+}
+
+impl Side {
+    pub fn new(hub: Shared, git: Git, scratch: &Path) -> Self {
+        let charts = Charts::new(hub.clone(), git.clone(), scratch.to_owned());
+        let kustomizations = KustomizationController::new(hub.clone(), git.clone());
+        Self { hub, git, charts, kustomizations }
+    }
+
+    /// Also returns the parents whose instances wait.
+    pub fn roots(&self) -> (Roots, Vec<(Origin, Obstacle)>) {
+        let (mut roots, mut waiting) = (Roots::new(), Vec::new());
+        for (kind, parent) in
+            [KUSTOMIZATION, HELM_RELEASE].into_iter().flat_map(|it| self.parents(it))
+        {
+            let key = ObjectKey::of(&parent);
+            let origin = |cluster: &str| Origin {
+                owner: key.clone(),
+                root: key.clone(),
+                cluster: cluster.to_owned(),
+            };
+            let (instances, held) = Parents::new(self.hub.clone(), kind).preview(&parent);
+            waiting.extend(held.map(|it| (origin(""), Obstacle::Waits(it))));
+            for (cluster, manifest) in instances {
+                let failure = match &manifest {
+                    // Each version of the parent gets a message of its own.
+                    _ if has_secrets(&parent) => Some(Obstacle::Waits(format!(
+                        "{HAS_SECRETS}, at generation {}",
+                        parent["metadata"]["generation"]
+                    ))),
+                    Ok(_) => None,
+                    Err(why) => Some(Obstacle::Fails(why.clone())),
+                };
+                let on_hub = kind.key(&key.namespace, &Instance::name_on_hub(&key.name, &cluster));
+                let (manifest, writers) = (manifest.unwrap_or_default(), Vec::new());
+                let owner = Owner { manifest, origin: origin(&cluster), writers, failure };
+                roots.entry(cluster).or_default().insert(on_hub, owner);
+            }
+        }
+        (roots, waiting)
+    }
+
+    fn parents(&self, kind: Kind) -> Vec<(Kind, Value)> {
+        let all = self.hub.cache.all(kind.group, kind.name).into_iter();
+        let all = all.filter(|it| !self.hub.is_left_to_clusters(&it.0)).map(|it| it.1.value());
+        all.filter(|it| is_parent(&self.hub, it) && !object::is_deleting(it))
+            .map(|it| (kind, it))
+            .collect()
+    }
+
+    /// Renders these Kustomizations and those in their results, level by level. `present` is the
+    /// result for the hub's own version, if this is the planned one.
+    pub async fn expand(
+        &self,
+        owners: BTreeMap<ObjectKey, Owner>,
+        present: Option<&Expanded>,
+    ) -> Expanded {
+        let mut next: Vec<ObjectKey> = owners.keys().cloned().collect();
+        let mut all = Expanded { owners, objects: BTreeMap::new() };
+        while !next.is_empty() {
+            // Those with inputs come last, since the others may bring these.
+            next.sort_by_key(|it| {
+                all.owners[it].manifest["spec"]["postBuild"]["substituteFrom"].is_array()
+            });
+            for key in std::mem::take(&mut next) {
+                let owner = &all.owners[&key];
+                if !KUSTOMIZATION.matches(&key) || owner.failure.is_some() {
+                    continue;
+                }
+                match self.render(&owner.manifest, &all, present).await {
+                    Ok(objects) => next.extend(add_result(&mut all, &key, objects)),
+                    Err(failure) => {
+                        drop(all.owners.entry(key).and_modify(|it| it.failure = Some(failure)));
+                    }
+                }
+            }
+        }
+        all
+    }
+
+    async fn render(
+        &self,
+        manifest: &Value,
+        all: &Expanded,
+        present: Option<&Expanded>,
+    ) -> Result<Vec<Value>, Obstacle> {
+        let instance =
+            Kustomization::deserialize(manifest).map_err(|it| Obstacle::Fails(it.to_string()))?;
+        let reference = &instance.spec.source_ref;
+        let namespace = reference.namespace.as_ref().unwrap_or(&instance.metadata.namespace);
+        let source = ObjectKey::new(source::GROUP, &reference.kind, namespace, &reference.name);
+        if present.is_some_and(|it| it.get(&source) != all.get(&source)) {
+            return Err(unfetched(&source));
+        }
+        self.kustomizations.preview(&instance, &|key| self.input(manifest, key, all)).await
+    }
+
+    /// A ConfigMap or a Secret of a reader, from Git or else from the hub.
+    pub fn input(&self, reader: &Value, key: &ObjectKey, all: &Expanded) -> Option<Value> {
+        let home = Instance::of(reader).map_or(&*key.namespace, |it| it.home);
+        let on_hub = || self.hub.cache.value(&ObjectKey::new("", &key.kind, home, &key.name));
+        all.get(key).cloned().or_else(on_hub)
+    }
+}
+
+/// A plan must not send the credentials of a source to a place that the change has chosen.
+pub(super) fn unfetched(source: &ObjectKey) -> Obstacle {
+    Obstacle::Waits(format!("not planned: {source} changes, and a plan does not fetch it"))
+}
+
+/// Returns the keys of the new owners.
+fn add_result(all: &mut Expanded, writer: &ObjectKey, objects: Vec<Value>) -> Vec<ObjectKey> {
+    let Owner { origin, writers, .. } = &all.owners[writer];
+    let (origin, writers) =
+        (origin.clone(), [writers.as_slice(), std::slice::from_ref(writer)].concat());
+    let mut new = Vec::new();
+    for manifest in objects {
+        let key = ObjectKey::of(&manifest);
+        let is_owner = KUSTOMIZATION.matches(&key) || HELM_RELEASE.matches(&key);
+        if let Some(instance) = Instance::of(&manifest).filter(|_| is_owner)
+            && !all.owners.contains_key(&key)
+        {
+            let owner = ObjectKey { name: instance.name.to_owned(), ..key.clone() };
+            let (origin, writers) = (Origin { owner, ..origin.clone() }, writers.clone());
+            all.owners.insert(
+                key.clone(),
+                Owner { manifest: manifest.clone(), origin, writers, failure: None },
+            );
+            new.push(key.clone());
+        }
+        all.objects.insert(key, (origin.clone(), manifest));
+    }
+    new
+}

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use kogge_testbed::Shape;
 
 use crate::fleet::{self, Fleet, TAG, apply, contains, wait, wait_for};
-use crate::pool;
+use crate::{add_on, pool};
 
 const CLUSTERS: [&str; 2] = ["eu-1", "us-1"];
 
@@ -28,6 +28,10 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
     fleet.step("a commit changes the page on both clusters", |it| commit(it));
     fleet.step("a deleted Deployment returns on both clusters", |it| delete(it));
     fleet.step("logs and exec work through the hub on both clusters", |it| logs_and_exec(it));
+    fleet
+        .step("an add-on with a hook and a webhook runs on both clusters, and is repaired", |it| {
+            add_on::install(it, &[("eu-1", 2), ("us-1", 1)])
+        });
     fleet.step("a namespace of eu-1 is backed up, and deleted", |it| back_up(it));
     fleet.step("its restored Deployment and StatefulSet start", |it| restore(it));
     fleet.step("waiting pods get a real node, and serve from it", |it| pool::grow(it));

@@ -1,0 +1,146 @@
+//! Measures add-ons with an instance for each cluster: their install, a new cluster, and the rest.
+//!
+//! `cargo xtask bench add_ons [ADD-ONS [CLUSTERS]]` installs 20 releases of a chart with four objects
+//! on 50 simulated clusters. These run in the process of the bench, and the hub dials them.
+#![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
+#![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
+
+#[path = "../tests/support/scenarios/helm/charts.rs"]
+#[expect(dead_code, reason = "the tests use the other parts")]
+mod charts;
+#[path = "../tests/support/common/mod.rs"]
+mod common;
+#[path = "../tests/support/scenarios/helm/instances.rs"]
+#[expect(dead_code, reason = "the tests use the other parts")]
+mod instances;
+#[path = "../tests/support/lines/mod.rs"]
+#[allow(dead_code, reason = "the tests use the other parts")]
+mod lines;
+#[path = "../tests/support/pulled/mod.rs"]
+mod pulled;
+
+use std::{
+    fs,
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, ensure};
+use kogge_testkit::usage;
+
+use crate::{
+    charts::{Charts, apply},
+    instances::{policy, release},
+    pulled::{Hub, Member},
+};
+
+const TIMEOUT: Duration = Duration::from_mins(30);
+const SAMPLE: Duration = Duration::from_millis(200);
+const SAMPLES_BETWEEN_POLLS: usize = 10;
+/// Each instance is checked at least once in this time.
+const REST: Duration = Duration::from_secs(90);
+
+fn main() -> anyhow::Result<()> {
+    let mut sizes = std::env::args().filter_map(|it| it.parse::<usize>().ok());
+    let (add_ons, clusters) = (sizes.next().unwrap_or(20), sizes.next().unwrap_or(50));
+    let dir = tempfile::tempdir()?;
+    let hub = Hub::or_skip(dir.path(), "24h").context("kubectl is missing")?;
+    let _charts = Charts::or_skip(&hub.kubectl, "shop").context("helm is missing")?;
+    let mut members: Vec<Member> = (0..clusters).map(|it| join(&hub, dir.path(), it)).collect();
+    let add_on = |number: usize| {
+        let name = format!("add-on-{number}");
+        let spec = format!(
+            "releaseName: {name}, targetNamespace: kube-system, install: {{disableHooks: true}}, \
+             values: {{greeting: '${{MEMBER-CLUSTER-NAME}}'}}"
+        );
+        policy("HelmRelease", &name, "") + &release(("kogge-system", &name), "shop", &spec)
+    };
+    let before = Usage::of(&hub)?;
+    apply(&hub.kubectl, &(0..add_ons).map(add_on).collect::<String>());
+    let peak = await_ready(&hub, add_ons, clusters)?;
+    before.print(&hub, &format!("{add_ons} add-ons are ready on {clusters} clusters"))?;
+    println!("    peak memory of the hub with its processes {peak} MiB");
+
+    let before = Usage::of(&hub)?;
+    members.push(join(&hub, dir.path(), clusters));
+    await_ready(&hub, add_ons, clusters + 1)?;
+    before.print(&hub, "a new cluster has joined, and has all add-ons")?;
+
+    let before = Usage::of(&hub)?;
+    let request = "reconcile.fluxcd.io/requestedAt=now";
+    hub.kubectl.line(&format!("-n kogge-system annotate hr -l !kogge.dev/cluster {request}")).ok();
+    thread::sleep(REST);
+    before.print(&hub, "at rest, with one check of each instance")
+}
+
+fn join(hub: &Hub, dir: &Path, number: usize) -> Member {
+    let name = format!("cluster-{number}");
+    let member = Member::start(dir, &name, &hub.kubectl);
+    let kubeconfig = member.kubectl.kubeconfig.to_string_lossy().into_owned();
+    hub.ok(&["join", &name, "--cluster-kubeconfig", &kubeconfig]);
+    member
+}
+
+/// Returns the largest sum of the resident memory of the hub and of its processes, in MiB.
+fn await_ready(hub: &Hub, add_ons: usize, clusters: usize) -> anyhow::Result<u64> {
+    let (start, mut peak) = (Instant::now(), 0);
+    let all = format!(" {clusters} of {clusters} clusters");
+    while hub
+        .kubectl
+        .line("-n kogge-system get hr -l !kogge.dev/cluster")
+        .ok()
+        .matches(&all)
+        .count()
+        < add_ons
+    {
+        ensure!(start.elapsed() < TIMEOUT, "the add-ons are not ready");
+        for _ in 0..SAMPLES_BETWEEN_POLLS {
+            peak = peak.max(memory_mib(hub.process.pid()));
+            thread::sleep(SAMPLE);
+        }
+    }
+    Ok(peak)
+}
+
+/// Pages that processes share count for each of them.
+fn memory_mib(pid: u32) -> u64 {
+    let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let lists: Vec<_> =
+        tasks.filter_map(|it| fs::read_to_string(it.path().join("children")).ok()).collect();
+    let children =
+        lists.iter().flat_map(|it| it.split_whitespace()).filter_map(|it| it.parse().ok());
+    usage::memory_mib(pid).map_or(0, |it| it.0) + children.map(memory_mib).sum::<u64>()
+}
+
+struct Usage {
+    at: Instant,
+    /// The CPU time of the hub and of its ended processes, in ticks of 10 ms.
+    ticks: [u64; 2],
+    runs: usize,
+}
+
+impl Usage {
+    fn of(hub: &Hub) -> anyhow::Result<Self> {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", hub.process.pid()))?;
+        let fields = stat.rsplit_once(')').context("no process name")?.1.split_whitespace();
+        let times: Vec<u64> = fields.skip(11).take(4).filter_map(|it| it.parse().ok()).collect();
+        let ticks = [times[..2].iter().sum(), times[2..].iter().sum()];
+        Ok(Self {
+            at: Instant::now(),
+            ticks,
+            runs: hub.process.log().matches("queued a run of helm").count(),
+        })
+    }
+
+    fn print(&self, hub: &Hub, event: &str) -> anyhow::Result<()> {
+        let (now, (memory, _)) = (Self::of(hub)?, usage::memory_mib(hub.process.pid())?);
+        let [own, helm] =
+            [0, 1].map(|it| Duration::from_millis(10 * (now.ticks[it] - self.ticks[it])));
+        println!("{event}: {:.1?}, {} runs of Helm", now.at - self.at, now.runs - self.runs);
+        println!(
+            "    CPU of the hub {own:.1?} and of Helm {helm:.1?}, memory of the hub {memory} MiB"
+        );
+        Ok(())
+    }
+}

@@ -227,6 +227,7 @@ mod tests {
     use crate::link::NoHub;
 
     fn state() -> ClusterState {
+        let free = serde_json::json!({"cpu": "3250m", "memory": "16Gi", "pods": "10"});
         let quantities = |cpu: &str, gpus: &str| {
             let list = [("cpu", cpu), ("memory", "16Gi"), ("nvidia.com/gpu", gpus)];
             list.map(|(name, it)| (name.to_owned(), it.to_owned())).into()
@@ -239,7 +240,7 @@ mod tests {
             allocatable: quantities("8", "2"),
             allocated: quantities("1500m", "0"),
             free_capacity: Some(vec![FreeCapacity {
-                free: Resources::new(3_250, 16 << 30),
+                free: Resources::from_value(&free).unwrap(),
                 nodes: 2,
                 unpaid: false,
             }]),
@@ -256,7 +257,7 @@ mod tests {
         assert_eq!((info.capacity.nodes, info.capacity.ready), (3, 2));
         assert_eq!(info.capacity.cpu, Amount { total: 8_000, used: 1_500 });
         assert_eq!(info.capacity.memory.total, 16 << 10);
-        assert_eq!(info.capacity.largest_fit, [26, 12, 6, 2, 0, 0, 0, 0]);
+        assert_eq!(info.capacity.largest_fit, [20, 12, 6, 2, 0, 0, 0, 0]);
         assert_eq!(
             info.capacity.extended,
             [("nvidia.com/gpu".into(), Amount { total: 2, used: 0 })]

@@ -26,7 +26,6 @@ pub mod select;
 pub mod spill;
 mod spread;
 pub mod stages;
-pub mod system;
 pub mod variables;
 pub mod webster;
 pub mod workload_affinity;

@@ -15,7 +15,7 @@ use std::fmt;
 use kogge_api::policy::{LabelSelector, PolicySpec, Preemption, ResourceSelector};
 use kogge_model::object::group_of;
 
-use crate::system;
+pub mod system;
 
 /// An object to place. `namespace` is empty for cluster-scoped kinds.
 #[derive(Clone, Copy, Debug)]

@@ -51,9 +51,9 @@ impl RolloutSpec {
     }
 
     pub fn selects(&self, object: &Template<'_>) -> bool {
-        if crate::system::is_system(object) {
+        if crate::select::system::is_system(object) {
             let mut named =
-                self.resource_selectors.iter().filter(|it| crate::system::is_named_by(it));
+                self.resource_selectors.iter().filter(|it| crate::select::system::is_named_by(it));
             return named.any(|it| best_match(std::slice::from_ref(it), object).is_some());
         }
         best_match(&self.resource_selectors, object).is_some()

@@ -1,19 +1,20 @@
 //! The state that Flux's controllers share, and their questions to the fleet.
 
-use std::{ops::Deref, sync::Arc};
+use std::{
+    ops::Deref,
+    sync::{Arc, Mutex},
+};
 
 use futures::future::BoxFuture;
 use kogge_api::{flux::InstanceStage, policy::Placement};
 use kogge_client::Client;
-use kogge_engine::Engine;
+use kogge_engine::{Engine, links::Links};
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
 use serde_json::Value;
 
-use crate::{
-    creations::Creations, destination::Clients, instances::References, kinds, tenancy::Tenants,
-};
+use crate::{clients::Clients, creations::Creations, kinds, tenancy::Tenants};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -72,7 +73,8 @@ pub struct Context {
     pub(crate) fleet: Box<dyn Fleet>,
     pub(crate) creations: Creations,
     pub(crate) clients: Clients,
-    pub(crate) references: References,
+    /// For each writer of instances, the objects whose existence decides on their references.
+    pub(crate) references: Mutex<Links>,
 }
 
 pub(crate) type Shared = Arc<Context>;

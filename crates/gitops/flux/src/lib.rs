@@ -11,6 +11,7 @@
 
 mod artifacts;
 mod charts;
+mod clients;
 mod context;
 mod creations;
 mod destination;
@@ -19,6 +20,7 @@ mod instances;
 pub mod kinds;
 mod kustomization;
 mod notification;
+mod place;
 pub mod preview;
 mod release;
 mod rules;

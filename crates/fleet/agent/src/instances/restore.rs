@@ -17,9 +17,9 @@ pub(super) struct Stored {
 /// `None` if the hub has withdrawn the Secret.
 pub(super) async fn read(client: &Client, name: &str) -> Result<Option<Stored>, Error> {
     let secret = present(client.get(&Resource::secrets(), SYSTEM_NAMESPACE, name).await)?;
-    Ok(secret.and_then(|it| {
-        let (name, uid) = (name.to_owned(), object::uid(&it).to_owned());
-        Some(Stored { set: AppliedSet::of_secret(&it)?, name, uid })
+    Ok(secret.and_then(|secret| {
+        let (name, uid) = (name.to_owned(), object::uid(&secret).to_owned());
+        Some(Stored { set: AppliedSet::of_secret(&secret)?, name, uid })
     }))
 }
 

@@ -80,7 +80,7 @@ fn system_warning(policy: &Value, spec: &PolicySpec) -> Option<String> {
     } else if !object::namespace(policy).is_empty() {
         "use a ClusterPropagationPolicy".to_owned()
     } else if policies::spares_system(policy) {
-        format!("remove its annotation {}", kogge_placement::system::SYSTEM_OBJECTS)
+        format!("remove its annotation {}", kogge_placement::select::system::SYSTEM_OBJECTS)
     } else {
         return None;
     };

@@ -25,7 +25,7 @@ use kogge_model::{
 };
 use kogge_placement::{
     reserved::{ALLOW_OVERWRITE, RESERVED},
-    system::SYSTEM_OBJECTS,
+    select::system::SYSTEM_OBJECTS,
 };
 use serde_json::{Value, json};
 

@@ -18,7 +18,7 @@ use kogge_placement::{
     changes::is_affected_by_labels,
     cluster::Taint,
     reserved::{self, PolicyRights, Reserved},
-    system::{self, SYSTEM_OBJECTS},
+    select::system::{self, SYSTEM_OBJECTS},
 };
 use serde::Deserialize as _;
 use serde_json::Value;

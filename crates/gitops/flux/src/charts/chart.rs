@@ -24,17 +24,17 @@ use super::{
     repository::StoredRepository,
 };
 use crate::{
-    artifacts::{
-        sources::{SourceFiles, Unavailable, artifact_changed},
-        twins::{self, Twin},
-    },
+    artifacts::sources::{SourceFiles, Unavailable, artifact_changed},
     destination::{
         Clients,
         credentials::{self, Credentials},
     },
     kinds,
     rules::ownership::named,
-    source::{Unsupported, VERIFICATION_ERROR, key_secret},
+    source::{
+        Unsupported, VERIFICATION_ERROR, key_secret,
+        twins::{self, Twin},
+    },
 };
 
 type StoredChart = Stored<HelmChartSpec>;
@@ -190,7 +190,7 @@ impl Charts {
         spec["sourceRef"].take();
         let has_values = !chart.typed.spec.values_files.is_empty();
         let generation = has_values.then_some(chart.typed.metadata.generation);
-        let identity = json!([CHART, spec, generation, secrets.own.digest(), source, index]);
+        let identity = json!([CHART, spec, generation, secrets.own.digest()?, source, index]);
         Some(Twin::new(&chart.value, &identity, (self.hub.now)()))
     }
 

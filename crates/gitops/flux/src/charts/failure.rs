@@ -5,10 +5,7 @@ use kogge_charts::Error;
 use kogge_fetch::Retry;
 use kogge_model::chain;
 
-use crate::{
-    artifacts::twins::Retries,
-    source::{SOURCE_VERIFIED, VERIFICATION_ERROR},
-};
+use crate::source::{SOURCE_VERIFIED, VERIFICATION_ERROR, twins::Retries};
 
 pub(super) const NO_SOURCE: &str = "SourceUnavailable";
 pub(super) const NO_ARTIFACT: &str = "NoSourceArtifact";

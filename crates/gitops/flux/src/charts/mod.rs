@@ -36,13 +36,10 @@ use self::{
 };
 use super::source::{API_VERSION, GROUP, Unsupported, remove_others};
 use crate::{
-    artifacts::{
-        disk::Account,
-        git::Git,
-        twins::{self, Twins},
-    },
+    artifacts::{disk::Account, git::Git},
     context::Shared,
     destination::credentials::Credentials,
+    source::twins::{self, Twins},
 };
 
 const REPOSITORY: &str = "HelmRepository";

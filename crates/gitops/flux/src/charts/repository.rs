@@ -22,11 +22,11 @@ use super::{
     failure::Failure,
 };
 use crate::{
-    artifacts::twins::{self, Twin},
     destination::{
         Clients,
         credentials::{self, Credentials},
     },
+    source::twins::{self, Twin},
     tenancy,
 };
 
@@ -117,7 +117,7 @@ impl Charts {
         let (namespace, source) = (&source.namespace, self.hub.cache.value(source));
         let cluster = source.as_ref().and_then(Instance::of).map(|it| it.cluster);
         let mut all = self.all(REPOSITORY, namespace);
-        all.retain(|it| Instance::of(it).is_none_or(|it| Some(it.cluster) == cluster));
+        all.retain(|stored| Instance::of(stored).is_none_or(|it| Some(it.cluster) == cluster));
         all.sort_by_key(|it| Instance::of(it).is_none());
         let has_url = |it: &&_| {
             object::text(it, "/spec/url").trim_end_matches('/') == url.trim_end_matches('/')

@@ -97,14 +97,14 @@ impl Credentials {
         }
     }
 
-    /// Equal for equal credentials, wherever they were found.
-    pub fn digest(&self) -> String {
+    /// Equal for equal credentials, wherever they were found. `None` if one is missing.
+    pub fn digest(&self) -> Option<String> {
         let content = |key: &ObjectKey| {
-            let found = self.found.value(key);
-            json!([key.name, found.map(|it| json!([it["data"], it["imagePullSecrets"]]))])
+            let found = self.found.value(key)?;
+            Some(json!([key.name, found["data"], found["imagePullSecrets"]]))
         };
-        let all: Value = self.keys.iter().map(content).collect();
-        kogge_fetch::digest(&kogge_sync::canonical::bytes(&all))
+        let all: Value = self.keys.iter().map(content).collect::<Option<_>>()?;
+        Some(kogge_fetch::digest(&kogge_sync::canonical::bytes(&all)))
     }
 }
 

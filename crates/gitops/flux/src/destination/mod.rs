@@ -1,16 +1,15 @@
 //! The API server to which a Kustomization or a HelmRelease writes: the hub, or one cluster.
 //!
-//! Rules read objects without waiting. The hub's cache has all of its own. Those of a cluster must
+//! Rules read objects without waiting. The hub's cache has all of its own. The objects of a cluster must
 //! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
 //! an instance applies are on the hub, so each key chooses its server.
 //!
-//! Reading order: `place`, this file, `clients` with `kubeconfig`, `inputs`, `credentials`, `repair`.
+//! Reading order: this file, `open` with `kubeconfig`, `inputs`, `credentials`, `repair`.
 
-mod clients;
 pub(crate) mod credentials;
 pub(crate) mod inputs;
 mod kubeconfig;
-mod place;
+mod open;
 mod repair;
 
 use std::time::Duration;
@@ -25,8 +24,9 @@ use kogge_model::{
 };
 use serde_json::Value;
 
-pub(crate) use self::{
-    clients::{Clients, Unavailable},
+pub(crate) use self::open::Unavailable;
+pub(crate) use crate::{
+    clients::Clients,
     place::{Place, Writer},
 };
 use crate::{

@@ -36,9 +36,9 @@ pub(super) type Inputs = BTreeMap<String, SourceFiles>;
 /// The keys of the sources, in the order of the spec.
 pub(super) fn source_keys(generator: &ArtifactGenerator) -> Vec<ObjectKey> {
     let sources = generator.spec.sources.iter();
-    let keys = sources.map(|it| {
-        let namespace = it.namespace.as_ref().unwrap_or(&generator.metadata.namespace);
-        ObjectKey::new(source::GROUP, &it.kind, namespace, &it.name)
+    let keys = sources.map(|named| {
+        let namespace = named.namespace.as_ref().unwrap_or(&generator.metadata.namespace);
+        ObjectKey::new(source::GROUP, &named.kind, namespace, &named.name)
     });
     keys.collect()
 }

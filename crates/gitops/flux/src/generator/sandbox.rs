@@ -41,13 +41,14 @@ impl GeneratorController {
 
     /// The generators whose spec or sources are among the changes.
     pub fn affected_by(&self, changes: &[Changed]) -> Vec<ObjectKey> {
-        let matters = |it: &&Changed| {
-            (it.key.group == source::GROUP && artifact_changed(it))
-                || (ARTIFACT_GENERATOR.matches(&it.key) && it.changes_more_than_status())
+        let matters = |change: &&Changed| {
+            (change.key.group == source::GROUP && artifact_changed(change))
+                || (ARTIFACT_GENERATOR.matches(&change.key) && change.changes_more_than_status())
         };
         let changed: Vec<&ObjectKey> = changes.iter().filter(matters).map(|it| &it.key).collect();
-        let reads_one =
-            |it: ArtifactGenerator| source_keys(&it).iter().any(|it| changed.contains(&it));
+        let reads_one = |generator: ArtifactGenerator| {
+            source_keys(&generator).iter().any(|it| changed.contains(&it))
+        };
         let mut all = if changed.is_empty() { Vec::new() } else { self.generators() };
         all.retain(|it| changed.contains(&it) || self.hub.cache.read(it).is_some_and(reads_one));
         all

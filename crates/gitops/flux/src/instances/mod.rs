@@ -25,7 +25,7 @@ use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 pub use self::manifest::for_cluster;
-pub(crate) use self::{departed::DepartedController, parent::Parents, triggers::References};
+pub(crate) use self::{departed::DepartedController, parent::Parents};
 use crate::{context::Context, destination::Place};
 
 /// Whether an object has instances, or is about to get them.

@@ -70,7 +70,7 @@ impl Parents {
         let Some(object) = self.hub.cache.value(key) else {
             locks::lock(&self.settling).remove(key);
             locks::lock(&self.known).remove(key);
-            self.hub.references.forget(key);
+            locks::lock(&self.hub.references).set(key, Vec::new());
             return Ok(None);
         };
         if Place::of(&object) != Place::Hub && !has_instances(&object) {
@@ -110,10 +110,10 @@ impl Parents {
     fn instances(&self, parent: &ObjectKey) -> BTreeMap<String, Value> {
         let stored = self.hub.cache.with_prefix(&key_on("", parent), |_| true);
         let clusters = self.hub.fleet.clusters();
-        let own = stored.iter().map(kogge_engine::cache::Object::value).filter_map(|it| {
-            let cluster = Instance::of(&it)?.cluster.to_owned();
-            let is_own = object::annotation(&it, INSTANCE_OF) == Some(&parent.name);
-            (is_own && clusters.iter().any(|it| it.name == cluster)).then_some((cluster, it))
+        let own = stored.iter().map(kogge_engine::cache::Object::value).filter_map(|instance| {
+            let cluster = Instance::of(&instance)?.cluster.to_owned();
+            let is_own = object::annotation(&instance, INSTANCE_OF) == Some(&parent.name);
+            (is_own && clusters.iter().any(|it| it.name == cluster)).then_some((cluster, instance))
         });
         own.collect()
     }
@@ -144,7 +144,7 @@ impl Parents {
         Ok((is_recovering || written.values().any(Result::is_err)).then_some(RETRY))
     }
 
-    /// The instances that a parent has when no rollout holds them back, by cluster. Also returns the
+    /// The instances that a parent has after all stages and approvals, by cluster. Also returns the
     /// message about those that wait for an approval or a policy.
     pub fn preview(
         &self,
@@ -153,15 +153,13 @@ impl Parents {
         let (policy, clusters) =
             (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
         let (policy, instances) = (policy.as_ref(), &self.instances(&ObjectKey::of(parent)));
-        let plan = decide(&Observed {
-            parent,
-            policy,
-            clusters: &clusters,
-            instances,
-            is_recovering: false,
-        });
+        let seen =
+            Observed { parent, policy, clusters: &clusters, instances, is_recovering: false };
+        let mut approved = parent.clone();
+        approved["metadata"]["annotations"][APPROVE_DELETIONS] = "true".into();
+        let (plan, later) = (decide(&seen), decide(&Observed { parent: &approved, ..seen }));
         let mut targets = Targets::of_parent(&self.hub);
-        let selected = clusters.iter().filter(|it| plan.clusters.contains(&it.name));
+        let selected = clusters.iter().filter(|it| later.clusters.contains(&it.name));
         let all =
             selected.map(|it| (it.name.clone(), self.manifest(parent, (it, None), &mut targets)));
         (all.collect(), plan.refusal.or(plan.held))

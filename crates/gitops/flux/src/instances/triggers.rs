@@ -1,34 +1,18 @@
 //! Finds the targets of an instance's references, and the parents and instances that a change
 //! affects.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Mutex,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
     Kind, condition,
     flux::{INSTANCE_HOME, INSTANCE_OF, Instance},
     kind::{CLUSTER, CLUSTER_ROLLOUT, KUSTOMIZATION, POLICY, ROLLOUT},
 };
-use kogge_engine::{
-    cache::{Changed, Object},
-    links::Links,
-};
+use kogge_engine::cache::{Changed, Object};
 use kogge_model::{ObjectKey, locks, object};
 
 use super::{is_asked, is_parent, key_on};
 use crate::{context::Context, kinds};
-
-/// For each writer of instances, the objects whose existence decides on their references.
-#[derive(Default)]
-pub(crate) struct References(Mutex<Links>);
-
-impl References {
-    pub(super) fn forget(&self, writer: &ObjectKey) {
-        locks::lock(&self.0).set(writer, Vec::new());
-    }
-}
 
 /// Decides for one writer whether a reference means the cluster's own instance of its target.
 pub(super) struct Targets<'a> {
@@ -64,7 +48,7 @@ impl<'a> Targets<'a> {
     /// Lets a change of the targets trigger the writer.
     pub fn record(self, writer: &ObjectKey) {
         let keys = self.plain.into_keys().chain(self.own).collect();
-        locks::lock(&self.hub.references.0).set(writer, keys);
+        locks::lock(&self.hub.references).set(writer, keys);
     }
 }
 
@@ -97,9 +81,9 @@ pub(super) fn affected_keys(
             object::annotation(&it.value(), INSTANCE_OF).map(|name| kind.key(&key.namespace, name))
         });
     let marker = format!("\"type\":\"{}\"", condition::INSTANCES);
-    let [now, before] =
-        [&change.object, &change.previous].map(|it| it.as_ref().map(|it| it.mentions(&marker)));
-    let references = locks::lock(&hub.references.0);
+    let [now, before] = [&change.object, &change.previous]
+        .map(|version| version.as_ref().map(|it| it.mentions(&marker)));
+    let references = locks::lock(&hub.references);
     let referrers = references.referrers(key).filter(|it| now != before && kind.matches(it));
     referrers.cloned().chain(parent).collect()
 }
@@ -110,7 +94,8 @@ fn of_cluster(
     known: &BTreeSet<ObjectKey>,
     change: &Changed,
 ) -> Vec<ObjectKey> {
-    let is_ready = |it: &Option<Object>| it.as_ref().map(|it| object::is_ready(&it.value()));
+    let is_ready =
+        |version: &Option<Object>| version.as_ref().map(|it| object::is_ready(&it.value()));
     let suffix = Instance::name_on_hub("", &change.key.name);
     let mut keys = Vec::new();
     if !change.is_status_only() || is_ready(&change.object) != is_ready(&change.previous) {

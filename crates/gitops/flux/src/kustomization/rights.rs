@@ -93,9 +93,9 @@ impl KustomizationController {
         let mut keys =
             references(kustomization, |namespace| self.may_refer_to(kustomization, namespace));
         // A cluster checks the rights to its own objects.
-        let is_checked = |it: &ObjectKey| {
-            (to.is_on_hub(it) || KUSTOMIZATION.matches(it))
-                && !self.may_refer_to(kustomization, &it.namespace)
+        let is_checked = |key: &ObjectKey| {
+            (to.is_on_hub(key) || KUSTOMIZATION.matches(key))
+                && !self.may_refer_to(kustomization, &key.namespace)
         };
         keys.retain(|it| !to.is_remote() || is_checked(it));
         let read = self.resolve_keys(keys).await?;

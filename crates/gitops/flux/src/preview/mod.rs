@@ -109,7 +109,8 @@ impl Preview {
             let origin = Origin { owner: key.clone(), root: key, cluster: String::new() };
             let nothing = [Expanded::default(), Expanded::default()];
             let has_secret = versions.iter().flatten().any(has_secrets);
-            let [old, new] = versions.each_ref().map(|it| it.as_ref().map(|it| &it["spec"]));
+            let [old, new] =
+                versions.each_ref().map(|version| version.as_ref().map(|it| &it["spec"]));
             if last["spec"]["suspend"] == true || has_secret {
                 let why = if has_secret {
                     side::HAS_SECRETS

@@ -121,7 +121,7 @@ impl Side {
         let mut next: Vec<ObjectKey> = owners.keys().cloned().collect();
         let mut all = Expanded { owners, objects: BTreeMap::new() };
         while !next.is_empty() {
-            // Those with inputs come last, since the others may bring these.
+            // Kustomizations with inputs come last, since the others may bring these.
             next.sort_by_key(|it| {
                 all.owners[it].manifest["spec"]["postBuild"]["substituteFrom"].is_array()
             });

@@ -5,7 +5,7 @@ use kogge_fetch::Retry;
 use kogge_git::{ComposeError, FetchError, lacks_space};
 use kogge_model::chain;
 
-use crate::artifacts::twins::Retries;
+use super::twins::Retries;
 
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
 pub(crate) const SOURCE_VERIFIED: &str = "SourceVerified";

@@ -2,8 +2,8 @@
 //! the tree, which `artifacts/sources` reads.
 //!
 //! Reading order: [`decide`] holds the rules of the status, and this file writes around it. `git`
-//! and `oci` fetch. `inputs` reads the objects that a source refers to. `copy` takes the result of
-//! an equal source instead of a fetch.
+//! and `oci` fetch. `inputs` reads the objects that a source refers to. With `twins` and `copy`, equal
+//! sources share one fetch.
 
 mod copy;
 mod decide;
@@ -13,6 +13,7 @@ mod includes;
 mod inputs;
 mod oci;
 mod revision;
+pub(crate) mod twins;
 mod unsupported;
 
 use std::{
@@ -42,6 +43,7 @@ use self::{
     git::GitFetch,
     inputs::{Inputs, References},
     oci::OciFetch,
+    twins::{Twin, Twins},
 };
 
 pub use self::unsupported::Unsupported;
@@ -51,11 +53,7 @@ pub(crate) use self::{
     oci::key_secret,
 };
 use crate::{
-    artifacts::{
-        disk::Account,
-        git::Git,
-        twins::{self, Twin, Twins},
-    },
+    artifacts::{disk::Account, git::Git},
     context::Shared,
     destination::{
         Clients,

@@ -78,7 +78,7 @@ async fn of_flux(
         return Ok(None);
     }
     let mut all = visible(client, resource, wanted.namespace, CLUSTER_LABEL).await?;
-    all.retain(|it| Instance::of(it).is_some_and(|it| it.name == wanted.name));
+    all.retain(|stored| Instance::of(stored).is_some_and(|it| it.name == wanted.name));
     Ok((!all.is_empty()).then_some((key, Subject::Instances, all)))
 }
 

@@ -257,6 +257,7 @@ async fn cluster_that_a_staged_rollout_holds_back_proves_no_version() {
     let stages =
         json!([{"name": "first", "targetCluster": {"clusterNames": ["eu"]}}, {"name": "rest"}]);
     let rollout = plain(&ROLLOUT.api_version(), ROLLOUT.name, NAMESPACE, "web");
+    apply(&rig, &plain("v1", "Namespace", "", "kogge-system")).await;
     apply(&rig, &with_spec(rollout, json!({"stages": stages}))).await;
     seconds(20).await;
     web["spec"]["template"]["spec"]["nodeSelector"] = json!({"no": "node"});

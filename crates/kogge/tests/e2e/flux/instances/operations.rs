@@ -103,7 +103,11 @@ fn why_explains_parents_instances_and_their_objects(hub: &Kubectl) {
         ("deploy/dns", "kube-system", ["is applied on 2 of 2", "kogge-system/dns.member2"]),
         ("deploy/dns.member1", "kube-system", ["on 1 of 1 cluster", "member1 applied, at 1.0.0"]),
         ("cm/flags", "default", ["is applied on 2 of 2", "kogge-system/flags.member1"]),
-        ("customresourcedefinition/carts.shop.example.com", "default", ["applied", "dns.member1"]),
+        (
+            "customresourcedefinition/carts.shop.example.com",
+            "default",
+            ["is applied", "from HelmRelease"],
+        ),
     ] {
         let text = hub.why(object, namespace).split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(want.iter().all(|it| text.contains(it)), "{text}");

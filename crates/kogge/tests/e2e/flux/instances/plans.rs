@@ -60,7 +60,11 @@ fn chart_of_instances_is_rendered_for_each_cluster(fleet: &Fleet) {
     let text = plan_has(fleet, &own, &["member2 ~ change configmap/dns", r#"-> "member2""#]);
     assert!(!text.contains("member1"), "{text}");
     let fewer = policy("HelmRelease", "dns", "clusterNames: [member1]");
-    plan_has(fleet, &fewer, &["member2", "- delete deployment.apps/dns -n default"]);
+    plan_has(
+        fleet,
+        &fewer,
+        &["member2", "- delete deployment.apps/dns -n default", "approve-deletions"],
+    );
     let (_file, line) = plan_line(&dns("1.0.0", "values: {refuse: this}"));
     hub.kogge(&line).fails("refused this");
 

@@ -73,7 +73,7 @@ fn agent_repairs_instances_without_the_hub() {
     fleet.process.kill().unwrap();
     running.kill().unwrap();
     member.line("delete deployment dns").ok();
-    let _running = start(&[]);
+    let _running = start(&["agent".to_owned()]);
     member.shows("get deployment dns", "1/1");
     set(member, by, "drift");
     returns(member, by, "git");

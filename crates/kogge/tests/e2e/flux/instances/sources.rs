@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use jiff::Timestamp;
 use kogge_fetch::archive;
 use kogge_git::{commit_all, init_with};
 use kogge_testkit::{
@@ -13,6 +12,7 @@ use kogge_testkit::{
 use super::{Fleet, author, kustomization};
 use crate::{
     flux::followed::file,
+    pulled::now,
     scenarios::helm::{
         charts::{apply, watch},
         instances::{policy, ready},
@@ -70,6 +70,9 @@ fn artifact(registry: &Server) -> String {
     format!("url: 'oci://{}/app', insecure: true", registry.host())
 }
 
+/// A fetch of a new commit asks for the references twice: to find the commit, and to download it.
+const ONE_FETCH: usize = 2;
+
 const CHART: &str = "chart: shop, sourceRef: {kind: HelmRepository, name: app}";
 
 #[test]
@@ -77,7 +80,7 @@ fn equal_sources_of_all_clusters_are_fetched_once() {
     let Some(fleet) = Fleet::or_skip(&[]) else { return };
     ready(&fleet.hub, HOME, "helmrepository/shop", "True");
     let (path, first) = (fleet.dir.path().join("served/app"), config_map("first"));
-    init_with(&path, &[("a.yaml", &first)], "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    init_with(&path, &[("a.yaml", &first)], "first", &author(), now()).unwrap();
     let server = git::Server::start(fleet.dir.path().join("served"), None);
     let (registry, charts) = (Server::start(), &fleet.charts.server);
     let objects = [
@@ -98,17 +101,17 @@ fn equal_sources_of_all_clusters_are_fetched_once() {
         all.iter().filter(|it| it.path.contains(part)).count()
     };
     let (pulls, downloads) = (registry.requests(), charts.requests().split_off(earlier));
-    assert_eq!(listings(), 1);
+    assert_eq!(listings(), ONE_FETCH);
     assert_eq!([count(&pulls, "/manifests/"), count(&pulls, "/blobs/")], [1; 2]);
     assert_eq!([count(&downloads, "index.yaml"), count(&downloads, ".tgz")], [1; 2]);
 
     // Each can fetch into its copy, whichever has fetched before.
     for (member, name) in fleet.members.iter().zip(["member1", "member2"]) {
         fs::write(path.join("a.yaml"), config_map(name)).unwrap();
-        commit_all(&path, name, &author(), Timestamp::UNIX_EPOCH).unwrap();
+        commit_all(&path, name, &author(), now()).unwrap();
         request(&fleet, &format!("gitrepository/app.{name}"));
         member.shows("get configmap app -o jsonpath={.data.a}", name);
-        assert_eq!(listings(), 1);
+        assert_eq!(listings(), ONE_FETCH);
     }
 }
 
@@ -131,6 +134,7 @@ fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
     for server in [&registry, charts] {
         server.require(Auth::Basic("home", "secret"));
     }
+    fleet.hub.line("delete clusterpropagationpolicy everywhere").ok();
     fleet.hub.line(&format!("create namespace {NAMESPACE}")).ok();
     fleet.hub.line(&format!("-n {NAMESPACE} {}", login("home"))).ok();
     let secret = "secretRef: {name: login}";

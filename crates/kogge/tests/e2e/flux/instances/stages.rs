@@ -134,7 +134,7 @@ fn failed_values_stay_on_the_first_cluster(fleet: &Fleet) {
     let stages = "{name: all, maxConcurrency: 1}";
     start_rollout(fleet, ("helm.toolkit.fluxcd.io/v2", "HelmRelease"), "cni", stages);
 
-    apply(hub, &with("refuse: here"));
+    apply(hub, &with("migration: 1"));
     ready(hub, HOME, "stagedrollout/cni", "False Stopped: revision 2: stage all has failed");
     ready(hub, HOME, "hr/cni.member2", "True InstallSucceeded");
     apply(hub, &with("greeting: two"));

@@ -166,9 +166,9 @@ impl OnCluster<'_> {
             combined.conflicts.insert(format!("{subject}: {why}"));
         }
         let mut risks = risks::of(original, found);
-        let is_unlabelled = |it: &Value| {
-            marks::owner(it).as_ref() == Some(key)
-                && object::label(it, "app.kubernetes.io/version").is_none()
+        let is_unlabelled = |program: &Value| {
+            marks::owner(program).as_ref() == Some(key)
+                && object::label(program, "app.kubernetes.io/version").is_none()
         };
         if key.kind == RELEASE && found.installers.contains(key) {
             risks.clear();

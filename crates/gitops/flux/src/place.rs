@@ -32,22 +32,22 @@ pub(crate) struct Writer<'a> {
 }
 
 impl<'a> From<&'a Kustomization> for Writer<'a> {
-    fn from(it: &'a Kustomization) -> Self {
-        let kube_config = it.spec.rest.get(KUBE_CONFIG).unwrap_or(&Value::Null);
+    fn from(owner: &'a Kustomization) -> Self {
+        let kube_config = owner.spec.rest.get(KUBE_CONFIG).unwrap_or(&Value::Null);
         Self {
-            metadata: &it.metadata,
-            account: it.spec.service_account_name.as_deref(),
+            metadata: &owner.metadata,
+            account: owner.spec.service_account_name.as_deref(),
             kube_config,
         }
     }
 }
 
 impl<'a> From<&'a HelmRelease> for Writer<'a> {
-    fn from(it: &'a HelmRelease) -> Self {
-        let kube_config = &it.spec.kube_config;
+    fn from(owner: &'a HelmRelease) -> Self {
+        let kube_config = &owner.spec.kube_config;
         Self {
-            metadata: &it.metadata,
-            account: it.spec.service_account_name.as_deref(),
+            metadata: &owner.metadata,
+            account: owner.spec.service_account_name.as_deref(),
             kube_config,
         }
     }

@@ -20,7 +20,8 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::{context::Context, destination::credentials::Credentials, source::time_until_fetch};
+use super::time_until_fetch;
+use crate::{context::Context, destination::credentials::Credentials};
 
 /// The error of a fetch.
 pub(crate) trait Retries: Clone + Send + 'static {
@@ -59,9 +60,11 @@ pub(crate) struct Twins(Arc<Mutex<BTreeMap<String, (Slot, Instant)>>>);
 /// files of one cluster's source.
 pub(crate) fn identity(hub: &Context, source: &Value, credentials: &Credentials) -> Option<Value> {
     Instance::of(source).filter(|_| source["spec"]["include"][0].is_null())?;
+    // The message about missing credentials names the cluster.
+    let digest = credentials.digest()?;
     let namespace = object::namespace(source);
     let is_trusted = hub.tenants.access(namespace) == Access::Machine;
-    Some(json!([source["kind"], namespace, is_trusted, source["spec"], credentials.digest()]))
+    Some(json!([source["kind"], namespace, is_trusted, source["spec"], digest]))
 }
 
 /// Shortens the time until the next fetch by the age of a shared result.

@@ -6,7 +6,7 @@
 use kogge_api::policy::ResourceSelector;
 use kogge_model::{object::group_of, well_known::RBAC_GROUP};
 
-use crate::Template;
+use super::Template;
 
 /// With `false` on a policy, the policy selects no system objects.
 pub const SYSTEM_OBJECTS: &str = "kogge.dev/system-objects";

@@ -1,32 +1,18 @@
-//! The clients of clusters, and the limits that keep a slow cluster from using all workers.
-//!
-//! A client remembers the kinds of its cluster, so it is kept between attempts.
+//! Opens the clients of a cluster, or finds the reason why it cannot be used.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::time::Duration;
 
 use kogge_api::{condition, reason};
 use kogge_client::Client;
 use kogge_engine::cache::Object;
 use kogge_fetch::Access;
-use kogge_model::{ObjectKey, locks, well_known::INACTIVE};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::Instant,
-};
+use kogge_model::{ObjectKey, well_known::INACTIVE};
 
-use super::{Place, Writer, kubeconfig};
+use super::{Clients, Place, Writer, kubeconfig};
 use crate::{context::Context, tenancy::Identity};
 
-/// The attempts, and the runs of Helm, that one cluster may have at the same time.
-const IN_CLUSTER: usize = 4;
 /// The time after the hub's start in which agents connect again.
 const CONNECTING: Duration = Duration::from_secs(30);
-/// The time for which an unused client is kept.
-const KEPT: Duration = Duration::from_mins(15);
 
 /// The reason why a cluster cannot be used.
 #[derive(Clone, Debug)]
@@ -54,46 +40,7 @@ impl Unavailable {
     }
 }
 
-/// A place, a user, and the digest of the kubeconfig.
-type Id = (Place, Option<String>, String);
-
-pub(crate) struct Clients {
-    started: Instant,
-    all: Mutex<BTreeMap<Id, (Client, Instant)>>,
-    limits: Mutex<BTreeMap<(Place, bool), Arc<Semaphore>>>,
-}
-
-impl Default for Clients {
-    fn default() -> Self {
-        Self { started: Instant::now(), all: Mutex::default(), limits: Mutex::default() }
-    }
-}
-
 impl Clients {
-    /// The wait of an owner that has got no turn.
-    pub const NEXT_TURN: Duration = Duration::from_millis(250);
-    /// The wait of an owner whose cluster is unavailable.
-    pub const NEXT_TRY: Duration = Duration::from_secs(5);
-
-    /// Allows an attempt until it is dropped. `None` if the cluster has enough of them.
-    pub fn turn(&self, place: &Place) -> Option<OwnedSemaphorePermit> {
-        self.limit(place, false).try_acquire_owned().ok()
-    }
-
-    /// Has a permit for each run of Helm that a place may have.
-    pub fn runs(&self, place: &Place) -> Arc<Semaphore> {
-        self.limit(place, true)
-    }
-
-    fn limit(&self, place: &Place, is_helm: bool) -> Arc<Semaphore> {
-        let mut all = locks::lock(&self.limits);
-        all.retain(|_, it| 1 < Arc::strong_count(it));
-        let size = if *place == Place::Hub { Semaphore::MAX_PERMITS } else { IN_CLUSTER };
-        all.entry((place.clone(), is_helm))
-            .or_insert_with(|| Arc::new(Semaphore::new(size)))
-            .clone()
-    }
-
     /// Returns the client with the rights of `identity`, and the one that impersonates nobody.
     pub(super) async fn open(
         &self,
@@ -161,19 +108,5 @@ impl Clients {
             client.map(|it| self.keep(id, it)).map_err(refused)
         };
         Ok([open(identity.user()).await?, open(None).await?])
-    }
-
-    fn find(&self, id: &Id) -> Option<Client> {
-        let mut all = locks::lock(&self.all);
-        let (client, used) = all.get_mut(id)?;
-        *used = Instant::now();
-        Some(client.clone())
-    }
-
-    fn keep(&self, id: Id, client: Client) -> Client {
-        let mut all = locks::lock(&self.all);
-        all.retain(|_, it| it.1.elapsed() < KEPT);
-        all.insert(id, (client.clone(), Instant::now()));
-        client
     }
 }

@@ -118,7 +118,7 @@ rules:
     verbs: [list, watch, patch]
 ---
 # Source: kogge-agent/templates/rbac.yaml
-# The objects that the hub places here. Server-side apply needs create and patch.
+# The objects that the hub places here. Server-side apply needs create and patch, and Helm update.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -131,7 +131,7 @@ metadata:
 rules:
   - apiGroups: ["*"]
     resources: ["*"]
-    verbs: [get, list, watch, create, patch, delete]
+    verbs: [get, list, watch, create, update, patch, delete]
   # Kubernetes refuses a role with rights that its author lacks.
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterroles, roles]

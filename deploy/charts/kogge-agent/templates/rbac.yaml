@@ -144,7 +144,7 @@ subjects:
     name: {{ $name }}
     namespace: {{ $.Release.Namespace | quote }}
 ---
-# The objects that the hub places here. Server-side apply needs create and patch.
+# The objects that the hub places here. Server-side apply needs create and patch, and Helm update.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -155,11 +155,11 @@ rules:
   {{- range $rbac.resources }}
   - apiGroups: {{ toJson .apiGroups }}
     resources: {{ toJson .resources }}
-    verbs: [get, list, watch, create, patch, delete]
+    verbs: [get, list, watch, create, update, patch, delete]
   {{- else }}
   - apiGroups: ["*"]
     resources: ["*"]
-    verbs: [get, list, watch, create, patch, delete]
+    verbs: [get, list, watch, create, update, patch, delete]
   # Kubernetes refuses a role with rights that its author lacks.
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [clusterroles, roles]

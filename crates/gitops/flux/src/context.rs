@@ -20,7 +20,7 @@ use crate::{clients::Clients, creations::Creations, kinds, tenancy::Tenants};
 pub type Copies = Vec<(String, Result<Value, String>)>;
 
 /// A parent in the revision of one cluster's stage.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Staged {
     /// `None` if the revision lacks the parent.
     pub parent: Option<Value>,

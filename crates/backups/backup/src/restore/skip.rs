@@ -73,7 +73,7 @@ pub(super) fn anywhere(resource: &str, object: &Value) -> Option<Skip> {
         Some(Skip::Terminating)
     } else if is_finished(resource, object) {
         Some(Skip::Finished)
-    } else if resource.ends_with(".fluxcd.io") && Instance::of(object).is_some() {
+    } else if resource.ends_with(".fluxcd.io") && Instance::is_derived(object) {
         // The hub writes instances again, for the clusters that the policies select now.
         Some(Skip::Controlled)
     } else {

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::{ObjectKey, object, well_known::CLUSTER_LABEL};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{CLUSTER_LABEL, KUSTOMIZATION_NAME},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -68,6 +71,20 @@ impl<'a> Instance<'a> {
         Some(Self { name: on_hub.strip_suffix(cluster)?.strip_suffix('.')?, cluster, home })
     }
 
+    /// Whether the hub could write this instance again. That excludes one that a takeover from Flux
+    /// has made from an object outside Git, and a suspended one.
+    pub fn is_derived(object: &Value) -> bool {
+        Self::has_writer(object) && object["spec"]["suspend"] != true
+    }
+
+    /// Whether a parent, a Kustomization or a generator writes this instance.
+    pub fn has_writer(object: &Value) -> bool {
+        Instance::of(object).is_some()
+            && (object::annotation(object, INSTANCE_OF).is_some()
+                || object::label(object, KUSTOMIZATION_NAME).is_some()
+                || object["kind"] == "ExternalArtifact")
+    }
+
     /// `NAME.CLUSTER`
     pub fn name_on_hub(name: &str, cluster: &str) -> String {
         format!("{name}.{cluster}")
@@ -76,5 +93,23 @@ impl<'a> Instance<'a> {
     /// The name of any object on its cluster.
     pub fn plain_name(metadata: &'a ObjectMeta) -> &'a str {
         Self::of_metadata(metadata).map_or(&metadata.name, |it| it.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_an_active_instance_with_a_writer_is_derived() {
+        let mut it = json!({"metadata": {"name": "dns.eu", "labels": {CLUSTER_LABEL: "eu"},
+            "annotations": {INSTANCE_HOME: "addons"}}});
+        assert!(!Instance::is_derived(&it));
+        it["metadata"]["labels"][KUSTOMIZATION_NAME] = "root.eu".into();
+        assert!(Instance::is_derived(&it));
+        it["spec"]["suspend"] = true.into();
+        assert!(!Instance::is_derived(&it));
     }
 }

@@ -8,7 +8,7 @@ mod restore;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use futures::StreamExt as _;
+use futures::{StreamExt as _, stream};
 use kogge_client::{
     Client, DeleteOptions, Error,
     watch::{Scope, WatchEvent, watch_as},
@@ -33,6 +33,8 @@ use crate::{
 
 /// The time in which further changes of an object lead to the same check.
 const GATHER: Duration = Duration::from_millis(100);
+/// The wait of an agent whose role lacks the Secrets.
+const AFTER_DENIAL: Duration = Duration::from_mins(1);
 /// The waits after a failed check. An object may wait for its namespace or its kind.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_mins(5));
 
@@ -176,7 +178,8 @@ pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
         label_selector: LABEL.into(),
         ..Scope::default()
     };
-    let mut secrets = watch_as(config.client.clone(), Resource::secrets(), scope, listed).boxed();
+    let watch = || watch_as(config.client.clone(), Resource::secrets(), scope.clone(), listed);
+    let mut secrets = watch().boxed();
     let (send, mut events) = mpsc::channel(256);
     let (mut sets, mut tasks) = (Sets::default(), JoinSet::new());
     let mut watches: BTreeMap<Watched, AbortHandle> = BTreeMap::new();
@@ -184,6 +187,9 @@ pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
         let next = sets.all().filter_map(|it| it.due).min();
         tokio::select! {
             Some(event) = secrets.next() => {
+                if matches!(&event, WatchEvent::Broken(error) if error.is_forbidden()) {
+                    secrets = stream::once(sleep(AFTER_DENIAL)).flat_map(|()| watch()).boxed();
+                }
                 sets.on_secret(event);
                 for (_, task) in watches.extract_if(.., |id, _| sets.all().all(|it| it.watched != *id)) {
                     task.abort();

@@ -1,7 +1,7 @@
 //! Keeps users from making or changing instances of Flux's kinds.
 //!
 //! The marks of an instance choose its cluster, and the namespace whose Secrets it reads. Its spec
-//! comes from its parent or from Git.
+//! comes from its parent or from Git. An administrator may change one that has neither.
 
 use kogge_api::flux::{INSTANCE_HOME, INSTANCE_OF, Instance};
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
@@ -26,7 +26,10 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
         // An administrator may restore a backup.
         Operation::Create if has_every_right(&request.user, hub) => None,
         Operation::Update if marks(old) == marks(new) => {
-            Instance::of(old).filter(|_| fixed_spec(old) != fixed_spec(new)).map(fixed)
+            let is_free = || !Instance::has_writer(old) && has_every_right(&request.user, hub);
+            Instance::of(old)
+                .filter(|_| fixed_spec(old) != fixed_spec(new) && !is_free())
+                .map(fixed)
         }
         _ => Some(format!(
             "only the hub sets {INSTANCE_HOME}, {INSTANCE_OF} and {CLUSTER_LABEL} of an instance; \

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use kogge_api::kind::HELM_RELEASE;
 use kogge_flux::{
-    Git, Obstacle, kinds,
+    Fleet as _, Git, Obstacle, Staged, kinds,
     preview::{self, Difference, Origin, Preview},
+    stages,
 };
 use kogge_model::{ObjectKey, object};
+use kogge_placement::{Cluster, instances, overrides::OverridePolicy};
 use kogge_plan::{Action, Change, Plan, Remark, list};
-use kogge_sync::secrets::without_values;
+use kogge_sync::{canonical, secrets::without_values};
 use serde_json::json;
 use tokio::runtime::Handle;
 
@@ -56,6 +58,40 @@ pub(super) async fn render(
         sandbox.run(hub.client.merge(&resource, &key.namespace, &key.name, None, &patch)).await?;
     }
     Ok(preview)
+}
+
+/// The parents that get another version on a cluster after a request to their rollout. A version has
+/// the spec, the revision of each source, and a hash of each override policy.
+pub(super) fn staged(reader: &Reader) -> Vec<Difference> {
+    let version = |Staged { parent, stage, overrides, .. }: Staged| {
+        let sources: BTreeMap<_, _> =
+            stage.sources.into_iter().map(|it| (it.0, it.1.revision)).collect();
+        let hash = |it: &OverridePolicy| {
+            canonical::hash(format!("{:?}", it.spec).as_bytes())[..8].to_owned()
+        };
+        let overrides: BTreeMap<_, _> = overrides.iter().map(|it| (&it.name, hash(it))).collect();
+        let mut version = parent?;
+        (version["sources"], version["overridePolicies"]) = (json!(sources), json!(overrides));
+        Some(version)
+    };
+    let (live, mut all) = (&reader.live, Vec::new());
+    let keys = live.hub.cache.keys(|it| policies::is_parent_kind(&it.0, &it.1));
+    for parent in keys.iter().filter_map(|it| live.hub.cache.value(it)).filter(stages::is_parent) {
+        let (key, policy) = (ObjectKey::of(&parent), live.instance_policy(&parent));
+        let is_selected = |cluster: &&Cluster| {
+            policy.as_ref().is_some_and(|it| instances::selects(it, cluster, true))
+        };
+        for cluster in live.clusters().iter().filter(is_selected) {
+            let versions =
+                [live, &reader.copy].map(|it| it.staged(&parent, cluster).and_then(version));
+            if versions[1].is_some() && versions[0] != versions[1] {
+                let origin =
+                    Origin { owner: key.clone(), root: key.clone(), cluster: cluster.name.clone() };
+                all.push(Difference { origin, key: key.clone(), versions });
+            }
+        }
+    }
+    all
 }
 
 /// Adds the changes of instances to those of their clusters.

@@ -28,7 +28,7 @@ use self::{git::GitSync, reader::Reader};
 use crate::{
     fleet::HubState,
     sandbox::{Sandbox, place::Placer, render},
-    state::kinds::is_cluster,
+    state::{kinds::is_cluster, rollouts::is_rollout},
 };
 
 /// An object of a request as JSON text, which is far smaller than its parsed form.
@@ -78,6 +78,7 @@ async fn run(
     let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git.clone()));
     let mut plan = Plan::default();
     let is_approval = matches!(request, Request::Approval(_));
+    let steps_rollout = matches!(&request, Request::Approval(it) if it.objects.iter().any(|key| is_rollout(&key.group, &key.kind)));
     match request {
         Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
         Request::Revision(it) => sync.fetch(&mut sandbox, &it, &mut plan).await?,
@@ -110,7 +111,7 @@ async fn run(
     sync.settle(&mut sandbox, &mut plan).await;
     let [live_git, git] = git;
     let git = [live_git, if sync.is_trusted { git } else { git.restricted() }];
-    let preview = charts::render((&reader, &runtime), &mut sandbox, git).await?;
+    let mut preview = charts::render((&reader, &runtime), &mut sandbox, git).await?;
     placer.settle(&mut sandbox).await?;
     // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
     sync.settle(&mut sandbox, &mut plan).await;
@@ -121,6 +122,7 @@ async fn run(
     if is_approval {
         // These changes are the approval itself, and the taints that follow from it.
         plan.hub.retain(|it| it.action != Action::Change);
+        preview.differences.extend(charts::staged(&reader).into_iter().filter(|_| steps_rollout));
     } else {
         remarks::describe(&reader, &sandbox, &rendered, &mut plan);
     }

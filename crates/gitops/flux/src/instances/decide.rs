@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::flux::Instance;
 use kogge_model::{
     ObjectKey, command, object,
     text::{count, list},
@@ -12,6 +13,15 @@ use kogge_sync::{inventory::Id, ownership::is_custom};
 use serde_json::Value;
 
 const MOST_NAMED: usize = 5;
+
+/// With another value in one of these fields, the hub uninstalls a release.
+const IDENTITY: [&str; 5] = [
+    "/spec/chart/spec/chart",
+    "/spec/chartRef",
+    "/spec/releaseName",
+    "/spec/storageNamespace",
+    "/spec/targetNamespace",
+];
 
 pub(super) struct Observed<'a> {
     pub parent: &'a Value,
@@ -61,8 +71,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     let mut leaving: Vec<String> = present();
     leaving.retain(|it| has_it(it) && !clusters.contains(it));
     let is_paused = seen.is_recovering || seen.parent["spec"]["suspend"] == true;
-    let is_approved = object::annotation(seen.parent, APPROVE_DELETIONS) == Some("true");
-    let held = why_held(seen, &leaving).filter(|_| !is_approved);
+    let held = why_held(seen, &leaving).filter(|_| !is_approved(seen.parent));
     if is_paused || held.is_some() {
         clusters.append(&mut leaving);
         clusters.sort();
@@ -89,18 +98,41 @@ fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
         }
         None => return None,
     };
-    let ObjectKey { kind, namespace, name, .. } = ObjectKey::of(seen.parent);
     Some(format!(
-        "the policy no longer selects {}, but {why}; to delete it there, run: {run}",
+        "the policy no longer selects {}, but {why}; to delete it there, run: {}",
         list(leaving, MOST_NAMED),
-        run = command!(
-            "kubectl annotate {} {} -n {} {}=true",
-            kind.to_lowercase(),
-            name,
-            namespace,
-            APPROVE_DELETIONS
-        )
+        approval(seen.parent)
     ))
+}
+
+/// Takes the manifests of an instance with the earlier labels of its cluster, and with the present ones.
+/// Each change of a Kustomization may prune.
+pub(super) fn why_relabelling_waits(
+    parent: &Value,
+    instance: &Value,
+    [old, new]: [&Value; 2],
+) -> Option<String> {
+    let prunes = new["spec"]["prune"] == true && old["spec"] != new["spec"];
+    let uninstalls = new["kind"] == "HelmRelease"
+        && IDENTITY.iter().any(|it| old.pointer(it) != new.pointer(it));
+    let key =
+        first_with_data(instance).filter(|_| (prunes || uninstalls) && !is_approved(parent))?;
+    Some(format!(
+        "the labels of {} have changed, but that could delete {key}; to follow them, run: {}",
+        Instance::of(instance)?.cluster,
+        approval(parent)
+    ))
+}
+
+pub(super) fn is_approved(parent: &Value) -> bool {
+    object::annotation(parent, APPROVE_DELETIONS) == Some("true")
+}
+
+fn approval(parent: &Value) -> String {
+    let ObjectKey { kind, namespace, name, .. } = ObjectKey::of(parent);
+    let kind = kind.to_lowercase();
+    command!("kubectl annotate {} {} -n {} {}=true", kind, name, namespace, APPROVE_DELETIONS)
+        .to_string()
 }
 
 /// An object of an instance that may hold data or define a kind. Further instances count as such.

@@ -1,4 +1,5 @@
 //! Deletes the instances of a cluster that has left the fleet. Their objects keep running there.
+//! An instance that the hub could not write again stays for the cluster's return.
 //! On the other clusters it ends the repair for instances that are gone or suspended.
 
 use std::time::Duration;
@@ -14,7 +15,7 @@ use kogge_engine::{
 };
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
 use kogge_sync::applied;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     context::{Context, Shared},
@@ -87,7 +88,9 @@ impl Controller for DepartedController {
                 cache.get(&key).filter(|it| it.mentions(INSTANCE_HOME)).map(|it| it.value());
             let is_own =
                 stored.as_ref().and_then(Instance::of).is_some_and(|it| it.cluster == cluster.name);
-            if is_own && cache.get(cluster).is_none() {
+            // A deleted instance has to finish, and then removes nothing.
+            let goes = |it: &Value| Instance::is_derived(it) || object::is_deleting(it);
+            if is_own && stored.as_ref().is_some_and(goes) && cache.get(cluster).is_none() {
                 delete(&self.0, &key, true).await?;
             }
         }

@@ -4,7 +4,7 @@
 //! objects of the same kind, which the usual controllers run against their clusters. Flux's kinds
 //! in the result of an instance become further instances.
 //!
-//! Reading order: `manifest` (the content of an instance), `parent` with `decide` and `status`,
+//! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
 //! `children` (the result of an instance), `stages` (staged rollouts), `departed` (clusters that have left), `triggers`.
 
 pub(crate) mod children;
@@ -15,6 +15,7 @@ mod parent;
 pub mod stages;
 mod status;
 mod triggers;
+mod write;
 
 use kogge_api::{
     condition,

@@ -1,4 +1,4 @@
-//! Writes the instances of a parent, and its status.
+//! Reconciles a parent: chooses its clusters, removes instances, and writes its status.
 //!
 //! The controller of the parent's kind calls this first. So one object never runs for the fleet and
 //! gets instances at the same time.
@@ -9,47 +9,32 @@ use std::{
     time::Duration,
 };
 
-use futures::future::join_all;
-use kogge_api::{
-    Condition, Kind, condition,
-    flux::{INSTANCE_OF, INSTANCE_STAGE, Instance},
-    set_condition,
-};
-use kogge_client::{Apply, Error, Fault};
+use kogge_api::{Condition, Kind, condition, flux::Instance, set_condition};
+use kogge_client::Error;
 use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
 use kogge_model::{
     ObjectKey, locks, object,
-    well_known::{APPROVE_DELETIONS, FLUX_FINALIZER, REQUESTED_AT},
+    well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
 };
-use kogge_placement::{Cluster, variables};
-use kogge_sync::{canonical, secrets::without_values_of};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
     decide::{Observed, Plan, decide},
     departed::delete,
-    has_instances, has_results, is_asked, key_on, manifest,
-    stages::{self, REQUESTS},
-    status,
+    has_instances, has_results, is_asked, key_on, stages, status,
     triggers::Targets,
 };
-use crate::{
-    context::{Shared, Staged},
-    destination::Place,
-};
+use crate::{context::Shared, destination::Place};
 
-const MANAGER: &str = "kogge-instances";
-/// The annotation with the hash of an instance's manifest.
-const HASH: &str = "kogge.dev/instance-hash";
 /// The time for the policies that `kubectl apply` sends after an object.
 const SETTLE: Duration = Duration::from_millis(500);
 /// The time until a refused write or the end of a recovery is noticed.
 const RETRY: Duration = Duration::from_secs(10);
 
 pub(crate) struct Parents {
-    hub: Shared,
-    kind: Kind,
+    pub(super) hub: Shared,
+    pub(super) kind: Kind,
     /// The objects that wait for their policies, and since when.
     settling: Mutex<BTreeMap<ObjectKey, Instant>>,
     /// The objects that have asked for instances.
@@ -82,7 +67,7 @@ impl Parents {
         locks::lock(&self.known).extend(is_asked.then(|| key.clone()));
         let is_parent = is_asked && !has_results(&object);
         if object::is_deleting(&object) {
-            return if is_parent { self.finish(key, &object, &instances).await } else { Ok(None) };
+            return if is_parent { self.finish(key, &object).await } else { Ok(None) };
         }
         let is_new =
             object["status"]["conditions"].is_null() || is_parent && !has_instances(&object);
@@ -108,12 +93,10 @@ impl Parents {
 
     /// The instances on the clusters of the fleet, by cluster.
     fn instances(&self, parent: &ObjectKey) -> BTreeMap<String, Value> {
-        let stored = self.hub.cache.with_prefix(&key_on("", parent), |_| true);
         let clusters = self.hub.fleet.clusters();
-        let own = stored.iter().map(kogge_engine::cache::Object::value).filter_map(|instance| {
+        let own = stages::instances(&self.hub.cache, parent).into_iter().filter_map(|instance| {
             let cluster = Instance::of(&instance)?.cluster.to_owned();
-            let is_own = object::annotation(&instance, INSTANCE_OF) == Some(&parent.name);
-            (is_own && clusters.iter().any(|it| it.name == cluster)).then_some((cluster, instance))
+            clusters.iter().any(|it| it.name == cluster).then_some((cluster, instance))
         });
         own.collect()
     }
@@ -165,115 +148,7 @@ impl Parents {
         (all.collect(), plan.refusal.or(plan.held))
     }
 
-    async fn write_all(
-        &self,
-        parent: &Value,
-        plan: &mut Plan,
-        instances: &BTreeMap<String, Value>,
-    ) -> Result<status::Instances, Error> {
-        let (content, clusters) = (stages::content(parent), self.hub.fleet.clusters());
-        let mut targets = Targets::of_parent(&self.hub);
-        let (mut writes, mut withheld) = (Vec::new(), status::Instances::new());
-        for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
-            let (name, staged) = (&cluster.name, self.hub.fleet.staged(parent, cluster));
-            if let Some(it) = &staged
-                && (it.is_behind || it.parent.as_ref() != Some(&content))
-            {
-                plan.behind.insert(name.clone(), it.explanation.clone());
-            }
-            if staged.as_ref().is_some_and(|it| it.parent.is_none()) {
-                withheld.insert(name.clone(), Ok(instances.get(name).cloned().unwrap_or_default()));
-                continue;
-            }
-            let manifest = self.manifest(parent, (cluster, staged), &mut targets);
-            let manifest = plan.refusal.is_none().then_some(manifest);
-            writes.push(self.write(parent, name, instances.get(name), manifest));
-        }
-        targets.record(&ObjectKey::of(parent));
-        join_all(writes).await.into_iter().chain(withheld.into_iter().map(Ok)).collect()
-    }
-
-    fn manifest(
-        &self,
-        parent: &Value,
-        (cluster, staged): (&Cluster, Option<Staged>),
-        targets: &mut Targets<'_>,
-    ) -> Result<Value, String> {
-        let (name, namespace) = (object::name(parent), object::namespace(parent));
-        let (mut it, overrides, stage) = match staged {
-            Some(Staged { parent: Some(it), overrides, stage, .. }) => (it, overrides, Some(stage)),
-            _ => (stages::content(parent), self.hub.fleet.overrides(&ObjectKey::of(parent)), None),
-        };
-        it["spec"]["suspend"] = (parent["spec"]["suspend"] == true).into();
-        variables::substitute_all(&mut it["spec"], cluster)?;
-        let mut it = manifest::overridden(it, &overrides, (cluster, namespace))?;
-        if it["spec"]["suspend"] != true {
-            // The field then belongs to a user who suspends one instance.
-            manifest::map(&mut it, "spec").remove("suspend");
-        }
-        manifest::for_cluster(&mut it, (&cluster.name, namespace), |key| {
-            targets.is_own(key, &cluster.name)
-        });
-        it["metadata"]["annotations"][INSTANCE_OF] = name.into();
-        if let Some(stage) = stage {
-            it["metadata"]["annotations"][INSTANCE_STAGE] = json!(stage).to_string().into();
-        }
-        it["metadata"]["annotations"][HASH] = canonical::hash(&canonical::bytes(&it)).into();
-        Ok(it)
-    }
-
-    /// Applies the manifest of one cluster if it has changed, and passes on new requests.
-    async fn write(
-        &self,
-        parent: &Value,
-        cluster: &str,
-        stored: Option<&Value>,
-        manifest: Option<Result<Value, String>>,
-    ) -> Result<(String, Result<Value, String>), Error> {
-        let key = key_on(cluster, &ObjectKey::of(parent));
-        let written = match (stored, manifest) {
-            (_, Some(Err(why))) => Err(why),
-            (None, _) if self.hub.cache.get(&key).is_some() => {
-                Err(format!("{key} exists, and is no instance of this one; rename one of them"))
-            }
-            (Some(stored), Some(Ok(new)))
-                if object::is_deleting(stored)
-                    || object::annotation(stored, HASH) == object::annotation(&new, HASH) =>
-            {
-                Ok(stored.clone())
-            }
-            (_, Some(Ok(new))) => self.apply(&new).await?,
-            (stored, None) => stored.cloned().ok_or_else(|| "it has no instance".to_owned()),
-        };
-        let request = object::annotation(parent, REQUESTED_AT);
-        if written.is_ok()
-            && request.is_some_and(|it| parent["status"]["lastHandledReconcileAt"] != it)
-        {
-            let value =
-                |name: &&str| Some(((*name).to_owned(), object::annotation(parent, name)?.into()));
-            let requests: Map<_, _> = REQUESTS.iter().filter_map(value).collect();
-            let merged = self.merge(&key, &json!({"metadata": {"annotations": requests}})).await?;
-            return Ok((cluster.to_owned(), Ok(merged)));
-        }
-        Ok((cluster.to_owned(), written))
-    }
-
-    /// The inner error is a refusal that the user has to fix.
-    async fn apply(&self, manifest: &Value) -> Result<Result<Value, String>, Error> {
-        let options = Apply { manager: MANAGER, force: true, dry_run: false };
-        match self.hub.client.apply(&self.kind.resource(), manifest, options).await {
-            Ok(written) => {
-                self.hub.revisions.reached(&written).await;
-                Ok(Ok(written))
-            }
-            Err(Error { fault: Fault::Invalid(why) | Fault::Forbidden(why), .. }) => {
-                Ok(Err(without_values_of(manifest, why)))
-            }
-            Err(error) => Err(error),
-        }
-    }
-
-    async fn merge(&self, key: &ObjectKey, patch: &Value) -> Result<Value, Error> {
+    pub(super) async fn merge(&self, key: &ObjectKey, patch: &Value) -> Result<Value, Error> {
         let resource = self.kind.resource();
         let written =
             self.hub.client.merge(&resource, &key.namespace, &key.name, None, patch).await?;
@@ -337,17 +212,12 @@ impl Parents {
     }
 
     /// Deletes the instances, and lets the parent go. It waits for no cluster.
-    async fn finish(
-        &self,
-        key: &ObjectKey,
-        parent: &Value,
-        instances: &BTreeMap<String, Value>,
-    ) -> Result<Option<Requeue>, Error> {
+    async fn finish(&self, key: &ObjectKey, parent: &Value) -> Result<Option<Requeue>, Error> {
         let policy = self.hub.fleet.instance_policy(parent);
         let keeps_objects = parent["spec"]["suspend"] == true
             || policy.is_some_and(|it| it.spec.preserve_resources_on_deletion == Some(true));
-        for cluster in instances.keys() {
-            delete(&self.hub, &key_on(cluster, key), keeps_objects).await?;
+        for instance in stages::instances(&self.hub.cache, key) {
+            delete(&self.hub, &ObjectKey::of(&instance), keeps_objects).await?;
         }
         self.set_finalizer(key, parent, false).await?;
         Ok(Some(None))

@@ -41,6 +41,8 @@ const OWN: [&str; 5] =
 pub enum Health {
     Suspended,
     Ready,
+    /// A Kustomization has applied workloads, and checks no health.
+    Unjudged(String),
     Waiting(String),
     Unready(String),
     Stalled(String),
@@ -131,12 +133,23 @@ fn rate(instance: &Value, revision: u32, revisions: &str) -> Health {
     let has_run = is_current && reported(instance) == message(revision, revisions);
     let why = about(text(ready, "/message"));
     match text(ready, "/status") {
+        "True" if has_run && skips_health(instance) => {
+            Health::Unjudged(about("it has neither spec.wait nor spec.healthChecks"))
+        }
         "True" if has_run => Health::Ready,
         "True" => waits(),
         _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
         "False" => Health::Unready(why),
         _ => Health::Waiting(why),
     }
+}
+
+fn skips_health(instance: &Value) -> bool {
+    let entries = items(instance, "/status/inventory/entries").iter();
+    instance["kind"] == KUSTOMIZATION.name
+        && instance["spec"]["wait"] != true
+        && items(instance, "/spec/healthChecks").is_empty()
+        && entries.filter_map(|it| Id::parse(text(it, "/id"))).any(|it| it.group == "apps")
 }
 
 pub(super) fn reads_sources(key: &ObjectKey) -> bool {

@@ -74,7 +74,10 @@ fn ready(plan: &Plan, instances: &Instances) -> (ConditionStatus, &'static str, 
         return failed(reason::NOT_ACTED_ON, message);
     }
     if let Some(message) = &plan.held {
-        return failed(condition::PRUNE_HELD, message);
+        let failure = unready.first().filter(|it| it.1.0);
+        let start =
+            failure.map(|(cluster, it)| format!("{cluster}: {}; ", cut(&it.1, MAX_QUOTED, "...")));
+        return failed(condition::PRUNE_HELD, &(start.unwrap_or_default() + message));
     }
     let Some(((cluster, (has_failed, message)), others)) = unready.split_first() else {
         if instances.is_empty() {

@@ -55,6 +55,14 @@ pub(super) fn guard(subject: &Subject) -> Guard {
     let (to, me, runtime) = (subject.to.clone(), subject.key.clone(), Handle::current());
     let namespace = subject.it.target_namespace().to_owned();
     Arc::new(move |rendered| {
+        if let Some(key) =
+            rendered.iter().map(ObjectKey::of).find(|it| to.is_remote() && to.is_on_hub(it))
+        {
+            return Err(format!(
+                "the chart has {key}, and an instance cannot install Flux's kinds from a chart; \
+                 apply them with a Kustomization"
+            ));
+        }
         let manifests = runtime.block_on(located(&to, rendered, &namespace));
         runtime.block_on(load(&to, &manifests))?;
         reserve(&to, &me, manifests.values())?;

@@ -46,6 +46,8 @@ pub(super) struct Observed<'a> {
 pub(super) enum Change {
     /// Clusters have already run these objects, so they need no test.
     Proven,
+    /// The newest revision has made instances read further sources. It goes on with their artifacts.
+    MoreSources,
     /// The differences from the stable revision.
     Untested(Vec<String>),
 }
@@ -61,7 +63,12 @@ impl Change {
         let complete =
             rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
         if since(status.revision).is_some_and(|it| it.is_empty()) {
-            return complete.filter(|it| present.adds_sources(it)).map(|_| Self::Proven);
+            rollout.revision(status.revision).filter(|it| present.adds_sources(it))?;
+            return match status.phase {
+                Phase::Complete => Some(Self::Proven),
+                Phase::Stopped | Phase::Undone => None,
+                _ => Some(Self::MoreSources),
+            };
         }
         let changes = since(status.stable_revision);
         if status.revision == 0
@@ -144,13 +151,23 @@ fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
     let is_stopped = status.phase.is_final() && !asks(RolloutRequest::Promote);
     // An undo also counts if the objects have changed since the request.
     let undone = undo.then(|| restore(status));
-    if seen.change.is_none() && !retry {
+    let is_same = seen.change.as_ref().is_none_or(|it| undo && matches!(it, Change::MoreSources));
+    if is_same && !retry {
         let next = || if is_stopped { late_cause(seen) } else { Some(advance(seen, status)) };
         return undone.or_else(next);
     }
     status.revision += 1;
-    status.progress = None;
+    let progress = status.progress.take();
     match &seen.change {
+        Some(Change::MoreSources) => {
+            let newest = status.stages.iter_mut().filter(|it| it.revision + 1 == status.revision);
+            newest.for_each(|it| it.revision += 1);
+            status.progress = progress;
+            return Some((
+                status.phase,
+                format!("revision {} has further sources", status.revision),
+            ));
+        }
         Some(Change::Proven) => {
             status.changes.clear();
             return Some(complete(status));

@@ -113,6 +113,7 @@ impl RolloutController {
                 Gate::new(Rating::Skipped, "it is suspended").about(&key, name)
             }
             Some(Health::Ready) => Gate::new(Rating::Healthy, ""),
+            Some(Health::Unjudged(why)) => Gate::new(Rating::Unjudged, &why),
             Some(Health::Unready(why)) => Gate::new(Rating::Unhealthy, &why),
             Some(Health::Stalled(why)) => Gate::new(Rating::Failed, &why),
             // Only the parent has the reason why an instance cannot be written.

@@ -124,6 +124,16 @@ fn stage_with_a_limit_goes_on_only_after_its_clusters_are_healthy() {
 }
 
 #[test]
+fn further_source_gets_a_revision_that_goes_on_at_the_same_stage() {
+    let mut run = Run::new();
+    run.soak().ask(Approve, &[Healthy]).is(Progressing, [2, 2]);
+    run.decide(Some(Change::MoreSources), &[Healthy, Healthy]).is(Progressing, [3, 3]);
+    run.change().after(0, &[Healthy]).after(59, &[Healthy]).is(Soaking, [4, 3]);
+    run.decide(Some(Change::MoreSources), &[Healthy]).is(Soaking, [5, 3]);
+    run.after(1, &[Healthy]).is(WaitingForApproval, [5, 3]);
+}
+
+#[test]
 fn unhealthy_stage_stops_the_rollout_for_good() {
     for (rating, limit) in [(Changing, 300), (Unhealthy, 300), (Failed, 30)] {
         let mut run = Run::new();

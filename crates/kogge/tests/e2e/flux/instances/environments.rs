@@ -39,6 +39,34 @@ fn files() -> Vec<(String, String)> {
     ]
 }
 
+pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Fleet) {
+    let hub = &fleet.hub;
+    let files = ["blue", "green"].map(|name| {
+        let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
+        file(&format!("{name}/all.yaml"), &namespace)
+    });
+    fleet.repository((HOME, "colours"), &files);
+    hub.line("label cluster member1 colour=blue").ok();
+    let parent = |more: &str| {
+        kustomization(
+            (HOME, "colour"),
+            "colours",
+            &format!("path: './${{MEMBER-CLUSTER-LABEL-KEY-colour}}', {more}"),
+        )
+    };
+    apply(hub, &(parent("") + &policy("Kustomization", "colour", "clusterNames: [member1]")));
+    ready(hub, HOME, "ks/colour", "True");
+    hub.line("label cluster member1 colour=green --overwrite").ok();
+    ready(hub, HOME, "ks/colour", "the labels of member1 have changed, but that could delete");
+    apply(hub, &parent("timeout: 7m"));
+    hub.shows(
+        "-n kogge-system get ks colour.member1 -o jsonpath={.spec.timeout}{.spec.path}",
+        "7m./blue",
+    );
+    hub.line("-n kogge-system annotate ks colour kogge.dev/approve-deletions=true").ok();
+    fleet.members[0].shows("get namespaces", "green");
+}
+
 pub(super) fn each_cluster_runs_its_own_directory(fleet: &Fleet) {
     let hub = &fleet.hub;
     fleet.repository((HOME, "clusters"), &files());

@@ -84,10 +84,11 @@ fn kustomization((namespace, name): (&str, &str), source: &str, more: &str) -> S
 fn each_cluster_gets_its_own_instance() {
     let args = ["--default-service-account=default"];
     let Some(mut fleet) = Fleet::or_skip(&args) else { return };
-    let steps: [fn(&Fleet); 6] = [
+    let steps: [fn(&Fleet); 7] = [
         releases::add_on_follows_the_labels_of_clusters,
         releases::failed_cluster_holds_only_its_own_dependents,
         releases::release_that_runs_for_the_fleet_stays_there,
+        environments::changed_label_prunes_data_only_after_an_approval,
         environments::each_cluster_runs_its_own_directory,
         tenants::instance_has_only_the_rights_of_its_service_account,
         tenants::kubeconfig_reaches_a_cluster_without_plugins,

@@ -94,6 +94,16 @@ fn wait_ready(hub: &Kubectl) {
     }
 }
 
+/// A failed release is in progress during each retry. Any run of white space counts as one space.
+#[track_caller]
+fn eventually_has(parts: &[&str], read: impl Fn() -> String) {
+    kogge_testkit::wait_until(crate::common::SOON, &format!("the output has {parts:?}"), || {
+        let text = read().split_whitespace().collect::<Vec<_>>().join(" ");
+        eprintln!("{text}");
+        parts.iter().all(|it| text.contains(it)).then_some(())
+    });
+}
+
 fn why_explains_parents_instances_and_their_objects(hub: &Kubectl) {
     for (object, namespace, want) in [
         ("hr/dns", HOME, ["is healthy on 2 of 2 clusters", "member2 healthy, at 1.0.0"]),
@@ -109,17 +119,15 @@ fn why_explains_parents_instances_and_their_objects(hub: &Kubectl) {
             ["is applied", "from HelmRelease"],
         ),
     ] {
-        let text = hub.why(object, namespace).split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(want.iter().all(|it| text.contains(it)), "{text}");
+        eventually_has(&want, || hub.why(object, namespace));
     }
     hub.kogge("why deploy/dns").fails("is not in namespace default");
     hub.kogge("why nothing/dns").fails("the hub serves no kind named nothing");
 }
 
 fn failure_is_reported_once_with_its_cluster(hub: &Kubectl, receiver: &Server) {
-    let report = hub.kogge("check health").out;
-    assert!(report.contains("HelmRelease kogge-system/cni.member2, on the hub"), "{report}");
-    assert!(report.contains("1 error, 0 warnings"), "{report}");
+    let want = ["HelmRelease kogge-system/cni.member2, on the hub", "1 error, 0 warnings"];
+    eventually_has(&want, || hub.kogge("check health").out);
 
     let series = r#"name="cni.member2",cluster="member2",condition="Ready",status="false""#;
     hub.shows("get --raw /metrics", series);

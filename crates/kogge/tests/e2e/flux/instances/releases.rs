@@ -28,6 +28,15 @@ pub(super) fn add_on_follows_the_labels_of_clusters(fleet: &Fleet) {
 
     hub.line("label cluster member2 dns=true").ok();
     ready(hub, HOME, "hr/dns", "cluster member2 has no label cloud");
+    hub.line("label cluster member1 cloud-").ok();
+    for (value, want) in [("true", "true"), ("false", "")] {
+        hub.line(&format!(
+            r#"-n {HOME} patch hr dns --type=merge -p {{"spec":{{"suspend":{value}}}}}"#
+        ))
+        .ok();
+        watch(hub, HOME, "hr/dns.member1", "is {.spec.suspend}.", |it| it == format!("is {want}."));
+    }
+    hub.line("label cluster member1 cloud=aws").ok();
     hub.line("label cluster member2 cloud=gcp").ok();
     ready(hub, HOME, "hr/dns", "True ReconciliationSucceeded: 2 of 2 clusters");
     assert_eq!(fleet.on_members(dns, ".data.greeting"), ["member1 on aws", "member2 on gcp"]);

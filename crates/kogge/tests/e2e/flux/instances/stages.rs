@@ -112,8 +112,28 @@ fn chart_and_overrides_wait_for_their_stage(fleet: &Fleet) {
         .ok();
     reaches(fleet, "dns", "WaitingForApproval");
     assert_eq!(versions(), ["1.1.0", "1.0.0"]);
+    let status = hub.kogge(&format!("rollout status dns -n {HOME}")).out;
+    assert!(status.contains(r#""1.0.0" -> "1.1.0""#), "{status}");
     approve(fleet, "dns");
     assert_eq!(versions(), ["1.1.0", "1.1.0"]);
+
+    // A new range has a new HelmChart, which does not exist when its revision begins.
+    let publish = |version: &str| {
+        fleet.charts.publish(hub, version);
+        let request = format!("reconcile.fluxcd.io/requestedAt={version}");
+        hub.line(&format!("-n {HOME} annotate --overwrite helmrepository shop {request}")).ok();
+    };
+    apply(hub, &release((HOME, "dns"), "shop, version: 1.x", spec));
+    reaches(fleet, "dns", "WaitingForApproval");
+    let revision = || {
+        hub.line(&format!("-n {HOME} get stagedrollout dns -o jsonpath={{.status.revision}}")).ok()
+    };
+    let before = revision();
+    publish("1.2.0");
+    ready(hub, HOME, "hr/dns.member1", "shop@1.2.0");
+    assert_ne!(revision(), before);
+    reaches(fleet, "dns", "WaitingForApproval");
+    approve(fleet, "dns");
 
     let greetings = || fleet.on_members("configmap/dns", ".data.greeting");
     let [_, before] = greetings();

@@ -184,7 +184,7 @@ impl OnCluster<'_> {
             && applier(found, key).is_none()
         {
             combined.notes.insert(format!(
-                "{subject} is not from Git; to change its instance, delete it and create it again"
+                "{subject} is not from Git; change its instance on the hub from now on"
             ));
         }
         combined.risks.extend(risks.iter().map(|it| format!("{subject}: {it}")));

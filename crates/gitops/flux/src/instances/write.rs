@@ -1,0 +1,190 @@
+//! Builds and writes the instances of a parent.
+
+use std::collections::BTreeMap;
+
+use futures::future::join_all;
+use kogge_api::{
+    condition,
+    flux::{INSTANCE_OF, INSTANCE_STAGE},
+};
+use kogge_client::{Apply, Error, Fault};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{APPROVE_DELETIONS, REQUESTED_AT},
+};
+use kogge_placement::{Cluster, variables};
+use kogge_sync::{canonical, secrets::without_values_of};
+use serde_json::{Map, Value, json};
+
+use super::{
+    Parents,
+    decide::{Plan, is_approved, why_relabelling_waits},
+    key_on, manifest,
+    stages::{self, REQUESTS},
+    status,
+    triggers::Targets,
+};
+use crate::context::Staged;
+
+const MANAGER: &str = "kogge-instances";
+/// The annotation with the hash of an instance's manifest.
+const HASH: &str = "kogge.dev/instance-hash";
+/// In place of a hash: the instance got only its parent's suspension, since it had no manifest.
+const ONLY_SUSPENDED: &str = "suspended";
+/// The annotation with the labels of the cluster from which the manifest was built.
+const LABELS: &str = "kogge.dev/cluster-labels";
+
+impl Parents {
+    pub(super) async fn write_all(
+        &self,
+        parent: &Value,
+        plan: &mut Plan,
+        instances: &BTreeMap<String, Value>,
+    ) -> Result<status::Instances, Error> {
+        let (content, clusters) = (stages::content(parent), self.hub.fleet.clusters());
+        let mut targets = Targets::of_parent(&self.hub);
+        let (mut writes, mut withheld) = (Vec::new(), status::Instances::new());
+        for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
+            let (name, staged) = (&cluster.name, self.hub.fleet.staged(parent, cluster));
+            let stored = instances.get(name);
+            if let Some(it) = &staged
+                && (it.is_behind || it.parent.as_ref() != Some(&content))
+            {
+                let start = if stored.is_some() { "" } else { "no instance yet; " };
+                plan.behind.insert(name.clone(), format!("{start}{}", it.explanation));
+            }
+            let is_withheld = staged.as_ref().is_some_and(|it| it.parent.is_none());
+            if is_withheld && stored.is_none() {
+                withheld.insert(name.clone(), Ok(Value::Null));
+                continue;
+            }
+            let mut build =
+                |it: &Cluster| self.manifest(parent, (it, staged.clone()), &mut targets);
+            let mut manifest = build(cluster);
+            if let (Some(stored), Ok(new)) = (stored, &manifest)
+                && let Some(Ok(old)) = before_relabelling(cluster, stored).map(|it| build(&it))
+                && let Some(why) = why_relabelling_waits(parent, stored, [&old, new])
+            {
+                plan.held.get_or_insert(why);
+                manifest = Ok(old);
+            }
+            let manifest = (plan.refusal.is_none() && !is_withheld).then_some(manifest);
+            writes.push(self.write(parent, name, stored, manifest));
+        }
+        targets.record(&ObjectKey::of(parent));
+        join_all(writes).await.into_iter().chain(withheld.into_iter().map(Ok)).collect()
+    }
+
+    pub(super) fn manifest(
+        &self,
+        parent: &Value,
+        (cluster, staged): (&Cluster, Option<Staged>),
+        targets: &mut Targets<'_>,
+    ) -> Result<Value, String> {
+        let (name, namespace) = (object::name(parent), object::namespace(parent));
+        let (mut it, overrides, stage) = match staged {
+            Some(Staged { parent: Some(it), overrides, stage, .. }) => (it, overrides, Some(stage)),
+            _ => (stages::content(parent), self.hub.fleet.overrides(&ObjectKey::of(parent)), None),
+        };
+        it["spec"]["suspend"] = (parent["spec"]["suspend"] == true).into();
+        variables::substitute_all(&mut it["spec"], cluster)?;
+        let mut it = manifest::overridden(it, &overrides, (cluster, namespace))?;
+        if it["spec"]["suspend"] != true {
+            // The field then belongs to a user who suspends one instance.
+            manifest::map(&mut it, "spec").remove("suspend");
+        }
+        manifest::for_cluster(&mut it, (&cluster.name, namespace), |key| {
+            targets.is_own(key, &cluster.name)
+        });
+        it["metadata"]["annotations"][INSTANCE_OF] = name.into();
+        it["metadata"]["annotations"][LABELS] = json!(cluster.labels).to_string().into();
+        if let Some(stage) = stage {
+            it["metadata"]["annotations"][INSTANCE_STAGE] = json!(stage).to_string().into();
+        }
+        it["metadata"]["annotations"][HASH] = canonical::hash(&canonical::bytes(&it)).into();
+        Ok(it)
+    }
+
+    /// Applies the manifest of one cluster if it has changed, and passes on new requests.
+    async fn write(
+        &self,
+        parent: &Value,
+        cluster: &str,
+        stored: Option<&Value>,
+        manifest: Option<Result<Value, String>>,
+    ) -> Result<(String, Result<Value, String>), Error> {
+        let key = key_on(cluster, &ObjectKey::of(parent));
+        let has_manifest = matches!(manifest, Some(Ok(_)));
+        let stored = match stored.and_then(|it| suspension(parent, it, has_manifest)) {
+            Some(patch) => Some(self.merge(&key, &patch).await?),
+            None => stored.cloned(),
+        };
+        let written = match (stored, manifest) {
+            (_, Some(Err(why))) => Err(why),
+            (None, _) if self.hub.cache.get(&key).is_some() => {
+                Err(format!("{key} exists, and is no instance of this one; rename one of them"))
+            }
+            (Some(stored), Some(Ok(new)))
+                if object::is_deleting(&stored)
+                    || [object::annotation(&new, HASH), Some(ONLY_SUSPENDED)]
+                        .contains(&object::annotation(&stored, HASH)) =>
+            {
+                Ok(stored)
+            }
+            (_, Some(Ok(new))) => self.apply(&new).await?,
+            (stored, None) => stored.ok_or_else(|| "it has no instance".to_owned()),
+        };
+        let requests = written.as_ref().map(|it| requests(parent, it)).unwrap_or_default();
+        if requests.is_empty() {
+            return Ok((cluster.to_owned(), written));
+        }
+        let merged = self.merge(&key, &json!({"metadata": {"annotations": requests}})).await?;
+        Ok((cluster.to_owned(), Ok(merged)))
+    }
+
+    /// The inner error is a refusal that the user has to fix.
+    async fn apply(&self, manifest: &Value) -> Result<Result<Value, String>, Error> {
+        let options = Apply { manager: MANAGER, force: true, dry_run: false };
+        match self.hub.client.apply(&self.kind.resource(), manifest, options).await {
+            Ok(written) => {
+                self.hub.revisions.reached(&written).await;
+                Ok(Ok(written))
+            }
+            Err(Error { fault: Fault::Invalid(why) | Fault::Forbidden(why), .. }) => {
+                Ok(Err(without_values_of(manifest, why)))
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// The cluster with the labels that its instance was built from, if these have changed since.
+fn before_relabelling(cluster: &Cluster, instance: &Value) -> Option<Cluster> {
+    let labels = serde_json::from_str(object::annotation(instance, LABELS)?).ok()?;
+    (labels != cluster.labels).then(|| Cluster { labels, ..cluster.clone() })
+}
+
+/// The patch that suspends an instance without a manifest, or that ends such a suspension.
+fn suspension(parent: &Value, instance: &Value, has_manifest: bool) -> Option<Value> {
+    let (suspend, hash) = if parent["spec"]["suspend"] != true {
+        object::annotation(instance, HASH).filter(|it| *it == ONLY_SUSPENDED)?;
+        (None, "")
+    } else if has_manifest || instance["spec"]["suspend"] == true {
+        return None;
+    } else {
+        (Some(true), ONLY_SUSPENDED)
+    };
+    Some(json!({"metadata": {"annotations": {HASH: hash}}, "spec": {"suspend": suspend}}))
+}
+
+/// The new requests of a parent, and its approval if the instance waits for one.
+fn requests(parent: &Value, instance: &Value) -> Map<String, Value> {
+    let request = object::annotation(parent, REQUESTED_AT);
+    let is_new = request.is_some_and(|it| parent["status"]["lastHandledReconcileAt"] != it);
+    let ready = object::condition(instance, condition::READY);
+    let approves =
+        is_approved(parent) && ready.is_some_and(|it| it["reason"] == condition::PRUNE_HELD);
+    let names =
+        REQUESTS.into_iter().filter(|_| is_new).chain(approves.then_some(APPROVE_DELETIONS));
+    names.filter_map(|it| Some((it.to_owned(), object::annotation(parent, it)?.into()))).collect()
+}

@@ -4,7 +4,7 @@
 //! Variables, labels and the decryption of objects are no inputs. They are applied to a copy.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 
 use kogge_model::locks;
 use serde_json::Value;
@@ -31,6 +31,8 @@ pub struct Renderer {
 struct Cache {
     /// Each build with the number of its last use.
     entries: BTreeMap<String, (u64, Arc<Entry>)>,
+    /// The lock of each build under way. Equal builds wait for it, and then find the result.
+    running: BTreeMap<String, Weak<Mutex<()>>>,
     uses: u64,
     builds: u64,
 }
@@ -100,15 +102,17 @@ impl Renderer {
             return Ok(known);
         }
         let plan = Plan::of(tree, options)?;
+        let reach = plan.reach();
+        let lock = (reach < Reach::Network).then(|| self.lock_of(&key));
+        let _one_at_a_time = lock.as_deref().map(locks::lock);
         if let Plan::Build(build) = &plan
             && build.reach > Reach::Directory
         {
             key = [tree.path(), &build.key(), &options.key()].join("\n");
-            if let Some(known) = self.get(&key).filter(|_| build.reach < Reach::Network) {
-                return Ok(known);
-            }
         }
-        let reach = plan.reach();
+        if let Some(known) = self.get(&key).filter(|_| reach < Reach::Network) {
+            return Ok(known);
+        }
         let built = build(plan, options)?;
         tracing::debug!(path = tree.path(), "rendered");
         locks::lock(&self.cache).builds += 1;
@@ -117,6 +121,14 @@ impl Renderer {
             self.insert(key, entry, options);
         }
         Ok(built)
+    }
+
+    fn lock_of(&self, key: &str) -> Arc<Mutex<()>> {
+        let running = &mut locks::lock(&self.cache).running;
+        running.retain(|_, it| 0 < it.strong_count());
+        let lock = running.get(key).and_then(Weak::upgrade).unwrap_or_default();
+        running.insert(key.to_owned(), Arc::downgrade(&lock));
+        lock
     }
 
     fn get(&self, key: &str) -> Option<Built> {

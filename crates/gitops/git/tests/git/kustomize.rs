@@ -483,6 +483,12 @@ fn a_kustomization_is_built_again_only_if_its_files_change() {
     ]);
     let renderer = Renderer::new(1 << 20);
     let get = || renderer.render(&fixture.tree("overlay"), &Options::default()).unwrap();
+    let tree = || fixture.tree("overlay");
+    thread::scope(|scope| {
+        for (tree, renderer) in [tree(), tree(), tree()].map(|it| (it, &renderer)) {
+            scope.spawn(move || renderer.render(&tree, &Options::default()).unwrap());
+        }
+    });
     let before = get();
     fixture.write("README.md", "y");
     fixture.commit();

@@ -76,7 +76,8 @@ spec:
     metadata: {labels: {app: log-shipper}}
     spec:
       containers:
-      - {name: shipper, image: "fluent/fluent-bit:4.0", resources: {requests: {cpu: 50m, memory: 128Mi}}}
+      # No requests: the other pods can fill a node before this one arrives.
+      - {name: shipper, image: "fluent/fluent-bit:4.0"}
 ---
 apiVersion: batch/v1
 kind: CronJob

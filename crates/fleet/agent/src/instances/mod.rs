@@ -155,7 +155,7 @@ fn record(
             (tracked.due, tracked.failures) = (None, 0);
             let Some((owner, change)) = repaired else { return };
             tracked.repairs.record(now);
-            tracing::info!(cluster, object = %key, change, "restored an object of an instance");
+            tracing::info!(cluster, object = %key, reason = change, "restored an object of an instance");
             let (at, what) = ((config.now)(), format!("{key}: {change}"));
             config.link.report(Report::Drift(Drift { key: owner, at, what, stays: false }));
         }
@@ -212,7 +212,7 @@ pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
 fn listed(secret: Value) -> Listed {
     let name = object::name(&secret).to_owned();
     let Some(set) = AppliedSet::of_secret(&secret) else {
-        tracing::warn!(secret = name, "could not read the objects of an instance");
+        tracing::warn!(kind = "Secret", name, "could not read the objects of an instance");
         return (name, Vec::new());
     };
     let entry = |manifest: &Value| {

@@ -65,6 +65,23 @@ spec:
   prune: true
   sourceRef: {kind: GitRepository, name: my-project, namespace: kogge-system}
 ---
+# The instance for member1 has no path.
+apiVersion: policy.karmada.io/v1alpha1
+kind: PropagationPolicy
+metadata: {name: parent, namespace: faults}
+spec:
+  resourceSelectors: [{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: parent}]
+  placement: {clusterAffinity: {clusterNames: [member1]}}
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: parent, namespace: faults}
+spec:
+  interval: 1m
+  path: ./nope
+  prune: true
+  sourceRef: {kind: GitRepository, name: my-project, namespace: kogge-system}
+---
 # The health check waits for a Deployment that never gets ready.
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization

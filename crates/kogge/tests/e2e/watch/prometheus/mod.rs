@@ -76,6 +76,7 @@ fn faults_of_objects_and_clusters_fire(fleet: &Fleet, prometheus: &mut Prometheu
         "KoggeWorkloadNotReady",
     ]);
     prometheus.wait_data(r#"count(ALERTS{alertname="KoggeObjectsNotApplied"}) == 2"#);
+    prometheus.wait_data(r#"ALERTS{alertname="KoggeGitSyncFailing",cluster="member1"}"#);
     prometheus.wait_data(r#"kogge_federation_members{federation="second",state!=""} == 1"#);
     fleet.to_agent.repair();
     fleet.to_hub.cut();

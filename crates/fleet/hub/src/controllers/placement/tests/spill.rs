@@ -20,6 +20,20 @@ fn waiting(spec: &Value) -> Life {
     life
 }
 
+fn ready(ready: u32) -> Pods {
+    Pods { ready, ..Pods::default() }
+}
+
+/// Three replicas have left eu, and start there again.
+fn returning(spec: &Value) -> Life {
+    let mut life = waiting(spec);
+    life.check("eu=1 us=7");
+    life.replicas.pods = [("eu".into(), ready(1)), ("us".into(), ready(7))].into();
+    life.replicas.now += jiff::SignedDuration::from_mins(5);
+    life.check("eu=4 us=7");
+    life
+}
+
 #[test]
 fn waiting_replicas_move_by_default_only_in_a_new_division_by_capacity() {
     let (unset, advice) = (Value::Null, "replicas wait for a node on eu; to move them, set");
@@ -52,7 +66,6 @@ fn data_and_suspended_replicas_never_move() {
 fn return_waits_for_space_in_the_quota() {
     let mut life = waiting(&divided("static", &json!({"moveWaitingReplicas": true})));
     life.check("eu=1 us=7");
-    let ready = |ready| Pods { ready, ..Pods::default() };
     life.replicas.pods = [("eu".into(), ready(1)), ("us".into(), ready(7))].into();
     life.replicas.now += jiff::SignedDuration::from_mins(5);
     for (pods, want) in [("10", "eu=1 us=7"), ("11", "eu=4 us=7")] {
@@ -68,12 +81,7 @@ fn suspension_or_a_deleted_policy_takes_a_return_back() {
     let suspension = json!({"suspension": {"dispatchingOnClusters": {"clusterNames": ["cn"]}}});
     let suspended = policy("shop", "web", &with(spec.clone(), &suspension));
     for policies in [vec![suspended], Vec::new()] {
-        let mut life = waiting(&spec);
-        life.check("eu=1 us=7");
-        let ready = |ready| Pods { ready, ..Pods::default() };
-        life.replicas.pods = [("eu".into(), ready(1)), ("us".into(), ready(7))].into();
-        life.replicas.now += jiff::SignedDuration::from_mins(5);
-        life.check("eu=4 us=7");
+        let mut life = returning(&spec);
         let original = std::mem::replace(&mut life.policies, policies);
         life.check("eu=1 us=7");
         life.policies = original;
@@ -87,12 +95,7 @@ fn suspended_cluster_keeps_its_returning_replicas_and_no_other_stops() {
     let spec = divided("static", &json!({"moveWaitingReplicas": true}));
     let home = json!({"dispatchingOnClusters": {"clusterNames": ["eu"]}});
     for suspension in [home, json!({"dispatching": true})] {
-        let mut life = waiting(&spec);
-        life.check("eu=1 us=7");
-        let ready = |ready| Pods { ready, ..Pods::default() };
-        life.replicas.pods = [("eu".into(), ready(1)), ("us".into(), ready(7))].into();
-        life.replicas.now += jiff::SignedDuration::from_mins(5);
-        life.check("eu=4 us=7");
+        let mut life = returning(&spec);
         let suspended = with(spec.clone(), &json!({"suspension": suspension}));
         let original =
             std::mem::replace(&mut life.policies, vec![policy("shop", "web", &suspended)]);

@@ -13,6 +13,10 @@ pub struct Id {
 }
 
 impl Id {
+    pub fn key(&self) -> kogge_model::ObjectKey {
+        kogge_model::ObjectKey::new(&self.group, &self.kind, &self.namespace, &self.name)
+    }
+
     pub fn of(object: &Value) -> Self {
         Self {
             namespace: text(object, "/metadata/namespace").to_owned(),

@@ -3,8 +3,9 @@
 //! Helm's Secrets are the record of a release. The hub reads them ([`Storage`]), [`decide`]
 //! selects one [`Action`], and [`record`] turns its result into the status. Only [`helm`] does IO.
 //!
-//! Reading order: `target`, `stored`, `values`, `wanted`, `decide`, `crds`, `helm`.
+//! Reading order: `target`, `stored`, `values`, `wanted`, `decide`, `crds`, `carried`, `helm`.
 
+mod carried;
 pub mod crds;
 mod decide;
 pub mod helm;
@@ -13,6 +14,7 @@ mod target;
 pub mod values;
 mod wanted;
 
+pub use carried::Carried;
 pub use decide::{
     Action, Event, Finished, Observed, Obstacle, Plan, Wait, awaits_objects, blocked, decide,
     next_check, record, timeout,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_model::{
     ObjectKey, object,
-    well_known::{CLUSTER_LABEL, KUSTOMIZATION_NAME},
+    well_known::{CLUSTER_LABEL, HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -77,12 +77,15 @@ impl<'a> Instance<'a> {
         Self::has_writer(object) && object["spec"]["suspend"] != true
     }
 
-    /// Whether a parent, a Kustomization or a generator writes this instance.
+    /// Whether a parent, a Kustomization, a chart or a generator writes this instance.
     pub fn has_writer(object: &Value) -> bool {
-        Instance::of(object).is_some()
-            && (object::annotation(object, INSTANCE_OF).is_some()
-                || object::label(object, KUSTOMIZATION_NAME).is_some()
-                || object["kind"] == "ExternalArtifact")
+        let Some(instance) = Instance::of(object) else { return false };
+        // Flux on a cluster has set this label to a plain name.
+        let release = object::label(object, HELM_RELEASE_NAME);
+        object::annotation(object, INSTANCE_OF).is_some()
+            || object::label(object, KUSTOMIZATION_NAME).is_some()
+            || release.is_some_and(|it| Instance::new(it, instance.cluster, "").is_some())
+            || object["kind"] == "ExternalArtifact"
     }
 
     /// `NAME.CLUSTER`

@@ -4,8 +4,9 @@
 //! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
 //! an instance applies are on the hub, so each key chooses its server.
 //!
-//! Reading order: this file, `open` with `kubeconfig`, `inputs`, `credentials`, `repair`.
+//! Reading order: this file, `open` with `kubeconfig`, `inputs`, `credentials`, `children`, `repair`.
 
+mod children;
 pub(crate) mod credentials;
 pub(crate) mod inputs;
 mod kubeconfig;

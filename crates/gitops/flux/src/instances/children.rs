@@ -4,6 +4,7 @@
 //! since the hub does their work. Its ServiceAccounts and roles stay, since repositories name them.
 
 use kogge_api::{
+    Kind, ObjectMeta,
     flux::{INSTANCE_STAGE, Instance, Kustomization},
     kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT, KUSTOMIZATION},
 };
@@ -11,7 +12,7 @@ use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use serde_json::Value;
 
-use super::{manifest, stages, triggers::Targets};
+use super::{labels, manifest, stages, triggers::Targets};
 use crate::{context::Context, kinds, tenancy::Identity};
 
 /// The name of the Kustomization that `flux bootstrap` writes.
@@ -23,22 +24,35 @@ pub(crate) fn adapt(
     (writer, source): (&Kustomization, &ObjectKey),
     objects: &mut Vec<RenderedObject>,
 ) -> Result<(), String> {
-    let Some(instance) = Instance::of_metadata(&writer.metadata) else { return Ok(()) };
+    if Instance::of_metadata(&writer.metadata).is_none() {
+        return Ok(());
+    }
+    objects.retain(|it| !is_program(&it.value) && !is_own(&it.value, (writer, source)));
+    let is_child = |it: &&mut Value| kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it));
+    let children = objects.iter_mut().map(|it| &mut it.value).filter(is_child).collect();
+    let writer_with_rights = (&writer.metadata, &hub.tenants.identity(writer));
+    make_instances(hub, KUSTOMIZATION, writer_with_rights, children)
+}
+
+/// Turns objects of Flux's kinds into instances of the cluster of their writer, which has `kind`.
+pub(crate) fn make_instances(
+    hub: &Context,
+    kind: Kind,
+    (writer, identity): (&ObjectMeta, &Identity),
+    mut children: Vec<&mut Value>,
+) -> Result<(), String> {
+    let Some(instance) = Instance::of_metadata(writer) else { return Ok(()) };
     let clusters = hub.fleet.clusters();
     let cluster = clusters.iter().find(|it| it.name == instance.cluster);
     let cluster =
         cluster.ok_or_else(|| format!("cluster {} is not in the fleet", instance.cluster))?;
-    objects.retain(|it| !is_program(&it.value) && !is_own(&it.value, (writer, source)));
-    let is_child = |it: &&mut Value| kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it));
-    let mut children: Vec<&mut Value> =
-        objects.iter_mut().map(|it| &mut it.value).filter(is_child).collect();
     for child in children.iter_mut().filter(|it| object::namespace(it).is_empty()) {
         child["metadata"]["namespace"] = "default".into();
     }
     let mut targets =
         Targets::of_children(hub, children.iter().flat_map(|it| made_by(it)).collect());
     // The author of a repository with a ServiceAccount must not read the Secrets of its writer.
-    let is_trusted = hub.tenants.identity(writer) == Identity::Hub;
+    let is_trusted = *identity == Identity::Hub;
     for child in children {
         let key = ObjectKey::of(child);
         let home = if is_trusted { instance.home } else { &key.namespace };
@@ -50,12 +64,13 @@ pub(crate) fn adapt(
             .map_err(|it| format!("{key}: {it}"))?;
         child["apiVersion"] = written;
         manifest::for_cluster(child, (&cluster.name, home), |it| targets.is_own(it, &cluster.name));
-        let stage = writer.metadata.annotations.get(INSTANCE_STAGE);
+        labels::stamp(child, cluster, Some(writer));
+        let stage = writer.annotations.get(INSTANCE_STAGE);
         if let Some(stage) = stage.filter(|_| stages::reads_sources(&key)) {
             child["metadata"]["annotations"][INSTANCE_STAGE] = stage.as_str().into();
         }
     }
-    targets.record(&KUSTOMIZATION.key(&writer.metadata.namespace, &writer.metadata.name));
+    targets.record(&kind.key(&writer.namespace, &writer.name));
     Ok(())
 }
 

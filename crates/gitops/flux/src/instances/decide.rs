@@ -2,26 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::flux::Instance;
 use kogge_model::{
     ObjectKey, command, object,
     text::{count, list},
-    well_known::{APPROVE_DELETIONS, DEFINITION_GROUP},
+    well_known::APPROVE_DELETIONS,
 };
 use kogge_placement::{Cluster, Policy, instances};
-use kogge_sync::{inventory::Id, ownership::is_custom};
+use kogge_sync::inventory::Id;
 use serde_json::Value;
 
-const MOST_NAMED: usize = 5;
+use super::labels::may_have_data;
 
-/// With another value in one of these fields, the hub uninstalls a release.
-const IDENTITY: [&str; 5] = [
-    "/spec/chart/spec/chart",
-    "/spec/chartRef",
-    "/spec/releaseName",
-    "/spec/storageNamespace",
-    "/spec/targetNamespace",
-];
+const MOST_NAMED: usize = 5;
 
 pub(super) struct Observed<'a> {
     pub parent: &'a Value,
@@ -105,46 +97,21 @@ fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
     ))
 }
 
-/// Takes the manifests of an instance with the earlier labels of its cluster, and with the present ones.
-/// Each change of a Kustomization may prune.
-pub(super) fn why_relabelling_waits(
-    parent: &Value,
-    instance: &Value,
-    [old, new]: [&Value; 2],
-) -> Option<String> {
-    let prunes = new["spec"]["prune"] == true && old["spec"] != new["spec"];
-    let uninstalls = new["kind"] == "HelmRelease"
-        && IDENTITY.iter().any(|it| old.pointer(it) != new.pointer(it));
-    let key =
-        first_with_data(instance).filter(|_| (prunes || uninstalls) && !is_approved(parent))?;
-    Some(format!(
-        "the labels of {} have changed, but that could delete {key}; to follow them, run: {}",
-        Instance::of(instance)?.cluster,
-        approval(parent)
-    ))
-}
-
 pub(super) fn is_approved(parent: &Value) -> bool {
     object::annotation(parent, APPROVE_DELETIONS) == Some("true")
 }
 
-fn approval(parent: &Value) -> String {
-    let ObjectKey { kind, namespace, name, .. } = ObjectKey::of(parent);
+/// The command that approves the held deletions of an object.
+pub(crate) fn approval(object: &Value) -> String {
+    let ObjectKey { kind, namespace, name, .. } = ObjectKey::of(object);
     let kind = kind.to_lowercase();
     command!("kubectl annotate {} {} -n {} {}=true", kind, name, namespace, APPROVE_DELETIONS)
         .to_string()
 }
 
-/// An object of an instance that may hold data or define a kind. Further instances count as such.
 fn first_with_data(instance: &Value) -> Option<ObjectKey> {
     let entries = object::items(instance, "/status/inventory/entries").iter();
-    let mut ids = entries.filter_map(|it| Id::parse(object::text(it, "/id")));
-    let id = ids.find(|id| match (id.group.as_str(), id.kind.as_str()) {
-        ("", kind) => ["Namespace", "PersistentVolume", "PersistentVolumeClaim"].contains(&kind),
-        ("apps", kind) => kind == "StatefulSet",
-        (group, _) => group == DEFINITION_GROUP || is_custom(group),
-    })?;
-    Some(ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name))
+    entries.filter_map(|it| Some(Id::parse(object::text(it, "/id"))?.key())).find(may_have_data)
 }
 
 #[cfg(test)]

@@ -5,11 +5,13 @@
 //! in the result of an instance become further instances.
 //!
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
-//! `children` (the result of an instance), `stages` (staged rollouts), `departed` (clusters that have left), `triggers`.
+//! `children` (the result of an instance), `labels` (the guard), `stages` (staged rollouts),
+//! `departed` (clusters that have left), `triggers`.
 
 pub(crate) mod children;
 mod decide;
 mod departed;
+mod labels;
 mod manifest;
 mod parent;
 pub mod stages;
@@ -26,7 +28,9 @@ use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 pub use self::manifest::for_cluster;
-pub(crate) use self::{departed::DepartedController, parent::Parents};
+pub(crate) use self::{
+    decide::approval, departed::DepartedController, labels::Labels, parent::Parents,
+};
 use crate::{context::Context, destination::Place};
 
 /// Whether an object has instances, or is about to get them.

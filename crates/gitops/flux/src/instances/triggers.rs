@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_api::{
     Kind, condition,
     flux::{INSTANCE_HOME, INSTANCE_OF, Instance},
-    kind::{CLUSTER, CLUSTER_ROLLOUT, KUSTOMIZATION, POLICY, ROLLOUT},
+    kind::{CLUSTER, CLUSTER_ROLLOUT, POLICY, ROLLOUT},
 };
 use kogge_engine::cache::{Changed, Object};
 use kogge_model::{ObjectKey, locks, object};
@@ -120,11 +120,9 @@ fn of_policy(
     };
     let names_kind =
         || change.object.iter().chain(&change.previous).any(|it| it.mentions(kind.name));
-    if change.key.kind.ends_with("OverridePolicy") && !known.is_empty() {
+    if change.key.kind.ends_with("OverridePolicy") {
         // Overrides also apply to the instances in an instance's inventory.
-        select(&|it| {
-            kind == KUSTOMIZATION && it.mentions(INSTANCE_HOME) && it.mentions(".fluxcd.io_")
-        })
+        select(&|it| it.mentions(INSTANCE_HOME) && it.mentions(".fluxcd.io_"))
     } else if change.key.kind.ends_with("PropagationPolicy") && names_kind() {
         select(&|it| !it.mentions(INSTANCE_HOME) && is_asked(hub, &it.value()))
     } else {

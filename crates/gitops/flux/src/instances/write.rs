@@ -18,8 +18,8 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Parents,
-    decide::{Plan, is_approved, why_relabelling_waits},
-    key_on, manifest,
+    decide::{Plan, is_approved},
+    key_on, labels, manifest,
     stages::{self, REQUESTS},
     status,
     triggers::Targets,
@@ -31,8 +31,6 @@ const MANAGER: &str = "kogge-instances";
 const HASH: &str = "kogge.dev/instance-hash";
 /// In place of a hash: the instance got only its parent's suspension, since it had no manifest.
 const ONLY_SUSPENDED: &str = "suspended";
-/// The annotation with the labels of the cluster from which the manifest was built.
-const LABELS: &str = "kogge.dev/cluster-labels";
 
 impl Parents {
     pub(super) async fn write_all(
@@ -58,16 +56,7 @@ impl Parents {
                 withheld.insert(name.clone(), Ok(Value::Null));
                 continue;
             }
-            let mut build =
-                |it: &Cluster| self.manifest(parent, (it, staged.clone()), &mut targets);
-            let mut manifest = build(cluster);
-            if let (Some(stored), Ok(new)) = (stored, &manifest)
-                && let Some(Ok(old)) = before_relabelling(cluster, stored).map(|it| build(&it))
-                && let Some(why) = why_relabelling_waits(parent, stored, [&old, new])
-            {
-                plan.held.get_or_insert(why);
-                manifest = Ok(old);
-            }
+            let manifest = self.manifest(parent, (cluster, staged), &mut targets);
             let manifest = (plan.refusal.is_none() && !is_withheld).then_some(manifest);
             writes.push(self.write(parent, name, stored, manifest));
         }
@@ -97,7 +86,7 @@ impl Parents {
             targets.is_own(key, &cluster.name)
         });
         it["metadata"]["annotations"][INSTANCE_OF] = name.into();
-        it["metadata"]["annotations"][LABELS] = json!(cluster.labels).to_string().into();
+        labels::stamp(&mut it, cluster, None);
         if let Some(stage) = stage {
             it["metadata"]["annotations"][INSTANCE_STAGE] = json!(stage).to_string().into();
         }
@@ -156,12 +145,6 @@ impl Parents {
             Err(error) => Err(error),
         }
     }
-}
-
-/// The cluster with the labels that its instance was built from, if these have changed since.
-fn before_relabelling(cluster: &Cluster, instance: &Value) -> Option<Cluster> {
-    let labels = serde_json::from_str(object::annotation(instance, LABELS)?).ok()?;
-    (labels != cluster.labels).then(|| Cluster { labels, ..cluster.clone() })
 }
 
 /// The patch that suspends an instance without a manifest, or that ends such a suspension.

@@ -45,6 +45,10 @@ pub(super) struct Attempt {
     pub inventory: Option<Vec<InventoryEntry>>,
     /// Deletions were approved, and the approval must be removed.
     pub used_approval: bool,
+    /// The revision is applied, and no object that left Git stays in the inventory.
+    pub has_pruned_all: bool,
+    /// The new `status.observedClusterLabels`.
+    pub cluster_labels: Option<String>,
     /// Objects that left Git wait for another Kustomization.
     pub prunes_later: bool,
     /// Set if the Kustomization has the hub's rights only until its namespace is switched.
@@ -108,6 +112,8 @@ impl Attempt {
             recheck: None,
             inventory: None,
             used_approval: false,
+            has_pruned_all: false,
+            cluster_labels: None,
             prunes_later: false,
             warning: None,
             overlap: None,
@@ -138,6 +144,9 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     }
     if let Some(entries) = &attempt.inventory {
         status.inventory = Some(Inventory { entries: entries.clone() });
+    }
+    if let Some(labels) = &attempt.cluster_labels {
+        status.observed_cluster_labels.clone_from(labels);
     }
     if matches!(attempt.outcome, Outcome::Applied { .. }) {
         status.last_applied_revision.clone_from(&attempt.revision);

@@ -18,8 +18,7 @@ pub(super) fn entry(object: &Value) -> InventoryEntry {
 
 /// `None` for an id that no version of kogge or Flux writes.
 pub(super) fn key(entry: &InventoryEntry) -> Option<ObjectKey> {
-    let id = Id::parse(&entry.id)?;
-    Some(ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name))
+    Some(Id::parse(&entry.id)?.key())
 }
 
 /// Returns the inventory after a partly applied revision, if it has grown. Objects that exist must

@@ -136,7 +136,13 @@ impl KustomizationController {
             return Ok(Some(Clients::NEXT_TRY));
         }
         let makes_templates = !to.is_remote();
+        // The source is read first, since it may change during the attempt.
+        let labels = self.labels(kustomization);
+        let labels =
+            labels.map(|it| it.after_run(self.hub.cache.value(&source_of(kustomization)).as_ref()));
         let mut attempt = self.attempt((key, to), kustomization, owner).await?;
+        let is_first = kustomization.status.observed_cluster_labels.is_empty();
+        attempt.cluster_labels = labels.filter(|_| attempt.has_pruned_all || is_first);
         attempt.details.duration = started.elapsed();
         attempt.details.changes = self.changes.get(key);
         attempt.details.commit = self.commit(kustomization, &attempt.revision).await;
@@ -236,6 +242,7 @@ impl KustomizationController {
             let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());
             return Ok(partly(kustomization, done, attempt));
         }
+        let has_pruned_all = pruned.keep.len() == done.entries.len();
         let attempt = match (pruned.forbidden, pruned.held) {
             (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
             (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),
@@ -247,6 +254,7 @@ impl KustomizationController {
             inventory: Some(pruned.keep),
             overlap: done.overlap.clone(),
             used_approval: pruned.used_approval,
+            has_pruned_all,
             prunes_later: pruned.waits_for.is_some(),
             details: Details { held: pruned.held_ids, ..Details::default() },
             ..attempt

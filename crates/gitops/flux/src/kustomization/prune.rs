@@ -102,7 +102,8 @@ pub(super) fn plan(
     let owned = wanted.iter().cloned().chain(plan.delete.iter().map(|it| it.id.clone())).collect();
     let whole = Desired { ids: &wanted, complete: true };
     if let Prune::Hold { why, waiting } = prune(&owned, &whole, is_approved(kustomization, &plan)) {
-        plan.held = Some(held(kustomization, why, waiting.len()));
+        plan.held =
+            Some(held(kustomization, &reason(kustomization, why, waiting.len()), waiting.len()));
         plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
     }
@@ -145,9 +146,15 @@ pub(super) fn is_unchanged(kustomization: &Kustomization, revision: &str, is_fir
 
 /// Holds all deletions. Git has not changed, so the objects are missing because a new release of
 /// kogge renders it differently.
-pub(super) fn hold_unchanged(kustomization: &Kustomization, mut plan: Pruned) -> Pruned {
+pub(super) fn hold_unchanged(kustomization: &Kustomization, plan: Pruned) -> Pruned {
+    let why = reason(kustomization, Hold::TooMany, plan.delete.len());
+    hold(kustomization, plan, &why)
+}
+
+/// Holds all deletions, unless they are approved.
+pub(super) fn hold(kustomization: &Kustomization, mut plan: Pruned, why: &str) -> Pruned {
     if !is_approved(kustomization, &plan) && plan.held.is_none() && !plan.delete.is_empty() {
-        plan.held = Some(held(kustomization, Hold::TooMany, plan.delete.len()));
+        plan.held = Some(held(kustomization, why, plan.delete.len()));
         plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
         plan.keep.sort();
@@ -155,13 +162,16 @@ pub(super) fn hold_unchanged(kustomization: &Kustomization, mut plan: Pruned) ->
     plan
 }
 
-fn held(kustomization: &Kustomization, why: Hold, count: usize) -> String {
-    let why = match why {
+fn reason(kustomization: &Kustomization, why: Hold, count: usize) -> String {
+    match why {
         Hold::Empty => "the render is empty, so nothing is pruned".to_owned(),
         _ => {
             format!("{count} of {} objects would be deleted at once", entries(kustomization).len())
         }
-    };
+    }
+}
+
+fn held(kustomization: &Kustomization, why: &str, count: usize) -> String {
     format!(
         "{why}; {count} objects stay; to list them, run: {first}; to delete them, run: {second}",
         first = command!(

@@ -6,14 +6,16 @@ use kogge_api::reason;
 use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
-    Action, Finished, Obstacle, Plan, Storage, Stored, crds,
+    Action, Carried, Finished, Obstacle, Plan, Storage, Stored, crds,
     helm::{self, Job, Judge, Program, Readiness},
     next_check, origin_labels,
 };
 use kogge_sync::health::State;
 use serde_json::Value;
 
-use super::{ReleaseController, Stop, Subject, chart::Origin, inputs::Inputs, objects, rivals};
+use super::{
+    ReleaseController, Stop, Subject, chart::Origin, children, inputs::Inputs, objects, rivals,
+};
 use crate::{
     destination::Destination,
     rules::{HealthRules, Observed},
@@ -24,7 +26,7 @@ impl ReleaseController {
     pub(super) async fn apply(
         &self,
         subject: &mut Subject,
-        plan: Plan,
+        mut plan: Plan,
         inputs: Option<Inputs>,
         storage: &Storage,
     ) -> Result<Requeue, Stop> {
@@ -40,6 +42,9 @@ impl ReleaseController {
         if plan.action.is_some_and(|it| it != Action::Test && it != Action::CorrectDrift) {
             let withdrawn = subject.to.withdraw(&subject.key).await;
             withdrawn.map_err(|it| Obstacle::new(reason::CLUSTER_NOT_REACHABLE, it.chain()))?;
+        }
+        if matches!(plan.action, Some(Action::Uninstall | Action::UninstallFailed)) {
+            children::write(subject, &Carried::default(), &mut plan.status).await?;
         }
         self.write(subject, &plan).await?;
         subject.it.status = plan.status;
@@ -86,6 +91,7 @@ impl ReleaseController {
         let is_uninstall = matches!(done.action, Action::Uninstall | Action::UninstallFailed);
         let (is_shared, keeps_objects) =
             rivals::shared(subject, storage.latest.as_ref().filter(|_| is_uninstall)).await;
+        self.renders.forget_hold(&subject.key);
         let mut release = subject.it.clone();
         // Helm would wait for the end of the objects that stay.
         release.spec.uninstall.disable_wait |= keeps_objects;
@@ -100,7 +106,7 @@ impl ReleaseController {
             access: self.hub.tenants.access(&subject.key.namespace),
             client: subject.to.client.for_request(Some(&request)),
             judge: judge(subject.to.clone(), health),
-            guard: rivals::guard(subject),
+            guard: self.renders.guard(subject, &done.wanted, storage.latest.as_ref()),
         };
         let (to, place) = (subject.to.clone(), self.hub.clients.runs(&subject.to.place));
         self.runs.start((&subject.key, place), &subject.it, done, move |rendering| async move {

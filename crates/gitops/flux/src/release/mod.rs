@@ -4,10 +4,12 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart`, `act`, `runs` with `slots`,
-//! `rivals`, `unplaced`, `objects`, `hooks`, `status`.
+//! `rivals`, `holds`, `children`, `unplaced`, `objects`, `hooks`, `status`.
 
 mod act;
 mod chart;
+mod children;
+mod holds;
 mod hooks;
 mod inputs;
 mod objects;
@@ -37,12 +39,13 @@ use kogge_engine::{
 };
 use kogge_model::{ObjectKey, Resource, locks};
 use kogge_release::{
-    Action, Finished, GROUP, Observed, Obstacle, Plan, Storage, Stored, Target, Wait,
+    Action, Carried, Finished, GROUP, Observed, Obstacle, Plan, Storage, Stored, Target, Wait,
 };
 use serde_json::Value;
 
 pub(crate) use self::chart::{helm_chart, source_of};
 use self::{
+    holds::Renders,
     inputs::Inputs,
     runs::{Progress, Runs},
 };
@@ -69,10 +72,12 @@ pub(crate) struct ReleaseController {
 
     parents: Parents,
     runs: Runs,
+    renders: Renders,
     waits: Mutex<BTreeMap<ObjectKey, Wait>>,
 }
 
 /// A HelmRelease during one reconcile.
+#[derive(Clone)]
 struct Subject {
     key: ObjectKey,
     object: Value,
@@ -103,7 +108,15 @@ impl ReleaseController {
     pub fn new(hub: Shared, git: Git, charts: Charts, queue: Arc<OnceLock<Handle>>) -> Self {
         let runs = Runs::new(queue, hub.server.metrics());
         let parents = Parents::new(hub.clone(), HELM_RELEASE);
-        Self { hub, git, charts, parents, runs, waits: Mutex::default() }
+        Self {
+            hub,
+            git,
+            charts,
+            parents,
+            runs,
+            renders: Renders::default(),
+            waits: Mutex::default(),
+        }
     }
 
     fn read(&self, key: &ObjectKey) -> Option<(Value, HelmRelease)> {
@@ -126,6 +139,11 @@ impl ReleaseController {
                 self.supervise(subject, &started, begun.elapsed()).await?;
                 Ok(Some(WHILE_RUNNING))
             }
+            // A held upgrade has not failed. The next reconcile reports it.
+            Some(Progress::Ended(..)) if self.renders.has_held(&subject.key) => {
+                self.runs.remove(&subject.key);
+                Ok(Some(Duration::ZERO))
+            }
             Some(Progress::Ended(_, done)) => self.record(subject, &done).await,
             None if subject.it.metadata.deletion_timestamp.is_some() => self.finish(subject).await,
             None if subject.it.spec.suspend => Ok(None),
@@ -137,7 +155,13 @@ impl ReleaseController {
     async fn advance(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
         self.hold(subject).await?;
         let inputs = self.inputs(subject).await?;
-        let storage = self.storage(subject).await?;
+        let mut storage = self.storage(subject).await?;
+        let carried = storage.latest.as_ref().map(Carried::of).unwrap_or_default();
+        let carried = Some(carried).filter(|it| self.renders.has_rendered(subject, it));
+        if let Some(stored) = storage.latest.as_mut().filter(|_| carried.is_none()) {
+            // No inputs are equal to these, so an upgrade renders the objects again.
+            stored.inputs = Some(String::new());
+        }
         let mut plan = self.decide(subject, Some(&inputs), &storage, &[]);
         if plan.is_settled()
             && subject.it.spec.drift_detection.mode != DriftMode::Disabled
@@ -154,14 +178,22 @@ impl ReleaseController {
             let missed = self.missed_hooks(subject, stored).await?;
             self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
         }
+        let next = plan.action.zip(storage.latest.as_ref());
+        let held = next.and_then(|it| self.renders.hold(subject, (it.0, &inputs.wanted), it.1));
         let is_own =
             |it: &&Stored| plan.status.history.first().is_some_and(|own| own.version == it.version);
         if let Some(stored) = storage.latest.as_ref().filter(is_own)
             && stored.status == "deployed"
-            && plan.action.is_none()
+            && (plan.action.is_none() || held.is_some())
         {
             objects::publish(subject, stored, &inputs.ignored).await?;
+            if let Some(carried) = carried.filter(|_| held.is_none()) {
+                children::write(subject, &carried, &mut plan.status).await?;
+            }
         }
+        held.map_or(Ok(()), Err)?;
+        let is_settled = plan.is_settled();
+        holds::record(subject, &mut plan.status, is_settled).await?;
         let (conditions, now) = (&mut plan.status.conditions, (self.hub.now)());
         stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
         self.apply(subject, plan, Some(inputs), &storage).await
@@ -175,6 +207,9 @@ impl ReleaseController {
             if plan.action.is_some() || plan.wait.is_some() {
                 return self.apply(subject, plan, None, &storage).await;
             }
+        }
+        if !is_suspended {
+            children::write(subject, &Carried::default(), &mut subject.it.status.clone()).await?;
         }
         // The hub suspends the instances of a cluster that has left.
         if !is_suspended || matches!(subject.to.place, Place::Cluster(_)) {
@@ -296,6 +331,7 @@ impl Controller for ReleaseController {
         }
         let Some((object, mut it)) = self.read(key) else {
             self.runs.remove(key);
+            self.renders.remove(key);
             self.hub.creations.release(key);
             locks::lock(&self.waits).remove(key);
             return Ok(None);

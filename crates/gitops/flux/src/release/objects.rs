@@ -15,7 +15,7 @@ use kogge_sync::inventory::Id;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::{ReleaseController, Subject, rivals::is_taken, triggers::mentions};
+use super::{ReleaseController, Subject, children, rivals::is_taken, triggers::mentions};
 use crate::{
     destination::Destination,
     kinds::DEFINITION,
@@ -40,16 +40,9 @@ const MOST_NAMED: usize = 10;
 impl ReleaseController {
     pub(super) async fn inventory(&self, subject: &Subject, stored: &Stored) -> Inventory {
         let objects = resolve(subject, stored).await.into_iter().flatten().map(|it| it.1);
-        let entry = |manifest: Value| {
-            let v = object::text(&manifest, "/apiVersion")
-                .rsplit('/')
-                .next()
-                .unwrap_or_default()
-                .into();
-            InventoryEntry { id: Id::of(&manifest).to_string(), v }
-        };
         let definitions = self.definitions(subject).await;
-        let mut entries: Vec<InventoryEntry> = objects.chain(definitions).map(entry).collect();
+        let entries = objects.chain(definitions).map(|it| entry(&it));
+        let mut entries: Vec<InventoryEntry> = entries.chain(children::of(subject)).collect();
         entries.sort();
         entries.dedup();
         Inventory { entries }
@@ -118,6 +111,11 @@ impl ReleaseController {
     }
 }
 
+pub(super) fn entry(manifest: &Value) -> InventoryEntry {
+    let v = object::text(manifest, "/apiVersion").rsplit('/').next().unwrap_or_default().into();
+    InventoryEntry { id: Id::of(manifest).to_string(), v }
+}
+
 /// Lets the agent of an instance repair the objects of a revision, unless `driftDetection.mode`
 /// forbids corrections. Without a mode it spares the changes of controllers and of the chart's hooks.
 pub(super) async fn publish(
@@ -144,7 +142,10 @@ pub(super) async fn publish(
 
 /// The objects of a revision with their namespaces. Kinds that the server lacks are errors.
 async fn resolve(subject: &Subject, stored: &Stored) -> Vec<Result<(Resource, Value), Error>> {
-    subject.to.locate(stored.objects(), &stored.namespace).await
+    let (to, mut objects) = (&subject.to, stored.objects());
+    // Only a revision that Flux has made on the cluster has these.
+    objects.retain(|it| !to.is_remote() || !to.is_on_hub(&ObjectKey::of(it)));
+    to.locate(objects, &stored.namespace).await
 }
 
 /// Returns the manifest that undoes the drift of an object, and whether the object exists.

@@ -16,13 +16,9 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
 };
-use kogge_release::{
-    Obstacle, Stored,
-    helm::{Guard, Shared},
-};
+use kogge_release::{Obstacle, Stored, helm::Shared};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
-use tokio::runtime::Handle;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
@@ -50,24 +46,13 @@ impl ReleaseController {
     }
 }
 
-/// The guard runs on a thread that may block.
-pub(super) fn guard(subject: &Subject) -> Guard {
-    let (to, me, runtime) = (subject.to.clone(), subject.key.clone(), Handle::current());
-    let namespace = subject.it.target_namespace().to_owned();
-    Arc::new(move |rendered| {
-        if let Some(key) =
-            rendered.iter().map(ObjectKey::of).find(|it| to.is_remote() && to.is_on_hub(it))
-        {
-            return Err(format!(
-                "the chart has {key}, and an instance cannot install Flux's kinds from a chart; \
-                 apply them with a Kustomization"
-            ));
-        }
-        let manifests = runtime.block_on(located(&to, rendered, &namespace));
-        runtime.block_on(load(&to, &manifests))?;
-        reserve(&to, &me, manifests.values())?;
-        check(&to, &me, &manifests)
-    })
+/// Checks the objects that Helm has rendered.
+pub(super) async fn guard(subject: &Subject, rendered: Vec<Value>) -> Result<(), String> {
+    let Subject { key: me, to, it, .. } = subject;
+    let manifests = located(to, rendered, it.target_namespace()).await;
+    load(to, &manifests).await?;
+    reserve(to, me, manifests.values())?;
+    check(to, me, &manifests)
 }
 
 /// Returns the test for objects of the release that another owner has too, and whether
@@ -80,6 +65,8 @@ pub(super) async fn shared(subject: &Subject, uninstalled: Option<&Stored>) -> (
         object::annotation(live, HELM_HOOK).is_none()
             && !key.name.starts_with(HELM_REVISION_PREFIX)
             && (to.is_copy(live)
+                // Flux on the cluster has installed this object, and would act on its deletion.
+                || to.is_remote() && to.is_on_hub(&key)
                 || others.get_or_init(|| objects_of_others(&to, &me)).contains(&id))
     });
     let Some(stored) = uninstalled else { return (is_shared, false) };

@@ -20,7 +20,7 @@ use kogge_api::flux::HelmRelease;
 use kogge_client::Client;
 use kogge_git::{Access, Confined};
 use kogge_model::{duration, text};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use self::{
@@ -66,8 +66,9 @@ pub struct Job {
     pub is_shared: Shared,
 }
 
-/// Gets the rendered objects without the hooks. Its error ends Helm before the first write.
-pub type Guard = std::sync::Arc<dyn Fn(Vec<serde_json::Value>) -> Result<(), String> + Send + Sync>;
+/// Gets the rendered objects without the hooks, and returns those for Helm. Its error ends Helm
+/// before the first write.
+pub type Guard = std::sync::Arc<dyn Fn(Vec<Value>) -> Result<Vec<Value>, String> + Send + Sync>;
 
 impl Job {
     fn renders(&self) -> bool {

@@ -36,6 +36,12 @@ pub struct HelmReleaseStatus {
     /// Hash of the common metadata of the release.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_common_metadata_digest: String,
+    /// Hash of the labels of an instance's cluster, at the last run that followed them.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub observed_cluster_labels: String,
+    /// Hash of the objects of Flux's kinds that the chart of an instance has.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub observed_flux_objects_digest: String,
     /// Failures with the present chart, values and spec.
     #[serde(skip_serializing_if = "is_zero")]
     pub failures: i64,

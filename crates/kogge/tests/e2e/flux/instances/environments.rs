@@ -47,24 +47,16 @@ pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Fleet) {
     });
     fleet.repository((HOME, "colours"), &files);
     hub.line("label cluster member1 colour=blue").ok();
-    let parent = |more: &str| {
-        kustomization(
-            (HOME, "colour"),
-            "colours",
-            &format!("path: './${{MEMBER-CLUSTER-LABEL-KEY-colour}}', {more}"),
-        )
-    };
-    apply(hub, &(parent("") + &policy("Kustomization", "colour", "clusterNames: [member1]")));
+    let path = "path: './${MEMBER-CLUSTER-LABEL-KEY-colour}'";
+    let parent = kustomization((HOME, "colour"), "colours", path);
+    apply(hub, &(parent + &policy("Kustomization", "colour", "clusterNames: [member1]")));
     ready(hub, HOME, "ks/colour", "True");
     hub.line("label cluster member1 colour=green --overwrite").ok();
-    ready(hub, HOME, "ks/colour", "the labels of member1 have changed, but that could delete");
-    apply(hub, &parent("timeout: 7m"));
-    hub.shows(
-        "-n kogge-system get ks colour.member1 -o jsonpath={.spec.timeout}{.spec.path}",
-        "7m./blue",
-    );
+    ready(hub, HOME, "ks/colour", "the labels of member1 have changed, and that would delete");
+    let phase = |name| fleet.on_members(&format!("namespace/{name}"), ".status.phase")[0].clone();
+    assert_eq!([phase("blue"), phase("green")], ["Active"; 2]);
     hub.line("-n kogge-system annotate ks colour kogge.dev/approve-deletions=true").ok();
-    fleet.members[0].shows("get namespaces", "green");
+    fleet.members[0].wait_gone(&["get", "namespace", "blue"]);
 }
 
 pub(super) fn each_cluster_runs_its_own_directory(fleet: &Fleet) {

@@ -3,6 +3,7 @@
 
 mod environments;
 mod examples;
+mod nested;
 mod operations;
 mod plans;
 mod releases;
@@ -78,6 +79,14 @@ fn kustomization((namespace, name): (&str, &str), source: &str, more: &str) -> S
          spec: {{interval: 1h, retryInterval: 1s, prune: true, \
          sourceRef: {{kind: GitRepository, name: {source}, namespace: kogge-system}}, {more}}}\n"
     )
+}
+
+/// Each changed label of a cluster starts the guard of all its instances, so this has its own fleet.
+#[test]
+fn charts_write_instances_and_labels_delete_no_data() {
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    nested::publish(&fleet);
+    nested::chart_writes_instances_and_labels_delete_no_data(&fleet);
 }
 
 #[test]

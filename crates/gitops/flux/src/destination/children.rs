@@ -1,0 +1,74 @@
+//! Checks the instances that an instance writes, and creates their namespaces on the hub.
+//!
+//! The hub writes them with its own rights. So a ServiceAccount needs the right on its cluster, as
+//! it would with Flux there. It needs the right on the hub too, unless the instance stays in the
+//! namespace of its tenant.
+
+use kogge_api::flux::{INSTANCE_OF, Instance};
+use kogge_client::Error;
+use kogge_fetch::Access;
+use kogge_model::{ObjectKey, Resource, object, well_known::UNPLACED};
+use serde_json::json;
+
+use super::Destination;
+use crate::tenancy::Action;
+
+impl Destination {
+    /// Whether a user or a policy has made an object on the hub.
+    pub fn is_foreign(&self, child: &ObjectKey) -> bool {
+        let live = self.hub.cache.value(child);
+        live.is_some_and(|it| {
+            Instance::of(&it).is_none() || object::annotation(&it, INSTANCE_OF).is_some()
+        })
+    }
+
+    /// The message about a right that the writer of an instance lacks.
+    pub async fn may_not_write(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+    ) -> Result<Option<String>, Error> {
+        let Some((home, account)) = self.identity.service_account() else { return Ok(None) };
+        let reviews = Resource::new(
+            "authorization.k8s.io",
+            "v1",
+            "SelfSubjectAccessReview",
+            "selfsubjectaccessreviews",
+            false,
+        );
+        for verb in ["create", "patch"] {
+            let review = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
+                "spec": {"resourceAttributes": {"verb": verb, "group": resource.group,
+                    "resource": resource.plural, "namespace": namespace}}});
+            if self.client.create(&reviews, &review).await?["status"]["allowed"] != true {
+                return Ok(Some(format!(
+                    "ServiceAccount {home}/{account} may not {verb} {}.{} in namespace {namespace} on {}",
+                    resource.plural, resource.group, self.place
+                )));
+            }
+        }
+        let tenants = &self.hub.tenants;
+        if home == namespace && (tenants.access(home) == Access::Network || !tenants.has_tenants())
+        {
+            return Ok(None);
+        }
+        let actions =
+            ["create", "patch"].map(|verb| Action { verb, resource, namespace, name: "" });
+        Ok(tenants.missing(&self.identity, &actions).map(|it| format!("on the hub, {it}")))
+    }
+
+    /// The new Namespace is no template, since the instance's own one is on its cluster.
+    pub async fn create_namespace_on_hub(&self, name: &str) -> Result<(), Error> {
+        if self.hub.cache.get(&ObjectKey::new("", "Namespace", "", name)).is_some() {
+            return Ok(());
+        }
+        let namespace = json!({"apiVersion": "v1", "kind": "Namespace",
+            "metadata": {"name": name, "annotations": {UNPLACED: "created for instances"}}});
+        match self.hub.client.create(&Resource::namespaces(), &namespace).await {
+            Ok(created) => self.hub.revisions.reached(&created).await,
+            Err(error) if error.is_conflict() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+}

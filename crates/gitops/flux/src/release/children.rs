@@ -1,0 +1,119 @@
+//! Writes the objects of Flux's kinds in the chart of an instance as further instances.
+//!
+//! They follow the deployed revision, so a failed upgrade changes none. The inventory lists them
+//! beside the objects on the cluster.
+
+use std::collections::BTreeSet;
+
+use kogge_api::{
+    flux::{HelmReleaseStatus, Instance, InventoryEntry},
+    kind::HELM_RELEASE,
+    reason,
+};
+use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_model::{
+    ObjectKey, Resource, object,
+    well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME},
+};
+use kogge_release::{Carried, Obstacle, origin};
+use kogge_sync::{inventory::Id, secrets::without_values_of};
+use serde_json::Value;
+
+use super::{Stop, Subject, objects::entry, status::entries};
+use crate::instances::children::make_instances;
+
+const APPLY: Apply<'_> = Apply { manager: "helm", force: true, dry_run: false };
+
+/// The instances for these objects, if the release may write them.
+pub(super) async fn prepare(
+    subject: &Subject,
+    carried: &Carried,
+) -> Result<Vec<(Resource, Value)>, String> {
+    if carried.objects.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (Subject { key: me, it, to, .. }, mut objects) = (subject, carried.objects.clone());
+    let writer = (&it.metadata, &to.identity);
+    make_instances(&to.hub, HELM_RELEASE, writer, objects.iter_mut().collect())?;
+    let (mut all, mut checked) = (Vec::new(), BTreeSet::new());
+    for mut child in objects {
+        let key = ObjectKey::of(&child);
+        let has_other_writer = |live: Value| {
+            object::label(&live, KUSTOMIZATION_NAME).is_some()
+                || origin(&live).is_some() && !is_own(subject, &live)
+        };
+        if to.is_foreign(&key) || to.value(&key).is_some_and(has_other_writer) {
+            return Err(format!("the chart has {key}, which another owner has made on the hub"));
+        }
+        let resource = to.resource(object::text(&child, "/apiVersion"), &key.kind).await;
+        let resource = resource.map_err(|error| error.chain())?;
+        if checked.insert((key.kind.clone(), key.namespace.clone())) {
+            let missing = to.may_not_write(&resource, &key.namespace).await;
+            missing.map_err(|error| error.chain())?.map_or(Ok(()), Err)?;
+        }
+        child["metadata"]["labels"][HELM_RELEASE_NAME] = me.name.as_str().into();
+        child["metadata"]["labels"][HELM_RELEASE_NAMESPACE] = me.namespace.as_str().into();
+        all.push((resource, child));
+    }
+    Ok(all)
+}
+
+/// Applies the instances for these objects, deletes the others, and records the result.
+pub(super) async fn write(
+    subject: &Subject,
+    carried: &Carried,
+    status: &mut HelmReleaseStatus,
+) -> Result<(), Stop> {
+    let (to, before) = (&subject.to, of(subject));
+    if before.is_empty() && carried.objects.is_empty() {
+        return Ok(());
+    }
+    let refused = |why| Obstacle::new(reason::INSTANCE_NOT_WRITTEN, why);
+    let mut written = Vec::new();
+    for (resource, child) in prepare(subject, carried).await.map_err(refused)? {
+        to.create_namespace_on_hub(object::namespace(&child)).await?;
+        let applied = to.hub.client.apply(&resource, &child, APPLY).await;
+        applied.map_err(|it| refused(without_values_of(&child, it.chain())))?;
+        written.push(entry(&child));
+    }
+    for old in before.iter().filter(|old| written.iter().all(|it| it.id != old.id)) {
+        delete(subject, old).await?;
+    }
+    let all = &mut status.inventory.get_or_insert_default().entries;
+    all.retain(|it| !before.contains(it));
+    all.append(&mut written);
+    all.sort();
+    status.observed_flux_objects_digest = carried.digest();
+    Ok(())
+}
+
+/// The entries of the inventory that are instances.
+pub(super) fn of(subject: &Subject) -> Vec<InventoryEntry> {
+    let Subject { it: release, to, .. } = subject;
+    let is_child = |entry: &&InventoryEntry| {
+        to.is_remote() && Id::parse(&entry.id).is_some_and(|it| to.is_on_hub(&it.key()))
+    };
+    entries(&release.status).iter().filter(is_child).cloned().collect()
+}
+
+/// A takeover from Flux has left the plain name in the label.
+fn is_own(subject: &Subject, live: &Value) -> bool {
+    let names = [subject.key.name.as_str(), Instance::plain_name(&subject.it.metadata)];
+    origin(live).is_some_and(|it| it.0 == subject.key.namespace && names.contains(&it.1))
+}
+
+async fn delete(subject: &Subject, entry: &InventoryEntry) -> Result<(), Error> {
+    let (to, key) = (&subject.to, Id::parse(&entry.id).map(|it| it.key()));
+    let is_removable = |it: &Value| {
+        Instance::of(it).is_some() && is_own(subject, it) && !super::holds::is_kept(it)
+    };
+    let Some(live) = key.and_then(|it| to.value(&it)).filter(is_removable) else { return Ok(()) };
+    let key = ObjectKey::of(&live);
+    let resource = to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
+    let options =
+        DeleteOptions { uid: Some(object::uid(&live).into()), ..DeleteOptions::default() };
+    match to.hub.client.delete(&resource, &key.namespace, &key.name, &options).await {
+        Err(error) if error.is_not_found() => Ok(()),
+        done => done,
+    }
+}

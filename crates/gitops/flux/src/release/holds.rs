@@ -1,0 +1,172 @@
+//! Holds an action by which the changed labels of a cluster would delete data.
+//!
+//! The deletions of an upgrade are known only after its render. The result is kept, so that Helm
+//! does not run again while the upgrade waits.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+};
+
+use kogge_api::{condition, flux::HelmReleaseStatus, kind::HELM_RELEASE};
+use kogge_client::Error;
+use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
+use kogge_release::{Action, Carried, Obstacle, Stored, Wanted, helm::Guard};
+use serde_json::{Value, json};
+use tokio::runtime::Handle;
+
+use super::{Subject, chart::source_of, children, rivals};
+use crate::{
+    instances::{Labels, approval},
+    source,
+};
+
+/// The findings of the renders since the start of the hub, by HelmRelease.
+#[derive(Clone, Default)]
+pub(super) struct Renders(Arc<Mutex<BTreeMap<ObjectKey, Found>>>);
+
+#[derive(Default)]
+struct Found {
+    /// The inputs of an upgrade that was held, and the objects that it would delete.
+    held: Option<(Wanted, Vec<ObjectKey>)>,
+    /// The digests of the objects of Flux's kinds.
+    digests: BTreeSet<String>,
+}
+
+impl Renders {
+    /// The guard runs on a thread that may block.
+    pub fn guard(&self, subject: &Subject, wanted: &Wanted, before: Option<&Stored>) -> Guard {
+        let (this, subject, wanted) = (self.clone(), subject.clone(), wanted.clone());
+        let before = before.filter(|_| is_guarded(&subject)).map(removable).unwrap_or_default();
+        let runtime = Handle::current();
+        Arc::new(move |rendered| {
+            let Subject { key, it: release, to, .. } = &subject;
+            let kept: BTreeSet<_> = keys(&rendered, release.target_namespace()).collect();
+            let deleted: Vec<_> = before.difference(&kept).cloned().collect();
+            if let Some(obstacle) = hold(&subject, deleted.clone()) {
+                locks::lock(&this.0).entry(key.clone()).or_default().held =
+                    Some((wanted.clone(), deleted));
+                return Err(obstacle.message);
+            }
+            let is_child = |it: &Value| to.is_remote() && to.is_on_hub(&ObjectKey::of(it));
+            let (flux, mut objects): (_, Vec<_>) = rendered.into_iter().partition(is_child);
+            let carried = Carried::new(flux, release.target_namespace());
+            if let Some(secret) = carried.secret(release) {
+                runtime.block_on(children::prepare(&subject, &carried))?;
+                locks::lock(&this.0)
+                    .entry(key.clone())
+                    .or_default()
+                    .digests
+                    .insert(carried.digest());
+                objects.push(secret);
+            }
+            runtime.block_on(rivals::guard(&subject, objects.clone()))?;
+            Ok(objects)
+        })
+    }
+
+    /// The reason why an action on the revision `stored` has to wait.
+    pub fn hold(
+        &self,
+        subject: &Subject,
+        (action, wanted): (Action, &Wanted),
+        stored: &Stored,
+    ) -> Option<Obstacle> {
+        let deleted = match action {
+            Action::Uninstall | Action::UninstallFailed if is_guarded(subject) => {
+                removable(stored).into_iter().collect()
+            }
+            Action::Upgrade => {
+                let all = locks::lock(&self.0);
+                all.get(&subject.key)?.held.as_ref().filter(|it| it.0 == *wanted)?.1.clone()
+            }
+            _ => return None,
+        };
+        hold(subject, deleted)
+    }
+
+    /// Whether the last run has ended because it is held.
+    pub fn has_held(&self, key: &ObjectKey) -> bool {
+        locks::lock(&self.0).get(key).is_some_and(|it| it.held.is_some())
+    }
+
+    /// Call this at the start of each run.
+    pub fn forget_hold(&self, key: &ObjectKey) {
+        locks::lock(&self.0).entry(key.clone()).and_modify(|it| it.held = None);
+    }
+
+    /// Whether the hub has rendered these objects. Their revision is stored on the cluster, which
+    /// must not be able to write to the hub.
+    pub fn has_rendered(&self, subject: &Subject, carried: &Carried) -> bool {
+        let digest = carried.digest();
+        digest == subject.it.status.observed_flux_objects_digest
+            || digest.is_empty()
+            || locks::lock(&self.0).get(&subject.key).is_some_and(|it| it.digests.contains(&digest))
+    }
+
+    pub fn remove(&self, key: &ObjectKey) {
+        locks::lock(&self.0).remove(key);
+    }
+}
+
+/// Records that a settled release follows the labels, and removes an approval that is not needed.
+pub(super) async fn record(
+    subject: &Subject,
+    status: &mut HelmReleaseStatus,
+    is_settled: bool,
+) -> Result<(), Error> {
+    let (Subject { key, it: release, to, .. }, labels) = (subject, labels(subject));
+    let Some(labels) = labels else { return Ok(()) };
+    if is_settled || status.observed_cluster_labels.is_empty() {
+        let named = release.spec.chart.as_ref().map(|it| &it.spec.source_ref);
+        let source = source_of(release).map(|chart| match named {
+            Some(it) => ObjectKey::new(source::GROUP, &it.kind, &chart.namespace, &it.name),
+            None => chart,
+        });
+        let source = source.and_then(|it| to.hub.cache.value(&it));
+        status.observed_cluster_labels = labels.after_run(source.as_ref());
+    }
+    if is_approved(subject) && (is_settled || !labels.have_changed()) {
+        let gone = json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}});
+        let resource = HELM_RELEASE.resource();
+        to.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone).await?;
+    }
+    Ok(())
+}
+
+fn labels(subject: &Subject) -> Option<Labels<'_>> {
+    let Subject { it, to, .. } = subject;
+    Labels::of(&to.hub, &it.metadata, &it.status.observed_cluster_labels)
+}
+
+fn is_approved(subject: &Subject) -> bool {
+    object::annotation(&subject.object, APPROVE_DELETIONS) == Some("true")
+}
+
+fn is_guarded(subject: &Subject) -> bool {
+    !is_approved(subject) && labels(subject).is_some_and(|it| it.have_changed())
+}
+
+fn hold(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obstacle> {
+    let why = labels(subject).filter(|_| !is_approved(subject))?.why_held(deleted)?;
+    let message = format!("{why}; to follow them, run: {}", approval(&subject.object));
+    Some(Obstacle::new(condition::PRUNE_HELD, message))
+}
+
+/// Whether Helm leaves an object that has left its chart.
+pub(super) fn is_kept(object: &Value) -> bool {
+    object::annotation(object, "helm.sh/resource-policy") == Some("keep")
+}
+
+fn removable(stored: &Stored) -> BTreeSet<ObjectKey> {
+    let mut objects = [stored.objects(), Carried::of(stored).objects].concat();
+    objects.retain(|it| !is_kept(it));
+    keys(&objects, &stored.namespace).collect()
+}
+
+/// A chart may write the namespace of its release or leave it out. These keys leave it out.
+fn keys<'a>(objects: &'a [Value], namespace: &'a str) -> impl Iterator<Item = ObjectKey> + 'a {
+    objects.iter().map(ObjectKey::of).map(move |key| {
+        if key.namespace == namespace { ObjectKey { namespace: String::new(), ..key } } else { key }
+    })
+}

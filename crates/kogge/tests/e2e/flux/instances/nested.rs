@@ -1,0 +1,73 @@
+//! A chart with Flux's kinds, and the guard for the instances that it writes.
+
+use std::fs;
+
+use super::Fleet;
+use crate::scenarios::helm::{
+    charts::{apply, watch},
+    instances::{policy, ready, release, value_override},
+};
+
+const HOME: &str = "kogge-system";
+const HELD: &str = "PruneHeld: the labels of member1 have changed, and that would delete";
+/// The chart `raw` has the objects of its value `all`, and a claim unless `disk` is `none`.
+const TEMPLATE: &str = "{{ range .Values.all }}\n---\n{{ toYaml . }}\n{{ end }}\n\
+    {{ if ne (.Values.disk | default \"none\") \"none\" }}\n---\n\
+    {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ledger}, \
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}\n{{ end }}\n";
+
+pub(super) fn publish(fleet: &Fleet) {
+    let chart = fleet.dir.path().join("raw");
+    fs::create_dir_all(chart.join("templates")).unwrap();
+    fs::write(chart.join("Chart.yaml"), "apiVersion: v2\nname: raw\nversion: 1.0.0\n").unwrap();
+    fs::write(chart.join("templates/all.yaml"), TEMPLATE).unwrap();
+    fleet.charts.add(&fleet.hub, chart.to_str().unwrap(), "1.0.0");
+    let request = "annotate helmrepository shop reconcile.fluxcd.io/requestedAt=raw";
+    fleet.hub.line(&format!("-n {HOME} {request}")).ok();
+    watch(&fleet.hub, HOME, "helmrepository/shop", "{.status.lastHandledReconcileAt}", |it| {
+        it == "raw"
+    });
+}
+
+fn umbrella(children: &[&str]) -> String {
+    let child = |name: &&str| {
+        format!(
+            "{{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {{name: {name}}}, \
+             spec: {{interval: 1h, targetNamespace: default, install: {{disableWait: true}}, \
+             upgrade: {{disableWait: true}}, values: {{all: [{{apiVersion: v1, kind: ConfigMap, \
+             metadata: {{name: {name}}}}}]}}, \
+             chart: {{spec: {{chart: raw, sourceRef: {{kind: HelmRepository, name: shop}}}}}}}}}}"
+        )
+    };
+    let all = children.iter().map(child).collect::<Vec<_>>().join(", ");
+    release((HOME, "umbrella"), "raw", &format!("values: {{all: [{all}]}}"))
+}
+
+pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Fleet) {
+    let (hub, member) = (&fleet.hub, &fleet.members[0]);
+    hub.line("label cluster member1 disk=large").ok();
+    let disk = value_override("ledger", ("disk", "${MEMBER-CLUSTER-LABEL-KEY-disk}"), "");
+    let placed = policy("HelmRelease", "umbrella", "clusterNames: [member1]");
+    apply(hub, &(disk + &placed + &umbrella(&["ledger", "extra"])));
+    ready(hub, HOME, "hr/umbrella", "True");
+    for child in ["hr/ledger.member1", "hr/extra.member1"] {
+        ready(hub, HOME, child, "True InstallSucceeded");
+    }
+    let (claim, has_claim) = ("-n default pvc/ledger", ["PersistentVolumeClaim", ""]);
+    assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
+
+    apply(hub, &umbrella(&["ledger"]));
+    member.wait_gone(&["-n", "default", "get", "configmap", "extra"]);
+
+    hub.line("label cluster member1 disk=none --overwrite").ok();
+    ready(hub, HOME, "hr/ledger.member1", &format!("{HELD} persistentvolumeclaim/ledger"));
+    assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
+    hub.line(&format!("-n {HOME} annotate hr ledger.member1 kogge.dev/approve-deletions=true"))
+        .ok();
+    member.wait_gone(&["-n", "default", "get", "pvc", "ledger"]);
+    ready(hub, HOME, "hr/ledger.member1", "True UpgradeSucceeded");
+    watch(hub, HOME, "hr/ledger.member1", "{.metadata.annotations}", |it| !it.contains("approve"));
+
+    hub.line(&format!("-n {HOME} delete hr umbrella")).ok();
+    member.wait_gone(&["-n", "default", "get", "configmap", "ledger"]);
+}

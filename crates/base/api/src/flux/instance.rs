@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use kogge_model::{
     ObjectKey, object,
     well_known::{CLUSTER_LABEL, HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
@@ -11,6 +12,7 @@ use serde_json::Value;
 
 use super::Artifact;
 use crate::ObjectMeta;
+use crate::schema::HasSchema;
 
 /// With `true` on a Kustomization or a HelmRelease, the hub never runs it for the fleet. With
 /// `false` on a policy, the policy makes no instances.
@@ -21,6 +23,17 @@ pub const INSTANCE_HOME: &str = "kogge.dev/instance-home";
 pub const INSTANCE_OF: &str = "kogge.dev/instance-of";
 /// The annotation with an [`InstanceStage`], as JSON.
 pub const INSTANCE_STAGE: &str = "kogge.dev/instance-stage";
+
+/// Labels of a cluster, as an instance has last seen them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ClusterLabels {
+    /// Hash of the labels.
+    pub hash: String,
+    /// Time of their last change, while deletions of data need an approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changed_at: Option<Timestamp>,
+}
 
 /// The revision of a staged rollout that an instance runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

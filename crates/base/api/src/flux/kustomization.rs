@@ -114,9 +114,9 @@ pub struct KustomizationStatus {
     /// Applied objects.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inventory: Option<Inventory>,
-    /// Hash of the labels of an instance's cluster, at the last run that followed them.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub observed_cluster_labels: String,
+    /// Labels of an instance's cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster_labels: Option<crate::flux::ClusterLabels>,
     /// Earlier reconciles.
     ///
     /// The attempted revisions, newest first.

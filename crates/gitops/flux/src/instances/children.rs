@@ -12,7 +12,7 @@ use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
 use serde_json::Value;
 
-use super::{labels, manifest, stages, triggers::Targets};
+use super::{manifest, stages, triggers::Targets};
 use crate::{context::Context, kinds, tenancy::Identity};
 
 /// The name of the Kustomization that `flux bootstrap` writes.
@@ -64,7 +64,6 @@ pub(crate) fn make_instances(
             .map_err(|it| format!("{key}: {it}"))?;
         child["apiVersion"] = written;
         manifest::for_cluster(child, (&cluster.name, home), |it| targets.is_own(it, &cluster.name));
-        labels::stamp(child, cluster, Some(writer));
         let stage = writer.annotations.get(INSTANCE_STAGE);
         if let Some(stage) = stage.filter(|_| stages::reads_sources(&key)) {
             child["metadata"]["annotations"][INSTANCE_STAGE] = stage.as_str().into();

@@ -93,7 +93,7 @@ fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
     Some(format!(
         "the policy no longer selects {}, but {why}; to delete it there, run: {}",
         list(leaving, MOST_NAMED),
-        approval(seen.parent)
+        approval(&ObjectKey::of(seen.parent))
     ))
 }
 
@@ -102,8 +102,7 @@ pub(super) fn is_approved(parent: &Value) -> bool {
 }
 
 /// The command that approves the held deletions of an object.
-pub(crate) fn approval(object: &Value) -> String {
-    let ObjectKey { kind, namespace, name, .. } = ObjectKey::of(object);
+pub(crate) fn approval(ObjectKey { kind, namespace, name, .. }: &ObjectKey) -> String {
     let kind = kind.to_lowercase();
     command!("kubectl annotate {} {} -n {} {}=true", kind, name, namespace, APPROVE_DELETIONS)
         .to_string()

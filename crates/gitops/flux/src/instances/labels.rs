@@ -1,75 +1,77 @@
 //! The guard for changed labels: they delete no data and no definitions without an approval.
 //!
-//! A label reaches an instance in many ways: by its own overrides, by those of its writer, by
-//! variables or by a source. So the guard asks only whether the instance has followed the present
-//! labels yet. Each instance is stamped with the labels from which it was built, and its status
-//! records the stamp after a run that held nothing.
+//! A label reaches an instance in many ways: by overrides, by its writer, by a source, or by a
+//! ConfigMap that it reads at its next interval. The hub cannot trace that. So after each change of
+//! a cluster's labels, its instances hold all such deletions until the change has reached them all.
 
-use kogge_api::{ObjectMeta, flux::Instance};
-use kogge_model::{ObjectKey, object, well_known::DEFINITION_GROUP};
-use kogge_placement::Cluster;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use kogge_api::{
+    ObjectMeta, condition,
+    flux::{ClusterLabels, Instance},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_model::{ObjectKey, duration, object, well_known::DEFINITION_GROUP};
 use kogge_sync::{canonical, ownership::is_custom};
 use serde_json::{Value, json};
 
 use crate::context::Context;
 
-/// The annotation with the hash of the labels from which an instance was built.
-const STAMP: &str = "kogge.dev/cluster-labels";
-/// In place of a hash: the writer was built from other labels than the cluster has.
-const CHANGING: &str = "changing";
 const DIGITS: usize = 16;
+/// The guard lasts at least this long, and this many intervals of the cluster's slowest instance.
+const SHORTEST_GUARD: Duration = Duration::from_mins(10);
+const INTERVALS: u32 = 2;
 
-fn hash(cluster: &Cluster) -> String {
-    canonical::hash(&canonical::bytes(&json!(cluster.labels)))[..DIGITS].to_owned()
+/// The record for an instance's status at the start of a run. `None` for other objects.
+pub(crate) fn observe(
+    hub: &Context,
+    metadata: &ObjectMeta,
+    before: Option<&ClusterLabels>,
+) -> Option<ClusterLabels> {
+    let (name, clusters) = (Instance::of_metadata(metadata)?.cluster, hub.fleet.clusters());
+    let Some(cluster) = clusters.iter().find(|it| it.name == name) else { return before.cloned() };
+    let hash = canonical::hash(&canonical::bytes(&json!(cluster.labels)))[..DIGITS].to_owned();
+    let now = Timestamp::from_second((hub.now)().as_second()).ok();
+    let changed_at = before.and_then(|it| if it.hash == hash { it.changed_at } else { now });
+    Some(ClusterLabels { hash, changed_at })
 }
 
-/// `writer` is the instance whose result has this one.
-pub(super) fn stamp(instance: &mut Value, cluster: &Cluster, writer: Option<&ObjectMeta>) {
-    let present = hash(cluster);
-    let is_behind =
-        writer.and_then(|it| it.annotations.get(STAMP)).is_some_and(|it| *it != present);
-    instance["metadata"]["annotations"][STAMP] =
-        if is_behind { CHANGING.to_owned() } else { present }.into();
+/// The reason why the deletion of these objects needs an approval.
+pub(crate) fn why_held(
+    (metadata, labels): (&ObjectMeta, Option<&ClusterLabels>),
+    deleted: impl IntoIterator<Item = ObjectKey>,
+) -> Option<String> {
+    let (cluster, time) = (Instance::of_metadata(metadata)?.cluster, labels?.changed_at?);
+    let key = deleted.into_iter().find(may_have_data)?;
+    Some(format!(
+        "the labels of {cluster} have changed at {time}, and the next step would delete {key}"
+    ))
 }
 
-/// The labels of an instance's cluster, as three hashes.
-pub(crate) struct Labels<'a> {
-    cluster: &'a str,
-    present: String,
-    stamped: &'a str,
-    observed: &'a str,
+/// Whether the guard ends if the run that starts now holds nothing.
+pub(crate) fn may_end(
+    hub: &Context,
+    metadata: &ObjectMeta,
+    labels: Option<&ClusterLabels>,
+) -> bool {
+    let Some((own, labels)) = Instance::of_metadata(metadata).zip(labels) else { return false };
+    let age = labels.changed_at.and_then(|it| (hub.now)().duration_since(it).try_into().ok());
+    let Some(age) = age.filter(|it| SHORTEST_GUARD <= *it) else { return false };
+    let all = [KUSTOMIZATION, HELM_RELEASE].map(|it| hub.cache.all(it.group, it.name)).concat();
+    let named = all.iter().filter(|it| it.0.name.ends_with(own.cluster)).map(|it| it.1.value());
+    let mut near =
+        named.filter(|stored| Instance::of(stored).is_some_and(|it| it.cluster == own.cluster));
+    near.all(|it| has_followed(&it, &labels.hash, age))
 }
 
-impl<'a> Labels<'a> {
-    /// `None` for an object that no label can change. `observed` is from its status.
-    pub fn of(hub: &Context, metadata: &'a ObjectMeta, observed: &'a str) -> Option<Self> {
-        let (cluster, stamped) =
-            (Instance::of_metadata(metadata)?.cluster, metadata.annotations.get(STAMP)?);
-        let present = hash(hub.fleet.clusters().iter().find(|it| it.name == cluster)?);
-        Some(Self { cluster, present, stamped, observed })
-    }
-
-    pub fn have_changed(&self) -> bool {
-        !self.observed.is_empty() && [&*self.present, self.stamped] != [self.observed; 2]
-    }
-
-    /// The reason why the deletion of these objects needs an approval.
-    pub fn why_held(&self, deleted: impl IntoIterator<Item = ObjectKey>) -> Option<String> {
-        let key = deleted.into_iter().find(may_have_data).filter(|_| self.have_changed())?;
-        Some(format!("the labels of {} have changed, and that would delete {key}", self.cluster))
-    }
-
-    /// The hash for the status after a run that held nothing. A source that has yet to follow the
-    /// labels may still bring other files.
-    pub fn after_run(&self, source: Option<&Value>) -> String {
-        let is_behind = |source: &Value| {
-            object::annotation(source, STAMP).is_some_and(|it| it != self.present)
-                || object::count(source, "/status/observedGeneration")
-                    < object::count(source, "/metadata/generation")
-        };
-        let has_followed = self.stamped == self.present && !source.is_some_and(is_behind);
-        if has_followed || self.observed.is_empty() { self.stamped } else { self.observed }.into()
-    }
+/// Whether an instance has run with labels of this age, and has read its inputs again since.
+fn has_followed(instance: &Value, hash: &str, age: Duration) -> bool {
+    let interval = duration::parse_go(object::text(instance, "/spec/interval")).unwrap_or_default();
+    interval.saturating_mul(INTERVALS) <= age
+        && instance["status"]["clusterLabels"]["hash"] == hash
+        && instance["status"]["observedGeneration"] == instance["metadata"]["generation"]
+        && object::is_true(instance, condition::READY)
 }
 
 /// Whether an object may hold data or define a kind. Further instances count as such.
@@ -85,34 +87,16 @@ pub(super) fn may_have_data(key: &ObjectKey) -> bool {
 mod tests {
     use super::*;
 
-    fn labels([present, stamped, observed]: [&'static str; 3]) -> Labels<'static> {
-        Labels { cluster: "eu", present: present.into(), stamped, observed }
-    }
-
     #[test]
-    fn data_is_held_until_the_instance_has_followed_the_labels() {
-        let holds = |hashes, kind| labels(hashes).why_held([ObjectKey::new("", kind, "", "a")]);
-        for changed in [["b", "a", "a"], ["b", "b", "a"], ["a", "b", "a"], ["a", CHANGING, "a"]] {
-            assert!(holds(changed, "Namespace").is_some(), "{changed:?}");
-            assert_eq!(holds(changed, "ConfigMap"), None);
-        }
-        assert_eq!(
-            [["a", "a", "a"], ["b", "b", ""]].map(|it| holds(it, "Namespace")),
-            [None, None]
-        );
-    }
-
-    #[test]
-    fn a_run_follows_the_labels_only_after_its_writer_and_its_source() {
-        let source = |stamp: &str, observed: u8| {
-            json!({"metadata": {"generation": 2, "annotations": {STAMP: stamp}},
-                "status": {"observedGeneration": observed}})
+    fn the_guard_lasts_until_an_instance_is_ready_and_has_had_two_intervals() {
+        let followed = |hash: &str, ready: &str, hours: u64| {
+            let instance = json!({"spec": {"interval": "1h"}, "status": {
+                "clusterLabels": {"hash": hash}, "conditions": [{"type": "Ready", "status": ready}]}});
+            has_followed(&instance, "new", Duration::from_hours(hours))
         };
-        let after = |hashes, source: Value| labels(hashes).after_run(Some(&source));
-        assert_eq!(after(["b", "b", "a"], source("b", 2)), "b");
-        assert_eq!(after(["b", "a", "a"], source("b", 2)), "a");
-        assert_eq!(after(["b", "b", "a"], source("a", 2)), "a");
-        assert_eq!(after(["b", "b", "a"], source("b", 1)), "a");
-        assert_eq!(after(["b", "a", ""], source("a", 1)), "a");
+        assert!(followed("new", "True", 2));
+        assert!(!followed("new", "True", 1));
+        assert!(!followed("new", "False", 2));
+        assert!(!followed("old", "True", 2));
     }
 }

@@ -11,7 +11,7 @@
 pub(crate) mod children;
 mod decide;
 mod departed;
-mod labels;
+pub(crate) mod labels;
 mod manifest;
 mod parent;
 pub mod stages;
@@ -28,9 +28,7 @@ use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 pub use self::manifest::for_cluster;
-pub(crate) use self::{
-    decide::approval, departed::DepartedController, labels::Labels, parent::Parents,
-};
+pub(crate) use self::{decide::approval, departed::DepartedController, parent::Parents};
 use crate::{context::Context, destination::Place};
 
 /// Whether an object has instances, or is about to get them.

@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 use super::{
     Parents,
     decide::{Plan, is_approved},
-    key_on, labels, manifest,
+    key_on, manifest,
     stages::{self, REQUESTS},
     status,
     triggers::Targets,
@@ -86,7 +86,6 @@ impl Parents {
             targets.is_own(key, &cluster.name)
         });
         it["metadata"]["annotations"][INSTANCE_OF] = name.into();
-        labels::stamp(&mut it, cluster, None);
         if let Some(stage) = stage {
             it["metadata"]["annotations"][INSTANCE_STAGE] = json!(stage).to_string().into();
         }

@@ -5,13 +5,13 @@
 
 use std::{borrow::Cow, collections::BTreeSet};
 
-use kogge_api::flux::InventoryEntry;
+use kogge_api::flux::{ClusterLabels, InventoryEntry, Kustomization};
 use kogge_client::{Apply, DeleteOptions, Error, Fault};
 use kogge_engine::cache::Object;
 use kogge_git::RenderedObject;
 use kogge_model::{
     ObjectKey, object,
-    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+    well_known::{APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use kogge_sync::{applied::AppliedSet, order, secrets::without_values_of};
 use serde_json::{Value, json};
@@ -29,7 +29,11 @@ use super::{
 };
 pub(super) use crate::rules::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
-use crate::{context::Shared, destination::Destination};
+use crate::{
+    context::Shared,
+    destination::Destination,
+    instances::{approval, labels},
+};
 
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
@@ -45,6 +49,8 @@ pub(super) enum Refused {
     Invalid(String),
     /// Another Kustomization or a HelmRelease has one of the objects.
     Conflict(String),
+    /// An object with data would be deleted and created again, which needs an approval.
+    Held(String),
     /// A retry may succeed.
     NotYet(String),
     /// An object was deleted and is about to be created again.
@@ -74,6 +80,9 @@ pub(super) struct Applier<'a> {
     pub changes: &'a PendingChanges,
     pub me: &'a ObjectKey,
     pub to: Destination,
+    pub kustomization: &'a Kustomization,
+    /// The labels of an instance's cluster.
+    pub labels: Option<ClusterLabels>,
     /// `spec.force`
     pub force: bool,
     pub ignore: IgnoreRules,
@@ -215,7 +224,7 @@ impl Applier<'_> {
         let payload = self.payload(item).await;
         let Err(error) = self.send(item, &payload, true).await else { return Ok(()) };
         if self.may_recreate(item, mode, &error).await {
-            return Ok(());
+            return self.check_guard(item);
         }
         Err(refused(&item.place, &item.value, &error))
     }
@@ -249,6 +258,17 @@ impl Applier<'_> {
         let mut trial = item.value.clone();
         trial["metadata"]["name"] = TRIAL.into();
         self.send(item, &trial, true).await.is_ok()
+    }
+
+    /// Refuses to create an object with data again after a change of the cluster's labels.
+    fn check_guard(&self, item: &Item) -> Result<(), Refused> {
+        let metadata = &self.kustomization.metadata;
+        let is_approved =
+            metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
+        let why = labels::why_held((metadata, self.labels.as_ref()), [item.key.clone()]);
+        why.filter(|_| !is_approved).map_or(Ok(()), |why| {
+            Err(Refused::Held(format!("{why}; to create it again, run: {}", approval(self.me))))
+        })
     }
 
     /// Applies one object if it needs that.
@@ -306,6 +326,7 @@ impl Applier<'_> {
             Err(error) => {
                 let recreates = self.may_recreate(item, mode, &error).await;
                 return Err(if recreates {
+                    self.check_guard(item)?;
                     self.delete_to_recreate(item, &error).await
                 } else {
                     refused(&item.place, &item.value, &error)

@@ -47,8 +47,8 @@ pub(super) struct Attempt {
     pub used_approval: bool,
     /// The revision is applied, and no object that left Git stays in the inventory.
     pub has_pruned_all: bool,
-    /// The new `status.observedClusterLabels`.
-    pub cluster_labels: Option<String>,
+    /// The new `status.clusterLabels`.
+    pub cluster_labels: Option<kogge_api::flux::ClusterLabels>,
     /// Objects that left Git wait for another Kustomization.
     pub prunes_later: bool,
     /// Set if the Kustomization has the hub's rights only until its namespace is switched.
@@ -145,9 +145,7 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     if let Some(entries) = &attempt.inventory {
         status.inventory = Some(Inventory { entries: entries.clone() });
     }
-    if let Some(labels) = &attempt.cluster_labels {
-        status.observed_cluster_labels.clone_from(labels);
-    }
+    status.cluster_labels = attempt.cluster_labels.clone().or(status.cluster_labels);
     if matches!(attempt.outcome, Outcome::Applied { .. }) {
         status.last_applied_revision.clone_from(&attempt.revision);
         status.last_applied_origin_revision.clone_from(&attempt.origin_revision);

@@ -76,7 +76,7 @@ use crate::{
     artifacts::git::Git,
     context::Shared,
     destination::{Clients, Destination, Place},
-    instances::Parents,
+    instances::{Parents, labels},
     system_objects, tenancy,
 };
 
@@ -136,13 +136,15 @@ impl KustomizationController {
             return Ok(Some(Clients::NEXT_TRY));
         }
         let makes_templates = !to.is_remote();
-        // The source is read first, since it may change during the attempt.
-        let labels = self.labels(kustomization);
-        let labels =
-            labels.map(|it| it.after_run(self.hub.cache.value(&source_of(kustomization)).as_ref()));
+        let (metadata, known) =
+            (&kustomization.metadata, kustomization.status.cluster_labels.as_ref());
+        let mut seen = labels::observe(&self.hub, metadata, known);
+        let may_end = labels::may_end(&self.hub, metadata, seen.as_ref());
         let mut attempt = self.attempt((key, to), kustomization, owner).await?;
-        let is_first = kustomization.status.observed_cluster_labels.is_empty();
-        attempt.cluster_labels = labels.filter(|_| attempt.has_pruned_all || is_first);
+        if let Some(it) = seen.as_mut().filter(|_| may_end && attempt.has_pruned_all) {
+            it.changed_at = None;
+        }
+        attempt.cluster_labels = seen;
         attempt.details.duration = started.elapsed();
         attempt.details.changes = self.changes.get(key);
         attempt.details.commit = self.commit(kustomization, &attempt.revision).await;
@@ -281,6 +283,12 @@ impl KustomizationController {
             me,
             to,
             force: kustomization.spec.force,
+            kustomization,
+            labels: labels::observe(
+                &self.hub,
+                &kustomization.metadata,
+                kustomization.status.cluster_labels.as_ref(),
+            ),
             ignore: IgnoreRules::default(),
             already_applied,
         }
@@ -321,6 +329,7 @@ fn failure(revision: &str, refused: Refused) -> Attempt {
     match refused {
         Refused::Invalid(message) => Attempt::failed(revision, reason, message),
         Refused::Conflict(message) => Attempt::failed(revision, reason::OBJECT_CONFLICT, message),
+        Refused::Held(message) => Attempt::failed(revision, condition::PRUNE_HELD, message),
         Refused::NotYet(message) => Attempt::blocked(revision, reason, message),
         Refused::Recreates(message) => Attempt::of(revision, Outcome::Waiting(message)),
     }

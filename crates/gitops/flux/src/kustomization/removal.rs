@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     destination::{Clients, Destination, Place},
-    instances::Labels,
+    instances::labels,
     rules::ownership::named,
     tenancy::Identity,
 };
@@ -50,22 +50,18 @@ impl KustomizationController {
             (entry, fate)
         });
         let plan = prune::plan(kustomization, rendered, fates.collect());
-        let plan = if is_unchanged { prune::hold_unchanged(kustomization, plan) } else { plan };
         let deleted = plan.delete.iter().filter_map(inventory::key);
-        let plan = match self.labels(kustomization).and_then(|it| it.why_held(deleted)) {
-            Some(why) => prune::hold(kustomization, plan, &why),
-            None => plan,
-        };
+        let plan =
+            match labels::why_held((&kustomization.metadata, applier.labels.as_ref()), deleted) {
+                Some(why) => prune::hold(kustomization, plan, &why),
+                None => plan,
+            };
+        let plan = if is_unchanged { prune::hold_unchanged(kustomization, plan) } else { plan };
         let missing = applier.cannot_prune(&plan).await?;
         Ok(match missing {
             Some(missing) => prune::forbid(plan, missing),
             None => plan,
         })
-    }
-
-    pub(super) fn labels<'a>(&self, kustomization: &'a Kustomization) -> Option<Labels<'a>> {
-        let Kustomization { metadata, status, .. } = kustomization;
-        Labels::of(&self.hub, metadata, &status.observed_cluster_labels)
     }
 
     /// Deletes the objects that left Git, and gives others to the Kustomizations that have them.

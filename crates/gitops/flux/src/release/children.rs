@@ -17,7 +17,7 @@ use kogge_model::{
 };
 use kogge_release::{Carried, Obstacle, origin};
 use kogge_sync::{inventory::Id, secrets::without_values_of};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Stop, Subject, objects::entry, status::entries};
 use crate::instances::children::make_instances;
@@ -53,6 +53,10 @@ pub(super) async fn prepare(
         }
         child["metadata"]["labels"][HELM_RELEASE_NAME] = me.name.as_str().into();
         child["metadata"]["labels"][HELM_RELEASE_NAMESPACE] = me.namespace.as_str().into();
+        // One that is refused must not leave the earlier ones outside the inventory.
+        to.create_namespace_on_hub(&key.namespace).await.map_err(|error| error.chain())?;
+        let tried = to.hub.client.apply(&resource, &child, Apply { dry_run: true, ..APPLY }).await;
+        tried.map_err(|error| without_values_of(&child, error.chain()))?;
         all.push((resource, child));
     }
     Ok(all)
@@ -71,7 +75,6 @@ pub(super) async fn write(
     let refused = |why| Obstacle::new(reason::INSTANCE_NOT_WRITTEN, why);
     let mut written = Vec::new();
     for (resource, child) in prepare(subject, carried).await.map_err(refused)? {
-        to.create_namespace_on_hub(object::namespace(&child)).await?;
         let applied = to.hub.client.apply(&resource, &child, APPLY).await;
         applied.map_err(|it| refused(without_values_of(&child, it.chain())))?;
         written.push(entry(&child));
@@ -104,12 +107,20 @@ fn is_own(subject: &Subject, live: &Value) -> bool {
 
 async fn delete(subject: &Subject, entry: &InventoryEntry) -> Result<(), Error> {
     let (to, key) = (&subject.to, Id::parse(&entry.id).map(|it| it.key()));
-    let is_removable = |it: &Value| {
-        Instance::of(it).is_some() && is_own(subject, it) && !super::holds::is_kept(it)
-    };
+    let is_removable = |it: &Value| Instance::of(it).is_some() && is_own(subject, it);
     let Some(live) = key.and_then(|it| to.value(&it)).filter(is_removable) else { return Ok(()) };
     let key = ObjectKey::of(&live);
     let resource = to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
+    if super::holds::is_kept(&live) {
+        // Without a writer, users can change it.
+        let patch = json!({"metadata": {"labels": {HELM_RELEASE_NAME: null, HELM_RELEASE_NAMESPACE: null}}});
+        return to
+            .hub
+            .client
+            .merge(&resource, &key.namespace, &key.name, None, &patch)
+            .await
+            .map(drop);
+    }
     let options =
         DeleteOptions { uid: Some(object::uid(&live).into()), ..DeleteOptions::default() };
     match to.hub.client.delete(&resource, &key.namespace, &key.name, &options).await {

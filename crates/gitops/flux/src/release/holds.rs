@@ -8,18 +8,15 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_api::{condition, flux::HelmReleaseStatus, kind::HELM_RELEASE};
+use kogge_api::{condition, kind::HELM_RELEASE};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
-use kogge_release::{Action, Carried, Obstacle, Stored, Wanted, helm::Guard};
+use kogge_release::{Action, Carried, Obstacle, Plan, Stored, Wanted, helm::Guard};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use super::{Subject, chart::source_of, children, rivals};
-use crate::{
-    instances::{Labels, approval},
-    source,
-};
+use super::{Subject, children, rivals};
+use crate::instances::{approval, labels};
 
 /// The findings of the renders since the start of the hub, by HelmRelease.
 #[derive(Clone, Default)]
@@ -109,24 +106,14 @@ impl Renders {
     }
 }
 
-/// Records that a settled release follows the labels, and removes an approval that is not needed.
-pub(super) async fn record(
-    subject: &Subject,
-    status: &mut HelmReleaseStatus,
-    is_settled: bool,
-) -> Result<(), Error> {
-    let (Subject { key, it: release, to, .. }, labels) = (subject, labels(subject));
-    let Some(labels) = labels else { return Ok(()) };
-    if is_settled || status.observed_cluster_labels.is_empty() {
-        let named = release.spec.chart.as_ref().map(|it| &it.spec.source_ref);
-        let source = source_of(release).map(|chart| match named {
-            Some(it) => ObjectKey::new(source::GROUP, &it.kind, &chart.namespace, &it.name),
-            None => chart,
-        });
-        let source = source.and_then(|it| to.hub.cache.value(&it));
-        status.observed_cluster_labels = labels.after_run(source.as_ref());
+/// Removes an approval that is used or not needed. With `may_end`, a settled release ends the guard.
+pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) -> Result<(), Error> {
+    let (Subject { key, to, .. }, is_settled) = (subject, plan.is_settled());
+    let Some(labels) = &mut plan.status.cluster_labels else { return Ok(()) };
+    if is_settled && may_end {
+        labels.changed_at = None;
     }
-    if is_approved(subject) && (is_settled || !labels.have_changed()) {
+    if is_approved(subject) && (is_settled || labels.changed_at.is_none()) {
         let gone = json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}});
         let resource = HELM_RELEASE.resource();
         to.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone).await?;
@@ -134,22 +121,19 @@ pub(super) async fn record(
     Ok(())
 }
 
-fn labels(subject: &Subject) -> Option<Labels<'_>> {
-    let Subject { it, to, .. } = subject;
-    Labels::of(&to.hub, &it.metadata, &it.status.observed_cluster_labels)
-}
-
 fn is_approved(subject: &Subject) -> bool {
     object::annotation(&subject.object, APPROVE_DELETIONS) == Some("true")
 }
 
 fn is_guarded(subject: &Subject) -> bool {
-    !is_approved(subject) && labels(subject).is_some_and(|it| it.have_changed())
+    let labels = subject.it.status.cluster_labels.as_ref();
+    !is_approved(subject) && labels.is_some_and(|it| it.changed_at.is_some())
 }
 
 fn hold(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obstacle> {
-    let why = labels(subject).filter(|_| !is_approved(subject))?.why_held(deleted)?;
-    let message = format!("{why}; to follow them, run: {}", approval(&subject.object));
+    let seen = (&subject.it.metadata, subject.it.status.cluster_labels.as_ref());
+    let why = labels::why_held(seen, deleted).filter(|_| !is_approved(subject))?;
+    let message = format!("{why}; to go on, run: {}", approval(&subject.key));
     Some(Obstacle::new(condition::PRUNE_HELD, message))
 }
 

@@ -54,7 +54,7 @@ use crate::{
     artifacts::git::Git,
     context::Shared,
     destination::{Clients, Destination, Place, Writer},
-    instances::{Parents, stages},
+    instances::{Parents, labels, stages},
 };
 
 const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
@@ -154,6 +154,11 @@ impl ReleaseController {
     /// Observes, decides, and starts the next action.
     async fn advance(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
         self.hold(subject).await?;
+        let may_end = labels::may_end(
+            &self.hub,
+            &subject.it.metadata,
+            subject.it.status.cluster_labels.as_ref(),
+        );
         let inputs = self.inputs(subject).await?;
         let mut storage = self.storage(subject).await?;
         let carried = storage.latest.as_ref().map(Carried::of).unwrap_or_default();
@@ -192,8 +197,7 @@ impl ReleaseController {
             }
         }
         held.map_or(Ok(()), Err)?;
-        let is_settled = plan.is_settled();
-        holds::record(subject, &mut plan.status, is_settled).await?;
+        holds::record(subject, &mut plan, may_end).await?;
         let (conditions, now) = (&mut plan.status.conditions, (self.hub.now)());
         stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
         self.apply(subject, plan, Some(inputs), &storage).await
@@ -340,6 +344,8 @@ impl Controller for ReleaseController {
         if let Some(Progress::Ended(started, _)) = &progress {
             it.clone_from(started);
         }
+        it.status.cluster_labels =
+            labels::observe(&self.hub, &it.metadata, it.status.cluster_labels.as_ref());
         let place = Writer::from(&it).place();
         if place != Place::Hub && matches!(progress, Some(Progress::Queued | Progress::Running(..)))
         {

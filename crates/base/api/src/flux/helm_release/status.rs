@@ -36,9 +36,9 @@ pub struct HelmReleaseStatus {
     /// Hash of the common metadata of the release.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_common_metadata_digest: String,
-    /// Hash of the labels of an instance's cluster, at the last run that followed them.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub observed_cluster_labels: String,
+    /// Labels of an instance's cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster_labels: Option<crate::flux::ClusterLabels>,
     /// Hash of the objects of Flux's kinds that the chart of an instance has.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_flux_objects_digest: String,

@@ -52,7 +52,7 @@ pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Fleet) {
     apply(hub, &(parent + &policy("Kustomization", "colour", "clusterNames: [member1]")));
     ready(hub, HOME, "ks/colour", "True");
     hub.line("label cluster member1 colour=green --overwrite").ok();
-    ready(hub, HOME, "ks/colour", "the labels of member1 have changed, and that would delete");
+    ready(hub, HOME, "ks/colour", "the labels of member1 have changed at");
     let phase = |name| fleet.on_members(&format!("namespace/{name}"), ".status.phase")[0].clone();
     assert_eq!([phase("blue"), phase("green")], ["Active"; 2]);
     hub.line("-n kogge-system annotate ks colour kogge.dev/approve-deletions=true").ok();

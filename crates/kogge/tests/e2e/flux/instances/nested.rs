@@ -9,7 +9,7 @@ use crate::scenarios::helm::{
 };
 
 const HOME: &str = "kogge-system";
-const HELD: &str = "PruneHeld: the labels of member1 have changed, and that would delete";
+const HELD: &str = "the next step would delete";
 /// The chart `raw` has the objects of its value `all`, and a claim unless `disk` is `none`.
 const TEMPLATE: &str = "{{ range .Values.all }}\n---\n{{ toYaml . }}\n{{ end }}\n\
     {{ if ne (.Values.disk | default \"none\") \"none\" }}\n---\n\
@@ -67,6 +67,30 @@ pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Fleet) {
     member.wait_gone(&["-n", "default", "get", "pvc", "ledger"]);
     ready(hub, HOME, "hr/ledger.member1", "True UpgradeSucceeded");
     watch(hub, HOME, "hr/ledger.member1", "{.metadata.annotations}", |it| !it.contains("approve"));
+
+    // The label arrives long after its change, as it does by a ConfigMap that another instance writes.
+    let values = |disk: &str| {
+        format!(
+            "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: late, namespace: {HOME}}}\ndata: {{values.yaml: 'disk: {disk}'}}\n"
+        )
+    };
+    let spec = "targetNamespace: default, install: {disableWait: true}, valuesFrom: [{kind: ConfigMap, name: late}]";
+    let placed = policy("HelmRelease", "late", "clusterNames: [member1]");
+    apply(hub, &(values("large") + &placed + &release((HOME, "late"), "raw", spec)));
+    ready(hub, HOME, "hr/late", "True");
+    hub.line("label cluster member1 late=true").ok();
+    watch(hub, HOME, "hr/late.member1", "{.status.clusterLabels}", |it| it.contains("changedAt"));
+    apply(hub, &values("none"));
+    hub.line(&format!("-n {HOME} annotate hr late reconcile.fluxcd.io/requestedAt=now")).ok();
+    ready(hub, HOME, "hr/late", HELD);
+    hub.line("label cluster member1 late-").ok();
+    hub.line(&format!(
+        "-n {HOME} annotate hr late reconcile.fluxcd.io/requestedAt=again --overwrite"
+    ))
+    .ok();
+    watch(hub, HOME, "hr/late.member1", "{.status.lastHandledReconcileAt}", |it| it == "again");
+    ready(hub, HOME, "hr/late.member1", HELD);
+    assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
 
     hub.line(&format!("-n {HOME} delete hr umbrella")).ok();
     member.wait_gone(&["-n", "default", "get", "configmap", "ledger"]);

@@ -22,10 +22,6 @@ use crate::table::Refusal;
 /// A part with at most this many recipients gets the update directly.
 const MAX_DIRECT: usize = 24;
 
-/// The number of trees. It limits the number of links that a member uses, however many owners there
-/// are.
-const TREES: u64 = 8;
-
 /// The most tries of an update.
 const MAX_TRIES: u8 = 8;
 
@@ -60,8 +56,18 @@ impl Node {
         part: Part,
         not: Option<usize>,
     ) {
-        let tree = self.table.members[owner].hash % TREES;
-        for (to, part) in self.assign(part, tree, [Some(owner), not]) {
+        self.forward_as(self.hash, (owner, record), part, not);
+    }
+
+    /// Chooses the recipients that the member with the hash `sender` would choose.
+    fn forward_as(
+        &mut self,
+        sender: u64,
+        (owner, record): (usize, &Arc<Record>),
+        part: Part,
+        not: Option<usize>,
+    ) {
+        for (to, part) in self.assign(part, sender, [Some(owner), not]) {
             let push = Push { to, owner, record: record.clone(), part };
             if self.outbox.allows_immediate(self.now) {
                 self.transmit(push, 1, 1);
@@ -75,7 +81,7 @@ impl Node {
     pub(crate) fn assign(
         &self,
         part: Part,
-        tree: u64,
+        sender: u64,
         not: [Option<usize>; 2],
     ) -> Vec<(usize, Part)> {
         let only = |at: usize| (self.next_hop(at), Part::single(self.table.members[at].hash));
@@ -91,7 +97,7 @@ impl Node {
             for child in (0..8).map(|it| part.child(it)) {
                 if child.contains(self.hash) {
                     mine = Some(child);
-                } else if let Some(to) = self.table.delegate(child, tree, not) {
+                } else if let Some(to) = self.table.delegate(child, sender, not) {
                     out.push((to, child));
                 } else {
                     out.extend(self.recipients(child, not).map(only));
@@ -168,10 +174,11 @@ impl Node {
         let lives = self.table.members[push.to].lives();
         if (TAKE_OVER_AFTER <= tries || !lives) && push.part != only {
             let (owner, record, part) = (push.owner, push.record.clone(), push.part);
-            self.forward(owner, &record, part, Some(push.to));
+            let recipient = self.table.members[push.to].hash;
+            self.forward_as(recipient, (owner, &record), part, Some(push.to));
             // If the recipient was only a relay for a member in the part, that member has just been
             // served another way.
-            if !part.contains(self.table.members[push.to].hash) {
+            if !part.contains(recipient) {
                 return;
             }
             push.part = only;

@@ -99,8 +99,14 @@ impl Node {
         if now { self.rng.choose(&dead).copied() } else { None }
     }
 
-    /// A random live member that this one can reach.
+    /// A random live member that this one can reach. It is one of the recipients of its updates if
+    /// possible, since a new link costs more than the exchange.
     fn random_peer(&mut self) -> Option<usize> {
+        let linked = self.assign(Part::WHOLE, self.hash, [None; 2]).into_iter().map(|it| it.0);
+        let linked: Vec<usize> = linked.filter(|it| self.table.members[*it].dialable).collect();
+        if let Some(peer) = self.rng.choose(&linked) {
+            return Some(*peer);
+        }
         let mine = self.table.members[self.me].dialable;
         let fit = |it: &usize| *it != self.me && (self.table.members[*it].dialable || mine);
         let all: Vec<usize> = self.table.living().filter(fit).collect();

@@ -6,7 +6,6 @@
 //! - The eight children of a [`Part`] are disjoint and cover it.
 
 use crate::codec::{Malformed, Read, Reader, put_number};
-use crate::id::mix;
 use crate::table::{State, Table};
 
 /// The number of live observers of each member.
@@ -169,9 +168,10 @@ impl Table {
         self.ring[start..end].iter().map(|it| it.1)
     }
 
-    /// The member that forwards an update within a part: the first one in the order of the tree
-    /// that is alive and dialable.
-    pub fn delegate(&self, part: Part, tree: u64, not: [Option<usize>; 2]) -> Option<usize> {
+    /// The member that forwards the updates of `sender` within a part: the living and dialable one
+    /// whose hash is nearest to the sender's by XOR. So a member always uses the same few links, and
+    /// no member gets the updates of all others.
+    pub fn delegate(&self, part: Part, sender: u64, not: [Option<usize>; 2]) -> Option<usize> {
         let fit = |at: &usize| {
             !not.contains(&Some(*at)) && self.members[*at].dialable && self.members[*at].lives()
         };
@@ -179,13 +179,14 @@ impl Table {
         self.within(part)
             .filter(fit)
             .filter(|at| !self.members[*at].unresponsive)
-            .min_by_key(|at| (self.members[*at].state, mix(self.members[*at].hash, tree)))
+            .min_by_key(|at| (self.members[*at].state, self.members[*at].hash ^ sender))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::mix;
 
     #[test]
     fn children_are_disjoint_and_cover_their_part() {

@@ -1,5 +1,6 @@
 //! The handle of a gossiping member. [`run`] has its loop.
 
+mod clock;
 mod run;
 
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
@@ -14,7 +15,7 @@ use tokio::{
     time::Instant,
 };
 
-use self::run::{Clock, Loop};
+use self::{clock::Clock, run::Loop};
 use crate::{
     advertise::complete,
     disk::Disk,

@@ -22,6 +22,7 @@ mod identity;
 mod link;
 mod link_event;
 mod links;
+mod patience;
 mod peer;
 mod reachability;
 mod relay;

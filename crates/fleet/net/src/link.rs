@@ -128,9 +128,11 @@ async fn write_watched(
 ) {
     let limit = ACKNOWLEDGE_TIMEOUT + 4 * connection.rtt();
     let mut written = std::pin::pin!(write(&connection, &bytes));
-    if tokio::time::timeout(limit, &mut written).await.is_ok() {
+    tokio::select! {
+        biased;
         // If the link broke, the peer's task notices by itself.
-        return;
+        _ = &mut written => return,
+        () = crate::patience::wait(limit) => {}
     }
     on_delivery(Delivery::Delayed(bytes.clone()));
     if let Ok(Ok(())) = tokio::time::timeout(STREAM_TIMEOUT, written).await {

@@ -1,13 +1,12 @@
 //! Measures the cost of idle agents, and the time until all agents know of an event.
 //!
 //! `cargo xtask bench agents [COUNT]` starts 50 agents by default. Each agent is a process on a
-//! host of its own (a network namespace), with a simulated cluster. The hub has a host too. `alone`
-//! measures gossip without agents. `cargo xtask bench agents memory` measures only memory, with 3
+//! host of its own (a network namespace), with a simulated cluster. The hub has a host too.
+//! `cargo xtask bench agents memory` measures only memory, with 3
 //! agents.
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-mod alone;
 #[path = "../../tests/support/common/mod.rs"]
 mod common;
 #[path = "../../tests/support/hosts/mod.rs"]
@@ -46,9 +45,6 @@ fn main() -> anyhow::Result<()> {
     // Cargo adds an argument of its own, which is not a number.
     let count = std::env::args().skip(1).find_map(|it| it.parse().ok());
     let agents = count.unwrap_or(if only_memory { 3 } else { 50 });
-    if !only_memory {
-        alone::measure(agents)?;
-    }
     let Some((mut fleet, hosts)) = Fleet::or_skip(agents) else { return Ok(()) };
     for host in &hosts {
         fleet.network.meter(host)?;

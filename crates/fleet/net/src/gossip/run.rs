@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use kogge_gossip::{Action, Event, MemberInfo, Micros, Name, Node, RecordKind, View};
+use kogge_gossip::{Action, Event, MemberInfo, Name, Node, RecordKind, View};
 use tokio::{
     sync::mpsc,
     task::JoinSet,
@@ -12,6 +12,7 @@ use tokio::{
 };
 
 use super::Command;
+use super::clock::Clock;
 use crate::{
     disk::Disk,
     identity::{Identity, Issued, RecordKeys},
@@ -33,27 +34,6 @@ const DISK_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The time between checks of the links and of the member's own reachability.
 const LINK_CHECK: Duration = Duration::from_secs(5);
-
-/// Counts the time since the start.
-#[derive(Clone, Copy)]
-pub(super) struct Clock(Instant);
-
-impl Clock {
-    pub fn start() -> Self {
-        Self(Instant::now())
-    }
-
-    pub fn now(self) -> Micros {
-        u64::try_from(self.0.elapsed().as_micros()).unwrap_or(Micros::MAX)
-    }
-
-    /// Converts a moment to an instant, at most an hour from now.
-    fn at(self, moment: Micros) -> Instant {
-        let longest = Duration::from_hours(1);
-        let after = Duration::from_micros(moment.saturating_sub(self.now())).min(longest);
-        Instant::now() + after
-    }
-}
 
 pub(super) struct Loop {
     pub node: Node,
@@ -84,8 +64,15 @@ impl Loop {
         let mut saving = JoinSet::new();
         self.act().await;
         loop {
+            if Links::is_congested() {
+                self.clock.slow_down(Duration::MAX);
+            }
+            let wakes_at = self.clock.at(self.node.wakes_at());
             tokio::select! {
-                Some(event) = events.recv() => self.on_link_event(event),
+                Some(event) = events.recv() => {
+                    self.clock.record_wait(wakes_at);
+                    self.on_link_event(event);
+                }
                 command = commands.recv() => match command {
                     Some(command) => {
                         if matches!(command, Command::Fence(_)) {
@@ -96,7 +83,8 @@ impl Loop {
                     }
                     None => break,
                 },
-                () = tokio::time::sleep_until(self.clock.at(self.node.wakes_at())) => {
+                () = tokio::time::sleep_until(wakes_at) => {
+                    self.clock.record_wait(wakes_at);
                     self.handle(Event::Timer);
                 }
                 () = tokio::time::sleep_until(save_at), if saving.is_empty() => {

@@ -49,7 +49,16 @@ const UNVALIDATED_HANDSHAKES: usize = 16;
 /// member has some hundred connections, and datagrams for the wrong one fail authentication.
 const CONNECTION_ID: usize = 4;
 
+/// The dials of this process that are within their head start. More of them would only delay each
+/// other, until all fall back to TCP.
+static DIALS: Semaphore = Semaphore::const_new(64);
+
 impl Links {
+    /// Whether dials wait for their turn. One member alone has too few peers for that.
+    pub fn is_congested() -> bool {
+        DIALS.available_permits() == 0
+    }
+
     /// Opens a link to the first address at which the wanted member answers, or any member if
     /// `wanted` is `None`.
     pub(super) async fn dial(
@@ -96,9 +105,11 @@ impl Links {
         endpoint: &quinn::Endpoint,
         address: SocketAddr,
     ) -> io::Result<(PeerIdentity, Link)> {
+        let turn = DIALS.acquire().await;
         let quic = timeout(HANDSHAKE_TIMEOUT, self.dial_quic(endpoint, address)).map(flat).boxed();
         let tcp = async {
-            tokio::time::sleep(HEAD_START).await;
+            crate::patience::wait(HEAD_START).await;
+            drop(turn);
             timeout(HANDSHAKE_TIMEOUT, self.dial_tcp(address)).map(flat).await
         };
         Ok(select_ok([quic, tcp.boxed()]).await?.0)

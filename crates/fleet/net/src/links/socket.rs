@@ -10,7 +10,7 @@ use std::{
     net::SocketAddr,
     pin::Pin,
     sync::{Arc, Mutex},
-    task::{Context, Poll, ready},
+    task::{Context, Poll},
 };
 
 use kogge_model::locks;
@@ -21,14 +21,22 @@ use quinn::{
 
 pub(super) struct Socket {
     inner: Arc<dyn AsyncUdpSocket>,
-    batch: Mutex<Box<[u8]>>,
+    batch: Mutex<Batch>,
+}
+
+struct Batch {
+    bytes: Box<[u8]>,
+    /// Describes the datagrams that quinn has yet to get. They start at `start`.
+    rest: RecvMeta,
+    start: usize,
 }
 
 impl Socket {
     /// `max_datagram` is the largest payload of a datagram, in bytes.
     pub fn new(inner: Arc<dyn AsyncUdpSocket>, max_datagram: usize) -> Self {
         let batch = vec![0; max_datagram * inner.max_receive_segments()];
-        Self { inner, batch: Mutex::new(batch.into()) }
+        let rest = RecvMeta { len: 0, ..RecvMeta::default() };
+        Self { inner, batch: Mutex::new(Batch { bytes: batch.into(), rest, start: 0 }) }
     }
 }
 
@@ -47,10 +55,26 @@ impl AsyncUdpSocket for Socket {
         buffers: &mut [IoSliceMut<'_>],
         metas: &mut [RecvMeta],
     ) -> Poll<io::Result<usize>> {
-        let mut batch = locks::lock(&self.batch);
-        let mut meta = [RecvMeta::default()];
-        ready!(self.inner.poll_recv(context, &mut [IoSliceMut::new(&mut batch)], &mut meta))?;
-        Poll::Ready(Ok(distribute(&batch, &meta[0], buffers, metas)))
+        let (Batch { bytes, rest, start }, mut used) = (&mut *locks::lock(&self.batch), 0);
+        // Under load quinn calls this once in each turn of its task. With one datagram a turn, the
+        // socket would overflow.
+        while used < buffers.len().min(metas.len()) {
+            if rest.len == 0 {
+                let meta = std::slice::from_mut(rest);
+                match self.inner.poll_recv(context, &mut [IoSliceMut::new(bytes)], meta) {
+                    Poll::Ready(Ok(_)) => *start = 0,
+                    _ if 0 < used => break,
+                    other => return other,
+                }
+            }
+            let filled =
+                distribute(&bytes[*start..], rest, &mut buffers[used..], &mut metas[used..]);
+            let taken: usize = metas[used..used + filled].iter().map(|it| it.len).sum();
+            // Datagrams that fit into no buffer are dropped.
+            rest.len = if taken == 0 { 0 } else { rest.len - taken };
+            (*start, used) = (*start + taken, used + filled);
+        }
+        Poll::Ready(Ok(used))
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {

@@ -23,12 +23,6 @@ use crate::clock;
 /// The pause between two checks of a member's state.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Returns how many of the members gossip. Any two may open a link, and this process has both ends:
-/// 200 of them would use up 20,000 open files. The others are like any cluster that the hub dials.
-pub(super) fn participants(members: usize) -> usize {
-    if members <= 100 { members } else { 50 }
-}
-
 /// Gossips for one member, until the future is dropped.
 pub(super) async fn run(hub: Arc<Hub>, fleet: Arc<FleetGossip>, name: String, dir: PathBuf) {
     let mut member: Option<(Gossip, Announcement, Identity)> = None;

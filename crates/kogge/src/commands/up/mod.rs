@@ -181,7 +181,7 @@ impl Fleet {
         ready::wait(&client, &[ready::clusters(&members)], out).await?;
         let hub = Arc::new(hub);
         let mut tasks = JoinSet::new();
-        for member in members.iter().take(gossip::participants(members.len())) {
+        for member in &members {
             let gossip_dir = dir.join("members").join(&member.name).join("gossip");
             tasks.spawn(gossip::run(hub.clone(), gossip.clone(), member.name.clone(), gossip_dir));
         }

@@ -27,6 +27,7 @@ pub mod locks;
 pub mod names;
 mod node;
 pub mod object;
+pub mod omissions;
 mod percent;
 mod pod;
 mod pod_spec;

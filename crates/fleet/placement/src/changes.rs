@@ -4,6 +4,7 @@ use kogge_api::policy::{Placement, SpreadConstraint};
 
 use crate::audit::affinities;
 use crate::cluster::Cluster;
+use crate::filter::matches;
 
 /// Whether a workload in this group of `clusterAffinities` has the same rules under `other`.
 /// The other groups do not count, and a default equals its value.
@@ -34,6 +35,18 @@ pub fn is_affected_by_labels(placement: &Placement, before: &Cluster, now: &Clus
         affinities(placement).into_iter().filter_map(|it| it.1.label_selector.as_ref());
     selectors.any(|it| it.matches(before) != it.matches(now))
         || placement.spread_constraints.iter().any(has_other_value)
+}
+
+/// Whether a cluster can affect a decision in which it runs nothing yet. With a `workloadAffinity`,
+/// each cluster can: the other workloads may run there.
+pub fn may_select(placement: &Placement, cluster: &Cluster) -> bool {
+    let groups = &placement.cluster_affinities;
+    let overflow = groups.iter().flat_map(|it| &it.overflow_affinities).map(|it| &it.affinity);
+    let mut all = groups.iter().map(|it| &it.affinity).chain(overflow);
+    placement.workload_affinity.is_some()
+        || all.any(|it| matches(it, cluster))
+        || groups.is_empty()
+            && placement.cluster_affinity.as_ref().is_none_or(|it| matches(it, cluster))
 }
 
 /// Whether a decision depends on the free capacity of clusters.

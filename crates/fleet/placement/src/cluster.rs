@@ -1,6 +1,9 @@
 //! The properties of a cluster that affect placement.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use kogge_model::well_known::UNREACHABLE_TAINT;
 
@@ -14,7 +17,7 @@ pub struct Cluster {
     pub zones: Vec<String>,
     pub taints: Vec<Taint>,
     /// The kinds that the cluster serves, by apiVersion. `None` while unknown.
-    pub apis: Option<BTreeMap<String, BTreeSet<String>>>,
+    pub apis: Option<Arc<BTreeMap<String, BTreeSet<String>>>>,
     /// If false, the cluster gets new workloads only from policies that tolerate that.
     pub ready: bool,
     /// The cluster leaves the fleet, and all workloads leave it.

@@ -11,6 +11,8 @@ use kogge_api::{
     work::CapacityMove,
 };
 
+use kogge_model::text::{and_more, list};
+
 use self::messages::{summary, too_little_capacity, unmet_spread};
 use crate::cluster::Cluster;
 pub use crate::divide::Mode;
@@ -20,6 +22,9 @@ use crate::select::Template;
 use crate::spread::{self, Candidate, sort};
 use crate::webster::Tie;
 use crate::workload_affinity::{Groups, Peer};
+
+/// The clusters that the message of a decision names.
+const MOST_NAMED: usize = 32;
 
 /// The input of a decision.
 #[derive(Clone, Copy)]
@@ -342,12 +347,13 @@ pub(crate) fn succeeded(
 ) -> Decision {
     let mut message =
         format!("placed on {} of {} clusters: ", targets.len(), request.clusters.len());
-    for (index, it) in targets.iter().enumerate() {
+    for (index, it) in targets.iter().take(MOST_NAMED).enumerate() {
         message.extend([if index == 0 { "" } else { ", " }, &it.name]);
         if let Some(replicas) = it.replicas {
             let _ = write!(message, " {replicas}");
         }
     }
+    let message = and_more(&message, targets.len().saturating_sub(MOST_NAMED));
     Decision {
         targets,
         group: None,
@@ -370,8 +376,8 @@ fn failed(
     let targets = request.remaining_targets();
     let mut message = summary(request.clusters.len(), fit, &omitted, why);
     if !targets.is_empty() {
-        let names: Vec<&str> = targets.iter().map(|it| it.name.as_str()).collect();
-        let _ = write!(message, "; it keeps running on {}", names.join(", "));
+        let names = list(targets.iter().map(|it| &it.name), MOST_NAMED);
+        let _ = write!(message, "; it keeps running on {names}");
     }
     Decision { targets, group: None, omitted, reason, message, capacity_move: None }
 }

@@ -245,7 +245,9 @@ mod tests {
             region: "eu".into(),
             zones: vec!["eu-a".into(), "eu-b".into()],
             ready: true,
-            apis: Some([("apps/v1".to_owned(), ["Deployment".to_owned()].into())].into()),
+            apis: Some(std::sync::Arc::new(
+                [("apps/v1".to_owned(), ["Deployment".to_owned()].into())].into(),
+            )),
             ..Cluster::default()
         }
     }

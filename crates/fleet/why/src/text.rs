@@ -5,6 +5,9 @@ use kogge_model::text::{Table, age_of};
 
 use crate::{explain::Explanation, nodes::WaitingPods};
 
+/// With more lines, the clusters that are omitted for one reason share a line.
+const MOST_REASONS: usize = 32;
+
 /// Returns the explanation as text. The ages of events are relative to `now`.
 pub fn text(explanation: &Explanation, now: Timestamp) -> String {
     let line = |label: &str, fact: &str| (label.to_owned(), fact.to_owned());
@@ -14,7 +17,12 @@ pub fn text(explanation: &Explanation, now: Timestamp) -> String {
     let mut lines: Vec<(String, String)> =
         explanation.from.iter().map(|it| line("from", it)).collect();
     if !explanation.placed.is_empty() {
-        lines.push(line("placed", &explanation.placed));
+        let all = &explanation.placed;
+        let is_long = MOST_REASONS < all.lines().count();
+        lines.push(line(
+            "placed",
+            &if is_long { kogge_model::omissions::fold(all) } else { all.clone() },
+        ));
     }
     lines.extend(explanation.failover.iter().map(|it| line("failover", it)));
     lines.extend(explanation.clusters.iter().map(|it| (it.name.clone(), it.text())));

@@ -47,6 +47,7 @@ mod up;
 mod view;
 mod watch;
 mod why_nodes;
+mod why_omitted;
 mod works;
 
 #[cfg(target_os = "linux")]

@@ -259,7 +259,7 @@ mod tests {
                 "namespace": "shop", "name": template.name});
             let bytes = json!({"spec": {"resource": resource}}).to_string().into();
             let key = cache.binding_key(template);
-            cache.update(&key, Some(Object { bytes, revision: 1 }));
+            cache.update(&key, Some(Object::new(bytes, 1)));
             key
         };
         let (first, second) = (store(&colon), store(&dot));

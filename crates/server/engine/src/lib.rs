@@ -68,9 +68,15 @@ impl Engine {
         status: &Value,
     ) -> Result<Option<Value>, Error> {
         let same = self.cache.value(key).is_some_and(|it| contains(it.get("status"), status));
-        if same {
-            return Ok(None);
-        }
+        if same { Ok(None) } else { self.merge_status(api_version, key, status).await }
+    }
+
+    async fn merge_status(
+        &self,
+        api_version: &str,
+        key: &ObjectKey,
+        status: &Value,
+    ) -> Result<Option<Value>, Error> {
         let resource = self.resource(api_version, &key.kind).await?;
         let patch = json!({ "status": status });
         match self.client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await
@@ -98,7 +104,11 @@ impl Engine {
                 fields.entry(key).or_insert(Value::Null);
             }
         }
-        self.patch_status(api_version, key, &patch).await
+        if contains(now.get("status"), &patch) {
+            return Ok(None);
+        }
+        drop(now);
+        self.merge_status(api_version, key, &patch).await
     }
 }
 

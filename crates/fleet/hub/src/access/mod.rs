@@ -17,6 +17,7 @@ use tokio::{sync::watch, task::JoinSet};
 
 use self::cluster::Facts;
 pub(crate) use self::cluster::{ClusterApi, Connection, NamespaceFilter};
+use crate::state::kinds::SMALL_FLEET;
 
 /// Reasons of a `Ready` condition that is not true, although the cluster may answer.
 const MAY_ANSWER: [&str; 2] = [reason::CONNECTING, reason::CLUSTER_NOT_READY];
@@ -34,6 +35,11 @@ impl ClusterApis {
     /// ServiceAccounts of reserved namespaces are never impersonated.
     pub fn new(is_reserved: NamespaceFilter) -> Self {
         Self { clusters: watch::Sender::default(), is_reserved }
+    }
+
+    /// The number of clusters in the fleet.
+    pub fn count(&self) -> usize {
+        self.clusters.borrow().len()
     }
 
     pub fn get(&self, name: &str) -> Option<Arc<ClusterApi>> {
@@ -89,6 +95,10 @@ impl ClusterApis {
                 tasks
                     .entry(name)
                     .or_insert_with(|| (api.clone(), JoinSet::from_iter([start(api)])));
+            }
+            if SMALL_FLEET < tasks.len() {
+                // Each pass visits all clusters, and they often join in numbers.
+                tokio::time::sleep(std::time::Duration::from_millis(500)).await;
             }
         }
     }

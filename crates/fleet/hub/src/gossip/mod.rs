@@ -325,10 +325,10 @@ async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealt
 
 /// Whether any cluster is still `Ready`, so that the hub has contact with its agent.
 fn reaches_any_cluster(hub: &Shared) -> bool {
-    let mut conditions =
-        hub.cache.read_all(CLUSTER).into_iter().map(|it: Cluster| it.status.conditions);
-    conditions
-        .any(|it| find_condition(&it, condition::READY).is_some_and(|ready| ready.status == True))
+    hub.cache.shared_all::<Cluster>(CLUSTER).iter().any(|it| {
+        find_condition(&it.status.conditions, condition::READY)
+            .is_some_and(|ready| ready.status == True)
+    })
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@
 use std::{
     collections::BTreeSet,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use futures::StreamExt as _;
@@ -21,6 +22,7 @@ use kogge_engine::{
 use kogge_flux::kinds;
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
+use tokio::sync::Notify;
 
 use super::controllers::Controllers;
 use crate::{
@@ -28,7 +30,7 @@ use crate::{
     controllers::{deletions, failover},
     reports::{ReportEvent, ReportEvents, placement_status::PlacementStatuses},
     state::{
-        kinds::{cluster_key, is_cluster},
+        kinds::{SMALL_FLEET, cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
         policies::Policies,
         quotas::is_quota,
@@ -37,6 +39,9 @@ use crate::{
     },
 };
 
+/// Some cluster of a large fleet reports another usage all the time.
+const CAPACITY_INTERVAL: Duration = Duration::from_secs(3);
+
 pub(super) struct Dispatch {
     pub hub: Shared,
     pub policies: Policies,
@@ -44,6 +49,10 @@ pub(super) struct Dispatch {
     pub controllers: Controllers,
     /// The cache has been filled once.
     has_listed: AtomicBool,
+    capacity_changed: Notify,
+    /// The clusters whose sets wait for the next round of `sets`, with the numbers of their joins.
+    pub begun_sets: Mutex<Vec<(String, u64)>>,
+    pub set_round: tokio::sync::Mutex<()>,
 }
 
 impl Dispatch {
@@ -53,7 +62,16 @@ impl Dispatch {
         placement_statuses: PlacementStatuses,
         controllers: Controllers,
     ) -> Self {
-        Self { hub, policies, placement_statuses, controllers, has_listed: AtomicBool::new(false) }
+        Self {
+            hub,
+            policies,
+            placement_statuses,
+            controllers,
+            has_listed: AtomicBool::new(false),
+            capacity_changed: Notify::new(),
+            begun_sets: Mutex::default(),
+            set_round: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Feeds the cache and the controllers from the API server. Never returns.
@@ -93,7 +111,7 @@ impl Dispatch {
         let namespace = change.namespace.as_deref().unwrap_or("");
         let key = ObjectKey::new(&resource.group, &resource.kind, namespace, &change.name);
         let revision = change.revision;
-        let object = change.object.map(|bytes| Object { bytes, revision });
+        let object = change.object.map(|bytes| Object::new(bytes, revision));
         // The first list has the stored deletions, which come first.
         if listed.is_none() || self.has_listed.load(Ordering::Relaxed) {
             deletions::observe(&self.hub, &key, object.as_ref(), listed.is_some());
@@ -163,7 +181,8 @@ impl Dispatch {
 
     /// The templates to place again after a change. `before` is the earlier state of a cluster.
     fn affected_templates(&self, key: &ObjectKey, before: Option<&Cluster>) -> Vec<ObjectKey> {
-        let some = before.and_then(|it| self.policies.affected_by_labels(it, &self.cluster(key)?));
+        let now = self.cluster(key);
+        let some = self.policies.affected_by_cluster(&self.hub.cache, [before, now.as_ref()]);
         some.unwrap_or_else(|| {
             let all = templates::all(&self.hub.cache).into_iter();
             all.filter(|it| key.namespace.is_empty() || it.namespace == key.namespace).collect()
@@ -171,10 +190,7 @@ impl Dispatch {
     }
 
     fn cluster(&self, key: &ObjectKey) -> Option<Cluster> {
-        if !is_cluster(key) {
-            return None;
-        }
-        self.policies.clusters().iter().find(|it| it.name == key.name).cloned()
+        self.policies.cluster(&key.name).filter(|_| is_cluster(key))
     }
 
     /// Enqueues the templates that may have other overrides after a change. `before` and `cluster`
@@ -250,10 +266,7 @@ impl Dispatch {
                 ReportEvent::Drift { cluster, drift } => self.record_drift(&cluster, &drift),
                 ReportEvent::Cluster(name) => {
                     to.cluster.enqueue(cluster_key(&name));
-                    // The cluster may have capacity now for templates that fitted nowhere.
-                    for template in self.placement_statuses.unscheduled() {
-                        to.placement.enqueue(template);
-                    }
+                    self.capacity_changed.notify_one();
                 }
                 ReportEvent::Autoscaler { cluster, name, notes } => {
                     let key = kogge_api::kind::AUTOSCALER.key("", &name);
@@ -264,9 +277,27 @@ impl Dispatch {
         }
     }
 
+    /// Places the templates again that fitted nowhere, since a cluster may have capacity now. Never
+    /// returns.
+    pub async fn follow_capacity(self: Arc<Self>) {
+        loop {
+            self.capacity_changed.notified().await;
+            for template in self.placement_statuses.unscheduled() {
+                self.controllers.placement.enqueue(template);
+            }
+            if SMALL_FLEET < self.policies.clusters().len() {
+                tokio::time::sleep(CAPACITY_INTERVAL).await;
+            }
+        }
+    }
+
     fn enqueue_templates(&self, cluster: &str, key: &ObjectKey) {
         let to = &self.controllers;
-        for template in self.hub.works.templates(cluster, key) {
+        // All templates of a namespace desire it, but only its own status shows it.
+        let is_namespace = key.is_namespace();
+        let templates =
+            if is_namespace { vec![key.clone()] } else { self.hub.works.templates(cluster, key) };
+        for template in templates {
             let queue = if is_quota(&template) { &to.quota } else { &to.status };
             queue.enqueue(template);
         }

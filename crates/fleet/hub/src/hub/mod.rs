@@ -244,6 +244,7 @@ fn start_dispatch(
 ) -> Arc<Dispatch> {
     let dispatch = Arc::new(dispatch);
     tasks.spawn(dispatch.clone().follow_reports(reports));
+    tasks.spawn(dispatch.clone().follow_capacity());
     tasks.spawn(dispatch.clone().follow_recoveries());
     tasks.spawn(dispatch.clone().follow_changes(server.clone()));
     dispatch

@@ -9,6 +9,7 @@ use kogge_api::{
     fleet::{self, SyncMode},
     kind::CLUSTER,
 };
+use kogge_model::locks;
 use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
 use kogge_placement::{Cluster, cluster::Taint};
 
@@ -79,7 +80,7 @@ impl Dispatch {
     }
 
     pub fn has_dialling_agents(&self) -> bool {
-        let clusters: Vec<fleet::Cluster> = self.hub.cache.read_all(CLUSTER);
+        let clusters = self.hub.cache.shared_all::<fleet::Cluster>(CLUSTER);
         clusters.iter().any(|it| it.spec.sync_mode == SyncMode::Pull)
     }
 
@@ -121,18 +122,28 @@ impl Dispatch {
     pub fn complete_set(self: &Arc<Self>, cluster: &str) {
         let works = &self.hub.works;
         let is_failing = |it: &Taint| it.key == NOT_READY_TAINT || it.key == UNREACHABLE_TAINT;
-        let takes_works =
-            |it: &Cluster| it.name == *cluster && it.ready && !it.taints.iter().any(is_failing);
-        if !works.is_all_rendered() || !self.policies.clusters().iter().any(takes_works) {
+        let takes_works = |it: Cluster| it.ready && !it.taints.iter().any(is_failing);
+        if !works.is_all_rendered() || !self.policies.cluster(cluster).is_some_and(takes_works) {
             return;
         }
         if let Some(join) = works.begin_set(cluster) {
-            let (dispatch, cluster) = (self.clone(), cluster.to_owned());
-            tokio::spawn(async move {
-                dispatch.all_placed().await;
-                dispatch.failures_resolved().await;
-                dispatch.hub.works.finish_set(&cluster, join);
-            });
+            locks::lock(&self.begun_sets).push((cluster.to_owned(), join));
+            tokio::spawn(self.clone().finish_sets());
+        }
+    }
+
+    /// One round serves all clusters that have joined during the previous one, since each wait copies
+    /// the keys of the queues.
+    async fn finish_sets(self: Arc<Self>) {
+        let _round = self.set_round.lock().await;
+        let begun = std::mem::take(&mut *locks::lock(&self.begun_sets));
+        if begun.is_empty() {
+            return;
+        }
+        self.all_placed().await;
+        self.failures_resolved().await;
+        for (cluster, join) in begun {
+            self.hub.works.finish_set(&cluster, join);
         }
     }
 }

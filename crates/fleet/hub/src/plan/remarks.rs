@@ -1,11 +1,12 @@
 //! The warnings and errors of a plan: objects that would run nowhere, changes that would wait or
 //! fail, and effects that the copy cannot predict.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use kogge_api::work::ResourceBinding;
 use kogge_engine::{bindings, cache::Object};
 use kogge_model::ObjectKey;
+use kogge_model::omissions;
 use kogge_plan::{Action, Change, Plan, Remark, list};
 use kogge_sync::prune::too_many;
 
@@ -83,27 +84,14 @@ fn observed(state: &HubState, key: &ObjectKey) -> Observed {
 fn placement(seen: &Observed, runs: bool) -> Option<String> {
     let decided = preview(seen);
     if seen.policy.is_none() {
-        return (seen.binding.is_some() || !runs).then(|| fold_reasons(&decided.message));
+        return (seen.binding.is_some() || !runs).then(|| omissions::fold(&decided.message));
     }
     if !decided.scheduled {
-        return Some(fold_reasons(&decided.message));
+        return Some(omissions::fold(&decided.message));
     }
     let details = decided.message.lines().skip(1).filter(|it| !it.starts_with("not on "));
-    let details = details.filter(|it| !it.starts_with(LAST_MOVE));
+    let details = details.filter(|it| !it.starts_with(LAST_MOVE) && *it != omissions::INCOMPLETE);
     Some(details.collect::<Vec<_>>().join("\n")).filter(|it| !it.is_empty())
-}
-
-/// Joins the lines `not on CLUSTER: REASON` that have the same reason.
-fn fold_reasons(message: &str) -> String {
-    let (mut lines, mut omitted) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
-    for line in message.lines() {
-        match line.strip_prefix("not on ").and_then(|it| it.split_once(": ")) {
-            Some((cluster, reason)) => omitted.entry(reason).or_default().push(cluster.to_owned()),
-            None => lines.push(line.to_owned()),
-        }
-    }
-    lines.extend(omitted.iter().map(|(reason, it)| format!("not on {}: {reason}", list(it))));
-    lines.join("\n")
 }
 
 /// Whether the placement of a new template depends on its uid, which is random.

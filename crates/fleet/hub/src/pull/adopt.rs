@@ -21,7 +21,7 @@ use crate::{
     context::{Context, Shared},
     state::{
         departures::Departure,
-        kinds::{CLUSTER_API_VERSION, cluster_key},
+        kinds::{CLUSTER_API_VERSION, cluster_key, stored_cluster},
     },
 };
 
@@ -42,9 +42,9 @@ pub(crate) enum AgentStatus {
 
 /// Returns the status of the agent of cluster `name`. `id` is the uid in its certificate.
 pub(crate) fn status(hub: &Context, name: &str, id: &str) -> AgentStatus {
-    let found = find_cluster(hub, name);
+    let found = stored_cluster(&hub.cache, name);
     let departure = hub.departures.of(name, (hub.now)());
-    decide(name, id, found.as_ref(), departure, hub.recovery.is_active())
+    decide(name, id, found.as_deref(), departure, hub.recovery.is_active())
 }
 
 fn decide(
@@ -94,11 +94,6 @@ fn decide(
     AgentStatus::Member
 }
 
-fn find_cluster(hub: &Context, name: &str) -> Option<Cluster> {
-    let key = cluster_key(name);
-    hub.cache.read(&key)
-}
-
 fn is_adopted(cluster: &Cluster) -> bool {
     cluster.metadata.annotations.contains_key(ADOPTED)
 }
@@ -116,7 +111,7 @@ pub(crate) fn is_reapplied(cluster: &Value) -> bool {
 /// Returns why an adopted cluster receives no desired state yet, if it is not accepted. Nothing has
 /// been placed on it yet, so the agent would delete its workloads.
 pub(super) fn pending(hub: &Context, name: &str) -> Option<String> {
-    find_cluster(hub, name).is_some_and(|it| is_adopted(&it)).then(|| message(name))
+    stored_cluster(&hub.cache, name).is_some_and(|it| is_adopted(&it)).then(|| message(name))
 }
 
 /// Accepts all adopted clusters at the end of a recovery. They receive desired state from now on.
@@ -146,8 +141,8 @@ impl FactUpdates {
         let key = cluster_key(name);
         let object = hub.cache.get(&key).filter(|it| it.revision != self.revision)?;
         self.revision = object.revision;
-        let cluster: Cluster = object.read()?;
-        let facts = (!is_adopted(&cluster)).then(|| facts_of(cluster))?;
+        let cluster = object.shared::<Cluster>()?;
+        let facts = (!is_adopted(&cluster)).then(|| facts_of((*cluster).clone()))?;
         if self.facts.as_ref() == Some(&facts) {
             return None;
         }

@@ -17,7 +17,7 @@ use super::{
     adopt::{self, AgentStatus, FactUpdates},
     position::Positions,
 };
-use crate::{context::Shared, reports::Reports, state::kinds::cluster_key};
+use crate::{context::Shared, reports::Reports};
 
 /// The hub closes the stream of an agent that has sent no report for this time.
 const REPORT_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_mul(3);
@@ -54,7 +54,6 @@ pub(crate) fn lines(
         pause_reason: recovery.or(adoption),
         facts: FactUpdates::default(),
         last_position: None,
-        member_at: None,
     };
     futures::stream::unfold(stream, |mut it| async move {
         it.next().await.map(|message| (line(&message), it))
@@ -82,8 +81,6 @@ struct DesiredStream {
     facts: FactUpdates,
     /// The position that the agent was last sent.
     last_position: Option<Position>,
-    /// The revision of the Cluster at which the cluster was last found to be a member.
-    member_at: Option<u64>,
 }
 
 impl DesiredStream {
@@ -110,7 +107,7 @@ impl DesiredStream {
             desired = self.desired.next() => match desired {
                 // A cluster that left receives nothing more. The departure itself deletes its works
                 // on the hub, but the cluster keeps its objects.
-                Some(_) if self.has_left() => self.dismiss(),
+                Some(_) if self.dismissal().is_some() => self.dismiss(),
                 other => other.map(HubMessage::Desired),
             }
         }
@@ -122,18 +119,6 @@ impl DesiredStream {
             AgentStatus::Dismissed(dismissal) => Some(dismissal),
             AgentStatus::Member | AgentStatus::Unregistered | AgentStatus::Undecided(_) => None,
         }
-    }
-
-    /// Parses the Cluster only if it has changed, since this runs for each work.
-    fn has_left(&mut self) -> bool {
-        let key = cluster_key(&self.name);
-        let revision = self.hub.cache.get(&key).map(|it| it.revision);
-        if revision.is_some() && revision == self.member_at {
-            return false;
-        }
-        let has_left = self.dismissal().is_some();
-        self.member_at = revision.filter(|_| !has_left);
-        has_left
     }
 
     /// Returns the last message of the stream if the agent is not needed.

@@ -124,7 +124,7 @@ mod tests {
     fn check(secret: &Value, token: &str, want: Option<&str>) {
         let cache = Cache::default();
         let bytes = serde_json::to_vec(secret).unwrap().into();
-        cache.update(&ObjectKey::of(secret), Some(Object { bytes, revision: 1 }));
+        cache.update(&ObjectKey::of(secret), Some(Object::new(bytes, 1)));
         let tokens = BootstrapTokens { cache, now: || Timestamp::UNIX_EPOCH };
         let user = tokens.user(token);
         assert_eq!(user.as_ref().map(|it| it.name.as_str()), want);

@@ -135,7 +135,7 @@ impl Reports {
     async fn send_if_restored(&self, key: &ObjectKey, event: ReportEvent) {
         tokio::time::sleep(RESTORE_TIME).await;
         let ReportEvent::Drift { cluster, .. } = &event else { return };
-        let outcome = self.object(key).remove(cluster).and_then(|it| it.outcome);
+        let outcome = self.object_on(key, cluster).and_then(|it| it.outcome);
         if matches!(outcome, None | Some(Outcome::Applied)) {
             self.send(event);
         }
@@ -176,17 +176,16 @@ impl Reports {
     /// The reports about an object, by cluster.
     pub fn object(&self, key: &ObjectKey) -> BTreeMap<String, ObjectReport> {
         let inner = self.lock();
-        let mut reports = inner.objects.get(key).cloned().unwrap_or_default();
-        for (cluster, report) in &mut reports {
-            report.fault = inner.faults.get(cluster, key);
-        }
-        reports
+        let stored = inner.objects.get(key).into_iter().flatten();
+        let all: Vec<_> =
+            stored.map(|(at, it)| (at.clone(), it.clone(), inner.faults.get(at, key))).collect();
+        drop(inner);
+        all.into_iter().map(|(cluster, it, fault)| (cluster, it.unpack(fault))).collect()
     }
 
     pub fn object_on(&self, key: &ObjectKey, cluster: &str) -> Option<ObjectReport> {
         let inner = self.lock();
-        let report = inner.objects.get(key)?.get(cluster)?.clone();
-        Some(ObjectReport { fault: inner.faults.get(cluster, key), ..report })
+        Some(inner.objects.get(key)?.get(cluster)?.clone().unpack(inner.faults.get(cluster, key)))
     }
 
     pub fn cluster(&self, name: &str) -> Option<ClusterState> {

@@ -6,7 +6,10 @@ use jiff::Timestamp;
 use kogge_agent::link::{ClusterState, Report};
 use kogge_api::nodes::Decisions;
 use kogge_model::ObjectKey;
-use kogge_sync::status::{compact, is_aggregated};
+use kogge_sync::{
+    fault::Fault,
+    status::{compact, is_aggregated},
+};
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -21,9 +24,23 @@ const LONGEST_CUSTOM_STATUS: usize = 32 << 10;
 /// The longest status of any other object, or of an autoscaler.
 const LONGEST_STATUS: usize = 256 << 10;
 
+/// A report whose status is JSON, which needs a tenth of the memory of a `Value`.
+#[derive(Clone, Default)]
+pub(super) struct StoredReport {
+    report: ObjectReport,
+    status: Option<Arc<str>>,
+}
+
+impl StoredReport {
+    pub fn unpack(self, fault: Option<Fault>) -> ObjectReport {
+        let status = self.status.and_then(|it| serde_json::from_str(&it).ok());
+        ObjectReport { status, fault, ..self.report }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Newest {
-    pub objects: BTreeMap<ObjectKey, BTreeMap<String, ObjectReport>>,
+    pub objects: BTreeMap<ObjectKey, BTreeMap<String, StoredReport>>,
     /// The states of clusters, without their workloads and the faults of pods.
     pub clusters: BTreeMap<String, ClusterState>,
     pub capacities: BTreeMap<String, ClusterCapacity>,
@@ -50,7 +67,7 @@ impl Newest {
         let cluster = cluster.to_owned();
         Some(match report {
             Report::Applied { key, hash, generation, outcome, scaled } => {
-                let report = self.report(&key, &cluster);
+                let report = &mut self.report(&key, &cluster).report;
                 report.scaled = scaled;
                 report.hash = hash;
                 report.applied_generation = generation;
@@ -61,13 +78,13 @@ impl Newest {
                 let is_custom = !is_aggregated(&key.group, &key.kind);
                 let longest = if is_custom { LONGEST_CUSTOM_STATUS } else { LONGEST_STATUS };
                 let status = compact(status, longest);
-                let report = self.report(&key, &cluster);
+                let StoredReport { report, status: text } = self.report(&key, &cluster);
                 // The object was created again. Older agents report no apply for that.
                 if generation < report.generation {
                     report.applied_generation = report.applied_generation.min(generation);
                 }
                 (report.generation, report.replicas) = (generation, replicas);
-                report.status = Some(status).filter(|it| !it.is_null());
+                *text = (!status.is_null()).then(|| status.to_string().into());
                 ReportEvent::Object { cluster, key }
             }
             Report::Removed { key } => {
@@ -123,7 +140,7 @@ impl Newest {
         state.term.is_some() && state.term < newest && state.ready != Some(Ok(()))
     }
 
-    fn report(&mut self, key: &ObjectKey, cluster: &str) -> &mut ObjectReport {
+    fn report(&mut self, key: &ObjectKey, cluster: &str) -> &mut StoredReport {
         self.objects.entry(key.clone()).or_default().entry(cluster.to_owned()).or_default()
     }
 }

@@ -1,6 +1,8 @@
 //! The routes for agents that dial the hub: desired state, reports, the tunnel, handovers, and
 //! admission to the gossip. Each agent can use only the paths of its own cluster.
 
+use std::sync::{Arc, Mutex};
+
 use futures::{StreamExt as _, future::OptionFuture};
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
@@ -12,6 +14,7 @@ use kogge_apiserver::{
     serve::{Draining, Incoming},
 };
 use kogge_gossip::Name;
+use kogge_model::locks;
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use super::{
@@ -178,8 +181,22 @@ impl Routes {
         self.reports.record_contact(name, relay, (self.hub.now)());
         let recorded = self.intake.record(&self.hub, &self.reports, name, &bytes.to_bytes());
         recorded.map_err(|it| error(400, "BadRequest", &format!("reports: {it}")))?;
-        let authority = pki::key_id(self.positions.authority.get().certificate_pem()).ok();
+        let authority = self.key_ids.of(&self.positions.authority.get());
         Ok(json_answer(&Receipt { metrics: true, term: self.reports.term(name), authority }))
+    }
+}
+
+/// The last CA with the id of its key, which each receipt has.
+#[derive(Clone, Default)]
+pub(super) struct KeyIds(Arc<Mutex<(String, Option<String>)>>);
+
+impl KeyIds {
+    fn of(&self, authority: &pki::Authority) -> Option<String> {
+        let (mut known, pem) = (locks::lock(&self.0), authority.certificate_pem());
+        if known.0 != pem {
+            *known = (pem.to_owned(), pki::key_id(pem).ok());
+        }
+        known.1.clone()
     }
 }
 

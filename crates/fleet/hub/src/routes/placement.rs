@@ -58,6 +58,9 @@ static POLICY_SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
 struct Input {
     template: Value,
     policy: Option<Value>,
+    /// Explains the stored object that `template` names. That needs only the right to read its binding.
+    #[serde(default)]
+    stored: bool,
 }
 
 impl Routes {
@@ -75,8 +78,19 @@ impl Routes {
         user: &User,
         body: Incoming,
     ) -> Result<Response<Body>, Refusal> {
-        let Input { template, policy } = read(body, LARGEST_BODY, MAX_VALUES).await?;
+        let Input { template, policy, stored } = read(body, LARGEST_BODY, MAX_VALUES).await?;
         let (key, resource) = self.identify(&template)?;
+        let bindings =
+            if key.namespace.is_empty() { "clusterresourcebindings" } else { "resourcebindings" };
+        self.require(user, "get", bindings, &self.hub.cache.binding_key(&key))?;
+        if stored {
+            if policy.is_some() {
+                return Err(invalid("policy", "must not be set together with stored"));
+            }
+            let template = self.hub.cache.stored_binding(&key).and(self.hub.cache.value(&key));
+            let seen = observe_with(&self.hub, &self.policies, &self.reports, &key, template);
+            return Ok(json_answer(&preview(&seen)));
+        }
         self.authorize_preview(user, &key, &resource.plural, policy.is_some())?;
         let template = self.read_template(template, &key, &resource)?;
         let policies = match policy {
@@ -106,7 +120,7 @@ impl Routes {
         Ok((key, resource.clone()))
     }
 
-    /// Allows users who may read the present placement and may change it.
+    /// Allows users who may change the placement.
     fn authorize_preview(
         &self,
         user: &User,
@@ -114,12 +128,11 @@ impl Routes {
         plural: &str,
         has_policy: bool,
     ) -> Result<(), Refusal> {
-        let (bindings, policies) = if key.namespace.is_empty() {
-            ("clusterresourcebindings", "clusterpropagationpolicies")
+        let policies = if key.namespace.is_empty() {
+            "clusterpropagationpolicies"
         } else {
-            ("resourcebindings", "propagationpolicies")
+            "propagationpolicies"
         };
-        self.require(user, "get", bindings, &self.hub.cache.binding_key(key))?;
         let any_policy = ObjectKey::new(policies::GROUP, "", &key.namespace, "");
         let creates_policies = self.require(user, "create", policies, &any_policy);
         if has_policy {

@@ -180,7 +180,7 @@ impl Sandbox {
             return true;
         };
         while let Some(Some(Change::Object(change))) = changes.next().now_or_never() {
-            let previous = change.previous.clone().map(|bytes| Object { bytes, revision: 0 });
+            let previous = change.previous.clone().map(|bytes| Object::new(bytes, 0));
             if let Some((key, object)) = cached(change)
                 && self.scope.has(&key)
                 && (bindings::may_be_placed(&key) || bindings::is_binding(&key))
@@ -220,7 +220,7 @@ fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
     let key =
         ObjectKey::new(&resource.group, &resource.kind, &namespace.unwrap_or_default(), &name);
     let is_cached = !NOT_CACHED.contains(&key.kind.as_str());
-    is_cached.then(|| (key, object.map(|bytes| Object { bytes, revision })))
+    is_cached.then(|| (key, object.map(|bytes| Object::new(bytes, revision))))
 }
 
 /// The copy shares no state that its controllers could change. They only read the recovery. It has

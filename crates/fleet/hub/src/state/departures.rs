@@ -189,7 +189,7 @@ mod tests {
         departures.record_removed(BTreeSet::new(), false, Timestamp::UNIX_EPOCH);
         let keys: Vec<ObjectKey> =
             (0..20_000).map(|it| super::super::kinds::cluster_key(&it.to_string())).collect();
-        let object = Object { bytes: "{}".into(), revision: 1 };
+        let object = Object::new("{}".into(), 1);
         for key in &keys {
             departures.update_cache(&cache, key, Some(object.clone()));
         }
@@ -212,7 +212,7 @@ mod tests {
     fn announced_deletion_survives_a_restart_unless_it_failed() {
         let (dir, now) = (tempfile::tempdir().unwrap(), Timestamp::UNIX_EPOCH);
         let open = || Departures::open(dir.path()).unwrap();
-        let (first, object) = (open(), Object { bytes: "{}".into(), revision: 1 });
+        let (first, object) = (open(), Object::new("{}".into(), 1));
         for name in ["eu", "us"] {
             first.announce(name).unwrap();
             assert_eq!(first.of(name, now), Departure::Unknown);

@@ -1,6 +1,12 @@
 //! Groups, keys and fields of stored kinds that several modules read.
 
-use kogge_api::kind::CLUSTER;
+use std::sync::Arc;
+
+use kogge_api::{
+    fleet::{Cluster, ClusterStatus},
+    kind::CLUSTER,
+};
+use kogge_engine::cache::{Cache, Changed, Object};
 use kogge_model::ObjectKey;
 
 pub(crate) const CLUSTER_API_VERSION: &str = "cluster.karmada.io/v1alpha1";
@@ -14,4 +20,31 @@ pub(crate) fn cluster_key(name: &str) -> ObjectKey {
 
 pub(crate) fn is_cluster(key: &ObjectKey) -> bool {
     CLUSTER.matches(key)
+}
+
+/// The largest fleet in which each binding explains every cluster, and usage is written at once.
+/// In larger ones, that work would grow with the product of clusters and templates.
+pub(crate) const SMALL_FLEET: usize = 32;
+
+pub(crate) fn stored_cluster(cache: &Cache, name: &str) -> Option<Arc<Cluster>> {
+    cache.shared(&cluster_key(name))
+}
+
+/// Whether a change of a Cluster is only one of its usage, as most are.
+pub(crate) fn is_usage_only(change: &Changed) -> bool {
+    let [now, before] = [&change.object, &change.previous]
+        .map(|it| it.as_ref().and_then(Object::shared::<Cluster>));
+    let is_same =
+        now.zip(before).is_some_and(|it| differs_only_in_usage(&it.0.status, &it.1.status));
+    is_same && change.is_status_only()
+}
+
+/// Also true for equal statuses.
+pub(crate) fn differs_only_in_usage(one: &ClusterStatus, other: &ClusterStatus) -> bool {
+    let mut same = one.clone();
+    if let Some((own, other)) = same.resource_summary.as_mut().zip(other.resource_summary.as_ref())
+    {
+        own.allocated.clone_from(&other.allocated);
+    }
+    same == *other
 }

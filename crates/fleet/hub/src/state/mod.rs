@@ -16,6 +16,8 @@ pub(crate) mod policies;
 pub(crate) mod quotas;
 pub(crate) mod rendered;
 pub(crate) mod rollouts;
+pub(crate) mod selections;
 pub(crate) mod services;
 pub(crate) mod templates;
 pub(crate) mod unplaced;
+pub(crate) mod wide;

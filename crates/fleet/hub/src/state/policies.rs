@@ -15,7 +15,7 @@ use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, locks, object, well_known::LAST_APPLIED};
 use kogge_placement::{
     Cluster, LastPolicy, Policy, PolicyIndex, Template,
-    changes::is_affected_by_labels,
+    changes::{is_affected_by_labels, may_select},
     cluster::Taint,
     reserved::{self, PolicyRights, Reserved},
     select::system::{self, SYSTEM_OBJECTS},
@@ -25,10 +25,11 @@ use serde_json::Value;
 
 use crate::state::{
     followers::Followers,
-    kinds::LEAVING,
+    kinds::{LEAVING, SMALL_FLEET},
     overrides::{self, Overrides},
     peers::PeerIndex,
     quotas::Quotas,
+    selections::Selections,
     templates,
 };
 
@@ -49,6 +50,7 @@ pub(crate) struct Policies {
     all_overwrite: bool,
     quotas: Quotas,
     pub followers: Followers,
+    pub selections: Selections,
     pub peers: PeerIndex,
 }
 
@@ -115,14 +117,28 @@ impl Policies {
         }
     }
 
-    /// The templates that a change of a cluster affects. `None` if more than its labels and
-    /// annotations changed.
-    pub fn affected_by_labels(&self, before: &Cluster, now: &Cluster) -> Option<Vec<ObjectKey>> {
-        let (labels, annotations) = (now.labels.clone(), now.annotations.clone());
-        let relabelled = Cluster { labels, annotations, ..before.clone() };
-        let is_affected = |it: &&Policy| is_affected_by_labels(&it.spec.placement, before, now);
+    /// The templates that a change of a cluster affects. `None` stands for all.
+    pub fn affected_by_cluster(
+        &self,
+        cache: &Cache,
+        [before, now]: [Option<&Cluster>; 2],
+    ) -> Option<Vec<ObjectKey>> {
         let index = self.index();
-        (relabelled == *now).then(|| self.followers.of(index.policies().iter().filter(is_affected)))
+        let all = index.policies().iter();
+        if let Some((before, now)) = before.zip(now) {
+            let (labels, annotations) = (now.labels.clone(), now.annotations.clone());
+            if (Cluster { labels, annotations, ..before.clone() }) == *now {
+                let is_affected =
+                    |it: &&Policy| is_affected_by_labels(&it.spec.placement, before, now);
+                return Some(self.followers.of(all.filter(is_affected)));
+            }
+        }
+        // The first cluster beyond a small fleet changes the form of all messages.
+        let name = &before.or(now).filter(|_| SMALL_FLEET + 1 < self.clusters().len())?.name;
+        let selects = |policy: &&Policy| {
+            before.into_iter().chain(now).any(|it| may_select(&policy.spec.placement, it))
+        };
+        Some([self.followers.of(all.filter(selects)), cache.templates_on(name)].concat())
     }
 
     /// Returns whether the Namespace became reserved or open.
@@ -155,21 +171,23 @@ impl Policies {
     }
 
     fn read_policies(&self, cache: &Cache) {
-        let of_kind = |kind: &str| cache.values(GROUP, kind);
-        let all =
-            of_kind("PropagationPolicy").into_iter().chain(of_kind("ClusterPropagationPolicy"));
+        let kinds = ["PropagationPolicy", "ClusterPropagationPolicy"];
+        let all = kinds.into_iter().flat_map(|it| cache.all(GROUP, it));
         // The hub refuses policies that it cannot read, but an older release may have stored one.
         let may_place = |it: &Policy| {
             it.namespace.as_deref().is_none_or(|namespace| !self.is_reserved(namespace))
         };
         let overrides = self.overrides();
         let (mut policies, mut for_instances) = (Vec::new(), Vec::new());
-        for stored in all {
-            let Some(read) = policy(&stored).filter(may_place) else { continue };
-            let read = overrides.resolve(read);
+        for (key, stored) in all {
+            let parsed = stored.derive(|it| {
+                let value = it.value();
+                Some((policy(&value)?, object::annotation(&value, INSTANCES) != Some("false")))
+            });
+            let Some(parsed) = parsed.filter(|it| may_place(&it.0)) else { continue };
+            let read = overrides.resolve(parsed.0.clone());
             // The ServiceAccounts in kube-* belong to the components of each cluster.
-            let is_allowed = object::annotation(&stored, INSTANCES) != Some("false")
-                && !object::namespace(&stored).starts_with("kube-");
+            let is_allowed = parsed.1 && !key.namespace.starts_with("kube-");
             for_instances.extend((is_allowed && names_parents(&read.spec)).then(|| read.clone()));
             policies.push(read);
         }
@@ -179,19 +197,25 @@ impl Policies {
     }
 
     fn read_clusters(&self, cache: &Cache) {
-        let all = cache.read_all(CLUSTER);
+        let all = cache.shared_all(CLUSTER).into_iter().map(Arc::unwrap_or_clone);
         let mut clusters = locks::write(&self.clusters);
-        *clusters = Arc::new(all.into_iter().map(cluster).collect());
+        *clusters = Arc::new(all.map(cluster).collect());
     }
 
     /// Reads one Cluster, so that a change costs no more in a large fleet than in a small one. The
     /// list stays sorted by name.
     fn read_cluster(&self, cache: &Cache, key: &ObjectKey) -> bool {
-        let now = cache.read(key).map(cluster);
+        let mut now = cache.shared(key).map(Arc::unwrap_or_clone).map(cluster);
         let mut clusters = locks::write(&self.clusters);
         let place = clusters.binary_search_by(|it| it.name.cmp(&key.name));
         if place.ok().map(|at| &clusters[at]) == now.as_ref() {
             return false;
+        }
+        // Most clusters serve the same kinds, and share one list of them.
+        if let Some((now, first)) =
+            now.as_mut().zip(clusters.first()).filter(|it| it.0.apis == it.1.apis)
+        {
+            now.apis.clone_from(&first.apis);
         }
         let clusters = Arc::make_mut(&mut clusters);
         match (place, now) {
@@ -205,6 +229,11 @@ impl Policies {
 
     pub fn clusters(&self) -> Arc<Vec<Cluster>> {
         locks::read(&self.clusters).clone()
+    }
+
+    pub fn cluster(&self, name: &str) -> Option<Cluster> {
+        let all = locks::read(&self.clusters);
+        all.binary_search_by_key(&name, |it| &it.name).ok().map(|at| all[at].clone())
     }
 
     /// The policy that a new object would get, if any selects it.
@@ -356,7 +385,7 @@ pub(crate) fn cluster(mut stored: fleet::Cluster) -> Cluster {
         effect: taint.effect.clone(),
     };
     Cluster {
-        apis: Some(apis.collect()).filter(|_| !stored.status.api_enablements.is_empty()),
+        apis: Some(Arc::new(apis.collect())).filter(|_| !stored.status.api_enablements.is_empty()),
         ready: ready.is_some_and(|it| it.status == ConditionStatus::True),
         deleting: stored.metadata.deletion_timestamp.is_some()
             || stored.spec.taints.iter().any(|it| it.key == LEAVING),
@@ -385,7 +414,7 @@ mod tests {
             let key = ObjectKey::new("cluster.karmada.io", "Cluster", "", name);
             let object = region.map(|region| {
                 let object = json!({"metadata": {"name": name}, "spec": {"region": region}});
-                Object { bytes: object.to_string().into(), revision: 1 }
+                Object::new(object.to_string().into(), 1)
             });
             cache.update(&key, object);
             let changed = policies.refresh(&cache, &key);
@@ -407,7 +436,7 @@ mod tests {
         let (cache, policies) = (Cache::default(), Policies::new(rights));
         let write = |group: &str, kind: &str, namespace: &str, name: &str, object: &Value| {
             let key = ObjectKey::new(group, kind, namespace, name);
-            cache.update(&key, Some(Object { bytes: object.to_string().into(), revision: 1 }));
+            cache.update(&key, Some(Object::new(object.to_string().into(), 1)));
             policies.refresh(&cache, &key);
         };
         for namespace in ["shop", "velero"] {

@@ -6,18 +6,21 @@ use std::{
     sync::Arc,
 };
 
-use kogge_agent::link::{Data, Desired, Handling, Mode, Propagation, Work};
+use kogge_agent::link::{Data, Desired, Handling, Propagation, Work};
 use kogge_engine::causes;
 use kogge_model::ObjectKey;
 use serde_json::Value;
 
-use super::{deletions::Deletion, endpoints::ImportedSlices, listeners::Listeners};
-use crate::state::quotas::is_quota;
+use super::{
+    claims::{Claims, DesiredWork},
+    deletions::Deletion,
+    endpoints::ImportedSlices,
+    listeners::Listeners,
+};
 
 #[derive(Default)]
 pub(super) struct ClusterWorks {
-    /// The desired works, by object and then by template.
-    pub objects: BTreeMap<ObjectKey, BTreeMap<ObjectKey, DesiredWork>>,
+    pub objects: BTreeMap<ObjectKey, Claims>,
     /// The EndpointSlices among them, by ServiceImport.
     pub imported: BTreeMap<ObjectKey, ImportedSlices>,
     pub autoscalers: BTreeMap<String, Value>,
@@ -26,12 +29,6 @@ pub(super) struct ClusterWorks {
     /// Objects that were released while no agent listened.
     pub released: BTreeSet<ObjectKey>,
     pub completeness: Completeness,
-}
-
-pub(super) struct DesiredWork {
-    pub work: Arc<Work>,
-    /// The work comes from a revision of a staged rollout.
-    pub is_staged: bool,
 }
 
 /// The way to remove an object that no template desires any more.
@@ -84,13 +81,13 @@ impl ClusterWorks {
                 }
                 _ => work.clone(),
             };
-            by_template.insert(template.clone(), DesiredWork { work, is_staged });
+            by_template.insert(template, DesiredWork { work, is_staged });
         });
     }
 
     pub fn release(&mut self, template: &ObjectKey, key: &ObjectKey, removal: Removal) {
         let Some(by_template) = self.objects.get(key) else { return };
-        let is_last = by_template.keys().all(|it| it == template);
+        let is_last = by_template.iter().all(|it| it.0 == *template);
         self.change(key, |works| {
             if is_last {
                 works.objects.remove(key);
@@ -160,7 +157,7 @@ impl ClusterWorks {
     }
 
     pub fn winner(&self, key: &ObjectKey) -> Option<&Arc<Work>> {
-        winner(key, self.objects.get(key)?)
+        self.objects.get(key)?.winner()
     }
 
     /// Completes a placed set, unless the agent would then delete imported slices that must stay.
@@ -180,7 +177,7 @@ impl ClusterWorks {
     }
 
     pub fn winners(&self) -> impl Iterator<Item = &Arc<Work>> {
-        self.objects.iter().filter_map(|(key, by_template)| winner(key, by_template))
+        self.objects.values().filter_map(Claims::winner)
     }
 
     /// Names the request behind the next message, if there is one.
@@ -193,21 +190,4 @@ impl ClusterWorks {
     pub fn notify(&mut self, desired: &Desired) {
         self.listeners.send(desired);
     }
-}
-
-/// Returns the strongest work. The object's own comes first. Among dependents, as in Karmada, one
-/// that may change the object comes first, then one that takes it over, then one that preserves it.
-/// A dependent in a staged rollout precedes others, which would bring it untested changes.
-fn winner<'a>(
-    key: &ObjectKey,
-    by_template: &'a BTreeMap<ObjectKey, DesiredWork>,
-) -> Option<&'a Arc<Work>> {
-    let weakness = |candidate: &DesiredWork| {
-        let Work { mode, handling, .. } = &*candidate.work;
-        let is_passive = (*mode == Mode::Ensure, handling.suspended);
-        (is_passive, !candidate.is_staged, *mode != Mode::Overwrite, !handling.is_preserved())
-    };
-    // A quota desires its namespace without overrides, so it comes last.
-    let strongest = || by_template.iter().min_by_key(|it| (is_quota(it.0), weakness(it.1)));
-    by_template.get(key).or_else(|| Some(strongest()?.1)).map(|it| &it.work)
 }

@@ -91,7 +91,7 @@ impl Works {
         if key.is_namespace() || key.is_definition() || inner.preserved.contains(key) {
             return;
         }
-        let is_early = !inner.all_rendered;
+        let is_early = !self.is_all_rendered();
         let placed = if is_early { placed() } else { Vec::new() };
         for name in &placed {
             inner.clusters.entry(name.clone()).or_default();

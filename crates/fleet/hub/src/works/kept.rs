@@ -16,7 +16,7 @@ impl Works {
     pub fn kept(&self, template: &ObjectKey) -> Option<Vec<KeptObject>> {
         let kept = {
             let inner = self.lock();
-            let is_rendered = inner.all_rendered || inner.desired.contains_key(template);
+            let is_rendered = self.is_all_rendered() || inner.desired.contains_key(template);
             is_rendered.then(|| inner.kept.get(template).cloned().unwrap_or_default())?
         };
         let entry = |(cluster_name, key): (String, ObjectKey)| {

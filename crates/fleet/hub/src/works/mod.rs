@@ -8,6 +8,7 @@
 //! selects the revisions of a staged rollout. `deletions` keeps the deletions by users
 //! until clusters have carried them out. `view` shows works as Karmada does.
 
+mod claims;
 mod cluster;
 pub(crate) mod deletions;
 pub(crate) mod desired;
@@ -24,12 +25,17 @@ pub(crate) mod written;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
 };
 
 use futures::{StreamExt as _, stream::BoxStream};
 use kogge_agent::link::{Data, Desired, Propagation, Work};
 use kogge_model::{ObjectKey, locks};
 use serde_json::Value;
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout_at},
+};
 
 use self::{
     cluster::{ClusterWorks, Completeness, Removal},
@@ -39,11 +45,17 @@ use self::{
 };
 pub(crate) use self::{desired::DesiredObjects, view::WorksView};
 
+/// The longest time in which other work waits for the first delivery.
+const LONGEST_START: Duration = Duration::from_secs(30);
+
 #[derive(Clone)]
 pub(crate) struct Works {
     /// The identity of the hub's store.
     store_id: String,
     inner: Arc<Mutex<Inner>>,
+    /// Every binding has been rendered once.
+    rendered: watch::Sender<bool>,
+    created: Instant,
 }
 
 #[derive(Default)]
@@ -63,8 +75,6 @@ struct Inner {
     preserved: BTreeSet<ObjectKey>,
     /// The uids of the templates that were deleted without their pods.
     orphaning: BTreeMap<ObjectKey, String>,
-    /// Every binding has been rendered once.
-    all_rendered: bool,
     /// Counts how often a cluster has joined. The count identifies a join, so that a set that was
     /// begun before the cluster left is not completed afterwards.
     joins: u64,
@@ -80,7 +90,12 @@ impl Works {
     /// [`Works::all_rendered`].
     pub fn new(store_id: String, is_paused: bool) -> Self {
         let inner = Inner { is_paused, ..Inner::default() };
-        Self { store_id, inner: Arc::new(Mutex::new(inner)) }
+        Self {
+            store_id,
+            inner: Arc::new(Mutex::new(inner)),
+            rendered: watch::Sender::default(),
+            created: Instant::now(),
+        }
     }
 
     /// Replaces the desired objects of a template. `deleted` is set if the template was deleted,
@@ -216,13 +231,20 @@ impl Works {
 
     /// Whether every binding has been rendered once.
     pub fn is_all_rendered(&self) -> bool {
-        self.lock().all_rendered
+        *self.rendered.borrow()
+    }
+
+    /// Lets less urgent work wait while a hub that has just started renders its bindings.
+    pub async fn await_first_delivery(&self) {
+        let mut rendered = self.rendered.subscribe();
+        // The work also goes on if that takes too long.
+        let _ = timeout_at(self.created + LONGEST_START, rendered.wait_for(|it| *it)).await;
     }
 
     /// Records that every binding has been rendered. From now on sets can be complete.
     pub fn all_rendered(&self) {
         let mut inner = self.lock();
-        inner.all_rendered = true;
+        self.rendered.send_replace(true);
         inner.is_paused = false;
         inner.paused_streams.close();
     }
@@ -335,7 +357,7 @@ impl Works {
     pub fn templates(&self, cluster: &str, key: &ObjectKey) -> Vec<ObjectKey> {
         let inner = self.lock();
         let by_template = inner.clusters.get(cluster).and_then(|it| it.objects.get(key));
-        by_template.map(|it| it.keys().cloned().collect()).unwrap_or_default()
+        by_template.map(|it| it.iter().map(|claim| claim.0.clone()).collect()).unwrap_or_default()
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {

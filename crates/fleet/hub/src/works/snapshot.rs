@@ -75,7 +75,10 @@ impl Works {
     /// The templates with a suspended work.
     pub fn suspended_templates(&self) -> BTreeSet<ObjectKey> {
         let inner = self.lock();
-        let by_template = inner.clusters.values().flat_map(|it| it.objects.values().flatten());
+        let by_template = inner
+            .clusters
+            .values()
+            .flat_map(|it| it.objects.values().flat_map(super::claims::Claims::iter));
         by_template.filter(|it| it.1.work.handling.suspended).map(|it| it.0.clone()).collect()
     }
 

@@ -40,7 +40,7 @@ pub(crate) async fn read(
         };
         let fallback = hub.cache.get(&on_hub(reader, &key));
         let object = match client.get(&resource, &key.namespace, &key.name).await {
-            Ok(live) => Some(Object { bytes: live.to_string().into(), revision: 0 }),
+            Ok(live) => Some(Object::new(live.to_string().into(), 0)),
             Err(error) if error.is_not_found() || error.is_forbidden() && fallback.is_some() => {
                 fallback
             }

@@ -183,7 +183,7 @@ impl Destination {
         }
         let live = self.with_hub_names(live);
         let revision = object::resource_version(&live).parse().unwrap_or(u64::MAX);
-        self.loaded.update(key, Some(Object { bytes: live.to_string().into(), revision }));
+        self.loaded.update(key, Some(Object::new(live.to_string().into(), revision)));
         live
     }
 

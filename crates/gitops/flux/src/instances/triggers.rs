@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
-    Kind, condition,
+    Condition, Kind, condition, find_condition,
+    fleet::Cluster,
     flux::{INSTANCE_HOME, INSTANCE_OF, Instance},
     kind::{CLUSTER, CLUSTER_ROLLOUT, POLICY, ROLLOUT},
 };
@@ -94,8 +95,13 @@ fn of_cluster(
     known: &BTreeSet<ObjectKey>,
     change: &Changed,
 ) -> Vec<ObjectKey> {
-    let is_ready =
-        |version: &Option<Object>| version.as_ref().map(|it| object::is_ready(&it.value()));
+    let is_ready = |version: &Option<Object>| {
+        let cluster = version.as_ref()?.shared::<Cluster>()?;
+        Some(
+            find_condition(&cluster.status.conditions, condition::READY)
+                .is_some_and(Condition::is_true),
+        )
+    };
     let suffix = Instance::name_on_hub("", &change.key.name);
     let mut keys = Vec::new();
     if !change.is_status_only() || is_ready(&change.object) != is_ready(&change.previous) {

@@ -214,7 +214,7 @@ mod tests {
 
     fn stored(object: &Value) -> Object {
         let revision = object::resource_version(object).parse().unwrap();
-        Object { bytes: object.to_string().into(), revision }
+        Object::new(object.to_string().into(), revision)
     }
 
     /// Checks the state of an object that Kustomization `one` applied at revision 1.

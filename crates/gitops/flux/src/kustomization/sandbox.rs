@@ -80,7 +80,7 @@ impl KustomizationController {
             let found = find(&key);
             is_whole &= found.as_ref().is_some_and(|it| key.kind != "Secret" && !has_secrets(it));
             let masked = found.map_or(json!({}), |it| mask(it.clone(), &it));
-            inputs.update(&key, Some(Object { bytes: masked.to_string().into(), revision: 0 }));
+            inputs.update(&key, Some(Object::new(masked.to_string().into(), 0)));
         }
         if !is_whole {
             instance.metadata.annotations.insert(STRICT_SUBSTITUTE.to_owned(), "false".to_owned());

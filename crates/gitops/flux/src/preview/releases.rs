@@ -194,7 +194,8 @@ fn input(
 fn capabilities(side: &Side, cluster: &str) -> (String, Vec<String>) {
     let stored = side.hub.cache.value(&CLUSTER.key("", cluster)).unwrap_or_default();
     let (clusters, mut apis) = (side.hub.fleet.clusters(), Vec::new());
-    let served = clusters.iter().filter(|it| it.name == cluster).flat_map(|it| &it.apis);
+    let served =
+        clusters.iter().filter(|it| it.name == cluster).filter_map(|it| it.apis.as_deref());
     for (version, kinds) in served.flatten() {
         apis.push(version.clone());
         apis.extend(kinds.iter().map(|it| format!("{version}/{it}")));

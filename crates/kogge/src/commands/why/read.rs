@@ -9,12 +9,12 @@ use kogge_api::{
 };
 use kogge_client::{Client, Error};
 use kogge_model::{
-    ObjectKey, Resource, command, object,
+    ObjectKey, Resource, command, object, omissions,
     well_known::{CLUSTER_LABEL, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use kogge_why::{Observed, VolumeClaim, volume_claims};
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::node::on_pods;
 use crate::kinds::{readable, served};
@@ -58,7 +58,8 @@ pub(super) async fn read(
         let key = ObjectKey::new("", "PersistentVolumeClaim", namespace, &name);
         mounted.push(VolumeClaim { binding: binding(client, &key).await?, name });
     }
-    let binding = binding(client, &key).await?;
+    let mut binding = binding(client, &key).await?;
+    complete_reasons(client, &found, &mut binding).await?;
     let is_dependency = binding.is_null() && DEPENDENCIES.contains(&key.kind.as_str());
     let has_pods = key.kind == "Pod" || object::pod_template_path(&key.group, &key.kind).is_some();
     Ok(Observed {
@@ -74,6 +75,28 @@ pub(super) async fn read(
         object: found,
         key,
     })
+}
+
+/// Asks the hub for the reasons that a binding of a large fleet does not store.
+async fn complete_reasons(
+    client: &Client,
+    found: &Value,
+    binding: &mut Value,
+) -> anyhow::Result<()> {
+    let conditions = binding.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
+    let is_incomplete =
+        |it: &&mut Value| object::text(it, "/message").ends_with(omissions::INCOMPLETE);
+    let Some(condition) = conditions.into_iter().flatten().find(is_incomplete) else {
+        return Ok(());
+    };
+    let metadata = json!({"name": object::name(found), "namespace": object::namespace(found)});
+    let template =
+        json!({"apiVersion": found["apiVersion"], "kind": found["kind"], "metadata": metadata});
+    let body = json!({"template": template, "stored": true}).to_string().into_bytes();
+    let answer = client.post_bytes("/kogge/v1/placement", body).await;
+    let answer = answer.context("could not read the reasons of the placement")?;
+    condition["message"] = serde_json::from_str::<Value>(&answer)?["message"].take();
+    Ok(())
 }
 
 /// Lists the hub's own objects. The hub contacts no cluster for this list.

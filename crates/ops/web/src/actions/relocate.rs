@@ -72,7 +72,8 @@ async fn choices(
     chosen: &BTreeSet<&str>,
 ) -> Result<Markup> {
     let clusters = Cluster::all(request.visit).await.optional()?.unwrap_or_default();
-    let omitted = reasons(binding).lines().filter_map(omission).map(|it| it.0);
+    let omitted =
+        reasons(binding).lines().filter_map(omission).map(|it| it.0).filter(|it| !it.contains(' '));
     let names =
         clusters.iter().map(|it| it.name.as_str()).chain(omitted).chain(present.iter().copied());
     Ok(html! {

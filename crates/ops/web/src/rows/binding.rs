@@ -7,6 +7,7 @@ use kogge_api::{
     policy::Placement,
     work::{BindingSpec, ResourceBinding},
 };
+pub use kogge_model::omissions::read as omission;
 use kogge_model::{
     ObjectKey,
     object::{group, text},
@@ -167,12 +168,6 @@ fn division(spec: &BindingSpec) -> &'static str {
         Some(Ok(placement)) if placement.is_divided() => "they share the replicas",
         _ => "each runs all replicas",
     }
-}
-
-/// Reads a line of the condition `Scheduled` about a cluster that was not chosen. Returns the
-/// cluster and the reason.
-pub fn omission(line: &str) -> Option<(&str, &str)> {
-    line.strip_prefix("not on ")?.split_once(": ")
 }
 
 /// Reads an ObjectReference.

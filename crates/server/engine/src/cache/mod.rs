@@ -1,7 +1,10 @@
 //! Caches all stored objects. The API server's change stream keeps it up to date.
 //!
-//! An object is kept as the bytes that the API server returns for it. Each reader parses them.
+//! An object is kept as the bytes that the API server returns for it. Each reader parses them, or
+//! shares one result with the others.
 
+mod object;
+mod placed;
 mod relevant_fields;
 
 use std::{
@@ -9,16 +12,14 @@ use std::{
     sync::{Arc, OnceLock, RwLock, RwLockReadGuard},
 };
 
-use bytes::Bytes;
-use kogge_api::{
-    Kind, Unreadable,
-    work::{ObjectReference, ResourceBinding},
-};
+use kogge_api::{Kind, work::ResourceBinding};
 use kogge_model::{ObjectKey, locks, well_known::DEPLOYMENT_REVISION};
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::bindings::{choose, is_binding, template_of};
+pub use self::object::{Object, parsed_bytes};
+use self::placed::{Placed, Placement};
+use crate::bindings::{choose, is_binding};
 
 /// Kinds that no controller reads, and that change too often to be cached.
 pub const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
@@ -26,52 +27,6 @@ pub const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
 /// Group and kind.
 pub type GroupKind = (String, String);
 type Objects = BTreeMap<ObjectKey, Object>;
-
-#[derive(Clone, Debug)]
-pub struct Object {
-    pub bytes: Bytes,
-    pub revision: u64,
-}
-
-impl Object {
-    /// Parses the object. Fields that are nested too deeply, which only older versions stored, are
-    /// null.
-    pub fn value(&self) -> Value {
-        kogge_apiserver::depth::read(&self.bytes)
-    }
-
-    /// Reads the object through its type, which is quicker than [`Object::value`]. Logs a warning if
-    /// the object does not fit the type.
-    pub fn read<T: DeserializeOwned>(&self) -> Option<T> {
-        let read = serde_json::from_slice(&self.bytes).or_else(|_| kogge_api::read(&self.value()));
-        let warn = |Unreadable { key, cause }| {
-            tracing::warn!(target: "kogge_hub::state::cache", object = %key, error = cause, "could not read an object");
-        };
-        read.map_err(warn).ok()
-    }
-
-    /// Whether the object's JSON contains a text. That is much quicker than parsing it.
-    pub fn mentions(&self, text: &str) -> bool {
-        str::from_utf8(&self.bytes).is_ok_and(|it| it.contains(text))
-    }
-
-    /// The template of a binding. Skips the status, which grows with the number of clusters.
-    fn template(&self) -> Option<ObjectKey> {
-        #[derive(Deserialize)]
-        struct Spec {
-            resource: ObjectReference,
-        }
-        #[derive(Deserialize)]
-        struct Binding {
-            spec: Spec,
-        }
-        Some(serde_json::from_slice::<Binding>(&self.bytes).ok()?.spec.resource.key())
-    }
-
-    pub fn is_deleting(&self) -> bool {
-        self.mentions("\"deletionTimestamp\"") && kogge_model::object::is_deleting(&self.value())
-    }
-}
 
 /// A change of an object, with its previous state: the new one may lack references that the change
 /// affects.
@@ -97,7 +52,7 @@ impl Changed {
         self.templates.get_or_init(|| {
             let objects = [self.object.as_ref(), self.previous.as_ref()].into_iter().flatten();
             let mut keys: Vec<ObjectKey> =
-                objects.filter_map(|it| template_of(&it.value())).collect();
+                objects.filter_map(|it| Some(Placement::of(it)?.template.clone())).collect();
             keys.dedup();
             keys
         })
@@ -120,7 +75,8 @@ impl Changed {
     pub fn changes_more_than_status(&self) -> bool {
         match (&self.object, &self.previous) {
             (Some(now), Some(before)) => {
-                without_status(now.value()) != without_status(before.value())
+                !self.is_status_only()
+                    && without_status(now.value()) != without_status(before.value())
             }
             _ => true,
         }
@@ -150,22 +106,18 @@ pub fn without_status(mut object: Value) -> Value {
 #[derive(Clone, Default)]
 pub struct Cache {
     kinds: Arc<RwLock<BTreeMap<GroupKind, Objects>>>,
-    /// The template of each binding.
-    owners: Arc<RwLock<BTreeMap<ObjectKey, ObjectKey>>>,
+    placed: Arc<RwLock<Placed>>,
 }
 
 impl Cache {
     /// Inserts an object, or removes it if it is `None`. Returns the previous one.
     pub fn update(&self, key: &ObjectKey, object: Option<Object>) -> Option<Object> {
         // The owner changes with its binding, so that no reader finds the binding of another template.
-        let _owners = is_binding(key).then(|| {
-            let owner = object.as_ref().and_then(Object::template);
-            let mut owners = locks::write(&self.owners);
-            match owner {
-                Some(owner) => owners.insert(key.clone(), owner),
-                None => owners.remove(key),
-            };
-            owners
+        let _placed = is_binding(key).then(|| {
+            let now = object.as_ref().and_then(Placement::of);
+            let mut placed = locks::write(&self.placed);
+            placed.update(key, now);
+            placed
         });
         let mut kinds = locks::write(&self.kinds);
         let id = (key.group.clone(), key.kind.clone());
@@ -193,6 +145,30 @@ impl Cache {
         self.all(kind.group, kind.name).iter().filter_map(|it| it.1.read()).collect()
     }
 
+    /// See [`Object::shared`].
+    pub fn shared<T: DeserializeOwned + Send + Sync + 'static>(
+        &self,
+        key: &ObjectKey,
+    ) -> Option<Arc<T>> {
+        self.get(key)?.shared()
+    }
+
+    /// Like [`Cache::shared`], for all objects of a kind.
+    pub fn shared_all<T: DeserializeOwned + Send + Sync + 'static>(
+        &self,
+        kind: Kind,
+    ) -> Vec<Arc<T>> {
+        let id = (kind.group.to_owned(), kind.name.to_owned());
+        let all: Vec<Object> =
+            self.lock().get(&id).into_iter().flat_map(Objects::values).cloned().collect();
+        all.iter().filter_map(Object::shared).collect()
+    }
+
+    /// The templates with a binding that names a cluster.
+    pub fn templates_on(&self, cluster: &str) -> Vec<ObjectKey> {
+        locks::read(&self.placed).templates_on(cluster)
+    }
+
     /// The binding of a template.
     pub fn binding(&self, template: &ObjectKey) -> Option<ResourceBinding> {
         self.stored_binding(template)?.read()
@@ -200,14 +176,14 @@ impl Cache {
 
     /// Like [`Cache::binding`], but unparsed.
     pub fn stored_binding(&self, template: &ObjectKey) -> Option<Object> {
-        let owners = locks::read(&self.owners);
-        self.get(&choose(template, |it| owners.get(it)))
+        let placed = locks::read(&self.placed);
+        self.get(&choose(template, |it| placed.template(it)))
     }
 
     /// The key of a template's binding, or the key for a new one.
     pub fn binding_key(&self, template: &ObjectKey) -> ObjectKey {
-        let owners = locks::read(&self.owners);
-        choose(template, |it| owners.get(it))
+        let placed = locks::read(&self.placed);
+        choose(template, |it| placed.template(it))
     }
 
     /// All objects of a kind, sorted by key.

@@ -35,7 +35,10 @@ use self::{
 use crate::{
     context::Shared,
     reports::Reports,
-    state::{kinds::is_cluster, policies::Policies},
+    state::{
+        kinds::{is_cluster, is_usage_only},
+        policies::Policies,
+    },
 };
 
 const API_VERSION: &str = "autoscaling/v1beta2";
@@ -121,7 +124,7 @@ impl Controller for AutoscalerController {
         if AUTOSCALER.matches(key) {
             return vec![key.clone()];
         }
-        if is_cluster(key) {
+        if is_cluster(key) && !is_usage_only(change) {
             return self.hub.cache.keys(|it| it.0 == AUTOSCALER.group && it.1 == AUTOSCALER.name);
         }
         Vec::new()

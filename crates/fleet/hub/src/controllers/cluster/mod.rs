@@ -14,6 +14,7 @@ mod renewal;
 mod route;
 mod silence;
 mod token;
+mod usage;
 
 use std::{
     collections::BTreeMap,
@@ -30,6 +31,7 @@ use kogge_client::{Client, DeleteOptions, Error};
 use kogge_engine::{
     cache::{Changed, Object},
     events::Event,
+    links::Links,
     runner::{Controller, Requeue},
 };
 use kogge_model::{
@@ -77,6 +79,9 @@ pub(crate) struct ClusterController {
     reports: Reports,
     running: Mutex<BTreeMap<String, Running>>,
     duplicates: Mutex<Duplicates>,
+    /// The Secret of each Cluster.
+    secrets: Mutex<Links>,
+    usage: Mutex<usage::UsagePace>,
     /// The last state of deleted Clusters, until their deletion has been handled.
     deleted: Mutex<BTreeMap<String, Value>>,
     created: Timestamp,
@@ -103,6 +108,8 @@ impl ClusterController {
             accepts_since: OnceLock::new(),
             running: Mutex::default(),
             duplicates: Mutex::default(),
+            secrets: Mutex::default(),
+            usage: Mutex::default(),
             deleted: Mutex::default(),
         }
     }
@@ -117,9 +124,12 @@ impl ClusterController {
     }
 
     fn observe(&self, key: &ObjectKey) -> Observed {
-        let object = self.hub.cache.value(key);
-        let reapplied = object.as_ref().is_some_and(adopt::is_reapplied);
-        let cluster: Option<Cluster> = object.and_then(|it| serde_json::from_value(it).ok());
+        let stored = self.hub.cache.get(key);
+        let cluster: Option<Cluster> =
+            stored.as_ref().and_then(Object::shared).map(Arc::unwrap_or_clone);
+        let is_adopted =
+            cluster.as_ref().is_some_and(|it| it.metadata.annotations.contains_key(ADOPTED));
+        let reapplied = is_adopted && stored.is_some_and(|it| adopt::is_reapplied(&it.value()));
         let access = match &cluster {
             Some(cluster) => access(cluster, |it| self.hub.cache.value(it)),
             None => Err(Missing { reason: "Deleted", message: String::new() }),
@@ -318,7 +328,7 @@ impl ClusterController {
 impl Controller for ClusterController {
     const NAME: &'static str = "cluster";
 
-    /// Updates the APIs, the duplicates and the deleted Clusters.
+    /// Updates the APIs, the Secrets, the duplicates and the deleted Clusters.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         if !is_cluster(&change.key) {
             return Vec::new();
@@ -327,9 +337,11 @@ impl Controller for ClusterController {
         if let (None, Some(previous)) = (&change.object, &change.previous) {
             locks::lock(&self.deleted).insert(name.clone(), previous.value());
         }
-        let cluster = change.object.as_ref().and_then(Object::read);
-        self.hub.apis.update(name, cluster.as_ref());
-        let others = locks::lock(&self.duplicates).update(name, cluster.as_ref());
+        let cluster = change.object.as_ref().and_then(Object::shared::<Cluster>);
+        self.hub.apis.update(name, cluster.as_deref());
+        let secret = cluster.as_ref().and_then(|it| it.spec.secret_ref.as_ref()).map(secret_key);
+        locks::lock(&self.secrets).set(&change.key, Vec::from_iter(secret));
+        let others = locks::lock(&self.duplicates).update(name, cluster.as_deref());
         others.iter().map(|it| cluster_key(it)).collect()
     }
 
@@ -338,14 +350,7 @@ impl Controller for ClusterController {
         if is_cluster(key) {
             return vec![key.clone()];
         }
-        if !key.group.is_empty() || key.kind != "Secret" {
-            return Vec::new();
-        }
-        let is_named = |cluster: &&Cluster| {
-            cluster.spec.secret_ref.as_ref().is_some_and(|it| secret_key(it) == *key)
-        };
-        let clusters = self.hub.cache.read_all(CLUSTER);
-        clusters.iter().filter(is_named).map(|it| CLUSTER.key("", &it.metadata.name)).collect()
+        locks::lock(&self.secrets).referrers(key).cloned().collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
@@ -355,8 +360,11 @@ impl Controller for ClusterController {
         let summary = dialling.and_then(|it| it.status.agent.as_ref());
         self.hub.connectors.watch_agent(&key.name, summary, &self.reports, self.hub.now);
         let version = seen.cluster.as_ref().map_or("", |it| &it.metadata.resource_version);
-        self.apply(key, version, decide(&seen)).await?;
+        let mut plan = decide(&seen);
+        let fleet = self.hub.apis.count();
+        let delay = locks::lock(&self.usage).delay((&key.name, fleet), &seen, &mut plan);
+        self.apply(key, version, plan).await?;
         self.connect_api(&key.name);
-        Ok(Some(time_until_silent(&seen).unwrap_or(RESYNC)))
+        Ok(Some(time_until_silent(&seen).into_iter().chain(delay).min().unwrap_or(RESYNC)))
     }
 }

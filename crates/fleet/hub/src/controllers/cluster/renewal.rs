@@ -21,7 +21,7 @@ struct Due {
 }
 
 fn due(hub: &Shared, key: &ObjectKey) -> Option<Due> {
-    let cluster: Cluster = hub.cache.read(key)?;
+    let cluster = hub.cache.shared::<Cluster>(key)?;
     let access = access(&cluster, |it| hub.cache.value(it)).ok()?;
     let Access::Token(credentials) = &access else { return None };
     let renewal = Renewal::of(&credentials.token)?;

@@ -51,7 +51,7 @@ use crate::{
         failover_status::{FailoverStatus, FailoverStatuses},
         peer_health::FleetHealth,
     },
-    state::{kinds::is_cluster, policies::Policies},
+    state::{kinds::SMALL_FLEET, kinds::is_cluster, policies::Policies},
 };
 
 /// After a check of all templates, only clusters are assessed for a while: for `REST_FACTOR` times
@@ -60,6 +60,8 @@ use crate::{
 const REST_FACTOR: u32 = 4;
 const MAX_REST: Duration = Duration::from_millis(500);
 
+/// Each run assesses all clusters. So a large fleet gathers changes first, this long for each cluster.
+const GATHER_FOR_EACH: Duration = Duration::from_micros(100);
 /// The longest time between two checks while a failed cluster or a move needs them.
 const RESYNC: Duration = Duration::from_mins(1);
 
@@ -102,7 +104,12 @@ impl FailoverController {
 
     fn store_cluster(&self, change: &Changed) -> bool {
         let name = change.key.name.clone();
-        let cluster = change.object.as_ref().and_then(Object::read).map(without_usage);
+        let cluster = change
+            .object
+            .as_ref()
+            .and_then(Object::shared)
+            .map(Arc::unwrap_or_clone)
+            .map(without_usage);
         let mut memory = locks::lock(&self.memory);
         let Some(cluster) = cluster else { return memory.clusters.remove(&name).is_some() };
         let before = memory.clusters.insert(name, cluster.clone());
@@ -253,7 +260,7 @@ impl FailoverController {
 
     /// The last status of a template on a cluster. If the agent's report is gone, the stored one.
     fn last_status(&self, subject: &Subject, cluster: &str) -> Option<Value> {
-        let reported = self.reports.object(&subject.key).remove(cluster).and_then(|it| it.status);
+        let reported = self.reports.object_on(&subject.key, cluster).and_then(|it| it.status);
         let stored = || {
             let mut items = subject.binding.status.aggregated_status.iter();
             items.find(|it| it.cluster_name == cluster)?.status.clone()
@@ -319,6 +326,10 @@ impl Controller for FailoverController {
     }
 
     async fn reconcile(&self, _: &ObjectKey) -> Result<Requeue, Error> {
+        let clusters = self.policies.clusters().len();
+        if SMALL_FLEET < clusters {
+            tokio::time::sleep(GATHER_FOR_EACH * u32::try_from(clusters).unwrap_or_default()).await;
+        }
         let at = (self.hub.now)();
         let (fleet, written) = self.assess_clusters(at).await;
         let evicts = |it: &kogge_placement::failover::Assessment| {

@@ -92,7 +92,12 @@ impl FederationController {
         let stays = all.filter(|it| it.metadata.deletion_timestamp.is_none());
         let (mut own, others): (Vec<_>, Vec<_>) =
             stays.partition(|it| it.metadata.name == key.name);
-        let clusters = self.hub.cache.read_all::<Cluster>(CLUSTER).into_iter();
+        let clusters = self
+            .hub
+            .cache
+            .shared_all::<Cluster>(CLUSTER)
+            .into_iter()
+            .map(std::sync::Arc::unwrap_or_clone);
         let mut seen = Observed {
             now: (self.hub.now)(),
             name: key.name.clone(),
@@ -255,7 +260,7 @@ fn has_no_managed_objects(cluster: &Cluster) -> bool {
 
 /// The parts of a Cluster that matter here. Free capacity and nodes change every second.
 fn relevant_parts(cluster: &Object) -> Option<(Cluster, bool)> {
-    let mut it: Cluster = serde_json::from_slice(&cluster.bytes).ok()?;
+    let mut it = Cluster::clone(&*cluster.shared()?);
     let answered = !it.status.kubernetes_version.is_empty();
     let ready = find_condition(&it.status.conditions, condition::READY).cloned();
     it.status = kogge_api::fleet::ClusterStatus {
@@ -298,7 +303,7 @@ impl Controller for FederationController {
         {
             return Vec::new();
         }
-        let label = |it: &Object| object::label(&it.value(), LABEL).map(key);
+        let label = |it: &Object| Some(key(it.shared::<Cluster>()?.metadata.labels.get(LABEL)?));
         let named = [now, before].into_iter().flatten().filter_map(label);
         named.chain(self.listing(&id.name)).collect()
     }

@@ -89,6 +89,7 @@ impl Controller for HistoryController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        self.hub.works.await_first_delivery().await;
         let Some(seen) = self.observe(key) else { return Ok(None) };
         for effect in decide(&seen) {
             match self.apply(key, effect).await {

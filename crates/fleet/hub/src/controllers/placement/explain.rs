@@ -1,11 +1,17 @@
 //! Describes a decision for the condition `Scheduled`, for events and for `kogge why`.
 
+use crate::state::kinds::SMALL_FLEET;
 use kogge_model::command;
+use kogge_model::omissions;
 use kogge_model::well_known::INACTIVE;
 use kogge_placement::{Policy, Reason};
 use serde_json::Value;
 
-use super::{decide::Observed, rebalance, spill};
+use super::{
+    decide::Observed,
+    decide::{Effect, Plan},
+    rebalance, spill,
+};
 use crate::{
     reports::placement_status::PlacementStatus,
     state::policies::{TAKE_OVER, names_kind_of},
@@ -60,6 +66,23 @@ pub(super) fn explain(
         message: lines.join("\n"),
         unsupported,
     }
+}
+
+/// Keeps the messages of a plan from growing with a large fleet.
+pub(super) fn shorten(plan: &mut Plan, seen: &Observed, fleet: usize) {
+    let Some(decision) = plan.decision.as_mut().filter(|_| SMALL_FLEET < fleet) else { return };
+    let mut short = omissions::fold(&decision.message);
+    if seen.clusters.len() < fleet || short.len() < decision.message.len() {
+        short = format!("{short}\n{}", omissions::INCOMPLETE);
+    }
+    for effect in &mut plan.effects {
+        if let Effect::RecordEvent { message, .. } = effect
+            && *message == decision.message
+        {
+            message.clone_from(&short);
+        }
+    }
+    decision.message = short;
 }
 
 /// Whether `holder` selects a template by `*`, and keeps it from a policy that names its kind. That

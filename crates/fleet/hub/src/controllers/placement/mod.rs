@@ -64,6 +64,7 @@ use crate::{
         policies::{self, Policies},
         quotas::{QUOTA_EXCEEDED, Reservation, usage},
         templates,
+        wide::WideTurn,
     },
 };
 
@@ -89,6 +90,7 @@ pub(crate) struct PlacementController {
     /// Decisions that count free capacity are made one at a time, so each one finds the claims of
     /// the others.
     capacity_turn: Mutex<()>,
+    wide_turn: WideTurn,
 }
 
 impl PlacementController {
@@ -105,6 +107,7 @@ impl PlacementController {
             placement_statuses,
             peer_turn: tokio::sync::Mutex::default(),
             capacity_turn: Mutex::default(),
+            wide_turn: WideTurn::default(),
         }
     }
 
@@ -112,7 +115,7 @@ impl PlacementController {
     fn observe(&self, key: &ObjectKey) -> Observed {
         // A label may change after the clusters were read and before the policy is recorded.
         self.policies.followers.set(key, None);
-        let seen = observe(&self.hub, &self.policies, &self.reports, key);
+        let seen = observe::observe_selected(&self.hub, &self.policies, &self.reports, key);
         if seen.policy.is_none() && seen.binding.is_none() {
             self.policies.followers.remove(key);
         } else {
@@ -304,6 +307,7 @@ impl Controller for PlacementController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let _wide_turn = self.wide_turn.take(&self.hub.cache, key).await;
         let mut seen = self.observe(key);
         if let Some(wait) = wait_for_policy(&seen, (self.hub.now)()) {
             // With a requeue, a cluster's set would count as complete without the template.
@@ -314,7 +318,8 @@ impl Controller for PlacementController {
             seen if !seen.has_workload_affinity() => (None, seen),
             _ => (Some(self.peer_turn.lock().await), self.observe(key)),
         };
-        let (seen, plan, _reservation) = self.decide_and_claim(key, seen);
+        let (seen, mut plan, _reservation) = self.decide_and_claim(key, seen);
+        explain::shorten(&mut plan, &seen, self.policies.clusters().len());
         let is_staged = || seen.binding.is_some() && self.hub.rollouts.of(key, None).is_some();
         if seen.template.is_none() && (self.holds_deletion(seen.binding.as_ref()) || is_staged()) {
             return Ok(Some(SUSPENSION_CHECK));

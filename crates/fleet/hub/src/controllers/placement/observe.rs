@@ -15,7 +15,7 @@ use super::{binding, decide::Observed, place, requests::requirements, spill::Rep
 use crate::{
     context::Shared,
     reports::Reports,
-    state::{policies::Policies, templates::recorded_policy},
+    state::{kinds::SMALL_FLEET, policies::Policies, templates::recorded_policy},
 };
 
 /// Reads the input of a decision about a template.
@@ -28,6 +28,16 @@ pub(crate) fn observe(
     observe_with(hub, policies, reports, key, hub.cache.value(key))
 }
 
+/// Like [`observe`], but in a large fleet only with the clusters that can affect the decision.
+pub(super) fn observe_selected(
+    hub: &Shared,
+    policies: &Policies,
+    reports: &Reports,
+    key: &ObjectKey,
+) -> Observed {
+    read(hub, (policies, reports), (key, hub.cache.value(key)), true)
+}
+
 /// Like [`observe`], with `template` in place of the stored one.
 pub(crate) fn observe_with(
     hub: &Shared,
@@ -36,6 +46,15 @@ pub(crate) fn observe_with(
     key: &ObjectKey,
     template: Option<Value>,
 ) -> Observed {
+    read(hub, (policies, reports), (key, template), false)
+}
+
+fn read(
+    hub: &Shared,
+    (policies, reports): (&Policies, &Reports),
+    (key, template): (&ObjectKey, Option<Value>),
+    narrows: bool,
+) -> Observed {
     let binding = binding::read(&hub.cache, key);
     let (policy, passed_over) = match &template {
         Some(it) => {
@@ -43,14 +62,19 @@ pub(crate) fn observe_with(
         }
         None => (None, None),
     };
+    let quota = policies.quotas().capacity(&hub.cache, key);
+    let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
     let mut clusters = policies.clusters();
+    if let Some(policy) = sole_policy.filter(|_| narrows && SMALL_FLEET < clusters.len())
+        && let Some(used) = used_clusters(binding.as_ref())
+    {
+        clusters = policies.selections.narrow(clusters, policy, used);
+    }
     let is_by_cluster_policy = policy.as_ref().is_some_and(|it| it.namespace.is_none());
     if is_by_cluster_policy && clusters.iter().any(|it| !it.reserved.is_empty()) {
         let open = |it: &Cluster| Cluster { reserved: BTreeSet::new(), ..it.clone() };
         clusters = Arc::new(clusters.iter().map(open).collect());
     }
-    let quota = policies.quotas().capacity(&hub.cache, key);
-    let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
     let needs_capacity = sole_policy.is_none_or(|it| changes::needs_capacity(&it.spec.placement));
     let is_divided = sole_policy.is_none_or(|it| it.spec.placement.is_divided());
     let mut seen = Observed {
@@ -74,6 +98,17 @@ pub(crate) fn observe_with(
         count_pods(reports, key, &mut seen);
     }
     seen
+}
+
+/// The clusters that a binding names. `None` while a move or a handover may refer to others.
+fn used_clusters(binding: Option<&ResourceBinding>) -> Option<impl Iterator<Item = &str>> {
+    let is_plain = binding.is_none_or(|it| it.spec.capacity_move.is_none())
+        && super::handover::earlier_clusters(binding).is_none();
+    let names = binding.into_iter().flat_map(|ResourceBinding { spec, .. }| {
+        let tasks = spec.graceful_eviction_tasks.iter().map(|it| it.from_cluster.as_str());
+        spec.clusters.iter().map(|it| it.name.as_str()).chain(tasks)
+    });
+    is_plain.then_some(names)
 }
 
 /// Sets the number of further replicas that fit on each cluster.

@@ -152,7 +152,7 @@ impl Controller for ServicesController {
         }
         let (mut dead, name) = (locks::lock(&self.dead_clusters), &change.key.name);
         let has_changed = match &change.object {
-            Some(it) if it.read().as_ref().is_some_and(is_dead) => dead.insert(name.clone()),
+            Some(it) if it.shared().as_deref().is_some_and(is_dead) => dead.insert(name.clone()),
             now => dead.remove(name) || now.is_none() || change.previous.is_none(),
         };
         if !has_changed {

@@ -3,7 +3,7 @@
 //! A whole fleet renews within a minute after an outage of its hub. So the work for a renewal does
 //! not grow with the fleet: it reads one Cluster, and no other request.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_api::{fleet::Cluster, kind::CLUSTER};
@@ -20,8 +20,7 @@ use crate::{
 /// The objects of the hub.
 pub(super) trait Objects {
     fn value(&self, key: &ObjectKey) -> Option<Value>;
-    /// All objects of a kind, parsed.
-    fn values(&self, group: &str, kind: &str) -> Vec<Value>;
+    fn clusters(&self) -> Vec<Arc<Cluster>>;
 }
 
 impl Objects for Cache {
@@ -29,8 +28,8 @@ impl Objects for Cache {
         Self::value(self, key)
     }
 
-    fn values(&self, group: &str, kind: &str) -> Vec<Value> {
-        Self::values(self, group, kind)
+    fn clusters(&self) -> Vec<Arc<Cluster>> {
+        self.shared_all(CLUSTER)
     }
 }
 
@@ -65,9 +64,9 @@ pub(super) fn observe(
     seen.cluster = objects.value(&key).and_then(read);
     // A member's certificate already proves its identity.
     if seen.request.is_in(BOOTSTRAPPERS) {
-        let mut clusters = objects.values(CLUSTER.group, CLUSTER.name).into_iter().filter_map(read);
+        let mut clusters = objects.clusters().into_iter();
         let duplicate = clusters.find(|it| it.spec.id == *id && it.metadata.name != *name);
-        seen.duplicate = duplicate.map(|it| it.metadata.name);
+        seen.duplicate = duplicate.map(|it| it.metadata.name.clone());
     }
     seen
 }
@@ -147,7 +146,7 @@ mod tests {
         fn insert(&self, group: &str, kind: &str, object: &Value) {
             let name = object["metadata"]["name"].as_str().expect("it has a name");
             let bytes = object.to_string().into();
-            let object = Object { bytes, revision: 1 };
+            let object = Object::new(bytes, 1);
             self.cache.update(&ObjectKey::new(group, kind, "", name), Some(object));
         }
     }
@@ -158,8 +157,8 @@ mod tests {
             self.cache.value(key)
         }
 
-        fn values(&self, group: &str, kind: &str) -> Vec<Value> {
-            let found = self.cache.values(group, kind);
+        fn clusters(&self) -> Vec<Arc<Cluster>> {
+            let found = self.cache.clusters();
             self.read.update(|it| it + found.len());
             found
         }

@@ -15,7 +15,11 @@ mod report;
 mod services;
 mod target;
 
-use std::{sync::Mutex, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, OnceLock},
+    time::Duration,
+};
 
 use kogge_api::{
     ConditionStatus, condition, find_condition,
@@ -43,11 +47,13 @@ use self::{
 use crate::{
     context::Shared,
     reports::{Reports, failover_status::FailoverStatuses, placement_status::PlacementStatuses},
-    state::{kinds::is_cluster, policies::Policies, templates},
+    state::{kinds::is_cluster, policies::Policies, templates, wide::WideTurn},
 };
 
 /// A hub that has just started waits this long for the first reports of its clusters.
 const FIRST_REPORTS: Duration = Duration::from_secs(5);
+/// The further wait for each cluster.
+const FIRST_REPORTS_EACH: Duration = Duration::from_millis(20);
 
 /// The time between two looks at a template whose change is not rendered yet.
 const RENDER_WAIT: Duration = Duration::from_secs(2);
@@ -60,7 +66,11 @@ pub(crate) struct StatusController {
     failover_statuses: FailoverStatuses,
     pace: Mutex<Pace>,
     arrivals: Mutex<Arrivals>,
-    started: Instant,
+    turn: WideTurn,
+    /// The time since which agents can report.
+    started: OnceLock<Instant>,
+    /// The templates and bindings whose status this controller is writing.
+    writing: Mutex<BTreeSet<ObjectKey>>,
 }
 
 impl StatusController {
@@ -71,7 +81,7 @@ impl StatusController {
         placement_statuses: PlacementStatuses,
         failover_statuses: FailoverStatuses,
     ) -> Self {
-        let (pace, arrivals, started) = (Mutex::default(), Mutex::default(), Instant::now());
+        let (pace, arrivals, started) = (Mutex::default(), Mutex::default(), OnceLock::new());
         Self {
             hub,
             policies,
@@ -81,6 +91,8 @@ impl StatusController {
             pace,
             arrivals,
             started,
+            turn: WideTurn::default(),
+            writing: Mutex::default(),
         }
     }
 
@@ -93,7 +105,7 @@ impl StatusController {
         if let Some(status) = plan.template.filter(|_| templates::is_template(&self.hub.cache, key))
         {
             let api_version = object::text(template, "/apiVersion");
-            match self.hub.replace_status(api_version, key, &status).await.map(drop) {
+            match self.replace(api_version, key, &status).await {
                 // The hub may have another schema of a custom resource than the cluster.
                 Err(error) if matches!(error.fault, Fault::Invalid(_)) => {
                     tracing::warn!(object = %key, %key, error = error.chain(), "could not write the status of a \
@@ -108,9 +120,25 @@ impl StatusController {
         }
         if let Some(status) = plan.binding {
             let binding = self.hub.cache.binding_key(key);
-            self.hub.replace_status(&BINDING.api_version(), &binding, &json!(status)).await?;
+            self.replace(&BINDING.api_version(), &binding, &json!(status)).await?;
         }
         Ok(())
+    }
+
+    /// Writes a status. That change causes no further run.
+    async fn replace(
+        &self,
+        api_version: &str,
+        key: &ObjectKey,
+        status: &Value,
+    ) -> Result<(), Error> {
+        locks::lock(&self.writing).insert(key.clone());
+        let written = self.hub.replace_status(api_version, key, status).await;
+        if let Ok(Some(it)) = &written {
+            self.hub.revisions.reached(it).await;
+        }
+        locks::lock(&self.writing).remove(key);
+        written.map(drop)
     }
 }
 
@@ -122,8 +150,8 @@ fn affects_statuses(change: &Changed) -> bool {
 }
 
 fn readiness_and_taints(cluster: &Object) -> (Option<ConditionStatus>, Vec<Taint>) {
-    let Cluster { spec, status, .. } = cluster.read().unwrap_or_default();
-    (find_condition(&status.conditions, condition::READY).map(|it| it.status), spec.taints)
+    let Cluster { spec, status, .. } = &*cluster.shared().unwrap_or_default();
+    (find_condition(&status.conditions, condition::READY).map(|it| it.status), spec.taints.clone())
 }
 
 impl Controller for StatusController {
@@ -144,6 +172,9 @@ impl Controller for StatusController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
+        if locks::lock(&self.writing).remove(key) && change.is_status_only() {
+            return Vec::new();
+        }
         if bindings::is_binding(key) {
             return change.templates().to_vec();
         }
@@ -155,7 +186,7 @@ impl Controller for StatusController {
         }
         if is_cluster(key) {
             return if affects_statuses(change) {
-                self.templates_on(&key.name)
+                self.hub.cache.templates_on(&key.name)
             } else {
                 Vec::new()
             };
@@ -169,9 +200,12 @@ impl Controller for StatusController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        self.hub.works.await_first_delivery().await;
+        let started = *self.started.get_or_init(Instant::now);
         if let Some(wait) = locks::lock(&self.pace).wait(key, Instant::now()) {
             return Ok(Some(wait));
         }
+        let turn = self.turn.take(&self.hub.cache, key).await;
         let Some(seen) = self.observe(key) else {
             locks::lock(&self.pace).forget(key);
             locks::lock(&self.arrivals).forget(key);
@@ -179,7 +213,9 @@ impl Controller for StatusController {
         };
         // Clusters repeat all reports when they reach the hub again. Until then a missing one means
         // nothing.
-        let awaited = (self.started + FIRST_REPORTS).saturating_duration_since(Instant::now());
+        let fleet = u32::try_from(self.policies.clusters().len()).unwrap_or_default();
+        let awaited = (started + FIRST_REPORTS + FIRST_REPORTS_EACH * fleet)
+            .saturating_duration_since(Instant::now());
         if !awaited.is_zero() && seen.targets.iter().any(|it| it.is_stored) {
             return Ok(Some(awaited));
         }
@@ -188,8 +224,8 @@ impl Controller for StatusController {
             return Ok(arriving);
         }
         let plan = decide(&seen);
-        if plan.template.is_some() || plan.binding.is_some() {
-            locks::lock(&self.pace).record_write(key, Instant::now());
+        if plan.template.is_some() || plan.binding.is_some() || turn.is_some() {
+            locks::lock(&self.pace).record_write(key, seen.targets.len(), Instant::now());
         }
         self.write(key, &seen.template, plan).await?;
         // Works that stay the same cause no report.

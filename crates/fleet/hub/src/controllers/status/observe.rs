@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use kogge_agent::link::Outcome;
 use kogge_api::work::{ResourceBinding, TargetCluster};
-use kogge_engine::{bindings, cache::Object};
 use kogge_model::ObjectKey;
 use kogge_sync::status::has_ended;
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
@@ -49,6 +47,14 @@ impl StatusController {
             self.observe_service(&object, &mut targets);
         }
         let mut written = self.hub.written.of(&object);
+        // Each cluster gets a copy to judge, and no rule for these kinds reads their pods' template.
+        if let Some(spec) = written
+            .get_mut("spec")
+            .and_then(Value::as_object_mut)
+            .filter(|_| template.group == "apps")
+        {
+            spec.remove("template");
+        }
         if let Some(held) = binding.as_ref().filter(|it| it.metadata.annotations.contains_key(HELD))
         {
             written = with_placed_replicas(written, &held.spec);
@@ -124,40 +130,17 @@ impl StatusController {
 
     fn contact(&self, name: &str) -> Contact {
         let clusters = self.policies.clusters();
-        let Some(cluster) = clusters.iter().find(|it| it.name == name) else {
+        let Ok(at) = clusters.binary_search_by_key(&name, |it| &it.name) else {
             return Contact::Left;
         };
         let why = || match self.reports.ready(name) {
             Some(Err(unready)) => unready.message,
             _ => "the cluster does not answer".to_owned(),
         };
-        match cluster {
+        match &clusters[at] {
             it if it.is_dead() => Contact::Dead(why()),
             it if it.ready => Contact::Ready,
             _ => Contact::Silent(why()),
         }
     }
-
-    /// The templates that have a binding with this cluster in it.
-    pub(super) fn templates_on(&self, cluster: &str) -> Vec<ObjectKey> {
-        let kinds = ["ResourceBinding", "ClusterResourceBinding"];
-        let all = kinds.iter().flat_map(|it| self.hub.cache.all(bindings::GROUP, it));
-        let there = all.map(|it| it.1).filter(|it| is_placed_on(it, cluster));
-        there.filter_map(|it| bindings::template_of(&it.value())).collect()
-    }
-}
-
-/// Parses only the clusters of a binding, since a fleet has many bindings.
-fn is_placed_on(binding: &Object, cluster: &str) -> bool {
-    #[derive(Deserialize)]
-    struct Binding {
-        spec: Spec,
-    }
-    #[derive(Deserialize)]
-    struct Spec {
-        #[serde(default)]
-        clusters: Vec<TargetCluster>,
-    }
-    let read = serde_json::from_slice::<Binding>(&binding.bytes);
-    read.is_ok_and(|it| it.spec.clusters.iter().any(|target| target.name == cluster))
 }

@@ -19,6 +19,8 @@ const PACE: Duration = Duration::from_secs(1);
 /// between two writes, up to [`MAX_FACTOR`].
 const UNDELAYED: usize = 25;
 const MAX_FACTOR: u32 = 6;
+/// The cost of a status grows with its clusters, and so does the pause after it.
+const FOR_EACH_CLUSTER: Duration = Duration::from_millis(2);
 
 #[derive(Default)]
 pub(super) struct Pace {
@@ -39,11 +41,12 @@ impl Pace {
         let between = PACE * self.factor();
         let first = now.checked_sub(PACE)?;
         let last = *self.written.entry(template.clone()).or_insert(first);
-        between.checked_sub(now - last).filter(|it| !it.is_zero())
+        (last + between).checked_duration_since(now).filter(|it| !it.is_zero())
     }
 
-    pub fn record_write(&mut self, template: &ObjectKey, now: Instant) {
-        self.written.insert(template.clone(), now);
+    pub fn record_write(&mut self, template: &ObjectKey, clusters: usize, now: Instant) {
+        let pause = FOR_EACH_CLUSTER * u32::try_from(clusters).unwrap_or_default();
+        self.written.insert(template.clone(), now + pause);
     }
 
     pub fn forget(&mut self, template: &ObjectKey) {
@@ -84,7 +87,7 @@ mod tests {
         for number in 0..templates {
             pace.wait(&key(number), now);
         }
-        pace.record_write(&key(0), now);
+        pace.record_write(&key(0), 0, now);
         let mut wait = |number| pace.wait(&key(number), now).map(|it| it.as_secs());
         assert_eq!((wait(0), wait(templates + 1)), (first, last));
     }
@@ -102,11 +105,11 @@ mod tests {
         let (mut pace, now) = (Pace::default(), Instant::now());
         for number in 0..100 {
             pace.wait(&key(number), now);
-            pace.record_write(&key(number), now);
+            pace.record_write(&key(number), 0, now);
         }
         let later = now + PACE * 3;
         assert_eq!(pace.wait(&key(0), later), None);
-        pace.record_write(&key(1), later);
+        pace.record_write(&key(1), 0, later);
         assert_eq!(pace.wait(&key(1), later), Some(PACE));
         pace.forget(&key(1));
         assert_eq!(pace.wait(&key(1), later), None);

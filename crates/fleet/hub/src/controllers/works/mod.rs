@@ -30,6 +30,7 @@ use crate::{
         policies::Policies,
         services,
         templates::{self, namespace_of},
+        wide::WideTurn,
     },
     works::{
         DesiredObjects,
@@ -53,12 +54,21 @@ pub(crate) struct WorksController {
     /// The workload of each HorizontalPodAutoscaler.
     autoscalers: Mutex<Links>,
     freezer: Freezer,
+    turn: WideTurn,
 }
 
 impl WorksController {
     pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
         let (needs, autoscalers) = (Mutex::default(), Mutex::default());
-        Self { hub, policies, reports, needs, autoscalers, freezer: Freezer::default() }
+        Self {
+            hub,
+            policies,
+            reports,
+            needs,
+            autoscalers,
+            freezer: Freezer::default(),
+            turn: WideTurn::default(),
+        }
     }
 
     /// Records the namespace and the dependencies of a template. Call it before they are read, so
@@ -210,6 +220,7 @@ impl Controller for WorksController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
+        let _turn = self.turn.take(&self.hub.cache, key).await;
         let mut template = self.hub.cache.value(key);
         // A namespace deletes its policies and bindings in any order. That must move nothing.
         let namespace = namespace_of(key).and_then(|it| self.hub.cache.get(&it));

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use kogge_api::work::{BindingSpec, ResourceBinding};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::reserved::allows_overwrite;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::{WorksController, admitted, ignored, namespace_of};
@@ -123,7 +124,14 @@ impl WorksController {
     /// Whether copies may take over objects of other owners on a cluster.
     fn takes_over(&self, template: &Value) -> bool {
         let key = ObjectKey::of(template);
-        let binding = self.hub.cache.binding(&key).unwrap_or_default();
+        let stored = self.hub.cache.stored_binding(&key);
+        let head: kogge_api::Object<BindingSpec, IgnoredAny> =
+            stored.and_then(|it| it.read()).unwrap_or_default();
+        let binding = ResourceBinding {
+            metadata: head.metadata,
+            spec: head.spec,
+            ..ResourceBinding::default()
+        };
         let is_by_cluster_policy =
             recorded_policy(&binding, template).is_some_and(|it| it.namespace.is_none());
         let namespace = ObjectKey::new("", "Namespace", "", &key.namespace);

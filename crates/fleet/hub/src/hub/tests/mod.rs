@@ -4,13 +4,14 @@
 //!
 //! A seed fixes the steps, but not the order of the tasks within them. Reading order: `rig` (the
 //! processes), `objects`, `steps`, `operators` (the controllers of a cluster), `promises`.
-//! `capacity` uses the same rig with simulated clusters.
+//! `capacity` uses the same rig with simulated clusters, and `scale` with reports in place of clusters.
 
 mod capacity;
 mod objects;
 mod operators;
 mod promises;
 mod rig;
+mod scale;
 mod steps;
 
 use std::{collections::BTreeMap, env, time::Duration};

@@ -34,7 +34,7 @@ pub const CLUSTERS: [&str; 3] = ["asia", "eu", "us"];
 thread_local!(static START: Cell<Option<Instant>> = const { Cell::new(None) });
 
 /// Virtual time. Threads for blocking work see its start.
-fn now() -> Timestamp {
+pub fn now() -> Timestamp {
     let passed = START.get().map(|it| it.elapsed()).unwrap_or_default();
     Timestamp::from_second(1_800_000_000).unwrap() + passed
 }
@@ -187,7 +187,7 @@ pub struct Rig {
 }
 
 impl Rig {
-    async fn without_clusters() -> Self {
+    pub async fn without_clusters() -> Self {
         START.set(Some(Instant::now()));
         let mut rig = Self {
             store: Arc::new(Embedded::in_memory()),
@@ -256,6 +256,14 @@ impl Rig {
 
     pub fn hub(&self) -> Option<Api> {
         self.hub.as_ref().map(|it| it.1.clone())
+    }
+
+    pub fn reports(&self) -> Reports {
+        self.hub.as_ref().unwrap().0.reports.clone()
+    }
+
+    pub fn writes(&self) -> u64 {
+        self.store.revision()
     }
 
     pub fn cluster(&self, name: &str) -> &Api {

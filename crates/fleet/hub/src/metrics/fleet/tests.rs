@@ -23,7 +23,7 @@ impl Fleet {
 
     fn store(&self, object: &Value) {
         self.revision.set(self.revision.get() + 1);
-        let stored = Object { bytes: object.to_string().into(), revision: self.revision.get() };
+        let stored = Object::new(object.to_string().into(), self.revision.get());
         self.cache.update(&ObjectKey::of(object), Some(stored));
     }
 

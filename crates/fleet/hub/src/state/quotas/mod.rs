@@ -176,8 +176,7 @@ mod tests {
     fn reserved_capacity_is_taken_until_the_reservation_ends() {
         let (cache, quotas) = (Cache::default(), Quotas::default());
         let bytes = json!({"spec": {"overall": {"cpu": 1}}}).to_string().into();
-        cache
-            .update(&ObjectKey::new(GROUP, KIND, "shop", "q"), Some(Object { bytes, revision: 1 }));
+        cache.update(&ObjectKey::new(GROUP, KIND, "shop", "q"), Some(Object::new(bytes, 1)));
         quotas.read(&cache);
         let reserve = |name| {
             let key = ObjectKey::new("apps", "Deployment", "shop", name);

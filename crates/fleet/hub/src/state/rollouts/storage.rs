@@ -85,7 +85,7 @@ mod tests {
         assert_eq!((parts.len(), rollout_of(&parts[0])), (3, Some(rollout.clone())));
         for part in parts {
             assert!(read(&cache, &rollout, 12).is_none());
-            let object = Object { bytes: part.to_string().into(), revision: 1 };
+            let object = Object::new(part.to_string().into(), 1);
             cache.update(&ObjectKey::of(&part), Some(object));
         }
         assert_eq!(read(&cache, &rollout, 12).unwrap().objects[&key].object(), map);

@@ -67,7 +67,7 @@ fn real_clusters_gossip_without_their_hub() {
     until(back);
 
     fleet.hub.restart();
-    wait_until(Duration::from_secs(5), "the hub sees all alive", || {
+    wait_until(SOON, "the hub sees all alive", || {
         (count(&fleet.hub.view(), "Alive") == MEMBERS + 1).then_some(())
     });
     for name in REAL {

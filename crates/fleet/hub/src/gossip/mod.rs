@@ -325,8 +325,8 @@ async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealt
 
 /// Whether any cluster is still `Ready`, so that the hub has contact with its agent.
 fn reaches_any_cluster(hub: &Shared) -> bool {
-    hub.cache.shared_all::<Cluster>(CLUSTER).iter().any(|it| {
-        find_condition(&it.status.conditions, condition::READY)
+    hub.cache.shared_all::<Cluster>(CLUSTER).iter().any(|cluster| {
+        find_condition(&cluster.status.conditions, condition::READY)
             .is_some_and(|ready| ready.status == True)
     })
 }

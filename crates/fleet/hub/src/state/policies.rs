@@ -180,8 +180,8 @@ impl Policies {
         let overrides = self.overrides();
         let (mut policies, mut for_instances) = (Vec::new(), Vec::new());
         for (key, stored) in all {
-            let parsed = stored.derive(|it| {
-                let value = it.value();
+            let parsed = stored.derive(|stored| {
+                let value = stored.value();
                 Some((policy(&value)?, object::annotation(&value, INSTANCES) != Some("false")))
             });
             let Some(parsed) = parsed.filter(|it| may_place(&it.0)) else { continue };

@@ -7,7 +7,6 @@ use kogge_api::{condition, kind::BINDING};
 use kogge_engine::cache::parsed_bytes;
 use kogge_model::{object, omissions};
 use serde_json::{Value, json};
-use tokio::time::sleep;
 
 use super::{
     objects::plain,
@@ -82,7 +81,7 @@ impl Fleet {
     async fn settle(&self, seconds: usize) {
         for _ in 0..seconds {
             (0..self.size).for_each(|it| self.rig.reports().record_contact(&name(it), None, now()));
-            sleep(Duration::from_secs(1)).await;
+            super::pass(Duration::from_secs(1)).await;
         }
     }
 

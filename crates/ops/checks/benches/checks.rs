@@ -1,7 +1,7 @@
-//! Measures the time and the memory of all rules, the folding and the text, on one core.
+//! Measures the time and the memory of all rules, the folding and the text, on all cores.
 //!
-//! `cargo xtask bench checks`. It has 100,000 pods, first in 100 clusters and then in 10. One
-//! workload in ten crashes, and none is hardened.
+//! `cargo xtask bench checks [CLUSTERS]`. It has 100,000 pods, first in 100 clusters and then in 10. One
+//! workload in ten crashes, and none is hardened. Each cluster has a Secret that nothing uses.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::hint::black_box;
@@ -81,6 +81,9 @@ fn cluster(index: usize, pods: usize, template: &str) -> Cluster {
     cluster.version = Some("v1.37.0".to_owned());
     cluster.set_pages(kinds::POD, pages(pods, |it| pod(template, it)));
     cluster.set_pages(kinds::NODE, pages(pods / PODS_PER_NODE, node));
+    let metadata = json!({"name": "old-password", "namespace": "team-0"});
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
+    cluster.set_pages(kinds::SECRET, pages(1, |_| secret.clone()));
     for kind in [kinds::DEPLOYMENT, kinds::REPLICA_SET, kinds::SERVICE] {
         let object = |it| companion(kind.name, &pod(template, it * REPLICAS));
         cluster.set_pages(kind, pages(pods / REPLICAS, object));
@@ -104,7 +107,8 @@ fn main() {
     let pod = documents(include_str!("pod.yaml"), Reading::Kubectl).expect("it is YAML");
     let template = pod[0].value.to_string();
     let rules: Vec<&Rule> = kogge_checks::rules().collect();
-    for count in [100, 10] {
+    let given = std::env::args().nth(1).and_then(|it| it.parse().ok());
+    for count in given.map_or(vec![100, 10], |it| vec![it]) {
         let clusters = (0..count).map(|it| cluster(it, PODS / count, &template)).collect();
         let snapshot = Snapshot { now, clusters, ..Snapshot::default() };
         let start = std::time::Instant::now();

@@ -14,7 +14,7 @@ fn objects(yaml: &str, file: Option<&str>) -> Vec<Object> {
     let found = documents(yaml, Reading::Kubectl).unwrap().into_iter().map(|mut document| {
         trim(&mut document.value);
         let location = file.map(|file| Location { file: file.to_owned(), line: document.line });
-        Object { value: document.value, location }
+        Object::from(document.value).located(location)
     });
     found.collect()
 }

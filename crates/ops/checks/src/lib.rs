@@ -9,6 +9,7 @@ mod exceptions;
 mod finding;
 #[cfg(test)]
 pub(crate) mod fixture;
+mod head;
 pub mod health;
 pub mod kinds;
 pub mod network;
@@ -17,6 +18,7 @@ pub mod output;
 mod packed;
 pub mod performance;
 pub mod rbac;
+mod replicas;
 mod report;
 mod rule;
 pub mod security;

@@ -1,22 +1,44 @@
 //! An object of a snapshot, and its name.
 
 use std::fmt;
-use std::ops::Deref;
+use std::ops::{Deref, Range};
+use std::sync::{Arc, OnceLock};
 
 use kogge_api::Kind;
 use kogge_model::{
     ObjectKey,
-    object::{self, group, items, pod_template_path, text},
+    object::{self, pod_template_path},
 };
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::head::{self, Head};
+
 /// An object as JSON, with `apiVersion` and `kind`. Index it like a [`Value`].
-#[derive(Debug, Clone, PartialEq)]
+///
+/// An object of a list is parsed at the first such use. Its key and its controller need no parse.
+#[derive(Debug, Clone)]
 pub struct Object {
-    pub value: Value,
+    pub(crate) head: Head,
+    text: Option<Text>,
+    value: OnceLock<Value>,
     /// The place of a manifest.
     pub location: Option<Location>,
+}
+
+/// The JSON of an object in a page of a list.
+#[derive(Debug, Clone)]
+pub(crate) struct Text {
+    pub page: Arc<String>,
+    pub range: Range<usize>,
+    /// The start of the first pod in the page that is [alike](crate::replicas), or of this object.
+    pub first_alike: usize,
+}
+
+impl Text {
+    fn json(&self) -> &str {
+        &self.page[self.range.clone()]
+    }
 }
 
 /// The file and line at which a manifest starts.
@@ -28,20 +50,29 @@ pub struct Location {
 }
 
 impl Object {
+    pub(crate) fn unparsed(head: Head, text: Text) -> Self {
+        Self { head, text: Some(text), value: OnceLock::new(), location: None }
+    }
+
+    #[must_use]
+    pub fn located(self, location: Option<Location>) -> Self {
+        Self { location, ..self }
+    }
+
     pub fn name(&self) -> &str {
-        object::name(self)
+        &self.head.key.name
     }
 
     pub fn namespace(&self) -> &str {
-        object::namespace(self)
+        &self.head.key.namespace
     }
 
     pub fn kind(&self) -> &str {
-        text(self, "kind")
+        &self.head.key.kind
     }
 
     pub fn group(&self) -> &str {
-        group(self)
+        &self.head.key.group
     }
 
     pub fn is(&self, kind: Kind) -> bool {
@@ -57,25 +88,44 @@ impl Object {
     }
 
     pub fn key(&self) -> ObjectKey {
-        ObjectKey::of(self)
+        self.head.key.clone()
     }
 
     /// Returns the owner that controls the object.
     pub fn controller(&self) -> Option<ObjectKey> {
-        let owners = items(self, "/metadata/ownerReferences");
-        Some(self.referenced(owners.iter().find(|it| it["controller"] == true)?))
+        self.head.controller.clone()
     }
 
     /// Returns the key in a reference to an object of the same namespace.
     pub fn referenced(&self, reference: &Value) -> ObjectKey {
-        let (kind, name) = (text(reference, "kind"), text(reference, "name"));
-        ObjectKey::new(group(reference), kind, self.namespace(), name)
+        head::referenced(self.namespace(), reference)
+    }
+
+    /// Whether the object is a pod, or a workload of Kubernetes.
+    pub(crate) fn has_pod(&self) -> bool {
+        pod_template_path(self.group(), self.kind()).is_some()
     }
 
     /// Returns the pod template of a workload, with `metadata` and `spec`, or a Pod itself.
     pub fn pod_template(&self) -> Option<&Value> {
         let path = pod_template_path(self.group(), self.kind())?;
-        Some(path.iter().fold(&self.value, |value, field| &value[field]))
+        Some(path.iter().fold(&**self, |value, field| &value[field]))
+    }
+
+    /// Whether two pods are known to be [alike](crate::replicas).
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let both = self.text.as_ref().zip(other.text.as_ref());
+        both.is_some_and(|(a, b)| Arc::ptr_eq(&a.page, &b.page) && a.first_alike == b.first_alike)
+    }
+
+    /// Returns false only if no key or string contains the name of an object. It parses nothing.
+    pub(crate) fn may_mention(&self, name: &str) -> bool {
+        self.text.as_ref().is_none_or(|it| it.json().contains(name))
+    }
+
+    #[cfg(test)]
+    pub(crate) fn is_parsed(&self) -> bool {
+        self.value.get().is_some()
     }
 }
 
@@ -83,13 +133,16 @@ impl Deref for Object {
     type Target = Value;
 
     fn deref(&self) -> &Value {
-        &self.value
+        self.value.get_or_init(|| {
+            let text = self.text.as_ref().expect("an object has a value or a text");
+            serde_json::from_str(text.json()).expect("Packed has written this JSON")
+        })
     }
 }
 
 impl From<Value> for Object {
     fn from(value: Value) -> Self {
-        Self { value, location: None }
+        Self { head: Head::of(&value), text: None, value: value.into(), location: None }
     }
 }
 

@@ -5,12 +5,18 @@
 
 use std::sync::{Arc, OnceLock};
 
+use serde::Serialize;
 use serde_json::Value;
 use zlib_rs::{DeflateConfig, InflateConfig, ReturnCode};
 
-use crate::object::Object;
+use crate::head::Head;
+use crate::object::{Object, Text};
+use crate::replicas::are_alike;
 
 /// One page of a list, compressed. Clones share the bytes.
+///
+/// An object has two lines of JSON. The first has its [`Head`], and whether it is like the last calm
+/// pod before it. The second has the object.
 #[derive(Debug, Clone)]
 pub struct Packed {
     bytes: Arc<[u8]>,
@@ -20,7 +26,13 @@ pub struct Packed {
 impl Packed {
     /// Packs trimmed objects that were parsed from JSON.
     pub fn of(objects: &[Value]) -> Self {
-        let json = serde_json::to_vec(objects).expect("a Value has only strings as keys");
+        let (mut json, mut last_calm) = (Vec::new(), None);
+        for object in objects {
+            let head = Head::of(object);
+            let earlier = head.is_calm.then(|| last_calm.replace(object)).flatten();
+            push_line(&mut json, &(head, earlier.is_some_and(|it| are_alike(it, object))));
+            push_line(&mut json, object);
+        }
         let mut buffer = vec![0; zlib_rs::compress_bound(json.len())];
         let (bytes, code) =
             zlib_rs::compress_slice(&mut buffer, &json, DeflateConfig::best_speed());
@@ -28,12 +40,31 @@ impl Packed {
         Self { bytes: Arc::from(&*bytes), json_bytes: json.len() }
     }
 
-    fn unpack(&self) -> Vec<Value> {
-        let mut buffer = vec![0; self.json_bytes];
-        let (json, _) =
-            zlib_rs::decompress_slice(&mut buffer, &self.bytes, InflateConfig::default());
-        serde_json::from_slice(json).expect("`of` has written this JSON")
+    fn unpack(&self) -> Vec<Object> {
+        let mut json = vec![0; self.json_bytes];
+        zlib_rs::decompress_slice(&mut json, &self.bytes, InflateConfig::default());
+        let page = Arc::new(String::from_utf8(json).expect("`of` has written JSON"));
+        let (mut objects, mut lines) = (Vec::new(), page.split('\n'));
+        let (mut end, mut first_calm) = (0, 0);
+        while let (Some(head), Some(object)) = (lines.next(), lines.next()) {
+            let start = end + head.len() + 1;
+            end = start + object.len() + 1;
+            let (head, is_alike): (Head, bool) =
+                serde_json::from_str(head).expect("`of` has written this head");
+            if head.is_calm && !is_alike {
+                first_calm = start;
+            }
+            let first_alike = if is_alike { first_calm } else { start };
+            let text = Text { page: page.clone(), range: start..end, first_alike };
+            objects.push(Object::unparsed(head, text));
+        }
+        objects
     }
+}
+
+fn push_line(json: &mut Vec<u8>, value: &impl Serialize) {
+    serde_json::to_writer(&mut *json, value).expect("all keys are strings");
+    json.push(b'\n');
 }
 
 /// The objects of one kind.
@@ -72,7 +103,7 @@ impl List {
     }
 
     fn unpack(&self) -> Vec<Object> {
-        self.pages.iter().flat_map(Packed::unpack).map(Object::from).collect()
+        self.pages.iter().flat_map(Packed::unpack).collect()
     }
 }
 

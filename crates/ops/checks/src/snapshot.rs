@@ -10,6 +10,7 @@ use kogge_api::Kind;
 use kogge_model::{Labels, ObjectKey};
 use serde::Serialize;
 
+use crate::kinds::POD;
 use crate::object::Object;
 use crate::packed::{List, Packed};
 use crate::typed::Typed;
@@ -105,6 +106,16 @@ impl Cluster {
         self.list(kind.group, kind.name)
     }
 
+    /// Returns the pods in sets that are [alike](crate::replicas). No set is empty.
+    pub(crate) fn replicas(&self) -> impl Iterator<Item = &[Object]> {
+        self.all(POD).chunk_by(Object::is_like)
+    }
+
+    /// Returns the pods that are not ready, are being deleted, or have had a failure.
+    pub(crate) fn troubled_pods(&self) -> impl Iterator<Item = &Object> {
+        self.all(POD).iter().filter(|it| !it.head.is_calm)
+    }
+
     /// Returns the objects of kogge's own kinds.
     pub fn typed(&self) -> &Typed {
         self.typed.get_or_init(|| Typed::of(|kind| self.objects.get(kind.name)?.get(kind.group)))
@@ -135,7 +146,12 @@ impl Cluster {
 
     /// Returns the objects of all kinds.
     pub fn objects(&self) -> impl Iterator<Item = &Object> {
-        self.objects.values().flat_map(BTreeMap::values).flat_map(List::objects)
+        self.lists().flatten()
+    }
+
+    /// Returns the objects of each kind.
+    pub(crate) fn lists(&self) -> impl Iterator<Item = &[Object]> {
+        self.objects.values().flat_map(BTreeMap::values).map(List::objects)
     }
 
     /// Whether reading a kind did not fail. A kind that no rule lists is never read.

@@ -5,6 +5,7 @@
 
 pub mod cost;
 pub mod list;
+mod page;
 mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -4,14 +4,15 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use kogge_api::{Kind, kind};
-use kogge_checks::{Packed, Unread, kinds, trim};
+use kogge_checks::{Packed, Unread, kinds};
 use kogge_client::{Client, encode};
-use kogge_model::{Resource, json::text, text, well_known::CLUSTER_LABEL};
+use kogge_model::{Resource, text, well_known::CLUSTER_LABEL};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::view;
+use crate::{page::Page, view};
 
 /// All pages of a list may take this many timeouts. The limit ends an endless list.
 const TOTAL_TIMEOUTS: u32 = 20;
@@ -135,18 +136,17 @@ impl Listing<'_> {
     async fn read(&self) -> Result<Vec<Packed>, Failure> {
         let (mut pages, mut next) = (Vec::new(), String::new());
         loop {
-            let Some(mut page) = within(self.timeout, self.get(&self.path(&next))).await? else {
+            let Some(body) = within(self.timeout, self.get(&self.path(&next))).await? else {
                 return if next.is_empty() { Ok(pages) } else { Err(invalid()) };
             };
-            text(&page["metadata"]["continue"]).clone_into(&mut next);
-            let items = match page.get_mut("items").map(Value::take) {
-                Some(Value::Array(items)) => items,
-                Some(Value::Null) => Vec::new(),
-                None if self.is_single() => vec![page],
-                _ => return Err(invalid()),
-            };
-            let objects: Result<Vec<_>, _> = items.into_iter().map(|it| self.object(it)).collect();
-            pages.push(Packed::of(&objects?));
+            let viewed =
+                if let Source::View(it) = self.source { Some(it.to_owned()) } else { None };
+            let page = Page { kind: self.kind, viewed, is_single: self.is_single() };
+            // Packing takes longer than the transfer, so it uses all cores.
+            let packed = tokio::task::spawn_blocking(move || page.pack(&body)).await;
+            let (packed, token) = packed.ok().flatten().ok_or_else(invalid)?;
+            pages.push(packed);
+            next = token;
             if next.is_empty() {
                 return Ok(pages);
             }
@@ -185,7 +185,7 @@ impl Listing<'_> {
     }
 
     /// Returns `None` if the server does not serve the path.
-    async fn get(&self, path: &str) -> Result<Option<Value>, Failure> {
+    async fn get(&self, path: &str) -> Result<Option<Bytes>, Failure> {
         let mut request = http::Request::default();
         *request.uri_mut() = path.parse().map_err(|_| unavailable("the path is not valid"))?;
         request.headers_mut().insert("accept", http::HeaderValue::from_static("application/json"));
@@ -193,17 +193,17 @@ impl Listing<'_> {
         let (head, body) = response.map_err(|it| unavailable(&it.fault.to_string()))?.into_parts();
         let body =
             body.collect_bytes().await.map_err(|_| unavailable("the response was cut off"))?;
-        let body = serde_json::from_slice::<Value>(&body);
         if !head.status.is_success() {
-            return self.refusal(head.status.as_u16(), &body.unwrap_or_default()).map(|()| None);
+            let status = serde_json::from_slice(&body).unwrap_or_default();
+            return self.refusal(head.status.as_u16(), &status).map(|()| None);
         }
         let warnings = head.headers.get_all("warning").into_iter();
         let mut warnings = warnings.map(|it| String::from_utf8_lossy(it.as_bytes()));
         match warnings.find_map(|it| view::incompleteness(&it).map(str::to_owned)) {
-            None => body.map(Some).map_err(|_| invalid()),
+            None => Ok(Some(body)),
             // A list over the whole fleet only finds clusters, so a lost cluster must not fail it.
             Some(why) if matches!(self.source, Source::Fleet) && !why.contains(SLOW) => {
-                body.map(Some).map_err(|_| invalid())
+                Ok(Some(body))
             }
             Some(why) if why.contains("has no metrics API") => Err(Failure::NoMetrics),
             Some(why) if why.contains(SLOW) => Err(Failure::Busy(why)),
@@ -229,28 +229,6 @@ impl Listing<'_> {
             (410 | 429, _) => Failure::Busy(message),
             _ => Failure::Unavailable(message),
         })
-    }
-
-    fn object(&self, mut item: Value) -> Result<Value, Failure> {
-        if !item["metadata"].is_object() {
-            return Err(invalid());
-        }
-        // Kubernetes leaves the kind out of list items.
-        item["apiVersion"] = self.kind.api_version().into();
-        item["kind"] = self.kind.name.into();
-        if let Source::View(cluster) = self.source {
-            view::restore(&mut item, cluster);
-        }
-        if let Some(Value::Array(versions)) = item.pointer_mut("/spec/versions")
-            && self.kind == kinds::CRD
-        {
-            // The schemas are most of a definition, and no rule reads those of a cluster.
-            for version in versions.iter_mut().filter_map(Value::as_object_mut) {
-                version.remove("schema");
-            }
-        }
-        trim(&mut item);
-        Ok(item)
     }
 }
 

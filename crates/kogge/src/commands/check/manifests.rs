@@ -57,7 +57,7 @@ impl Flags {
         found.unreadable.extend(found.manifests.iter().filter_map(|it| unknown_fields(it, &rows)));
         let objects = found.manifests.into_iter().map(|Manifest { mut value, place }| {
             kogge_checks::trim(&mut value);
-            Object { value, location: Some(self.location(&place)) }
+            Object::from(value).located(Some(self.location(&place)))
         });
         Ok((Snapshot::of_manifests(objects, now), found.unreadable))
     }

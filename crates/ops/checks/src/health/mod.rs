@@ -8,7 +8,7 @@
 mod api_server;
 mod events;
 #[cfg(test)]
-mod fixture;
+pub(crate) mod fixture;
 mod fleet;
 mod jobs;
 mod nodes;

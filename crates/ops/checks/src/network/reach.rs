@@ -13,7 +13,7 @@ use super::{
     flow::{Bound, Endpoint, Flow, KINDS, Network, Side, allowed, resolve},
     policy::{Direction, Peer},
     ports::{Port, Ports},
-    workloads::{Pods, addresses, has_ended},
+    workloads::{Pods, has_ended},
 };
 use crate::{
     Cluster, Object, Snapshot,
@@ -189,7 +189,7 @@ impl Asking<'_> {
         pods.find(|pod| {
             !has_ended(pod)
                 && pod["spec"]["hostNetwork"] != true
-                && addresses(pod, "podIP").any(|it| it == address)
+                && pod.head.addresses.contains(&address)
         })
     }
 

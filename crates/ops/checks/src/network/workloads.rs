@@ -34,9 +34,12 @@ pub struct Pods {
 
 pub fn read(cluster: &Cluster, label_keys: &BTreeSet<&str>) -> Vec<Pods> {
     let mut groups: BTreeMap<Pods, Pods> = BTreeMap::new();
-    for pod in cluster.all(kinds::POD).iter().filter(|it| !has_ended(it)) {
-        let key = Pods::of_template(workload_of(cluster, pod), pod, label_keys);
-        groups.entry(key).or_insert_with_key(Pods::clone).locate(pod);
+    for replicas in cluster.replicas().filter(|it| !has_ended(&it[0])) {
+        let key = Pods::of_template(workload_of(cluster, &replicas[0]), &replicas[0], label_keys);
+        let group = groups.entry(key).or_insert_with_key(Pods::clone);
+        for pod in replicas {
+            group.locate(pod);
+        }
     }
     let mut all: Vec<Pods> = groups.into_values().collect();
     let running: BTreeSet<ObjectKey> = all.iter().map(|it| it.workload.clone()).collect();
@@ -82,17 +85,10 @@ impl Pods {
     }
 
     fn locate(&mut self, pod: &Object) {
-        self.addresses.extend(addresses(pod, "podIP"));
-        self.node_addresses.extend(addresses(pod, "hostIP"));
-        self.nodes.extend(pod["spec"]["nodeName"].as_str().map(str::to_owned));
+        self.addresses.extend(&pod.head.addresses);
+        self.node_addresses.extend(&pod.head.node_addresses);
+        self.nodes.extend(pod.head.node.clone());
     }
-}
-
-/// The addresses in `podIP` or `hostIP`, and in the list for both IP families.
-pub fn addresses<'a>(pod: &'a Object, field: &str) -> impl Iterator<Item = IpAddr> + use<'a> {
-    let status = &pod["status"];
-    let all = items(&status[format!("{field}s")]).iter().map(|it| &it["ip"]);
-    all.chain([&status[field]]).filter_map(|it| text(it).parse().ok())
 }
 
 pub fn has_ended(pod: &Object) -> bool {

@@ -43,6 +43,8 @@ const LEAST_REQUEST: i64 = 10;
 
 struct Container<'a> {
     pod: &'a Object,
+    /// The resources that the pod's containers share.
+    shared: &'a Value,
     /// `containers`, or `initContainers` for a sidecar.
     list: &'static str,
     spec: &'a Value,
@@ -61,7 +63,7 @@ impl Container<'_> {
 
     /// Whether the pod has a request that its containers share.
     fn shares_request(&self, resource: Resource) -> bool {
-        resource.amount(&self.pod["spec"]["resources"]["requests"]).is_some()
+        resource.amount(&self.shared["requests"]).is_some()
     }
 
     fn finding(&self, resource: Resource, message: String) -> Finding {
@@ -86,14 +88,17 @@ impl Container<'_> {
 
 /// Returns the containers and sidecars of running pods.
 fn containers(cluster: &Cluster) -> impl Iterator<Item = Container<'_>> {
-    let pods = cluster.all(POD).iter().filter(|it| it["status"]["phase"] == "Running");
-    pods.flat_map(move |pod| {
+    let running = cluster.replicas().filter(|it| it[0]["status"]["phase"] == "Running");
+    let pods = running.flat_map(|all| all.iter().map(|pod| (pod, &all[0]["spec"])));
+    pods.flat_map(move |(pod, pod_spec)| {
+        let shared = &pod_spec["resources"];
         let metrics = cluster.get(POD_METRICS, pod.namespace(), pod.name());
         let samples = metrics.map_or(&[][..], |it| items(&it["containers"]));
         let listed = move |list| {
-            items(&pod["spec"][list]).iter().map(move |spec| {
+            items(&pod_spec[list]).iter().map(move |spec| {
                 let sample = samples.iter().find(|it| it["name"] == spec["name"]);
-                Container { pod, list, spec, usage: sample.map_or(&Value::Null, |it| &it["usage"]) }
+                let usage = sample.map_or(&Value::Null, |it| &it["usage"]);
+                Container { pod, shared, list, spec, usage }
             })
         };
         let sidecars = listed("initContainers").filter(|it| it.spec["restartPolicy"] == "Always");
@@ -110,7 +115,7 @@ fn at_limit(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             format!("Container {} uses {percent}% of its CPU limit of {limit}m.", container.name());
         let advice = "The kernel pauses it at the limit. Raise the limit, or add replicas.";
         // The API server refuses a limit above that of the pod.
-        let has_pod_limit = cpu.amount(&container.pod["spec"]["resources"]["limits"]).is_some();
+        let has_pod_limit = cpu.amount(&container.shared["limits"]).is_some();
         let fix = if has_pod_limit {
             Fix::Edit
         } else {

@@ -1,7 +1,7 @@
 //! Runs rules on a snapshot, and folds their findings into ranked problems.
 //!
 //! Reading order: `model`, this file, `origin` (workload, owner and commit of an object), `item`,
-//! `fold`, `commands`. Only one cluster's objects and findings are in memory at a time.
+//! `fold`, `commands`. Each thread has the objects and findings of one cluster in memory.
 //!
 //! Invariants: each finding is counted once, as an occurrence, an effect or an excepted finding.
 //! A rule passes only if it ran on all its targets and found nothing.
@@ -13,7 +13,9 @@ mod model;
 mod origin;
 #[cfg(test)]
 mod tests;
+mod turns;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::kind::CLUSTER;
@@ -29,7 +31,7 @@ use crate::snapshot::{Cluster, Snapshot, Target, Unread};
 
 /// Returns the report of some rules.
 pub fn report(snapshot: &Snapshot, rules: &[&'static Rule], exceptions: &Exceptions) -> Report {
-    let mut run = Run {
+    let run = Run {
         snapshot,
         exceptions,
         matches: vec![0; exceptions.0.len()],
@@ -37,13 +39,22 @@ pub fn report(snapshot: &Snapshot, rules: &[&'static Rule], exceptions: &Excepti
         ran: BTreeMap::new(),
         flagged: BTreeSet::new(),
     };
-    let mut folds = Folds::new(snapshot);
-    for cluster in &snapshot.clusters {
-        folds.add(&run.assess(rules, &cluster.name, &cluster.scratch()));
-    }
-    if let Some(hub) = &snapshot.hub {
-        folds.add(&run.assess(rules, &hub.name, hub));
-    }
+    let targets: Vec<&Cluster> = snapshot.clusters.iter().chain(&snapshot.hub).collect();
+    let (mut run, folds) = turns::in_turns(
+        &targets,
+        (run, Folds::new(snapshot)),
+        |cluster| {
+            // The hub stays unpacked, since the findings of all clusters read it.
+            let is_hub = cluster.target == Target::Hub;
+            let cluster = if is_hub { Cow::Borrowed(*cluster) } else { cluster.scratch() };
+            let rules = rules.iter().filter(|it| it.targets.contains(&cluster.target));
+            let found: Vec<_> = rules.map(|it| (*it, findings(snapshot, it, &cluster))).collect();
+            (cluster, found)
+        },
+        |(run, folds), target, (cluster, found)| {
+            folds.add(&run.assess(std::mem::take(found), &target.name, cluster));
+        },
+    );
     if let Some(unread) = &snapshot.unlisted {
         for rule in rules.iter().filter(|it| it.targets.contains(&Target::Cluster)) {
             run.flagged.insert(rule.id);
@@ -87,14 +98,18 @@ impl<'a> Run<'a> {
     /// Returns the findings of one cluster that no exception accepts. `name` outlives `cluster`.
     fn assess<'c>(
         &mut self,
-        rules: &[&'static Rule],
+        found: Vec<(&'static Rule, Result<Vec<Finding>, Unread>)>,
         name: &'a str,
         cluster: &'c Cluster,
     ) -> Vec<Item<'c>> {
         let snapshot = self.snapshot;
         let mut items = Vec::new();
-        for rule in rules.iter().filter(|it| it.targets.contains(&cluster.target)) {
-            let findings = self.findings(rule, name, cluster);
+        for (rule, findings) in found {
+            if findings.is_ok() {
+                self.ran.entry(rule.id).or_default().push(name);
+            }
+            let findings =
+                findings.unwrap_or_else(|it| vec![Finding::not_assessable(it.reason, it.fix)]);
             for finding in findings.into_iter().filter(|it| is_selected(it, snapshot)) {
                 self.flagged.insert(rule.id);
                 let item = Item::new(snapshot, rule, cluster, finding);
@@ -111,20 +126,6 @@ impl<'a> Run<'a> {
             }
         }
         items
-    }
-
-    fn findings(&mut self, rule: &Rule, name: &'a str, cluster: &Cluster) -> Vec<Finding> {
-        if let Some(it) = rule.needs.iter().find_map(|it| cluster.unread.get(it)) {
-            return vec![Finding::not_assessable(&it.reason, &it.fix)];
-        }
-        self.ran.entry(rule.id).or_default().push(name);
-        let mut findings = (rule.check)(self.snapshot, cluster);
-        if cluster.target == Target::Hub {
-            let kinds = rule.needs.iter().chain(rule.uses);
-            let unreadable = kinds.filter_map(|it| cluster.unreadable(*it));
-            findings.extend(unreadable.map(|it| Finding::not_assessable(it.reason, it.fix)));
-        }
-        findings
     }
 
     fn add_gap(&mut self, rule: &Rule, cluster: Option<&'a str>, why: Unread, manual: bool) {
@@ -150,6 +151,20 @@ impl<'a> Run<'a> {
         });
         uses.collect()
     }
+}
+
+/// Runs a rule, or returns the reason why it cannot run.
+fn findings(snapshot: &Snapshot, rule: &Rule, cluster: &Cluster) -> Result<Vec<Finding>, Unread> {
+    if let Some(unread) = rule.needs.iter().find_map(|it| cluster.unread.get(it)) {
+        return Err(unread.clone());
+    }
+    let mut findings = (rule.check)(snapshot, cluster);
+    if cluster.target == Target::Hub {
+        let kinds = rule.needs.iter().chain(rule.uses);
+        let unreadable = kinds.filter_map(|it| cluster.unreadable(*it));
+        findings.extend(unreadable.map(|it| Finding::not_assessable(it.reason, it.fix)));
+    }
+    Ok(findings)
 }
 
 /// Whether a finding concerns the selected namespace, and no cluster outside the selection.

@@ -38,21 +38,27 @@ pub struct Workload<'a> {
     pub template: Template<'a>,
     /// The outermost workload that controls this one, such as a pod's Deployment.
     pub owner: Option<&'a Object>,
+    /// The object itself, and for a pod with an owner also the pods that are alike.
+    replicas: &'a [Object],
     is_live: bool,
 }
 
 /// The workloads and pods that run or can run. It omits the ReplicaSets and Jobs of other workloads.
+///
+/// One pod with an owner stands for its replicas. See [`Workload::for_replicas`].
 pub fn with_pods(cluster: &Cluster) -> impl Iterator<Item = Workload<'_>> {
-    cluster.objects().filter_map(|object| {
-        let template = Template::of(object).filter(|_| !has_ended(object))?;
-        let parent = |of: &Object| cluster.find(&of.controller()?).filter(|it| copies(of, it));
-        let owner = parent(object).map(|it| parent(it).unwrap_or(it));
-        let is_live = cluster.target != Target::Manifests;
-        (owner.is_none() || object.is(kinds::POD)).then_some(Workload {
-            object,
-            template,
-            owner,
-            is_live,
+    let parent =
+        |of: &Object| cluster.find(of.head.controller.as_ref()?).filter(|it| copies(of, it));
+    let is_live = cluster.target != Target::Manifests;
+    let sets = cluster.lists().flat_map(|it| it.chunk_by(Object::is_like));
+    sets.flat_map(move |set| {
+        let owner = parent(&set[0]).map(|it| parent(it).unwrap_or(it));
+        let is_listed = set[0].has_pod() && (owner.is_none() || set[0].is(kinds::POD));
+        let sets = set.chunks(if owner.is_some() { set.len() } else { 1 });
+        sets.filter(move |_| is_listed).filter_map(move |replicas| {
+            let object = &replicas[0];
+            let template = Template::of(object).filter(|_| !has_ended(object))?;
+            Some(Workload { object, template, owner, replicas, is_live })
         })
     })
 }
@@ -66,7 +72,7 @@ pub fn of_users(cluster: &Cluster) -> impl Iterator<Item = Workload<'_>> {
 /// workloads, and Spark's driver owns pods, but these have templates of their own.
 fn copies(object: &Object, owner: &Object) -> bool {
     match object.kind() {
-        "Pod" => owner.pod_template().is_some() && !owner.is(kinds::POD),
+        "Pod" => owner.has_pod() && !owner.is(kinds::POD),
         "ReplicaSet" => owner.is(kinds::DEPLOYMENT),
         "Job" => owner.is(kinds::CRON_JOB),
         _ => false,
@@ -94,6 +100,11 @@ impl Workload<'_> {
         let fix =
             if patches.is_empty() { Fix::Edit } else { Fix::Patch(self.template.patch(patches)) };
         finding.advice(advice).fix(fix)
+    }
+
+    /// Repeats a finding for each pod that this one stands for.
+    pub fn for_replicas(self, finding: Finding) -> impl Iterator<Item = Finding> {
+        self.replicas.iter().map(move |it| Finding { object: it.key(), ..finding.clone() })
     }
 
     /// The command that prints one field of each container.

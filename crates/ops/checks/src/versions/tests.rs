@@ -143,10 +143,11 @@ fn template_names_its_kustomization_and_revision() {
                metadata: {name: apps, namespace: ops}, spec: {}, \
                status: {lastAppliedRevision: 'main@sha1:abc'}}";
     let mut snapshot = fixture::fleet(&[("eu-1", ""), ("hub", hub)]);
-    let mut template = cron_job(json!({"labels": {
+    let mut template = serde_json::Value::clone(&cron_job(json!({"labels": {
         "kustomize.toolkit.fluxcd.io/name": "apps", "kustomize.toolkit.fluxcd.io/namespace": "ops",
-    }}));
-    template.value["apiVersion"] = "batch/v1beta1".into();
+    }})));
+    template["apiVersion"] = "batch/v1beta1".into();
+    let template = Object::from(template);
     let mut input = Input::default();
     input.hub.uses = in_template(&input.tables.apis, &template);
     let copy = ApiUse { source: Source::Object, ..input.hub.uses[0].clone() };

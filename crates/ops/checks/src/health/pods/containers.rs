@@ -85,7 +85,7 @@ fn memory_kills(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             Some(memory_kill(pod, Container::all(pod).find(is_recent)?).severity(Severity::Warning))
         }
     };
-    cluster.all(POD).iter().filter_map(finding).collect()
+    cluster.troubled_pods().filter_map(finding).collect()
 }
 
 fn memory_kill(pod: &Object, container: Container) -> Finding {

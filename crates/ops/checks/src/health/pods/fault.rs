@@ -15,7 +15,7 @@ use serde_json::Value;
 use crate::health::status::{
     PROVISION, SETTLE, START, has_lasted, has_passed, is_deleted, is_settled,
 };
-use crate::kinds::{DEPLOYMENT, NODE, POD};
+use crate::kinds::{DEPLOYMENT, NODE};
 use crate::{Cluster, Object};
 
 #[derive(Clone, Copy)]
@@ -33,7 +33,7 @@ pub enum Fault<'a> {
 
 /// Returns the faulty pods of a cluster.
 pub fn all(cluster: &Cluster, now: Timestamp) -> impl Iterator<Item = (&Object, Fault<'_>)> {
-    cluster.all(POD).iter().filter_map(move |pod| Some((pod, of(cluster, pod, now)?)))
+    cluster.troubled_pods().filter_map(move |pod| Some((pod, of(cluster, pod, now)?)))
 }
 
 pub fn of<'a>(cluster: &'a Cluster, pod: &'a Object, now: Timestamp) -> Option<Fault<'a>> {

@@ -148,7 +148,7 @@ fn failed(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         Some(finding.fix(Fix::Delete))
     };
     let pods =
-        cluster.all(POD).iter().filter(|it| it["status"]["phase"] == "Failed" && !is_deleted(it));
+        cluster.troubled_pods().filter(|it| it["status"]["phase"] == "Failed" && !is_deleted(it));
     pods.filter_map(finding).collect()
 }
 

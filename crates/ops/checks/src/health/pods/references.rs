@@ -76,7 +76,8 @@ fn creation(cluster: &Cluster, pod: &Object, key: &ObjectKey, kind: Kind) -> (&'
 fn missing_objects(snapshot: &Snapshot, cluster: &Cluster, kind: Kind) -> Vec<Finding> {
     let is_live = |it: &&Object| !fault::has_ended(it) && is_settled(it, SETTLE, snapshot.now);
     let mut users = BTreeMap::new();
-    for pod in cluster.all(POD).iter().filter(is_live) {
+    let lacking = cluster.replicas().filter(|it| missing(cluster, &it[0], kind).next().is_some());
+    for pod in lacking.flatten().filter(is_live) {
         for key in missing(cluster, pod, kind) {
             let user = users.entry(key).or_insert(pod);
             if fault::is_ready(user) {

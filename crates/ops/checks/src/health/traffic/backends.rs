@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::health::pods::fault;
 use crate::health::status::{SETTLE, is_deleted, is_settled};
-use crate::kinds::{DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, POD, STATEFUL_SET, WORKLOADS};
+use crate::kinds::{DAEMON_SET, DEPLOYMENT, ENDPOINT_SLICE, STATEFUL_SET, WORKLOADS};
 use crate::{Cluster, Object, Snapshot};
 
 /// The name of an EndpointSlice starts with up to this many characters of its Service's name.
@@ -30,8 +30,9 @@ pub enum Outage {
 pub struct LabelIndex<'a>(BTreeMap<[&'a str; 3], Vec<&'a Object>>);
 
 impl<'a> LabelIndex<'a> {
+    /// One pod stands for all that are alike.
     pub fn of_pods(cluster: &'a Cluster) -> Self {
-        Self::new(cluster.all(POD).iter().filter(|it| !fault::has_ended(it)))
+        Self::new(cluster.replicas().map(|it| &it[0]).filter(|it| !fault::has_ended(it)))
     }
 
     pub fn of_workloads(cluster: &'a Cluster) -> Self {

@@ -85,6 +85,11 @@ fn finding(workload: Workload<'_>, verdict: &str, breaches: Breaches) -> Option<
     Some(workload.finding(format!("{verdict} {details}"), &advice, patches).cause(details))
 }
 
+fn of_all_pods(cluster: &Cluster, check: impl Fn(Workload<'_>) -> Option<Finding>) -> Vec<Finding> {
+    let found = workloads::with_pods(cluster).filter_map(|it| Some(it.for_replicas(check(it)?)));
+    found.flatten().collect()
+}
+
 /// Workloads that break the policy which their namespace enforces.
 pub(super) fn rejected(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let check = |workload: Workload<'_>| {
@@ -92,7 +97,7 @@ pub(super) fn rejected(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let verdict = format!("The namespace enforces {policy}, which rejects such a pod.");
         finding(workload, &verdict, breaches(workload, policy))
     };
-    workloads::with_pods(cluster).filter_map(check).collect()
+    of_all_pods(cluster, check)
 }
 
 /// Workloads that break their goal in further ways than [`rejected`] reports.
@@ -110,7 +115,7 @@ pub(super) fn below_goal(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding>
         let finding = finding(workload, &format!("The pod does not meet {policy}."), found)?;
         Some(if settings.level.is_some() { finding.severity(Severity::Error) } else { finding })
     };
-    let mut found: Vec<_> = workloads::with_pods(cluster).filter_map(check).collect();
+    let mut found = of_all_pods(cluster, check);
     if settings.level.is_none() && !cluster.is_readable(NAMESPACE) {
         found.push(Finding::not_assessable(
             "The labels of namespaces could not be read, so only the baseline level was checked.",

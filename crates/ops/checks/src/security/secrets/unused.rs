@@ -3,7 +3,7 @@
 //! Every doubt counts as a use. Custom resources other than Gateways are not read, so the finding
 //! proposes no deletion.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use kogge_api::Kind;
 use kogge_model::json::{entries, items, text};
@@ -49,14 +49,20 @@ const READERS: [&str; 5] = [
     "reflector.v1.k8s.emberstack.com/",
 ];
 
-/// Namespaces and names. The empty namespace stands for all.
-#[derive(Default)]
-struct References<'a>(BTreeSet<(&'a str, &'a str)>);
+/// A search for more names takes longer than to parse the object.
+const MAX_SEARCHED_NAMES: usize = 64;
 
-impl<'a> References<'a> {
+/// The Secrets without a reference so far, by name.
+struct Unused<'a>(BTreeMap<&'a str, Vec<&'a Object>>);
+
+impl Unused<'_> {
+    fn may_be_used_by(&self, object: &Object) -> bool {
+        self.0.len() > MAX_SEARCHED_NAMES || self.0.keys().any(|it| object.may_mention(it))
+    }
+
     /// Records each name below a key that mentions secrets, which covers all volume types and most
     /// annotations. It also records each word of arguments and variables, and a Role's names.
-    fn collect(&mut self, namespace: &'a str, value: &'a Value, is_reference: bool) {
+    fn collect(&mut self, namespace: &str, value: &Value, is_reference: bool) {
         if is_reference {
             self.record(namespace, text(value));
         }
@@ -76,34 +82,38 @@ impl<'a> References<'a> {
         }
     }
 
-    fn record(&mut self, namespace: &'a str, words: &'a str) {
+    /// The empty namespace stands for all.
+    fn record(&mut self, namespace: &str, words: &str) {
         for word in words.split(|it: char| !it.is_ascii_alphanumeric() && !"-./".contains(it)) {
-            self.0.insert(word.split_once('/').unwrap_or((namespace, word)));
+            let (namespace, name) = word.split_once('/').unwrap_or((namespace, word));
+            let Some(secrets) = self.0.get_mut(name) else { continue };
+            secrets.retain(|it| !namespace.is_empty() && it.namespace() != namespace);
+            if secrets.is_empty() {
+                self.0.remove(name);
+            }
         }
-    }
-
-    fn contains(&self, secret: &'a Object) -> bool {
-        [secret.namespace(), ""].into_iter().any(|it| self.0.contains(&(it, secret.name())))
     }
 }
 
 pub fn check(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
-    let mut references = References::default();
+    let mut unused = Unused(BTreeMap::new());
+    for secret in cluster.all(kinds::SECRET).iter().filter(|it| is_users(it)) {
+        unused.0.entry(secret.name()).or_default().push(secret);
+    }
     let referrers = workloads::KINDS.into_iter().chain(KINDS).filter(|it| *it != kinds::SECRET);
-    for object in referrers.flat_map(|kind| cluster.all(kind)) {
-        references.collect(object.namespace(), object, false);
+    for alike in referrers.flat_map(|kind| cluster.all(kind).chunk_by(Object::is_like)) {
+        if unused.may_be_used_by(&alike[0]) {
+            unused.collect(alike[0].namespace(), &alike[0], false);
+        }
     }
     let report = |secret| {
         let message = "No workload, ServiceAccount, Role, Ingress, Gateway or volume refers to it.";
         about_secret(secret, message.to_owned())
             .advice("A custom resource or a program may still read it. If none does, delete it and revoke its credentials.")
     };
-    cluster
-        .all(kinds::SECRET)
-        .iter()
-        .filter(|it| is_users(it) && !references.contains(it))
-        .map(report)
-        .collect()
+    let mut secrets: Vec<&Object> = unused.0.into_values().flatten().collect();
+    secrets.sort_by_key(|it| it.namespace());
+    secrets.into_iter().map(report).collect()
 }
 
 /// Whether a user made the Secret for workloads, and no program manages it.

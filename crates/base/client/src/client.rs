@@ -12,6 +12,7 @@ use crate::{
     error::{Error, Fault},
     forward::{self, Forwarder, ResponseBody},
     kinds::Kinds,
+    transport::Transport,
 };
 
 /// The default time limit of an API server for a request.
@@ -29,6 +30,8 @@ pub struct Client {
     reconnects: tokio::sync::watch::Sender<()>,
     /// `None` if `kube` has no timeouts, and so can forward requests itself.
     forwarder: Option<Arc<Forwarder>>,
+    /// The connections of `kube`, if it has any.
+    transport: Option<Arc<Transport>>,
     request_id: Option<header::HeaderValue>,
     user: Option<header::HeaderValue>,
     write_check: Option<WriteCheck>,
@@ -59,7 +62,16 @@ impl Client {
     pub fn new(kube: kube::Client) -> Self {
         let reconnects = tokio::sync::watch::Sender::new(());
         let (forwarder, request_id, user, write_check) = (None, None, None, None);
-        Self { kube, kinds: Arc::default(), reconnects, forwarder, request_id, user, write_check }
+        Self {
+            kube,
+            kinds: Arc::default(),
+            reconnects,
+            forwarder,
+            transport: None,
+            request_id,
+            user,
+            write_check,
+        }
     }
 
     /// Returns a client whose verbs call `check` before each write. A refused write fails as
@@ -91,8 +103,8 @@ impl Client {
         request
     }
 
-    pub(crate) fn with_forwarder(self, forwarder: Forwarder) -> Self {
-        Self { forwarder: Some(Arc::new(forwarder)), ..self }
+    pub(crate) fn with_connections(self, own: Arc<Transport>, forwarder: Forwarder) -> Self {
+        Self { transport: Some(own), forwarder: Some(Arc::new(forwarder)), ..self }
     }
 
     /// Sends any request with this client's credentials, without a time limit. Returns the response
@@ -110,6 +122,9 @@ impl Client {
     /// silent server is back: its old connections may be dead, and would only time out after
     /// minutes.
     pub fn reconnect(&self) {
+        if let Some(transport) = &self.transport {
+            transport.reset();
+        }
         self.reconnects.send_replace(());
         if let Some(forwarder) = &self.forwarder {
             forwarder.reset();

@@ -1,6 +1,6 @@
 //! Creates clients from kubeconfigs, tokens and services in this process.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -17,14 +17,12 @@ use crate::{
     forward::Forwarder,
     kubeconfig::Settings,
     login::Login,
+    multiplex::SILENCE,
     polite,
     proxy::Proxy,
     tls,
     transport::Transport,
 };
-
-/// A watch gets a bookmark about once a minute. After a much longer silence the connection is dead.
-const SILENCE: Duration = Duration::from_mins(5);
 
 /// The content of a Cluster's Secret. `Debug` shows no token.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -136,11 +134,12 @@ async fn from_settings(settings: Settings, dial: Option<Dial>) -> Result<Client,
     // A shell or a log may be silent for hours.
     let forwarder = Forwarder::new(transport.with_timeout(None));
     let transport = Arc::new(transport.with_timeout(Some(SILENCE)));
+    let own = transport.clone();
     let send = move |request| {
         let transport = transport.clone();
         async move { polite::request(request, compresses, |it| transport.send(it)).await }
     };
-    Ok(from_service(service_fn(send)).with_forwarder(forwarder))
+    Ok(from_service(service_fn(send)).with_connections(own, forwarder))
 }
 
 async fn transport(settings: Settings, dial: Option<Dial>) -> Result<Transport, ConnectError> {

@@ -10,7 +10,8 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use http::Uri;
+use http::{Request, Uri};
+use http_body_util::BodyExt as _;
 use hyper_timeout::TimeoutConnector;
 use hyper_util::{
     client::legacy::{
@@ -29,6 +30,8 @@ use tokio::{
 };
 use tower::{BoxError, Service, ServiceBuilder, ServiceExt as _};
 
+use crate::multiplex::Watches;
+
 /// A stream to a server, which can be read and written. The client speaks TLS inside it.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -38,17 +41,34 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 pub type Dial = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
 
 /// Creates a client without credentials. `dial` opens its connections, with TLS if they need it.
-pub(crate) fn client(config: &Config, dial: Dial) -> kube::Result<kube::Client> {
+pub(crate) fn client(
+    config: &Config,
+    dial: Dial,
+    watches: Option<Watches>,
+) -> kube::Result<kube::Client> {
     let mut connector = TimeoutConnector::new(Connector(dial));
     connector.set_connect_timeout(config.connect_timeout);
     connector.set_read_timeout(config.read_timeout);
     connector.set_write_timeout(config.write_timeout);
-    let http = pool().build::<_, Body>(connector);
+    let (http, watches) = (pool().build::<_, Body>(connector), watches.map(Arc::new));
+    let send = move |request: Request<Body>| {
+        let (http, watches) = (http.clone(), watches.clone());
+        async move {
+            let (head, body) = request.into_parts();
+            let head = Request::from_parts(head, ());
+            if let Some(watches) = watches
+                && let Some(response) = Box::pin(watches.open(&head)).await?
+            {
+                return Ok::<_, BoxError>(response);
+            }
+            let response = http.request(head.map(|()| body)).await?;
+            Ok(response.map(|it| it.map_err(BoxError::from).boxed_unsync()))
+        }
+    };
     let service = ServiceBuilder::new()
         .layer(config.base_uri_layer())
         .layer(config.extra_headers_layer()?)
-        .map_err(BoxError::from)
-        .service(http);
+        .service_fn(send);
     Ok(kube::Client::new(service, config.default_namespace.clone()))
 }
 

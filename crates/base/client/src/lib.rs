@@ -20,6 +20,7 @@ mod kinds;
 pub mod kubeconfig;
 pub mod kubeconfig_files;
 mod login;
+mod multiplex;
 mod oidc;
 mod polite;
 mod proxy;

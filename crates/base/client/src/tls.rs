@@ -5,6 +5,7 @@
 
 use std::{io, sync::Arc};
 
+use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use kogge_model::chain;
 use kube::{Config, client::ConfigExt as _, config::AuthInfo};
 use rustls::{
@@ -19,7 +20,12 @@ use crate::{
     address::Address,
     dial::{Dial, Stream},
     error::ConnectError,
+    multiplex::DialHttp2,
 };
+
+const HTTP2: &str = "h2";
+
+type Secured = tokio_rustls::client::TlsStream<Box<dyn Stream>>;
 
 /// Returns the settings that verify the server of a kubeconfig. They have no client certificate.
 pub fn tls_config(config: &Config) -> Result<ClientConfig, ConnectError> {
@@ -77,20 +83,38 @@ impl Server {
 
     /// Returns a function that speaks TLS inside the streams of `dial`.
     pub fn secure(&self, dial: Dial, identity: Option<Arc<CertifiedKey>>) -> Dial {
+        let connect = self.connector(dial, identity, Vec::new());
+        Arc::new(move || connect().map_ok(|stream| Box::new(stream) as Box<dyn Stream>).boxed())
+    }
+
+    /// Like [`Self::secure`], for HTTP/2.
+    pub fn secure_http2(&self, dial: Dial, identity: Option<Arc<CertifiedKey>>) -> DialHttp2 {
+        let connect = self.connector(dial, identity, vec![HTTP2.into(), "http/1.1".into()]);
+        let if_agreed = |stream: Secured| {
+            let is_agreed = stream.get_ref().1.alpn_protocol() == Some(HTTP2.as_bytes());
+            is_agreed.then(|| Box::new(stream) as Box<dyn Stream>)
+        };
+        Box::new(move || connect().map_ok(if_agreed).boxed())
+    }
+
+    fn connector(
+        &self,
+        dial: Dial,
+        identity: Option<Arc<CertifiedKey>>,
+        protocols: Vec<Vec<u8>>,
+    ) -> impl Fn() -> BoxFuture<'static, io::Result<Secured>> + use<> {
         let Self { mut tls, name } = self.clone();
+        tls.alpn_protocols = protocols;
         if let Some(identity) = identity {
             tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(identity));
         }
         // A resumed session would present the certificate of an earlier identity.
         tls.resumption = rustls::client::Resumption::default();
         let connector = TlsConnector::from(Arc::new(tls));
-        Arc::new(move || {
+        move || {
             let (connector, name, dialling) = (connector.clone(), name.clone(), dial());
-            Box::pin(async move {
-                let stream = connector.connect(name, dialling.await?).await?;
-                io::Result::Ok(Box::new(stream) as Box<dyn Stream>)
-            })
-        })
+            async move { connector.connect(name, dialling.await?).await }.boxed()
+        }
     }
 }
 

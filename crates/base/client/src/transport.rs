@@ -14,6 +14,7 @@ use tower::BoxError;
 use crate::{
     dial::{self, Dial},
     login::Login,
+    multiplex::Watches,
     tls,
 };
 
@@ -59,7 +60,7 @@ impl Transport {
         &self.config
     }
 
-    /// Closes the idle connections.
+    /// Closes the idle connections. Later requests use none of the others.
     pub fn reset(&self) {
         locks::lock(&self.pool).take();
     }
@@ -91,7 +92,10 @@ impl Transport {
                     Some(server) => server.secure(self.dial.clone(), identity.clone()),
                     None => self.dial.clone(),
                 };
-                let client = dial::client(&self.config, dial)?;
+                // Only watches that may time out are kogge's own. Forwarded ones stay as they are.
+                let server = self.server.as_ref().filter(|_| self.config.read_timeout.is_some());
+                let http2 = server.map(|it| it.secure_http2(self.dial.clone(), identity.clone()));
+                let client = dial::client(&self.config, dial, http2.map(Watches::new))?;
                 Ok(pool.insert(Pool { identity, client }).client.clone())
             }
         }

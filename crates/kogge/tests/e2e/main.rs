@@ -46,6 +46,7 @@ mod tenants;
 mod up;
 mod view;
 mod watch;
+mod watch_connections;
 mod why_nodes;
 mod why_omitted;
 mod works;

@@ -16,6 +16,7 @@ mod compose;
 mod directory;
 mod error;
 mod ignore;
+mod large_trees;
 mod listing;
 mod objects;
 mod origin;

@@ -220,12 +220,10 @@ impl Files {
     }
 
     fn child(&self, tree: ObjectId, name: &str) -> Option<(EntryKind, ObjectId)> {
-        let tree = match &self.objects {
-            Objects::Git(repository) => repository.find_tree(tree).ok()?,
-            Objects::Disk(disk) => return disk.child(tree, name),
-        };
-        let entry = tree.find_entry(name)?;
-        Some((entry.mode().kind(), entry.object_id()))
+        match &self.objects {
+            Objects::Git(repository) => crate::large_trees::child(repository, tree, name),
+            Objects::Disk(disk) => disk.child(tree, name),
+        }
     }
 
     /// Lists the names, kinds and objects of a directory's entries.

@@ -116,6 +116,9 @@ impl Run<'_> {
         let mut environment = vec![
             ("HOME", place.to_owned()),
             ("TMPDIR", place.to_owned()),
+            // A small build spends a fifth of its time on Go's threads and its garbage collector.
+            ("GOMAXPROCS", "1".into()),
+            ("GOGC", "300".into()),
             ("GIT_TERMINAL_PROMPT", "0".into()),
             // `file` is missing, since it would allow access to the repositories of this machine.
             ("GIT_ALLOW_PROTOCOL", protocols.into()),

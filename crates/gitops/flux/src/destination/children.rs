@@ -14,6 +14,11 @@ use super::Destination;
 use crate::tenancy::Action;
 
 impl Destination {
+    /// Whether an object in the result of an instance becomes a further instance.
+    pub fn is_child(&self, key: &ObjectKey) -> bool {
+        self.is_remote() && self.is_on_hub(key)
+    }
+
     /// Whether a user or a policy has made an object on the hub.
     pub fn is_foreign(&self, child: &ObjectKey) -> bool {
         let live = self.hub.cache.value(child);

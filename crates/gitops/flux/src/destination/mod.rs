@@ -105,7 +105,7 @@ impl Destination {
     /// The client that writes an object. Only the hub may write an instance, so the caller has to
     /// check the rights to one.
     pub fn client_for(&self, key: &ObjectKey) -> &Client {
-        if self.is_remote() && self.is_on_hub(key) { &self.hub.client } else { &self.client }
+        if self.is_child(key) { &self.hub.client } else { &self.client }
     }
 
     fn server_of(&self, group: &str, kind: &str) -> &Client {

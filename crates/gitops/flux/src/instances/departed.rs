@@ -99,7 +99,7 @@ impl Controller for DepartedController {
 }
 
 /// Deletes an instance. With `keeps_objects` it is suspended first, so it removes nothing.
-pub(super) async fn delete(
+pub(crate) async fn delete(
     hub: &Context,
     key: &ObjectKey,
     keeps_objects: bool,

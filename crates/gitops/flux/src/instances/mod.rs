@@ -10,7 +10,7 @@
 
 pub(crate) mod children;
 mod decide;
-mod departed;
+pub(crate) mod departed;
 pub(crate) mod labels;
 mod manifest;
 mod parent;

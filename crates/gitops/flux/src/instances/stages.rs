@@ -216,7 +216,7 @@ fn results(instance: &Value) -> Vec<ObjectKey> {
     let entries = items(instance, "/status/inventory/entries").iter();
     let ids = entries.filter_map(|it| Id::parse(text(it, "/id")));
     let ids = ids.filter(|it| kinds::is_served(&it.group, &it.kind));
-    ids.map(|it| ObjectKey::new(&it.group, &it.kind, &it.namespace, &it.name)).collect()
+    ids.map(|it| it.key()).collect()
 }
 
 fn source_keys(reader: &Value) -> Vec<ObjectKey> {

@@ -217,7 +217,7 @@ impl Applier<'_> {
         let namespace = &item.key.namespace;
         let comes = |it: &Item| it.value["kind"] == "Namespace" && it.key.name == *namespace;
         let exists = self.to.get(&ObjectKey::new("", "Namespace", "", namespace)).is_some();
-        let is_child = self.to.is_remote() && self.to.is_on_hub(&item.key);
+        let is_child = self.to.is_child(&item.key);
         if !namespace.is_empty() && !exists && !is_child && all.iter().any(comes) {
             return Ok(());
         }

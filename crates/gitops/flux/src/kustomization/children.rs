@@ -10,7 +10,7 @@ use super::{
 
 impl Applier<'_> {
     pub(super) async fn prepare_children(&self, items: &[Item]) -> Result<(), Refused> {
-        let is_child = |it: &&Item| self.to.is_remote() && self.to.is_on_hub(&it.key);
+        let is_child = |it: &&Item| self.to.is_child(&it.key);
         let children: Vec<&Item> = items.iter().filter(is_child).collect();
         let mut checked = BTreeSet::new();
         for Item { key, place, resource, value, .. } in &children {

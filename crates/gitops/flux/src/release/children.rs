@@ -10,7 +10,7 @@ use kogge_api::{
     kind::HELM_RELEASE,
     reason,
 };
-use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_client::{Apply, Error};
 use kogge_model::{
     ObjectKey, Resource, object,
     well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME},
@@ -19,10 +19,12 @@ use kogge_release::{Carried, Obstacle, origin};
 use kogge_sync::{inventory::Id, secrets::without_values_of};
 use serde_json::{Value, json};
 
-use super::{Stop, Subject, objects::entry, status::entries};
-use crate::instances::children::make_instances;
-
-const APPLY: Apply<'_> = Apply { manager: "helm", force: true, dry_run: false };
+use super::{
+    Stop, Subject,
+    objects::{APPLY, entry},
+    status::entries,
+};
+use crate::instances::{children::make_instances, departed};
 
 /// The instances for these objects, if the release may write them.
 pub(super) async fn prepare(
@@ -93,9 +95,8 @@ pub(super) async fn write(
 /// The entries of the inventory that are instances.
 pub(super) fn of(subject: &Subject) -> Vec<InventoryEntry> {
     let Subject { it: release, to, .. } = subject;
-    let is_child = |entry: &&InventoryEntry| {
-        to.is_remote() && Id::parse(&entry.id).is_some_and(|it| to.is_on_hub(&it.key()))
-    };
+    let is_child =
+        |entry: &&InventoryEntry| Id::parse(&entry.id).is_some_and(|it| to.is_child(&it.key()));
     entries(&release.status).iter().filter(is_child).cloned().collect()
 }
 
@@ -121,10 +122,5 @@ async fn delete(subject: &Subject, entry: &InventoryEntry) -> Result<(), Error> 
             .await
             .map(drop);
     }
-    let options =
-        DeleteOptions { uid: Some(object::uid(&live).into()), ..DeleteOptions::default() };
-    match to.hub.client.delete(&resource, &key.namespace, &key.name, &options).await {
-        Err(error) if error.is_not_found() => Ok(()),
-        done => done,
-    }
+    departed::delete(&to.hub, &key, false).await
 }

@@ -45,7 +45,7 @@ impl Renders {
                     Some((wanted.clone(), deleted));
                 return Err(obstacle.message);
             }
-            let is_child = |it: &Value| to.is_remote() && to.is_on_hub(&ObjectKey::of(it));
+            let is_child = |it: &Value| to.is_child(&ObjectKey::of(it));
             let (flux, mut objects): (_, Vec<_>) = rendered.into_iter().partition(is_child);
             let carried = Carried::new(flux, release.target_namespace());
             if let Some(secret) = carried.secret(release) {

@@ -109,7 +109,7 @@ impl ReleaseController {
         let mut names = Names::new();
         for entry in self.inventory(subject, stored).await.entries {
             let Some(id) = Id::parse(&entry.id) else { continue };
-            let key = ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name);
+            let key = id.key();
             let binding = self.hub.cache.binding(&key).unwrap_or_default();
             names.extend(binding.spec.clusters.into_iter().map(|it| it.name));
         }

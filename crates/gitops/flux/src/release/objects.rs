@@ -24,7 +24,7 @@ use crate::{
 
 /// Helm's own field manager, so that its next upgrade can remove the fields.
 const MANAGER: &str = "helm";
-const APPLY: Apply<'_> = Apply { manager: MANAGER, force: true, dry_run: false };
+pub(super) const APPLY: Apply<'_> = Apply { manager: MANAGER, force: true, dry_run: false };
 const OWNER: Owner = Owner { labels: &[], can_remove: |manager| manager == MANAGER };
 
 /// A label or an annotation. With the value `disabled`, changes of the object are no drift.
@@ -144,7 +144,7 @@ pub(super) async fn publish(
 async fn resolve(subject: &Subject, stored: &Stored) -> Vec<Result<(Resource, Value), Error>> {
     let (to, mut objects) = (&subject.to, stored.objects());
     // Only a revision that Flux has made on the cluster has these.
-    objects.retain(|it| !to.is_remote() || !to.is_on_hub(&ObjectKey::of(it)));
+    objects.retain(|it| !to.is_child(&ObjectKey::of(it)));
     to.locate(objects, &stored.namespace).await
 }
 

@@ -66,7 +66,7 @@ pub(super) async fn shared(subject: &Subject, uninstalled: Option<&Stored>) -> (
             && !key.name.starts_with(HELM_REVISION_PREFIX)
             && (to.is_copy(live)
                 // Flux on the cluster has installed this object, and would act on its deletion.
-                || to.is_remote() && to.is_on_hub(&key)
+                || to.is_child(&key)
                 || others.get_or_init(|| objects_of_others(&to, &me)).contains(&id))
     });
     let Some(stored) = uninstalled else { return (is_shared, false) };

@@ -82,8 +82,7 @@ pub(crate) fn check(
 }
 
 pub(crate) fn key_of(entry: &InventoryEntry) -> Option<ObjectKey> {
-    let id = Id::parse(&entry.id)?;
-    Some(ObjectKey::new(&id.group, &id.kind, &id.namespace, &id.name))
+    Some(Id::parse(&entry.id)?.key())
 }
 
 /// Whether an object is meant for clusters, although not every policy can select it. A Namespace

@@ -36,6 +36,12 @@ impl<T: HasSchema> HasSchema for Option<T> {
     }
 }
 
+impl<T: HasSchema + Eq> HasSchema for kogge_model::Interned<T> {
+    fn schema() -> Schema {
+        T::schema()
+    }
+}
+
 impl<T: HasSchema> HasSchema for Vec<T> {
     fn schema() -> Schema {
         T::list()

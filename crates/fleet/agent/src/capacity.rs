@@ -133,7 +133,7 @@ impl Capacity {
             let namespaces = Resource::namespaces();
             let system = self.client.get_metadata(&namespaces, "", KUBE_SYSTEM).await?;
             kogge_model::object::uid(&system).clone_into(&mut state.uid);
-            state.api_enablements = self.served().await?;
+            state.api_enablements = self.served().await?.into();
         }
         Ok(())
     }

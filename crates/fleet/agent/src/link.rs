@@ -285,7 +285,7 @@ pub struct ClusterState {
     /// The uid of namespace kube-system, which identifies the cluster.
     pub uid: String,
     /// Group and version -> plural names and kinds.
-    pub api_enablements: BTreeMap<String, Vec<(String, String)>>,
+    pub api_enablements: kogge_model::Interned<BTreeMap<String, Vec<(String, String)>>>,
     pub nodes_total: u32,
     pub nodes_ready: u32,
     /// Canonical quantities by resource name.

@@ -2,12 +2,13 @@
 //! reports out.
 //!
 //! Both sides send a heartbeat, so each notices within seconds that the other is gone. Reading
-//! order: [`HubMessage`], [`RemoteLink`], `outbox` (reports that wait to be sent), `tunnel` (the
-//! hub's requests to the cluster).
+//! order: [`HubMessage`], [`RemoteLink`], `outbox` (reports that wait to be sent), `resume`,
+//! `tunnel` (the hub's requests to the cluster).
 
 mod outbox;
 mod protocol;
 mod recovery_hints;
+mod resume;
 #[cfg(test)]
 mod tests;
 mod tunnel;
@@ -25,20 +26,23 @@ use tokio::{
     time::timeout,
 };
 
-use self::outbox::Outbox;
-pub use self::protocol::{Dismissal, HubMessage, RELAYED_BY, Receipt, desired_path, reports_path};
+pub use self::protocol::{
+    Dismissal, HubMessage, KNOWN_WORKS, RELAYED_BY, Receipt, desired_path, reports_path,
+};
 pub use self::recovery_hints::{Facts, RecoveryHints};
+pub use self::resume::digest;
 pub use self::tunnel::VIEWED;
+use self::{outbox::Outbox, resume::KnownWorks};
 use crate::{
     link::{Desired, HubLink, Report},
     task_stream::{AbortOnDrop, task_stream},
 };
 
-/// Longest interval between two messages from the hub.
+/// Longest interval between two messages from the hub, unless it sends another pace.
 pub const HUB_HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// Silence after which the agent drops the connection and looks for another route to the hub.
-const HUB_TIMEOUT: Duration = Duration::from_secs(3);
+/// After this many missing heartbeats the agent drops the connection, and looks for another route.
+const MISSED_HEARTBEATS: u32 = 3;
 
 /// Longest interval between two posts of reports from an agent.
 pub const AGENT_HEARTBEAT: Duration = Duration::from_secs(2);
@@ -64,6 +68,7 @@ struct Inner {
     hub: String,
     client: watch::Sender<Client>,
     outbox: Mutex<Outbox>,
+    known: Mutex<KnownWorks>,
     wake: Notify,
     dismissal: watch::Sender<Option<Dismissal>>,
     /// The state of the last connection. `None` until the first attempt has ended.
@@ -85,6 +90,7 @@ impl RemoteLink {
             hub: hub.to_owned(),
             client: watch::Sender::new(client),
             outbox: Mutex::default(),
+            known: Mutex::default(),
             wake: Notify::new(),
             dismissal: watch::Sender::new(None),
             contact: watch::Sender::new(None),
@@ -174,19 +180,26 @@ impl Inner {
     /// Reads one stream until it ends or the heartbeat stops.
     async fn receive(&self, send: &mpsc::Sender<Desired>) -> Result<Ended, Error> {
         let client = self.client.borrow().clone();
-        let path =
-            format!("{}?{}", desired_path(&self.cluster), self.recovery_hints.borrow().query());
+        let mut known = locks::lock(&self.known).works();
+        let (hints, works) = (self.recovery_hints.borrow().query(), digest(known.iter()));
+        let path = format!("{}?{KNOWN_WORKS}{works}&{hints}", desired_path(&self.cluster));
         let Ok(lines) = timeout(REQUEST_TIMEOUT, client.lines(&path)).await else {
             return Ok(Ended::Silent);
         };
-        let mut lines = std::pin::pin!(lines?);
+        let (mut lines, mut pace) = (std::pin::pin!(lines?), HUB_HEARTBEAT);
         loop {
-            let Ok(line) = timeout(HUB_TIMEOUT, lines.next()).await else {
+            let Ok(line) = timeout(pace * MISSED_HEARTBEATS, lines.next()).await else {
                 return Ok(Ended::Silent);
             };
             let Some(line) = line else { return Ok(Ended::Closed) };
             match serde_json::from_str(&line?) {
                 Ok(HubMessage::Heartbeat) => {}
+                Ok(HubMessage::Pace { seconds }) => pace = HUB_HEARTBEAT * seconds.max(1).into(),
+                Ok(HubMessage::Unchanged) => {
+                    for work in known.drain(..) {
+                        self.pass_on(Desired::Put(work), send).await;
+                    }
+                }
                 Ok(HubMessage::Remember(facts)) => {
                     self.recovery_hints.send_modify(|it| it.facts = Some(facts));
                 }
@@ -206,9 +219,10 @@ impl Inner {
                         self.set_contact(HubContact::Connected, "");
                         self.resend_all();
                     }
-                    if send.send(desired).await.is_err() {
-                        return Ok(Ended::Closed);
+                    if desired == Desired::Complete {
+                        known = Vec::new();
                     }
+                    self.pass_on(desired, send).await;
                 }
                 Ok(HubMessage::Dismissed { hub, dismissal }) if hub == self.hub => {
                     self.dismissal.send_replace(Some(dismissal));
@@ -218,6 +232,12 @@ impl Inner {
                 Err(error) => tracing::debug!(%error, "could not parse a message from the hub"),
             }
         }
+    }
+
+    async fn pass_on(&self, desired: Desired, send: &mpsc::Sender<Desired>) {
+        locks::lock(&self.known).record(&desired);
+        // The task of a stream ends with its reader.
+        let _ = send.send(desired).await;
     }
 
     /// Sends all reports again, because the hub may have restarted without them.

@@ -42,7 +42,7 @@ pub struct Agents {
     state: ClusterState,
     pub arrivals: Arrivals,
     /// Dropping an entry kills its agent.
-    pub running: BTreeMap<String, JoinSet<()>>,
+    pub running: BTreeMap<String, (Arc<RemoteLink>, JoinSet<()>)>,
 }
 
 impl Agents {
@@ -58,7 +58,7 @@ impl Agents {
         let state = ClusterState {
             ready: Some(Ok(())),
             kubernetes_version: "v1.34.1".to_owned(),
-            api_enablements: apis,
+            api_enablements: apis.into(),
             nodes_total: 10,
             nodes_ready: 10,
             allocatable: amounts(80_000),
@@ -85,9 +85,17 @@ impl Agents {
         let (mut tasks, state) =
             (JoinSet::new(), ClusterState { uid: name.into(), ..self.state.clone() });
         tasks.spawn(report_usage(link.clone(), state, phase));
-        tasks.spawn(follow(link, self.arrivals.clone()));
-        self.running.insert(name.to_owned(), tasks);
+        tasks.spawn(follow(link.clone(), self.arrivals.clone()));
+        self.running.insert(name.to_owned(), (link, tasks));
         Ok(())
+    }
+
+    /// Lets the hub reach this cluster through each agent.
+    pub fn open_tunnels(&mut self, cluster: &Client) {
+        for (link, tasks) in self.running.values_mut() {
+            let (link, cluster) = (link.clone(), cluster.clone());
+            tasks.spawn(async move { link.serve_tunnel(&cluster).await });
+        }
     }
 
     fn identity(&self, name: &str) -> anyhow::Result<Identity> {

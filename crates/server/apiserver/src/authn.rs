@@ -10,7 +10,10 @@ mod jwt;
 pub mod oidc;
 pub mod revocation;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use jiff::Timestamp;
 use x509_parser::{der_parser::Oid, oid_registry, prelude::FromDer};
@@ -56,6 +59,8 @@ pub(crate) struct CertifiedUser {
     pub key_id: String,
     /// The certificates of the server's authorities on which it depends.
     pub anchors: Vec<String>,
+    /// The keys in the store that would revoke the certificate.
+    pub revocations: OnceLock<Vec<String>>,
 }
 
 /// The user of a client certificate. The common name is its name, each organization a group, and
@@ -80,6 +85,7 @@ pub(crate) fn user_of_certificate(der: &[u8]) -> Option<CertifiedUser> {
     let expires = Timestamp::from_second(certificate.validity().not_after.timestamp());
     let start = Timestamp::from_second(certificate.validity().not_before.timestamp());
     Some(CertifiedUser {
+        revocations: OnceLock::new(),
         user,
         issued: start.and_then(|it| it.checked_add(pki::BACKDATED)).unwrap_or(Timestamp::MIN),
         expires: expires.unwrap_or(Timestamp::MAX),

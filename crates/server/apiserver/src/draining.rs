@@ -1,5 +1,7 @@
 //! The signal that an open request must end.
 
+use std::time::Duration;
+
 use tokio::sync::watch;
 
 use crate::{authn::Credential, right::Right};
@@ -21,6 +23,15 @@ impl Draining {
 
     pub(crate) fn with(&self, credential: Option<Credential>) -> Self {
         Self { credential, ..self.clone() }
+    }
+
+    /// Checks the credential of an idle request only this often. Each poll still checks it.
+    #[must_use]
+    pub fn checked_every(mut self, interval: Duration) -> Self {
+        if let Some(credential) = &mut self.credential {
+            credential.interval = interval;
+        }
+        self
     }
 
     /// Whether the caller's credential ends with the present rotation of the authority.

@@ -40,8 +40,19 @@ pub fn strip_defaults(resource: &Resource, stored: &Value, internal: &str) -> Va
     let mut object = without_emptied(rest, stored);
     remove_duplicates(ty, &mut object);
     let requested_fields = requested(resource, ty, stored, &owners);
+    // No default depends on these parts. They are most of an object, which is copied many times.
+    let aside = ["/metadata/managedFields", "/status"].map(|path| {
+        let (parent, field) = path.rsplit_once('/')?;
+        Some((parent, field, object.pointer_mut(parent)?.as_object_mut()?.remove(field)?))
+    });
     let found = removable(&extract(Some(ty), &object)).difference(&requested_fields);
-    without_defaults(resource.kind_named(), ty, &object, found)
+    let mut object = without_defaults(resource.kind_named(), ty, &object, found);
+    for (parent, field, value) in aside.into_iter().flatten() {
+        if let Some(parent) = object.pointer_mut(parent) {
+            parent[field] = value;
+        }
+    }
+    object
 }
 
 /// Returns an object as the API server would store it. Fails for unknown fields and wrong types.
@@ -74,7 +85,8 @@ fn without_defaults(kind: Kind, ty: Type, object: &Value, mut candidates: Set) -
             continue;
         }
         let slim = without_emptied(rest.clone(), object);
-        let is_whole = compare(Some(ty), &completed(kind, ty, &slim), &whole).is_empty();
+        let is_whole =
+            slim == rest || compare(Some(ty), &completed(kind, ty, &slim), &whole).is_empty();
         return if is_whole { slim } else { rest };
     }
 }

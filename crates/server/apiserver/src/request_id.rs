@@ -2,9 +2,10 @@
 //!
 //! The response, the log and the audit log have the same id.
 
-use std::sync::Arc;
+use std::{cell::Cell, sync::Arc};
 
 use http::{HeaderValue, Request, Response};
+use uuid::{Builder, Uuid};
 
 pub const HEADER: &str = "audit-id";
 
@@ -19,9 +20,15 @@ pub(crate) struct RequestId {
     pub is_given: bool,
 }
 
-/// Returns a random id.
+/// Returns an id in the form of a random UUID. It is unique, but no secret: after a random start,
+/// the ids of a thread need no system call.
 pub fn generate() -> Arc<str> {
-    uuid::Uuid::new_v4().to_string().into()
+    // The odd number nearest to 2^128 divided by the golden ratio.
+    const STEP: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
+    thread_local!(static LAST: Cell<u128> = Cell::new(Uuid::new_v4().as_u128()));
+    LAST.set(LAST.get().wrapping_add(STEP));
+    let id = Builder::from_random_bytes(LAST.get().to_be_bytes()).into_uuid();
+    (&*id.hyphenated().encode_lower(&mut Uuid::encode_buffer())).into()
 }
 
 impl RequestId {

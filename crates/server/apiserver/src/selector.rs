@@ -108,6 +108,14 @@ impl Selector {
         self.labels.iter().all(|it| it.key != key || it.matches(Some(value)))
     }
 
+    /// The values of which a label must have one, if the selector lists them.
+    pub fn label_values(&self, key: &str) -> Option<&[String]> {
+        self.labels.iter().find_map(|term| match &term.test {
+            Test::In(values) if term.key == key => Some(values.as_slice()),
+            _ => None,
+        })
+    }
+
     /// Whether only objects without this label can match.
     pub fn excludes_label(&self, key: &str) -> bool {
         self.labels.iter().any(|it| it.key == key && it.test == Test::Absent)

@@ -254,10 +254,12 @@ impl Queue {
     fn start_due(&mut self, running: &mut JoinSet<Finished>, now: Instant) {
         while running.len() < self.controller.places() {
             let mut due = self.order.iter().take_while(|(at, _)| *at <= now);
-            let load = |key: &ObjectKey| {
-                self.busy.keys().filter(|it| it.namespace == key.namespace).count()
-            };
             let next = if self.controller.takes_turns {
+                let mut loads: BTreeMap<&str, usize> = BTreeMap::new();
+                for key in self.busy.keys() {
+                    *loads.entry(&key.namespace).or_default() += 1;
+                }
+                let load = |key: &ObjectKey| loads.get(&*key.namespace).copied().unwrap_or(0);
                 due.min_by_key(|it| load(&it.1))
                     .filter(|it| load(&it.1) < self.controller.concurrency)
             } else {

@@ -138,7 +138,7 @@ pub struct ClusterStatus {
     pub kubernetes_version: String,
     /// APIs that the cluster serves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub api_enablements: Vec<ApiEnablement>,
+    pub api_enablements: kogge_model::Interned<Vec<ApiEnablement>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
     /// Number of nodes.
@@ -157,7 +157,7 @@ pub struct ClusterStatus {
 }
 
 /// An API.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ApiEnablement {
     /// Group and version.
@@ -167,7 +167,7 @@ pub struct ApiEnablement {
 }
 
 /// A resource.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ApiResource {
     /// Plural name.

@@ -24,6 +24,12 @@ pub enum HubMessage {
     Paused {
         why: String,
     },
+    /// Stands for all works of the set, which are those of the agent's digest. See [`KNOWN_WORKS`].
+    Unchanged,
+    /// The longest interval between two messages from now on. See [`KNOWN_WORKS`].
+    Pace {
+        seconds: u8,
+    },
     /// The agent must end. `hub` is the id of the sender's store.
     #[serde(rename = "Gone")]
     Dismissed {
@@ -70,6 +76,10 @@ pub fn tunnel_path(cluster: &str) -> String {
 pub fn handover_path(cluster: &str) -> String {
     format!("/kogge/v1/clusters/{cluster}/handover")
 }
+
+/// The query parameter with the digest of the works that an agent has. Agents of earlier releases
+/// do not send it, and get neither [`HubMessage::Unchanged`] nor [`HubMessage::Pace`].
+pub const KNOWN_WORKS: &str = "works=";
 
 /// The query parameter that names the member which relays a post of reports.
 pub const RELAYED_BY: &str = "carried-by";

@@ -132,7 +132,11 @@ fn agent_reports() -> Vec<Report> {
     let unready = Unready { reason: "NotReady".into(), message: "no".into() };
     let state = ClusterState {
         ready: Some(Err(unready)),
-        api_enablements: [("v1".to_owned(), vec![("pods".to_owned(), "Pod".to_owned())])].into(),
+        api_enablements: std::collections::BTreeMap::from([(
+            "v1".to_owned(),
+            vec![("pods".to_owned(), "Pod".to_owned())],
+        )])
+        .into(),
         free_capacity: Some(vec![kogge_api::nodes::FreeCapacity { free, nodes: 3, unpaid: false }]),
         ..ClusterState::default()
     };

@@ -23,6 +23,7 @@ use crate::{
     controllers::placement::{how_to_take_over, name_of},
     state::{
         policies::{self, Policies},
+        reach::Reach,
         templates::{self, recorded_policy},
     },
 };
@@ -192,7 +193,7 @@ fn foreign_namespaces(spec: &PolicySpec, own: Option<&str>) -> Vec<String> {
 fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<String> {
     let selectors = &policy.spec.resource_selectors;
     let kinds: BTreeSet<String> = selectors.iter().map(|it| it.kind.clone()).collect();
-    let alone = PolicyIndex::new(vec![policy.clone()]);
+    let alone = Reach::of(policy);
     let all = policies.index_with(policy);
     let keys = cache.keys(|id| kinds.contains("*") || kinds.contains(&id.1));
     let mut selects_something = false;
@@ -200,11 +201,9 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
         if selects_something && MAX_CHECKED <= i {
             break;
         }
-        let Some(object) = cache.value(key) else { continue };
-        let labels = policies::labels(&object);
-        if alone.select(&policies::template(&object, &labels)).is_none() {
+        let Some(object) = alone.has(cache, key).then(|| cache.value(key)).flatten() else {
             continue;
-        }
+        };
         selects_something = true;
         if let Some(holder) = holder(policy, &all, &object, cache) {
             return Some(format!(
@@ -216,12 +215,9 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
     }
     let nothing = "spec.resourceSelectors: the policy selects no object that is on the hub yet";
     let is_parent = |key: &&ObjectKey| policies::is_parent_kind(&key.group, &key.kind);
-    let selects = |object: Value| {
-        alone.select(&policies::template(&object, &policies::labels(&object))).is_some()
-    };
-    let mut parents = keys.iter().filter(is_parent).filter_map(|it| cache.value(it));
-    let is_used =
-        selects_something || policies::names_parents(&policy.spec) && parents.any(selects);
+    let mut parents = keys.iter().filter(is_parent);
+    let is_used = selects_something
+        || policies::names_parents(&policy.spec) && parents.any(|it| alone.has(cache, it));
     (!is_used).then(|| nothing.to_owned())
 }
 

@@ -32,8 +32,9 @@ use crate::{
     state::{
         kinds::{SMALL_FLEET, cluster_key, is_cluster},
         overrides::{Overrides, may_affect},
-        policies::Policies,
+        policies::{Policies, is_propagation_policy},
         quotas::is_quota,
+        reach,
         rollouts::is_rollout,
         services, templates,
     },
@@ -159,7 +160,7 @@ impl Dispatch {
     fn dispatch(self: &Arc<Self>, change: &Changed) {
         let (overrides, cluster) = (self.policies.overrides(), self.cluster(&change.key));
         if self.policies.refresh(&self.hub.cache, &change.key) {
-            for key in self.affected_templates(&change.key, cluster.as_ref()) {
+            for key in self.affected_templates(change, cluster.as_ref()) {
                 // The cluster may have received or lost the definition of the kind.
                 if is_cluster(&change.key) && services::is_export_or_import(&key) {
                     self.controllers.works.enqueue(key.clone());
@@ -180,9 +181,13 @@ impl Dispatch {
     }
 
     /// The templates to place again after a change. `before` is the earlier state of a cluster.
-    fn affected_templates(&self, key: &ObjectKey, before: Option<&Cluster>) -> Vec<ObjectKey> {
-        let now = self.cluster(key);
-        let some = self.policies.affected_by_cluster(&self.hub.cache, [before, now.as_ref()]);
+    fn affected_templates(&self, change: &Changed, before: Option<&Cluster>) -> Vec<ObjectKey> {
+        let (key, cache) = (&change.key, &self.hub.cache);
+        let some = if is_propagation_policy(key) {
+            reach::of_policy(cache, &self.policies.followers, change)
+        } else {
+            self.policies.affected_by_cluster(cache, [before, self.cluster(key).as_ref()])
+        };
         some.unwrap_or_else(|| {
             let all = templates::all(&self.hub.cache).into_iter();
             all.filter(|it| key.namespace.is_empty() || it.namespace == key.namespace).collect()

@@ -1,5 +1,4 @@
-//! The stream from the hub to an agent that has dialled: desired state, and a heartbeat each
-//! second.
+//! The stream from the hub to an agent that has dialled: desired state, and heartbeats.
 
 use std::time::Duration;
 
@@ -7,7 +6,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt as _, stream::BoxStream};
 use kogge_agent::{
     link::Desired,
-    remote_link::{Dismissal, HUB_HEARTBEAT, HubMessage, REQUEST_TIMEOUT},
+    remote_link::{Dismissal, HUB_HEARTBEAT, HubMessage, REQUEST_TIMEOUT, digest},
 };
 use kogge_apiserver::serve::Draining;
 use kogge_engine::recovery::Position;
@@ -22,16 +21,19 @@ use crate::{context::Shared, reports::Reports};
 /// The hub closes the stream of an agent that has sent no report for this time.
 const REPORT_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_mul(3);
 
-/// Returns the stream as lines of JSON. `id` is the uid in the agent's certificate.
+/// A fleet gets this many heartbeats a second, but each agent gets one in [`SLOWEST_PACE`] seconds.
+const HEARTBEATS: usize = 250;
+const SLOWEST_PACE: u8 = 5;
+
+/// Returns the stream as lines of JSON. `id` is the uid in the agent's certificate, and `known` the
+/// digest of its works.
 pub(crate) fn lines(
     hub: Shared,
     reports: Reports,
     positions: Positions,
-    (name, id): (&str, &str),
+    (name, id, known): (&str, &str, Option<&str>),
     draining: Option<Draining>,
 ) -> impl Stream<Item = Bytes> + Send + use<> {
-    let mut heartbeat = tokio::time::interval(HUB_HEARTBEAT);
-    heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let recovery = hub.recovery.get().map(|it| it.message());
     let is_recovering = recovery.is_some();
     let adoption = adopt::pending(&hub, name).filter(|_| recovery.is_none());
@@ -41,13 +43,18 @@ pub(crate) fn lines(
         desired: if is_recovering || adoption.is_some() {
             futures::stream::pending().boxed()
         } else {
-            hub.works.listen(name)
+            let (first, changes) = hub.works.open(name);
+            futures::stream::iter(without_known(first, known))
+                .chain(changes.map(HubMessage::Desired))
+                .boxed()
         },
         hub,
         reports,
         positions,
-        heartbeat,
-        draining,
+        heartbeat: heartbeat(1),
+        pace: known.map(|_| 1),
+        // Each heartbeat checks the credential too.
+        draining: draining.map(|it| it.checked_every(HUB_HEARTBEAT * (2 * SLOWEST_PACE).into())),
         is_ended: false,
         is_recovering,
         is_adopted: adoption.is_some(),
@@ -60,14 +67,42 @@ pub(crate) fn lines(
     })
 }
 
+/// Replaces the works in the start of a stream, if the agent has exactly these.
+fn without_known(first: Vec<Desired>, known: Option<&str>) -> Vec<HubMessage> {
+    let works =
+        first.iter().filter_map(|it| if let Desired::Put(it) = it { Some(it) } else { None });
+    let is_known = known.is_some_and(|it| it == digest(works));
+    let mut all: Vec<_> = first.into_iter().map(HubMessage::Desired).collect();
+    let is_work = |it: &HubMessage| matches!(it, HubMessage::Desired(Desired::Put(_)));
+    if let Some(at) = all.iter().position(is_work).filter(|_| is_known) {
+        all[at] = HubMessage::Unchanged;
+        all.retain(|it| !is_work(it));
+    }
+    all
+}
+
+/// The first tick is immediate.
+fn heartbeat(pace: u8) -> Interval {
+    let mut ticks = tokio::time::interval(HUB_HEARTBEAT * pace.into());
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}
+
+/// The seconds between two heartbeats in a fleet of this size.
+fn pace_of(clusters: usize) -> u8 {
+    u8::try_from(clusters.div_ceil(HEARTBEATS)).unwrap_or(u8::MAX).clamp(1, SLOWEST_PACE)
+}
+
 struct DesiredStream {
     hub: Shared,
     reports: Reports,
     positions: Positions,
     name: String,
     id: String,
-    desired: BoxStream<'static, Desired>,
+    desired: BoxStream<'static, HubMessage>,
     heartbeat: Interval,
+    /// The seconds between two heartbeats. `None` if the agent supports only one.
+    pace: Option<u8>,
     draining: Option<Draining>,
     is_ended: bool,
     /// Whether the hub was recovering at the start. The stream ends when that changes, and the
@@ -108,7 +143,7 @@ impl DesiredStream {
                 // A cluster that left receives nothing more. The departure itself deletes its works
                 // on the hub, but the cluster keeps its objects.
                 Some(_) if self.dismissal().is_some() => self.dismiss(),
-                other => other.map(HubMessage::Desired),
+                other => other,
             }
         }
     }
@@ -141,6 +176,11 @@ impl DesiredStream {
         if silent_for.is_some_and(|it| it.unsigned_abs() > REPORT_TIMEOUT) {
             return None;
         }
+        let seconds = pace_of(self.hub.apis.count());
+        if self.pace.is_some_and(|it| it != seconds) {
+            (self.pace, self.heartbeat) = (Some(seconds), heartbeat(seconds));
+            return Some(HubMessage::Pace { seconds });
+        }
         if let Some(why) = self.pause_reason.take() {
             return Some(HubMessage::Paused { why });
         }
@@ -164,4 +204,89 @@ fn line(message: &HubMessage) -> Bytes {
     let mut line = serde_json::to_vec(message).expect("messages to agents are JSON");
     line.push(b'\n');
     line.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        convert::Infallible,
+        sync::{Arc, Mutex},
+    };
+
+    use futures::stream;
+    use http_body_util::StreamBody;
+    use hyper::body::Frame;
+    use kogge_agent::{
+        link::{Handling, HubLink as _, Mode},
+        remote_link::{KNOWN_WORKS, RecoveryHints, RemoteLink},
+    };
+    use serde_json::json;
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::works::render;
+
+    /// The set of a hub, and the number of works that it has sent.
+    type Served = Arc<Mutex<(Vec<Desired>, usize)>>;
+
+    /// The hub sends its set and a pace of 4 s, and then falls silent.
+    fn link_to(served: Served) -> RemoteLink {
+        let serve = move |request: http::Request<_>| {
+            let query = request.uri().query().unwrap_or_default();
+            let known = query.split('&').find_map(|it| it.strip_prefix(KNOWN_WORKS));
+            let mut served = served.lock().unwrap();
+            let mut all = known.map_or(Vec::new(), |_| without_known(served.0.clone(), known));
+            served.1 +=
+                all.iter().filter(|it| matches!(it, HubMessage::Desired(Desired::Put(_)))).count();
+            all.push(HubMessage::Pace { seconds: 4 });
+            let lines = stream::iter(all).map(|it| Ok::<_, Infallible>(Frame::data(line(&it))));
+            let body = StreamBody::new(lines.chain(stream::pending()));
+            std::future::ready(Ok::<_, Infallible>(http::Response::new(body)))
+        };
+        let client = kogge_client::from_service(tower::service_fn(serve));
+        RemoteLink::new("eu", "hub", client, RecoveryHints::default())
+    }
+
+    fn set(value: &str, mode: Mode, suspended: bool) -> Vec<Desired> {
+        let put = |name: &str| {
+            let object =
+                json!({"kind": "ConfigMap", "metadata": {"name": name}, "data": {"a": value}});
+            Desired::Put(render::work(&object, mode, Handling { suspended, ..Handling::default() }))
+        };
+        vec![Desired::Begin { hub: "hub".into() }, put("a"), put("b"), Desired::Complete]
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_agent_gets_the_works_again_only_if_they_differ_from_its_own() {
+        let served = Served::default();
+        let link = link_to(served.clone());
+        let mut fewer = set("2", Mode::Overwrite, true);
+        fewer.remove(1);
+        for (desired, sent) in [
+            (set("1", Mode::Abort, false), 2),
+            (set("1", Mode::Abort, false), 0),
+            (set("1", Mode::Abort, false), 0),
+            (set("2", Mode::Abort, false), 2),
+            (set("2", Mode::Overwrite, false), 2),
+            (set("2", Mode::Overwrite, true), 2),
+            (fewer.clone(), 1),
+            (fewer, 0),
+        ] {
+            *served.lock().unwrap() = (desired.clone(), 0);
+            assert_eq!(link.desired().collect::<Vec<_>>().await, desired);
+            assert_eq!(served.lock().unwrap().1, sent);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_agent_waits_for_three_heartbeats_of_the_hubs_pace() {
+        let start = Instant::now();
+        link_to(Served::default()).desired().count().await;
+        assert_eq!(start.elapsed().as_secs(), 12);
+    }
+
+    #[test]
+    fn only_large_fleets_get_fewer_heartbeats() {
+        assert_eq!([0, 250, 251, 1_000, 100_000].map(pace_of), [1, 1, 2, 4, 5]);
+    }
 }

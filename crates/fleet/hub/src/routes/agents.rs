@@ -7,7 +7,7 @@ use futures::{StreamExt as _, future::OptionFuture};
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_agent::remote_link::{
-    Dismissal, Facts, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints,
+    Dismissal, Facts, KNOWN_WORKS, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints,
 };
 use kogge_apiserver::{
     Body, User, pki,
@@ -69,7 +69,9 @@ impl Routes {
         match route {
             AgentRoute::Desired => {
                 self.adopt_if_unregistered(name, id, hints.facts).await?;
-                Ok(self.desired(name, id, draining))
+                let mut parameters = request.uri().query().unwrap_or_default().split('&');
+                let known = parameters.find_map(|it| it.strip_prefix(KNOWN_WORKS));
+                Ok(self.desired((name, id, known), draining))
             }
             AgentRoute::Reports => {
                 let relay = relay(request.uri().query());
@@ -151,11 +153,15 @@ impl Routes {
         }
     }
 
-    fn desired(&self, name: &str, id: &str, draining: Option<Draining>) -> Response<Body> {
+    fn desired(
+        &self,
+        agent @ (name, ..): (&str, &str, Option<&str>),
+        draining: Option<Draining>,
+    ) -> Response<Body> {
         tracing::info!(cluster = name, "the agent has connected");
         let (hub, reports, positions) =
             (self.hub.clone(), self.reports.clone(), self.positions.clone());
-        let lines = desired_stream::lines(hub, reports, positions, (name, id), draining);
+        let lines = desired_stream::lines(hub, reports, positions, agent, draining);
         let body = Body::stream(self.streams.open(name, lines.boxed()));
         answer(StatusCode::OK, "application/json", body)
     }

@@ -82,7 +82,8 @@ async fn report_kind(hub: &Context, key: &ObjectKey) -> Result<(), Error> {
     let definition = hub.cache.value(key).unwrap_or_default();
     for name in templates::clusters(hub.cache.binding(key).unwrap_or_default().spec) {
         let key = cluster_key(&name);
-        let mut apis = hub.cache.read::<Cluster>(&key).unwrap_or_default().status.api_enablements;
+        let mut apis =
+            hub.cache.read::<Cluster>(&key).unwrap_or_default().status.api_enablements.to_vec();
         // A cluster without a list counts as serving every kind.
         if !apis.is_empty() {
             add_kind(&mut apis, &definition);

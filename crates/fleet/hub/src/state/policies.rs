@@ -6,18 +6,16 @@ use std::{
 };
 
 use kogge_api::{
-    ConditionStatus, condition, find_condition, fleet,
     flux::INSTANCES,
     kind::{CLUSTER, HELM_RELEASE, KUSTOMIZATION},
     policy::{ConflictResolution, PolicySpec},
 };
 use kogge_engine::{bindings, cache::Cache};
-use kogge_model::{ObjectKey, locks, object, well_known::LAST_APPLIED};
+use kogge_model::{ObjectKey, locks, object};
 use kogge_placement::{
     Cluster, LastPolicy, Policy, PolicyIndex, Template,
     changes::{is_affected_by_labels, may_select},
-    cluster::Taint,
-    reserved::{self, PolicyRights, Reserved},
+    reserved::{PolicyRights, Reserved},
     select::system::{self, SYSTEM_OBJECTS},
 };
 use serde::Deserialize as _;
@@ -25,11 +23,12 @@ use serde_json::Value;
 
 use crate::state::{
     followers::Followers,
-    kinds::{LEAVING, SMALL_FLEET},
+    kinds::SMALL_FLEET,
     overrides::{self, Overrides},
     peers::PeerIndex,
     quotas::Quotas,
     selections::Selections,
+    targets::cluster,
     templates,
 };
 
@@ -75,7 +74,7 @@ impl Policies {
     /// Reads a changed policy, quota, cluster or namespace. Returns whether placement decisions may
     /// change.
     pub fn refresh(&self, cache: &Cache, changed: &ObjectKey) -> bool {
-        if changed.group == GROUP && changed.kind.ends_with("PropagationPolicy") {
+        if is_propagation_policy(changed) {
             self.read_policies(cache);
             return true;
         }
@@ -295,6 +294,10 @@ pub(crate) fn follow(
     (followed.cloned(), passed_over.cloned())
 }
 
+pub(crate) fn is_propagation_policy(key: &ObjectKey) -> bool {
+    key.group == GROUP && key.kind.ends_with("PropagationPolicy")
+}
+
 /// Whether a policy selects an object by its kind, and not only by `*`.
 pub(crate) fn names_kind_of(policy: &Policy, object: &Value) -> bool {
     policy.names_kind_of(&template(object, &labels(object)))
@@ -370,34 +373,6 @@ pub(crate) fn policy(object: &Value) -> Option<Policy> {
         name: object::name(object).to_owned(),
         spec,
     })
-}
-
-pub(crate) fn cluster(mut stored: fleet::Cluster) -> Cluster {
-    stored.metadata.annotations.remove(LAST_APPLIED);
-    let ready = find_condition(&stored.status.conditions, condition::READY);
-    let apis = stored.status.api_enablements.iter().map(|group| {
-        let kinds = group.resources.iter().map(|it| it.kind.clone());
-        (group.group_version.clone(), kinds.collect())
-    });
-    let taint = |taint: &fleet::Taint| Taint {
-        key: taint.key.clone(),
-        value: taint.value.clone(),
-        effect: taint.effect.clone(),
-    };
-    Cluster {
-        apis: Some(Arc::new(apis.collect())).filter(|_| !stored.status.api_enablements.is_empty()),
-        ready: ready.is_some_and(|it| it.status == ConditionStatus::True),
-        deleting: stored.metadata.deletion_timestamp.is_some()
-            || stored.spec.taints.iter().any(|it| it.key == LEAVING),
-        reserved: reserved::on_cluster(&stored.metadata.annotations),
-        zones: stored.spec.all_zones(),
-        taints: stored.spec.taints.iter().map(taint).collect(),
-        name: stored.metadata.name,
-        labels: stored.metadata.labels,
-        annotations: stored.metadata.annotations,
-        provider: stored.spec.provider,
-        region: stored.spec.region,
-    }
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ pub(super) struct DesiredWork {
 #[derive(Default)]
 pub(super) struct Claims {
     /// Sorted by template.
-    all: Vec<(ObjectKey, DesiredWork)>,
+    all: Vec<(Arc<ObjectKey>, DesiredWork)>,
     /// The position of the first among the strongest.
     winner: usize,
 }
@@ -27,10 +27,10 @@ pub(super) struct Claims {
 /// object comes first, then one that takes it over, then one that preserves it. A dependent in a
 /// staged rollout precedes others, which would bring it untested changes. A quota desires its
 /// namespace without overrides, so it comes last.
-fn weakness((template, desired): &(ObjectKey, DesiredWork)) -> [bool; 7] {
+fn weakness((template, desired): &(Arc<ObjectKey>, DesiredWork)) -> [bool; 7] {
     let Work { key, mode, handling, .. } = &*desired.work;
     [
-        template != key,
+        **template != *key,
         is_quota(template),
         *mode == Mode::Ensure,
         handling.suspended,
@@ -45,7 +45,7 @@ impl Claims {
         self.position(template).ok().map(|at| &self.all[at].1)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &(ObjectKey, DesiredWork)> {
+    pub fn iter(&self) -> impl Iterator<Item = &(Arc<ObjectKey>, DesiredWork)> {
         self.all.iter()
     }
 
@@ -53,7 +53,7 @@ impl Claims {
         Some(&self.all.get(self.winner)?.1.work)
     }
 
-    pub fn insert(&mut self, template: &ObjectKey, desired: DesiredWork) {
+    pub fn insert(&mut self, template: &Arc<ObjectKey>, desired: DesiredWork) {
         self.remove(template);
         let (Ok(at) | Err(at)) = self.position(template);
         self.winner += usize::from(at <= self.winner && !self.all.is_empty());
@@ -76,7 +76,7 @@ impl Claims {
     }
 
     fn position(&self, template: &ObjectKey) -> Result<usize, usize> {
-        self.all.binary_search_by(|it| it.0.cmp(template))
+        self.all.binary_search_by(|it| (*it.0).cmp(template))
     }
 }
 
@@ -95,7 +95,7 @@ mod tests {
             for (template, is_staged) in steps {
                 let work = held(&key(3), "v1");
                 match is_staged {
-                    Some(is_staged) => claims.insert(&key(template), DesiredWork { work, is_staged }),
+                    Some(is_staged) => claims.insert(&key(template).into(), DesiredWork { work, is_staged }),
                     None => claims.remove(&key(template)),
                 }
                 let first = (0..claims.all.len()).min_by_key(|it| weakness(&claims.all[*it]));

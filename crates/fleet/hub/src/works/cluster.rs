@@ -20,7 +20,7 @@ use super::{
 
 #[derive(Default)]
 pub(super) struct ClusterWorks {
-    pub objects: BTreeMap<ObjectKey, Claims>,
+    pub objects: BTreeMap<Arc<ObjectKey>, Claims>,
     /// The EndpointSlices among them, by ServiceImport.
     pub imported: BTreeMap<ObjectKey, ImportedSlices>,
     pub autoscalers: BTreeMap<String, Value>,
@@ -66,8 +66,13 @@ pub(super) enum Completeness {
 }
 
 impl ClusterWorks {
-    pub fn upsert(&mut self, template: &ObjectKey, work: &Arc<Work>, is_staged: bool) {
-        let key = &work.key;
+    /// `key` is that of the work. All clusters share it, and that of the template.
+    pub fn upsert(
+        &mut self,
+        [template, key]: [&Arc<ObjectKey>; 2],
+        work: &Arc<Work>,
+        is_staged: bool,
+    ) {
         self.released.remove(key);
         self.change(key, |works| {
             let by_template = works.objects.entry(key.clone()).or_default();
@@ -87,7 +92,7 @@ impl ClusterWorks {
 
     pub fn release(&mut self, template: &ObjectKey, key: &ObjectKey, removal: Removal) {
         let Some(by_template) = self.objects.get(key) else { return };
-        let is_last = by_template.iter().all(|it| it.0 == *template);
+        let is_last = by_template.iter().all(|it| *it.0 == *template);
         self.change(key, |works| {
             if is_last {
                 works.objects.remove(key);
@@ -147,8 +152,8 @@ impl ClusterWorks {
 
     /// The states of all objects, for a new stream.
     pub fn messages(&self) -> impl Iterator<Item = Desired> {
-        let deleted = self.deletions.keys().filter(|it| !self.objects.contains_key(it));
-        self.objects.keys().chain(deleted).filter_map(|it| self.message(it))
+        let deleted = self.deletions.keys().filter(|it| !self.objects.contains_key(*it));
+        self.objects.keys().map(Arc::as_ref).chain(deleted).filter_map(|it| self.message(it))
     }
 
     /// Whether the agent has to delete the object before it gets a work for it.

@@ -71,7 +71,7 @@ impl Works {
             let asked = now.is_some();
             if let Some(now) = now {
                 for (work, _) in &now.works {
-                    works.upsert(import, work, false);
+                    works.upsert([&import.clone().into(), &work.key.clone().into()], work, false);
                     unwanted.remove(&work.key);
                 }
                 works.imported.insert(import.clone(), now);

@@ -58,13 +58,16 @@ pub(crate) struct Works {
     created: Instant,
 }
 
+/// Objects, each with its cluster. A fleet has hundreds of thousands, so they share their names.
+type OnClusters = BTreeSet<(Arc<str>, Arc<ObjectKey>)>;
+
 #[derive(Default)]
 struct Inner {
     clusters: BTreeMap<String, ClusterWorks>,
     /// Objects that failover moved off clusters, by template. See [`DesiredObjects`].
     evicted: BTreeMap<ObjectKey, BTreeMap<String, BTreeMap<ObjectKey, Data>>>,
     /// The clusters and objects that each template desires.
-    desired: BTreeMap<ObjectKey, BTreeSet<(String, ObjectKey)>>,
+    desired: BTreeMap<ObjectKey, OnClusters>,
     /// The part of `desired` that stays only while an override fails.
     kept: BTreeMap<ObjectKey, Vec<(String, ObjectKey)>>,
     /// The results of override policies, by template.
@@ -83,6 +86,24 @@ struct Inner {
     /// The streams that were opened during the pause. They end with it, and the agents open new
     /// ones.
     paused_streams: Listeners,
+}
+
+impl Inner {
+    /// Adds the works of a template to their clusters. Returns the clusters and objects.
+    fn upsert_all(&mut self, template: &ObjectKey, wanted: &DesiredObjects) -> OnClusters {
+        let shared = Arc::new(template.clone());
+        let (mut all, mut keys) = (Vec::new(), BTreeMap::from([(template, shared.clone())]));
+        for (cluster, works) in &wanted.by_cluster {
+            let name: Arc<str> = cluster.as_str().into();
+            for work in works {
+                let key = keys.entry(&work.key).or_insert_with(|| work.key.clone().into());
+                let on_cluster = self.clusters.entry(cluster.clone()).or_default();
+                on_cluster.upsert([&shared, key], work, wanted.staging.is_some());
+                all.push((name.clone(), key.clone()));
+            }
+        }
+        all.into_iter().collect()
+    }
 }
 
 impl Works {
@@ -105,17 +126,7 @@ impl Works {
         inner.kept.remove(template);
         inner.stagings.remove(template);
         inner.stagings.extend(wanted.staging.clone().map(|it| (template.clone(), it)));
-        let (mut now, is_staged) = (BTreeSet::new(), wanted.staging.is_some());
-        for (cluster, works) in &wanted.by_cluster {
-            for work in works {
-                now.insert((cluster.clone(), work.key.clone()));
-                inner
-                    .clusters
-                    .entry(cluster.clone())
-                    .or_default()
-                    .upsert(template, work, is_staged);
-            }
-        }
+        let mut now = inner.upsert_all(template, &wanted);
         let before = inner.desired.remove(template).unwrap_or_default();
         // The deletion of the binding may arrive before that of its template.
         let was_preserved = inner.preserved.remove(template) && deleted.is_some();
@@ -130,21 +141,21 @@ impl Works {
                         .kept
                         .entry(template.clone())
                         .or_default()
-                        .push((cluster.clone(), key.clone()));
+                        .push((cluster.to_string(), (*key).clone()));
                 }
                 now.insert((cluster, key));
                 continue;
             }
-            let evicted = wanted.evicted.get(&cluster).and_then(|it| it.get(&key));
+            let evicted = wanted.evicted.get(&*cluster).and_then(|it| it.get(&*key));
             let (propagation, data) = match (deleted, evicted) {
-                (Some(it), _) if key == *template => (it, Data::Deleted),
+                (Some(it), _) if *key == *template => (it, Data::Deleted),
                 // The copy on the next cluster may wait until these pods have ended.
                 (_, Some(data)) => (Propagation::Foreground, *data),
                 _ => (Propagation::default(), Data::Kept),
             };
             let asked = deleted.is_some() || evicted.is_some();
             let removal = Removal { asked, preserved, propagation, data };
-            if let Some(works) = inner.clusters.get_mut(&cluster) {
+            if let Some(works) = inner.clusters.get_mut(&*cluster) {
                 works.release(template, &key, removal);
             }
         }
@@ -296,9 +307,15 @@ impl Works {
 
     /// The stream for one cluster's agent: the whole set, then its changes.
     pub fn listen(&self, cluster: &str) -> BoxStream<'static, Desired> {
+        let (first, changes) = self.open(cluster);
+        futures::stream::iter(first).chain(changes).boxed()
+    }
+
+    /// The two parts of [`Works::listen`].
+    pub fn open(&self, cluster: &str) -> (Vec<Desired>, BoxStream<'static, Desired>) {
         let mut inner = self.lock();
         if inner.is_paused {
-            return inner.paused_streams.open();
+            return (Vec::new(), inner.paused_streams.open());
         }
         let works = inner.clusters.entry(cluster.to_owned()).or_default();
         let mut first = vec![Desired::Begin { hub: self.store_id.clone() }];
@@ -310,7 +327,7 @@ impl Works {
             first.push(Desired::Autoscalers(works.autoscalers.clone()));
             first.push(Desired::Complete);
         }
-        futures::stream::iter(first).chain(works.listeners.open()).boxed()
+        (first, works.listeners.open())
     }
 
     pub fn has_desired_objects(&self, template: &ObjectKey) -> bool {
@@ -357,7 +374,9 @@ impl Works {
     pub fn templates(&self, cluster: &str, key: &ObjectKey) -> Vec<ObjectKey> {
         let inner = self.lock();
         let by_template = inner.clusters.get(cluster).and_then(|it| it.objects.get(key));
-        by_template.map(|it| it.iter().map(|claim| claim.0.clone()).collect()).unwrap_or_default()
+        by_template
+            .map(|it| it.iter().map(|claim| (*claim.0).clone()).collect())
+            .unwrap_or_default()
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {

@@ -111,7 +111,7 @@ pub(crate) fn held(key: &ObjectKey, api_version: &str) -> Arc<Work> {
     })
 }
 
-pub(super) fn work(object: &Value, mode: Mode, handling: Handling) -> Arc<Work> {
+pub(crate) fn work(object: &Value, mode: Mode, handling: Handling) -> Arc<Work> {
     let manifest = kogge_sync::canonical::bytes(object);
     Arc::new(Work {
         key: ObjectKey::of(object),

@@ -41,17 +41,19 @@ impl Works {
             // One lock for each template, so that the hub's controllers go on meanwhile.
             let source = source.lock();
             let Some(desired) = source.desired.get(&template) else { continue };
+            let shared = Arc::new(template.clone());
             for (cluster, key) in desired {
-                let by_template = source.clusters.get(cluster).and_then(|it| it.objects.get(key));
+                let by_template =
+                    source.clusters.get(&**cluster).and_then(|it| it.objects.get(key));
                 if let Some(it) = by_template.and_then(|it| it.get(&template)) {
-                    let works = copy.clusters.entry(cluster.clone()).or_default();
-                    works.upsert(&template, &it.work, it.is_staged);
+                    let works = copy.clusters.entry(cluster.to_string()).or_default();
+                    works.upsert([&shared, key], &it.work, it.is_staged);
                 }
             }
             copy.preserved.extend(source.preserved.get(&template).cloned());
             copy.desired.insert(template.clone(), desired.clone());
             let keys: BTreeSet<_> =
-                desired.iter().map(|it| &it.1).filter(|it| **it != template).collect();
+                desired.iter().map(|it| &*it.1).filter(|it| **it != template).collect();
             others.insert(template, keys.into_iter().cloned().collect());
         }
         others
@@ -79,7 +81,7 @@ impl Works {
             .clusters
             .values()
             .flat_map(|it| it.objects.values().flat_map(super::claims::Claims::iter));
-        by_template.filter(|it| it.1.work.handling.suspended).map(|it| it.0.clone()).collect()
+        by_template.filter(|it| it.1.work.handling.suspended).map(|it| (*it.0).clone()).collect()
     }
 
     /// The clusters on which an override fails, by template and message.

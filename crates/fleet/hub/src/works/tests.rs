@@ -199,7 +199,8 @@ fn strongest_of_several_desired_works_wins() {
         (named("d"), Mode::Abort, true, Mode::Abort),
         (key(), Mode::Ensure, false, Mode::Ensure),
     ] {
-        cluster.upsert(&template, &render(mode), is_staged);
+        let work = render(mode);
+        cluster.upsert([&template.clone().into(), &work.key.clone().into()], &work, is_staged);
         assert_eq!(cluster.winners().next().map(|it| it.mode), Some(want));
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use kogge_api::{
     kind::{BINDING, CLUSTER, KUSTOMIZATION},
     work::{ObjectReference, ResourceBinding},
@@ -165,18 +166,22 @@ async fn needed_by(client: &Client, key: &ObjectKey) -> Result<Vec<String>, Erro
     Ok(found.into_iter().collect())
 }
 
+/// The number of Clusters that are requested at a time.
+const AT_ONCE: usize = 16;
+
 /// Returns the Clusters where an object runs. For a Cluster, returns the object itself.
 async fn clusters(client: &Client, found: &Value, binding: &Value) -> Result<Vec<Value>, Error> {
     let resource = served(client, CLUSTER).await?;
     // The explanation reports a binding that cannot be read.
     let binding = ResourceBinding::deserialize(binding).unwrap_or_default();
-    let mut clusters = Vec::new();
-    for share in &binding.status.aggregated_status {
-        let cluster = client.get(&resource, "", &share.cluster_name).await;
+    let read = async |name: String| match client.get(&resource, "", &name).await {
         // A user with the right to read the object may have no right to read Clusters.
-        let is_forbidden = matches!(&cluster, Err(error) if error.is_forbidden());
-        clusters.push(if is_forbidden { Value::Null } else { or_null(cluster)? });
-    }
+        Err(error) if error.is_forbidden() => Ok(Value::Null),
+        cluster => or_null(cluster),
+    };
+    let names = binding.status.aggregated_status.into_iter().map(|it| it.cluster_name);
+    let mut clusters: Vec<Value> =
+        stream::iter(names).map(read).buffered(AT_ONCE).try_collect().await?;
     if ObjectKey::of(found).kind == resource.kind {
         clusters.push(found.clone());
     }

@@ -153,11 +153,14 @@ impl OwnToken<'_> {
 
 /// Reads a ServiceAccount, a ConfigMap, or an object of one of the [`BOUND_KINDS`].
 pub(crate) fn stored(store: &dyn Store, kind: &str, namespace: &str, name: &str) -> Option<Value> {
-    let key = match kind {
+    Some(depth::read(&store.get(&storage_key(kind, namespace, name))?.value))
+}
+
+pub(super) fn storage_key(kind: &str, namespace: &str, name: &str) -> String {
+    match kind {
         "Node" => format!("/core/nodes/{name}"),
         _ => format!("/core/{}s/{namespace}/{name}", kind.to_lowercase()),
-    };
-    Some(depth::read(&store.get(&key)?.value))
+    }
 }
 
 #[cfg(test)]

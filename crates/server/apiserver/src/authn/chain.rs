@@ -193,6 +193,7 @@ mod tests {
     #[test]
     fn certificate_expires_on_an_open_connection() {
         let peer = |group: &str, second| CertifiedUser {
+            revocations: std::sync::OnceLock::new(),
             user: Arc::new(User::new("ada", [group.to_owned()])),
             issued: Timestamp::MIN,
             expires: Timestamp::from_second(second).unwrap(),

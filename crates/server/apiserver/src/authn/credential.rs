@@ -15,13 +15,14 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use super::{Authenticators, CertifiedUser, chain::bearer_token};
 use crate::status::Failure;
 
-/// The time between two checks of a request that is idle.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub(crate) struct Credential {
     authenticators: Arc<Authenticators>,
     proof: Proof,
+    /// The time between two checks of a request that is idle.
+    pub interval: Duration,
     /// The revision of the store and the second at which it was last found valid.
     valid_at: Option<(Revision, i64)>,
 }
@@ -43,7 +44,12 @@ impl Credential {
             Some(peer) => Proof::Certificate(peer.clone()),
             None => Proof::Token(bearer_token(headers).ok()??.into()),
         };
-        Some(Self { authenticators: authenticators.clone(), proof, valid_at: None })
+        Some(Self {
+            authenticators: authenticators.clone(),
+            proof,
+            interval: CHECK_INTERVAL,
+            valid_at: None,
+        })
     }
 
     /// Whether the end of the present rotation of the authority ends this credential.
@@ -79,7 +85,7 @@ impl Credential {
     /// sends no data from after a revocation.
     pub async fn ended(credential: Option<&mut Self>) -> Failure {
         let Some(credential) = credential else { return pending().await };
-        let mut ticks = interval_at(Instant::now() + CHECK_INTERVAL, CHECK_INTERVAL);
+        let mut ticks = interval_at(Instant::now() + credential.interval, credential.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         poll_fn(|context| {
             while ticks.poll_tick(context).is_ready() {}

@@ -87,12 +87,12 @@ fn revoked_until(store: &dyn Store, user: &str, uid: &str) -> Option<Timestamp> 
         let until = config_map["data"][UNTIL].as_str().and_then(|it| it.parse().ok());
         until.or_else(|| meta(&config_map, "creationTimestamp").parse().ok())
     };
+    of_user(user, uid).filter_map(|it| until(it.stored(store)?)).max()
+}
+
+fn of_user(user: &str, uid: &str) -> impl Iterator<Item = Revoked> {
     let holder = (!uid.is_empty()).then(|| Revoked::Holder { user: user.into(), uid: uid.into() });
-    holder
-        .into_iter()
-        .chain([Revoked::User(user.into())])
-        .filter_map(|it| until(it.stored(store)?))
-        .max()
+    holder.into_iter().chain([Revoked::User(user.into())])
 }
 
 /// The time of issue for a new certificate of a user. It is after the second of a revocation.
@@ -102,7 +102,16 @@ pub fn issue_time(store: &dyn Store, (user, uid): (&str, &str), now: Timestamp) 
 }
 
 pub(super) fn is_revoked(store: &dyn Store, peer: &CertifiedUser) -> bool {
-    Revoked::Key(peer.key_id.clone()).stored(store).is_some()
+    let key = || Revoked::Key(peer.key_id.clone());
+    // Each request and each event of a watch asks, so the hashes in these names are computed once.
+    let places = peer.revocations.get_or_init(|| {
+        let all = of_user(&peer.user.name, &peer.user.uid).chain([key()]);
+        all.map(|it| accounts::storage_key("ConfigMap", SYSTEM_NAMESPACE, &it.name())).collect()
+    });
+    if places.iter().all(|it| store.get(it).is_none()) {
+        return false;
+    }
+    key().stored(store).is_some()
         || revoked_until(store, &peer.user.name, &peer.user.uid).is_some_and(|it| peer.issued <= it)
 }
 

@@ -53,6 +53,7 @@ impl Expiry {
 }
 
 pub(super) const JOBS: &str = "/batch/jobs/";
+const EVENTS: [&str; 2] = ["/core/events/", "/events.k8s.io/events/"];
 
 /// The expiry of an object of this kind. `None` if it has none or is being deleted already.
 pub(super) fn due(
@@ -63,10 +64,15 @@ pub(super) fn due(
 ) -> Option<Timestamp> {
     match kind {
         _ if object::is_terminating(object) => None,
-        "/core/events/" | "/events.k8s.io/events/" => Some(of_event(object, now, event_ttl)),
+        _ if EVENTS.contains(&kind) => Some(of_event(object, now, event_ttl)),
         JOBS => of_job(object),
         _ => None,
     }
+}
+
+/// Whether objects of a kind can expire.
+pub(super) fn applies_to(kind: &str) -> bool {
+    kind == JOBS || EVENTS.contains(&kind)
 }
 
 /// The DeleteOptions for an expired object. A Job is deleted after its pods.

@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The key of an object.
@@ -61,6 +62,23 @@ impl Item {
     pub fn has_finalizer(&self, name: &str) -> bool {
         self.finalizers.iter().any(|it| it == name)
     }
+}
+
+/// Parses only the part of an object that [`Item::read`] needs.
+pub fn head(object: &[u8]) -> Option<Value> {
+    #[derive(Deserialize, Serialize)]
+    struct Head {
+        metadata: Metadata,
+    }
+    #[derive(Default, Deserialize, Serialize)]
+    #[serde(default, rename_all = "camelCase")]
+    struct Metadata {
+        uid: Value,
+        deletion_timestamp: Value,
+        finalizers: Value,
+        owner_references: Value,
+    }
+    serde_json::to_value(serde_json::from_slice::<Head>(object).ok()?).ok()
 }
 
 /// All items, indexed by key, uid, owner and namespace.

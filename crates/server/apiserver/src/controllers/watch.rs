@@ -16,7 +16,7 @@ use super::{
     definitions,
     expiry::{self, Expiry},
     garbage,
-    graph::{Graph, Item, StorageKey},
+    graph::{self, Graph, Item, StorageKey},
     namespace,
 };
 use crate::{
@@ -70,6 +70,11 @@ pub(crate) async fn run_until_idle(server: &ApiServer) {
 
 fn handle(server: &Weak<State>) -> Option<ApiServer> {
     server.upgrade().map(|state| ApiServer { state })
+}
+
+/// Parses the fields of an object that these controllers read.
+fn read(kind: &str, bytes: &[u8]) -> Option<Value> {
+    if expiry::applies_to(kind) { serde_json::from_slice(bytes).ok() } else { graph::head(bytes) }
 }
 
 /// Runs a task for each item, [`CONCURRENCY`] at a time. Returns the objects to retry.
@@ -169,11 +174,19 @@ impl Loop {
             name: change.name.clone(),
         };
         self.kinds.insert(kind, change.resource.clone());
+        let object = change.object.as_ref().and_then(|it| read(&key.kind, it));
+        // Most writes change neither owners nor finalizers.
+        let is_unchanged = |it: &Value| {
+            let known = self.graph.get(&key).filter(|it| !it.deleting);
+            known == Some(&Item::read(key.clone(), it))
+        };
+        let is_watched = expiry::applies_to(&key.kind) || self.terminating.contains(&key.namespace);
+        if !is_watched && object.as_ref().is_some_and(is_unchanged) {
+            return;
+        }
         if let Some(before) = self.graph.remove(&key) {
             self.check_related(&before);
         }
-        let object: Option<Value> =
-            change.object.as_ref().and_then(|it| serde_json::from_slice(it).ok());
         match object {
             Some(object) => self.put(server, key.clone(), &object),
             None => self.forget(&key),

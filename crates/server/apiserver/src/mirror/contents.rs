@@ -6,13 +6,17 @@ use std::{
 };
 
 use bytes::Bytes;
-use kogge_store::{Change, Entry, Expect, Key, Op, Revision, Store};
+use futures::FutureExt as _;
+use kogge_model::well_known::CLUSTER_LABEL;
+use kogge_store::{Change, Entry, Expect, Key, Op, Page, RangeQuery, Revision, Store};
 
 pub(super) struct Contents {
     /// The store's revision up to which `stored` is complete.
     pub stored_revision: Option<Revision>,
     /// The revision of each stored object.
     stored: BTreeMap<Key, Revision>,
+    /// The stored objects that may have the label of an origin.
+    labelled: BTreeSet<Key>,
     origins: BTreeMap<String, Origin>,
     merged: Arc<dyn Store>,
 }
@@ -38,7 +42,13 @@ impl Mirrored {
 
 impl Contents {
     pub fn new(merged: Arc<dyn Store>) -> Self {
-        Self { stored_revision: None, stored: BTreeMap::new(), origins: BTreeMap::new(), merged }
+        Self {
+            stored_revision: None,
+            stored: BTreeMap::new(),
+            labelled: BTreeSet::new(),
+            origins: BTreeMap::new(),
+            merged,
+        }
     }
 
     pub fn upsert(&mut self, origin: &str, key: &str, version: &str, bytes: Bytes) -> usize {
@@ -83,7 +93,11 @@ impl Contents {
 
     /// Records a stored object, or its deletion.
     pub fn set_stored(&mut self, key: &Key, entry: Option<Entry>) {
+        self.labelled.remove(key);
         if let Some(entry) = entry {
+            if String::from_utf8_lossy(&entry.value).contains(CLUSTER_LABEL) {
+                self.labelled.insert(entry.key.clone());
+            }
             self.stored.insert(entry.key, entry.modified);
             self.publish(key, Some(entry.value));
         } else if self.stored.remove(key).is_some() {
@@ -107,6 +121,30 @@ impl Contents {
         self.merged.get(key).filter(|it| it.modified == version)?;
         let stored = self.stored.get(key).map(ToString::to_string);
         stored.or_else(|| Some(self.mirrored(key)?.version.to_string()))
+    }
+
+    /// Reads a page like the merged store, but may leave out objects without the label of one of these
+    /// origins. `None` if the store does not have the revision.
+    pub fn range_of(&self, origins: &[String], query: &RangeQuery) -> Option<Page> {
+        let revision = query.at.unwrap_or_else(|| self.merged.revision());
+        // The first change of a key after that revision has its state at that revision.
+        let (mut changes, mut earlier) =
+            (self.merged.watch(&query.prefix, revision).ok()?, BTreeMap::new());
+        while let Some(event) = changes.next().now_or_never() {
+            let event = event?;
+            earlier.entry(event.key).or_insert(event.previous);
+        }
+        let of_origins = origins.iter().filter_map(|it| self.origins.get(it));
+        let keys =
+            of_origins.flat_map(|it| it.objects.keys()).chain(&self.labelled).chain(earlier.keys());
+        let is_wanted =
+            |key: &&Key| key.starts_with(&query.prefix) && query.after.as_ref() < Some(*key);
+        let keys: BTreeSet<&Key> = keys.filter(is_wanted).collect();
+        let read = |key: &Key| earlier.get(key).cloned().unwrap_or_else(|| self.merged.get(key));
+        let mut found = keys.into_iter().filter_map(read);
+        let limit = if query.limit == 0 { usize::MAX } else { query.limit };
+        let entries = found.by_ref().take(limit).collect();
+        Some(Page { entries, revision, remaining: found.count() })
     }
 
     fn mirrored(&self, key: &str) -> Option<&Mirrored> {

@@ -15,13 +15,13 @@ use std::{
 
 use futures::FutureExt as _;
 use jiff::Timestamp;
-use kogge_model::locks;
-use kogge_store::{Embedded, Options, RangeQuery, Revision, Store};
+use kogge_model::{locks, well_known::CLUSTER_LABEL};
+use kogge_store::{Embedded, Options, Page, RangeQuery, Revision, Store};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use self::contents::Contents;
-use crate::{object, registry::Resource};
+use crate::{object, registry::Resource, selector::Selector};
 
 /// All versions of mirrors are above this one. Only a restored store reaches it: that starts at the
 /// time of its restore, and so stays below the versions of later mirrors.
@@ -70,7 +70,7 @@ impl Mirror {
     }
 
     /// Adds or replaces an object of an origin. Returns the bytes of all objects of that origin.
-    /// No two origins may use the same name.
+    /// No two origins may use the same name. The object's [`CLUSTER_LABEL`] must be the origin.
     pub fn upsert(&self, origin: &str, object: &Value) -> usize {
         let encoded = object::to_stored(object, self.resource.api_version());
         // The copy has no spare capacity.
@@ -154,6 +154,12 @@ pub struct MirrorReader(Arc<Mirror>);
 impl MirrorReader {
     pub(crate) fn store(&self) -> &Arc<dyn Store> {
         &self.0.merged
+    }
+
+    /// Reads a page without visiting the objects of other origins, if the selector names some.
+    pub(crate) fn range_of_origins(&self, selector: &Selector, query: &RangeQuery) -> Option<Page> {
+        let origins = selector.label_values(CLUSTER_LABEL)?;
+        locks::lock(&self.0.contents).range_of(origins, query)
     }
 }
 

@@ -85,3 +85,30 @@ async fn version_of_an_earlier_mirror_is_too_old() {
     let watch = mirror_at(&store, 1).merged.watch("/", earlier.merged.revision());
     assert!(matches!(watch, Err(HistoryError::Compacted { .. })));
 }
+
+#[tokio::test]
+async fn pages_of_one_origin_show_one_revision_and_skip_other_origins() {
+    let (store, mirror) = empty();
+    for (origin, name) in [("eu", "a.eu"), ("us", "b.us"), ("eu", "c.eu"), ("eu", "e.eu")] {
+        mirror.upsert(origin, &pod(name, name));
+    }
+    write(&store, "b", Some("stored")).await;
+    write(&store, "f", Some(CLUSTER_LABEL)).await;
+    let selector = Selector::parse(&format!("{CLUSTER_LABEL}=eu"), "", |_| false).unwrap();
+    let read = |query: &RangeQuery| {
+        let page = mirror.reader().range_of_origins(&selector, query).unwrap();
+        let objects = page.entries.iter().map(|it| object::parse(&it.value, 0, "v1"));
+        (objects.map(|it| object::meta(&it, "uid").to_owned()).collect::<Vec<_>>(), page)
+    };
+    let (uids, first) = read(&RangeQuery { limit: 1, ..RangeQuery::default() });
+    assert_eq!((uids, first.remaining), (vec!["a.eu".to_owned()], 3));
+    mirror.remove("eu", &pod("c.eu", ""));
+    mirror.upsert("eu", &pod("d.eu", "new"));
+    mirror.upsert("eu", &pod("e.eu", "changed"));
+    let (after, at) = (Some(first.entries[0].key.clone()), Some(first.revision));
+    assert_eq!(
+        read(&RangeQuery { after, at, ..RangeQuery::default() }).0,
+        ["c.eu", "e.eu", CLUSTER_LABEL]
+    );
+    assert_eq!(read(&RangeQuery::default()).0, ["a.eu", "new", "changed", CLUSTER_LABEL]);
+}

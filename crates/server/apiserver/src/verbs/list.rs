@@ -13,6 +13,7 @@ use crate::{
     options::VersionMatch,
     selector::Selector,
     status::{Cause, Failure},
+    view::Source,
 };
 
 /// The number of entries to read at once when a selector filters them.
@@ -113,7 +114,7 @@ fn gather(
     };
     let mut found: Vec<Entry> = Vec::new();
     loop {
-        let page = range(call, &query, continues)?;
+        let page = range(call, selector, &query, continues)?;
         let revision = page.revision;
         query.at = Some(revision);
         let mut more = page.remaining;
@@ -152,7 +153,17 @@ fn token(call: &Call, revision: Revision, last: &str) -> String {
         .encode(serde_json::to_vec(&token).expect("JSON always serialises into memory"))
 }
 
-fn range(call: &Call, query: &RangeQuery, continues: bool) -> Result<Page, Failure> {
+fn range(
+    call: &Call,
+    selector: &Selector,
+    query: &RangeQuery,
+    continues: bool,
+) -> Result<Page, Failure> {
+    if let Source::Mirror(mirror) = &call.source
+        && let Some(page) = mirror.range_of_origins(selector, query)
+    {
+        return Ok(page);
+    }
     if let Some(mut entries) = computed::entries(call) {
         let is_before = |it: &Entry| query.after.as_ref().is_some_and(|after| it.key <= *after);
         entries.retain(|it| it.key.starts_with(&*query.prefix) && !is_before(it));

@@ -287,17 +287,9 @@ fn ready(seen: &Observed, cluster: &Cluster) -> Condition {
 fn fill(status: &mut ClusterStatus, state: &ClusterState) {
     if !state.kubernetes_version.is_empty() {
         status.kubernetes_version.clone_from(&state.kubernetes_version);
-        status.api_enablements = state
-            .api_enablements
-            .iter()
-            .map(|(group_version, kinds)| ApiEnablement {
-                group_version: group_version.clone(),
-                resources: kinds
-                    .iter()
-                    .map(|(name, kind)| ApiResource { name: name.clone(), kind: kind.clone() })
-                    .collect(),
-            })
-            .collect();
+        if !lists_same_kinds(status, state) {
+            status.api_enablements = api_enablements(state).into();
+        }
     }
     if state.agent.is_some() {
         status.agent.clone_from(&state.agent);
@@ -310,6 +302,24 @@ fn fill(status: &mut ClusterStatus, state: &ClusterState) {
         allocating: std::collections::BTreeMap::new(),
         allocated: state.allocated.clone(),
     });
+}
+
+fn lists_same_kinds(status: &ClusterStatus, state: &ClusterState) -> bool {
+    status.api_enablements.len() == state.api_enablements.len()
+        && status.api_enablements.iter().zip(&*state.api_enablements).all(|(stored, reported)| {
+            let kinds = stored.resources.iter().map(|it| (&it.name, &it.kind));
+            stored.group_version == *reported.0
+                && kinds.eq(reported.1.iter().map(|it| (&it.0, &it.1)))
+        })
+}
+
+fn api_enablements(state: &ClusterState) -> Vec<ApiEnablement> {
+    let resource = |(name, kind)| ApiResource { name, kind };
+    let groups = state.api_enablements.iter().map(|(group_version, kinds)| ApiEnablement {
+        group_version: group_version.clone(),
+        resources: kinds.iter().cloned().map(resource).collect(),
+    });
+    groups.collect()
 }
 
 #[cfg(test)]

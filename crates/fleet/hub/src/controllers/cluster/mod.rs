@@ -24,7 +24,7 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
-    fleet::{Cluster, SyncMode},
+    fleet::{Cluster, ClusterStatus, SyncMode},
     kind::CLUSTER,
 };
 use kogge_client::{Client, DeleteOptions, Error};
@@ -35,7 +35,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{
-    ObjectKey, Resource, locks, object,
+    Interned, ObjectKey, Resource, locks, object,
     well_known::{APPROVE_DELETIONS, KUBE_SYSTEM},
 };
 use serde_json::{Value, json};
@@ -158,7 +158,12 @@ impl ClusterController {
         }
     }
 
-    async fn apply(&self, key: &ObjectKey, version: &str, plan: Plan) -> Result<(), Error> {
+    async fn apply(
+        &self,
+        key: &ObjectKey,
+        stored: Option<&Cluster>,
+        plan: Plan,
+    ) -> Result<(), Error> {
         for effect in plan.effects {
             match effect {
                 Effect::StopAgent => {
@@ -197,7 +202,7 @@ impl ClusterController {
                         it.client.reconnect();
                     }
                 }
-                Effect::SetStatus(status) => self.set_status(key, version, json!(status)).await?,
+                Effect::SetStatus(status) => self.set_status(stored, &status).await?,
             }
         }
         locks::lock(&self.deleted).remove(&key.name);
@@ -206,10 +211,21 @@ impl ClusterController {
 
     /// Writes only over the observed version, since the failover controller has conditions in the
     /// same list.
-    async fn set_status(&self, key: &ObjectKey, version: &str, status: Value) -> Result<(), Error> {
-        let patch = json!({"metadata": {"resourceVersion": version}, "status": status});
-        let clusters = CLUSTER.resource();
-        match self.hub.client.merge(&clusters, "", &key.name, Some("status"), &patch).await {
+    async fn set_status(
+        &self,
+        stored: Option<&Cluster>,
+        status: &ClusterStatus,
+    ) -> Result<(), Error> {
+        let Some(Cluster { metadata, status: before, .. }) = stored else { return Ok(()) };
+        let mut status = status.clone();
+        // The kinds are most of a status. The patch leaves out an empty list.
+        if status.api_enablements == before.api_enablements {
+            status.api_enablements = Interned::default();
+        }
+        let version = json!({"resourceVersion": metadata.resource_version});
+        let (clusters, patch) =
+            (CLUSTER.resource(), json!({"metadata": version, "status": status}));
+        match self.hub.client.merge(&clusters, "", &metadata.name, Some("status"), &patch).await {
             // The change that caused the conflict triggers the next run.
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
             written => written.map(drop),
@@ -359,11 +375,10 @@ impl Controller for ClusterController {
         let dialling = seen.cluster.as_ref().filter(|it| it.spec.sync_mode == SyncMode::Pull);
         let summary = dialling.and_then(|it| it.status.agent.as_ref());
         self.hub.connectors.watch_agent(&key.name, summary, &self.reports, self.hub.now);
-        let version = seen.cluster.as_ref().map_or("", |it| &it.metadata.resource_version);
         let mut plan = decide(&seen);
         let fleet = self.hub.apis.count();
         let delay = locks::lock(&self.usage).delay((&key.name, fleet), &seen, &mut plan);
-        self.apply(key, version, plan).await?;
+        self.apply(key, seen.cluster.as_ref(), plan).await?;
         self.connect_api(&key.name);
         Ok(Some(time_until_silent(&seen).into_iter().chain(delay).min().unwrap_or(RESYNC)))
     }

@@ -1,5 +1,7 @@
 //! Assesses all clusters, and writes their taints and conditions.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 use kogge_api::{Condition, condition, fleet, kind::CLUSTER};
 use kogge_client::Error;
@@ -19,10 +21,14 @@ use crate::{
 };
 
 impl FailoverController {
-    fn observe_clusters(&self, now: Millis, clusters: &[fleet::Cluster]) -> Vec<ObservedCluster> {
+    fn observe_clusters(
+        &self,
+        now: Millis,
+        clusters: &[Arc<fleet::Cluster>],
+    ) -> Vec<ObservedCluster> {
         let rules = TaintPolicies::new(self.hub.cache.values(policies::GROUP, taint_policy::KIND));
         let targets = self.policies.clusters();
-        let observe = |cluster: &fleet::Cluster| {
+        let observe = |cluster: &Arc<fleet::Cluster>| {
             let name = &cluster.metadata.name;
             let mut seen =
                 observed_cluster(now, self.started, cluster, self.fleet_health.peer_state(name));
@@ -37,8 +43,7 @@ impl FailoverController {
     /// Assesses all clusters and updates their objects. A failed write does not stop the others.
     pub(super) async fn assess_clusters(&self, at: Timestamp) -> (Fleet, Result<(), Error>) {
         let now = at.as_millisecond();
-        let clusters: Vec<fleet::Cluster> =
-            locks::lock(&self.memory).clusters.values().cloned().collect();
+        let clusters: Vec<_> = locks::lock(&self.memory).clusters.values().cloned().collect();
         let members = self.observe_clusters(now, &clusters);
         let fleet = assess(now, &members, self.fleet_health.is_cut_off(), &self.settings);
         let mut written = Ok(());

@@ -16,7 +16,7 @@ use super::moves::BindingState;
 #[derive(Default)]
 pub(super) struct Memory {
     /// The Clusters without their usage, which changes all the time.
-    pub clusters: BTreeMap<String, fleet::Cluster>,
+    pub clusters: BTreeMap<String, Arc<fleet::Cluster>>,
     pub bindings: BTreeMap<ObjectKey, BindingState>,
     /// Templates that may leave clusters where they are unhealthy: those clusters, and when this
     /// hub first saw it.
@@ -58,9 +58,8 @@ pub(super) struct Subject {
     pub placed: Placed,
 }
 
-/// Removes a cluster's usage and API kinds, which change all the time.
+/// Removes a cluster's usage, which changes all the time.
 pub(super) fn without_usage(mut cluster: fleet::Cluster) -> fleet::Cluster {
-    cluster.status.api_enablements.clear();
     cluster.status.node_summary = None;
     cluster.status.resource_summary = None;
     cluster.metadata.generation = 0;

@@ -112,12 +112,12 @@ impl FailoverController {
             .map(without_usage);
         let mut memory = locks::lock(&self.memory);
         let Some(cluster) = cluster else { return memory.clusters.remove(&name).is_some() };
-        let before = memory.clusters.insert(name, cluster.clone());
+        let before = memory.clusters.insert(name, cluster.clone().into());
         let unversioned = |mut cluster: fleet::Cluster| {
             cluster.metadata.resource_version.clear();
             cluster
         };
-        before.map(unversioned) != Some(unversioned(cluster))
+        before.map(Arc::unwrap_or_clone).map(unversioned) != Some(unversioned(cluster))
     }
 
     fn store_binding(&self, change: &Changed) -> bool {

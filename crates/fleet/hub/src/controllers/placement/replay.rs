@@ -140,7 +140,7 @@ fn cluster(field: &str, mut object: Value) -> Result<Cluster, InvalidCase> {
     }
     let typed: fleet::Cluster = parse(field, &object)?;
     let read = serde_json::from_value(object).map_err(|_| invalid(field, "not a Cluster"))?;
-    let mut cluster = policies::cluster(read);
+    let mut cluster = crate::state::targets::cluster(read);
     cluster.ready |= find_condition(&typed.status.conditions, condition::READY).is_none();
     Ok(cluster)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kogge_agent::link::Outcome;
 use kogge_api::work::{ResourceBinding, TargetCluster};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, object};
 use kogge_sync::status::has_ended;
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ use crate::{
 
 impl StatusController {
     pub(super) fn observe(&self, template: &ObjectKey) -> Option<Observed> {
-        let object = self.hub.cache.value(template)?;
+        let mut object = self.hub.cache.value(template)?;
         let binding = self.hub.cache.binding(template);
         let is_outdated = self.hub.rendered.is_outdated(template, &object);
         let mut reports = self.reports.object(template);
@@ -46,17 +46,9 @@ impl StatusController {
         if services::is_export_or_import(template) {
             self.observe_service(&object, &mut targets);
         }
-        let mut written = self.hub.written.of(&object);
-        // Each cluster gets a copy to judge, and no rule for these kinds reads their pods' template.
-        if let Some(spec) = written
-            .get_mut("spec")
-            .and_then(Value::as_object_mut)
-            .filter(|_| template.group == "apps")
-        {
-            spec.remove("template");
-        }
-        if let Some(held) = binding.as_ref().filter(|it| it.metadata.annotations.contains_key(HELD))
-        {
+        let mut written = if targets.is_empty() { Value::Null } else { self.written(&mut object) };
+        let held = binding.as_ref().filter(|it| it.metadata.annotations.contains_key(HELD));
+        if let Some(held) = held.filter(|_| !targets.is_empty()) {
             written = with_placed_replicas(written, &held.spec);
         }
         Some(Observed {
@@ -72,6 +64,19 @@ impl StatusController {
             template: object,
             binding,
         })
+    }
+
+    /// The template as its author wrote it. Each cluster gets a copy to judge, and no rule for the
+    /// group `apps` reads the template of the pods, which has most of the defaults.
+    fn written(&self, template: &mut Value) -> Value {
+        let is_of_apps = object::group(template) == "apps";
+        let spec = template.get_mut("spec").and_then(Value::as_object_mut).filter(|_| is_of_apps);
+        let pods = spec.and_then(|it| it.remove("template"));
+        let written = self.hub.written.of(template);
+        if let Some(pods) = pods {
+            template["spec"]["template"] = pods;
+        }
+        written
     }
 
     /// Dependencies of a template that clusters refused, by cluster. A dependency has no binding of

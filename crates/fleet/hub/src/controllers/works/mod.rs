@@ -145,7 +145,7 @@ impl WorksController {
 
     /// Reads the stored condition, for a cluster that has not reported since the hub started.
     fn was_ready(&self, name: &str) -> bool {
-        let cluster: Cluster = self.hub.cache.read(&cluster_key(name)).unwrap_or_default();
+        let cluster = self.hub.cache.shared::<Cluster>(&cluster_key(name)).unwrap_or_default();
         find_condition(&cluster.status.conditions, condition::READY).is_some_and(Condition::is_true)
     }
 

@@ -80,14 +80,14 @@ impl WorksController {
     fn render(&self, content: &Content<'_>, binding: &BindingSpec, takes_over: bool) -> Rendered {
         let key = ObjectKey::of(&content.template);
         let namespace = namespace_of(&key);
-        let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.value(it));
-        let on_hub = on_hub.map(|it| self.hub.written.of(&it));
+        let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.get(it));
+        let on_hub = on_hub.and_then(|it| it.derive(|it| Some(self.hub.written.of(&it.value()))));
         // A ServiceImport has no other dependency.
         let derived = services::derived_service(&content.template);
         let placed = Placed {
             template: &content.template,
             binding,
-            namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_ref())),
+            namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_deref())),
             dependencies: if derived.is_some() {
                 derived.as_slice()
             } else {

@@ -34,19 +34,24 @@ impl Fleet {
         for number in 0..size {
             fleet.join(&(number / GROUP_SIZE).to_string()).await;
         }
-        for group in (0..size / GROUP_SIZE).map(|it| it.to_string()) {
-            let labels = json!({"matchLabels": {"group": group}});
-            let mut policy =
-                plain("policy.karmada.io/v1alpha1", "PropagationPolicy", "default", &group);
-            policy["spec"] = json!({"placement": {"clusterAffinity": {"labelSelector": labels}},
-                "resourceSelectors": [{"apiVersion": "apps/v1", "kind": "Deployment", "labelSelector": labels}]});
-            fleet.hub.apply(&policy).await.unwrap();
+        for group in 0..size / GROUP_SIZE {
+            fleet.policy(group, group).await;
         }
         for number in 0..size {
             fleet.deploy(&name(number), number / GROUP_SIZE).await;
         }
         fleet.settle(20).await;
         fleet
+    }
+
+    /// Places the Deployments of one group on the clusters of another.
+    async fn policy(&self, of: usize, on: usize) {
+        let labels = |group: usize| json!({"matchLabels": {"group": group.to_string()}});
+        let mut policy =
+            plain("policy.karmada.io/v1alpha1", "PropagationPolicy", "default", &name(of));
+        policy["spec"] = json!({"placement": {"clusterAffinity": {"labelSelector": labels(on)}},
+            "resourceSelectors": [{"apiVersion": "apps/v1", "kind": "Deployment", "labelSelector": labels(of)}]});
+        self.hub.apply(&policy).await.unwrap();
     }
 
     async fn join(&mut self, group: &str) {
@@ -107,6 +112,7 @@ async fn costs(size: usize) -> Vec<(&'static str, (u64, usize))> {
         ("a label", fleet.cost(async |it| it.label(size, "0").await).await),
         ("a Secret", fleet.cost(async |it| drop(it.hub.apply(&secret).await.unwrap())).await),
         ("a Deployment", fleet.cost(async |it| it.deploy("new", 1).await).await),
+        ("a policy", fleet.cost(async |it| it.policy(2, 3).await).await),
         ("an outage", fleet.cost(async |it| it.report(size, Err(away), 0)).await),
     ]
 }

@@ -4,6 +4,7 @@
 //! - `seeds FROM COUNT`: campaigns with random faults
 //! - `updates FROM COUNT`: the lossy row over many seeds
 //! - `soak HOURS SEED`: 1,000 members at 10 % loss
+//! - `traffic SEEDS`: the bytes of idle and of joining members under loss
 //! - `heal`: the large split
 //! - `fleet MEMBERS LOSS SEED`: all figures of one fleet
 #![expect(
@@ -29,6 +30,7 @@ fn main() {
         Some("seeds") => seeds(number(1, 0), number(2, 10_000)),
         Some("updates") => lossy_updates(number(1, 1), number(2, 1_000)),
         Some("soak") => soak(number(1, 24), number(2, 1)),
+        Some("traffic") => traffic(number(1, 7)),
         Some("heal") => heal(1_000),
         Some("fleet") => {
             let (members, loss) = (size(number(1, 1_000)), number(2, 0));
@@ -84,6 +86,14 @@ fn rows() {
     sim::Soak::new(1_000, 0, 1).run(52);
     println!("60 virtual seconds of 1,000 idle members: {:.2?}", begun.elapsed());
     println!("all of this took {:.0?}", start.elapsed());
+}
+
+/// Under loss a few false suspicions cause most of the traffic, so one seed says little.
+fn traffic(seeds: u64) {
+    for seed in 1..=seeds {
+        let (idle, join) = (sim::idle(1_000, 3 * TENTH, seed), sim::join(1_000, TENTH, seed));
+        println!("seed {seed}: idle at 30 % loss {idle:.0} B/s each; at 10 % loss {join:?}");
+    }
 }
 
 fn heal(members: usize) {

@@ -2,7 +2,7 @@
 //!
 //! `cargo xtask bench fleet [wide|many] [CLUSTERS [DIALLED]]`. `wide` places 50 Deployments on all
 //! clusters. `many` has ten Deployments for each cluster, each on ten clusters, and then changes
-//! that fleet. Without arguments both run at several sizes.
+//! and `reads` that fleet. Without arguments both run at several sizes.
 //!
 //! The clusters are light `agents` in the process of the bench. The last DIALLED ones are simulated
 //! clusters, which the hub dials. All figures are those of the hub's process.
@@ -14,11 +14,15 @@ mod agents;
 mod common;
 #[path = "../../tests/support/pulled/mod.rs"]
 mod pulled;
+mod reads;
 mod rig;
 
 use std::time::{Duration, Instant};
 
-use kogge_api::{condition, kind::CLUSTER};
+use kogge_api::{
+    condition,
+    kind::{CLUSTER, CLUSTER_POLICY},
+};
 use kogge_model::object;
 use serde_json::{Value, json};
 use tokio::{runtime::Runtime, time::sleep};
@@ -55,7 +59,11 @@ fn main() -> anyhow::Result<()> {
         (clusters - dialled..clusters).try_for_each(|it| rig.dial(dir.path(), it))?;
         runtime.block_on(async {
             rig.print("the clusters join", &before).await?;
-            if work == "wide" { wide(&rig, clusters).await } else { many(&mut rig, clusters).await }
+            if work == "wide" {
+                return wide(&rig, clusters).await;
+            }
+            many(&mut rig, clusters).await?;
+            reads::measure(&mut rig, dir.path()).await
         })?;
     }
     Ok(())
@@ -122,6 +130,12 @@ async fn changes(rig: &mut Rig, clusters: usize) -> anyhow::Result<()> {
     rig.applied(["web-0".to_owned()].into_iter(), GROUP_SIZE + 1).await?;
     rig.settle().await?;
     rig.print("its label changes 100 bindings", &before).await?;
+
+    let before = rig.mark().await?;
+    let priority = json!({"spec": {"priority": 1}});
+    rig.admin.merge(&CLUSTER_POLICY.resource(), "", "group-1", None, &priority).await?;
+    rig.settle().await?;
+    rig.print("the policy of 100 Deployments changes", &before).await?;
 
     let before = rig.mark().await?;
     rig.agents.running.remove(&name(clusters));

@@ -50,6 +50,16 @@ pub fn name(number: usize) -> String {
     format!("cluster-{number:04}")
 }
 
+pub fn deployment(name: &str, policy: &str, replicas: usize) -> Value {
+    let labels = json!({"app": name});
+    let container = json!({"name": "web", "image": "registry.example/web:1.2.3",
+        "ports": [{"containerPort": 8080}], "resources": {"requests": {"cpu": "1m"}}});
+    json!({"apiVersion": "apps/v1", "kind": "Deployment",
+        "metadata": {"name": name, "namespace": NAMESPACE, "labels": {"policy": policy}},
+        "spec": {"replicas": replicas, "selector": {"matchLabels": labels},
+            "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}}}})
+}
+
 impl Rig {
     pub async fn start(dir: &Path) -> anyhow::Result<Self> {
         let hub = Hub::or_skip(dir, "24h").context("kubectl is missing")?;
@@ -104,14 +114,7 @@ impl Rig {
     pub async fn deploy(&self, all: impl Iterator<Item = (String, String)>) -> anyhow::Result<()> {
         let resource = &Resource::new("apps", "v1", "Deployment", "deployments", true);
         let create = async |(name, policy): (String, String)| {
-            let labels = json!({"app": name});
-            let container = json!({"name": "web", "image": "registry.example/web:1.2.3",
-                "ports": [{"containerPort": 8080}], "resources": {"requests": {"cpu": "1m"}}});
-            let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment",
-                "metadata": {"name": name, "namespace": NAMESPACE, "labels": {"policy": policy}},
-                "spec": {"replicas": 1, "selector": {"matchLabels": labels},
-                    "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}}}});
-            self.admin.create(resource, &deployment).await.map(drop)
+            self.admin.create(resource, &deployment(&name, &policy, 1)).await.map(drop)
         };
         Ok(stream::iter(all).map(create).buffer_unordered(AT_ONCE).try_collect().await?)
     }

@@ -5,6 +5,8 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
+#[path = "../../tests/support/common/mod.rs"]
+mod common;
 mod direct;
 mod members;
 
@@ -12,7 +14,6 @@ use std::{
     collections::BTreeMap,
     fs,
     path::Path,
-    process::Command,
     time::{Duration, Instant},
 };
 
@@ -64,7 +65,7 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
     let config_maps = Resource::config_maps();
     let mut members = Vec::new();
     for (number, cluster) in clusters.iter().enumerate() {
-        let joined = Command::new(env!("CARGO_BIN_EXE_kogge"))
+        let joined = common::kogge()
             .args(["join", &format!("cluster{}", number + 1), "--kubeconfig"])
             .arg(&kubeconfig)
             .arg("--cluster-kubeconfig")
@@ -107,7 +108,7 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
 }
 
 fn start_hub(dir: &Path) -> anyhow::Result<Process> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kogge"));
+    let mut command = common::kogge();
     command.args(["hub", "--port", "17643", "--data-dir"]).arg(dir.join("data"));
     // The repositories are local, so Kustomizations need the hub's own rights.
     command.arg("--default-service-account=");

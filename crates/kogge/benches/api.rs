@@ -71,20 +71,24 @@ async fn measure(kubeconfig: &Path) -> anyhow::Result<[u32; 3]> {
         });
     }
     let gets = rate(&read, readers).await?;
-    let page = serde_json::from_str(&client.raw(&format!("{PATH}?limit=1")).await?)?;
-    // With this order of the parameters, each watch has a connection of its own.
-    let path = format!("{PATH}?resourceVersion={}&watch=true", resource_version(&page));
     let mut tasks = writers(&client, "second", &created);
     for _ in 0..WATCHES {
-        let (mut lines, events) = (client.lines(&path).await?.boxed(), events.clone());
-        tasks.spawn(async move {
-            while lines.next().await.transpose()?.is_some() {
-                events.fetch_add(1, Relaxed);
-            }
-            anyhow::bail!("the server has ended a watch")
-        });
+        tasks.spawn(count_events(client.clone(), events.clone()));
     }
     Ok([creates, gets, rate(&events, tasks).await?])
+}
+
+/// A server ends a watch that falls behind. The next one starts at the present.
+async fn count_events(client: Client, events: Counter) -> anyhow::Result<()> {
+    loop {
+        let page = serde_json::from_str(&client.raw(&format!("{PATH}?limit=1")).await?)?;
+        // With this order of the parameters, each watch has a connection of its own.
+        let path = format!("{PATH}?resourceVersion={}&watch=true", resource_version(&page));
+        let mut lines = client.lines(&path).await?.boxed();
+        while lines.next().await.transpose()?.is_some() {
+            events.fetch_add(1, Relaxed);
+        }
+    }
 }
 
 fn writers(client: &Client, prefix: &'static str, created: &Counter) -> Tasks {

@@ -57,7 +57,7 @@ pub(crate) fn client(
             let (head, body) = request.into_parts();
             let head = Request::from_parts(head, ());
             if let Some(watches) = watches
-                && let Some(response) = Box::pin(watches.open(&head)).await?
+                && let Some(response) = Box::pin(watches.open(&head)).await
             {
                 return Ok::<_, BoxError>(response);
             }

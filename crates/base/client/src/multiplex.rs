@@ -35,7 +35,9 @@ const CONNECTION_WINDOW: u32 = 1 << 30;
 /// As in client-go.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// It includes the wait for the dials of other watches.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A watch gets a bookmark about once a minute. After a much longer silence it is dead.
 pub(crate) const SILENCE: Duration = Duration::from_mins(5);
@@ -63,46 +65,39 @@ impl Watches {
         Self { dial, connections: Mutex::new(Some(Vec::new())) }
     }
 
-    /// Opens a watch. Returns `None` for other requests, and if the server has no HTTP/2.
-    pub async fn open(&self, request: &Request<()>) -> Result<Option<Response<Body>>, BoxError> {
-        if !request.uri().query().is_some_and(|it| it.starts_with("watch=true")) {
-            return Ok(None);
-        }
+    /// Opens a watch. Returns `None` for other requests and after a failure, so that the caller uses
+    /// HTTP/1.1.
+    pub async fn open(&self, request: &Request<()>) -> Option<Response<Body>> {
+        request.uri().query().filter(|it| it.starts_with("watch=true"))?;
         // The server may have closed a known connection, so a failure gets a second attempt.
-        let mut may_retry = true;
-        loop {
-            let Some(connection) = self.connection().await? else { return Ok(None) };
-            match timeout(SILENCE, connection.send(request.clone())).await? {
-                Ok(response) => return Ok(Some(response.map(|it| body(it, connection)))),
-                Err(error) => {
-                    if let Some(all) = &mut *self.connections.lock().await {
-                        all.retain(|it| it.as_ptr() != Arc::as_ptr(&connection));
-                    }
-                    if !std::mem::take(&mut may_retry) {
-                        return Err(error.into());
-                    }
-                }
+        for _ in 0..2 {
+            let connection = timeout(CONNECT_TIMEOUT, self.connection()).await.ok()??;
+            if let Ok(response) = timeout(SILENCE, connection.send(request.clone())).await.ok()? {
+                return Some(response.map(|it| body(it, connection)));
             }
+            let mut all = timeout(CONNECT_TIMEOUT, self.connections.lock()).await.ok()?;
+            all.as_mut()?.retain(|it| it.as_ptr() != Arc::as_ptr(&connection));
         }
+        None
     }
 
     /// Returns a connection that has a stream left.
-    async fn connection(&self) -> Result<Option<Arc<Connection>>, BoxError> {
+    async fn connection(&self) -> Option<Arc<Connection>> {
         let mut connections = self.connections.lock().await;
-        let Some(all) = &mut *connections else { return Ok(None) };
+        let all = connections.as_mut()?;
         all.retain(|it| 0 < it.strong_count());
         let is_free =
             |it: &Arc<Connection>| Arc::strong_count(it) <= it.requests.current_max_send_streams();
         if let Some(free) = all.iter().filter_map(Weak::upgrade).find(is_free) {
-            return Ok(Some(free));
+            return Some(free);
         }
-        let Some(stream) = timeout(CONNECT_TIMEOUT, (self.dial)()).await?? else {
+        let Some(stream) = (self.dial)().await.ok()? else {
             *connections = None;
-            return Ok(None);
+            return None;
         };
-        let connection = Arc::new(timeout(CONNECT_TIMEOUT, Connection::start(stream)).await??);
+        let connection = Arc::new(Connection::start(stream).await.ok()?);
         all.push(Arc::downgrade(&connection));
-        Ok(Some(connection))
+        Some(connection)
     }
 }
 

@@ -1,4 +1,5 @@
-//! The lines `not on CLUSTER: REASON` in the message of a placement.
+//! The lines `not on CLUSTER: REASON` and `stays on CLUSTER, although REASON` in the message of a
+//! placement.
 
 use std::collections::BTreeMap;
 
@@ -10,22 +11,34 @@ pub const INCOMPLETE: &str = "kogge why has the reason for each other cluster";
 const MOST_NAMED: usize = 5;
 const MOST_REASONS: usize = 20;
 
-/// Returns the cluster and the reason. A folded line has several clusters.
+/// The texts before a line's cluster, and before its reason.
+type Form = (&'static str, &'static str);
+const OMITTED: Form = ("not on ", ": ");
+const STAYS: Form = ("stays on ", ", although ");
+
+/// Returns an omitted cluster and the reason. A folded line has several clusters.
 pub fn read(line: &str) -> Option<(&str, &str)> {
-    line.strip_prefix("not on ")?.split_once(": ")
+    read_as(OMITTED, line)
+}
+
+fn read_as((start, middle): Form, line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix(start)?.split_once(middle)
 }
 
 /// Joins the lines that have the same reason. The result does not grow with the fleet.
 pub fn fold(message: &str) -> String {
-    let (mut lines, mut omitted) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
-    for line in message.lines() {
-        match read(line) {
-            Some((cluster, reason)) => omitted.entry(reason).or_default().push(cluster),
-            None => lines.push(line.to_owned()),
+    let mut lines: Vec<String> = message.lines().map(str::to_owned).collect();
+    for form @ (start, middle) in [STAYS, OMITTED] {
+        let mut clusters = BTreeMap::<_, Vec<_>>::new();
+        for (cluster, reason) in message.lines().filter_map(|it| read_as(form, it)) {
+            clusters.entry(reason).or_default().push(cluster);
         }
+        lines.retain(|it| read_as(form, it).is_none());
+        let folded = clusters
+            .iter()
+            .map(|(why, it)| format!("{start}{}{middle}{why}", list(it, MOST_NAMED)));
+        lines.extend(first_lines(folded, MOST_REASONS));
     }
-    let folded = omitted.iter().map(|(why, it)| format!("not on {}: {why}", list(it, MOST_NAMED)));
-    lines.extend(first_lines(folded, MOST_REASONS));
     lines.join("\n")
 }
 

@@ -70,6 +70,7 @@ struct Inner {
     outbox: Mutex<Outbox>,
     known: Mutex<KnownWorks>,
     wake: Notify,
+    post_timed_out: Notify,
     dismissal: watch::Sender<Option<Dismissal>>,
     /// The state of the last connection. `None` until the first attempt has ended.
     contact: watch::Sender<Option<HubContact>>,
@@ -92,6 +93,7 @@ impl RemoteLink {
             outbox: Mutex::default(),
             known: Mutex::default(),
             wake: Notify::new(),
+            post_timed_out: Notify::new(),
             dismissal: watch::Sender::new(None),
             contact: watch::Sender::new(None),
             logged: Mutex::default(),
@@ -188,8 +190,10 @@ impl Inner {
         };
         let (mut lines, mut pace) = (std::pin::pin!(lines?), HUB_HEARTBEAT);
         loop {
-            let Ok(line) = timeout(pace * MISSED_HEARTBEATS, lines.next()).await else {
-                return Ok(Ended::Silent);
+            let line = tokio::select! {
+                biased;
+                line = lines.next() => line,
+                () = self.silence(pace) => return Ok(Ended::Silent),
             };
             let Some(line) = line else { return Ok(Ended::Closed) };
             match serde_json::from_str(&line?) {
@@ -232,6 +236,16 @@ impl Inner {
                 Err(error) => tracing::debug!(%error, "could not parse a message from the hub"),
             }
         }
+    }
+
+    /// Returns when a stream without messages counts as dead. With a slow pace the hub would report
+    /// the agent as silent first, so one late heartbeat suffices if a post gets no answer either.
+    async fn silence(&self, pace: Duration) {
+        let late = async {
+            tokio::time::sleep(pace + HUB_HEARTBEAT / 2).await;
+            self.post_timed_out.notified().await;
+        };
+        let _ = timeout(pace * MISSED_HEARTBEATS, late).await;
     }
 
     async fn pass_on(&self, desired: Desired, send: &mpsc::Sender<Desired>) {
@@ -340,7 +354,10 @@ impl Inner {
                     None
                 }
                 Ok(Err(error)) => Some(error.chain()),
-                Err(_) => Some("the hub did not answer in time".to_owned()),
+                Err(_) => {
+                    self.post_timed_out.notify_waiters();
+                    Some("the hub did not answer in time".to_owned())
+                }
             };
             let mut outbox = self.outbox();
             if let Some(why) = failed {

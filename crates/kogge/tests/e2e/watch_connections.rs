@@ -26,8 +26,10 @@ use crate::{
 const WATCHES: usize = 20;
 
 /// Opens the watches one after the other, so that their lists need one connection. Each has to see a
-/// write before a cut of all connections, and one after it. Returns the dials before the cut.
-async fn dials_of_watches(kubeconfig: &str, gate: &Gate) -> usize {
+/// first write, one after a restart of the hub, and one after a silent cut of all connections.
+/// Returns the dials until the first write.
+async fn dials_of_watches(hub: &mut Hub, gate: &Gate) -> usize {
+    let kubeconfig = &fs::read_to_string(&hub.kubectl.kubeconfig).unwrap();
     let (dials, address) = (Arc::new(AtomicUsize::new(0)), gate.address());
     let counted = dials.clone();
     let dial: Dial = Arc::new(move || {
@@ -35,7 +37,6 @@ async fn dials_of_watches(kubeconfig: &str, gate: &Gate) -> usize {
         Box::pin(async move { Ok(Box::new(TcpStream::connect(address).await?) as Box<dyn Stream>) })
     });
     let client = from_kubeconfig_with_dial(kubeconfig, Some(dial)).await.unwrap();
-    let writer = from_kubeconfig(kubeconfig, None).await.unwrap();
     let mut watches = Vec::new();
     for _ in 0..WATCHES {
         let mut one = watch(client.clone(), Resource::namespaces(), Scope::default()).boxed();
@@ -44,7 +45,7 @@ async fn dials_of_watches(kubeconfig: &str, gate: &Gate) -> usize {
     }
     let mut events = select_all(watches);
     let mut all_see = async |name: &str| {
-        create(&writer, name).await;
+        create(&from_kubeconfig(kubeconfig, None).await.unwrap(), name).await;
         let mut seen = 0;
         while seen < WATCHES {
             let objects = match timeout(SOON, events.next()).await.unwrap().unwrap() {
@@ -57,6 +58,9 @@ async fn dials_of_watches(kubeconfig: &str, gate: &Gate) -> usize {
     };
     all_see("before").await;
     let before = dials.load(Ordering::Relaxed);
+    hub.process.kill().unwrap();
+    hub.restart();
+    all_see("restarted").await;
     gate.cut();
     while TcpStream::connect(address).await.is_ok() {}
     gate.repair();
@@ -74,10 +78,9 @@ async fn create(client: &Client, name: &str) {
 fn watches_share_as_few_connections_as_the_server_allows() {
     for (streams, connections) in [("100", 1), ("8", 3)] {
         let (dir, flag) = (tempfile::tempdir().unwrap(), "--http2-max-streams-per-connection");
-        let Some(hub) = Hub::or_skip_with(dir.path(), "1h", &[flag, streams]) else { return };
-        let kubeconfig = fs::read_to_string(&hub.kubectl.kubeconfig).unwrap();
+        let Some(mut hub) = Hub::or_skip_with(dir.path(), "1h", &[flag, streams]) else { return };
         let gate = Gate::open(SocketAddr::from(([127, 0, 0, 1], hub.port().parse().unwrap())));
-        let dials = Runtime::new().unwrap().block_on(dials_of_watches(&kubeconfig, &gate));
+        let dials = Runtime::new().unwrap().block_on(dials_of_watches(&mut hub, &gate));
         // A list may start before the connection of the last one is back in its pool.
         assert!((connections + 1..=connections + 3).contains(&dials), "{streams} streams: {dials}");
     }

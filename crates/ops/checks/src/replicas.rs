@@ -4,7 +4,7 @@
 //! their node, the name of their token's volume, and the annotations of the network plugin may
 //! differ. A pod that a webhook or `kubectl debug` has changed is therefore assessed by itself.
 
-use kogge_model::json::entries;
+use kogge_model::json::{entries, text};
 use serde_json::Value;
 
 /// Kubernetes adds a random suffix to this name of a volume.
@@ -31,12 +31,14 @@ fn have_same_fields(a: &Value, b: &Value, skips: impl Fn(&str) -> bool) -> bool 
 
 fn is_same(field: &str, a: &Value, b: &Value) -> bool {
     match (a, b) {
-        (Value::Object(_), Value::Object(_)) => have_same_fields(a, b, |_| false),
+        (Value::Object(_), Value::Object(_)) => {
+            let is_token = |it: &Value| text(&it["name"]).starts_with(TOKEN_VOLUME);
+            let are_tokens =
+                matches!(field, "volumes" | "volumeMounts") && is_token(a) && is_token(b);
+            have_same_fields(a, b, |key| are_tokens && key == "name")
+        }
         (Value::Array(a), Value::Array(b)) => {
             a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(field, a, b))
-        }
-        (Value::String(a), Value::String(b)) if field == "name" => {
-            a == b || a.starts_with(TOKEN_VOLUME) && b.starts_with(TOKEN_VOLUME)
         }
         _ => a == b,
     }

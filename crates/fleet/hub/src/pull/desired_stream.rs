@@ -229,8 +229,8 @@ mod tests {
     /// The set of a hub, and the number of works that it has sent.
     type Served = Arc<Mutex<(Vec<Desired>, usize)>>;
 
-    /// The hub sends its set and a pace of 4 s, and then falls silent.
-    fn link_to(served: Served) -> RemoteLink {
+    /// The hub sends its set and its slowest pace, and then falls silent.
+    fn link_to(served: Served, answers_posts: bool) -> RemoteLink {
         let serve = move |request: http::Request<_>| {
             let query = request.uri().query().unwrap_or_default();
             let known = query.split('&').find_map(|it| it.strip_prefix(KNOWN_WORKS));
@@ -238,9 +238,10 @@ mod tests {
             let mut all = known.map_or(Vec::new(), |_| without_known(served.0.clone(), known));
             served.1 +=
                 all.iter().filter(|it| matches!(it, HubMessage::Desired(Desired::Put(_)))).count();
-            all.push(HubMessage::Pace { seconds: 4 });
+            all.push(HubMessage::Pace { seconds: SLOWEST_PACE });
+            let is_open = known.is_some() || !answers_posts;
             let lines = stream::iter(all).map(|it| Ok::<_, Infallible>(Frame::data(line(&it))));
-            let body = StreamBody::new(lines.chain(stream::pending()));
+            let body = StreamBody::new(lines.chain(stream::pending().take(usize::from(is_open))));
             std::future::ready(Ok::<_, Infallible>(http::Response::new(body)))
         };
         let client = kogge_client::from_service(tower::service_fn(serve));
@@ -259,9 +260,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_agent_gets_the_works_again_only_if_they_differ_from_its_own() {
         let served = Served::default();
-        let link = link_to(served.clone());
+        let link = link_to(served.clone(), true);
         let mut fewer = set("2", Mode::Overwrite, true);
-        fewer.remove(1);
+        let Desired::Put(first) = fewer.remove(1) else { panic!("it is a work") };
+        let release = Desired::Release { key: first.key.clone(), asked: true };
         for (desired, sent) in [
             (set("1", Mode::Abort, false), 2),
             (set("1", Mode::Abort, false), 0),
@@ -271,6 +273,11 @@ mod tests {
             (set("2", Mode::Overwrite, true), 2),
             (fewer.clone(), 1),
             (fewer, 0),
+            // A stream that ends within its set.
+            (set("3", Mode::Abort, false)[..2].to_vec(), 1),
+            (set("3", Mode::Abort, false), 2),
+            ([set("3", Mode::Abort, false), vec![release]].concat(), 0),
+            (set("3", Mode::Abort, false), 2),
         ] {
             *served.lock().unwrap() = (desired.clone(), 0);
             assert_eq!(link.desired().collect::<Vec<_>>().await, desired);
@@ -279,10 +286,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_agent_waits_for_three_heartbeats_of_the_hubs_pace() {
-        let start = Instant::now();
-        link_to(Served::default()).desired().count().await;
-        assert_eq!(start.elapsed().as_secs(), 12);
+    async fn an_agent_leaves_a_dead_route_before_the_hub_reports_it_as_silent() {
+        let waits = async |answers_posts| {
+            let start = Instant::now();
+            link_to(Served::default(), answers_posts).desired().count().await;
+            start.elapsed()
+        };
+        assert!(waits(false).await < crate::reports::SILENCE.unsigned_abs());
+        assert_eq!(waits(true).await.as_secs(), 15, "a hub that only lags gets three heartbeats");
     }
 
     #[test]

@@ -15,7 +15,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// An entry has a connection to the hub. A new entry replaces the one that was read longest ago.
+/// An entry has a watch on the hub. A new entry replaces the one that was read longest ago.
 const MAX_ENTRIES: usize = 200;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 

@@ -1,6 +1,6 @@
 //! The names of all objects, for the search. An index exists only while somebody searches.
 //!
-//! A task lists the names at intervals. Watches would need a connection for each kind and cluster.
+//! A task lists the names at intervals. It would otherwise need a watch for each kind and cluster.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

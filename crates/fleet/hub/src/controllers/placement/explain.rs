@@ -75,6 +75,14 @@ pub(super) fn shorten(plan: &mut Plan, seen: &Observed, fleet: usize) {
     if seen.clusters.len() < fleet || short.len() < decision.message.len() {
         short = format!("{short}\n{}", omissions::INCOMPLETE);
     }
+    let selected = seen.clusters.len();
+    if selected < fleet {
+        short = short.replacen(
+            &format!(" of {selected} clusters"),
+            &format!(" of {selected} selected clusters"),
+            1,
+        );
+    }
     for effect in &mut plan.effects {
         if let Effect::RecordEvent { message, .. } = effect
             && *message == decision.message

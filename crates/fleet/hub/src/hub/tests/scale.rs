@@ -134,6 +134,7 @@ async fn a_binding_names_only_selected_clusters_and_follows_them() {
     let before = fleet.binding().await;
     let message =
         object::text(object::condition(&before, condition::SCHEDULED).unwrap(), "/message");
+    assert!(message.contains("placed on 4 of 4 selected clusters"), "{message}");
     assert_eq!(message.lines().skip(1).collect::<Vec<_>>(), [omissions::INCOMPLETE]);
     fleet.cost(async |it| it.join("1").await).await;
     assert_eq!(fleet.binding().await, before);
@@ -143,6 +144,24 @@ async fn a_binding_names_only_selected_clusters_and_follows_them() {
     }
     fleet.cost(async |it| it.join("0").await).await;
     assert_eq!(object::items(&fleet.binding().await, "/spec/clusters").len(), GROUP_SIZE + 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_message_of_a_failed_placement_does_not_grow_with_its_clusters() {
+    let mut fleet = Fleet::of(SIZES[0]).await;
+    for number in 0..fleet.size {
+        fleet.label(number, "0").await;
+    }
+    fleet.settle(10).await;
+    fleet.cost(async |it| it.policy(0, 999).await).await;
+    let binding = fleet.binding().await;
+    let message =
+        object::text(object::condition(&binding, condition::SCHEDULED).unwrap(), "/message");
+    assert!(
+        message.contains("stays on c000, c001, c002, c003, c004 and 35 more, although"),
+        "{message}"
+    );
+    assert!(message.lines().count() < 5, "{message}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -31,11 +31,7 @@ use tokio::{
 use tower::{BoxError, Service, ServiceBuilder, ServiceExt as _};
 
 use crate::multiplex::Watches;
-
-/// A stream to a server, which can be read and written. The client speaks TLS inside it.
-pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+pub use crate::stream::Stream;
 
 /// Opens a stream to one server.
 pub type Dial = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;

@@ -25,6 +25,7 @@ mod oidc;
 mod polite;
 mod proxy;
 mod raw;
+mod stream;
 mod tls;
 mod transport;
 pub mod tunnel;

@@ -24,7 +24,7 @@ use tokio::{
 };
 use tower::BoxError;
 
-use crate::dial::Stream;
+use crate::stream::Stream;
 
 /// The bytes in transit for one watch.
 const STREAM_WINDOW: u32 = 256 << 10;

@@ -44,8 +44,8 @@ impl Reach {
         };
         let stored = self.0.policies().iter().any(fits).then(|| cache.get(key)).flatten();
         let head = stored.and_then(|it| serde_json::from_slice::<Head>(&it.bytes).ok());
-        head.is_some_and(|it| {
-            let (api_version, labels) = (&it.api_version, &labels_of(&it.metadata.labels));
+        head.is_some_and(|head| {
+            let (api_version, labels) = (&head.api_version, &labels_of(&head.metadata.labels));
             let template =
                 Template { api_version, kind, namespace, name, uid: "", labels, replicas: None };
             self.0.select(&template).is_some()

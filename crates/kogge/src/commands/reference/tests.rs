@@ -16,7 +16,7 @@ use crate::cli::Cli;
 const READ_BY_LIBRARIES: [&str; 4] = ["HOME", "TMPDIR", "SSL_CERT_FILE", "SSL_CERT_DIR"];
 
 /// The prefixes of variables that kogge only sets, for the programs that it starts.
-const ONLY_SET: [&str; 2] = ["GIT_", "HELM_"];
+const ONLY_SET: [&str; 4] = ["GIT_", "HELM_", "GOGC", "GOMAXPROCS"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")

@@ -176,9 +176,9 @@ impl Loop {
         self.kinds.insert(kind, change.resource.clone());
         let object = change.object.as_ref().and_then(|it| read(&key.kind, it));
         // Most writes change neither owners nor finalizers.
-        let is_unchanged = |it: &Value| {
+        let is_unchanged = |object: &Value| {
             let known = self.graph.get(&key).filter(|it| !it.deleting);
-            known == Some(&Item::read(key.clone(), it))
+            known == Some(&Item::read(key.clone(), object))
         };
         let is_watched = expiry::applies_to(&key.kind) || self.terminating.contains(&key.namespace);
         if !is_watched && object.as_ref().is_some_and(is_unchanged) {

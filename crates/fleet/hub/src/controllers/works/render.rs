@@ -81,7 +81,8 @@ impl WorksController {
         let key = ObjectKey::of(&content.template);
         let namespace = namespace_of(&key);
         let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.get(it));
-        let on_hub = on_hub.and_then(|it| it.derive(|it| Some(self.hub.written.of(&it.value()))));
+        let on_hub =
+            on_hub.and_then(|stored| stored.derive(|it| Some(self.hub.written.of(&it.value()))));
         // A ServiceImport has no other dependency.
         let derived = services::derived_service(&content.template);
         let placed = Placed {

@@ -38,23 +38,28 @@ async function request(path) {
   const firstByte = performance.now() - started;
   const body = await response.text();
   if (!response.ok) throw new Error(`${path}: ${body}`);
-  return { firstByte, full: performance.now() - started, bytes: Buffer.byteLength(body) };
+  return { firstByte, full: performance.now() - started, body };
 }
 
+const isComplete = (name, body) =>
+  !/Loading…|Searching…/.test(body) && (name !== "workloads" || /<small[^>]*>[^<]*<\/small><\/a>/.test(body));
+
 const large = workload("shop", "service-0");
-console.log("| page | first visit, ms | first byte, p50 / p99 | full, p50 / p99 | KB |");
+console.log("| page | first visit, ms | with all its data | first byte, p50 / p99 | full, p50 / p99 | KB |");
 for (const [name, path] of [
   ...PAGES,
   ["1,000 pods", large],
   ["their events", `${large}?tab=events`],
 ]) {
-  const [first, later] = [await request(path), []];
-  // Lists that the first visit has not waited for complete meanwhile.
+  const [started, first, later] = [performance.now(), await request(path), []];
+  // A live page would show the lists that the first visit has not waited for.
+  for (let page = first; !isComplete(name, page.body); page = await request(path)) await pause(20);
+  const complete = (performance.now() - started).toFixed(0);
   await pause(2000);
   while (later.length < REQUESTS) later.push(await request(path));
   const times = ["firstByte", "full"].map((field) => summary(later.map((it) => it[field])));
   console.log(
-    `| ${name} | ${first.full.toFixed(0)} | ${times.join(" | ")} | ${Math.ceil(later.at(-1).bytes / 1000)} |`,
+    `| ${name} | ${first.full.toFixed(0)} | ${complete} | ${times.join(" | ")} | ${Math.ceil(Buffer.byteLength(later.at(-1).body) / 1000)} |`,
   );
 }
 console.log(

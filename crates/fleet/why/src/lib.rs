@@ -12,6 +12,7 @@ pub mod fleet_cluster;
 pub mod instances;
 pub mod nodes;
 mod observed;
+pub mod reasons;
 #[cfg(test)]
 mod tests;
 mod text;

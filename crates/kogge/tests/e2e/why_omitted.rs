@@ -1,13 +1,21 @@
-//! `kogge why` in a fleet that is too large for its bindings to explain each cluster.
+//! `kogge why` and the console in a fleet that is too large for its bindings to explain each cluster.
+
+use std::{
+    io::{self, Write as _},
+    net::TcpStream,
+};
 
 use kogge_model::omissions::INCOMPLETE;
-use kogge_testkit::wait_until;
+use kogge_testkit::{Process, process::Leash, wait_until};
 use serde_json::{Value, json};
 
-use crate::{common::SOON, pulled::Hub};
+use crate::{
+    common::{SOON, kogge},
+    pulled::Hub,
+};
 
 #[test]
-fn why_asks_the_hub_for_the_reasons_that_a_binding_leaves_out() {
+fn why_and_the_console_ask_the_hub_for_the_reasons_that_a_binding_leaves_out() {
     let dir = tempfile::tempdir().expect("temp dir");
     let Some(hub) = Hub::or_skip(dir.path(), "1h") else { return };
     let cluster = |number| {
@@ -31,4 +39,22 @@ fn why_asks_the_hub_for_the_reasons_that_a_binding_leaves_out() {
     assert!(text.contains(&format!("c05 and 34 more: {reason}")), "{text}");
     let json = hub.ok(&["why", "configmap/a", "-o", "json"]);
     assert!(json.contains(&format!("not on c39: {reason}")), "{json}");
+
+    let mut console = kogge();
+    console.args(["console", "--port=0", "--kubeconfig"]).arg(&hub.kubectl.kubeconfig);
+    let log = dir.path().join("console.log");
+    let mut console = Process::spawn("console", console, &log, Leash::Watchdog).unwrap();
+    console.wait_log("key=", SOON);
+    let url = console.log().split_whitespace().find(|it| it.contains("key=")).unwrap().to_owned();
+    let (address, key) = url.trim_start_matches("http://").split_once('/').unwrap();
+    let welcome = get(address, &format!("/{key}"), "");
+    let cookie = welcome.lines().find_map(|it| it.strip_prefix("set-cookie: ")?.split(';').next());
+    let page = get(address, "/ui/objects/ConfigMap/default/a", cookie.unwrap());
+    assert!(page.contains("Not on 39 clusters"), "{page}");
+}
+
+fn get(address: &str, path: &str, cookie: &str) -> String {
+    let mut stream = TcpStream::connect(address).unwrap();
+    write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\nCookie: {cookie}\r\n\r\n").unwrap();
+    io::read_to_string(stream).unwrap()
 }

@@ -10,12 +10,12 @@ use kogge_api::{
 };
 use kogge_client::{Client, Error};
 use kogge_model::{
-    ObjectKey, Resource, command, object, omissions,
+    ObjectKey, Resource, command, object,
     well_known::{CLUSTER_LABEL, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_why::{Observed, VolumeClaim, volume_claims};
+use kogge_why::{Observed, VolumeClaim, reasons, volume_claims};
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::node::on_pods;
 use crate::kinds::{readable, served};
@@ -84,19 +84,10 @@ async fn complete_reasons(
     found: &Value,
     binding: &mut Value,
 ) -> anyhow::Result<()> {
-    let conditions = binding.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
-    let is_incomplete =
-        |it: &&mut Value| object::text(it, "/message").ends_with(omissions::INCOMPLETE);
-    let Some(condition) = conditions.into_iter().flatten().find(is_incomplete) else {
-        return Ok(());
-    };
-    let metadata = json!({"name": object::name(found), "namespace": object::namespace(found)});
-    let template =
-        json!({"apiVersion": found["apiVersion"], "kind": found["kind"], "metadata": metadata});
-    let body = json!({"template": template, "stored": true}).to_string().into_bytes();
-    let answer = client.post_bytes("/kogge/v1/placement", body).await;
+    let Some(message) = reasons::incomplete(binding) else { return Ok(()) };
+    let answer = client.post_bytes(reasons::PATH, reasons::request(found).to_string().into()).await;
     let answer = answer.context("could not read the reasons of the placement")?;
-    condition["message"] = serde_json::from_str::<Value>(&answer)?["message"].take();
+    *message = serde_json::from_str::<Value>(&answer)?["message"].take();
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use crate::problem::{Problem, Result};
 
-const TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_BYTES: usize = 128 << 20;
 
 /// The characters that kubectl escapes in a name. The hub compares names as they arrive.
@@ -88,8 +88,11 @@ pub fn warnings(headers: &HeaderMap) -> Vec<String> {
 }
 
 pub async fn with_timeout<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
-    let late = |_| Problem::unavailable(format!("no answer within {} s", TIMEOUT.as_secs()));
-    timeout(TIMEOUT, request).await.map_err(late)?
+    timeout(TIMEOUT, request).await.map_err(|_| late())?
+}
+
+pub(super) fn late() -> Problem {
+    Problem::unavailable(format!("no answer within {} s", TIMEOUT.as_secs()))
 }
 
 async fn json<T: DeserializeOwned>(body: ResponseBody) -> Result<T> {

@@ -20,16 +20,13 @@ use tokio::{
     time::{Instant, sleep, timeout_at},
 };
 
-use super::{Visit, api};
+use super::{Visit, api, visit::FIRST_WAIT};
 use crate::{problem::Result, text};
 
 /// The shortest times between two listings. An unused index ends after [`IDLE`].
 const HUB_REFRESH: Duration = Duration::from_secs(5);
 const CLUSTER_REFRESH: Duration = Duration::from_secs(30);
 const IDLE: Duration = Duration::from_secs(20);
-
-/// The time that a search waits for a new index. Later results arrive as live updates.
-const FIRST_WAIT: Duration = Duration::from_secs(1);
 
 const CLUSTERS_AT_ONCE: usize = 16;
 const KINDS_AT_ONCE: usize = 4;

@@ -18,7 +18,10 @@ use jiff::Timestamp;
 use kogge_client::Client;
 use kogge_model::{ObjectKey, Resource, locks, object};
 use serde_json::Value;
-use tokio::{sync::watch::Receiver, time::sleep};
+use tokio::{
+    sync::watch::Receiver,
+    time::{sleep, timeout},
+};
 
 use super::{
     api,
@@ -34,6 +37,9 @@ use crate::{
 /// A list stays for this long after its last use, so that a return to a page is fast.
 const LIST_IDLE: Duration = Duration::from_mins(2);
 const OBJECT_IDLE: Duration = Duration::from_secs(15);
+
+/// The time that a page waits for data that it can show later, as a live update.
+pub(super) const FIRST_WAIT: Duration = Duration::from_millis(30);
 
 /// The most namespaces that are checked for rights. Each costs a request.
 const MAX_REVIEWS: usize = 50;
@@ -116,15 +122,26 @@ impl Visit {
     /// Lists from the cache. A user who may not list in the whole fleet gets the objects of their
     /// [namespaces](Self::namespaces).
     pub async fn list<R: Row>(&self, query: Query) -> Result<Rows<R>> {
+        self.list_if_ready(query, api::TIMEOUT).await?.ok_or_else(api::late)
+    }
+
+    /// Like [`Self::list`], but `None` while a large list fills. The page then renders again.
+    pub async fn list_or_later<R: Row>(&self, query: Query) -> Result<Option<Rows<R>>> {
+        self.list_if_ready(query, FIRST_WAIT).await
+    }
+
+    async fn list_if_ready<R: Row>(&self, query: Query, wait: Duration) -> Result<Option<Rows<R>>> {
         if !query.resource.namespaced || !query.scope.namespace.is_empty() {
-            return self.list_in_scope(query).await;
+            return self.list_in_scope(query, wait).await;
         }
         let namespaces = self.namespaces(&query.resource).await?;
         if namespaces.is_empty() {
             return Err(may_not_list(&query));
         }
-        let lists = namespaces.iter().map(|it| self.list_in_scope(query.clone().namespace(it)));
-        Ok(try_join_all(lists).await?.concat())
+        let lists =
+            namespaces.iter().map(|it| self.list_in_scope(query.clone().namespace(it), wait));
+        let lists: Option<Vec<_>> = try_join_all(lists).await?.into_iter().collect();
+        Ok(lists.map(|it| it.concat()))
     }
 
     /// Like [`Self::list`], but empty if the user may not list.
@@ -143,7 +160,8 @@ impl Visit {
             return Ok(Vec::new());
         }
         let listed =
-            self.list_in_scope::<Value>(Query::all(Resource::namespaces())).await.optional()?;
+            self.list_in_scope::<Value>(Query::all(Resource::namespaces()), api::TIMEOUT).await;
+        let listed = listed.and_then(|it| it.ok_or_else(api::late)).optional()?;
         let listed = listed.iter().flatten().map(|it| object::name(it).to_owned());
         let (mut allowed, names) = (BTreeSet::new(), listed.collect::<Vec<_>>());
         for (index, name) in self.viewer.remembered().into_iter().chain(names).enumerate() {
@@ -164,7 +182,7 @@ impl Visit {
         self.omits_namespaces.load(Ordering::Relaxed)
     }
 
-    async fn list_in_scope<R: Row>(&self, query: Query) -> Result<Rows<R>> {
+    async fn list_in_scope<R: Row>(&self, query: Query, wait: Duration) -> Result<Option<Rows<R>>> {
         let rights = self.rights(&query.scope.namespace).await?;
         if !rights.allow("list", &query.resource, "") {
             return Err(may_not_list(&query));
@@ -173,18 +191,18 @@ impl Visit {
             self.viewer.remember(&query.scope.namespace);
         }
         if !rights.allow("watch", &query.resource, "") {
-            return list::once(self.client(), &query).await;
+            return list::once(self.client(), &query).await.map(Some);
         }
         let mut list = self.watch::<R>(query, LIST_IDLE);
         self.follow(&list);
-        api::with_timeout(async {
-            match list.wait_for(Option::is_some).await.as_deref() {
-                Ok(Some(Ok(rows))) => Ok(rows.values().cloned().collect()),
-                Ok(Some(Err(problem))) => Err(problem.clone()),
-                _ => Err(Problem::unavailable("too many pages are open at once")),
-            }
-        })
-        .await
+        let Ok(listed) = timeout(wait, list.wait_for(Option::is_some)).await else {
+            return Ok(None);
+        };
+        match listed.as_deref() {
+            Ok(Some(Ok(rows))) => Ok(Some(rows.values().cloned().collect())),
+            Ok(Some(Err(problem))) => Err(problem.clone()),
+            _ => Err(Problem::unavailable("too many pages are open at once")),
+        }
     }
 
     fn watch<R: Row>(&self, query: Query, max_idle: Duration) -> Receiver<Listed<R>> {

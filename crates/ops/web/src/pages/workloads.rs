@@ -3,12 +3,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use kogge_model::{Resource, command, text::count};
 use maud::{Markup, html};
-use tokio::time::timeout;
 
 use crate::{
     data::{Query, Rows, Visit},
@@ -24,9 +22,6 @@ use crate::{
 
 const ROWS: usize = 25;
 const COLUMNS: usize = 6;
-
-/// The time that the page waits for the pods. Later they arrive as a live update.
-const PODS_WAIT: Duration = Duration::from_millis(500);
 
 const HEALTHS: [(&str, &str); 4] =
     [("", "Any health"), ("bad", "With problems"), ("busy", "In progress"), ("good", "Healthy")];
@@ -140,7 +135,7 @@ async fn pods(visit: &Visit, namespace: &str, clusters: &[&str]) -> Rows<Pod> {
         return Vec::new();
     }
     let query = Query::all(Resource::pods()).namespace(namespace).clusters(clusters);
-    timeout(PODS_WAIT, visit.list(query)).await.ok().and_then(Result::ok).unwrap_or_default()
+    visit.list_or_later(query).await.ok().flatten().unwrap_or_default()
 }
 
 fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Markup {

@@ -9,17 +9,22 @@ use super::Subject;
 use crate::{
     data::{Query, Visit},
     problem::{Optional as _, Result},
-    rows::Event,
+    rows::{Event, Tone},
     text::{self, matches},
-    ui::tables,
+    ui::{parts, tables},
 };
 
 pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Markup)> {
     // Events of cluster-scoped objects are in the namespace `default`.
     let namespace =
         if subject.key.namespace.is_empty() { "default" } else { &subject.key.namespace };
-    let mut events =
-        visit.list::<Event>(Query::all(Resource::events()).namespace(namespace)).await?;
+    let command =
+        command!("kubectl events {} | grep -Fe {}", text::scope(namespace), subject.key.name)
+            .into();
+    let query = Query::all(Resource::events()).namespace(namespace);
+    let Some(mut events) = visit.list_or_later::<Event>(query).await? else {
+        return Ok((command, parts::card("Events", parts::status(Tone::Busy, "Loading…"), "")));
+    };
     let pods = if subject.is_workload() { subject.pods(visit).await.optional()? } else { None };
     let owners: HashSet<&str> = pods.iter().flatten().map(|it| it.owner.1.as_str()).collect();
     let names: HashSet<&str> = pods.iter().flatten().map(|it| it.name()).collect();
@@ -40,8 +45,5 @@ pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Mar
         if subject.cluster.is_empty() { visit.param("cluster") } else { &subject.cluster };
     events.retain(|it| is_related(it) && matches(clusters, &it.cluster));
     Event::sort(&mut events);
-    let command =
-        command!("kubectl events {} | grep -Fe {}", text::scope(namespace), subject.key.name)
-            .into();
     Ok((command, tables::events(visit, &events)))
 }

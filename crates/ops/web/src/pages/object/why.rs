@@ -11,13 +11,13 @@ use kogge_model::{
     ObjectKey, command,
     text::{count, list},
 };
-use kogge_why::{Explanation, Observed, VolumeClaim};
+use kogge_why::{Explanation, Observed, VolumeClaim, reasons};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
 use super::Subject;
 use crate::{
-    data::{Query, Visit, decisions},
+    data::{Query, Visit, api, decisions},
     kinds, link,
     problem::{Optional as _, Result},
     rows::{Binding, Cluster, Event, Share, Status, Tone, omission, workload},
@@ -39,12 +39,17 @@ pub(super) async fn explain(visit: &Visit, subject: &Subject) -> Result<Option<E
         let binding = Binding::find(visit, &key).await?.map(|it| it.key.clone());
         volume_claims.push(VolumeClaim { name, binding: or_null(visit, binding).await? });
     }
-    let (binding, source, clusters, events) = tokio::try_join!(
+    let (mut binding, source, clusters, events) = tokio::try_join!(
         or_null(visit, subject.binding.as_ref().map(|it| it.key.clone())),
         or_null(visit, workload::source(&subject.object)),
         visit.visible::<Cluster>(Query::all(kind::CLUSTER.resource())),
         Event::newest(visit, |all| all.namespace(&subject.key.namespace).labels(kinds::ON_HUB)),
     )?;
+    if let Some(message) = reasons::incomplete(&mut binding) {
+        let request = reasons::request(&subject.object);
+        let mut answer: Value = api::post(visit.client(), reasons::PATH, &request).await?;
+        *message = answer["message"].take();
+    }
     let runs_on = |name: &str| subject.binding.as_ref().is_some_and(|it| it.on(name).is_some());
     let relays = clusters.iter().filter_map(|it| it.relay.as_ref().filter(|_| runs_on(&it.name)));
     let relayed = |connected: &Condition| {

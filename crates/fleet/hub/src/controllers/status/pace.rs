@@ -19,7 +19,8 @@ const PACE: Duration = Duration::from_secs(1);
 /// between two writes, up to [`MAX_FACTOR`].
 const UNDELAYED: usize = 25;
 const MAX_FACTOR: u32 = 6;
-/// The cost of a status grows with its clusters, and so does the pause after it.
+/// The cost of a status grows with its clusters. Each one beyond these extends the pause after it.
+const FREE_CLUSTERS: usize = 250;
 const FOR_EACH_CLUSTER: Duration = Duration::from_millis(2);
 
 #[derive(Default)]
@@ -45,7 +46,8 @@ impl Pace {
     }
 
     pub fn record_write(&mut self, template: &ObjectKey, clusters: usize, now: Instant) {
-        let pause = FOR_EACH_CLUSTER * u32::try_from(clusters).unwrap_or_default();
+        let further = clusters.saturating_sub(FREE_CLUSTERS);
+        let pause = FOR_EACH_CLUSTER * u32::try_from(further).unwrap_or_default();
         self.written.insert(template.clone(), now + pause);
     }
 
@@ -98,6 +100,15 @@ mod tests {
         check(48, Some(1), None);
         check(100, Some(4), Some(3));
         check(10_000, Some(6), Some(5));
+    }
+
+    #[test]
+    fn only_very_many_clusters_extend_the_wait() {
+        for (clusters, seconds) in [(200, 1), (1_250, 3)] {
+            let (mut pace, now) = (Pace::default(), Instant::now());
+            pace.record_write(&key(0), clusters, now);
+            assert_eq!(pace.wait(&key(0), now), Some(PACE * seconds));
+        }
     }
 
     #[test]

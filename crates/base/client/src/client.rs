@@ -10,9 +10,8 @@ use serde_json::{Value, json};
 
 use crate::{
     error::{Error, Fault},
-    forward::{self, Forwarder, ResponseBody},
+    forward::{self, ResponseBody, Transports},
     kinds::Kinds,
-    transport::Transport,
 };
 
 /// The default time limit of an API server for a request.
@@ -29,9 +28,7 @@ pub struct Client {
     pub(crate) kinds: Arc<Kinds>,
     reconnects: tokio::sync::watch::Sender<()>,
     /// `None` if `kube` has no timeouts, and so can forward requests itself.
-    forwarder: Option<Arc<Forwarder>>,
-    /// The connections of `kube`, if it has any.
-    transport: Option<Arc<Transport>>,
+    transports: Option<Arc<Transports>>,
     request_id: Option<header::HeaderValue>,
     user: Option<header::HeaderValue>,
     write_check: Option<WriteCheck>,
@@ -61,17 +58,8 @@ pub struct DeleteOptions {
 impl Client {
     pub fn new(kube: kube::Client) -> Self {
         let reconnects = tokio::sync::watch::Sender::new(());
-        let (forwarder, request_id, user, write_check) = (None, None, None, None);
-        Self {
-            kube,
-            kinds: Arc::default(),
-            reconnects,
-            forwarder,
-            transport: None,
-            request_id,
-            user,
-            write_check,
-        }
+        let (transports, request_id, user, write_check) = (None, None, None, None);
+        Self { kube, kinds: Arc::default(), reconnects, transports, request_id, user, write_check }
     }
 
     /// Returns a client whose verbs call `check` before each write. A refused write fails as
@@ -103,16 +91,16 @@ impl Client {
         request
     }
 
-    pub(crate) fn with_connections(self, own: Arc<Transport>, forwarder: Forwarder) -> Self {
-        Self { transport: Some(own), forwarder: Some(Arc::new(forwarder)), ..self }
+    pub(crate) fn with_transports(self, transports: Arc<Transports>) -> Self {
+        Self { transports: Some(transports), ..self }
     }
 
     /// Sends any request with this client's credentials, without a time limit. Returns the response
     /// with any status. `hyper::upgrade::on` takes over its connection after status 101.
     pub async fn forward(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Error> {
         let (path, request) = (request.uri().path().to_owned(), self.with_headers(request));
-        let response = match &self.forwarder {
-            Some(forwarder) => forwarder.send(request).boxed().await,
+        let response = match &self.transports {
+            Some(transports) => transports.forward(request).boxed().await,
             None => forward::send(&self.kube, request).boxed().await,
         };
         response.map_err(|fault| Error::new("request", path, fault))
@@ -122,13 +110,10 @@ impl Client {
     /// silent server is back: its old connections may be dead, and would only time out after
     /// minutes.
     pub fn reconnect(&self) {
-        if let Some(transport) = &self.transport {
-            transport.reset();
+        if let Some(transports) = &self.transports {
+            transports.reset();
         }
         self.reconnects.send_replace(());
-        if let Some(forwarder) = &self.forwarder {
-            forwarder.reset();
-        }
     }
 
     /// Returns at the next call of [`Client::reconnect`].

@@ -14,10 +14,9 @@ use crate::{
     client::{Client, encode},
     dial::{self, Dial},
     error::ConnectError,
-    forward::Forwarder,
+    forward::Transports,
     kubeconfig::Settings,
     login::Login,
-    multiplex::SILENCE,
     polite,
     proxy::Proxy,
     tls,
@@ -130,16 +129,13 @@ pub fn through_hub(hub: &Client, cluster: &str, prepare: fn(&mut HeaderMap)) -> 
 
 async fn from_settings(settings: Settings, dial: Option<Dial>) -> Result<Client, ConnectError> {
     let compresses = !settings.config.disable_compression;
-    let transport = transport(settings, dial).await?;
-    // A shell or a log may be silent for hours.
-    let forwarder = Forwarder::new(transport.with_timeout(None));
-    let transport = Arc::new(transport.with_timeout(Some(SILENCE)));
-    let own = transport.clone();
+    let transports = Arc::new(Transports::new(transport(settings, dial).await?));
+    let shared = transports.clone();
     let send = move |request| {
-        let transport = transport.clone();
-        async move { polite::request(request, compresses, |it| transport.send(it)).await }
+        let transports = shared.clone();
+        async move { polite::request(request, compresses, |it| transports.own.send(it)).await }
     };
-    Ok(from_service(service_fn(send)).with_connections(own, forwarder))
+    Ok(from_service(service_fn(send)).with_transports(transports))
 }
 
 async fn transport(settings: Settings, dial: Option<Dial>) -> Result<Transport, ConnectError> {

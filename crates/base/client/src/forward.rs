@@ -26,21 +26,29 @@ const LINGER: Duration = Duration::from_secs(5);
 
 const BUFFER_BYTES: usize = 32 << 10;
 
-/// The connections for forwarded requests.
-pub(crate) struct Forwarder(Transport);
+/// The connections of a client.
+pub(crate) struct Transports {
+    pub own: Transport,
+    forwarded: Transport,
+}
 
-impl Forwarder {
+impl Transports {
     pub fn new(transport: Transport) -> Self {
-        Self(transport)
+        // A forwarded shell or log may be silent for hours.
+        Self { own: transport.for_own_requests(), forwarded: transport.without_timeout() }
     }
 
     /// Closes the idle connections.
     pub fn reset(&self) {
-        self.0.reset();
+        self.own.reset();
+        self.forwarded.reset();
     }
 
-    pub async fn send(&self, mut request: Request<Bytes>) -> Result<Response<ResponseBody>, Fault> {
-        let own = &self.0.config().auth_info;
+    pub async fn forward(
+        &self,
+        mut request: Request<Bytes>,
+    ) -> Result<Response<ResponseBody>, Fault> {
+        let own = &self.forwarded.config().auth_info;
         let impersonates = own.impersonate.is_some() || own.impersonate_groups.is_some();
         if impersonates && request.headers().contains_key(IMPERSONATE_USER) {
             // The two identities would merge, and the caller would get the rights of both.
@@ -48,7 +56,7 @@ impl Forwarder {
             return Err(Fault::Forbidden(why.to_owned()));
         }
         request.headers_mut().remove(header::HOST);
-        let response = self.0.send(request.map(ResponseBody::from)).await;
+        let response = self.forwarded.send(request.map(ResponseBody::from)).await;
         response.map_err(|error| kube::Error::Service(error).into())
     }
 }

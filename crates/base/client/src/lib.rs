@@ -25,6 +25,7 @@ mod oidc;
 mod polite;
 mod proxy;
 mod raw;
+mod rights;
 mod stream;
 mod tls;
 mod transport;
@@ -40,4 +41,5 @@ pub use connect::{
 pub use dial::{Dial, Stream};
 pub use error::{ConnectError, Error, Fault};
 pub use proxy::Proxy;
+pub use rights::Access;
 pub use tls::tls_config;

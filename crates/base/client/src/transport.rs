@@ -1,9 +1,6 @@
 //! Sends requests to one API server, with TLS and the current credentials of its user.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::sync::{Arc, Mutex};
 
 use http::{HeaderValue, Request, Response, StatusCode, header};
 use kogge_model::locks;
@@ -14,7 +11,7 @@ use tower::BoxError;
 use crate::{
     dial::{self, Dial},
     login::Login,
-    multiplex::Watches,
+    multiplex::{SILENCE, Watches},
     tls,
 };
 
@@ -27,6 +24,8 @@ pub(crate) struct Transport {
     dial: Dial,
     server: Option<tls::Server>,
     login: Arc<Login>,
+    /// Watches share an HTTP/2 connection.
+    multiplexes: bool,
     /// Created at the first request.
     pool: Mutex<Option<Pool>>,
 }
@@ -39,21 +38,27 @@ struct Pool {
 
 impl Transport {
     pub fn new(config: Config, dial: Dial, server: Option<tls::Server>, login: Login) -> Self {
-        Self { config, dial, server, login: Arc::new(login), pool: Mutex::default() }
-    }
-
-    /// Returns a transport with the same credentials, and with connections of its own that may be
-    /// silent for `timeout`.
-    pub fn with_timeout(&self, timeout: Option<Duration>) -> Self {
-        let mut config = self.config.clone();
-        (config.read_timeout, config.write_timeout) = (timeout, timeout);
         Self {
             config,
-            dial: self.dial.clone(),
-            server: self.server.clone(),
-            login: self.login.clone(),
+            dial,
+            server,
+            login: Arc::new(login),
+            multiplexes: false,
             pool: Mutex::default(),
         }
+    }
+
+    /// Returns a transport with the same credentials, for kogge's own requests and watches.
+    pub fn for_own_requests(&self) -> Self {
+        let mut config = self.config.clone();
+        (config.read_timeout, config.write_timeout) = (Some(SILENCE), Some(SILENCE));
+        let (dial, server, login) = (self.dial.clone(), self.server.clone(), self.login.clone());
+        Self { config, dial, server, login, multiplexes: true, pool: Mutex::default() }
+    }
+
+    pub fn without_timeout(mut self) -> Self {
+        (self.config.read_timeout, self.config.write_timeout) = (None, None);
+        self
     }
 
     pub fn config(&self) -> &Config {
@@ -92,8 +97,7 @@ impl Transport {
                     Some(server) => server.secure(self.dial.clone(), identity.clone()),
                     None => self.dial.clone(),
                 };
-                // Only watches that may time out are kogge's own. Forwarded ones stay as they are.
-                let server = self.server.as_ref().filter(|_| self.config.read_timeout.is_some());
+                let server = self.server.as_ref().filter(|_| self.multiplexes);
                 let http2 = server.map(|it| it.secure_http2(self.dial.clone(), identity.clone()));
                 let client = dial::client(&self.config, dial, http2.map(Watches::new))?;
                 Ok(pool.insert(Pool { identity, client }).client.clone())

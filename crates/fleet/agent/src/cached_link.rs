@@ -7,7 +7,6 @@
 //!
 //! Reading order: [`CachedLink`], `desired_set`, `state_file`.
 
-mod desired_set;
 mod state_file;
 #[cfg(test)]
 mod tests;
@@ -29,8 +28,9 @@ use kogge_model::locks;
 use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
 
 pub use self::state_file::CacheError;
-use self::{desired_set::DesiredSet, state_file::StateFile};
+use self::state_file::StateFile;
 use crate::{
+    desired_set::DesiredSet,
     link::{Desired, HubLink, Report},
     task_stream::task_stream,
 };

@@ -14,7 +14,7 @@ use crate::link::{Data, Desired, Propagation, Work};
 /// Applies messages as the agent does: a new work counts at once. Works that a new set lacks are
 /// removed when that set is complete.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct DesiredSet {
+pub(crate) struct DesiredSet {
     pub hub: String,
     works: BTreeMap<ObjectKey, Arc<Work>>,
     autoscalers: BTreeMap<String, Value>,
@@ -30,7 +30,7 @@ pub(super) struct DesiredSet {
 
 /// The content of the file.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct StoredSet {
+pub(crate) struct StoredSet {
     hub: String,
     works: Vec<Arc<Work>>,
     autoscalers: BTreeMap<String, Value>,
@@ -45,6 +45,11 @@ impl DesiredSet {
 
     pub fn changes(&self) -> u64 {
         self.changes
+    }
+
+    /// Sorted by key.
+    pub fn works(&self) -> Vec<Arc<Work>> {
+        self.works.values().cloned().collect()
     }
 
     pub fn apply(&mut self, desired: &Desired) {
@@ -111,7 +116,7 @@ impl DesiredSet {
     pub fn to_stored(&self) -> Option<StoredSet> {
         self.complete.then(|| StoredSet {
             hub: self.hub.clone(),
-            works: self.works.values().cloned().collect(),
+            works: self.works(),
             autoscalers: self.autoscalers.clone(),
             orphaning: self.orphaning.clone(),
         })

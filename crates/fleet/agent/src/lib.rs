@@ -16,6 +16,7 @@ mod cached_link;
 mod capacity;
 mod config;
 mod decide;
+mod desired_set;
 mod effects;
 pub mod election;
 mod faults;

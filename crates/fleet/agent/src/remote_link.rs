@@ -5,6 +5,7 @@
 //! order: [`HubMessage`], [`RemoteLink`], `outbox` (reports that wait to be sent), `resume`,
 //! `tunnel` (the hub's requests to the cluster).
 
+mod contact;
 mod outbox;
 mod protocol;
 mod recovery_hints;
@@ -19,21 +20,21 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream::BoxStream};
-use kogge_client::{Client, Error, Fault};
-use kogge_model::{command, locks};
+use kogge_client::{Client, Error};
+use kogge_model::locks;
 use tokio::{
     sync::{Notify, mpsc, watch},
     time::timeout,
 };
 
-pub use self::protocol::{
-    Dismissal, HubMessage, KNOWN_WORKS, RELAYED_BY, Receipt, desired_path, reports_path,
-};
+pub use self::contact::HubContact;
+pub use self::protocol::{Dismissal, HubMessage, RELAYED_BY, Receipt, desired_path, reports_path};
 pub use self::recovery_hints::{Facts, RecoveryHints};
-pub use self::resume::digest;
+pub use self::resume::{digest, known_works};
 pub use self::tunnel::VIEWED;
-use self::{outbox::Outbox, resume::KnownWorks};
+use self::{contact::Contact, outbox::Outbox, resume::KNOWN_WORKS};
 use crate::{
+    desired_set::DesiredSet,
     link::{Desired, HubLink, Report},
     task_stream::{AbortOnDrop, task_stream},
 };
@@ -53,9 +54,6 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
 /// Wait before a failed post is repeated.
 const RESEND_DELAY: Duration = Duration::from_secs(1);
 
-/// Ends the log messages about a hub that the agent does not trust.
-const KEEPS_STATE: &str = "the agent keeps the last desired state";
-
 /// A connection to the hub over HTTP. It sends reports until it is dropped.
 pub struct RemoteLink {
     inner: Arc<Inner>,
@@ -68,14 +66,11 @@ struct Inner {
     hub: String,
     client: watch::Sender<Client>,
     outbox: Mutex<Outbox>,
-    known: Mutex<KnownWorks>,
+    known: Mutex<DesiredSet>,
     wake: Notify,
     post_timed_out: Notify,
     dismissal: watch::Sender<Option<Dismissal>>,
-    /// The state of the last connection. `None` until the first attempt has ended.
-    contact: watch::Sender<Option<HubContact>>,
-    /// The last logged reason.
-    logged: Mutex<String>,
+    contact: Contact,
     /// The member that relays the connection.
     relay: Mutex<Option<String>>,
     recovery_hints: watch::Sender<RecoveryHints>,
@@ -95,8 +90,7 @@ impl RemoteLink {
             wake: Notify::new(),
             post_timed_out: Notify::new(),
             dismissal: watch::Sender::new(None),
-            contact: watch::Sender::new(None),
-            logged: Mutex::default(),
+            contact: Contact::new(cluster, hub),
             relay: Mutex::default(),
             recovery_hints: watch::Sender::new(recovery_hints),
             receipt: watch::Sender::default(),
@@ -155,15 +149,17 @@ impl HubLink for RemoteLink {
         task_stream(move |send| async move {
             match inner.receive(&send).await {
                 Ok(Ended::Closed) => {
-                    inner.set_contact(HubContact::Unreachable, "the hub closed the connection");
+                    inner.contact.set(HubContact::Unreachable, "the hub closed the connection");
                 }
                 Ok(Ended::Silent) => {
-                    inner.set_contact(HubContact::Silent, "the hub sends no heartbeat");
+                    inner.contact.set(HubContact::Silent, "the hub sends no heartbeat");
                 }
                 Ok(Ended::OtherHub(hub)) => {
-                    inner.set_contact(HubContact::OtherHub, &inner.describe_other_hub(&hub));
+                    inner
+                        .contact
+                        .set(HubContact::OtherHub, &inner.contact.describe_other_hub(&hub));
                 }
-                Err(error) => inner.set_error(&error),
+                Err(error) => inner.contact.set_error(&error),
             }
         })
     }
@@ -211,8 +207,8 @@ impl Inner {
                     self.recovery_hints.send_modify(|it| it.position = Some(position));
                 }
                 Ok(HubMessage::Paused { why }) => {
-                    self.set_contact(HubContact::Connected, "");
-                    self.log_pause(&why);
+                    self.contact.set(HubContact::Connected, "");
+                    self.contact.log_pause(&why);
                     self.resend_all();
                 }
                 Ok(HubMessage::Desired(Desired::Begin { hub })) if hub != self.hub => {
@@ -220,7 +216,7 @@ impl Inner {
                 }
                 Ok(HubMessage::Desired(desired)) => {
                     if matches!(desired, Desired::Begin { .. }) {
-                        self.set_contact(HubContact::Connected, "");
+                        self.contact.set(HubContact::Connected, "");
                         self.resend_all();
                     }
                     if desired == Desired::Complete {
@@ -249,7 +245,7 @@ impl Inner {
     }
 
     async fn pass_on(&self, desired: Desired, send: &mpsc::Sender<Desired>) {
-        locks::lock(&self.known).record(&desired);
+        locks::lock(&self.known).apply(&desired);
         // The task of a stream ends with its reader.
         let _ = send.send(desired).await;
     }
@@ -258,76 +254,6 @@ impl Inner {
     fn resend_all(&self) {
         self.outbox().resend_all();
         self.wake.notify_one();
-    }
-
-    fn describe_other_hub(&self, hub: &str) -> String {
-        let own = &self.hub;
-        format!(
-            "the hub lost its state or is another hub (id {hub} instead of {own}); {KEEPS_STATE}"
-        )
-    }
-
-    fn set_error(&self, error: &Error) {
-        let chain = error.chain();
-        match error.fault {
-            Fault::Untrusted(_) => self.set_contact(
-                HubContact::OtherHub,
-                &format!(
-                    "{chain}; if the hub lost its disk, restore its identity with: kogge hub \
-                     --identity FILE; {KEEPS_STATE}"
-                ),
-            ),
-            // A hub with the same keys but another store. Its own message explains it.
-            Fault::Forbidden(_) => {
-                self.set_contact(HubContact::OtherHub, &format!("{chain}; {KEEPS_STATE}"));
-            }
-            Fault::Unauthorized(_) => self.set_contact(
-                HubContact::OtherHub,
-                &format!(
-                    "the hub no longer accepts the agent's certificate; to admit the agent again, \
-                     run on the hub: {run}; {KEEPS_STATE}",
-                    run = command!("kogge token create {}", self.cluster)
-                ),
-            ),
-            _ => self.set_contact(HubContact::Unreachable, &chain),
-        }
-    }
-
-    /// Logs each reason once.
-    fn log_pause(&self, why: &str) {
-        if self.is_new_reason(why) {
-            let cluster = self.cluster.as_str();
-            tracing::warn!(
-                cluster,
-                reason = why,
-                why,
-                "the hub has paused until its state is confirmed"
-            );
-        }
-    }
-
-    fn is_new_reason(&self, why: &str) -> bool {
-        let mut logged = locks::lock(&self.logged);
-        let is_new = *logged != why;
-        why.clone_into(&mut logged);
-        is_new
-    }
-
-    /// Logs changes of the state, not each attempt. If another hub answers, a new reason is logged
-    /// too.
-    fn set_contact(&self, contact: HubContact, why: &str) {
-        let before = self.contact.send_replace(Some(contact));
-        let is_as_before = before == Some(contact);
-        if is_as_before && (contact != HubContact::OtherHub || !self.is_new_reason(why)) {
-            return;
-        }
-        why.clone_into(&mut locks::lock(&self.logged));
-        let cluster = self.cluster.as_str();
-        if contact == HubContact::Connected {
-            tracing::info!(cluster, "connected to the hub");
-        } else {
-            tracing::warn!(cluster, error = why, "no connection to the hub, retrying");
-        }
     }
 
     async fn send_for_ever(self: Arc<Self>) {
@@ -382,18 +308,6 @@ impl Inner {
     fn outbox(&self) -> std::sync::MutexGuard<'_, Outbox> {
         locks::lock(&self.outbox)
     }
-}
-
-/// The state of the connection to the hub.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HubContact {
-    Connected,
-    Unreachable,
-    /// The connection is open, but the hub sends nothing.
-    Silent,
-    /// A hub with another certificate authority or another store answers, or the hub refuses the
-    /// agent's certificate.
-    OtherHub,
 }
 
 /// The end of a stream without an error.

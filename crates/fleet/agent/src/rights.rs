@@ -4,12 +4,8 @@
 
 use std::fmt;
 
-use kogge_client::{Client, Error};
-use kogge_model::{
-    Resource,
-    well_known::{KUBE_SYSTEM, SYSTEM_NAMESPACE},
-};
-use serde_json::json;
+use kogge_client::{Access, Client, Error};
+use kogge_model::well_known::{KUBE_SYSTEM, SYSTEM_NAMESPACE};
 
 use crate::inventory;
 
@@ -65,15 +61,10 @@ impl fmt::Display for Right {
 
 /// Returns the rights of [`NEEDED`] that the cluster denies to the client's user.
 pub async fn denied(client: &Client) -> Result<Vec<Right>, Error> {
-    let (group, kind) = ("authorization.k8s.io", "SelfSubjectAccessReview");
-    let reviews = Resource::new(group, "v1", kind, "selfsubjectaccessreviews", false);
     let mut denied = Vec::new();
     for right in NEEDED {
         let Right { verb, resource, namespace, name } = right;
-        let review = json!({"apiVersion": reviews.api_version(), "kind": kind, "spec": {
-            "resourceAttributes": {
-                "verb": verb, "resource": resource, "namespace": namespace, "name": name}}});
-        if client.create(&reviews, &review).await?["status"]["allowed"] != true {
+        if !client.can_i(Access { verb, group: "", resource, namespace, name }).await? {
             denied.push(right);
         }
     }

@@ -7,10 +7,9 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use http::{Request, header};
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
-use kogge_client::{Client, Error};
-use kogge_model::{Resource, chain};
+use kogge_client::{Access, Client, Error};
+use kogge_model::chain;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 /// `GET` of this path and a cluster's name returns a [`Diagnosis`].
 pub const PATH: &str = "/kogge/v1/diagnosis/";
@@ -115,13 +114,7 @@ async fn review(
     server: &Client,
     (verb, group, resource, namespace): (&str, &str, &str, &str),
 ) -> Result<Option<String>, Error> {
-    const KIND: &str = "SelfSubjectAccessReview";
-    let reviews =
-        Resource::new("authorization.k8s.io", "v1", KIND, "selfsubjectaccessreviews", false);
-    let review = json!({"apiVersion": "authorization.k8s.io/v1", "kind": KIND,
-        "spec": {"resourceAttributes": {
-            "verb": verb, "group": group, "resource": resource, "namespace": namespace}}});
-    let is_allowed = server.create(&reviews, &review).await?["status"]["allowed"] == true;
+    let is_allowed = server.can_i(Access { verb, group, resource, namespace, name: "" }).await?;
     let scope = if namespace.is_empty() { String::new() } else { format!(" in {namespace}") };
     Ok((!is_allowed).then(|| format!("{verb} {resource}{scope}")))
 }

@@ -2,12 +2,12 @@
 
 use kogge_api::{fleet::Cluster, read};
 use kogge_client::{
-    Client,
+    Access, Client,
     command_error::{CommandError, Context as _, Result, refuse},
 };
 use kogge_hub::pull::IDENTITY_PATH;
 use kogge_model::{Resource, command, well_known::KUBE_SYSTEM};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::clusters;
 
@@ -49,18 +49,7 @@ pub async fn cluster_id(cluster: &Client) -> Result<String> {
 }
 
 pub async fn has_every_right(cluster: &Client) -> Result<bool, kogge_client::Error> {
-    let reviews = Resource::new(
-        "authorization.k8s.io",
-        "v1",
-        "SelfSubjectAccessReview",
-        "selfsubjectaccessreviews",
-        false,
-    );
-    let review = json!({
-        "apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
-        "spec": {"resourceAttributes": {"verb": "*", "group": "*", "resource": "*"}},
-    });
-    Ok(cluster.create(&reviews, &review).await?["status"]["allowed"] == true)
+    cluster.can_i(Access { verb: "*", group: "*", resource: "*", ..Access::default() }).await
 }
 
 /// Refuses a cluster that is a member already, and a name that another cluster has.

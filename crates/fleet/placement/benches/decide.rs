@@ -89,6 +89,7 @@ fn measure(title: &str, strategies: u32) {
         };
         let policy = index.select(&template).expect("there is a policy for each app");
         let decision = decide(&Request {
+            is_narrowed: false,
             template: &template,
             placement: &policy.spec.placement,
             clusters: &clusters,

@@ -32,6 +32,8 @@ pub struct Request<'a> {
     pub template: &'a Template<'a>,
     pub placement: &'a Placement,
     pub clusters: &'a [Cluster],
+    /// `clusters` lacks some that the policy does not select.
+    pub is_narrowed: bool,
     /// The number of further replicas that a cluster can take. `u32::MAX` if unknown.
     pub free: &'a dyn Fn(&Cluster) -> u32,
     /// The replicas of the last decision, by cluster.
@@ -345,8 +347,9 @@ pub(crate) fn succeeded(
     targets: Vec<Target>,
     omitted: BTreeMap<String, Omitted>,
 ) -> Decision {
+    let selected = if request.is_narrowed { " selected" } else { "" };
     let mut message =
-        format!("placed on {} of {} clusters: ", targets.len(), request.clusters.len());
+        format!("placed on {} of {}{selected} clusters: ", targets.len(), request.clusters.len());
     for (index, it) in targets.iter().take(MOST_NAMED).enumerate() {
         message.extend([if index == 0 { "" } else { ", " }, &it.name]);
         if let Some(replicas) = it.replicas {

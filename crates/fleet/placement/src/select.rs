@@ -64,6 +64,14 @@ impl fmt::Display for Policy {
 }
 
 impl Policy {
+    /// Returns false only if the policy selects no template with this key, whatever its labels.
+    pub fn may_select(&self, kind: &str, namespace: &str, name: &str) -> bool {
+        let is_match =
+            |it: &ResourceSelector| fits(&it.kind, kind) && ["", name].contains(&&*it.name);
+        self.namespace.as_ref().is_none_or(|it| it == namespace)
+            && self.spec.resource_selectors.iter().any(is_match)
+    }
+
     /// Whether the policy selects the template by its kind, and not only by `*`.
     pub fn names_kind_of(&self, template: &Template<'_>) -> bool {
         selects(self, template, template.kind)

@@ -143,6 +143,7 @@ impl Fleet {
         let (labels, replicas) = (&BTreeMap::new(), Some(workload.replicas));
         let (api_version, kind, name) = ("apps/v1", "Deployment", key.name.as_str());
         let request = Request {
+            is_narrowed: false,
             template: &Template {
                 api_version,
                 kind,

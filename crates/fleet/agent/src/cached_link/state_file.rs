@@ -13,7 +13,7 @@ use ring::{
     rand::{SecureRandom as _, SystemRandom},
 };
 
-use super::desired_set::{DesiredSet, StoredSet};
+use crate::desired_set::{DesiredSet, StoredSet};
 
 const FILE: &str = "kept";
 const KEY: &str = "kept.key";

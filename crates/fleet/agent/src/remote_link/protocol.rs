@@ -24,9 +24,9 @@ pub enum HubMessage {
     Paused {
         why: String,
     },
-    /// Stands for all works of the set, which are those of the agent's digest. See [`KNOWN_WORKS`].
+    /// Stands for all works of the set, which are those of the agent's digest.
     Unchanged,
-    /// The longest interval between two messages from now on. See [`KNOWN_WORKS`].
+    /// The longest interval between two messages from now on. Only agents that send a digest get it.
     Pace {
         seconds: u8,
     },
@@ -76,10 +76,6 @@ pub fn tunnel_path(cluster: &str) -> String {
 pub fn handover_path(cluster: &str) -> String {
     format!("/kogge/v1/clusters/{cluster}/handover")
 }
-
-/// The query parameter with the digest of the works that an agent has. Agents of earlier releases
-/// do not send it, and get neither [`HubMessage::Unchanged`] nor [`HubMessage::Pace`].
-pub const KNOWN_WORKS: &str = "works=";
 
 /// The query parameter that names the member which relays a post of reports.
 pub const RELAYED_BY: &str = "carried-by";

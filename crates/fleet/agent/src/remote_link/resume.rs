@@ -4,30 +4,18 @@
 //! [`HubMessage::Unchanged`](super::HubMessage::Unchanged) in their place. The link then repeats the
 //! works itself, so its reader always receives a whole set.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use kogge_model::ObjectKey;
 use kogge_sync::canonical;
 
-use crate::link::{Desired, Work};
+use crate::link::Work;
 
-/// The works in a series of messages.
-#[derive(Default)]
-pub(super) struct KnownWorks(BTreeMap<ObjectKey, Arc<Work>>);
+/// The query parameter with the digest. Agents of earlier releases do not send it.
+pub(super) const KNOWN_WORKS: &str = "works=";
 
-impl KnownWorks {
-    pub fn record(&mut self, desired: &Desired) {
-        match desired {
-            Desired::Begin { .. } => self.0.clear(),
-            Desired::Put(work) => drop(self.0.insert(work.key.clone(), work.clone())),
-            Desired::Remove { key, .. } | Desired::Release { key, .. } => drop(self.0.remove(key)),
-            _ => {}
-        }
-    }
-
-    pub fn works(&self) -> Vec<Arc<Work>> {
-        self.0.values().cloned().collect()
-    }
+/// Returns the digest in the query of a request for the desired state.
+pub fn known_works(query: &str) -> Option<&str> {
+    query.split('&').find_map(|it| it.strip_prefix(KNOWN_WORKS))
 }
 
 /// Returns the SHA-256 of works that are sorted by key, in hex. A work's hash stands for its manifest.

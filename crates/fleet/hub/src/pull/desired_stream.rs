@@ -218,7 +218,7 @@ mod tests {
     use hyper::body::Frame;
     use kogge_agent::{
         link::{Handling, HubLink as _, Mode},
-        remote_link::{KNOWN_WORKS, RecoveryHints, RemoteLink},
+        remote_link::{RecoveryHints, RemoteLink, known_works},
     };
     use serde_json::json;
     use tokio::time::Instant;
@@ -232,8 +232,7 @@ mod tests {
     /// The hub sends its set and its slowest pace, and then falls silent.
     fn link_to(served: Served, answers_posts: bool) -> RemoteLink {
         let serve = move |request: http::Request<_>| {
-            let query = request.uri().query().unwrap_or_default();
-            let known = query.split('&').find_map(|it| it.strip_prefix(KNOWN_WORKS));
+            let known = request.uri().query().and_then(known_works);
             let mut served = served.lock().unwrap();
             let mut all = known.map_or(Vec::new(), |_| without_known(served.0.clone(), known));
             served.1 +=

@@ -7,7 +7,7 @@ use futures::{StreamExt as _, future::OptionFuture};
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_agent::remote_link::{
-    Dismissal, Facts, KNOWN_WORKS, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints,
+    Dismissal, Facts, RELAYED_BY, REQUEST_TIMEOUT, Receipt, RecoveryHints, known_works,
 };
 use kogge_apiserver::{
     Body, User, pki,
@@ -69,8 +69,7 @@ impl Routes {
         match route {
             AgentRoute::Desired => {
                 self.adopt_if_unregistered(name, id, hints.facts).await?;
-                let mut parameters = request.uri().query().unwrap_or_default().split('&');
-                let known = parameters.find_map(|it| it.strip_prefix(KNOWN_WORKS));
+                let known = request.uri().query().and_then(known_works);
                 Ok(self.desired((name, id, known), draining))
             }
             AgentRoute::Reports => {

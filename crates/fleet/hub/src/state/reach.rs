@@ -35,14 +35,8 @@ impl Reach {
     /// Whether the policy selects a stored object. It reads only the labels, and only if the key fits.
     pub fn has(&self, cache: &Cache, key: &ObjectKey) -> bool {
         let ObjectKey { kind, namespace, name, .. } = key;
-        let fits = |policy: &Policy| {
-            let mut selectors = policy.spec.resource_selectors.iter();
-            policy.namespace.as_ref().is_none_or(|it| it == namespace)
-                && selectors.any(|it| {
-                    (it.kind == "*" || it.kind == *kind) && (it.name.is_empty() || it.name == *name)
-                })
-        };
-        let stored = self.0.policies().iter().any(fits).then(|| cache.get(key)).flatten();
+        let may_fit = self.0.policies().iter().any(|it| it.may_select(kind, namespace, name));
+        let stored = may_fit.then(|| cache.get(key)).flatten();
         let head = stored.and_then(|it| serde_json::from_slice::<Head>(&it.bytes).ok());
         head.is_some_and(|head| {
             let (api_version, labels) = (&head.api_version, &labels_of(&head.metadata.labels));

@@ -59,6 +59,7 @@ impl Case {
             ..Template::default()
         };
         decide(&Request {
+            is_narrowed: false,
             template: &template,
             placement: &self.placement,
             clusters: &self.clusters,

@@ -85,6 +85,7 @@ impl Life {
         let (labels, replicas) = (&BTreeMap::new(), Some(self.replicas));
         let [api_version, kind, namespace, name, uid] = ["apps/v1", "Deployment", "", "web", "u"];
         let request = Request {
+            is_narrowed: false,
             template: &Template { api_version, kind, namespace, name, uid, labels, replicas },
             placement: &self.placement,
             clusters: &NAMES.map(cluster),

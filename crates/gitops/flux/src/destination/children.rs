@@ -34,18 +34,11 @@ impl Destination {
         namespace: &str,
     ) -> Result<Option<String>, Error> {
         let Some((home, account)) = self.identity.service_account() else { return Ok(None) };
-        let reviews = Resource::new(
-            "authorization.k8s.io",
-            "v1",
-            "SelfSubjectAccessReview",
-            "selfsubjectaccessreviews",
-            false,
-        );
         for verb in ["create", "patch"] {
-            let review = json!({"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview",
-                "spec": {"resourceAttributes": {"verb": verb, "group": resource.group,
-                    "resource": resource.plural, "namespace": namespace}}});
-            if self.client.create(&reviews, &review).await?["status"]["allowed"] != true {
+            let (group, plural) = (&resource.group, &resource.plural);
+            let access =
+                kogge_client::Access { verb, group, resource: plural, namespace, name: "" };
+            if !self.client.can_i(access).await? {
                 return Ok(Some(format!(
                     "ServiceAccount {home}/{account} may not {verb} {}.{} in namespace {namespace} on {}",
                     resource.plural, resource.group, self.place

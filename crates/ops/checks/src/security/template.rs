@@ -36,7 +36,7 @@ impl<'a> Template<'a> {
     /// Returns `None` if objects of this kind have no pod.
     pub fn of(object: &'a Object) -> Option<Self> {
         let path = pod_template_path(object.group(), object.kind())?;
-        let pod = path.iter().fold(&**object, |value, key| &value[key]);
+        let pod = object.pod_template()?;
         pod["spec"].is_object().then(|| Self {
             metadata: &pod["metadata"],
             spec: &pod["spec"],

@@ -47,20 +47,26 @@ pub struct Workload<'a> {
 ///
 /// One pod with an owner stands for its replicas. See [`Workload::for_replicas`].
 pub fn with_pods(cluster: &Cluster) -> impl Iterator<Item = Workload<'_>> {
-    let parent =
-        |of: &Object| cluster.find(of.head.controller.as_ref()?).filter(|it| copies(of, it));
-    let is_live = cluster.target != Target::Manifests;
-    let sets = cluster.lists().flat_map(|it| it.chunk_by(Object::is_like));
-    sets.flat_map(move |set| {
-        let owner = parent(&set[0]).map(|it| parent(it).unwrap_or(it));
-        let is_listed = set[0].has_pod() && (owner.is_none() || set[0].is(kinds::POD));
-        let sets = set.chunks(if owner.is_some() { set.len() } else { 1 });
-        sets.filter(move |_| is_listed).filter_map(move |replicas| {
+    let alike = cluster.lists().flat_map(|it| it.chunk_by(Object::is_like));
+    alike.filter(|it| it[0].has_pod()).flat_map(move |alike| {
+        let owner = owner_of(cluster, &alike[0]);
+        let is_listed = owner.is_none() || alike[0].is(kinds::POD);
+        let group_size = if owner.is_some() { alike.len() } else { 1 };
+        let groups = alike.chunks(group_size).filter(move |_| is_listed);
+        groups.filter_map(move |replicas| {
             let object = &replicas[0];
             let template = Template::of(object).filter(|_| !has_ended(object))?;
+            let is_live = cluster.target != Target::Manifests;
             Some(Workload { object, template, owner, replicas, is_live })
         })
     })
+}
+
+/// The workload whose template an object copies, such as the Deployment of a pod.
+fn owner_of<'a>(cluster: &'a Cluster, object: &Object) -> Option<&'a Object> {
+    let parent =
+        |of: &Object| cluster.find(of.head.controller.as_ref()?).filter(|it| copies(of, it));
+    parent(object).map(|it| parent(it).unwrap_or(it))
 }
 
 /// The workloads that no other workload controls, outside the system's namespaces.

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 /// The key of an object.
@@ -38,47 +38,41 @@ pub struct Item {
 }
 
 impl Item {
-    pub fn read(key: StorageKey, object: &Value) -> Self {
-        let meta = &object["metadata"];
-        let text = |of: &Value, key: &str| of[key].as_str().unwrap_or_default().to_owned();
-        let list = |key: &str| meta[key].as_array().into_iter().flatten();
-        Self {
-            key,
-            uid: text(meta, "uid"),
-            deleting: meta["deletionTimestamp"].is_string(),
-            finalizers: list("finalizers").filter_map(Value::as_str).map(str::to_owned).collect(),
-            owners: list("ownerReferences")
-                .map(|reference| OwnerRef {
-                    uid: text(reference, "uid"),
-                    api_version: text(reference, "apiVersion"),
-                    kind: text(reference, "kind"),
-                    name: text(reference, "name"),
-                    blocks: reference["blockOwnerDeletion"] == true,
-                })
-                .collect(),
+    /// Parses only the fields that an item has. Stored metadata always has these types.
+    pub fn read<'de>(key: StorageKey, object: impl Deserializer<'de>) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Head {
+            metadata: Metadata,
         }
+        #[derive(Default, Deserialize)]
+        #[serde(default, rename_all = "camelCase")]
+        struct Metadata {
+            uid: String,
+            deletion_timestamp: Option<String>,
+            finalizers: Option<Vec<String>>,
+            owner_references: Option<Vec<Value>>,
+        }
+        let Head { metadata } = Head::deserialize(object).ok()?;
+        let text = |of: &Value, key: &str| of[key].as_str().unwrap_or_default().to_owned();
+        let owners = metadata.owner_references.iter().flatten().map(|reference| OwnerRef {
+            uid: text(reference, "uid"),
+            api_version: text(reference, "apiVersion"),
+            kind: text(reference, "kind"),
+            name: text(reference, "name"),
+            blocks: reference["blockOwnerDeletion"] == true,
+        });
+        Some(Self {
+            key,
+            owners: owners.collect(),
+            uid: metadata.uid,
+            deleting: metadata.deletion_timestamp.is_some(),
+            finalizers: metadata.finalizers.unwrap_or_default(),
+        })
     }
 
     pub fn has_finalizer(&self, name: &str) -> bool {
         self.finalizers.iter().any(|it| it == name)
     }
-}
-
-/// Parses only the part of an object that [`Item::read`] needs.
-pub fn head(object: &[u8]) -> Option<Value> {
-    #[derive(Deserialize, Serialize)]
-    struct Head {
-        metadata: Metadata,
-    }
-    #[derive(Default, Deserialize, Serialize)]
-    #[serde(default, rename_all = "camelCase")]
-    struct Metadata {
-        uid: Value,
-        deletion_timestamp: Value,
-        finalizers: Value,
-        owner_references: Value,
-    }
-    serde_json::to_value(serde_json::from_slice::<Head>(object).ok()?).ok()
 }
 
 /// All items, indexed by key, uid, owner and namespace.

@@ -16,7 +16,7 @@ use super::{
     definitions,
     expiry::{self, Expiry},
     garbage,
-    graph::{self, Graph, Item, StorageKey},
+    graph::{Graph, Item, StorageKey},
     namespace,
 };
 use crate::{
@@ -70,11 +70,6 @@ pub(crate) async fn run_until_idle(server: &ApiServer) {
 
 fn handle(server: &Weak<State>) -> Option<ApiServer> {
     server.upgrade().map(|state| ApiServer { state })
-}
-
-/// Parses the fields of an object that these controllers read.
-fn read(kind: &str, bytes: &[u8]) -> Option<Value> {
-    if expiry::applies_to(kind) { serde_json::from_slice(bytes).ok() } else { graph::head(bytes) }
 }
 
 /// Runs a task for each item, [`CONCURRENCY`] at a time. Returns the objects to retry.
@@ -174,21 +169,19 @@ impl Loop {
             name: change.name.clone(),
         };
         self.kinds.insert(kind, change.resource.clone());
-        let object = change.object.as_ref().and_then(|it| read(&key.kind, it));
+        let bytes = change.object.as_deref().unwrap_or_default();
+        let item = Item::read(key.clone(), &mut serde_json::Deserializer::from_slice(bytes));
         // Most writes change neither owners nor finalizers.
-        let is_unchanged = |object: &Value| {
-            let known = self.graph.get(&key).filter(|it| !it.deleting);
-            known == Some(&Item::read(key.clone(), object))
-        };
+        let is_unchanged = |it: &Item| !it.deleting && self.graph.get(&key) == Some(it);
         let is_watched = expiry::applies_to(&key.kind) || self.terminating.contains(&key.namespace);
-        if !is_watched && object.as_ref().is_some_and(is_unchanged) {
+        if !is_watched && item.as_ref().is_some_and(is_unchanged) {
             return;
         }
         if let Some(before) = self.graph.remove(&key) {
             self.check_related(&before);
         }
-        match object {
-            Some(object) => self.put(server, key.clone(), &object),
+        match item {
+            Some(item) => self.put(server, item, bytes),
             None => self.forget(&key),
         }
         if self.terminating.contains(&key.namespace) {
@@ -196,10 +189,11 @@ impl Loop {
         }
     }
 
-    fn put(&mut self, server: &ApiServer, key: StorageKey, object: &Value) {
-        let item = Item::read(key.clone(), object);
-        let event_ttl = server.state.config.event_ttl;
-        match expiry::due(&key.kind, object, server.state.now(), event_ttl) {
+    fn put(&mut self, server: &ApiServer, item: Item, bytes: &[u8]) {
+        let (key, event_ttl) = (item.key.clone(), server.state.config.event_ttl);
+        let expiring: Option<Value> =
+            expiry::applies_to(&key.kind).then(|| serde_json::from_slice(bytes).ok()).flatten();
+        match expiring.and_then(|it| expiry::due(&key.kind, &it, server.state.now(), event_ttl)) {
             Some(due) => self.expiry.put(key.clone(), due),
             None => self.expiry.remove(&key),
         }

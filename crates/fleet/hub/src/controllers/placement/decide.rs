@@ -37,6 +37,8 @@ pub(crate) struct Observed {
     /// The policy that a new object like it would get, if that is a different one.
     pub passed_over: Option<Policy>,
     pub clusters: Arc<Vec<Cluster>>,
+    /// `clusters` lacks some that the policy does not select.
+    pub is_narrowed: bool,
     /// The number of replicas that fit on each cluster. A cluster without a report is absent.
     pub available_replicas: BTreeMap<String, u32>,
     pub replicas: Replicas,

@@ -72,16 +72,8 @@ pub(super) fn explain(
 pub(super) fn shorten(plan: &mut Plan, seen: &Observed, fleet: usize) {
     let Some(decision) = plan.decision.as_mut().filter(|_| SMALL_FLEET < fleet) else { return };
     let mut short = omissions::fold(&decision.message);
-    if seen.clusters.len() < fleet || short.len() < decision.message.len() {
+    if seen.is_narrowed || short.len() < decision.message.len() {
         short = format!("{short}\n{}", omissions::INCOMPLETE);
-    }
-    let selected = seen.clusters.len();
-    if selected < fleet {
-        short = short.replacen(
-            &format!(" of {selected} clusters"),
-            &format!(" of {selected} selected clusters"),
-            1,
-        );
     }
     for effect in &mut plan.effects {
         if let Effect::RecordEvent { message, .. } = effect

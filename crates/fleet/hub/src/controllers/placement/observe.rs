@@ -65,7 +65,8 @@ fn read(
     let quota = policies.quotas().capacity(&hub.cache, key);
     let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
     let mut clusters = policies.clusters();
-    if let Some(policy) = sole_policy.filter(|_| narrows && SMALL_FLEET < clusters.len())
+    let fleet = clusters.len();
+    if let Some(policy) = sole_policy.filter(|_| narrows && SMALL_FLEET < fleet)
         && let Some(used) = used_clusters(binding.as_ref())
     {
         clusters = policies.selections.narrow(clusters, policy, used);
@@ -82,6 +83,7 @@ fn read(
         policy,
         quota,
         passed_over,
+        is_narrowed: clusters.len() < fleet,
         clusters,
         available_replicas: BTreeMap::new(),
         replicas: Replicas { now: (hub.now)(), ..Replicas::default() },

@@ -198,6 +198,7 @@ fn plan(
         template: &planned,
         placement: earlier.as_ref().unwrap_or(placement),
         clusters,
+        is_narrowed: seen.is_narrowed,
         free: &|it| seen.available_replicas.get(&it.name).copied().unwrap_or(u32::MAX),
         previous: &previous,
         previous_group: group(binding),

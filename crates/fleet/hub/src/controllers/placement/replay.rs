@@ -109,6 +109,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     let peers = Arc::new(peers.filter_map(|it| Some((name(it).to_owned(), peer(it)?))).collect());
     let (template, clusters) = (Some(template), Arc::new(clusters));
     Ok(Observed {
+        is_narrowed: false,
         replicas: super::spill::Replicas::default(),
         template,
         policy,

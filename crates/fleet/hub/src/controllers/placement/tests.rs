@@ -94,6 +94,7 @@ impl Life {
             ..Cluster::default()
         };
         Observed {
+            is_narrowed: false,
             template: Some(self.template.clone()),
             policy,
             quota: self.quota.clone(),

@@ -3,17 +3,19 @@
 //! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
 //! one object. The rules are in `marks`, `memory`, `rivals` and `takeover`.
 
+mod recreate;
+
 use std::{borrow::Cow, collections::BTreeSet};
 
 use kogge_api::flux::{ClusterLabels, InventoryEntry, Kustomization};
-use kogge_client::{Apply, DeleteOptions, Error, Fault};
+use kogge_client::{Apply, Error};
 use kogge_engine::cache::Object;
 use kogge_git::RenderedObject;
 use kogge_model::{
     ObjectKey, object,
-    well_known::{APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_sync::{applied::AppliedSet, order, secrets::without_values_of};
+use kogge_sync::{applied::AppliedSet, order};
 use serde_json::{Value, json};
 
 use super::{
@@ -29,19 +31,12 @@ use super::{
 };
 pub(super) use crate::rules::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
-use crate::{
-    context::Shared,
-    destination::Destination,
-    instances::{approval, labels},
-};
+use crate::{context::Shared, destination::Destination};
 
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
     can_remove: |manager| manager == MANAGER || super::takeover::is_by_hand(manager),
 };
-
-/// The name for the dry run of an object that may be created again.
-const TRIAL: &str = "kogge-dry-run";
 
 /// Why the set could not be applied.
 pub(super) enum Refused {
@@ -248,29 +243,6 @@ impl Applier<'_> {
         self.to.client_for(&item.key).apply(&item.resource, value, mode).await
     }
 
-    /// Whether only the change was refused, and the object could be created again. Otherwise it is
-    /// never deleted.
-    async fn may_recreate(&self, item: &Item, mode: Mode, error: &Error) -> bool {
-        let is_refused = matches!(error.fault, Fault::Invalid(_));
-        if !mode.force || !is_refused || self.to.get(&item.key).is_none() {
-            return false;
-        }
-        let mut trial = item.value.clone();
-        trial["metadata"]["name"] = TRIAL.into();
-        self.send(item, &trial, true).await.is_ok()
-    }
-
-    /// Refuses to create an object with data again after a change of the cluster's labels.
-    fn check_guard(&self, item: &Item) -> Result<(), Refused> {
-        let metadata = &self.kustomization.metadata;
-        let is_approved =
-            metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
-        let why = labels::why_held((metadata, self.labels.as_ref()), [item.key.clone()]);
-        why.filter(|_| !is_approved).map_or(Ok(()), |why| {
-            Err(Refused::Held(format!("{why}; to create it again, run: {}", approval(self.me))))
-        })
-    }
-
     /// Applies one object if it needs that.
     async fn put(&self, item: &Item, done: &mut Done) -> Result<(), Refused> {
         let key = &item.key;
@@ -370,24 +342,6 @@ impl Applier<'_> {
         let Some(taken) = take_over(&live) else { return Ok(None) };
         client.json_patch(&item.resource, &key.namespace, &key.name, &taken.patch).await?;
         Ok(Some((live, taken)))
-    }
-
-    async fn delete_to_recreate(&self, item: &Item, why: &Error) -> Refused {
-        let (key, place) = (&item.key, &item.place);
-        let uid = self.to.value(key).map(|it| object::uid(&it).to_owned());
-        let options = DeleteOptions { uid, ..DeleteOptions::default() };
-        let deleted = self
-            .to
-            .client_for(key)
-            .delete(&item.resource, &key.namespace, &key.name, &options)
-            .await;
-        match deleted {
-            Err(error) if !error.is_not_found() => refused(place, &item.value, &error),
-            _ => {
-                let why = without_values_of(&item.value, why.fault.to_string());
-                Refused::Recreates(format!("{place} is created again: {why}"))
-            }
-        }
     }
 }
 

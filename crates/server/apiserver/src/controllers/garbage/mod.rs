@@ -110,7 +110,7 @@ pub(super) async fn apply(
             let path = resource.path(Some(&key.namespace), &key.name);
             let Some(live) = live(caller, &path, uid).await? else { return Ok(()) };
             // The graph may be outdated. If the owners have changed, the object is decided again.
-            if Item::read(key.clone(), &live).owners != item.owners {
+            if Item::read(key.clone(), &live).is_none_or(|it| it.owners != item.owners) {
                 return Err(ResponseError { code: 409, message: "its owners changed".into() });
             }
             let policy = match propagation {

@@ -17,6 +17,7 @@ fn seen(binding: Option<Value>) -> Observed {
             .unwrap_or_default(),
     };
     Observed {
+        is_narrowed: false,
         quota: None,
         template: Some(template),
         policy: Some(policy),

@@ -1,0 +1,57 @@
+//! Deletes an object whose change was refused, so that the next attempt creates it again.
+
+use kogge_client::{DeleteOptions, Error, Fault};
+use kogge_model::{object, well_known::APPROVE_DELETIONS};
+use kogge_sync::secrets::without_values_of;
+
+use super::{Applier, Mode, Refused};
+use crate::{
+    instances::{approval, labels},
+    kustomization::{item::Item, resolve::refused},
+};
+
+/// The name for the dry run of an object that may be created again.
+const TRIAL: &str = "kogge-dry-run";
+
+impl Applier<'_> {
+    /// Whether only the change was refused, and the object could be created again. Otherwise it is
+    /// never deleted.
+    pub(super) async fn may_recreate(&self, item: &Item, mode: Mode, error: &Error) -> bool {
+        let is_refused = matches!(error.fault, Fault::Invalid(_));
+        if !mode.force || !is_refused || self.to.get(&item.key).is_none() {
+            return false;
+        }
+        let mut trial = item.value.clone();
+        trial["metadata"]["name"] = TRIAL.into();
+        self.send(item, &trial, true).await.is_ok()
+    }
+
+    /// Refuses to create an object with data again after a change of the cluster's labels.
+    pub(super) fn check_guard(&self, item: &Item) -> Result<(), Refused> {
+        let metadata = &self.kustomization.metadata;
+        let is_approved =
+            metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
+        let why = labels::why_held((metadata, self.labels.as_ref()), [item.key.clone()]);
+        why.filter(|_| !is_approved).map_or(Ok(()), |why| {
+            Err(Refused::Held(format!("{why}; to create it again, run: {}", approval(self.me))))
+        })
+    }
+
+    pub(super) async fn delete_to_recreate(&self, item: &Item, why: &Error) -> Refused {
+        let (key, place) = (&item.key, &item.place);
+        let uid = self.to.value(key).map(|it| object::uid(&it).to_owned());
+        let options = DeleteOptions { uid, ..DeleteOptions::default() };
+        let deleted = self
+            .to
+            .client_for(key)
+            .delete(&item.resource, &key.namespace, &key.name, &options)
+            .await;
+        match deleted {
+            Err(error) if !error.is_not_found() => refused(place, &item.value, &error),
+            _ => {
+                let why = without_values_of(&item.value, why.fault.to_string());
+                Refused::Recreates(format!("{place} is created again: {why}"))
+            }
+        }
+    }
+}

@@ -24,6 +24,9 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
         "warnings",
     ];
     run::checked(&mut run::cargo(&clippy))?;
+    if run::exists("go", "version") {
+        run::checked(&mut run::command("go", &["vet", "-C", "tests/linearizable", "."]))?;
+    }
     // Without advisories, whose list is downloaded on every run.
     run::checked(&mut run::cargo(&["deny", "check", "licenses", "bans", "sources"]))?;
     if run::exists("cargo-machete", "--version") {

@@ -1,4 +1,4 @@
-//! `cargo xtask soak`: runs three tests for longer than CI does.
+//! `cargo xtask soak`: runs four tests for longer than CI does.
 
 use std::process::ExitCode;
 
@@ -8,7 +8,7 @@ use kogge_testkit::{browser, kube, skip};
 use crate::{run, test, tools};
 
 /// Check for a long time that an idle cluster gets no write, that the console does not grow, and
-/// that random histories lose nothing
+/// that random histories and faults of hubs lose nothing
 #[derive(clap::Args)]
 pub struct Args {
     /// Run only this check
@@ -20,6 +20,9 @@ pub struct Args {
     /// The seeds of the histories
     #[arg(long, default_value = "0..10000", value_name = "FIRST..END")]
     seeds: String,
+    /// The number of faults in the check hubs
+    #[arg(long, default_value_t = 200)]
+    faults: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
@@ -30,6 +33,8 @@ enum Check {
     Console,
     /// Random histories of a fleet keep the promises about deletions, placement and status
     Histories,
+    /// Three hubs over etcd lose no write under random faults, and replace their leader in time
+    Hubs,
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
@@ -42,11 +47,21 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         test
     };
     let runs = |check| args.check.is_none_or(|it| it == check);
+    let control_plane = || {
+        crate::kube::build()?.context("Go is not installed: there is no real Kubernetes to test on")
+    };
+    if runs(Check::Hubs) {
+        let mut hubs = test("kube", "faults_lose_no_write");
+        test::run_tests(
+            hubs.env(kube::BINARY, control_plane()?)
+                .env("KOGGE_HUB_FAULTS", args.faults.to_string()),
+        )?;
+    }
     if runs(Check::Idle) {
-        let binary = crate::kube::build()?
-            .context("Go is not installed: there is no real Kubernetes to test on")?;
         let mut idle = test("kube", "idle_cluster");
-        test::run_tests(idle.env(kube::BINARY, binary).env("KOGGE_REST_SECONDS", &seconds))?;
+        test::run_tests(
+            idle.env(kube::BINARY, control_plane()?).env("KOGGE_REST_SECONDS", &seconds),
+        )?;
     }
     if runs(Check::Console) {
         browser::script("live.mjs", "kogge".as_ref()).context(browser::MISSING)?;

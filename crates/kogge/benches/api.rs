@@ -1,7 +1,7 @@
 //! Compares the hub's API with kube-apiserver over etcd, with one client and in one run.
 //!
 //! `cargo xtask bench api`. Both wait for the disk. Each step uses ConfigMaps of 1 KiB, for ten
-//! seconds. `KOGGE_BINARY` selects another build of the hub.
+//! seconds. Then two replicas of a hub use that same etcd. `KOGGE_BINARY` selects another build of the hub.
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
@@ -43,35 +43,69 @@ fn main() -> anyhow::Result<()> {
     let hub = pulled::Hub::or_skip(dir.path(), "24h").context("kubectl is missing")?;
     let own = runtime.block_on(measure(&hub.kubectl.kubeconfig))?;
     drop(hub);
-    println!("kogge: {} creates/s, {} gets/s, {} events/s", own[0], own[1], own[2]);
-    let Some(binary) = kube::or_skip() else { return Ok(()) };
+    let binary = kube::or_skip().context("cargo xtask kube builds kube-apiserver")?;
     let options = Options { fsync: true, runs_controllers: false, ..Options::default() };
-    let cluster = Cluster::start(&binary, &options)?;
+    let mut cluster = Cluster::start(&binary, &options)?;
     let theirs = runtime.block_on(measure(cluster.kubeconfig()))?;
-    for ((step, own), theirs) in ["creates", "gets", "events"].into_iter().zip(own).zip(theirs) {
-        let factor = f64::from(own) / f64::from(theirs);
-        println!("kube-apiserver: {theirs} {step}/s; kogge has {factor:.1} times as many");
-    }
+    println!(
+        "kube-apiserver: {} creates/s, {} gets/s, {} events/s",
+        theirs[0], theirs[1], theirs[2]
+    );
+    print("the embedded store", own, theirs);
+    // The API server would otherwise share the cores, with its own upkeep.
+    cluster.processes()[1].kill()?;
+    let keys = dir.path().join("hub-data/hub/encryption.yaml");
+    let flags = [
+        format!("--etcd-servers={}", cluster.etcd_url()),
+        format!("--encryption-provider-config={}", keys.display()),
+    ];
+    let replica = |name: &str| {
+        fs::create_dir(dir.path().join(name))?;
+        pulled::Hub::or_skip_with(&dir.path().join(name), "24h", &[&flags[0], &flags[1]])
+            .context("kubectl is missing")
+    };
+    let mut leader = replica("leader")?;
+    leader.process.wait_log("the leader serves", common::SOON);
+    let follower = replica("follower")?;
+    print(
+        "over etcd, at the leader",
+        runtime.block_on(measure(&leader.kubectl.kubeconfig))?,
+        theirs,
+    );
+    print(
+        "over etcd, at a follower",
+        runtime.block_on(measure(&follower.kubectl.kubeconfig))?,
+        theirs,
+    );
     Ok(())
+}
+
+fn print(setting: &str, own: [u32; 3], theirs: [u32; 3]) {
+    println!("kogge, {setting}:");
+    for ((step, own), theirs) in ["creates", "gets", "events"].into_iter().zip(own).zip(theirs) {
+        println!("    {own} {step}/s, {:.1} times as many", f64::from(own) / f64::from(theirs));
+    }
 }
 
 /// Returns the creates, the gets and the delivered watch events of one second.
 async fn measure(kubeconfig: &Path) -> anyhow::Result<[u32; 3]> {
     let client = kogge_client::from_kubeconfig(&fs::read_to_string(kubeconfig)?, None).await?;
     let (created, read, events) = (Counter::default(), Counter::default(), Counter::default());
-    let creates = rate(&created, writers(&client, "first", &created)).await?;
+    let first = uuid::Uuid::new_v4().to_string();
+    let creates = rate(&created, writers(&client, &first, &created)).await?;
     let mut readers = Tasks::new();
     for reader in 0..CLIENTS {
-        let (client, read) = (client.clone(), read.clone());
+        let (client, read, path) =
+            (client.clone(), read.clone(), format!("{PATH}/{first}-{reader}-0"));
         readers.spawn(async move {
             loop {
-                client.raw(&format!("{PATH}/first-{reader}-0")).await?;
+                client.raw(&path).await?;
                 read.fetch_add(1, Relaxed);
             }
         });
     }
     let gets = rate(&read, readers).await?;
-    let mut tasks = writers(&client, "second", &created);
+    let mut tasks = writers(&client, &uuid::Uuid::new_v4().to_string(), &created);
     for _ in 0..WATCHES {
         tasks.spawn(count_events(client.clone(), events.clone()));
     }
@@ -91,10 +125,11 @@ async fn count_events(client: Client, events: Counter) -> anyhow::Result<()> {
     }
 }
 
-fn writers(client: &Client, prefix: &'static str, created: &Counter) -> Tasks {
+fn writers(client: &Client, prefix: &str, created: &Counter) -> Tasks {
     let mut writers = Tasks::new();
     for writer in 0..CLIENTS {
         let (client, created, data) = (client.clone(), created.clone(), "x".repeat(1_024));
+        let prefix = prefix.to_owned();
         writers.spawn(async move {
             for number in 0.. {
                 let metadata = format!(r#""metadata":{{"name":"{prefix}-{writer}-{number}"}}"#);

@@ -8,7 +8,8 @@ use crate::{
     commands::{
         adopt, agent, apply, approve, backup, chart, check, completion, console, cost, decide,
         doctor, events, failover, get, gossip, hub, identity, import, init, join, kubeconfig, man,
-        plan, reference, render, restore, rollout, sim, token, unjoin, up, upgrade, why,
+        migrate_store, plan, reference, render, restore, rollout, sim, token, unjoin, up, upgrade,
+        why,
     },
     examples,
     logs::{self, LogFormat, Role},
@@ -65,6 +66,8 @@ enum Command {
     Backup(Box<backup::Args>),
     #[command(after_long_help = examples::RESTORE)]
     Restore(Box<restore::Args>),
+    #[command(after_long_help = examples::MIGRATE_STORE)]
+    MigrateStore(migrate_store::Args),
     #[command(after_long_help = examples::ROLLOUT)]
     Rollout(rollout::Args),
     #[command(after_long_help = examples::CONSOLE)]
@@ -151,6 +154,7 @@ impl Cli {
             | Command::Init(_)
             | Command::Join(_)
             | Command::Kubeconfig(_)
+            | Command::MigrateStore(_)
             | Command::Restore(_)
             | Command::Token(_)
             | Command::Unjoin(_) => true,
@@ -192,6 +196,7 @@ impl Cli {
             Command::Cost(args) => Box::pin(cost::run(args, out)).await,
             Command::Backup(args) => Box::pin(backup::run(args, out)).await,
             Command::Restore(args) => Box::pin(restore::run(args, out)).await,
+            Command::MigrateStore(args) => Box::pin(migrate_store::run(args, out)).await,
             Command::Reference(_) => reference::run(Self::command(), out),
             Command::Decide(args) => decide::run(args, out),
             Command::Man(args) => man::run(args, Self::command(), out),

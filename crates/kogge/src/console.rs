@@ -10,7 +10,7 @@ use anyhow::{Context as _, anyhow};
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture};
 use http::{Request, Response, request::Parts};
 use kogge_apiserver::{
-    ApiServer, Body, User,
+    Body, User,
     serve::{Draining, Extensions, ExtraRoutes, Incoming, Limited},
     status::Failure,
 };
@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     clock,
-    serving::{self, Endpoint, Port, ServerOptions},
+    serving::{self, Endpoint, Port},
 };
 
 /// The default port on loopback. The hub and the clusters of `kogge up` have the following ones.
@@ -47,27 +47,36 @@ impl Local {
     }
 }
 
-/// Like [`serving::serve`], with the console at `/ui`.
+/// The console at `/ui` of a hub.
 ///
-/// The console connects to this same listener with each user's token. So authentication, limits and
-/// the audit log treat it like any other client.
-pub async fn serve_with_hub(
-    server: &ApiServer,
-    options: &ServerOptions<'_>,
-    mut extensions: Extensions,
-    oidc: Option<Oidc>,
-) -> anyhow::Result<Endpoint> {
-    let own = Arc::new(OnceLock::new());
-    let console = Arc::new(Console::for_team(connect(own.clone()), oidc, clock::now));
-    extensions.extra_routes = Some(Arc::new(Routes { console, others: extensions.extra_routes }));
-    let endpoint = serving::serve(server, options, extensions, clock::now()).await?;
-    let address = SocketAddr::new(serving::reachable(endpoint.address), endpoint.address.port());
-    own.get_or_init(|| Credentials {
-        server: format!("https://{address}"),
-        ca: Some(endpoint.admin.ca.clone().into_bytes()),
-        ..Credentials::default()
-    });
-    Ok(endpoint)
+/// It connects to the hub's own listener with each user's token. So authentication, limits and the
+/// audit log treat it like any other client.
+pub struct Team {
+    console: Arc<Console>,
+    own: Arc<OnceLock<Credentials>>,
+}
+
+impl Team {
+    pub fn new(oidc: Option<Oidc>) -> Self {
+        let own = Arc::new(OnceLock::new());
+        Self { console: Arc::new(Console::for_team(connect(own.clone()), oidc, clock::now)), own }
+    }
+
+    pub fn add_to(&self, mut extensions: Extensions) -> Extensions {
+        let routes = Routes { console: self.console.clone(), others: extensions.extra_routes };
+        extensions.extra_routes = Some(Arc::new(routes));
+        extensions
+    }
+
+    pub fn connect_to(&self, endpoint: &Endpoint) {
+        let address =
+            SocketAddr::new(serving::reachable(endpoint.address), endpoint.address.port());
+        self.own.get_or_init(|| Credentials {
+            server: format!("https://{address}"),
+            ca: Some(endpoint.admin.ca.clone().into_bytes()),
+            ..Credentials::default()
+        });
+    }
 }
 
 fn connect(own: Arc<OnceLock<Credentials>>) -> Connect {

@@ -64,17 +64,16 @@ pub fn refuse_restoring(dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Locks the directory against other agents until the returned file is dropped or this process
+/// Locks the directory against other processes of this `kind`, such as `agent`, until the returned file is dropped or this process
 /// ends.
-pub fn lock(dir: &Path) -> anyhow::Result<File> {
+pub fn lock(dir: &Path, kind: &str) -> anyhow::Result<File> {
     let failed = || format!("could not lock data directory {}", dir.display());
     let file = File::create(dir.join("lock")).with_context(failed)?;
     match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => bail!(
-            "another agent uses {}; give each cluster's agent its own --data-dir",
-            dir.display()
-        ),
+        Err(TryLockError::WouldBlock) => {
+            bail!("another {kind} uses {}; give each {kind} its own --data-dir", dir.display())
+        }
         Err(TryLockError::Error(error)) => Err(error).with_context(failed),
     }
 }

@@ -195,6 +195,11 @@ Examples:
   kogge restore --from s3://backups/fleet --key-file backup.agekey --data-dir /var/lib/kogge
                                   Bring a lost hub back";
 
+pub const MIGRATE_STORE: &str = "\
+Examples:
+  kogge migrate-store --to etcd --etcd-servers https://a:2379 --etcd-cafile ca.crt
+  kogge migrate-store --to embedded --etcd-servers https://a:2379 --etcd-cafile ca.crt";
+
 pub const UNJOIN: &str = "\
 Examples:
   kogge unjoin eu-1

@@ -10,13 +10,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_apiserver::pki::{self, Authority};
 use kogge_engine::recovery::Recovering;
 use kogge_net::{check_keys, compare_keys, keys_file};
-use kogge_store::encryption::Keys;
+use kogge_store::{Revision, encryption::Keys};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -31,6 +31,12 @@ const ROTATED: u32 = 4;
 const ID: &str = "hub/id";
 const PKI: &str = "hub/pki";
 pub const STORE: &str = "hub/store/store.redb";
+
+/// More writes than a hub makes after its last backup. Kubernetes' manual adds as many to etcd.
+const REVISION_GAP: Revision = 1_000_000_000;
+
+/// Clients in JavaScript read no larger number exactly.
+const LAST_REVISION: Revision = 1 << 53;
 
 /// The hint in errors about the file.
 const EXPORTED: &str = "--identity needs a file from: kogge identity export";
@@ -288,6 +294,13 @@ pub fn mark_lost(dir: &Path, now: Timestamp) -> anyhow::Result<()> {
     marked.context("could not record that the hub is in recovery")
 }
 
+/// Returns a revision above all that clients have seen. The clock covers the revisions of a hub
+/// that was restored from the same backup before: no store makes a write in each microsecond.
+pub fn first_revision(saved: Revision, now: Timestamp) -> anyhow::Result<Revision> {
+    ensure!(saved < LAST_REVISION, "the backup is damaged: its revision {saved} is too large");
+    Ok((saved + REVISION_GAP).max(u64::try_from(now.as_microsecond()).unwrap_or(0)))
+}
+
 fn files(dir: &Path) -> [PathBuf; 3] {
     let hub = dir.join("hub");
     [hub.join("pki/ca.crt"), hub.join("pki/ca.key"), keys_file(&hub.join("gossip"))]
@@ -450,5 +463,15 @@ mod tests {
         let shown = format!("{one:?}");
         assert!(shown.contains(&one.id) && !shown.contains("PRIVATE"), "{shown}");
         assert!(!shown.contains(&one.fleet_keys) && !shown.contains("aesgcm"), "{shown}");
+    }
+
+    #[test]
+    fn each_restore_starts_above_the_revisions_of_the_one_before() {
+        let at = |text: &str| text.parse::<Timestamp>().unwrap();
+        let first = first_revision(900, at("2027-01-01T00:00:00Z")).unwrap();
+        let again = first_revision(900, at("2027-01-01T00:00:01Z")).unwrap();
+        assert_eq!(again - first, 1_000_000);
+        assert_eq!(first_revision(first, Timestamp::UNIX_EPOCH).unwrap(), first + REVISION_GAP);
+        assert!(first_revision(u64::MAX, Timestamp::UNIX_EPOCH).is_err());
     }
 }

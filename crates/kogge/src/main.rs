@@ -31,6 +31,7 @@ mod metrics_port;
 mod output;
 mod plain_http;
 mod plugin;
+mod replica;
 mod selection;
 mod serving;
 mod stop;

@@ -7,15 +7,18 @@ use std::{
     fmt,
     net::{Ipv4Addr, SocketAddr},
     path::Path,
+    sync::Arc,
 };
 
 use bytes::Bytes;
+use futures::future::OptionFuture;
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use kogge_hub::Hub;
 use kogge_metrics::{DescriptorEncoder, Encode as _, Registration, Registry, from_fn};
-use tokio::net::TcpListener;
+use kogge_store::replica::Replica;
+use tokio::{net::TcpListener, sync::watch};
 
 use crate::{
     hub_identity,
@@ -29,37 +32,68 @@ pub const PORT: u16 = 9464;
 /// The number of open connections. Each can hold the text of one scrape.
 const CONNECTIONS: usize = 32;
 
+/// The hub whose state a port shows.
+#[derive(Clone)]
+pub struct Source {
+    /// A replica gets another one when it becomes the leader.
+    pub registry: watch::Receiver<Registry>,
+    pub replica: Option<Arc<Replica>>,
+}
+
+impl From<&Hub> for Source {
+    fn from(hub: &Hub) -> Self {
+        Self { registry: watch::channel(hub.server().metrics().clone()).1, replica: None }
+    }
+}
+
 /// Serves on the address of `--metrics-address`.
-pub async fn listen(hub: &Hub, address: SocketAddr) -> anyhow::Result<Listener> {
-    start(hub, plain_http::bind("--metrics-address", address).await?)
+pub async fn listen(source: Source, address: SocketAddr) -> anyhow::Result<Listener> {
+    start(source, plain_http::bind("--metrics-address", address).await?)
+}
+
+pub async fn listen_if_set(
+    source: Source,
+    address: Option<SocketAddr>,
+) -> anyhow::Result<Option<Listener>> {
+    OptionFuture::from(address.map(|it| listen(source, it))).await.transpose()
 }
 
 /// Serves on localhost, on `port` or, if that is taken, on a free one.
 pub async fn listen_locally(hub: &Hub, port: u16) -> anyhow::Result<Listener> {
-    start(hub, serving::bind(Ipv4Addr::LOCALHOST.into(), Port::Preferred(port)).await?)
+    start(hub.into(), serving::bind(Ipv4Addr::LOCALHOST.into(), Port::Preferred(port)).await?)
 }
 
-fn start(hub: &Hub, listener: TcpListener) -> anyhow::Result<Listener> {
+fn start(source: Source, listener: TcpListener) -> anyhow::Result<Listener> {
     // The port has no authentication, and its series name the objects of all namespaces.
     let port = listener.local_addr()?.port();
     kogge_fetch::Gate::change(|it| it.own_ports.push(port));
-    let registry = hub.server().metrics().clone();
-    let answer = move |request| answer(request, registry.clone());
+    let answer = move |request| answer(request, source.clone());
     Listener::start(listener, |it| plain_http::serve(it, CONNECTIONS, answer))
 }
 
-async fn answer(request: Request<Incoming>, registry: Registry) -> Response<Full<Bytes>> {
+async fn answer(
+    request: Request<Incoming>,
+    Source { registry, replica }: Source,
+) -> Response<Full<Bytes>> {
+    let registry = registry.borrow().clone();
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return plain_http::text(StatusCode::METHOD_NOT_ALLOWED, "the method must be GET or HEAD");
     }
     match request.uri().path() {
         "/metrics" => plain_http::metrics(&registry).await,
+        "/readyz" if replica.as_ref().is_some_and(|it| !it.is_ready()) => plain_http::text(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "this replica is stopping, or has lost etcd",
+        ),
+        "/leader" if replica.is_some_and(|it| !it.has_permit()) => {
+            plain_http::text(StatusCode::SERVICE_UNAVAILABLE, "this replica is not the leader")
+        }
         // The port opens after the API. A hub in recovery is ready, since the administrator needs
         // its API to end the recovery.
-        "/healthz" | "/livez" | "/readyz" => plain_http::text(StatusCode::OK, "ok"),
+        "/healthz" | "/livez" | "/readyz" | "/leader" => plain_http::text(StatusCode::OK, "ok"),
         _ => plain_http::text(
             StatusCode::NOT_FOUND,
-            "not found; the paths are /metrics, /healthz, /livez and /readyz",
+            "not found; the paths are /metrics, /healthz, /livez, /readyz and /leader",
         ),
     }
 }

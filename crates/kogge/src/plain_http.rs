@@ -45,11 +45,18 @@ impl Listener {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let address = listener.local_addr().context("could not read the address of a listener")?;
+        let url = url(&listener)?;
         let mut task = JoinSet::new();
         task.spawn(serve(listener));
-        Ok(Self { url: format!("http://{address}"), _task: task })
+        Ok(Self { url, _task: task })
     }
+}
+
+pub fn url(listener: &TcpListener) -> anyhow::Result<String> {
+    Ok(format!(
+        "http://{}",
+        listener.local_addr().context("could not read the address of a listener")?
+    ))
 }
 
 /// Listens on the address that a user gave with `flag`.

@@ -14,7 +14,7 @@ use kogge_apiserver::{
     serve::{self, Extensions, Serving, TlsConfig},
     user::ADMIN,
 };
-use kogge_hub::{Hub, pull::CLUSTERS};
+use kogge_hub::pull::CLUSTERS;
 use kogge_model::{
     Resource,
     well_known::{CLUSTER_ADMINS, RBAC_GROUP},
@@ -26,6 +26,9 @@ use crate::{
     clock,
     kubeconfig::{self, Entry},
 };
+
+/// The name of a hub's context and of its certificate authority.
+pub const FLEET: &str = "fleet";
 
 /// The port to listen on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +67,17 @@ pub async fn serve(
     extensions: Extensions,
     now: Timestamp,
 ) -> anyhow::Result<Endpoint> {
-    let listener = bind(options.address, options.port).await?;
+    serve_on(bind(options.address, options.port).await?, server, options, extensions, now).await
+}
+
+/// Like [`serve`], with a listener in place of the port of `options`.
+pub async fn serve_on(
+    listener: TcpListener,
+    server: &ApiServer,
+    options: &ServerOptions<'_>,
+    extensions: Extensions,
+    now: Timestamp,
+) -> anyhow::Result<Endpoint> {
     let address = listener.local_addr().context("could not read the address of a listener")?;
     let given = extensions.token_authority.clone();
     let current = given.map_or_else(|| authority(options.pki, options.name, now), Ok)?;
@@ -77,12 +90,16 @@ pub async fn serve(
     names.extend(options.names.iter().cloned());
     names.sort();
     names.dedup();
+    let is_follower = extensions.replication.is_some();
     let tls = TlsConfig {
         identity: authority.server(&names, now)?,
         client_authority_pem: Some(authority.trusted_pem()),
-        expiry_grace_group: extensions.extra_routes.as_ref().map(|_| CLUSTERS.to_owned()),
+        expiry_grace_group: (is_follower || extensions.extra_routes.is_some())
+            .then(|| CLUSTERS.to_owned()),
     };
-    grant_admins(server).await?;
+    if !is_follower {
+        grant_admins(server).await?;
+    }
     let admin =
         authority.client(ADMIN, CLUSTER_ADMINS, issue_time(&**server.store(), (ADMIN, ""), now))?;
     let extensions =
@@ -105,7 +122,7 @@ pub async fn serve(
 
 /// Gives the admins' group its rights. An existing binding stays as it is, since a user may have
 /// changed it.
-async fn grant_admins(server: &ApiServer) -> anyhow::Result<()> {
+pub async fn grant_admins(server: &ApiServer) -> anyhow::Result<()> {
     let binding = json!({
         "apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "ClusterRoleBinding",
         "metadata": {"name": CLUSTER_ADMINS},
@@ -128,17 +145,30 @@ pub fn authority(pki: &Path, name: &str, now: Timestamp) -> anyhow::Result<Curre
     Ok(CurrentAuthority::open(pki, &format!("kogge {name}"), now)?)
 }
 
+/// Returns the certificate authority of the hub in a data directory. Creates it if there is none.
+pub fn hub_authority(dir: &Path) -> anyhow::Result<CurrentAuthority> {
+    authority(&dir.join("hub/pki"), FLEET, clock::now())
+}
+
 /// Writes the admin's kubeconfig, and [renews](renew_kubeconfig) it.
-pub fn keep_kubeconfig(hub: &Hub, path: &Path, admin: Entry) -> anyhow::Result<JoinSet<()>> {
+pub fn keep_kubeconfig(
+    current: CurrentAuthority,
+    path: &Path,
+    admin: Entry,
+) -> anyhow::Result<JoinSet<()>> {
     kubeconfig::write(path, &kubeconfig::build(std::slice::from_ref(&admin)))?;
-    Ok(renew_kubeconfig(hub, path.to_owned(), admin))
+    Ok(renew_kubeconfig(Some(current), path.to_owned(), admin))
 }
 
 /// Renews the admin's credentials in a kubeconfig at each rotation of the hub's CA, until the
 /// result is dropped.
-pub fn renew_kubeconfig(hub: &Hub, path: PathBuf, mut admin: Entry) -> JoinSet<()> {
+pub fn renew_kubeconfig(
+    current: Option<CurrentAuthority>,
+    path: PathBuf,
+    mut admin: Entry,
+) -> JoinSet<()> {
     let mut task = JoinSet::new();
-    let Some(current) = hub.extensions().token_authority else { return task };
+    let Some(current) = current else { return task };
     task.spawn(async move {
         let mut seen = admin.ca.clone();
         loop {

@@ -20,8 +20,24 @@ pub struct WebhookArgs {
 impl WebhookArgs {
     /// `None` without the flag.
     pub async fn listen(&self, hub: &kogge_hub::Hub) -> anyhow::Result<Option<Listener>> {
+        self.listen_at(hub, None).await
+    }
+
+    /// Takes the port of the flag. `None` without the flag.
+    pub async fn bind(&self) -> anyhow::Result<Option<tokio::net::TcpListener>> {
         let Some(address) = self.webhook_address else { return Ok(None) };
-        let listener = plain_http::bind("--webhook-address", address).await?;
+        plain_http::bind("--webhook-address", address).await.map(Some)
+    }
+
+    /// Like `listen`. A `port` replaces that of the flag, which may be 0.
+    pub async fn listen_at(
+        &self,
+        hub: &kogge_hub::Hub,
+        port: Option<u16>,
+    ) -> anyhow::Result<Option<Listener>> {
+        let webhook_address =
+            self.webhook_address.map(|it| SocketAddr::new(it.ip(), port.unwrap_or(it.port())));
+        let Some(listener) = (Self { webhook_address }).bind().await? else { return Ok(None) };
         let webhooks = hub.webhooks();
         let answer = move |request| {
             let webhooks = webhooks.clone();

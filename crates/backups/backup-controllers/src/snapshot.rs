@@ -37,6 +37,7 @@ struct Process {
     data_dir: PathBuf,
     flags: Vec<String>,
     read_identity: Box<ReadIdentity>,
+    allows_directories: bool,
 }
 
 impl Host {
@@ -44,9 +45,20 @@ impl Host {
     pub fn new(
         data_dir: PathBuf,
         flags: Vec<String>,
+        allows_directories: bool,
         read_identity: impl Fn(&Path) -> io::Result<Vec<u8>> + Send + Sync + 'static,
     ) -> Self {
-        Self(Some(Arc::new(Process { data_dir, flags, read_identity: Box::new(read_identity) })))
+        Self(Some(Arc::new(Process {
+            data_dir,
+            flags,
+            read_identity: Box::new(read_identity),
+            allows_directories,
+        })))
+    }
+
+    /// False for a replica whose directories the other replicas may not have.
+    pub(crate) fn allows_directories(&self) -> bool {
+        self.0.as_ref().is_none_or(|it| it.allows_directories)
     }
 
     /// The directory of `--data-dir`.

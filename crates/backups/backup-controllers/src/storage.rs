@@ -63,6 +63,11 @@ impl Backups {
         }
         let spec = &location["spec"];
         if spec["provider"] == FILESYSTEM {
+            if !self.host.allows_directories() {
+                return Err(Failure::lasting(
+                    "spec.provider: the next leader may run on another machine; use a bucket, or mount the \
+                     directory on all replicas and set: kogge hub --shared-backup-directories".to_owned()));
+            }
             let dir = Path::new(text(spec, "/objectStorage/bucket"));
             let dir = dir.join(text(spec, "/objectStorage/prefix").trim_start_matches('/'));
             let private = self.private_dir.clone();

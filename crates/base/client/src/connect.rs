@@ -58,6 +58,11 @@ pub async fn from_kubeconfig_with_dial(
     from_settings(Settings::read(yaml, None).await?, dial).await
 }
 
+/// Like [`from_kubeconfig`], for a server in the same network. It ignores `HTTPS_PROXY`.
+pub async fn from_kubeconfig_without_proxy(yaml: &str) -> Result<Client, ConnectError> {
+    from_settings(Settings { proxy_url: None, ..Settings::read(yaml, None).await? }, None).await
+}
+
 /// Like [`from_kubeconfig`], for callers that need kube's typed API. It repeats no request.
 pub async fn kube_client(yaml: &str) -> Result<kube::Client, ConnectError> {
     let transport = Arc::new(transport(Settings::read(yaml, None).await?, None).await?);

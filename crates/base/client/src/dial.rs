@@ -36,6 +36,13 @@ pub use crate::stream::Stream;
 /// Opens a stream to one server.
 pub type Dial = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
 
+/// Returns when this process has its [permit](kogge_fetch::permit). Each write waits for that.
+pub async fn permitted() {
+    while !kogge_fetch::permit::is_held() {
+        tokio::time::sleep(kogge_fetch::permit::POLL).await;
+    }
+}
+
 /// Creates a client without credentials. `dial` opens its connections, with TLS if they need it.
 pub(crate) fn client(
     config: &Config,
@@ -52,6 +59,9 @@ pub(crate) fn client(
         async move {
             let (head, body) = request.into_parts();
             let head = Request::from_parts(head, ());
+            if !head.method().is_safe() {
+                permitted().await;
+            }
             if let Some(watches) = watches
                 && let Some(response) = Box::pin(watches.open(&head)).await
             {
@@ -71,8 +81,17 @@ pub(crate) fn client(
 /// Creates a client without TLS and credentials, for streams that are protected already.
 pub(crate) fn plain_client(dial: Dial) -> kube::Client {
     let http = pool().build::<_, Body>(Connector(dial));
+    let send = move |request: Request<Body>| {
+        let http = http.clone();
+        async move {
+            if !request.method().is_safe() {
+                permitted().await;
+            }
+            http.request(request).await
+        }
+    };
     let base = BaseUriLayer::new(Uri::from_static("http://cluster"));
-    kube::Client::new(ServiceBuilder::new().layer(base).service(http), "default")
+    kube::Client::new(ServiceBuilder::new().layer(base).service_fn(send), "default")
 }
 
 /// Returns a function that opens TCP connections to `host:port`.

@@ -16,6 +16,7 @@ mod dial;
 mod discovery;
 mod error;
 pub mod forward;
+mod http2;
 mod kinds;
 pub mod kubeconfig;
 pub mod kubeconfig_files;
@@ -35,11 +36,12 @@ pub mod watch;
 pub use address::Address;
 pub use client::{Apply, Client, DeleteOptions, WriteCheck, encode};
 pub use connect::{
-    Credentials, from_kubeconfig, from_kubeconfig_with_dial, from_service, from_token,
-    from_token_without_proxy, kube_client, through_hub, unreachable,
+    Credentials, from_kubeconfig, from_kubeconfig_with_dial, from_kubeconfig_without_proxy,
+    from_service, from_token, from_token_without_proxy, kube_client, through_hub, unreachable,
 };
-pub use dial::{Dial, Stream};
+pub use dial::{Dial, Stream, permitted};
 pub use error::{ConnectError, Error, Fault};
+pub use http2::connect_http2;
 pub use proxy::Proxy;
 pub use rights::Access;
 pub use tls::tls_config;

@@ -154,6 +154,9 @@ impl Client {
         let login = Login::of_url(url).filter(|_| !is_authorized).map(|it| it.header());
         let login = login.as_deref().map(|it| ("authorization", it));
         let run = |agent: &Agent| -> std::result::Result<http::Response<Body>, ureq::Error> {
+            if !matches!(method, "GET" | "HEAD") {
+                crate::permit::wait();
+            }
             let request = Request::builder().method(method).uri(url);
             let request = headers
                 .iter()

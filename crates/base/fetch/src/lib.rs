@@ -14,6 +14,7 @@ mod credentials;
 mod error;
 mod gate;
 mod oci;
+pub mod permit;
 mod proxy;
 mod reason;
 mod response;

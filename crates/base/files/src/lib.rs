@@ -13,7 +13,25 @@ use std::{
     },
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
+    sync::OnceLock,
 };
+
+/// Gets the path of a file, and its new content unless it is deleted.
+type Copy = Box<dyn Fn(&Path, Option<&[u8]>) -> io::Result<()> + Send + Sync>;
+
+static COPY: OnceLock<Copy> = OnceLock::new();
+
+/// Calls `copy` before each [`replace`] and [`delete`] of this process, which fail with its error.
+/// The leader of several hubs so shares its keys with the others. Only the first call has an effect.
+pub fn copy_first(copy: impl Fn(&Path, Option<&[u8]>) -> io::Result<()> + Send + Sync + 'static) {
+    let _ = COPY.set(Box::new(copy));
+}
+
+/// Deletes a file, if it exists.
+pub fn delete(path: &Path) -> io::Result<()> {
+    COPY.get().map_or(Ok(()), |it| it(path, None))?;
+    remove(path)
+}
 
 /// Writes a file, or replaces it. Durable when this returns.
 ///
@@ -21,6 +39,7 @@ use std::{
 /// If the file cannot be written. The old file is then unchanged, unless the new one was in place
 /// and only the sync of its directory failed.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    COPY.get().map_or(Ok(()), |it| it(path, Some(bytes)))?;
     let part = part_path(path);
     let written = remove(&part).and_then(|()| write_new(&part, bytes));
     let moved = written.and_then(|()| fs::rename(&part, path));

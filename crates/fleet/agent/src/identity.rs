@@ -23,6 +23,9 @@ pub struct Identity {
     pub cluster_id: String,
     /// The URL of the hub.
     pub hub: String,
+    /// The URLs of further replicas of the hub.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_hubs: Vec<String>,
     /// The id of the hub's store.
     pub hub_id: String,
     /// The id of the token with which the agent joined.

@@ -1,5 +1,7 @@
 //! The parameters of a search, and its result. Pure.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +59,41 @@ pub struct Item {
     pub last_timestamp: Timestamp,
 }
 
+impl Found {
+    /// Adds the result of another archive for the same query. Both may have states of one Event.
+    pub fn merge(&mut self, other: Self, query: &Query) {
+        let own: BTreeMap<_, _> =
+            self.items.iter().enumerate().map(|(at, it)| (it.identity(), at)).collect();
+        let places: Vec<_> =
+            other.items.iter().map(|it| own.get(&it.identity()).copied()).collect();
+        for (item, place) in other.items.into_iter().zip(places) {
+            match place.map(|it| &mut self.items[it]) {
+                Some(known) if item.rank() <= known.rank() => {}
+                Some(known) => *known = item,
+                None => self.items.push(item),
+            }
+        }
+        self.items.sort_by_key(|it| it.last_timestamp);
+        let excess = self.items.len().saturating_sub(query.limit.unwrap_or(DEFAULT_LIMIT));
+        self.items.drain(..excess);
+        self.truncated |= other.truncated || 0 < excess;
+        self.warnings.extend(other.warnings);
+    }
+}
+
 impl Item {
+    fn identity(&self) -> ([&str; 6], Timestamp) {
+        let Self { cluster, namespace, kind, name, reason, message, .. } = self;
+        (
+            [cluster, namespace, kind, name, reason, message].map(String::as_str),
+            self.first_timestamp,
+        )
+    }
+
+    fn rank(&self) -> (Timestamp, u64) {
+        (self.last_timestamp, self.count)
+    }
+
     pub(crate) fn of(cluster: &str, event: &Event<&str>) -> Self {
         let time = |seconds| Timestamp::from_second(seconds).unwrap_or_default();
         Self {
@@ -161,6 +197,24 @@ impl Query {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn merged_result_has_the_newest_state_of_the_newest_events() {
+        let found = |items: &[(&str, i64)]| {
+            let item = |&(name, last): &(&str, i64)| Item {
+                name: name.to_owned(),
+                last_timestamp: Timestamp::from_second(last).unwrap(),
+                ..Item::default()
+            };
+            Found { items: items.iter().map(item).collect(), ..Found::default() }
+        };
+        let mut all = found(&[("old", 1), ("a", 2), ("b", 5)]);
+        let query = Query { limit: Some(3), ..Query::default() };
+        all.merge(found(&[("b", 3), ("c", 4), ("a", 6)]), &query);
+        let items: Vec<_> =
+            all.items.iter().map(|it| (&*it.name, it.last_timestamp.as_second())).collect();
+        assert_eq!((items, all.truncated), (vec![("c", 4), ("b", 5), ("a", 6)], true));
+    }
 
     #[test]
     fn queries_survive_the_url() {

@@ -33,7 +33,7 @@ pub use controllers::{
     placement::replay::{InvalidCase, replay},
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
-pub use hub::{Hub, Options, StartError};
+pub use hub::{Follower, Hub, Options, SourceCopies, StartError};
 pub use metrics::SERIES_LIMIT;
 pub use reports::peer_health::{FleetHealth, PeerHealth};
 pub use routes::table::all as routes;

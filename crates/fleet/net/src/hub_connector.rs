@@ -6,7 +6,10 @@
 use std::{
     collections::BTreeMap,
     io,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
@@ -48,10 +51,18 @@ pub type GossipReceiver = watch::Receiver<Option<Arc<Gossip>>>;
 pub type Tunnel =
     Box<dyn Fn(Duration) -> BoxFuture<'static, io::Result<RelayedStream>> + Send + Sync>;
 
-pub struct HubConnector {
+/// The hub's API, or that of one of its replicas.
+pub struct HubAddress {
     /// `host:port`
-    hub: String,
-    tunnel: Option<Tunnel>,
+    pub address: String,
+    pub tunnel: Option<Tunnel>,
+}
+
+pub struct HubConnector {
+    /// At least one.
+    addresses: Vec<HubAddress>,
+    /// The index of the address of the direct route.
+    current: AtomicUsize,
     gossip: GossipReceiver,
     route: watch::Sender<HubRoute>,
     /// Routes that delivered nothing. Each is the last choice until its time.
@@ -61,11 +72,10 @@ pub struct HubConnector {
 }
 
 impl HubConnector {
-    /// `hub` is the address of the hub's API, `host:port`. The direct route uses `tunnel`, if given.
-    pub fn new(hub: String, tunnel: Option<Tunnel>, gossip: GossipReceiver) -> Self {
+    pub fn new(first: HubAddress, others: Vec<HubAddress>, gossip: GossipReceiver) -> Self {
         Self {
-            hub,
-            tunnel,
+            addresses: std::iter::once(first).chain(others).collect(),
+            current: AtomicUsize::new(0),
             gossip,
             route: watch::Sender::new(None),
             distrusted: Mutex::default(),
@@ -74,7 +84,21 @@ impl HubConnector {
     }
 
     pub fn hub(&self) -> &str {
-        &self.hub
+        &self.addresses[self.current.load(Ordering::Relaxed)].address
+    }
+
+    /// Aborts all streams and dials the next address from now on, if there are several.
+    pub fn use_next_address(&self) {
+        if 1 < self.addresses.len() {
+            self.pass_over(self.current.load(Ordering::Relaxed));
+            self.abort.send_replace(());
+        }
+    }
+
+    /// Selects the address after this one, unless another caller has done so.
+    fn pass_over(&self, index: usize) {
+        let next = (index + 1) % self.addresses.len();
+        let _ = self.current.compare_exchange(index, next, Ordering::Relaxed, Ordering::Relaxed);
     }
 
     /// Returns the current route and its changes.
@@ -136,11 +160,14 @@ impl HubConnector {
     }
 
     async fn connect_directly(&self) -> io::Result<RelayedStream> {
-        let connected = match &self.tunnel {
+        let index = self.current.load(Ordering::Relaxed);
+        let HubAddress { address, tunnel } = &self.addresses[index];
+        let connected = match tunnel {
             Some(tunnel) => tunnel(CONNECT_TIMEOUT).await,
-            None => tcp::connect(&self.hub, CONNECT_TIMEOUT).await.map(|it| Box::pin(it) as _),
+            None => tcp::connect(address, CONNECT_TIMEOUT).await.map(|it| Box::pin(it) as _),
         };
         if connected.is_err() {
+            self.pass_over(index);
             // A distrusted route opens but delivers nothing. This one does not even open, so it can
             // be trusted once it opens again.
             self.distrusted().remove(&None);

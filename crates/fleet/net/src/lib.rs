@@ -36,7 +36,7 @@ pub use abortable_stream::AbortableStream;
 pub use authority::{Authority, AuthorityError, KeyReport, check_keys, compare_keys, keys_file};
 pub use find_relay::{RelaySearch, find_relay};
 pub use gossip::{Gossip, Options, StartError};
-pub use hub_connector::{GossipReceiver, HubConnector, HubRoute, Tunnel};
+pub use hub_connector::{GossipReceiver, HubAddress, HubConnector, HubRoute, Tunnel};
 pub use identity::{Identity, Issued, MemberKey, Trust};
 pub use relay::{Destination, RelayResponse, RelayedStream, connect_elsewhere};
 pub use report::report;

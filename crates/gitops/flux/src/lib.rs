@@ -41,7 +41,8 @@ pub use self::{
     notification::Webhooks,
     rules::ignore::IgnoreRules,
     source::{
-        API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController, Unsupported,
+        API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController,
+        StandbyController, Unsupported,
     },
     tenancy::{Tenancy, Tenants},
 };

@@ -108,6 +108,7 @@ impl Agents {
             uri: format!("kogge://{}/cluster/{name}", self.hub_id),
         };
         Ok(Identity {
+            other_hubs: Vec::new(),
             name: name.to_owned(),
             cluster_id: name.to_owned(),
             hub: self.url.clone(),

@@ -2,7 +2,8 @@
 //!
 //! `cargo xtask bench fleet [wide|many] [CLUSTERS [DIALLED]]`. `wide` places 50 Deployments on all
 //! clusters. `many` has ten Deployments for each cluster, each on ten clusters, and then changes
-//! and `reads` that fleet. Without arguments both run at several sizes.
+//! and `reads` that fleet. Without arguments both run at several sizes. With `etcd` the hub has
+//! its store in three members of etcd.
 //!
 //! The clusters are light `agents` in the process of the bench. The last DIALLED ones are simulated
 //! clusters, which the hub dials. All figures are those of the hub's process.
@@ -12,6 +13,8 @@
 mod agents;
 #[path = "../../tests/support/common/mod.rs"]
 mod common;
+#[path = "../../tests/support/etcd.rs"]
+mod etcd;
 #[path = "../../tests/support/pulled/mod.rs"]
 mod pulled;
 mod reads;
@@ -53,7 +56,15 @@ fn main() -> anyhow::Result<()> {
     for (work, clusters) in chosen.map_or(RUNS.to_vec(), |it| vec![(it, clusters)]) {
         println!("{work}, {clusters} clusters, of which the hub dials {dialled}");
         let (dir, runtime) = (tempfile::tempdir()?, Runtime::new()?);
-        let mut rig = runtime.block_on(Rig::start(dir.path()))?;
+        let mut etcd = arguments
+            .contains(&"etcd".to_owned())
+            .then(|| etcd::Etcd::or_skip(dir.path(), 3))
+            .flatten();
+        if let Some(etcd) = &mut etcd {
+            etcd.flags.clear();
+            etcd.start();
+        }
+        let mut rig = runtime.block_on(Rig::start(dir.path(), etcd))?;
         let before = runtime.block_on(rig.mark())?;
         runtime.block_on(rig.join(0..clusters - dialled))?;
         (clusters - dialled..clusters).try_for_each(|it| rig.dial(dir.path(), it))?;

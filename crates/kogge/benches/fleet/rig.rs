@@ -20,6 +20,7 @@ use tokio::time::sleep;
 
 use crate::{
     agents::Agents,
+    etcd::Etcd,
     pulled::{Hub, Member},
 };
 
@@ -37,6 +38,7 @@ pub struct Rig {
     pub admin: Client,
     pub agents: Agents,
     dialled: Vec<Member>,
+    etcd: Option<Etcd>,
 }
 
 /// The counters of the hub at one moment.
@@ -61,8 +63,10 @@ pub fn deployment(name: &str, policy: &str, replicas: usize) -> Value {
 }
 
 impl Rig {
-    pub async fn start(dir: &Path) -> anyhow::Result<Self> {
-        let hub = Hub::or_skip(dir, "24h").context("kubectl is missing")?;
+    pub async fn start(dir: &Path, etcd: Option<Etcd>) -> anyhow::Result<Self> {
+        let flag = etcd.as_ref().map(Etcd::flag);
+        let hub = Hub::or_skip_with(dir, "24h", flag.as_deref().as_slice())
+            .context("kubectl is missing")?;
         let kubeconfig = fs::read_to_string(&hub.kubectl.kubeconfig)?;
         let admin = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
         let url = format!("https://127.0.0.1:{}", hub.port());
@@ -70,7 +74,7 @@ impl Rig {
         let namespace =
             json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}});
         admin.create(&Resource::namespaces(), &namespace).await?;
-        Ok(Self { hub, admin, agents, dialled: Vec::new() })
+        Ok(Self { hub, admin, agents, dialled: Vec::new(), etcd })
     }
 
     /// Adds clusters with light agents, and waits until they are ready.
@@ -193,6 +197,12 @@ impl Rig {
             now.revision - before.revision,
             files.count()
         );
+        if let Some(etcd) = &self.etcd {
+            let status = etcd.call("maintenance/status", "{}");
+            let mib = |field: &str| status[field].as_str()?.parse::<u64>().ok().map(|it| it >> 20);
+            let [size, used] = ["dbSize", "dbSizeInUse"].map(|it| mib(it).unwrap_or_default());
+            println!("  etcd: {size} MiB, of which {used} are in use");
+        }
         Ok(())
     }
 }

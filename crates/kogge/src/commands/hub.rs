@@ -4,8 +4,10 @@ pub mod archive;
 mod audit;
 mod encryption;
 mod exposure;
+mod front;
 mod limits;
 mod oidc;
+mod replicated;
 
 use std::{
     io::Write,
@@ -16,24 +18,27 @@ use std::{
 };
 
 use anyhow::Context as _;
-use kogge_apiserver::{audit::Audit, serve::Extensions};
+use kogge_apiserver::{audit::Audit, pki::CurrentAuthority};
 use kogge_backup_controllers::Host;
 use kogge_flux::Tenancy;
 use kogge_hub::{FleetGossip, GossipOptions, Hub, Options, pull::AgentCertificates};
 use kogge_model::duration::parse_flag;
-use kogge_store::{Embedded, Store as _};
+use kogge_store::{Embedded, Store};
 
 pub use self::encryption::EncryptionArgs;
 use self::{
-    archive::ArchiveArgs, audit::AuditArgs, exposure::ExposureArgs, limits::LimitArgs,
-    oidc::OidcArgs,
+    archive::ArchiveArgs, audit::AuditArgs, exposure::ExposureArgs, front::Front,
+    limits::LimitArgs, oidc::OidcArgs, replicated::ReplicaArgs,
 };
 use crate::{
-    clock, console, data_dir,
+    clock,
+    console::Team,
+    data_dir,
     gossip_port::{self, GossipPort},
     hub_identity::{self, HubIdentity},
     metrics_port,
-    serving::{self, Endpoint, Port, ServerOptions},
+    replica::{flags::EtcdArgs, position},
+    serving::{self, Port},
     stop::Stop,
     tenancy::TenancyArgs,
     webhooks::WebhookArgs,
@@ -43,12 +48,13 @@ use crate::{
 pub const PORT: u16 = 6443;
 
 /// The name of the hub's context in kubeconfig files.
-pub const CONTEXT: &str = "fleet";
+pub const CONTEXT: &str = serving::FLEET;
 
 /// Run a hub, the Kubernetes API of a fleet
 ///
 /// Clusters join with `kogge join` or with an agent (`kogge token create`). The hub places the
-/// workloads that you apply to its API on these clusters.
+/// workloads that you apply to its API on these clusters. With --etcd-servers, several hubs run as
+/// replicas of one.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Directory for the hub's data [default: $XDG_DATA_HOME/kogge]
@@ -102,9 +108,17 @@ pub struct Args {
     webhooks: WebhookArgs,
     #[command(flatten)]
     archive: ArchiveArgs,
+    #[command(flatten)]
+    etcd: EtcdArgs,
+    #[command(flatten)]
+    replica: ReplicaArgs,
 }
 
 impl Args {
+    fn port(&self) -> Port {
+        self.port.map_or(Port::Preferred(PORT), Port::Exact)
+    }
+
     /// Returns the flags that a backup records: those that a restored hub must have too.
     fn saved_flags(&self) -> Vec<String> {
         let address = Some(self.bind_address).filter(|it| *it != Ipv4Addr::LOCALHOST);
@@ -123,7 +137,7 @@ impl Args {
 pub const CERTIFICATE_LIFE: Duration = Duration::from_hours(24);
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
-    let mut stop = Stop::listen()?;
+    let stop = Stop::listen()?;
     let oidc = args.oidc.start()?;
     let sign_in = args.oidc.sign_in(oidc.as_ref())?;
     let dir = args.data_dir.clone().map_or_else(data_dir::default, Ok)?;
@@ -132,7 +146,6 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     if let Some(file) = &args.identity {
         HubIdentity::from_file(file)?.restore(&dir)?;
     }
-    let is_new = hub_identity::id(&dir)?.is_none();
     args.tenancy.set_gate();
     let tenancy = args.tenancy.or(Tenancy::default());
     let audit = args.audit.open()?;
@@ -143,69 +156,50 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         audit: audit.clone(),
         series_limit: args.metrics_series_limit,
         flags: args.saved_flags(),
+        allows_directories: !args.etcd.is_set() || args.replica.shared_backup_directories,
+        copies: kogge_hub::SourceCopies::default(),
     };
-    let mut hub = start_with(&dir, setup, out).await?;
-    args.archive.start(&mut hub, &dir);
-    let options = ServerOptions {
-        name: CONTEXT,
-        pki: &dir.join("hub/pki"),
-        address: args.bind_address,
-        port: args.port.map_or(Port::Preferred(PORT), Port::Exact),
-        names: &args.names,
-    };
-    let (limits, other_certificate) = (args.limits.limits(), args.exposure.certificate());
-    let extensions = Extensions { limits, oidc, other_certificate, ..hub.extensions() };
-    let Endpoint { serving, mut admin, address } = if args.no_console {
-        serving::serve(hub.server(), &options, extensions, clock::now()).await?
+    let front = Front { dir, oidc, console: (!args.no_console).then(|| Team::new(sign_in)) };
+    let ended = if args.etcd.is_set() {
+        Box::pin(replicated::run(args, &front, setup, stop, out)).await
     } else {
-        console::serve_with_hub(hub.server(), &options, extensions, sign_in).await?
+        Box::pin(run_alone(args, &front, setup, stop, out)).await
     };
-    admin.server = args.exposure.url(&admin.server);
-    let names = args.exposure.gossip_names(&args.names);
-    let _gossip = gossip(&hub, &dir, address, args.gossip_port, &names).await?;
-    let webhooks = args.webhooks.listen(&hub).await?;
-    let _disk = metrics_port::register_disk(&hub, &dir);
-    let metrics = match args.metrics_address {
-        Some(address) => Some(metrics_port::listen(&hub, address).await?),
-        None => None,
-    };
-    let path = dir.join("kubeconfig");
-    writeln!(out, "The fleet's API: {}", admin.server)?;
-    if !args.no_console {
-        writeln!(out, "The console: {}/ui", admin.server)?;
-    }
-    if let Some(webhooks) = &webhooks {
-        writeln!(out, "Webhooks: {}", webhooks.url)?;
-    }
-    if let Some(metrics) = &metrics {
-        writeln!(out, "Metrics: {}/metrics", metrics.url)?;
-    }
-    let _renewal = serving::keep_kubeconfig(&hub, &path, admin)?;
-    print_recovery(&hub, out)?;
-    print_next_steps(&path, is_new, out)?;
-    stop.requested().await;
-    drop((webhooks, metrics));
-    serving.stop().await;
-    drop(hub);
     if let Some(audit) = audit {
         audit.close();
     }
-    Ok(())
+    ended
 }
 
-fn print_next_steps(kubeconfig: &Path, is_new: bool, out: &mut dyn Write) -> std::io::Result<()> {
-    if is_new {
-        writeln!(
-            out,
-            "This is a new hub. If it replaces a hub that lost its disk, stop it and use an \
-             empty directory: kogge restore --from URL --data-dir DIR or, without a backup, kogge \
-             hub --identity FILE --data-dir DIR"
-        )?;
-    }
-    writeln!(out, "Admin kubeconfig: {}", kubeconfig.display())?;
-    writeln!(out, "To add a cluster: kogge join NAME --cluster-kubeconfig FILE")?;
-    writeln!(out, "To add a cluster that the hub cannot connect to: kogge token create NAME")?;
-    out.flush()
+async fn run_alone(
+    args: &Args,
+    front: &Front,
+    setup: Setup,
+    mut stop: Stop,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    let dir = &front.dir;
+    let is_new = hub_identity::id(dir)?.is_none();
+    let mut hub = start_with(dir, setup, out).await?;
+    args.archive.start(dir, |path, bounds| hub.archive_events(path, bounds));
+    let extensions = front.with_console(hub.extensions());
+    let authority = extensions.token_authority.clone().context("the hub has no CA")?;
+    let listener = serving::bind(args.bind_address, args.port()).await?;
+    let endpoint = front.serve(args, hub.server(), listener, extensions).await?;
+    let names = args.exposure.gossip_names(&args.names);
+    let _gossip = gossip(&hub, dir, endpoint.address, args.gossip_port, &names).await?;
+    let webhooks = args.webhooks.listen(&hub).await?;
+    let _disk = metrics_port::register_disk(&hub, dir);
+    let metrics = metrics_port::listen_if_set((&hub).into(), args.metrics_address).await?;
+    let webhook_url = webhooks.as_ref().map(|it| it.url.clone());
+    let _renewal = front.announce((&endpoint, &authority), webhook_url, metrics.as_ref(), out)?;
+    print_recovery(&hub, out)?;
+    front.print_next_steps(is_new, out)?;
+    stop.requested().await;
+    drop((webhooks, metrics));
+    endpoint.serving.stop().await;
+    drop(hub);
+    Ok(())
 }
 
 /// Prints the reason if the hub is in recovery.
@@ -226,6 +220,41 @@ pub struct Setup {
     pub series_limit: usize,
     /// The flags that the hub's backups record.
     pub flags: Vec<String>,
+    /// Whether backups may go into directories.
+    pub allows_directories: bool,
+    pub copies: kogge_hub::SourceCopies,
+}
+
+impl Setup {
+    fn options(&self, dir: &Path, store: Arc<dyn Store>) -> Options {
+        Options {
+            store,
+            data_dir: dir.join("hub"),
+            now: clock::now,
+            tenancy: self.tenancy.clone(),
+            audit: self.audit.clone(),
+            series_limit: self.series_limit,
+            copies: self.copies.clone(),
+            host: Host::new(
+                dir.to_owned(),
+                self.flags.clone(),
+                self.allows_directories,
+                hub_identity::export,
+            ),
+        }
+    }
+
+    async fn start(
+        &self,
+        dir: &Path,
+        store: Arc<dyn Store>,
+        authority: CurrentAuthority,
+    ) -> anyhow::Result<Hub> {
+        let certificates = AgentCertificates { authority, life: self.life };
+        Hub::start_with(self.options(dir, store), Some(certificates))
+            .await
+            .context("could not start the hub")
+    }
 }
 
 /// Opens the hub's store in a data directory and starts the hub over it.
@@ -236,24 +265,11 @@ pub async fn start(dir: &Path, setup: Setup) -> anyhow::Result<Hub> {
 
 /// Like `start`. Also prints advice about the store.
 async fn start_with(dir: &Path, setup: Setup, out: &mut dyn Write) -> anyhow::Result<Hub> {
-    let Setup { life, tenancy, encryption, audit, series_limit, flags } = setup;
-    let now = clock::now;
-    hub_identity::mark_lost(dir, now())?;
-    let store = open_encrypted(dir, encryption, out).await?;
+    position::refuse_replica(dir)?;
+    hub_identity::mark_lost(dir, clock::now())?;
+    let store = open_encrypted(dir, setup.encryption.clone(), out).await?;
     hub_identity::write_id(dir, store.id())?;
-    let options = Options {
-        store: Arc::new(store),
-        data_dir: dir.join("hub"),
-        now,
-        tenancy,
-        audit,
-        series_limit,
-        host: Host::new(dir.to_owned(), flags, hub_identity::export),
-    };
-    let authority = serving::authority(&dir.join("hub/pki"), CONTEXT, now())?;
-    Hub::start_with(options, Some(AgentCertificates { authority, life }))
-        .await
-        .context("could not start the hub")
+    setup.start(dir, Arc::new(store), serving::hub_authority(dir)?).await
 }
 
 /// Joins the fleet's gossip, on the same address as the hub's API. Without a `port`, takes the last

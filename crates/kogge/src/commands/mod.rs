@@ -23,6 +23,7 @@ pub mod init;
 pub mod join;
 pub mod kubeconfig;
 pub mod man;
+pub mod migrate_store;
 pub mod plan;
 mod preview;
 pub mod reference;

@@ -18,6 +18,7 @@ mod karmada;
 mod karmada_installation;
 mod pod_security;
 mod pull;
+mod replicas;
 mod rest;
 mod sim_nodes;
 mod templates;

@@ -4,6 +4,7 @@
 pub mod applications;
 pub mod clusters;
 pub mod common;
+pub mod etcd;
 #[cfg(target_os = "linux")]
 pub mod hosts;
 pub mod lines;

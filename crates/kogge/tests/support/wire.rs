@@ -4,8 +4,8 @@ use std::{
     io::{ErrorKind, Read as _, Write as _},
     net::{Shutdown, TcpListener, TcpStream},
     sync::{
-        Arc, Mutex,
-        atomic::{AtomicU8, Ordering},
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, AtomicU8, Ordering},
     },
     thread,
     time::Duration,
@@ -16,6 +16,16 @@ pub struct Wire {
     pub address: String,
     state: Arc<AtomicU8>,
     open: Arc<Mutex<Vec<TcpStream>>>,
+    trap: Arc<Mutex<Trap>>,
+}
+
+/// Catches the next data from a client that contains a text. Its connection then falls silent.
+#[derive(Default)]
+struct Trap {
+    text: Option<&'static str>,
+    /// Whether the server still gets the data.
+    delivers: bool,
+    caught: Option<Vec<u8>>,
 }
 
 const OPEN: u8 = 0;
@@ -25,10 +35,16 @@ const SILENT: u8 = 2;
 
 impl Wire {
     pub fn to(server: &str) -> Self {
+        Self::to_any(vec![server.to_owned()])
+    }
+
+    /// A plain load balancer: each connection goes to the next server that accepts it.
+    pub fn to_any(mut servers: Vec<String>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("bound").to_string();
-        let it = Self { address, state: Arc::default(), open: Arc::default() };
-        let (server, state, open) = (server.to_owned(), it.state.clone(), it.open.clone());
+        let it =
+            Self { address, state: Arc::default(), open: Arc::default(), trap: Arc::default() };
+        let (trap, state, open) = (it.trap.clone(), it.state.clone(), it.open.clone());
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let mut open = open.lock().expect("no holder panics");
@@ -36,9 +52,15 @@ impl Wire {
                     CUT => {}
                     SILENT => open.push(client),
                     _ => {
-                        let Ok(server) = TcpStream::connect(&server) else { continue };
-                        forward(&client, &server, &state);
-                        forward(&server, &client, &state);
+                        servers.rotate_left(1);
+                        let Some(server) =
+                            servers.iter().find_map(|it| TcpStream::connect(it).ok())
+                        else {
+                            continue;
+                        };
+                        let is_dead = Arc::<AtomicBool>::default();
+                        forward((&client, &server), &state, is_dead.clone(), trap.clone());
+                        forward((&server, &client), &state, is_dead, Arc::default());
                         open.extend([client, server]);
                     }
                 }
@@ -59,6 +81,24 @@ impl Wire {
         self.state.store(SILENT, Ordering::SeqCst);
     }
 
+    /// Lets the next request with this text arrive, but not its answer.
+    pub fn lose_answer_to(&self, text: &'static str) {
+        *self.trap() = Trap { text: Some(text), delivers: true, caught: None };
+    }
+
+    /// Keeps the next request with this text from the server. All of the wire falls silent.
+    pub fn hold(&self, text: &'static str) {
+        *self.trap() = Trap { text: Some(text), delivers: false, caught: None };
+    }
+
+    pub fn caught(&self) -> Option<Vec<u8>> {
+        self.trap().caught.clone()
+    }
+
+    fn trap(&self) -> MutexGuard<'_, Trap> {
+        self.trap.lock().expect("no holder panics")
+    }
+
     pub fn repair(&self) {
         self.state.store(OPEN, Ordering::SeqCst);
     }
@@ -66,26 +106,51 @@ impl Wire {
 
 /// Copies data until either side closes. After a silence it copies nothing more, even if the wire
 /// is fixed.
-fn forward(from: &TcpStream, to: &TcpStream, state: &Arc<AtomicU8>) {
+fn forward(
+    (from, to): (&TcpStream, &TcpStream),
+    state: &Arc<AtomicU8>,
+    is_dead: Arc<AtomicBool>,
+    trap: Arc<Mutex<Trap>>,
+) {
     let (Ok(mut from), Ok(mut to)) = (from.try_clone(), to.try_clone()) else { return };
     let state = state.clone();
     thread::spawn(move || {
-        let mut buffer = [0; 1 << 14];
-        let (mut is_dead, wait) = (false, Some(Duration::from_millis(20)));
-        from.set_read_timeout(wait).expect("a socket has timeouts");
+        let (mut buffer, mut is_holding) = ([0; 1 << 14], false);
+        from.set_read_timeout(Some(Duration::from_millis(20))).expect("a socket has timeouts");
+        // An error means that the stream has ended already.
+        let _ = to.set_nodelay(true);
         loop {
-            is_dead |= state.load(Ordering::SeqCst) == SILENT;
-            match from.read(&mut buffer) {
+            let read = from.read(&mut buffer);
+            is_dead.fetch_or(state.load(Ordering::SeqCst) == SILENT, Ordering::SeqCst);
+            let data = match read {
                 Ok(0) => break,
-                Ok(_) if is_dead => {}
-                Ok(count) if to.write_all(&buffer[..count]).is_err() => break,
-                Err(it) if !matches!(it.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
-                    break;
+                Ok(_) if is_dead.load(Ordering::SeqCst) => continue,
+                Ok(count) => &buffer[..count],
+                Err(it) if matches!(it.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+                    continue;
                 }
-                _ => {}
+                Err(_) => break,
+            };
+            let mut trap = trap.lock().expect("no holder panics");
+            if trap
+                .text
+                .take_if(|text| data.windows(text.len()).any(|it| it == text.as_bytes()))
+                .is_some()
+            {
+                is_dead.store(true, Ordering::SeqCst);
+                trap.caught = Some(data.to_vec());
+                is_holding = !trap.delivers;
+            }
+            drop(trap);
+            if is_holding {
+                state.store(SILENT, Ordering::SeqCst);
+            } else if to.write_all(data).is_err() {
+                break;
             }
         }
-        // An error means that the stream has ended already.
-        let _ = to.shutdown(Shutdown::Both);
+        if !is_holding {
+            // An error means that the stream has ended already.
+            let _ = to.shutdown(Shutdown::Both);
+        }
     });
 }

@@ -2,23 +2,15 @@
 
 use std::{io, time::Duration};
 
-use bytes::{Buf as _, BufMut as _, Bytes};
-use http::{HeaderMap, Response, uri::PathAndQuery};
-use http_body_util::BodyExt as _;
-use hyper::{body::Incoming, client::conn::http2};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use bytes::Bytes;
 use kogge_client::Stream;
 use kogge_model::duration::format_go;
 use kogge_provider::{Error, ErrorKind};
+use kogge_rpc::Channel;
 use prost::Message;
 use tokio::{
     net::{TcpStream, UnixStream},
     time::timeout,
-};
-use tonic::{
-    Request, Status,
-    body::Body,
-    codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
 };
 
 use crate::{
@@ -30,21 +22,21 @@ use crate::{
 
 pub(crate) struct Connection<'a> {
     config: &'a Config,
-    sender: http2::SendRequest<Body>,
+    channel: Channel,
 }
 
 impl<'a> Connection<'a> {
     pub async fn open(config: &'a Config) -> Result<Self, Error> {
-        let sender = timeout(config.timeout, handshake(config)).await.unwrap_or_else(|_| {
+        let channel = timeout(config.timeout, handshake(config)).await.unwrap_or_else(|_| {
             let limit = format_go(config.timeout);
             let why = format!("it did not answer in {limit}; check address, or raise grpc_timeout");
             Err((ErrorKind::Unavailable, why))
         });
-        let sender = sender.map_err(|(kind, why)| {
+        let channel = channel.map_err(|(kind, why)| {
             let address = &config.address.text;
             Error::new(kind, format!("could not connect to the gRPC server {address}: {why}"))
         })?;
-        Ok(Self { config, sender })
+        Ok(Self { config, channel })
     }
 
     pub async fn read<A: Message + Default>(
@@ -63,27 +55,12 @@ impl<'a> Connection<'a> {
         request: Vec<u8>,
         limit: Duration,
     ) -> Result<Bytes, Failure> {
-        let path = PathAndQuery::try_from(format!("/{SERVICE}/{method}"))
-            .expect("the name of a method has only letters");
-        let mut sender = self.sender.clone();
-        let service = tower::service_fn(move |request| {
-            let response = sender.send_request(request);
-            async move { response.await.map(without_details) }
-        });
-        let mut client =
-            tonic::client::Grpc::with_origin(service, self.config.address.origin.clone())
-                .max_decoding_message_size(MAX_ANSWER_BYTES);
-        let mut request = Request::new(request);
-        request.set_timeout(limit);
-        let answer = timeout(limit, client.unary(request, path, Encoded)).await;
-        let answer = answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("")));
-        answer
-            .map(tonic::Response::into_inner)
-            .map_err(|status| errors::failure(self.config, method, &status))
+        let answer = self.channel.call(&format!("{SERVICE}/{method}"), request, limit).await;
+        answer.map_err(|status| errors::failure(self.config, method, &status))
     }
 }
 
-async fn handshake(config: &Config) -> Result<http2::SendRequest<Body>, (ErrorKind, String)> {
+async fn handshake(config: &Config) -> Result<Channel, (ErrorKind, String)> {
     let unavailable = |why: String| (ErrorKind::Unavailable, why);
     // The files were right at the start. A rotation replaces them one after the other.
     let connector = config.tls.as_ref().map(tls::Files::load).transpose();
@@ -95,12 +72,8 @@ async fn handshake(config: &Config) -> Result<http2::SendRequest<Body>, (ErrorKi
         let secured = connector.connect(config.address.name.clone(), stream).await;
         stream = Box::new(secured.map_err(|error| tls::explain(&error))?);
     }
-    let (sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream))
-        .await
-        .map_err(|_| unavailable(errors::closed(config)))?;
-    // The task ends with the last sender. The calls report its errors.
-    tokio::spawn(connection);
-    Ok(sender)
+    let opened = Channel::open(stream, config.address.origin.clone(), MAX_ANSWER_BYTES).await;
+    opened.map_err(|_| unavailable(errors::closed(config)))
 }
 
 async fn dial(socket: &Socket) -> io::Result<Box<dyn Stream>> {
@@ -112,53 +85,4 @@ async fn dial(socket: &Socket) -> io::Result<Box<dyn Stream>> {
         }
         Socket::Unix(path) => Box::new(UnixStream::connect(path).await?),
     })
-}
-
-/// Drops the details of a status. tonic panics if they are not base64.
-fn without_details(mut response: Response<Incoming>) -> Response<Body> {
-    let strip = |headers: &mut HeaderMap| drop(headers.remove("grpc-status-details-bin"));
-    strip(response.headers_mut());
-    response.map(|body| {
-        Body::new(body.map_frame(move |mut frame| {
-            frame.trailers_mut().map(strip);
-            frame
-        }))
-    })
-}
-
-/// Passes messages on as bytes. So tonic's client is compiled once, and not for each message.
-struct Encoded;
-
-impl Codec for Encoded {
-    type Encode = Vec<u8>;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self {
-        Self
-    }
-}
-
-impl Encoder for Encoded {
-    type Item = Vec<u8>;
-    type Error = Status;
-
-    fn encode(&mut self, message: Vec<u8>, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        buffer.put_slice(&message);
-        Ok(())
-    }
-}
-
-impl Decoder for Encoded {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
-    }
 }

@@ -52,6 +52,7 @@ pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
 }
 
 /// The holder of a client certificate.
+#[derive(serde::Serialize, serde::Deserialize)]
 pub(crate) struct CertifiedUser {
     pub user: Arc<User>,
     pub issued: Timestamp,
@@ -60,6 +61,7 @@ pub(crate) struct CertifiedUser {
     /// The certificates of the server's authorities on which it depends.
     pub anchors: Vec<String>,
     /// The keys in the store that would revoke the certificate.
+    #[serde(skip)]
     pub revocations: OnceLock<Vec<String>>,
 }
 

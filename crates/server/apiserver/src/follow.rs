@@ -39,6 +39,16 @@ pub(crate) fn start(state: &Arc<State>) {
     }
 }
 
+/// Applies the changes of all such kinds, also those that another process has written.
+pub(crate) fn catch_up_all(state: &State) {
+    let revision = state.store.revision();
+    if locks::lock(&state.followed).lists.values().any(|it| it.revision < revision) {
+        for resource in state.fixed.iter().filter(|it| is_followed(it)) {
+            catch_up(state, resource);
+        }
+    }
+}
+
 async fn follow(state: Weak<State>, resource: Arc<Resource>) {
     let open = |it: Arc<State>| it.store.watch(&resource.prefix, catch_up(&it, &resource));
     while let Some(mut watch) = state.upgrade().map(open) {

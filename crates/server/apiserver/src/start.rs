@@ -32,9 +32,17 @@ impl ApiServer {
     pub async fn start(store: Arc<dyn Store>, config: Config) -> Result<Self, StartError> {
         let fixed = registry::fixed(&config.kinds);
         let server = Self::load(store, config, fixed);
+        controllers::definitions::start(&server);
         bootstrap::run(&server).await.map_err(StartError::Bootstrap)?;
         controllers::start(&server);
         Ok(server)
+    }
+
+    /// Starts a server that writes nothing by itself, for a follower among several replicas. It
+    /// needs a runtime.
+    pub fn follower(store: Arc<dyn Store>, config: Config) -> Self {
+        let fixed = registry::fixed(&config.kinds);
+        Self::load(store, config, fixed)
     }
 
     /// Starts a server over a copy of the store in memory, with other admission hooks. It has no
@@ -44,7 +52,9 @@ impl ApiServer {
         let State { store, config, fixed, .. } = &*self.state;
         let (kinds, git_version) = (config.kinds.clone(), config.git_version.clone());
         let config = Config { kinds, admission, git_version, audit: None, ..*config };
-        Ok(Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone()))
+        let fork = Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone());
+        controllers::definitions::start(&fork);
+        Ok(fork)
     }
 
     /// Deletes the content of terminating namespaces, and objects without owners, in a fork.
@@ -84,7 +94,6 @@ impl ApiServer {
             .metrics
             .register(move |out| state.upgrade().map_or(Ok(()), |it| it.collect(out)));
         follow::start(&server.state);
-        controllers::definitions::start(&server);
         server
     }
 }

@@ -53,6 +53,14 @@ impl Cause {
 }
 
 impl Failure {
+    /// 503 for a request that was not carried out. kubectl and client-go repeat it.
+    pub(crate) fn retry_soon(message: impl Into<String>) -> Self {
+        Self {
+            retry_after_seconds: Some(1),
+            ..Self::new(503, "ServiceUnavailable", message.into())
+        }
+    }
+
     pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         let message = message.into();
         Self { code, reason, message, details: None, causes: Vec::new(), retry_after_seconds: None }

@@ -14,7 +14,7 @@ pub const CERTIFICATE_URIS: &str = "authentication.kogge.dev/certificate-uris";
 pub(crate) const APISERVER: &str = "system:apiserver";
 
 /// An authenticated or anonymous caller.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct User {
     pub name: String,
     pub uid: String,

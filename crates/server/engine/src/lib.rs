@@ -12,6 +12,7 @@ pub mod causes;
 pub mod controllers;
 pub mod events;
 pub mod links;
+pub mod long_tasks;
 pub mod recovery;
 pub mod revisions;
 pub mod runner;
@@ -39,6 +40,7 @@ pub struct Engine {
     pub now: fn() -> Timestamp,
     pub recovery: Recovery,
     pub revisions: Revisions,
+    pub long_tasks: long_tasks::LongTasks,
 }
 
 impl Engine {
@@ -51,7 +53,8 @@ impl Engine {
     ) -> (Self, events::Queue) {
         let client = kogge_client::from_service(server.local(User::system(HUB_USER)));
         let ((events, queue), revisions) = (Recorder::new(), Revisions::default());
-        (Self { server, cache, client, events, now, recovery, revisions }, queue)
+        let long_tasks = long_tasks::LongTasks::default();
+        (Self { server, cache, client, events, now, recovery, revisions, long_tasks }, queue)
     }
 
     /// Returns the resource of a kind that the hub itself serves.

@@ -197,10 +197,7 @@ impl Recovery {
         let next = u64::try_from(now.as_second()).unwrap_or(0).max(known + 1);
         kogge_files::replace(&self.dir.join(EPOCH), next.to_string().as_bytes())?;
         *epoch = next;
-        match fs::remove_file(self.dir.join(FILE)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
+        kogge_files::delete(&self.dir.join(FILE))?;
         self.now.send_replace(None);
         Ok(())
     }

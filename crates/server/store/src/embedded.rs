@@ -234,7 +234,7 @@ impl Embedded {
 }
 
 impl Options {
-    fn retention(self) -> Retention {
+    pub(crate) fn retention(self) -> Retention {
         Retention { events: self.kept_events, bytes: self.kept_bytes, age: self.kept_for }
     }
 }
@@ -274,8 +274,7 @@ impl Store for Embedded {
     }
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, HistoryError> {
-        let seq = self.shared.read().history.seq_after(after)?;
-        Ok(Watch::new(self.shared.clone(), prefix, seq))
+        Watch::open(&self.shared, prefix, after)
     }
 
     fn compact(&self, revision: Revision) -> BoxFuture<'_, Result<(), TxnError>> {

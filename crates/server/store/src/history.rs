@@ -29,7 +29,7 @@ pub(crate) struct History {
     newest: Revision,
     /// The times at which the revisions up to a given one became visible.
     arrivals: VecDeque<(Instant, Revision)>,
-    retention: Retention,
+    pub retention: Retention,
 }
 
 impl History {

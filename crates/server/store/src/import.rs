@@ -55,10 +55,15 @@ impl Import {
     pub fn add(&mut self, key: Key, value: Bytes) -> Result<(), OpenError> {
         self.batch.revision += 1;
         let revision = self.batch.revision;
-        let entry = Entry { key, value, created: revision, modified: revision };
-        let record = record::encode((revision, 0), &entry, &self.keys);
+        self.add_as_is(&Entry { key, value, created: revision, modified: revision }, 0)
+    }
+
+    /// Adds an entry of another store, whose revision was `after`. Each needs a `number` of its own.
+    pub fn add_as_is(&mut self, entry: &Entry, number: u32) -> Result<(), OpenError> {
+        let place = (entry.modified, number);
+        let record = record::encode(place, entry, &self.keys);
         self.batch_bytes += record.len();
-        self.batch.puts.push(((revision, 0), record));
+        self.batch.puts.push((place, record));
         if self.batch_bytes < BATCH_BYTES { Ok(()) } else { self.commit() }
     }
 

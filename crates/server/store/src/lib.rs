@@ -7,7 +7,7 @@
 //!
 //! Reading order: `types`, `state` (the rules, in memory) and its `history`, `watch`; `log` (the
 //! entries on disk), `tables`, `record`, `file`; `encryption` (of values on disk); `writer` (group
-//! commit), `embedded`; `import` (a new store from a backup).
+//! commit), `embedded`; `import` (a new store from a backup); [`replica`] (several processes).
 
 mod embedded;
 pub mod encryption;
@@ -18,6 +18,7 @@ mod history;
 mod import;
 mod log;
 mod record;
+pub mod replica;
 mod state;
 mod tables;
 mod types;
@@ -35,6 +36,9 @@ pub use self::{
     },
     watch::Watch,
 };
+
+/// The prefix of the keys that no API serves. They are encrypted as Secrets are.
+pub const INTERNAL: &str = "internal/";
 
 /// A store, such as [`Embedded`]. Reads are local and see only durable writes.
 pub trait Store: Send + Sync + 'static {

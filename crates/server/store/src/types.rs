@@ -98,6 +98,12 @@ pub enum TxnError {
     /// refused transaction may still be on disk, but only as a whole.
     #[error("the store cannot write: {0}")]
     Unavailable(String),
+    /// Another replica writes. Nothing was changed.
+    #[error("this replica is not the leader")]
+    NotLeader,
+    /// The leader has ended before it got the answer. The transaction may be committed, as a whole.
+    #[error("the leader has lost etcd during the write, so it may or may not have been stored")]
+    Unknown,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::{
     state::State,
-    types::{Event, Key, Revision},
+    types::{Entry, Event, HistoryError, Key, Revision},
 };
 
 /// The number of events that a watch reads under one lock.
@@ -29,6 +29,8 @@ pub(crate) struct Shared {
     sleeping: Mutex<BTreeMap<u64, Sleeper>>,
     next_watch: AtomicU64,
     closed: AtomicBool,
+    /// The watches with a lower id have ended.
+    first_open: AtomicU64,
 }
 
 /// A watch that has read all events and waits for more.
@@ -48,6 +50,7 @@ impl Shared {
             sleeping: Mutex::default(),
             next_watch: AtomicU64::new(0),
             closed: AtomicBool::new(false),
+            first_open: AtomicU64::new(0),
         })
     }
 
@@ -84,9 +87,29 @@ impl Shared {
         locks::lock(&self.sleeping)
     }
 
-    /// Ends all watches.
+    /// Replaces the state, and ends the watches of the old one.
+    pub fn reset(&self, entries: Vec<Entry>, revision: Revision) {
+        {
+            let mut state = locks::write(&self.state);
+            *state = State::new(entries, revision, state.history.retention);
+            self.first_open.store(self.next_watch.load(Ordering::SeqCst), Ordering::SeqCst);
+        }
+        self.wake_all();
+    }
+
+    /// Ends the watches that are open now.
+    pub fn end_watches(&self) {
+        self.first_open.fetch_max(self.next_watch.load(Ordering::SeqCst), Ordering::SeqCst);
+        self.wake_all();
+    }
+
+    /// Ends all watches, after their last events.
     pub fn close(&self) {
         self.closed.store(true, Ordering::SeqCst);
+        self.wake_all();
+    }
+
+    fn wake_all(&self) {
         for waker in self.sleeping().values_mut().filter_map(|it| it.waker.take()) {
             waker.wake();
         }
@@ -103,9 +126,22 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub(crate) fn new(shared: Arc<Shared>, prefix: &str, next_seq: u64) -> Self {
-        let id = shared.next_watch.fetch_add(1, Ordering::Relaxed);
-        Self { shared, id, prefix: prefix.into(), next_seq, read: VecDeque::new() }
+    pub(crate) fn open(
+        shared: &Arc<Shared>,
+        prefix: &str,
+        after: Revision,
+    ) -> Result<Self, HistoryError> {
+        // The lock keeps a reset from coming between the position and the id.
+        let state = shared.read();
+        let next_seq = state.history.seq_after(after)?;
+        let id = shared.next_watch.fetch_add(1, Ordering::SeqCst);
+        Ok(Self {
+            shared: shared.clone(),
+            id,
+            prefix: prefix.into(),
+            next_seq,
+            read: VecDeque::new(),
+        })
     }
 
     /// The next event; `None` when the watch has ended.
@@ -125,7 +161,10 @@ impl Watch {
     /// Reads ahead. Returns false if the next event was dropped from the history.
     fn fill(&mut self) -> bool {
         let state = self.shared.read();
-        let Some(events) = state.history.starting_at(self.next_seq) else { return false };
+        let is_open = self.shared.first_open.load(Ordering::SeqCst) <= self.id;
+        let Some(events) = state.history.starting_at(self.next_seq).filter(|_| is_open) else {
+            return false;
+        };
         for event in events {
             self.next_seq += 1;
             if event.key.starts_with(&*self.prefix) {

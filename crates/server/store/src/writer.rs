@@ -20,7 +20,7 @@ use crate::{
 
 /// The largest number of transactions in a group. It limits the time that the first waits for the
 /// last.
-const GROUP: usize = 1024;
+pub(crate) const GROUP: usize = 1024;
 /// The number of bytes after which a group is full, for the same reason.
 const GROUP_BYTES: usize = 4 << 20;
 
@@ -30,7 +30,12 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    fn bytes(&self) -> usize {
+    /// The keys that it may change.
+    pub fn changed(&self) -> impl Iterator<Item = &Key> {
+        self.ops.iter().filter(|it| it.change != Change::Nothing).map(|it| &it.key)
+    }
+
+    pub fn bytes(&self) -> usize {
         let put = |op: &Op| if let Change::Put(value) = &op.change { value.len() } else { 0 };
         self.ops.iter().map(put).sum()
     }
@@ -57,7 +62,7 @@ pub(crate) fn run(
         };
         if let Err(error) = stored {
             tracing::error!(%error, "the store could not write");
-            refuse(answers, &error.to_string());
+            refuse(answers, || TxnError::Unavailable(error.to_string()));
             continue;
         }
         for (place, event) in with_places(&events) {
@@ -69,10 +74,14 @@ pub(crate) fn run(
         if !events.is_empty() {
             shared.publish(events);
         }
-        for (answer, result) in answers {
-            // The transaction stays committed if its caller is gone.
-            let _ = answer.send(result);
-        }
+        answer(answers);
+    }
+}
+
+pub(crate) fn answer(answers: Vec<Answer>) {
+    for (answer, result) in answers {
+        // The transaction stays committed if its caller is gone.
+        let _ = answer.send(result);
     }
 }
 
@@ -90,11 +99,11 @@ fn group(first: Request, receive: &mpsc::Receiver<Request>) -> Vec<Request> {
     group
 }
 
-type Answer = (oneshot::Sender<Result<Revision, TxnError>>, Result<Revision, TxnError>);
+pub(crate) type Answer = (oneshot::Sender<Result<Revision, TxnError>>, Result<Revision, TxnError>);
 
 /// Plans the transactions of a group. Each sees those before it, and takes the next revision if it
 /// changes anything.
-fn plan(shared: &Shared, group: Vec<Request>) -> (Vec<Answer>, Vec<Event>) {
+pub(crate) fn plan(shared: &Shared, group: Vec<Request>) -> (Vec<Answer>, Vec<Event>) {
     let state = shared.read();
     let mut revision = state.revision();
     let mut pending = Pending::new();
@@ -117,9 +126,9 @@ fn plan(shared: &Shared, group: Vec<Request>) -> (Vec<Answer>, Vec<Event>) {
 
 /// Refuses all transactions of a group, even those with a conflict: they may have seen changes of
 /// the others, which were not committed.
-fn refuse(answers: Vec<Answer>, reason: &str) {
+pub(crate) fn refuse(answers: Vec<Answer>, error: impl Fn() -> TxnError) {
     for (answer, _) in answers {
-        let _ = answer.send(Err(TxnError::Unavailable(reason.to_owned())));
+        let _ = answer.send(Err(error()));
     }
 }
 
@@ -162,7 +171,7 @@ fn undo(
 }
 
 /// Pairs events with their places in the log.
-fn with_places(events: &[Event]) -> impl Iterator<Item = (Place, &Event)> {
+pub(crate) fn with_places(events: &[Event]) -> impl Iterator<Item = (Place, &Event)> {
     let mut place = (0, 0);
     events.iter().map(move |event| {
         let same = place.0 == event.revision;

@@ -48,6 +48,7 @@ impl Controller for RunController {
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let Some(mut seen) = self.observe(key).await else { return Ok(None) };
         let mut step = decide(&seen);
+        let _long_task = self.0.hub.long_tasks.begin().await;
         loop {
             match step {
                 Step::Apply(plan) => return self.0.apply(plan).await,

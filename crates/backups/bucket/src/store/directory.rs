@@ -47,6 +47,7 @@ impl Directory {
             if let Some(link) = path.ancestors().take(depth).find(|it| it.is_symlink()) {
                 return Err(failed(verb, link, &io::Error::other("it is a symbolic link")));
             }
+            kogge_fetch::permit::wait();
             work(&path).map_err(|it| failed(verb, &path, &it))
         })
         .await

@@ -47,7 +47,7 @@ impl Pace {
     }
 }
 
-fn is_agent(user: &User) -> bool {
+pub(crate) fn is_agent(user: &User) -> bool {
     !user.is_master() && (user.is_in(CLUSTERS) || user.is_in(BOOTSTRAPPERS))
 }
 

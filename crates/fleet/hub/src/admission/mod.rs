@@ -5,7 +5,7 @@
 //! Cluster names, and `namespace` the limits of a namespace. `pod` checks Pods, and
 //! `overrides` override policies. `backups` checks Velero's kinds.
 
-mod agents;
+pub(crate) mod agents;
 mod cluster;
 mod conversion;
 mod flux;

@@ -1,11 +1,13 @@
 //! Keeps the Events of all clusters, and those of the hub, in the archive of the crate `archive`.
 //!
 //! Reading order: this file opens, writes and searches the archive, `key` gets its key, `follow`
-//! watches the Events, and `metrics` reports on it. `routes/events` serves the search.
+//! watches the Events, and `metrics` reports on it. `routes/events` serves the search, and
+//! `replicas` extends it to the archives of other replicas.
 
 mod follow;
 mod key;
 pub(crate) mod metrics;
+pub(crate) mod replicas;
 
 use std::{
     path::PathBuf,
@@ -24,7 +26,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use self::follow::Faults;
+use self::{follow::Faults, replicas::Others};
 use crate::access::ClusterApis;
 
 /// An Event waits for this long at most, until it is in a file and a search finds it.
@@ -48,6 +50,8 @@ pub(crate) struct EventArchive {
     opened: SetOnce<Arc<Archive>>,
     faults: Faults,
     searches: Arc<Semaphore>,
+    /// Set on the leader of several replicas.
+    pub others: OnceLock<Others>,
 }
 
 impl Default for EventArchive {
@@ -57,6 +61,7 @@ impl Default for EventArchive {
             opened: SetOnce::new(),
             faults: Faults::default(),
             searches: Arc::new(Semaphore::new(MAX_SEARCHES)),
+            others: OnceLock::new(),
         }
     }
 }
@@ -100,12 +105,9 @@ impl EventArchive {
         dir: PathBuf,
         bounds: Bounds,
     ) -> impl Future<Output = ()> + Send {
-        assert!(self.bounds.set(bounds).is_ok(), "a hub has one archive");
+        let opened = self.clone().open(inputs.client.clone(), dir, bounds);
         async move {
-            let key = key::obtain(&inputs.client).await;
-            let opened = spawn_blocking(move || Arc::new(Archive::open(&dir, key, bounds))).await;
-            let Ok(archive) = opened else { return };
-            let _ = self.opened.set(archive.clone());
+            let Some(archive) = opened.await else { return };
             tokio::join!(
                 write(&archive, inputs.now),
                 follow::hub(&inputs.client, &archive),
@@ -114,8 +116,54 @@ impl EventArchive {
         }
     }
 
-    /// Searches on a thread for blocking work. An error is the reason why there is no archive.
+    /// Like [`Self::start`], but adds no Events. The old ones expire.
+    pub fn keep(
+        self: Arc<Self>,
+        (client, now): (Client, fn() -> Timestamp),
+        dir: PathBuf,
+        bounds: Bounds,
+    ) -> impl Future<Output = ()> + Send {
+        let opened = self.open(client, dir, bounds);
+        async move {
+            if let Some(archive) = opened.await {
+                write(&archive, now).await;
+            }
+        }
+    }
+
+    fn open(
+        self: Arc<Self>,
+        client: Client,
+        dir: PathBuf,
+        bounds: Bounds,
+    ) -> impl Future<Output = Option<Arc<Archive>>> + Send {
+        assert!(self.bounds.set(bounds).is_ok(), "a hub has one archive");
+        async move {
+            let key = key::obtain(&client).await;
+            let opened = spawn_blocking(move || Arc::new(Archive::open(&dir, key, bounds))).await;
+            opened.ok().inspect(|it| drop(self.opened.set(it.clone())))
+        }
+    }
+
+    /// Searches the archives of all replicas. An error is the reason why there is no archive.
     pub async fn search(&self, query: Query, now: Timestamp) -> Result<Found, &'static str> {
+        let (own, others) = tokio::join!(
+            self.search_own(query.clone(), now),
+            replicas::ask(self.others.get(), &query)
+        );
+        let mut found = own?;
+        for other in others {
+            found.merge(other, &query);
+        }
+        Ok(found)
+    }
+
+    pub fn is_on(&self) -> bool {
+        self.bounds.get().is_some()
+    }
+
+    /// Searches on a thread for blocking work.
+    pub async fn search_own(&self, query: Query, now: Timestamp) -> Result<Found, &'static str> {
         self.bounds.get().ok_or("the hub runs with --no-event-archive")?;
         let opened = timeout(SEARCH_TIME, self.opened.wait()).await;
         let archive =

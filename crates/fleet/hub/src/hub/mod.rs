@@ -3,6 +3,7 @@
 mod binding_names;
 mod controllers;
 mod dispatch;
+mod follower;
 mod kinds;
 mod roles;
 mod sets;
@@ -15,7 +16,9 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use jiff::Timestamp;
 use kogge_agent::link::ClusterState;
 use kogge_api::fleet::{Cluster, SyncMode};
-use kogge_apiserver::{ApiServer, Authorization, Config, audit::Audit, serve::Extensions};
+use kogge_apiserver::{
+    ApiServer, Authorization, Config, audit::Audit, pki::CurrentAuthority, serve::Extensions,
+};
 use kogge_archive::Bounds;
 use kogge_backup_controllers::{Backups, FilesRoute, Host};
 use kogge_engine::{
@@ -24,11 +27,12 @@ use kogge_engine::{
     events,
     recovery::{Recovering, Recovery},
 };
-use kogge_flux::{Git, Tenancy, Tenants, Webhooks};
+use kogge_flux::{Tenancy, Tenants, Webhooks};
 use kogge_metrics::Registration;
-use kogge_store::{Embedded, Store};
+use kogge_store::{Embedded, Store, replica::Replica};
 use tokio::task::JoinSet;
 
+pub use self::follower::{Follower, SourceCopies};
 use self::{
     controllers::{Controllers, Parts},
     dispatch::Dispatch,
@@ -36,7 +40,7 @@ use self::{
 use crate::{
     access::{ClusterApis, proxy},
     admission::{HubAdmission, Started},
-    archive::Inputs,
+    archive::{Inputs, replicas::Others},
     context::{Context, Shared},
     controllers::placement::upgrade::record_spread,
     fleet::HubState,
@@ -70,13 +74,23 @@ pub struct Options {
     pub series_limit: usize,
     /// The identity and the addresses of the hub, for its backups.
     pub host: Host,
+    pub copies: SourceCopies,
 }
 
 impl Options {
     /// Options with the default tenancy of `kogge hub`, and without an audit log.
     pub fn new(store: Arc<dyn Store>, now: fn() -> Timestamp, data_dir: PathBuf) -> Self {
-        let (tenancy, host) = (Tenancy::default(), Host::default());
-        Self { store, now, data_dir, tenancy, audit: None, series_limit: SERIES_LIMIT, host }
+        let (tenancy, host, copies) = Default::default();
+        Self {
+            store,
+            now,
+            data_dir,
+            tenancy,
+            audit: None,
+            series_limit: SERIES_LIMIT,
+            host,
+            copies,
+        }
     }
 }
 
@@ -144,7 +158,7 @@ impl Hub {
         tasks.spawn(serve_views(&server, &hub, &reports, backups.clone()).expire_mirrors());
         let (fleet_health, placement_statuses) =
             (FleetHealth::new(reports.clone()), PlacementStatuses::default());
-        let (gossip, git) = (GossipCell::default(), Git::new(options.data_dir.join("git")));
+        let (gossip, git) = (GossipCell::default(), options.copies.open(&options.data_dir));
         let extensions = certificates.as_ref().map_or_else(Extensions::default, |it| {
             routes::extensions(&hub, &policies, &reports, &gossip, &git, it)
         });
@@ -186,6 +200,16 @@ impl Hub {
         sandbox.map_err(|error| StartError::Sandbox(std::io::Error::other(error)))
     }
 
+    /// Returns when the controllers and the admission have read the stored objects.
+    pub async fn listed(&self) {
+        self.context.revisions.reached_revision(1).await;
+    }
+
+    /// Begins no further run of Helm and no backup, and returns when the running ones have ended.
+    pub async fn finish_long_tasks(&self) {
+        self.context.long_tasks.finish().await;
+    }
+
     pub fn server(&self) -> &ApiServer {
         &self.server
     }
@@ -207,6 +231,12 @@ impl Hub {
         let Context { engine: Engine { client, now, .. }, apis, archive, .. } = &*self.context;
         let inputs = Inputs { client: client.clone(), apis: apis.clone(), events, now: *now };
         self.tasks.spawn(archive.clone().start(inputs, dir, bounds));
+    }
+
+    /// Makes each search of Events ask the other replicas too.
+    pub fn search_replicas(&self, store: Arc<Replica>, authority: CurrentAuthority) {
+        let now = self.context.now;
+        self.context.archive.others.get_or_init(|| Others { store, authority, now });
     }
 
     /// Joins the fleet's gossip, until this hub stops.

@@ -121,6 +121,7 @@ struct DesiredStream {
 impl DesiredStream {
     async fn next(&mut self) -> Option<HubMessage> {
         let message = self.next_message().await;
+        kogge_client::permitted().await;
         message.filter(|_| self.is_recovering == self.hub.recovery.is_active())
     }
 

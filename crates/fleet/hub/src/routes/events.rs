@@ -1,7 +1,14 @@
 //! `GET /kogge/v1/events`: searches the event archive.
 
-use http::Response;
-use kogge_apiserver::{Body, User};
+use std::sync::Arc;
+
+use futures::{FutureExt as _, future::BoxFuture};
+use http::{Request, Response, request::Parts};
+use jiff::Timestamp;
+use kogge_apiserver::{
+    Body, User,
+    serve::{ExtraRoutes, Incoming, Limited},
+};
 use kogge_archive::{Found, HUB, Query};
 use kogge_model::ObjectKey;
 
@@ -9,6 +16,7 @@ use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
+use crate::archive::{EventArchive, replicas::PATH};
 
 impl Routes {
     /// Needs the same right as a list of the fleet's Events: in the namespace, or in all.
@@ -39,5 +47,40 @@ impl Routes {
         }
         let found = self.hub.archive.search(query, (self.hub.now)()).await;
         Ok(json_answer(&found.map_err(|why| error(503, "ServiceUnavailable", why))?))
+    }
+}
+
+/// Serves [`PATH`] on a follower, for the leader's search.
+pub(crate) struct OwnEvents {
+    pub archive: Arc<EventArchive>,
+    pub now: fn() -> Timestamp,
+}
+
+impl ExtraRoutes for OwnEvents {
+    fn owns_path(&self, path: &str) -> bool {
+        path == PATH
+    }
+
+    fn authorize(&self, user: &User, _: &Parts) -> Result<Limited, Refusal> {
+        let refusal = || Refusal::new(403, "Forbidden", format!("only the hub may read {PATH}"));
+        user.is_master().then_some(Limited::ByServer).ok_or_else(refusal)
+    }
+
+    fn answer(
+        &self,
+        _: Arc<User>,
+        request: Request<Incoming>,
+    ) -> BoxFuture<'static, Result<Response<Body>, Refusal>> {
+        let (archive, now) = (self.archive.clone(), (self.now)());
+        let query = Query::parse(request.uri().query().unwrap_or_default());
+        async move {
+            let query = query.map_err(|why| Refusal::new(400, "BadRequest", why))?;
+            if !archive.is_on() {
+                return Ok(json_answer(&Found::default()));
+            }
+            let found = archive.search_own(query, now).await;
+            Ok(json_answer(&found.map_err(|why| Refusal::new(500, "InternalError", why))?))
+        }
+        .boxed()
     }
 }

@@ -11,7 +11,7 @@ mod credentials;
 mod decisions;
 mod diagnosis;
 mod discovery;
-mod events;
+pub(crate) mod events;
 mod node_history;
 mod placement;
 mod plan;

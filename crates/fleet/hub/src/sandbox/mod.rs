@@ -215,7 +215,7 @@ impl Sandbox {
     }
 }
 
-fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
+pub(crate) fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
     let ObjectChange { resource, namespace, name, revision, object, .. } = change;
     let key =
         ObjectKey::new(&resource.group, &resource.kind, &namespace.unwrap_or_default(), &name);

@@ -114,6 +114,12 @@ impl FleetView {
     }
 }
 
+/// Whether the view may serve a read, depending on the clusters that the fleet has.
+pub(crate) fn may_serve(info: &RequestInfo) -> bool {
+    is_viewed(info)
+        || reads::is_reference(info) && info.name.as_deref().and_then(names::split).is_some()
+}
+
 /// Whether a user's request is for a kind of the view. The hub's controllers see only stored objects.
 fn is_viewed(info: &RequestInfo) -> bool {
     !info.is_local && VIEWED.contains(&(&info.group, &info.resource))

@@ -139,7 +139,7 @@ impl FleetView {
     }
 }
 
-fn is_reference(info: &RequestInfo) -> bool {
+pub(super) fn is_reference(info: &RequestInfo) -> bool {
     !info.is_local
         && info.subresource.is_empty()
         && REFERENCED.contains(&(&info.group, &info.resource))

@@ -106,7 +106,7 @@ impl From<Error> for Stop {
 impl ReleaseController {
     /// The caller sets `queue` to this controller's own. The end of a Helm enqueues its key there.
     pub fn new(hub: Shared, git: Git, charts: Charts, queue: Arc<OnceLock<Handle>>) -> Self {
-        let runs = Runs::new(queue, hub.server.metrics());
+        let runs = Runs::new(queue, hub.server.metrics(), hub.long_tasks.clone());
         let parents = Parents::new(hub.clone(), HELM_RELEASE);
         Self {
             hub,

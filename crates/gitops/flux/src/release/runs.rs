@@ -8,6 +8,7 @@ use std::{
 
 use futures::FutureExt as _;
 use kogge_api::flux::HelmRelease;
+use kogge_engine::long_tasks::{LongTask, LongTasks};
 use kogge_engine::runner::Handle;
 use kogge_metrics::{ControllerMetrics, Outcome, Registry};
 use kogge_model::{ObjectKey, locks};
@@ -26,6 +27,7 @@ pub(super) struct Runs {
     program: OnceCell<Program>,
     queue: Arc<OnceLock<Handle>>,
     metrics: Arc<ControllerMetrics>,
+    long_tasks: LongTasks,
 }
 
 /// Dropping a run ends its Helm.
@@ -41,6 +43,8 @@ struct State {
     progress: Progress,
     /// The last reason why Helm's wait could not end. Helm may delete a hook before it fails.
     obstacle: Option<String>,
+    /// Lasts from the start of Helm until its result is recorded.
+    long_task: Option<LongTask>,
 }
 
 #[derive(Clone)]
@@ -61,7 +65,7 @@ fn outcome(result: &std::thread::Result<Result<(), String>>) -> Outcome {
 }
 
 impl Runs {
-    pub fn new(queue: Arc<OnceLock<Handle>>, metrics: &Registry) -> Self {
+    pub fn new(queue: Arc<OnceLock<Handle>>, metrics: &Registry, long_tasks: LongTasks) -> Self {
         let metrics = metrics.controller("helm", slots::TOTAL);
         Self {
             all: Mutex::default(),
@@ -69,6 +73,7 @@ impl Runs {
             program: OnceCell::new(),
             queue,
             metrics,
+            long_tasks,
         }
     }
 
@@ -86,12 +91,17 @@ impl Runs {
         mut done: Finished,
         work: impl FnOnce(Slot) -> F + Send + 'static,
     ) {
-        let state = Arc::new(Mutex::new(State { progress: Progress::Queued, obstacle: None }));
+        let state = Arc::new(Mutex::new(State {
+            progress: Progress::Queued,
+            obstacle: None,
+            long_task: None,
+        }));
         let (slots, queue, shared) = (self.slots.clone(), self.queue.clone(), state.clone());
         let (own, started) = (key.clone(), Box::new(release.clone()));
         let interrupt = Arc::new(Notify::new());
         let interrupted = interrupt.clone().notified_owned();
         let (mut task, queued) = (JoinSet::new(), self.metrics.enqueue());
+        let long_tasks = self.long_tasks.clone();
         task.spawn(async move {
             let report = |progress| {
                 locks::lock(&shared).progress = progress;
@@ -100,6 +110,8 @@ impl Runs {
             let _permit = place.acquire_owned().await;
             let (_slot, rendering) =
                 slots.acquire(&own.namespace, 0 < started.status.failures).await;
+            let long_task = long_tasks.begin().await;
+ locks::lock(&shared).long_task = Some(long_task);
             let (begun, measured) = (Instant::now(), queued.start());
             report(Progress::Running(started.clone(), begun));
             let result = tokio::select! {

@@ -3,7 +3,7 @@
 //!
 //! Reading order: [`decide`] holds the rules of the status, and this file writes around it. `git`
 //! and `oci` fetch. `inputs` reads the objects that a source refers to. With `twins` and `copy`, equal
-//! sources share one fetch.
+//! sources share one fetch. `standby` fetches on a replica that does not lead.
 
 mod copy;
 mod decide;
@@ -13,6 +13,7 @@ mod includes;
 mod inputs;
 mod oci;
 mod revision;
+mod standby;
 pub(crate) mod twins;
 mod unsupported;
 
@@ -35,6 +36,7 @@ use kogge_engine::{
 use kogge_model::{ObjectKey, duration, object};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
+use tokio::task::JoinHandle;
 
 use self::{
     copy::LocalCopy,
@@ -46,12 +48,12 @@ use self::{
     twins::{Twin, Twins},
 };
 
-pub use self::unsupported::Unsupported;
 pub(crate) use self::{
     decide::time_until_fetch,
     failure::{SOURCE_VERIFIED, VERIFICATION_ERROR},
     oci::key_secret,
 };
+pub use self::{standby::StandbyController, unsupported::Unsupported};
 use crate::{
     artifacts::{disk::Account, git::Git},
     context::Shared,
@@ -76,6 +78,9 @@ const DIGEST: &str = "/status/artifact/digest";
 const SLOW: Duration = Duration::from_secs(1);
 
 type Source<F> = Object<<F as Fetch>::Spec, SourceStatus<<F as Fetch>::Settings>>;
+
+/// The result of a fetch, and its age.
+type Outcome<F> = (Result<Fetched<<F as Fetch>::Settings>, Failure>, Duration);
 
 /// One fetch of a kind of source.
 trait Fetch: Send + Sized + 'static {
@@ -112,12 +117,13 @@ impl SourceController {
         Self { hub, git, references, twins, has_swept }
     }
 
+    /// Also returns the identity of the source's twins.
     async fn prepare<F: Fetch>(
         &self,
         key: &ObjectKey,
         object: &Value,
         source: &Source<F>,
-    ) -> Result<(F, Option<Twin>), Failure> {
+    ) -> Result<(F, Option<Value>), Failure> {
         if let Some(message) = Unsupported::of(&key.kind, &object["spec"]).refusal() {
             return Err(Failure::unsupported(message));
         }
@@ -126,7 +132,7 @@ impl SourceController {
         let credentials = &Credentials::read(hub, object).await.map_err(Failure::authentication)?;
         let identity = twins::identity(hub, object, credentials);
         let fetch = F::prepare(&Inputs { hub, key, references, credentials }, source)?;
-        Ok((fetch, identity.map(|it| Twin::new(object, &it, (hub.now)()))))
+        Ok((fetch, identity))
     }
 
     async fn reconcile_as<F: Fetch>(
@@ -198,18 +204,17 @@ impl SourceController {
         drop(tokio::task::spawn_blocking(sweep).await);
     }
 
-    /// Also returns the age of the result.
-    async fn run<F: Fetch>(
+    fn start<F: Fetch>(
         &self,
         key: &ObjectKey,
         object: &Value,
-        stored: &Source<F>,
-        (fetch, twin): (F, Option<Twin>),
-    ) -> (Result<Fetched<F::Settings>, Failure>, Duration) {
+        (fetch, identity): (F, Option<Value>),
+    ) -> JoinHandle<Outcome<F>> {
+        let twin = identity.map(|it| Twin::new(object, &it, (self.hub.now)()));
         let (git, account, twins) = (self.git.clone(), self.account(key), self.twins.clone());
         let [url, in_use] = [URL, DIGEST].map(|it| object::text(object, it).to_owned());
         let source = key.clone();
-        let mut running = tokio::task::spawn_blocking(move || {
+        tokio::task::spawn_blocking(move || {
             let copy = LocalCopy {
                 git: &git,
                 key: &source,
@@ -218,10 +223,21 @@ impl SourceController {
                 account: &account,
             };
             let adopt = |twin: &ObjectKey, fetched| copy.adopt(twin, fetched);
-            let fetched = twins.fetch(twin.as_ref(), adopt, || fetch.run(&git, &account));
+            let download = || kogge_fetch::permit::reading(|| fetch.run(&git, &account));
+            let fetched = twins.fetch(twin.as_ref(), adopt, download);
             git.measure(&account, &source, &url, &in_use);
             fetched
-        });
+        })
+    }
+
+    async fn run<F: Fetch>(
+        &self,
+        key: &ObjectKey,
+        object: &Value,
+        stored: &Source<F>,
+        fetch: (F, Option<Value>),
+    ) -> Outcome<F> {
+        let mut running = self.start(key, object, fetch);
         let ended = if let Ok(ended) = tokio::time::timeout(SLOW, &mut running).await {
             ended
         } else {

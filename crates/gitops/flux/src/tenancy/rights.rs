@@ -30,13 +30,18 @@ impl Tenants {
     /// trusted namespaces.
     pub async fn start(tenancy: Tenancy, hub: &Engine) -> Result<Self, Error> {
         record(&hub.client).await?;
-        Ok(Self { tenancy, hub: hub.clone() })
+        Ok(Self::new(tenancy, hub))
+    }
+
+    /// Like [`Self::start`], for a store that has run with a hub already.
+    pub fn new(tenancy: Tenancy, hub: &Engine) -> Self {
+        Self { tenancy, hub: hub.clone() }
     }
 
     /// The same rules for a copy of the hub.
     #[must_use]
     pub fn fork(&self, hub: &Engine) -> Self {
-        Self { tenancy: self.tenancy.clone(), hub: hub.clone() }
+        Self::new(self.tenancy.clone(), hub)
     }
 
     fn trust(&self, namespace: &str) -> Trust {

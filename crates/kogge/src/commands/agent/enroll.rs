@@ -117,6 +117,7 @@ pub async fn enroll(
     let hub_id =
         hub_id.and_then(|it| it.split('/').next()).context("the certificate contains no hub id")?;
     let identity = Identity {
+        other_hubs: Vec::new(),
         name: introduction.name.clone(),
         cluster_id: introduction.id.clone(),
         hub: hub.to_owned(),

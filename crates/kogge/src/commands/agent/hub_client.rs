@@ -35,6 +35,19 @@ pub async fn unverified(hub: &str) -> anyhow::Result<Client> {
     client_of(hub, &kubeconfig(&cluster, &json!({}))).await
 }
 
+/// Returns the first of a hub's replicas that reports itself as ready.
+pub async fn first_ready(hubs: &[String]) -> Option<&String> {
+    for hub in hubs {
+        let Ok(client) = unverified(hub).await else { continue };
+        let asked =
+            tokio::time::timeout(kogge_agent::remote_link::AGENT_HEARTBEAT, client.raw("/readyz"));
+        if matches!(asked.await, Ok(Ok(_))) {
+            return Some(hub);
+        }
+    }
+    None
+}
+
 /// Returns a client for certificate requests.
 pub async fn signer(hub: &str, authority: &str, user: &Value) -> anyhow::Result<kube::Client> {
     let authority = STANDARD.encode(authority);

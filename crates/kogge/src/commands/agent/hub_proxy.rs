@@ -14,7 +14,7 @@ use std::{
 
 use anyhow::Context as _;
 use kogge_client::{Address, Proxy};
-use kogge_net::{Gossip, HubConnector, HubRoute, RelayedStream, Tunnel};
+use kogge_net::{Gossip, HubAddress, HubConnector, HubRoute, RelayedStream, Tunnel};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -41,11 +41,15 @@ pub struct HubProxy {
 impl HubProxy {
     /// # Errors
     /// If the hub's URL has no host, `HTTPS_PROXY` cannot be used, or no port can be opened.
-    pub async fn open(hub: &str) -> anyhow::Result<Self> {
+    pub async fn open(hub: &str, others: &[String]) -> anyhow::Result<Self> {
         let members = watch::Sender::new(None);
-        let server = hub.parse::<Address>()?.dial;
-        let tunnel = Proxy::find(hub, "")?.map(|it| tunnel(it, server.clone()));
-        let connector = Arc::new(HubConnector::new(server, tunnel, members.subscribe()));
+        let endpoint = |url: &str| {
+            let address = url.parse::<Address>()?.dial;
+            let tunnel = Proxy::find(url, "")?.map(|it| tunnel(it, address.clone()));
+            anyhow::Ok(HubAddress { address, tunnel })
+        };
+        let others = others.iter().map(|it| endpoint(it)).collect::<Result<_, _>>()?;
+        let connector = Arc::new(HubConnector::new(endpoint(hub)?, others, members.subscribe()));
         let listener = TcpListener::bind("127.0.0.1:0").await;
         let listener = listener.context("could not open a port on loopback")?;
         let address = listener.local_addr()?;
@@ -87,6 +91,11 @@ impl HubProxy {
     /// Returns the member that relays the connections. `None` if they are direct.
     pub fn relay(&self) -> watch::Receiver<HubRoute> {
         self.connector.route()
+    }
+
+    /// Closes all streams and uses the hub's next address, if it has several.
+    pub fn use_next_address(&self) {
+        self.connector.use_next_address();
     }
 
     /// Closes all streams, since no data arrives on the present route. Later streams prefer

@@ -61,7 +61,8 @@ use crate::{clock, data_dir, flags, stop::Stop};
 /// --any-labels`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Address of the hub
+    /// Address of the hub, or several of its replicas as URL,URL. Each replica's certificate must
+    /// have the first one's name
     #[arg(long, value_name = "URL")]
     hub: Option<String>,
     /// One-time token, from `kogge token create`. It shows up in the process list: see --token-file
@@ -121,7 +122,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         None => data_dir::default()?.join("agent"),
     };
     data_dir::create(&dir)?;
-    let _lock = data_dir::lock(&dir)?;
+    let _lock = data_dir::lock(&dir, "agent")?;
     let status = Status::default();
     tokio::select! {
         () = status.serve(args.gossip.status_address) => Ok(()),
@@ -152,9 +153,10 @@ async fn lead_and_serve(
 ) -> anyhow::Result<()> {
     let mut cluster = Cluster::connect(args.kubeconfig.as_deref(), args.context.as_deref()).await?;
     let provider = args.nodes.provider(&cluster).await?;
+    let hub = args.hubs().into_iter().next();
     let leadership = tokio::select! {
         () = stop.requested() => return Ok(()),
-        leadership = Box::pin(args.standby.lead(dir, (&cluster, args.hub.as_deref()), status)) => leadership?,
+        leadership = Box::pin(args.standby.lead(dir, (&cluster, hub.as_deref()), status)) => leadership?,
     };
     if let Some(leadership) = &leadership {
         cluster.client = leadership.client();
@@ -213,7 +215,7 @@ impl Running<'_> {
     ) -> anyhow::Result<()> {
         let Self { dir, args, cluster, .. } = *self;
         let (name, hub) = (identity.name.clone(), identity.hub.clone());
-        let proxy = Arc::new(HubProxy::open(&hub).await?);
+        let proxy = Arc::new(HubProxy::open(&hub, &identity.other_hubs).await?);
         let client = hub_client::certified(&identity, &proxy).await?;
         let remote = Arc::new(RemoteLink::new(&name, &identity.hub_id, client, remembered(dir)));
         let cached = Arc::new(CachedLink::open(remote.clone(), dir, &identity.hub_id)?);

@@ -14,7 +14,7 @@ use super::{
     Args,
     cluster::Cluster,
     enroll::{self, Token},
-    gossip,
+    gossip, hub_client,
     identity_secret::IdentitySecret,
     upkeep::REMEMBERED,
 };
@@ -23,6 +23,12 @@ use super::{
 const CLUSTER_RETRY: Duration = Duration::from_secs(1);
 
 impl Args {
+    /// The addresses in --hub.
+    pub(super) fn hubs(&self) -> Vec<String> {
+        let all = self.hub.iter().flat_map(|it| it.split(','));
+        all.map(|it| it.trim().trim_end_matches('/').to_owned()).collect()
+    }
+
     /// Like `identity`, but starts from the copy in the Secret of --identity-secret.
     pub(super) async fn identity_with_secret(
         &self,
@@ -68,11 +74,19 @@ impl Args {
         if cluster_id(&cluster.client).await != identity.cluster_id {
             bail!("{cluster} is for another cluster than the one that joined as {}", identity.name);
         }
-        if let Some(hub) = self.hub.as_ref().filter(|it| **it != identity.hub) {
-            identity.hub.clone_from(hub);
+        self.use_hubs(&mut identity, dir)?;
+        Ok(identity)
+    }
+
+    /// Stores the addresses in --hub, if it is set.
+    fn use_hubs(&self, identity: &mut Identity, dir: &Path) -> anyhow::Result<()> {
+        if let [first, others @ ..] = &self.hubs()[..]
+            && (*first != identity.hub || others != identity.other_hubs)
+        {
+            (identity.hub, identity.other_hubs) = (first.clone(), others.to_vec());
             identity.write(dir)?;
         }
-        Ok(identity)
+        Ok(())
     }
 
     async fn enroll(
@@ -81,7 +95,8 @@ impl Args {
         cluster: &Cluster,
         token: &Token,
     ) -> anyhow::Result<Identity> {
-        let hub = self.hub.as_deref().context("--token also needs --hub, the hub's address")?;
+        let hubs = self.hubs();
+        let first = hubs.first().context("--token also needs --hub, the hub's address")?;
         if cluster.client.raw(AUTHORITY_PATH).await.is_ok_and(|it| pki::key_id(&it).is_ok()) {
             bail!(
                 "{cluster} is for a hub; set the kubeconfig of the cluster that joins with \
@@ -98,7 +113,10 @@ impl Args {
         };
         gossip::forget(dir)?;
         identity::remove(&dir.join(REMEMBERED))?;
-        enroll::enroll(dir, hub.trim_end_matches('/'), token, &introduction).await
+        let hub = if hubs.len() == 1 { None } else { hub_client::first_ready(&hubs).await };
+        let mut identity = enroll::enroll(dir, hub.unwrap_or(first), token, &introduction).await?;
+        self.use_hubs(&mut identity, dir)?;
+        Ok(identity)
     }
 
     fn token(&self) -> anyhow::Result<Option<String>> {

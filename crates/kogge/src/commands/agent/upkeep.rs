@@ -41,6 +41,10 @@ pub(super) async fn report_route(proxy: &HubProxy, remote: &RemoteLink, tap: &Go
                     // The relay may lead to another server than the hub.
                     Some(HubContact::Unreachable | HubContact::OtherHub) => relay.borrow().is_some(),
                 };
+                // A replica that has lost etcd accepts connections, and refuses their requests.
+                if state.is_some_and(|it| it != HubContact::Connected) {
+                    proxy.use_next_address();
+                }
                 if is_route_broken {
                     proxy.distrust_route();
                 }

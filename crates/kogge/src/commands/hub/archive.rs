@@ -1,9 +1,11 @@
 //! The flags of the event archive.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use kogge_archive::Bounds;
-use kogge_hub::Hub;
 use kogge_model::{Quantity, duration::parse_flag};
 
 /// The directory of the archive in the data directory.
@@ -27,11 +29,11 @@ pub struct ArchiveArgs {
 }
 
 impl ArchiveArgs {
-    /// Starts the archive of a hub with this data directory, unless it is turned off.
-    pub fn start(&self, hub: &mut Hub, data_dir: &Path) {
+    /// Calls `start` with the directory and the bounds of the archive, unless it is turned off.
+    pub fn start(&self, data_dir: &Path, start: impl FnOnce(PathBuf, Bounds)) {
         let (max_age, max_bytes) = (self.event_archive_max_age, self.event_archive_max_size);
         if !self.no_event_archive {
-            hub.archive_events(data_dir.join(DIR), Bounds { max_age, max_bytes });
+            start(data_dir.join(DIR), Bounds { max_age, max_bytes });
         }
     }
 }

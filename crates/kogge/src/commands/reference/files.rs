@@ -12,6 +12,11 @@ const HUB: &[[&str; 2]] = &[
     ["kubeconfig", "the admin's kubeconfig, written at each start"],
     ["hub/id", "the id of the hub's store"],
     ["hub/store/", "all objects, in [the store](internals/store.md#on-disk)"],
+    [
+        "hub/etcd-revision",
+        "the last revision that a [replica](operations/replicas.md) has seen in etcd",
+    ],
+    ["hub/store.moved/", "the embedded store before its move to etcd. The hub no longer reads it"],
     [ENCRYPTION_FILE, "the [keys](operations/encryption.md) of the Secrets in the store"],
     ["hub/pki/ca.crt", "the hub's CA"],
     ["hub/pki/ca.key", "the key of that CA"],

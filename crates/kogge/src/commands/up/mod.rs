@@ -104,12 +104,12 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let (path, admin) = (dir.join("kubeconfig"), fleet.endpoint.admin.clone());
             let user = json!({"token": fleet.console_token});
             let access = Access { user, ..Access::read(&Loaded::file(&path)?, None)? };
-            let _renewal = serving::renew_kubeconfig(&fleet.hub, path, admin);
+            let _renewal = serving::renew_kubeconfig(fleet.hub.extensions().token_authority, path, admin);
             let console = console::Local::start(&access, args.port_for(console::PORT)).await?;
             writeln!(out, "console  {}", console.url)?;
             let _disk = metrics_port::register_disk(&fleet.hub, &dir);
             let metrics = match (args.metrics_address, args.port) {
-                (Some(address), _) => metrics_port::listen(&fleet.hub, address).await?,
+                (Some(address), _) => metrics_port::listen((&*fleet.hub).into(), address).await?,
                 (None, Some(0)) => metrics_port::listen_locally(&fleet.hub, 0).await?,
                 (None, _) => metrics_port::listen_locally(&fleet.hub, metrics_port::PORT).await?,
             };
@@ -146,7 +146,16 @@ impl Fleet {
         let tenancy = args.tenancy.or(Tenancy::single_user());
         let (life, encryption) = (hub::CERTIFICATE_LIFE, hub::EncryptionArgs::default());
         let (series_limit, flags) = (kogge_hub::SERIES_LIMIT, Vec::new());
-        let setup = hub::Setup { life, tenancy, encryption, audit: None, series_limit, flags };
+        let setup = hub::Setup {
+            allows_directories: true,
+            copies: kogge_hub::SourceCopies::default(),
+            life,
+            tenancy,
+            encryption,
+            audit: None,
+            series_limit,
+            flags,
+        };
         let mut hub = hub::start(dir, setup).await?;
         hub.archive_events(dir.join(hub::archive::DIR), kogge_archive::Bounds::default());
         let options = ServerOptions {
@@ -159,7 +168,11 @@ impl Fleet {
         let (console_token, mut extensions) = (Uuid::new_v4().to_string(), hub.extensions());
         let admin = User::new(ADMIN, [CLUSTER_ADMINS.to_owned()]);
         extensions.tokens.push(Arc::new(StaticTokens([(console_token.clone(), admin)].into())));
-        let endpoint = console::serve_with_hub(hub.server(), &options, extensions, None).await?;
+        let console = console::Team::new(None);
+        let endpoint =
+            serving::serve(hub.server(), &options, console.add_to(extensions), clock::now())
+                .await?;
+        console.connect_to(&endpoint);
         writeln!(
             out,
             "hub      {}{}",

@@ -58,10 +58,10 @@ impl Store for Measured {
         let started = Instant::now();
         let record = move |result: &Result<Revision, TxnError>| match result {
             Ok(_) => self.commits.observe(started.elapsed().as_secs_f64()),
-            Err(TxnError::Unavailable(_)) => {
+            Err(TxnError::Unavailable(_) | TxnError::Unknown) => {
                 self.failures.inc();
             }
-            Err(TxnError::Conflict { .. }) => {}
+            Err(TxnError::Conflict { .. } | TxnError::NotLeader) => {}
         };
         self.store.txn(ops).inspect(record).boxed()
     }

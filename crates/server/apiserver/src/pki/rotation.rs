@@ -160,6 +160,15 @@ impl CurrentAuthority {
         let _ = current.wait_for(|it| it.certificate_pem != certificate_pem).await;
     }
 
+    /// Reads the authority again, after another replica has changed its files.
+    pub fn reload(&self) -> Result<(), PkiError> {
+        let stored = self.0.dir.as_deref().map(Authority::load).transpose()?.flatten();
+        if let Some(stored) = stored.filter(|it| *it != *self.get()) {
+            self.0.current.send_replace(Arc::new(stored));
+        }
+        Ok(())
+    }
+
     /// Begins a rotation. It is on disk before the new authority signs anything.
     pub fn rotate(&self, now: Timestamp) -> Result<(), PkiError> {
         self.change(|it| it.rotated(now))

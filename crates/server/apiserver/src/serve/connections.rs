@@ -11,17 +11,18 @@ use hyper_util::{
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::{Notify, mpsc},
+    sync::{Notify, mpsc, watch},
     time::{sleep, timeout},
 };
 
 use super::{
     Context, answer,
+    forwarder::Caller,
     limits::{Slot, Slots},
     sending,
     tls::{Acceptor, Acceptors},
 };
-use crate::{audit::Remote, body::BoxError, metrics::Limit};
+use crate::{body::BoxError, metrics::Limit};
 
 /// The time limit for a TLS handshake, for the headers of an HTTP/1.1 request, and for an idle
 /// HTTP/1.1 connection.
@@ -40,7 +41,12 @@ const PING_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_HEADER_BYTES: u32 = 128 << 10;
 
 /// Accepts connections until the server drains. Then waits until all of them have ended.
-pub(super) async fn accept_all(listener: TcpListener, mut acceptors: Acceptors, context: Context) {
+pub(super) async fn accept_all(
+    listener: TcpListener,
+    mut acceptors: Acceptors,
+    contexts: watch::Receiver<Arc<Context>>,
+) {
+    let context = contexts.borrow().clone();
     let mut stop = context.draining.clone();
     // The channel closes when the last connection ends.
     let (open, mut all_ended) = mpsc::channel::<Infallible>(1);
@@ -51,11 +57,12 @@ pub(super) async fn accept_all(listener: TcpListener, mut acceptors: Acceptors, 
         };
         match accepted {
             Ok((stream, _)) => {
-                let (acceptor, context) = (acceptors.current(&context.server), context.clone());
+                let server = contexts.borrow().server.clone();
+                let (acceptor, contexts) = (acceptors.current(&server), contexts.clone());
                 let (slot, open) = (context.handshakes.enter(), open.clone());
                 tokio::spawn(async move {
                     let _open = open;
-                    if let Err(error) = connection(stream, &acceptor, context, slot).await {
+                    if let Err(error) = connection(stream, &acceptor, contexts, slot).await {
                         tracing::debug!(%error, "a connection ended");
                     }
                 });
@@ -75,14 +82,15 @@ pub(super) async fn accept_all(listener: TcpListener, mut acceptors: Acceptors, 
 async fn connection(
     stream: TcpStream,
     acceptor: &Acceptor,
-    context: Context,
+    contexts: watch::Receiver<Arc<Context>>,
     slot: Slot,
 ) -> Result<(), BoxError> {
+    let context = contexts.borrow().clone();
     stream.set_nodelay(true)?;
     // An upgraded connection has no pings of HTTP/2 that would reveal a vanished client.
     let keepalive = TcpKeepalive::new().with_time(PING_INTERVAL).with_interval(PING_TIMEOUT);
     SockRef::from(&stream).set_tcp_keepalive(&keepalive.with_retries(3))?;
-    let remote = Remote(stream.peer_addr()?.ip());
+    let address = stream.peer_addr()?.ip();
     let stream = tokio::select! {
         done = timeout(HANDSHAKE_TIMEOUT, acceptor.tls.accept(stream)) => {
             done.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??
@@ -108,13 +116,13 @@ async fn connection(
     // An HTTP/1.1 client that does not read its response would block the connection forever.
     let blocked = Arc::new(Notify::new());
     let gave_up = blocked.clone();
-    let service = service_fn(move |mut request: Request<Incoming>| {
-        request.extensions_mut().insert(remote);
-        let (context, peer, authenticated) = (context.clone(), peer.clone(), authenticated.clone());
+    let service = service_fn(move |request: Request<Incoming>| {
+        let (contexts, authenticated) = (contexts.clone(), authenticated.clone());
+        let caller = Caller { address, peer: peer.clone() };
         let is_http2 = request.version() == Version::HTTP_2;
         let gave_up = if is_http2 { Arc::default() } else { gave_up.clone() };
         async move {
-            let answer = answer(&context, peer.as_ref(), &authenticated, request).await;
+            let answer = answer(contexts, caller, &authenticated, request).await;
             Ok::<_, Infallible>(sending::send(answer, limits.request_timeout, gave_up))
         }
     });

@@ -1,10 +1,12 @@
 //! Serves HTTP/1.1 and HTTP/2 over TLS, with a graceful shutdown.
 //!
 //! Reading order: this file (the server and the path of a request), `connections`, `limits`,
-//! `sending`, `tls`.
+//! `sending`, `tls`; `replica` and `forwarder` for several servers over one store.
 
 mod connections;
+mod forwarder;
 mod limits;
+mod replica;
 mod sending;
 mod tls;
 
@@ -20,15 +22,21 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use self::limits::Slots;
 use self::tls::Acceptors;
 pub use self::{
+    forwarder::REPLICA_NAME,
     limits::Limits,
+    replica::Replication,
     tls::{CertificateFiles, TlsConfig, TlsError},
+};
+use self::{
+    forwarder::{Caller, Forwarder},
+    limits::Slots,
+    replica::Placed,
 };
 pub use crate::draining::Draining;
 use crate::{
-    audit::{self, Notes},
+    audit::{self, Notes, Remote},
     authn::{
         Authenticators, CertifiedUser, Credential, TokenAuthenticator, accounts::AccountTokens,
         oidc::Oidc,
@@ -91,6 +99,8 @@ pub struct Extensions {
     pub limits: Limits,
     /// A certificate for names that the server's own certificate lacks.
     pub other_certificate: Option<CertificateFiles>,
+    /// Makes the server a follower, until [`Serving::promote`]. It needs `token_authority`.
+    pub replication: Option<Replication>,
 }
 
 /// A listening server. Dropping it stops it immediately; [`Serving::stop`] lets requests finish.
@@ -98,11 +108,36 @@ pub struct Serving {
     address: SocketAddr,
     stopping: watch::Sender<bool>,
     task: JoinHandle<()>,
+    context: watch::Sender<Arc<Context>>,
+    /// The settings at the start.
+    started: Box<(TlsConfig, Extensions)>,
 }
 
 impl Serving {
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Answers further requests with the leader's server, and with the tokens, routes and alias of
+    /// `extensions`. Open watches go on.
+    pub fn promote(&self, server: ApiServer, extensions: Extensions) {
+        let (mut tls, started) = (*self.started).clone();
+        let Extensions { tokens, extra_routes, alias, .. } = extensions;
+        let extensions = Extensions { tokens, ..started };
+        tls.client_authority_pem =
+            extensions.token_authority.as_ref().map(|it| it.get().trusted_pem());
+        let authenticators = start_authentication(&server, &tls, &extensions, false);
+        self.context.send_modify(|context| {
+            let before = Context::clone(context);
+            *context = Arc::new(Context {
+                server,
+                authenticators,
+                extra_routes,
+                alias,
+                is_follower: false,
+                ..before
+            });
+        });
     }
 
     /// Stops accepting connections, ends watches, and waits some seconds for other requests.
@@ -130,6 +165,9 @@ struct Context {
     handshakes: Slots,
     /// Connections of anonymous callers.
     anonymous: Slots,
+    replication: Option<Replication>,
+    is_follower: bool,
+    forwarder: Arc<Forwarder>,
 }
 
 impl Context {
@@ -160,13 +198,10 @@ pub fn listen_with(
     let acceptor = Acceptors::new(tls, &extensions)?;
     let address = listener.local_addr().map_err(TlsError::Listener)?;
     let (stopping, stop) = watch::channel(false);
-    if let Some(authority) = &tls.client_authority_pem {
-        root_ca::start(&server, authority, extensions.token_authority.clone());
-    }
-    let (serving, authority) = (&tls.identity.certificate_pem, tls.client_authority_pem.as_deref());
-    server.state.metrics.listener.record_certificates(serving, authority);
-    let authenticators = start_authentication(&server, tls, &extensions);
-    let Extensions { extra_routes, alias, limits, .. } = extensions;
+    let is_follower = extensions.replication.is_some();
+    let authenticators = start_authentication(&server, tls, &extensions, is_follower);
+    let started = Box::new((tls.clone(), extensions.clone()));
+    let Extensions { extra_routes, alias, limits, replication, token_authority, .. } = extensions;
     let (handshakes, anonymous) = limits::unauthenticated(&limits);
     let context = Context {
         server,
@@ -181,16 +216,27 @@ pub fn listen_with(
         ),
         handshakes,
         anonymous,
+        replication,
+        is_follower,
+        forwarder: Arc::new(Forwarder::new(token_authority)),
     };
-    let task = tokio::spawn(connections::accept_all(listener, acceptor, context));
-    Ok(Serving { address, stopping, task })
+    let (context, contexts) = watch::channel(Arc::new(context));
+    let task = tokio::spawn(connections::accept_all(listener, acceptor, contexts));
+    Ok(Serving { address, stopping, task, context, started })
 }
 
+/// Also starts the controllers that publish the authority and the tokens, unless `is_follower`.
 fn start_authentication(
     server: &ApiServer,
     tls: &TlsConfig,
     extensions: &Extensions,
+    is_follower: bool,
 ) -> Arc<Authenticators> {
+    let (serving, authority) = (&tls.identity.certificate_pem, tls.client_authority_pem.as_deref());
+    server.state.metrics.listener.record_certificates(serving, authority);
+    if let Some(authority) = authority.filter(|_| !is_follower) {
+        root_ca::start(server, authority, extensions.token_authority.clone());
+    }
     let authenticators = Arc::new(Authenticators {
         store: server.store().clone(),
         now: server.state.config.now,
@@ -202,6 +248,7 @@ fn start_authentication(
     });
     // The first listener of a server issues and reviews its tokens.
     if server.state.authenticators.set(authenticators.clone()).is_ok()
+        && !is_follower
         && let Some(authority) = &extensions.token_authority
     {
         token_secrets::start(server, authority);
@@ -209,8 +256,38 @@ fn start_authentication(
     authenticators
 }
 
-/// Answers one request. Notifies `authenticated` when the caller is authenticated.
+/// Answers one request, or lets the leader do so. Notifies `authenticated` when the caller is
+/// authenticated.
 async fn answer(
+    contexts: watch::Receiver<Arc<Context>>,
+    mut caller: Caller,
+    authenticated: &Notify,
+    mut request: Request<Incoming>,
+) -> Response<Body> {
+    let mut context = contexts.borrow().clone();
+    if let Some(replication) = &context.replication {
+        let has_token = request.headers().contains_key(http::header::AUTHORIZATION);
+        match Box::pin(replica::place(replication, contexts, &mut caller, request)).await {
+            Placed::Here(current, placed) => (context, request) = (current, placed),
+            Placed::Answered(response) => {
+                if has_token && response.status().is_success() {
+                    authenticated.notify_one();
+                }
+                return response;
+            }
+        }
+        if let Some((peer, authority)) =
+            caller.peer.as_ref().zip(context.authenticators.authority.as_ref())
+        {
+            authority.record_connection(&peer.user.name, &peer.anchors);
+            authenticated.notify_one();
+        }
+    }
+    request.extensions_mut().insert(Remote(caller.address));
+    answer_here(&context, caller.peer.as_ref(), authenticated, request).await
+}
+
+async fn answer_here(
     context: &Context,
     peer: Option<&Arc<CertifiedUser>>,
     authenticated: &Notify,

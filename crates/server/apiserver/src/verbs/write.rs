@@ -151,6 +151,8 @@ async fn commit(call: &Call, mut ops: Vec<Op>) -> Result<Revision, TxnError> {
 fn refusal(error: TxnError) -> WriteError {
     match error {
         TxnError::Conflict { .. } => WriteError::Conflict,
+        TxnError::NotLeader => Failure::retry_soon("the hub's leader is changing").into(),
+        TxnError::Unknown => Failure::new(504, "Timeout", error.to_string()).into(),
         TxnError::Unavailable(why) => {
             Failure::new(503, "ServiceUnavailable", format!("the store cannot write: {why}")).into()
         }

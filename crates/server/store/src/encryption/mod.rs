@@ -76,6 +76,7 @@ impl Keys {
 
     /// The first entry that includes the resource applies.
     fn rule(&self, path: &str) -> Option<&Rule> {
+        let path = if path.starts_with(crate::INTERNAL) { "/core/secrets/" } else { path };
         self.rules.iter().find(|rule| rule.resources.iter().any(|it| it.matches(path)))
     }
 

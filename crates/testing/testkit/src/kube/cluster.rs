@@ -73,6 +73,7 @@ pub struct Cluster {
     processes: Vec<Process>,
     probe: Probe,
     url: String,
+    etcd_port: u16,
     kubeconfig: PathBuf,
     home: Home,
 }
@@ -108,6 +109,10 @@ impl Cluster {
     /// `https://127.0.0.1:PORT`.
     pub fn url(&self) -> &str {
         &self.url
+    }
+
+    pub fn etcd_url(&self) -> String {
+        format!("http://127.0.0.1:{}", self.etcd_port)
     }
 
     /// The folder with one log for each component.
@@ -178,8 +183,11 @@ impl Home {
 fn start_once(binary: &Path, options: &Options) -> anyhow::Result<Cluster> {
     let mut home = Home::new(options)?;
     let mut processes = Vec::new();
-    match bring_up(binary, options, &home, &mut processes) {
-        Ok((probe, url, kubeconfig)) => Ok(Cluster { processes, probe, url, kubeconfig, home }),
+    let ports = Ports { etcd: ports::free()?, etcd_peers: ports::free()?, api: ports::free()? };
+    match bring_up(binary, options, (&home, ports), &mut processes) {
+        Ok((probe, url, kubeconfig)) => {
+            Ok(Cluster { processes, probe, url, etcd_port: ports.etcd, kubeconfig, home })
+        }
         Err(error) => {
             processes.clear();
             let logs = home.keep_logs();
@@ -191,10 +199,9 @@ fn start_once(binary: &Path, options: &Options) -> anyhow::Result<Cluster> {
 fn bring_up(
     binary: &Path,
     options: &Options,
-    home: &Home,
+    (home, ports): (&Home, Ports),
     running: &mut Vec<Process>,
 ) -> anyhow::Result<(Probe, String, PathBuf)> {
-    let ports = Ports { etcd: ports::free()?, etcd_peers: ports::free()?, api: ports::free()? };
     let (files, admin) = certs::write(&home.path.join("pki"))?;
     let url = format!("https://127.0.0.1:{}", ports.api);
     let kubeconfig =

@@ -2,7 +2,6 @@
 
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
-use jiff::Timestamp;
 use kogge_api::{
     fleet::{Cluster, SyncMode},
     kind::CLUSTER,
@@ -11,14 +10,7 @@ use kogge_backup::ObjectRef;
 use kogge_backup_controllers::SavedHub;
 use kogge_bucket::Objects;
 use kogge_model::{object, terminal::printable};
-use kogge_store::Revision;
 use serde_json::Value;
-
-/// More writes than a hub makes after its last backup. Kubernetes' manual adds as many to etcd.
-const REVISION_GAP: Revision = 1_000_000_000;
-
-/// Clients in JavaScript read no larger number exactly.
-const LAST_REVISION: Revision = 1 << 53;
 
 /// The contents of a new store.
 #[derive(Debug, Default)]
@@ -28,13 +20,6 @@ pub struct Totals {
     pub pushed: Vec<String>,
     /// The clusters whose agents dial the hub.
     pub pulled: Vec<String>,
-}
-
-/// Returns a revision above all that clients have seen. The clock covers the revisions of a hub
-/// that was restored from the same backup before: no store makes a write in each microsecond.
-pub fn first_revision(saved: Revision, now: Timestamp) -> anyhow::Result<Revision> {
-    ensure!(saved < LAST_REVISION, "the backup is damaged: its revision {saved} is too large");
-    Ok((saved + REVISION_GAP).max(u64::try_from(now.as_microsecond()).unwrap_or(0)))
 }
 
 /// Passes the key and the value of each entry to `add`. Stops at the first damaged object.
@@ -92,16 +77,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-
-    #[test]
-    fn each_restore_starts_above_the_revisions_of_the_one_before() {
-        let at = |text: &str| text.parse::<Timestamp>().unwrap();
-        let first = first_revision(900, at("2027-01-01T00:00:00Z")).unwrap();
-        let again = first_revision(900, at("2027-01-01T00:00:01Z")).unwrap();
-        assert_eq!(again - first, 1_000_000);
-        assert_eq!(first_revision(first, Timestamp::UNIX_EPOCH).unwrap(), first + REVISION_GAP);
-        assert!(first_revision(u64::MAX, Timestamp::UNIX_EPOCH).is_err());
-    }
 
     #[test]
     fn object_must_match_its_path() {

@@ -192,7 +192,7 @@ impl NewHub<'_> {
     ) -> anyhow::Result<Totals> {
         let (staging, now) = (Staging::begin(dir)?, clock::now());
         let id = self.saved.id.parse().context("the id of the backup's hub is not a UUID")?;
-        let first = entries::first_revision(self.saved.revision, now)?;
+        let first = crate::hub_identity::first_revision(self.saved.revision, now)?;
         let mut store = staging.create_hub(id, self.identity, encryption, first)?;
         // The disk of the store has space for the objects, and /tmp may have none.
         let limits = Limits { spool_dir: Some(staging.path().to_owned()), ..Limits::default() };

@@ -1,0 +1,55 @@
+//! The flags for etcd. They have the names of kube-apiserver's.
+
+use std::{path::PathBuf, time::Duration};
+
+use anyhow::anyhow;
+use kogge_etcd::{Config, Etcd, Server};
+
+#[derive(Clone, Debug, clap::Args)]
+#[command(next_help_heading = "etcd")]
+#[expect(clippy::struct_field_names, reason = "the fields name the flags")]
+pub struct EtcdArgs {
+    /// Members of the etcd that holds the hub's store, such as https://a:2379,https://b:2379
+    #[arg(long, value_name = "URLS", value_delimiter = ',')]
+    pub etcd_servers: Vec<Server>,
+    /// CA of etcd's certificates [default: the system's]
+    #[arg(long, value_name = "FILE", requires = "etcd_servers")]
+    etcd_cafile: Option<PathBuf>,
+    /// Client certificate for etcd
+    #[arg(long, value_name = "FILE", requires_all = ["etcd_servers", "etcd_keyfile"])]
+    etcd_certfile: Option<PathBuf>,
+    /// Key of that certificate
+    #[arg(long, value_name = "FILE", requires = "etcd_certfile")]
+    etcd_keyfile: Option<PathBuf>,
+    /// Start of the hub's keys in etcd
+    #[arg(long, value_name = "PATH", default_value = "/kogge", value_parser = prefix, requires = "etcd_servers")]
+    etcd_prefix: String,
+}
+
+impl EtcdArgs {
+    pub fn is_set(&self) -> bool {
+        !self.etcd_servers.is_empty()
+    }
+
+    /// The journal keeps the history of `compaction`, or all of it for zero.
+    pub async fn connect(&self, compaction: Duration) -> anyhow::Result<Etcd> {
+        let config = Config {
+            servers: self.etcd_servers.clone(),
+            ca_file: self.etcd_cafile.clone(),
+            identity_files: self.etcd_certfile.clone().zip(self.etcd_keyfile.clone()),
+            prefix: self.etcd_prefix.clone(),
+            compaction,
+        };
+        let hint = "check --etcd-servers, and the flags for its certificates";
+        Etcd::connect(config).await.map_err(|why| anyhow!("could not use etcd: {why}; {hint}"))
+    }
+}
+
+fn prefix(text: &str) -> Result<String, String> {
+    let steps = text.trim_matches('/');
+    // The keys of one hub must not lie among the records, chunks or notes of another one.
+    if steps.is_empty() || steps.split('/').skip(1).any(|it| matches!(it, "o" | "c" | "r")) {
+        return Err("it must be a path such as /kogge, without a step o, c or r".to_owned());
+    }
+    Ok(format!("/{steps}"))
+}

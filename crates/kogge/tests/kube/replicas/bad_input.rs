@@ -1,0 +1,119 @@
+//! An etcd or a replica that does not fit gets a clear message, and damages nothing.
+
+use std::fs;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_apiserver::pki::Authority;
+use kogge_store::encryption::Keys;
+use serde_json::json;
+
+use super::rig::Rig;
+use crate::{common::SOON, pulled::now};
+
+/// Starts the last hub with more flags, and returns the log of its failure.
+#[track_caller]
+fn refusal(rig: &mut Rig, flags: &[&str]) -> String {
+    let mut command = rig.command(2);
+    command.args(flags);
+    rig.spawn_as(2, command);
+    rig.hubs[2].failure()
+}
+
+#[track_caller]
+fn check(rig: &mut Rig, flags: &[&str], message: &str) {
+    let log = refusal(rig, flags);
+    assert!(log.contains(message), "{log}");
+}
+
+#[test]
+fn replica_refuses_a_store_that_is_not_its_own() {
+    let Some(mut rig) = Rig::stopped(1, &[]) else { return };
+    rig.start();
+    rig.kubectl.line("create configmap kept").ok();
+    rig.stop(2);
+    let (servers, keys) = (rig.etcd.flag(), rig.dir.path().join("keys.yaml"));
+    let closed = format!("127.0.0.1:{}", kogge_testkit::ports::free().unwrap());
+    check(
+        &mut rig,
+        &[&format!("--etcd-servers=http://{closed}")],
+        &format!("could not use etcd: {closed}: Connection refused"),
+    );
+    check(&mut rig, &["--etcd-servers=etcd:2379"], "it must be a URL with a port");
+    check(&mut rig, &[&servers, "--etcd-prefix=/empty"], "etcd no longer has the hub's store");
+
+    let right = fs::read(&keys).unwrap();
+    for name in ["first", "other"] {
+        fs::write(&keys, Keys::generate(name)).unwrap();
+        check(&mut rig, &[&servers], "other encryption keys than the store in etcd");
+    }
+    fs::write(&keys, right).unwrap();
+
+    let note = json!({"peer": {"address": "old:1", "version": "0.0.9"}, "currentAt": now(), "writtenAt": now()});
+    let key = STANDARD.encode("/kogge/r/old:1");
+    rig.etcd.call(
+        "kv/put",
+        &json!({"key": key, "value": STANDARD.encode(note.to_string())}).to_string(),
+    );
+    check(
+        &mut rig,
+        &[&servers],
+        "the replica old:1 runs 0.0.9; upgrade one minor version at a time",
+    );
+    rig.etcd.call("kv/deleterange", &json!({"key": key}).to_string());
+
+    let id = rig.hubs[2].dir.join("hub/id");
+    let own = fs::read(&id).unwrap();
+    fs::write(&id, uuid::Uuid::new_v4().to_string()).unwrap();
+    check(&mut rig, &[&servers], "etcd holds the store of another fleet");
+    fs::write(&id, own).unwrap();
+    rig.start();
+    rig.hubs[2].kubectl.line("get configmap kept").ok();
+
+    // Running replicas end when the store disappears.
+    let all = json!({"key": STANDARD.encode("/kogge/"), "range_end": STANDARD.encode("/kogge0")});
+    let follower = rig.follower();
+    rig.etcd.call("kv/deleterange", &all.to_string());
+    assert!(rig.hubs[follower].failure().contains("etcd no longer has the hub's store"));
+}
+
+#[test]
+fn hub_uses_etcd_with_certificates() {
+    let Some(mut rig) = Rig::stopped(1, &[]) else { return };
+    let (ca, other) =
+        (Authority::create("etcd", now()).unwrap(), Authority::create("other", now()).unwrap());
+    let (server, client) = (
+        ca.server(&["127.0.0.1".to_owned()], now()).unwrap(),
+        ca.client("kogge", "hubs", now()).unwrap(),
+    );
+    let dir = rig.dir.path().to_owned();
+    let file = |flag: &str, name: &str, pem: &str| {
+        fs::write(dir.join(name), pem).unwrap();
+        format!("--{flag}={}", dir.join(name).display())
+    };
+    rig.etcd.kill();
+    rig.etcd.scheme = "https";
+    rig.etcd.flags.extend([
+        "--client-cert-auth".to_owned(),
+        file("trusted-ca-file", "ca", ca.certificate_pem()),
+        file("cert-file", "server", &server.certificate_pem),
+        file("key-file", "server-key", &server.key_pem),
+    ]);
+    rig.etcd.start();
+    let (servers, trust) = (rig.etcd.flag(), file("etcd-cafile", "ca", ca.certificate_pem()));
+    let identity = [
+        file("etcd-certfile", "client", &client.certificate_pem),
+        file("etcd-keyfile", "client-key", &client.key_pem),
+    ];
+    check(
+        &mut rig,
+        &[&servers, &file("etcd-cafile", "other", other.certificate_pem())],
+        "invalid peer certificate",
+    );
+    check(&mut rig, &[&servers, &trust], "could not use etcd");
+    check(&mut rig, &[&servers, "--etcd-cafile=missing"], "could not read --etcd-cafile missing");
+    let mut command = rig.command(2);
+    command.args([servers, trust]).args(identity);
+    rig.spawn_as(2, command);
+    rig.hubs[2].process().wait_log("the leader serves", SOON);
+    rig.hubs[2].kubectl.line("create configmap stored").ok();
+}

@@ -1,0 +1,225 @@
+//! Faults of hubs and of etcd that concern clusters and rights.
+
+use std::{fs, process::Command};
+
+use kogge_testkit::{
+    Process, kubectl,
+    manifests::{deployment, policy},
+    process::Leash,
+    wait_until,
+};
+
+use super::{fleet::Fleet, rig::Rig};
+use crate::{common::SOON, support::wire::Wire};
+
+#[test]
+fn deposed_leader_writes_to_no_cluster() {
+    let Some(mut rig) = Rig::or_skip(&[]) else { return };
+    let fleet = Fleet::join(&rig, 0);
+    let cluster = &fleet.members[0].kubectl;
+    for (is_stopped, name, replicas) in [(false, "one", 3), (true, "two", 4)] {
+        let (leader, follower) = (rig.leader(), rig.follower());
+        // Without etcd it cannot learn that it was deposed, and its agent sees the changes as drift.
+        rig.hubs[leader].wires.iter().for_each(Wire::fall_silent);
+        if is_stopped {
+            rig.hubs[leader].process().signal("STOP").unwrap();
+        }
+        let generation = || {
+            cluster
+                .line("get deploy web -n shop -o jsonpath={.metadata.generation}")
+                .ok()
+                .parse::<u32>()
+                .unwrap()
+        };
+        let before = generation();
+        wait_until(SOON, "another hub leads", || {
+            (0..3).find(|it| *it != leader && rig.hubs[*it].answers("/leader"))
+        });
+        let changes = format!(
+            "{}{}{}",
+            deployment("web", replicas),
+            policy(name).divided(),
+            deployment(name, 1)
+        );
+        rig.hubs[follower].kubectl.send("apply", &changes);
+        cluster.shows("get deploy web -n shop", &format!("{replicas}/{replicas}"));
+        cluster.shows(&format!("get deploy {name} -n shop"), "1/1");
+        rig.hubs[leader].process().signal("CONT").unwrap();
+        assert!(rig.hubs[leader].failure().contains("the leader could not write to etcd"));
+        assert_eq!(generation(), before + 1, "is_stopped: {is_stopped}");
+        cluster.line(&format!("get deploy {name} -n shop")).ok();
+        rig.hubs[leader].wires.iter().for_each(Wire::repair);
+        rig.start();
+    }
+}
+
+#[test]
+fn lost_quorum_refuses_requests_and_moves_nothing() {
+    let Some(mut rig) = Rig::or_skip(&[]) else { return };
+    let fleet = Fleet::join(&rig, 2);
+    let (before, leader, follower) = (fleet.state(&rig), rig.leader(), rig.follower());
+    (0..2).for_each(|it| rig.etcd.members[it].process = None);
+    assert!(rig.hubs[leader].failure().contains("the leader could not write to etcd for 10 s"));
+    assert!(!rig.hubs[follower].answers("/readyz") && rig.hubs[follower].answers("/livez"));
+    // kubectl repeats a request ten times, which takes a minute.
+    rig.hubs[follower]
+        .kubectl
+        .line("get --raw /api/v1/namespaces")
+        .fails("cannot read the newest state from etcd");
+    rig.etcd.start();
+    rig.start();
+    fleet.check_delivery(&rig, "back");
+    assert_eq!(fleet.state(&rig), before);
+}
+
+#[test]
+fn full_etcd_refuses_writes_until_it_has_space() {
+    let Some(mut rig) = Rig::stopped(1, &["--quota-backend-bytes=12000000"]) else { return };
+    rig.start();
+    let fleet = Fleet::join(&rig, 1);
+    let (before, leader, follower) = (fleet.state(&rig), rig.leader(), rig.follower());
+    let (file, mut stored) = (rig.dir.path().join("noise"), 0);
+    fs::write(
+        &file,
+        (0..40_000).flat_map(|_| uuid::Uuid::new_v4().into_bytes()).collect::<Vec<_>>(),
+    )
+    .unwrap();
+    let refusal = loop {
+        let line = format!("create secret generic s{stored} --from-file={}", file.display());
+        match rig.hubs[leader].kubectl.line(&line) {
+            it if it.is_success => stored += 1,
+            it => break it,
+        }
+    };
+    refusal.fails("its database is full");
+    assert!(rig.hubs[leader].failure().contains("etcdctl alarm disarm"));
+    assert!(rig.hubs[follower].metrics().contains("kogge_etcd_alarm{alarm=\"NOSPACE\"} 1"));
+    assert_eq!(rig.hubs[follower].kubectl.line("get secrets -o name").ok().lines().count(), stored);
+    rig.etcd.kill();
+    rig.etcd.flags.pop();
+    rig.etcd.start();
+    let mut alarm = rig.etcd.call("maintenance/alarm", "{}")["alarms"][0].take();
+    alarm["action"] = "DEACTIVATE".into();
+    rig.etcd.call("maintenance/alarm", &alarm.to_string());
+    rig.start();
+    fleet.check_delivery(&rig, "back");
+    assert_eq!(fleet.state(&rig), before);
+}
+
+#[test]
+fn follower_beyond_the_compaction_ends_watches_and_rights() {
+    let Some(mut rig) = Rig::or_skip(&["--etcd-compaction-interval=1s"]) else { return };
+    let (leader, follower) = (rig.leader(), rig.follower());
+    rig.kubectl.line("create serviceaccount reader").ok();
+    rig.kubectl
+        .line("create rolebinding reader --clusterrole=view --serviceaccount=default:reader")
+        .ok();
+    let token = rig.kubectl.line("create token reader").ok();
+    let (own, port) = (&rig.hubs[follower].kubectl, rig.hubs[follower].port);
+    let as_reader = |line: &str| {
+        let mut command = kubectl::command(&own.binary, &own.kubeconfig.with_file_name("none"));
+        command.args([
+            &format!("--server=https://127.0.0.1:{port}"),
+            "--insecure-skip-tls-verify",
+            "--token",
+            token.trim(),
+        ]);
+        command.args(line.split(' '));
+        command
+    };
+    let (watch, mut get) = (as_reader("get configmaps --watch"), as_reader("get configmaps"));
+    let mut watch =
+        Process::spawn("watch", watch, &rig.dir.path().join("watch.log"), Leash::Watchdog).unwrap();
+    watch.wait_log("kube-root-ca.crt", SOON);
+    let seen = rig.kubectl.line("get ns default -o jsonpath={.metadata.resourceVersion}").ok();
+
+    rig.hubs[follower].process().signal("STOP").unwrap();
+    rig.hubs[follower].wires.iter().for_each(Wire::cut);
+    rig.hubs[leader].kubectl.line("delete rolebinding reader").ok();
+    let revision = rig.etcd.call("kv/range", r#"{"key": "eA=="}"#)["header"]["revision"].take();
+    let read = format!(r#"{{"key": "eA==", "revision": {revision}}}"#);
+    wait_until(SOON, "etcd is compacted", || {
+        rig.etcd.call("kv/range", &read)["message"].as_str().map(drop)
+    });
+    rig.hubs[follower].wires.iter().for_each(Wire::repair);
+    rig.hubs[follower].process().signal("CONT").unwrap();
+
+    assert!(String::from_utf8_lossy(&get.output().unwrap().stderr).contains("Forbidden"));
+    assert!(watch.wait_exit(SOON).unwrap().is_some());
+    let old = format!("get --raw /api/v1/configmaps?watch=true&resourceVersion={seen}");
+    let answer = rig.hubs[follower].kubectl.line(&old);
+    assert!((answer.out + &answer.err).contains("too old resource version"));
+}
+
+#[test]
+fn restored_etcd_begins_a_recovery_that_deletes_nothing() {
+    let Some(mut rig) = Rig::stopped(1, &[]) else { return };
+    rig.start();
+    let fleet = Fleet::join(&rig, 1);
+    let (data, snapshot) = (rig.etcd.dir.clone(), rig.dir.path().join("snapshot"));
+    rig.etcd.kill();
+    assert!(Command::new("cp").arg("-a").args([&data, &snapshot]).status().unwrap().success());
+    rig.etcd.start();
+    rig.start();
+    rig.kubectl.send("apply", &format!("{}{}", policy("new").divided(), deployment("new", 2)));
+    fleet.members.iter().for_each(|it| it.kubectl.shows("get deploy new -n shop", "1/1"));
+    let revision = |rig: &Rig| {
+        let list: serde_json::Value =
+            serde_json::from_str(&rig.kubectl.line("get --raw /api/v1/namespaces").ok()).unwrap();
+        kogge_model::object::resource_version(&list).parse::<u64>().unwrap()
+    };
+    let seen = revision(&rig);
+
+    rig.etcd.kill();
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(snapshot, &data).unwrap();
+    rig.etcd.start();
+    let logs: Vec<String> = rig.hubs.iter_mut().map(super::rig::Replica::failure).collect();
+    assert!(
+        logs.iter().any(|it| it.contains("etcd has an older state than this replica")),
+        "{logs:?}"
+    );
+    rig.start();
+    assert!(seen < revision(&rig));
+    // The mark lasts through a change of the leader.
+    rig.stop(rig.leader());
+    rig.start();
+    rig.kubectl.shows("get --raw /kogge/v1/recovery", "etcd has an older state");
+    fleet.members.iter().for_each(|it| drop(it.kubectl.line("get deploy new -n shop").ok()));
+    rig.kubectl.kogge("identity recovered").ok();
+    rig.stop(rig.leader());
+    rig.start();
+    fleet.check_delivery(&rig, "recovered");
+}
+
+#[test]
+fn workloads_move_when_the_leader_dies_together_with_a_cluster() {
+    let Some(mut rig) = Rig::or_skip(&[]) else { return };
+    let mut fleet = Fleet::join(&rig, 3);
+    wait_until(SOON, "all agents gossip", || {
+        let view: serde_json::Value =
+            serde_json::from_str(&rig.kubectl.kogge("gossip -o json").ok()).ok()?;
+        let members = view["members"].as_array()?;
+        (members.iter().filter(|it| it["state"] == "Alive" && it["dialable"] == true).count() == 4)
+            .then_some(())
+    });
+    let (leader, follower) = (rig.leader(), rig.follower());
+    wait_until(SOON, "a follower has the members", || {
+        String::from_utf8_lossy(&fs::read(rig.hubs[follower].dir.join("hub/gossip/table")).ok()?)
+            .contains("member3")
+            .then_some(())
+    });
+    rig.hubs[leader].process = None;
+    rig.etcd.members[0].process = None;
+    drop((fleet.agents.pop(), fleet.members.pop()));
+    let ready = |it: &crate::pulled::Member| {
+        it.kubectl
+            .line("get deploy web -n shop -o jsonpath={.status.readyReplicas}")
+            .out
+            .parse::<u32>()
+            .unwrap_or(0)
+    };
+    wait_until(2 * SOON, "the others run all replicas", || {
+        (fleet.members.iter().map(ready).sum::<u32>() == 8).then_some(())
+    });
+}

@@ -1,0 +1,166 @@
+//! Decides which replica answers a request. The leader answers all, and a follower only reads of
+//! stored objects. Both wait at the store's barrier first, so each answer has all earlier writes.
+
+use std::{sync::Arc, time::Duration};
+
+use http::{Method, Request, Response, header};
+use hyper::body::Incoming;
+use kogge_store::replica::{Replica, Role};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout_at},
+};
+
+use super::{
+    Context,
+    forwarder::{Caller, Sent},
+};
+use crate::{
+    body::Body,
+    follow, nonresource,
+    options::{asks_watch, pairs},
+    receive,
+    request::RequestInfo,
+    response,
+    status::Failure,
+    user::User,
+};
+
+/// The time that a request waits for a leader, and for the barrier.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// The pause before a leader that refused a connection is tried again.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// The store of a server that is one of several replicas, and the embedder's rules for requests.
+#[derive(Clone)]
+pub struct Replication {
+    pub store: Arc<Replica>,
+    /// Whether a GET needs nothing but the store.
+    pub reads_store: fn(&RequestInfo) -> bool,
+    /// Whether roles alone decide on the requests of a user.
+    pub is_plain_user: fn(&User) -> bool,
+    /// Whether the leader takes the requests to a path even while it has lost its journal.
+    pub skips_barrier: fn(&str) -> bool,
+}
+
+pub(super) enum Placed {
+    /// This process answers, with this context.
+    Here(Arc<Context>, Request<Incoming>),
+    Answered(Response<Body>),
+}
+
+/// Replaces `caller` if another replica has forwarded the request.
+pub(super) async fn place(
+    replication: &Replication,
+    mut contexts: watch::Receiver<Arc<Context>>,
+    caller: &mut Caller,
+    mut request: Request<Incoming>,
+) -> Placed {
+    let (context, deadline) = (contexts.borrow_and_update().clone(), Instant::now() + PATIENCE);
+    let is_forwarded = match context.forwarder.take_caller(request.headers_mut()) {
+        Ok(found) => found.map(|it| *caller = it).is_some(),
+        Err(failure) => return refuse(request, &failure).await,
+    };
+    let path = request.uri().path();
+    if nonresource::is_probe(path) && !has_option(&request, "leader", "true") {
+        if path.starts_with("/readyz") && !replication.store.is_ready() {
+            return refuse(request, &Failure::new(503, "ServiceUnavailable", NOT_READY)).await;
+        }
+        return Placed::Here(context, request);
+    }
+    if context.is_follower {
+        if let Some(info) = stored_read(replication, &request).filter(|_| !is_forwarded) {
+            if let Err(failure) =
+                barrier(replication, needs_barrier(replication, &request), deadline).await
+            {
+                return refuse(request, &failure).await;
+            }
+            follow::catch_up_all(&context.server.state);
+            // The leader has more ways to authenticate, so it also gives all refusals.
+            let user =
+                context.authenticators.authenticate(request.headers(), caller.peer.as_ref()).await;
+            if user.is_ok_and(|it| {
+                (replication.is_plain_user)(&it) && context.server.allows(&it, &info)
+            }) {
+                return Placed::Here(context, request);
+            }
+        }
+        while contexts.borrow_and_update().is_follower {
+            let mut standing = replication.store.standing();
+            let seen = standing.borrow_and_update().clone();
+            if seen.role == Role::Follower
+                && !is_forwarded
+                && let Some(leader) = &seen.leader
+            {
+                let to = (leader.address.as_str(), replication.store.standing(), seen.term);
+                match context.forwarder.send(to, (&context, caller), request).await {
+                    Sent::Answered(response) => return Placed::Answered(response),
+                    Sent::Returned(returned) => request = returned,
+                }
+            }
+            if deadline <= Instant::now() {
+                return refuse(request, &Failure::retry_soon(NO_LEADER)).await;
+            }
+            tokio::select! {
+                Ok(()) = standing.changed() => {}
+                Ok(()) = contexts.changed() => {}
+                () = sleep(RETRY) => {}
+            }
+        }
+    }
+    let context = contexts.borrow().clone();
+    match barrier(replication, needs_barrier(replication, &request), deadline).await {
+        Ok(()) => Placed::Here(context, request),
+        Err(failure) => refuse(request, &failure).await,
+    }
+}
+
+const NOT_READY: &str = "this replica of the hub is stopping, or has lost etcd";
+const NO_LEADER: &str =
+    "this replica of the hub reaches no leader; check etcd and the other replicas";
+
+fn stored_read(replication: &Replication, request: &Request<Incoming>) -> Option<RequestInfo> {
+    let is_plain = request.method() == Method::GET
+        && !request.headers().contains_key(header::UPGRADE)
+        && !request.headers().keys().any(|it| it.as_str().starts_with("impersonate-"));
+    let watch = asks_watch(request.uri().query().unwrap_or_default());
+    let info =
+        is_plain.then(|| RequestInfo::parse(request.method(), request.uri().path(), watch))?;
+    (replication.reads_store)(&info).then_some(info)
+}
+
+fn has_option(request: &Request<Incoming>, name: &str, value: &str) -> bool {
+    pairs(request.uri().query().unwrap_or_default()).any(|it| it.0 == name && it.1 == value)
+}
+
+fn needs_barrier(replication: &Replication, request: &Request<Incoming>) -> bool {
+    let accepts_older = || {
+        has_option(request, "resourceVersion", "0")
+            && replication.store.is_current()
+            && stored_read(replication, request).is_some()
+    };
+    !((replication.skips_barrier)(request.uri().path()) || accepts_older())
+}
+
+async fn barrier(
+    replication: &Replication,
+    is_needed: bool,
+    deadline: Instant,
+) -> Result<(), Failure> {
+    if !is_needed {
+        return Ok(());
+    }
+    match timeout_at(deadline, replication.store.barrier()).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(why)) => Err(Failure::retry_soon(why.to_string())),
+        Err(_) => Err(Failure::retry_soon(
+            "this replica of the hub cannot read the newest state from etcd",
+        )),
+    }
+}
+
+async fn refuse(request: Request<Incoming>, failure: &Failure) -> Placed {
+    let (parts, body) = request.into_parts();
+    receive::discard(&parts, body).await;
+    Placed::Answered(response::failure(failure, false))
+}

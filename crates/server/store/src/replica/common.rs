@@ -1,0 +1,102 @@
+//! The state that the tasks of one replica share, and the times of the protocol.
+
+use std::{
+    sync::{Arc, Mutex, atomic::AtomicUsize},
+    time::Duration,
+};
+
+use jiff::Timestamp;
+use kogge_model::locks;
+use tokio::{sync::watch, time::Instant};
+use uuid::Uuid;
+
+use super::{
+    error::ReplicaError,
+    head::{Head, Peer},
+    journal::Journal,
+};
+use crate::{encryption::Keys, types::Revision, watch::Shared};
+
+/// The time between two commits of an idle leader.
+pub(super) const HEARTBEAT: Duration = Duration::from_millis(500);
+/// The time after the sending of a commit in which the leader may act outside of its process.
+pub(super) const PERMIT: Duration = Duration::from_secs(2);
+/// A follower takes over when it has read the same head for this time. It exceeds [`PERMIT`].
+pub(super) const TAKEOVER: Duration = Duration::from_secs(3);
+/// After this time without a permit a leader ends. A follower that lags so long ends its watches.
+pub(super) const CUT_OFF: Duration = Duration::from_secs(8);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Role {
+    Follower,
+    Leader,
+    /// A leader never becomes a follower.
+    Ended(ReplicaError),
+}
+
+/// A replica's role, and the leader that it has seen last.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Standing {
+    pub role: Role,
+    pub term: u64,
+    pub leader: Option<Peer>,
+}
+
+/// A moment on two clocks. The monotonic one stops while the machine is suspended, and the other
+/// one can be set back.
+#[derive(Clone, Copy)]
+pub(super) struct Moment(pub Instant, Timestamp);
+
+pub(super) struct Common {
+    pub id: Uuid,
+    pub me: Peer,
+    pub journal: Arc<dyn Journal>,
+    pub keys: Keys,
+    pub now: fn() -> Timestamp,
+    pub shared: Arc<Shared>,
+    pub standing: watch::Sender<Standing>,
+    /// The revision of `shared`, for those who wait for it.
+    pub revision: watch::Sender<Revision>,
+    /// The last moment at which this replica certainly had every commit.
+    pub current_at: Mutex<Moment>,
+    pub is_leaving: watch::Sender<bool>,
+    /// The records that the leader has not yet rewritten with its keys.
+    pub outdated: AtomicUsize,
+}
+
+impl Moment {
+    pub fn now(now: fn() -> Timestamp) -> Self {
+        Self(Instant::now(), now())
+    }
+}
+
+impl Common {
+    pub fn lag(&self) -> Duration {
+        let Moment(instant, time) = *locks::lock(&self.current_at);
+        instant.elapsed().max((self.now)().duration_since(time).try_into().unwrap_or_default())
+    }
+
+    pub fn set_current(&self, at: Moment) {
+        *locks::lock(&self.current_at) = at;
+    }
+
+    pub fn is_leader(&self) -> bool {
+        self.standing.borrow().role == Role::Leader
+    }
+
+    /// Records a head whose events are published.
+    pub fn advance(&self, head: &Head, role: Role) {
+        self.revision.send_if_modified(|it| std::mem::replace(it, head.revision) != head.revision);
+        let standing = Standing { role, term: head.term, leader: head.leader.clone() };
+        self.standing.send_if_modified(|it| std::mem::replace(it, standing) != *it);
+    }
+
+    pub fn end(&self, why: ReplicaError) {
+        self.standing.send_modify(|it| it.role = Role::Ended(why));
+    }
+
+    pub async fn leaving(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.is_leaving.subscribe().wait_for(|it| *it).await;
+    }
+}

@@ -1,0 +1,150 @@
+//! Reads and writes a journal as a whole, while no replica serves it.
+
+use std::{collections::BTreeSet, mem, time::Duration};
+
+use bytes::Bytes;
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::{
+    common::TAKEOVER,
+    error::ReplicaError,
+    head::{self, Head, Phase},
+    journal::{Group, Journal},
+    tip::{Draft, Tip},
+};
+use crate::{
+    encryption::Keys,
+    types::{Entry, Key, Revision},
+};
+
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The whole store in a journal, at one instant.
+pub struct Snapshot {
+    pub(super) tip: Tip,
+    pub entries: Vec<Entry>,
+}
+
+impl Snapshot {
+    /// Fails with [`ReplicaError::Emptied`] for an empty journal.
+    pub async fn load(journal: &dyn Journal, keys: &Keys) -> Result<Self, ReplicaError> {
+        let contents = journal.load().await.map_err(ReplicaError::Unreachable)?;
+        let contents = contents.ok_or(ReplicaError::Emptied)?;
+        let tip = Tip::of(contents.mark)?;
+        let records = contents.records.into_iter();
+        let entries = records.map(|(key, bytes)| head::decode(&key, &bytes, keys).map(|it| it.1));
+        Ok(Self { tip, entries: entries.collect::<Result<_, _>>()? })
+    }
+
+    pub fn head(&self) -> &Head {
+        &self.tip.head
+    }
+
+    /// Searches all entries for the value of a key.
+    pub fn get(&self, key: &str) -> Option<Bytes> {
+        self.entries.iter().find(|it| *it.key == *key).map(|it| it.value.clone())
+    }
+
+    /// Raises the revision, writes one entry there, and deposes the leader. Load the journal again
+    /// afterwards.
+    pub async fn raise(
+        mut self,
+        journal: &dyn Journal,
+        keys: &Keys,
+        entry: Entry,
+    ) -> Result<(), ReplicaError> {
+        let next = self.tip.head.next();
+        let head = Head { term: next.term + 1, revision: entry.modified, ..next };
+        let puts = vec![(entry.key.clone(), head::encode(&entry, 0, keys))];
+        commit(journal, &mut self.tip, Draft { puts, ..head.into() }).await
+    }
+
+    /// Closes the journal to all replicas, so that this snapshot stays its last state. Refuses while
+    /// a leader runs. It can be repeated.
+    pub async fn retire(&mut self, journal: &dyn Journal) -> Result<(), ReplicaError> {
+        let leader = self.tip.head.leader.clone();
+        match self.tip.head.phase {
+            Phase::Importing => return Err(ReplicaError::Importing),
+            Phase::Moved => return Ok(()),
+            // A living leader changes the head meanwhile, so the commit fails.
+            Phase::Active if leader.is_some() => sleep(TAKEOVER).await,
+            Phase::Active => {}
+        }
+        let head = Head { phase: Phase::Moved, leader: None, ..self.tip.head.next() };
+        commit(journal, &mut self.tip, head.into()).await.map_err(|error| match (error, leader) {
+            (ReplicaError::Contended, Some(leader)) => ReplicaError::InUse(leader.address),
+            (error, _) => error,
+        })
+    }
+}
+
+/// Reads the head alone, which needs no keys. `None` for an empty journal.
+pub async fn inspect(journal: &dyn Journal) -> Result<Option<Head>, ReplicaError> {
+    Ok(Tip::read(journal).await?.map(|it| it.head))
+}
+
+/// A store that is about to be written to a journal.
+pub struct Upload {
+    tip: Tip,
+    /// The records of an earlier attempt, or from before a move.
+    stale: BTreeSet<Key>,
+}
+
+impl Upload {
+    /// Checks that the journal has no store, or only remains of the store `id`. Writes nothing.
+    pub async fn prepare(journal: &dyn Journal, id: Uuid) -> Result<Self, ReplicaError> {
+        let Some(contents) = journal.load().await.map_err(ReplicaError::Unreachable)? else {
+            return Ok(Self {
+                tip: Tip { mark: None, head: Head::new(id) },
+                stale: BTreeSet::new(),
+            });
+        };
+        let tip = Tip::of(contents.mark)?;
+        tip.head.check_id(id)?;
+        if tip.head.phase == Phase::Active {
+            return Err(ReplicaError::Present(tip.head.revision));
+        }
+        Ok(Self { tip, stale: contents.records.into_iter().map(|it| it.0).collect() })
+    }
+
+    /// Writes the entries with their revisions. Replicas refuse the journal until the last commit.
+    pub async fn write(
+        mut self,
+        journal: &dyn Journal,
+        keys: &Keys,
+        revision: Revision,
+        entries: &[Entry],
+    ) -> Result<(), ReplicaError> {
+        for entry in entries {
+            self.stale.remove(&entry.key);
+        }
+        let deletes = mem::take(&mut self.stale).into_iter().map(|it| (it, None));
+        let puts = entries.iter().map(|it| (it.key.clone(), Some(head::encode(it, 0, keys))));
+        let (mut draft, mut bytes) = (self.draft(), 0);
+        for (key, record) in deletes.chain(puts) {
+            let (size, count) =
+                (record.as_ref().map_or(0, Bytes::len), draft.puts.len() + draft.deletes.len());
+            if count == Group::KEYS || (0 < count && Group::BYTES < bytes + size) {
+                commit(journal, &mut self.tip, draft).await?;
+                (draft, bytes) = (self.draft(), 0);
+            }
+            bytes += size;
+            match record {
+                Some(record) => draft.puts.push((key, record)),
+                None => draft.deletes.push(key),
+            }
+        }
+        draft.head =
+            Head { phase: Phase::Active, revision, keys: head::fingerprint(keys), ..draft.head };
+        commit(journal, &mut self.tip, draft).await
+    }
+
+    fn draft(&self) -> Draft {
+        Head { phase: Phase::Importing, ..self.tip.head.next() }.into()
+    }
+}
+
+async fn commit(journal: &dyn Journal, tip: &mut Tip, draft: Draft) -> Result<(), ReplicaError> {
+    Ok(tip.commit(journal, draft, Instant::now() + COMMIT_TIMEOUT).await?)
+}

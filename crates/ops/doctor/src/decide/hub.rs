@@ -47,6 +47,8 @@ pub fn checks(user: &User, hub: &Fact<&Hub>) -> Vec<Check> {
         ("kogge", given(hub, |hub| given(&hub.gossip, |it| kogge("this command", VERSION, it)))),
         ("kubectl", kubectl(&user.kubectl)),
     ]);
+    let replicas = hub.as_ref().ok().and_then(|it| it.replicas.as_ref().ok()?.as_ref());
+    checks.extend(replicas.into_iter().flat_map(super::replicas::checks));
     checks
 }
 

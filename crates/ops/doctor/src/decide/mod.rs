@@ -7,6 +7,7 @@ mod clusters;
 mod connection;
 mod hub;
 mod machine;
+mod replicas;
 mod time;
 
 pub use self::agent::agent;

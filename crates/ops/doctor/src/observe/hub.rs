@@ -19,7 +19,7 @@ use kogge_model::{Resource, object};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{Clock, Fact, ask, limited};
+use super::{Clock, Fact, ask, limited, replicas::Replicas};
 
 /// The number of clusters that are examined at the same time.
 const CONCURRENCY: usize = 16;
@@ -51,6 +51,8 @@ pub struct Hub {
     pub clusters: Fact<Vec<(Cluster, Fact<Diagnosis>)>>,
     /// The expiry of the certificate of each connected agent, by cluster.
     pub agent_certificates: Fact<BTreeMap<String, Timestamp>>,
+    /// `None` for a hub with the embedded store.
+    pub replicas: Fact<Option<Replicas>>,
 }
 
 pub async fn server(client: &Client, now: Clock) -> Server {
@@ -105,10 +107,11 @@ pub async fn hub(client: &Client, namespace: &str, now: Clock) -> Hub {
         get(client, RECOVERY_PATH),
         get(client, GOSSIP_PATH),
         clusters(client),
-        ask(client.raw("/metrics")),
+        ask(client.raw("/metrics?leader=true")),
     );
+    let replicas = metrics.as_deref().map(Replicas::of).map_err(Clone::clone);
     let agent_certificates = metrics.map(|it| it.lines().filter_map(agent_expiry).collect());
-    Hub { server, missing_rights, recovery, gossip, clusters, agent_certificates }
+    Hub { server, missing_rights, recovery, gossip, clusters, agent_certificates, replicas }
 }
 
 async fn clusters(client: &Client) -> Fact<Vec<(Cluster, Fact<Diagnosis>)>> {

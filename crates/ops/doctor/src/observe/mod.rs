@@ -4,6 +4,7 @@ pub mod agent;
 pub mod connection;
 pub mod hub;
 pub mod machine;
+pub mod replicas;
 
 use std::{path::Path, time::Duration};
 

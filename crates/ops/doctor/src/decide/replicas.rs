@@ -1,0 +1,73 @@
+//! The rules for the replicas of a hub, and for their etcd.
+
+use kogge_model::text::count;
+
+use crate::{
+    observe::replicas::Replicas,
+    report::{Check, Outcome, failed, ok, skipped, warning},
+};
+
+/// A follower reports its lag every two seconds.
+const LAG_SECONDS: f64 = 10.0;
+/// etcd's default, for versions that report no quota.
+const QUOTA_BYTES: f64 = 2.0 * 1024.0 * MIB;
+const MIB: f64 = 1024.0 * 1024.0;
+const GUIDE: &str = "docs/operations/replicas.md";
+
+pub fn checks(observed: &Replicas) -> [Check; 2] {
+    [("replicas", replicas(observed)), ("etcd", etcd(observed))]
+}
+
+fn replicas(Replicas { leader, followers, .. }: &Replicas) -> Outcome {
+    let lagging: Vec<_> = followers
+        .iter()
+        .filter(|it| LAG_SECONDS < it.1)
+        .map(|(name, lag)| format!("{name} by {lag:.0} s"))
+        .collect();
+    if !lagging.is_empty() {
+        let fix = format!("check that they run and reach etcd: {GUIDE}");
+        return warning(format!("{leader} leads, and replicas lag: {}", lagging.join(", ")), fix);
+    }
+    if followers.is_empty() {
+        return warning(
+            format!("{leader} leads, and no replica could take over"),
+            format!("start another one: {GUIDE}"),
+        );
+    }
+    ok(format!("{leader} leads, with {}", count(followers.len(), "follower")))
+}
+
+fn etcd(Replicas { etcd_bytes, etcd_quota_bytes, alarms, .. }: &Replicas) -> Outcome {
+    let Some(bytes) = etcd_bytes else { return skipped("etcd has not reported its size") };
+    let quota = etcd_quota_bytes.unwrap_or(QUOTA_BYTES);
+    let size = format!("etcd has {:.0} of {:.0} MiB", bytes / MIB, quota / MIB);
+    let fix = format!("defragment etcd, or raise its quota: {GUIDE}");
+    if !alarms.is_empty() {
+        return failed(format!("{size}, and the alarm {}", alarms.join(", ")), fix);
+    }
+    if 0.8 * quota < *bytes { warning(size, fix) } else { ok(size) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lag_size_and_alarms_are_reported() {
+        let healthy = "kogge_replica_leader{replica=\"a:1\"} 1\nkogge_replica_lag_seconds{replica=\"a:1\"} 0.1\n\
+            kogge_replica_lag_seconds{replica=\"b:1\"} 2.5\nkogge_etcd_size_bytes 1048576\nkogge_etcd_alarm{alarm=\"NOSPACE\"} 0\n";
+        let outcomes = |text: &str| format!("{:?}", checks(&Replicas::of(text).unwrap()));
+        let expected = [
+            ("replicas", ok("a:1 leads, with 1 follower")),
+            ("etcd", ok("etcd has 1 of 2048 MiB")),
+        ];
+        assert_eq!(outcomes(healthy), format!("{expected:?}"));
+        assert!(outcomes(&healthy.replace("2.5", "60")).contains("replicas lag: b:1 by 60 s"));
+        assert!(outcomes(&healthy.replace("\"} 0\n", "\"} 1\n")).contains("the alarm NOSPACE"));
+        assert!(
+            outcomes(&format!("{healthy}kogge_etcd_quota_bytes 1100000\n"))
+                .contains("raise its quota")
+        );
+        assert_eq!(Replicas::of("kogge_store_revision 7\n"), None);
+    }
+}

@@ -1,0 +1,40 @@
+//! The replicas of a hub and their etcd, from the leader's metrics.
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Replicas {
+    pub leader: String,
+    /// The address of each follower, and its lag in seconds.
+    pub followers: Vec<(String, f64)>,
+    /// `None` if etcd has not answered the leader's last question.
+    pub etcd_bytes: Option<f64>,
+    pub etcd_quota_bytes: Option<f64>,
+    pub alarms: Vec<String>,
+}
+
+impl Replicas {
+    /// `None` for a hub with the embedded store.
+    pub fn of(metrics: &str) -> Option<Self> {
+        let single = |name| series(metrics, name).next().map(|it| it.1);
+        let (leader, _) = series(metrics, "kogge_replica_leader").next()?;
+        Some(Self {
+            followers: series(metrics, "kogge_replica_lag_seconds")
+                .filter(|it| it.0 != leader)
+                .collect(),
+            leader,
+            etcd_bytes: single("kogge_etcd_size_bytes"),
+            etcd_quota_bytes: single("kogge_etcd_quota_bytes"),
+            alarms: series(metrics, "kogge_etcd_alarm")
+                .filter(|it| 0.0 < it.1)
+                .map(|it| it.0)
+                .collect(),
+        })
+    }
+}
+
+/// Returns the value of the first label and the sample of each series with this name.
+fn series<'a>(metrics: &'a str, name: &'a str) -> impl Iterator<Item = (String, f64)> + 'a {
+    metrics.lines().filter_map(move |line| {
+        let (labels, value) = line.strip_prefix(name)?.rsplit_once(' ')?;
+        Some((labels.split('"').nth(1).unwrap_or_default().to_owned(), value.parse().ok()?))
+    })
+}

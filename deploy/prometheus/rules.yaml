@@ -22,12 +22,55 @@ groups:
       description: The hub places, moves and deletes nothing. Restore its objects, then run `kogge identity recovered`.
       runbook: docs/operations/recovery.md#what-happens-during-a-recovery
 
+  - alert: KoggeHubWithoutLeader
+    expr: max(kogge_replica_leader{job="kogge-hub"}) == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: The replicas of the hub have no leader.
+      description: Nothing can be changed, and nothing fails over. Check that etcd has a quorum and free space.
+      runbook: docs/operations/replicas.md#etcd-has-lost-its-quorum
+
+  - alert: KoggeHubLeaderChangesOften
+    expr: max(delta(kogge_replica_term{job="kogge-hub"}[30m])) > 5
+    labels: {severity: warning}
+    annotations:
+      summary: The leader of the hub changes often.
+      description: Each change ends shells and reconnects all agents. Check the latency of etcd, and the logs of the replicas.
+      runbook: docs/operations/replicas.md#a-replica-is-lost
+
+  - alert: KoggeReplicaLagging
+    expr: min by (replica) (kogge_replica_lag_seconds{job="kogge-hub"}) > 30
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A replica of the hub lags.
+      description: '{{ $labels.replica }} has stopped, or does not reach etcd. It cannot take over.'
+      runbook: docs/operations/replicas.md#a-replica-is-lost
+
+  - alert: KoggeEtcdAlmostFull
+    expr: max(kogge_etcd_size_bytes{job="kogge-hub"}) > 0.8 * (min(kogge_etcd_quota_bytes{job="kogge-hub"}) or vector(2 * 2^30))
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: etcd is near its quota.
+      description: At the quota the hub can write nothing. Defragment etcd, or raise its quota.
+      runbook: docs/operations/replicas.md#etcd-is-full
+
+  - alert: KoggeEtcdAlarm
+    expr: max by (alarm) (kogge_etcd_alarm{job="kogge-hub"}) == 1
+    labels: {severity: critical}
+    annotations:
+      summary: etcd has an alarm.
+      description: etcd refuses writes while it has the alarm {{ $labels.alarm }}.
+      runbook: docs/operations/replicas.md#etcd-is-full
+
   - alert: KoggeStoreWritesFailing
     expr: sum(rate(kogge_store_write_failures_total{job="kogge-hub"}[5m])) > 0
     labels: {severity: critical}
     annotations:
-      summary: The hub cannot write to its disk.
-      description: The hub refuses changes. Free space in its data directory, or replace the disk.
+      summary: The hub cannot write to its store.
+      description: The hub refuses changes. Free space in its data directory or in etcd, or replace the disk.
       runbook: docs/operations/faults.md#the-hub-does-not-answer
 
   # A rewrite of the store needs as much free space as the store occupies.

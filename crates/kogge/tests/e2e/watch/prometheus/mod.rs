@@ -25,8 +25,12 @@ fn alerts_fire_for_their_faults_and_all_queries_return_data() {
     fleet.lint_metrics();
     faults_of_the_hub_fire(&mut fleet, &mut prometheus);
 
-    let empty: Vec<_> =
-        files::queries().into_iter().filter(|it| !prometheus.had_data(it)).collect();
+    // `kogge up` has no replicas. Their own tests look for these series.
+    let is_of_replicas = |it: &String| it.contains("kogge_replica_") || it.contains("kogge_etcd_");
+    let empty: Vec<_> = files::queries()
+        .into_iter()
+        .filter(|it| !is_of_replicas(it) && !prometheus.had_data(it))
+        .collect();
     assert!(empty.is_empty(), "these queries never returned data: {empty:#?}");
     let (alerts, unit_tested) = (files::alerts(), files::unit_tested());
     for name in alerts.iter().map(|it| text(&it["alert"])) {

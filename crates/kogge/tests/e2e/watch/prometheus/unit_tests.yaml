@@ -58,6 +58,62 @@ tests:
         description: 90% of the runs of the controller works fail. The log of the hub has the errors.
         runbook: docs/operations/faults.md#the-hub-does-not-answer
 
+- name: replicas lose their leader, and etcd fills up
+  interval: 1m
+  input_series:
+  - {series: 'kogge_replica_leader{job="kogge-hub",replica="a:1"}', values: 1x9 0x20}
+  - {series: 'kogge_replica_leader{job="kogge-hub",replica="b:1"}', values: 0x30}
+  - {series: 'kogge_replica_term{job="kogge-hub"}', values: 1x9 2+1x20}
+  - {series: 'kogge_replica_lag_seconds{job="kogge-hub",replica="a:1"}', values: 1x9 60+60x20}
+  - {series: 'kogge_etcd_size_bytes{job="kogge-hub"}', values: 1e9x9 2e9x20}
+  - {series: 'kogge_etcd_alarm{job="kogge-hub",alarm="NOSPACE"}', values: 0x9 1x20}
+  alert_rule_test:
+  - {alertname: KoggeHubWithoutLeader, eval_time: 9m}
+  - alertname: KoggeHubWithoutLeader
+    eval_time: 25m
+    exp_alerts:
+    - exp_labels: {severity: critical}
+      exp_annotations:
+        summary: The replicas of the hub have no leader.
+        description: Nothing can be changed, and nothing fails over. Check that etcd has a quorum and free space.
+        runbook: docs/operations/replicas.md#etcd-has-lost-its-quorum
+  - {alertname: KoggeHubLeaderChangesOften, eval_time: 9m}
+  - alertname: KoggeHubLeaderChangesOften
+    eval_time: 25m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: The leader of the hub changes often.
+        description: Each change ends shells and reconnects all agents. Check the latency of etcd, and the logs of the replicas.
+        runbook: docs/operations/replicas.md#a-replica-is-lost
+  - {alertname: KoggeReplicaLagging, eval_time: 9m}
+  - alertname: KoggeReplicaLagging
+    eval_time: 25m
+    exp_alerts:
+    - exp_labels: {severity: warning, replica: 'a:1'}
+      exp_annotations:
+        summary: A replica of the hub lags.
+        description: a:1 has stopped, or does not reach etcd. It cannot take over.
+        runbook: docs/operations/replicas.md#a-replica-is-lost
+  - {alertname: KoggeEtcdAlmostFull, eval_time: 9m}
+  - alertname: KoggeEtcdAlmostFull
+    eval_time: 25m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: etcd is near its quota.
+        description: At the quota the hub can write nothing. Defragment etcd, or raise its quota.
+        runbook: docs/operations/replicas.md#etcd-is-full
+  - {alertname: KoggeEtcdAlarm, eval_time: 9m}
+  - alertname: KoggeEtcdAlarm
+    eval_time: 25m
+    exp_alerts:
+    - exp_labels: {severity: critical, alarm: NOSPACE}
+      exp_annotations:
+        summary: etcd has an alarm.
+        description: etcd refuses writes while it has the alarm NOSPACE.
+        runbook: docs/operations/replicas.md#etcd-is-full
+
 - name: certificates expire
   interval: 1m
   input_series:

@@ -4,6 +4,16 @@
 # all of them, its kubeconfig the first. The name of the Service is always added.
 names: []
 
+# More than one needs `etcd` and `encryption`. docs/operations/replicas.md explains them.
+replicas: 1
+
+etcd:
+  # URLs of its members. With them the hub is a StatefulSet, and has its store in etcd.
+  servers: []
+  prefix: /kogge
+  # A Secret with the keys ca.crt, tls.crt and tls.key.
+  existingSecret: ""
+
 # The Service of the API and the gossip. Gossip uses UDP and TCP.
 service:
   type: ClusterIP
@@ -34,7 +44,7 @@ tls:
   # Those names, for the Ingress.
   hosts: []
 
-# The volume of the store and the keys. `helm uninstall` keeps it.
+# The volume of the store and the keys, or one for each replica. `helm uninstall` keeps it.
 persistence:
   size: 10Gi
   # Default: the cluster's default StorageClass.
@@ -138,3 +148,5 @@ priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
+# Default for replicas: spread over zones and nodes, where that is possible.
+topologySpreadConstraints: []

@@ -31,14 +31,22 @@ app.kubernetes.io/part-of: kogge
 {{- $context := .Values.podSecurityContext | default dict -}}
 {{- /* OpenShift refuses fixed ids, and assigns its own. An installed pod keeps the owner of its files. */ -}}
 {{- if and (.Capabilities.APIVersions.Has "security.openshift.io/v1") (eq (int $context.runAsUser) 65532) -}}
-{{- $installed := lookup "apps/v1" "Deployment" .Release.Namespace (include "kogge-hub.name" .) -}}
+{{- $installed := lookup "apps/v1" (include "kogge-hub.kind" .) .Release.Namespace (include "kogge-hub.name" .) -}}
 {{- if not (dig "spec" "template" "spec" "securityContext" "runAsUser" 0 $installed) -}}
 {{- $context = omit $context "runAsUser" "runAsGroup" "fsGroup" -}}
 {{- end -}}
 {{- end -}}
 {{- $fields := dict "securityContext" $context -}}
-{{- range list "serviceAccountName" "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" -}}
+{{- range list "serviceAccountName" "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" -}}
 {{- if get $.Values . }}{{ $_ := set $fields . (get $.Values .) }}{{ end -}}
+{{- end -}}
+{{- if and (include "kogge-hub.etcd" .) (not .Values.topologySpreadConstraints) -}}
+{{- $selector := dict "matchLabels" (include "kogge-hub.selector" . | fromYaml) -}}
+{{- $spread := list -}}
+{{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" -}}
+{{- $spread = append $spread (dict "maxSkew" 1 "topologyKey" . "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $selector) -}}
+{{- end -}}
+{{- $_ := set $fields "topologySpreadConstraints" $spread -}}
 {{- end -}}
 {{ toYaml $fields }}
 {{- end }}
@@ -46,4 +54,23 @@ app.kubernetes.io/part-of: kogge
 {{/* The hub's name within the cluster. */}}
 {{- define "kogge-hub.serviceName" -}}
 {{ include "kogge-hub.name" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The URLs of etcd, or nothing. `helm upgrade --reuse-values` may lack the whole field. */}}
+{{- define "kogge-hub.etcd" -}}
+{{ join "," (.Values.etcd | default dict).servers }}
+{{- end }}
+
+{{- define "kogge-hub.kind" -}}
+{{ if include "kogge-hub.etcd" . }}StatefulSet{{ else }}Deployment{{ end }}
+{{- end }}
+
+{{- define "kogge-hub.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.persistence.storageClass }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ .Values.persistence.size }}
 {{- end }}

@@ -2,21 +2,37 @@
 {{- $host := include "kogge-hub.host" . }}
 {{- /* The Secrets that are mounted as directories, by the name of their volume. */}}
 {{- $secrets := dict }}
-{{- range list "encryption" "identity" "oidc" "tls" }}
-{{- if (get $.Values .).existingSecret }}{{ $_ := set $secrets . (get $.Values .).existingSecret }}{{ end }}
+{{- range list "encryption" "etcd" "identity" "oidc" "tls" }}
+{{- $secret := (get $.Values . | default dict).existingSecret }}
+{{- if $secret }}{{ $_ := set $secrets . $secret }}{{ end }}
 {{- end }}
+{{- $etcd := include "kogge-hub.etcd" . }}
+{{- $replicas := ternary (int .Values.replicas) 1 (hasKey .Values "replicas") }}
+{{- if and (gt $replicas 1) (not $etcd) }}{{ fail "more than one replica needs etcd.servers" }}{{ end }}
+{{- if and $etcd (not $secrets.encryption) }}{{ fail "etcd.servers needs encryption.existingSecret, since all replicas need the same keys" }}{{ end }}
+{{- if and $etcd .Values.persistence.existingClaim }}{{ fail "each replica has a volume of its own; remove persistence.existingClaim" }}{{ end }}
 apiVersion: apps/v1
-kind: Deployment
+kind: {{ include "kogge-hub.kind" . }}
 metadata:
   name: {{ include "kogge-hub.name" $ }}
   namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kogge-hub.labels" $ | nindent 4 }}
 spec:
+  {{- if $etcd }}
+  replicas: {{ $replicas }}
+  serviceName: {{ include "kogge-hub.name" $ }}
+  podManagementPolicy: Parallel
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        {{- include "kogge-hub.claim" . | nindent 8 }}
+  {{- else }}
   # One process owns the store.
-  replicas: 1
+  replicas: {{ $replicas }}
   strategy:
     type: Recreate
+  {{- end }}
   selector:
     matchLabels:
       {{- include "kogge-hub.selector" . | nindent 6 }}
@@ -35,6 +51,10 @@ spec:
       # The hub does not use the API of the cluster that runs it.
       automountServiceAccountToken: false
       enableServiceLinks: false
+      {{- if $etcd }}
+      # A leader waits up to a minute for its runs of Helm and its backups.
+      terminationGracePeriodSeconds: 90
+      {{- end }}
       {{- include "kogge-hub.pod" . | nindent 6 }}
       containers:
         - name: hub
@@ -58,6 +78,18 @@ spec:
             {{- end }}
             {{- if .Values.webhooks.enabled }}
             - --webhook-address={{ $host }}:9292
+            {{- end }}
+            {{- if $etcd }}
+            - {{ printf "--etcd-servers=%s" $etcd | quote }}
+            - {{ printf "--etcd-prefix=%s" (.Values.etcd.prefix | default "/kogge") | quote }}
+            - --advertise-address=$(POD_IP)
+            # Nodes need a moment to take a pod out of its Services.
+            - --shutdown-delay-duration=5s
+            {{- if $secrets.etcd }}
+            - --etcd-cafile=/var/run/secrets/kogge/etcd/ca.crt
+            - --etcd-certfile=/var/run/secrets/kogge/etcd/tls.crt
+            - --etcd-keyfile=/var/run/secrets/kogge/etcd/tls.key
+            {{- end }}
             {{- end }}
             {{- if $secrets.encryption }}
             - --encryption-provider-config=/var/run/secrets/kogge/encryption/{{ .Values.encryption.key }}
@@ -89,6 +121,9 @@ spec:
             - {name: HOME, value: /tmp}
             # For commands of `kubectl exec`.
             - {name: KUBECONFIG, value: /var/lib/kogge/data/kubeconfig}
+            {{- if $etcd }}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -111,6 +146,10 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
+            {{- if $etcd }}
+            # It fails for a leader without its permit, and for a follower that lags.
+            periodSeconds: 2
+            {{- end }}
             timeoutSeconds: 5
           {{- with .Values.resources }}
           resources:
@@ -130,9 +169,11 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
+        {{- if not $etcd }}
         - name: data
           persistentVolumeClaim:
             claimName: {{ default (include "kogge-hub.name" .) .Values.persistence.existingClaim | quote }}
+        {{- end }}
         - name: tmp
           emptyDir: {}
         {{- range $volume, $secret := $secrets }}
@@ -143,3 +184,19 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+{{- if gt $replicas 1 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "kogge-hub.name" $ }}
+  namespace: {{ $.Release.Namespace | quote }}
+  labels:
+    {{- include "kogge-hub.labels" $ | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      {{- include "kogge-hub.selector" . | nindent 6 }}
+{{- end }}

@@ -1,4 +1,4 @@
-{{- if not .Values.persistence.existingClaim }}
+{{- if not (or .Values.persistence.existingClaim (include "kogge-hub.etcd" .)) }}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -9,11 +9,5 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
 spec:
-  accessModes: [ReadWriteOnce]
-  {{- with .Values.persistence.storageClass }}
-  storageClassName: {{ quote . }}
-  {{- end }}
-  resources:
-    requests:
-      storage: {{ .Values.persistence.size }}
+  {{- include "kogge-hub.claim" . | nindent 2 }}
 {{- end }}

@@ -100,21 +100,28 @@ impl Fleet {
 
     /// Installs the hub's chart on a cluster, and writes `fleet.yaml`.
     pub fn install_hub(&self, cluster: &str) -> Result<()> {
+        self.install_hub_as(cluster, "deployment/kogge-hub", "")
+    }
+
+    /// Like `install_hub`, with further flags of helm that make the hub this `workload`.
+    pub fn install_hub_as(&self, cluster: &str, workload: &str, values: &str) -> Result<()> {
         let install = format!(
             r#"helm install kogge-hub "$(kogge chart hub)" --namespace kogge --create-namespace \
-                 {IMAGE} --set service.type=LoadBalancer --set 'names={{hub.example.com}}'"#
+                 {IMAGE} --set service.type=LoadBalancer --set 'names={{hub.example.com}}' {values}"#
         );
         self.on(cluster, &install)?;
         let address = self.address(cluster, "kogge", "kogge-hub")?;
         self.testbed.site.add_name("hub.example.com", address.parse()?)?;
-        self.wait_rollout(cluster, "kogge", "deployment/kogge-hub")?;
-        let export = "
+        self.wait_rollout(cluster, "kogge", workload)?;
+        let export = format!(
+            "
             umask 077
-            hub='kubectl -n kogge exec deployment/kogge-hub --'
+            hub='kubectl -n kogge exec {workload} --'
             $hub cat /var/lib/kogge/data/kubeconfig > fleet.yaml
             $hub kogge identity export - --data-dir /var/lib/kogge/data > identity.json
-            test -s identity.json && kubectl --kubeconfig fleet.yaml get clusters";
-        wait("the hub answers", || self.on(cluster, export)).map(drop)
+            test -s identity.json && kubectl --kubeconfig fleet.yaml get clusters"
+        );
+        wait("the hub answers", || self.on(cluster, &export)).map(drop)
     }
 
     /// Joins a cluster by the agent's chart. `values` are further flags of helm.

@@ -7,6 +7,7 @@ mod apps;
 mod green;
 mod nodes;
 mod recovery;
+mod replicas;
 mod rotation;
 mod testbed;
 mod versions;

@@ -1,0 +1,96 @@
+//! Three pods of the hub over etcd, as docs/operations/replicas.md describes them.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+};
+
+use anyhow::{Result, ensure};
+use kogge_testbed::{Shape, site::ADDRESS};
+use kogge_testkit::{Process, process::Leash};
+
+use super::{alone, create_namespace, pods, workload};
+use crate::fleet::{self, Fleet, TAG, contains, wait};
+
+const KEYS: &str = "
+cat > encryption.yaml <<EOF
+apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+- resources: [secrets]
+  providers:
+  - aesgcm: {keys: [{name: key1, secret: $(head -c 32 /dev/urandom | base64)}]}
+EOF
+kubectl create namespace kogge
+kubectl -n kogge create secret generic kogge-keys --from-file=encryption.yaml";
+
+/// A write, a read and a request that only the leader can answer.
+const REQUESTS: &str = "
+kubectl create configmap load-$RANDOM-$RANDOM -o name | xargs kubectl get
+kubectl get clusters
+kubectl get pods -n shop";
+
+fn start_etcd(fleet: &Fleet) -> Result<Process> {
+    let (site, url) = (&fleet.testbed.site, format!("http://{ADDRESS}:2379"));
+    let mut etcd = site.command("etcd");
+    etcd.args([
+        "--data-dir=hub-etcd",
+        "--listen-client-urls",
+        &url,
+        "--advertise-client-urls",
+        &url,
+    ]);
+    Ok(Process::spawn("etcd", etcd, &site.dir().join("hub-etcd.log"), Leash::Watchdog)?)
+}
+
+/// Returns the number of rounds of requests during the upgrade.
+fn upgrade_under_load(fleet: &Fleet) -> Result<usize> {
+    let is_done = AtomicBool::new(false);
+    thread::scope(|scope| {
+        let load = || {
+            let mut rounds = 0;
+            while !is_done.load(Ordering::Relaxed) {
+                fleet.hub(REQUESTS)?;
+                rounds += 1;
+            }
+            anyhow::Ok(rounds)
+        };
+        let clients = [scope.spawn(load), scope.spawn(load)];
+        let upgrade = r#"helm upgrade kogge-hub "$(kogge chart hub)" -n kogge --reset-then-reuse-values --set image.tag=next"#;
+        let upgraded = fleet
+            .on("eu-1", upgrade)
+            .and_then(|_| fleet.wait_rollout("eu-1", "kogge", "statefulset/kogge-hub"));
+        is_done.store(true, Ordering::Relaxed);
+        upgraded
+            .and(clients.into_iter().map(|it| it.join().expect("a client does not panic")).sum())
+    })
+}
+
+#[test]
+fn a_rolling_upgrade_of_three_hubs_fails_no_request() {
+    alone(|| {
+        let Some(binary) = fleet::binary() else { return };
+        let Some(mut fleet) = Fleet::start(&[Shape::new("eu-1", 1)]) else { return };
+        let _etcd = fleet.step("etcd runs", |it| start_etcd(it));
+        let before = fleet.step("three hubs serve a cluster with a workload", |it| {
+            it.use_binary(&binary, &[TAG, "next"])?;
+            it.on("eu-1", KEYS)?;
+            let values = format!("--set replicas=3 --set 'etcd.servers={{http://{ADDRESS}:2379}}' --set encryption.existingSecret=kogge-keys");
+            it.install_hub_as("eu-1", "statefulset/kogge-hub", &values)?;
+            it.join_by_chart("eu-1", "")?;
+            create_namespace(it, "shop", "{clusterAffinity: {}}")?;
+            it.apply(&workload("Deployment", "shop", "web", "containers: [{name: web, image: 'nginx:1.29'}]"))?;
+            it.wait_rollout("eu-1", "shop", "deployment/web")?;
+            wait("doctor sees all replicas", || contains(&it.hub("kogge doctor || true")?, "with 2 followers"))?;
+            pods(it, "eu-1", "shop")
+        });
+        fleet.step("all pods are replaced under load", |it| {
+            let rounds = upgrade_under_load(it)?;
+            let images = it.on("eu-1", "kubectl -n kogge get pods -o 'jsonpath={.items[*].spec.containers[0].image}'")?;
+            ensure!(images.matches(":next").count() == 3, "{images}");
+            ensure!(it.hub("kubectl get configmaps -o name | grep -c load-")? == rounds.to_string() && 10 < rounds, "{rounds} rounds");
+            ensure!(pods(it, "eu-1", "shop")? == before, "the workload has other pods");
+            it.hub("kubectl -n shop scale deployment/web --replicas=2 && kubectl -n shop rollout status deployment/web").map(drop)
+        });
+    });
+}

@@ -26,6 +26,8 @@ const STORE: &str = "hub/store";
 /// The embedded store after its move, and before it is complete again.
 const MOVED: &str = "hub/store.moved";
 const PART: &str = "hub/store.part";
+/// Marks the one directory that may finish a move out of etcd.
+const TARGET: &str = "hub/store.target";
 
 /// Move the store of a stopped hub into etcd, or back
 ///
@@ -104,11 +106,18 @@ impl Move<'_> {
         let moved = (page.entries.len(), page.revision);
         match Upload::prepare(journal, id).await {
             Ok(upload) => {
+                let (keys, last) = (encryption.keys(dir, true)?, upload.last_revision());
+                files::check_encrypted(&keys)?;
+                ensure!(
+                    last <= page.revision,
+                    "{} has an older copy of the store (revision {}) than the one that has left etcd ({last}); \
+                     use the directory to which it was moved, or set another --etcd-prefix",
+                    dir.display(),
+                    page.revision
+                );
                 position::write(dir, page.revision)?;
                 page.entries.extend(files::read(dir, page.revision)?);
-                upload
-                    .write(journal, &encryption.keys(dir, true)?, page.revision, &page.entries)
-                    .await?;
+                upload.write(journal, &keys, page.revision, &page.entries).await?;
             }
             // An earlier run was interrupted after its last commit.
             Err(ReplicaError::Present(_)) if position::read(dir)? == Some(page.revision) => {}
@@ -142,6 +151,11 @@ impl Move<'_> {
         let mut snapshot = Snapshot::load(journal, &keys).await?;
         let revision = snapshot.head().revision;
         match snapshot.head().check(id) {
+            Err(ReplicaError::Moved) if !dir.join(TARGET).exists() => bail!(
+                "the store was moved to another data directory; start the hub there. If that one is lost, \
+                 create the file {}, and run this again",
+                dir.join(TARGET).display()
+            ),
             Ok(()) | Err(ReplicaError::Moved) => ensure!(seen <= revision, ReplicaError::Rewound),
             Err(error) => return Err(error.into()),
         }
@@ -149,7 +163,12 @@ impl Move<'_> {
             Embedded::check_unused(&dir.join(STORE))?;
             remove(&dir.join(STORE))?;
         }
-        snapshot.retire(journal).await?;
+        kogge_files::replace(&dir.join(TARGET), b"")?;
+        let retired = snapshot.retire(journal).await;
+        if matches!(retired, Err(ReplicaError::InUse(_) | ReplicaError::Contended)) {
+            kogge_files::delete(&dir.join(TARGET))?;
+        }
+        retired?;
         files::write(dir, |key| snapshot.get(key))?;
         snapshot.entries.retain(|it| !it.key.starts_with(INTERNAL));
         snapshot.entries.sort_by_key(|it| it.modified);
@@ -160,6 +179,7 @@ impl Move<'_> {
         }
         import.finish()?;
         rename(&dir.join(PART), &dir.join(STORE))?;
+        kogge_files::delete(&dir.join(TARGET))?;
         kogge_files::delete(&dir.join(position::FILE))?;
         Ok(Some((snapshot.entries.len(), revision)))
     }

@@ -4,15 +4,20 @@
 //! leader starts from its files as a single hub does.
 
 use std::{
+    cmp::Ordering,
     fs, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use bytes::Bytes;
-use kogge_apiserver::pki::CurrentAuthority;
-use kogge_store::{Change, Entry, Expect, INTERNAL, Op, Revision, Store, replica::Replica};
+use kogge_apiserver::pki::{Authority, CurrentAuthority};
+use kogge_store::{
+    Change, Entry, Expect, INTERNAL, Op, Revision, Store,
+    encryption::Keys,
+    replica::{Replica, Snapshot},
+};
 use tokio::task::block_in_place;
 
 use crate::data_dir;
@@ -40,6 +45,10 @@ pub fn entry(file: &str, value: Bytes, revision: Revision) -> Entry {
     Entry { key: key(file).into(), value, created: revision, modified: revision }
 }
 
+pub fn has_mark(snapshot: &Snapshot) -> bool {
+    snapshot.get(&key(RECOVERING)).is_some()
+}
+
 /// Reads the files of a data directory as entries.
 pub fn read(dir: &Path, revision: Revision) -> anyhow::Result<Vec<Entry>> {
     let mut entries = Vec::new();
@@ -47,6 +56,34 @@ pub fn read(dir: &Path, revision: Revision) -> anyhow::Result<Vec<Entry>> {
         entries.extend(content(&dir.join(file))?.map(|it| entry(file, it.into(), revision)));
     }
     Ok(entries)
+}
+
+/// Returns the files of the CA and of the gossip's keys, if they were rotated after the stored ones.
+pub fn rotated(dir: &Path, find: impl Fn(&str) -> Option<Bytes>) -> anyhow::Result<Vec<Entry>> {
+    let [rotated, certificate, ca_key, fleet_keys] = [0, 1, 2, 3].map(|it| find(&key(SHARED[it])));
+    let text = |bytes: Option<Bytes>| String::from_utf8(bytes?.into()).ok();
+    let stored = match rotated {
+        Some(json) => serde_json::from_slice(&json).ok(),
+        None => text(certificate).zip(text(ca_key)).map(|it| Authority::first(it.0, it.1)),
+    };
+    let has_ca =
+        Authority::load(&dir.join("hub/pki"))?.zip(stored).is_some_and(|it| it.0.succeeds(&it.1));
+    let is_newer = |entry: &Entry| {
+        let order = || kogge_net::compare_keys(&entry.value, fleet_keys.as_ref()?);
+        (has_ca && entry.key.starts_with(&key("hub/pki/")))
+            || (*entry.key == key(SHARED[3]) && order() == Some(Ordering::Greater))
+    };
+    Ok(read(dir, 0)?.into_iter().filter(is_newer).collect())
+}
+
+/// Refuses keys that would leave the files in etcd as plain text.
+pub fn check_encrypted(keys: &Keys) -> anyhow::Result<()> {
+    ensure!(
+        keys.encrypts(INTERNAL),
+        "the encryption configuration leaves Secrets plain, so etcd would get the key of the hub's CA \
+         as plain text; add secrets to its resources, with a key as the first provider"
+    );
+    Ok(())
 }
 
 /// Makes the files equal to their entries. `find` returns the value of a key.

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use anyhow::anyhow;
+use anyhow::{anyhow, bail};
 use kogge_etcd::{Config, Etcd, Server};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -33,6 +33,13 @@ impl EtcdArgs {
 
     /// The journal keeps the history of `compaction`, or all of it for zero.
     pub async fn connect(&self, compaction: Duration) -> anyhow::Result<Etcd> {
+        let has_files = self.etcd_cafile.is_some() || self.etcd_certfile.is_some();
+        if let Some(plain) = self.etcd_servers.iter().find(|it| has_files && !it.uses_tls()) {
+            bail!(
+                "--etcd-servers has {} with http, which uses no certificates; write https",
+                plain.address.dial
+            );
+        }
         let config = Config {
             servers: self.etcd_servers.clone(),
             ca_file: self.etcd_cafile.clone(),

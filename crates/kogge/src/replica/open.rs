@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail, ensure};
 use kogge_engine::recovery::Recovering;
 use kogge_store::{
+    Entry,
     encryption::Keys,
     replica::{Journal, Presence, ReplicaError, Snapshot, Upload, inspect},
 };
@@ -19,7 +20,7 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// nor the directory has seen one. `keys` reads the keys, and may create them if it gets false.
 pub async fn open(
     journal: &dyn Journal,
-    dir: &Path,
+    (dir, address): (&Path, &str),
     keys: impl FnOnce(bool) -> anyhow::Result<Keys>,
 ) -> anyhow::Result<(Snapshot, Keys)> {
     ensure!(
@@ -38,17 +39,21 @@ pub async fn open(
         ),
         None => {}
     }
-    check_versions(journal).await?;
+    let mut others = Presence::all(journal).await.map_err(ReplicaError::Unreachable)?;
+    others.retain(|it| it.is_running(clock::now()) && it.peer.address != address);
+    check_versions(&others)?;
     let keys = keys(head.is_some()).with_context(|| {
         format!("all replicas need the same encryption keys, such as a copy of the first one's {ENCRYPTION_FILE}")
     })?;
+    files::check_encrypted(&keys)?;
     if head.is_none() {
         create(journal, dir, id.unwrap_or_else(Uuid::new_v4), &keys).await?;
     }
     let mut snapshot = Snapshot::load(journal, &keys).await?;
     snapshot.head().check(id.unwrap_or(snapshot.head().id))?;
-    while let Some(seen) = seen.filter(|it| snapshot.head().revision < *it) {
-        begin_recovery(journal, snapshot, &keys, seen).await?;
+    check_keys(&others, &keys)?;
+    while let Some(older) = Older::find(journal, &snapshot, dir, seen).await? {
+        older.begin_recovery(journal, snapshot, &keys).await?;
         snapshot = Snapshot::load(journal, &keys).await?;
     }
     files::write(dir, |key| snapshot.get(key))?;
@@ -72,29 +77,82 @@ async fn create(journal: &dyn Journal, dir: &Path, id: Uuid, keys: &Keys) -> any
     }
 }
 
-/// Marks a store that is older than the revision `seen`, and raises its revision above all that
-/// clients have seen. The caller checks whether another write came first.
-async fn begin_recovery(
-    journal: &dyn Journal,
-    snapshot: Snapshot,
-    keys: &Keys,
-    seen: u64,
-) -> anyhow::Result<()> {
-    let (since, found) = (clock::now(), snapshot.head().revision);
-    let why =
-        format!("etcd has an older state (revision {found}) than a replica has seen ({seen})");
-    let mark = serde_json::to_vec_pretty(&Recovering { since, why, epoch: 0 })?;
-    let entry =
-        files::entry(files::RECOVERING, mark.into(), hub_identity::first_revision(seen, since)?);
-    match snapshot.raise(journal, keys, entry).await {
-        Err(ReplicaError::Contended) => Ok(()),
-        raised => Ok(raised?),
+/// The sign that etcd was restored from a snapshot.
+struct Older {
+    why: String,
+    /// The newest revision that is known.
+    revision: u64,
+    /// The files that are newer than the stored ones.
+    files: Vec<Entry>,
+}
+
+impl Older {
+    /// `seen` is the revision that the data directory remembers.
+    async fn find(
+        journal: &dyn Journal,
+        snapshot: &Snapshot,
+        dir: &Path,
+        seen: Option<u64>,
+    ) -> anyhow::Result<Option<Self>> {
+        let revision = snapshot.head().revision;
+        if let Some(seen) = seen.filter(|it| revision < *it) {
+            let why = format!(
+                "etcd has an older state (revision {revision}) than a replica has seen ({seen})"
+            );
+            return Ok(Some(Self { why, revision: seen, files: files::read(dir, 0)? }));
+        }
+        let files = files::rotated(dir, |key| snapshot.get(key))?;
+        let why = if !files.is_empty() {
+            "etcd has an older state than a replica, whose keys were rotated since"
+        } else if seen.is_none()
+            && !files::has_mark(snapshot)
+            && snapshot.is_abandoned(journal).await?
+        {
+            "etcd may have an older state: all replicas were lost, and a new one has started first"
+        } else {
+            return Ok(None);
+        };
+        Ok(Some(Self { why: why.to_owned(), revision, files }))
+    }
+
+    /// Marks the store, and raises its revision above all that clients have seen. The caller checks
+    /// whether another write came first.
+    async fn begin_recovery(
+        mut self,
+        journal: &dyn Journal,
+        snapshot: Snapshot,
+        keys: &Keys,
+    ) -> anyhow::Result<()> {
+        let since = clock::now();
+        let revision = hub_identity::first_revision(self.revision, since)?;
+        let mark = serde_json::to_vec_pretty(&Recovering { since, why: self.why, epoch: 0 })?;
+        let mark = files::entry(files::RECOVERING, mark.into(), revision);
+        self.files.retain(|it| it.key != mark.key);
+        let files =
+            self.files.into_iter().map(|it| Entry { created: revision, modified: revision, ..it });
+        match snapshot.raise(journal, keys, &files.chain([mark]).collect::<Vec<_>>()).await {
+            Err(ReplicaError::Contended) => Ok(()),
+            raised => Ok(raised?),
+        }
     }
 }
 
-async fn check_versions(journal: &dyn Journal) -> anyhow::Result<()> {
-    let others = Presence::all(journal).await.map_err(ReplicaError::Unreachable)?;
-    for other in others.iter().filter(|it| it.is_running(clock::now())).map(|it| &it.peer) {
+/// Refuses a key for writing that a running replica could not read.
+fn check_keys(others: &[Presence], keys: &Keys) -> anyhow::Result<()> {
+    for other in others {
+        if let Some(key) = keys.writer_names().find(|it| !other.keys.contains(it)) {
+            bail!(
+                "this replica would write with the key {key}, which the replica {} lacks; first add it \
+                 below the old key on all replicas",
+                other.peer.address
+            );
+        }
+    }
+    Ok(())
+}
+
+fn check_versions(others: &[Presence]) -> anyhow::Result<()> {
+    for other in others.iter().map(|it| &it.peer) {
         ensure!(
             are_neighbours(VERSION, &other.version),
             "this is kogge {VERSION}, and the replica {} runs {}; upgrade one minor version at a time, \

@@ -12,6 +12,12 @@ pub struct Server {
     pub address: Address,
 }
 
+impl Server {
+    pub fn uses_tls(&self) -> bool {
+        self.origin.scheme_str() == Some("https")
+    }
+}
+
 impl FromStr for Server {
     type Err = String;
 

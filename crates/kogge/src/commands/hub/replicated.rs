@@ -173,8 +173,10 @@ impl Store {
         let (encryption, path) = (args.encryption.clone(), dir.to_owned());
         let opened = handle.spawn(async move {
             let journal = Arc::new(etcd.connect(compaction).await?);
-            let (snapshot, keys) =
-                open::open(&*journal, &path, |exists| encryption.keys(&path, exists)).await?;
+            let (snapshot, keys) = open::open(&*journal, (&path, &me.address), |exists| {
+                encryption.keys(&path, exists)
+            })
+            .await?;
             let (replica, task) =
                 Replica::new(snapshot, ReplicaSetup { journal, keys, me, now: clock::now });
             anyhow::Ok((replica, tokio::spawn(task)))
@@ -278,24 +280,28 @@ async fn own_host(args: &Args) -> anyhow::Result<String> {
         }
         None => args.bind_address.to_string(),
     };
-    let is_valid = host.parse::<IpAddr>().is_ok()
-        || kogge_model::names::dns_subdomain(&host.to_lowercase()).is_ok();
+    let is_valid = match host.parse::<IpAddr>() {
+        Ok(address) => !address.is_unspecified(),
+        Err(_) => kogge_model::names::dns_subdomain(&host.to_lowercase()).is_ok(),
+    };
     ensure!(
         is_valid,
-        "--advertise-address {host:?} must be a host name or an IP address, without a port"
+        "--advertise-address {host:?} must be the name or the IP address of this machine, without a port"
     );
     Ok(if host.contains(':') { format!("[{host}]") } else { host })
 }
 
-/// Asks the kernel for the source address of packets to etcd. It sends none.
+/// Asks the kernel for the source address of packets to etcd. It sends none. A member of etcd on
+/// loopback reveals no address that other machines reach.
 async fn address_towards(etcd: &EtcdArgs) -> Option<IpAddr> {
     for server in &etcd.etcd_servers {
         for target in tokio::net::lookup_host(&server.address.dial).await.into_iter().flatten() {
             let any = if target.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" };
             if let Ok(socket) = UdpSocket::bind(any).await
                 && socket.connect(target).await.is_ok()
+                && let Some(own) = socket.local_addr().ok().filter(|it| !it.ip().is_loopback())
             {
-                return socket.local_addr().ok().map(|it| it.ip());
+                return Some(own.ip());
             }
         }
     }

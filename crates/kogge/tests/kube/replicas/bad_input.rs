@@ -7,7 +7,7 @@ use kogge_apiserver::pki::Authority;
 use kogge_store::encryption::Keys;
 use serde_json::json;
 
-use super::rig::Rig;
+use super::{handover::with_keys_of, rig::Rig};
 use crate::{common::SOON, pulled::now};
 
 /// Starts the last hub with more flags, and returns the log of its failure.
@@ -46,7 +46,18 @@ fn replica_refuses_a_store_that_is_not_its_own() {
         fs::write(&keys, Keys::generate(name)).unwrap();
         check(&mut rig, &[&servers], "other encryption keys than the store in etcd");
     }
+    let text = String::from_utf8(right.clone()).unwrap();
+    fs::write(&keys, with_keys_of(&Keys::generate("second"), &text)).unwrap();
+    check(
+        &mut rig,
+        &[&servers],
+        r#"would write with the key "second" of aesgcm, which the replica"#,
+    );
+    fs::write(&keys, text.replace("secrets", "configmaps")).unwrap();
+    check(&mut rig, &[&servers], "leaves Secrets plain");
     fs::write(&keys, right).unwrap();
+    check(&mut rig, &[&servers, "--etcd-cafile=ca"], "with http, which uses no certificates");
+    check(&mut rig, &[&servers, "--advertise-address=0.0.0.0"], "the IP address of this machine");
 
     let note = json!({"peer": {"address": "old:1", "version": "0.0.9"}, "currentAt": now(), "writtenAt": now()});
     let key = STANDARD.encode("/kogge/r/old:1");
@@ -116,4 +127,16 @@ fn hub_uses_etcd_with_certificates() {
     rig.spawn_as(2, command);
     rig.hubs[2].process().wait_log("the leader serves", SOON);
     rig.hubs[2].kubectl.line("create configmap stored").ok();
+}
+
+#[test]
+fn follower_names_the_leader_that_it_cannot_reach() {
+    let Some(mut rig) = Rig::stopped(1, &[]) else { return };
+    // No hub listens there.
+    rig.args.push("--advertise-address=127.0.0.9".to_owned());
+    rig.start();
+    let (leader, follower) = (rig.leader(), rig.follower());
+    assert!(!rig.hubs[follower].kubectl.line("create configmap a --request-timeout=7s").is_success);
+    let reason = format!("127.0.0.9:{}: Connection refused", rig.hubs[leader].port);
+    rig.hubs[follower].process().wait_log(&reason, SOON);
 }

@@ -1,6 +1,6 @@
 //! Faults of hubs and of etcd that concern clusters and rights.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use kogge_testkit::{
     Process, kubectl,
@@ -9,7 +9,10 @@ use kogge_testkit::{
     wait_until,
 };
 
-use super::{fleet::Fleet, rig::Rig};
+use super::{
+    fleet::Fleet,
+    rig::{Rig, copy},
+};
 use crate::{common::SOON, support::wire::Wire};
 
 #[test]
@@ -158,7 +161,7 @@ fn restored_etcd_begins_a_recovery_that_deletes_nothing() {
     let fleet = Fleet::join(&rig, 1);
     let (data, snapshot) = (rig.etcd.dir.clone(), rig.dir.path().join("snapshot"));
     rig.etcd.kill();
-    assert!(Command::new("cp").arg("-a").args([&data, &snapshot]).status().unwrap().success());
+    copy(&data, &snapshot);
     rig.etcd.start();
     rig.start();
     rig.kubectl.send("apply", &format!("{}{}", policy("new").divided(), deployment("new", 2)));
@@ -190,6 +193,37 @@ fn restored_etcd_begins_a_recovery_that_deletes_nothing() {
     rig.stop(rig.leader());
     rig.start();
     fleet.check_delivery(&rig, "recovered");
+}
+
+#[test]
+fn restored_etcd_is_noticed_by_a_new_replica_and_gets_the_rotated_ca() {
+    let Some(mut rig) = Rig::stopped(1, &[]) else { return };
+    rig.start();
+    let (data, snapshot) = (rig.etcd.dir.clone(), rig.dir.path().join("snapshot"));
+    rig.etcd.kill();
+    copy(&data, &snapshot);
+    rig.etcd.start();
+    rig.start();
+    let ca =
+        |rig: &Rig, index: usize| fs::read(rig.hubs[index].dir.join("hub/pki/ca.crt")).unwrap();
+    let old = ca(&rig, 0);
+    rig.kubectl.kogge("identity ca rotate").ok();
+    wait_until(SOON, "the CA is rotated", || (ca(&rig, 0) != old).then_some(()));
+    let rotated = ca(&rig, 0);
+    rig.stop_all();
+
+    rig.etcd.kill();
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(snapshot, &data).unwrap();
+    rig.etcd.start();
+    fs::remove_dir_all(&rig.hubs[1].dir).unwrap();
+    rig.spawn(1);
+    rig.hubs[1].process().wait_log("all replicas were lost, and a new one has started first", SOON);
+    rig.spawn(0);
+    assert!(rig.hubs[1].failure().contains("another replica has become the leader"));
+    rig.start();
+    assert!((0..3).all(|it| ca(&rig, it) == rotated));
+    rig.kubectl.shows("get --raw /kogge/v1/recovery", "whose keys were rotated since");
 }
 
 #[test]

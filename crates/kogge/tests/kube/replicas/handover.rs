@@ -187,7 +187,7 @@ fn rotated_keys_last_through_changes_of_the_leader() {
 }
 
 /// Adds the first provider of `other` to a configuration, as its second one.
-fn with_keys_of(own: &str, other: &str) -> String {
+pub fn with_keys_of(own: &str, other: &str) -> String {
     let parse = |text| {
         kogge_model::yaml::documents(text, kogge_model::yaml::Reading::Kubectl)
             .unwrap()

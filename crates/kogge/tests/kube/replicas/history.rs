@@ -166,3 +166,14 @@ fn check_fails_for_commits_without_the_fence() {
             .is_none_or(|it| it.unwrap_err().contains("not linearizable: a"))
     );
 }
+
+#[test]
+fn leader_that_restarts_at_once_leaves_no_write_in_doubt() {
+    let Some(mut rig) = Rig::stopped(1, &[]) else { return };
+    rig.start();
+    let (leader, follower) = (rig.leader(), rig.follower());
+    rig.hubs[leader].process = None;
+    rig.spawn(leader);
+    rig.hubs[leader].process().wait_log("kogge token create", SOON);
+    rig.hubs[follower].kubectl.line("create configmap once").ok();
+}

@@ -6,7 +6,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_testkit::wait_until;
 use serde_json::json;
 
-use super::{fleet::Fleet, rig::Rig};
+use super::{
+    fleet::Fleet,
+    rig::{Rig, copy},
+};
 use crate::{common::SOON, support::lines::Printed};
 
 fn migrate(rig: &Rig, to: &str, dir: &Path) -> Printed {
@@ -29,22 +32,20 @@ fn chunks(rig: &Rig) -> usize {
     rig.etcd.call("kv/range", &range.to_string())["kvs"].as_array().map_or(0, Vec::len)
 }
 
+/// An object of 3 MiB that cannot be compressed.
+fn large(name: &str) -> String {
+    let noise: Vec<_> = (0..143_000).flat_map(|_| uuid::Uuid::new_v4().into_bytes()).collect();
+    json!({"apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": 1,
+        "metadata": {"name": name}, "data": {"noise": STANDARD.encode(noise)}})
+    .to_string()
+}
+
 #[test]
 fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     start_alone(&mut rig, 0);
     rig.use_kubeconfig_of(0);
     let (fleet, first) = (Fleet::join(&rig, 1), rig.hubs[0].dir.clone());
-    let noise = || {
-        STANDARD.encode(
-            (0..143_000).flat_map(|_| uuid::Uuid::new_v4().into_bytes()).collect::<Vec<_>>(),
-        )
-    };
-    let large = |name: &str| {
-        json!({"apiVersion": "apps/v1", "kind": "ControllerRevision", "revision": 1,
-        "metadata": {"name": name}, "data": {"noise": noise()}})
-        .to_string()
-    };
     rig.kubectl.send("create", &large("before"));
     rig.kubectl.line("create secret generic db --from-literal=password=hush").ok();
     rig.kubectl.line("create serviceaccount ci").ok();
@@ -60,6 +61,8 @@ fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
     migrate(&rig, "etcd", &first).fails("in use by another process");
 
     rig.stop(0);
+    let old = rig.dir.path().join("old");
+    copy(&first, &old);
     assert!(migrate(&rig, "etcd", &first).ok().starts_with("Moved "));
     // As after an interruption before the last step.
     fs::rename(first.join("hub/store.moved"), first.join("hub/store")).unwrap();
@@ -88,6 +91,9 @@ fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
     rig.args.pop();
     assert!(migrate(&rig, "embedded", &last_dir).ok().starts_with("Moved "));
     assert!(migrate(&rig, "embedded", &last_dir).ok().contains("moved already"));
+    migrate(&rig, "embedded", &rig.hubs[(last + 1) % 3].dir)
+        .fails("moved to another data directory");
+    migrate(&rig, "etcd", &old).fails("has an older copy of the store");
     rig.spawn((last + 1) % 3);
     assert!(rig.hubs[(last + 1) % 3].failure().contains("has moved the store out of etcd"));
     start_alone(&mut rig, last);

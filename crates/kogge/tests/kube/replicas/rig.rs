@@ -1,6 +1,10 @@
 //! The processes of a test.
 
-use std::{fs, path::PathBuf, process::Command};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use kogge_store::encryption::Keys;
 use kogge_testkit::{Process, ports, process::Leash, wait_until};
@@ -192,6 +196,10 @@ impl Rig {
             self.start();
         }
     }
+}
+
+pub fn copy(from: &Path, to: &Path) {
+    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
 }
 
 impl Drop for Rig {

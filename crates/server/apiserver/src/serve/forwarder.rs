@@ -58,14 +58,15 @@ pub(super) struct Caller {
 
 pub(super) enum Sent {
     Answered(Response<Body>),
-    /// Nothing has reached the leader.
-    Returned(Request<Incoming>),
+    /// Nothing has reached the leader, for this reason.
+    Returned(Request<Incoming>, String),
 }
 
 pub(super) struct Forwarder {
     authority: Option<CurrentAuthority>,
     /// The newest comes last.
     idle: Arc<Mutex<Vec<Idle>>>,
+    logged: Mutex<(u64, String)>,
 }
 
 struct Idle {
@@ -76,11 +77,11 @@ struct Idle {
 
 impl Forwarder {
     pub fn new(authority: Option<CurrentAuthority>) -> Self {
-        Self { authority, idle: Arc::default() }
+        Self { authority, idle: Arc::default(), logged: Mutex::default() }
     }
 
-    /// Removes the header of a follower. `None` if the request comes straight from its caller.
-    pub fn take_caller(&self, headers: &mut HeaderMap) -> Result<Option<Caller>, Failure> {
+    /// Removes the header of a follower. Also returns the term whose leader it has meant. `None` if the request comes straight from its caller.
+    pub fn take_caller(&self, headers: &mut HeaderMap) -> Result<Option<(Caller, u64)>, Failure> {
         let Some(sealed) = headers.remove(CALLER) else { return Ok(None) };
         let read = || {
             let text = self.authority.as_ref()?.get().unseal(PURPOSE, sealed.to_str().ok()?)?;
@@ -91,8 +92,8 @@ impl Forwarder {
         })
     }
 
-    fn seal(&self, caller: &Caller) -> Option<HeaderValue> {
-        let text = URL_SAFE_NO_PAD.encode(serde_json::to_vec(caller).ok()?);
+    fn seal(&self, caller: &Caller, term: u64) -> Option<HeaderValue> {
+        let text = URL_SAFE_NO_PAD.encode(serde_json::to_vec(&(caller, term)).ok()?);
         self.authority.as_ref()?.get().seal(PURPOSE, &text).try_into().ok()
     }
 
@@ -103,10 +104,12 @@ impl Forwarder {
         (context, caller): (&Context, &Caller),
         mut request: Request<Incoming>,
     ) -> Sent {
-        let (Some(mut sender), Some(sealed)) =
-            (self.connection(leader, term).await, self.seal(caller))
-        else {
-            return Sent::Returned(request);
+        let Some(sealed) = self.seal(caller, term) else {
+            return Sent::Returned(request, "the hub has no CA".to_owned());
+        };
+        let mut sender = match self.connection(leader, term).await {
+            Ok(sender) => sender,
+            Err(error) => return Sent::Returned(request, error.to_string()),
         };
         let (is_safe, upgrade) =
             (request.method().is_safe(), request.extensions_mut().remove::<OnUpgrade>());
@@ -125,7 +128,7 @@ impl Forwarder {
                 };
                 request.headers_mut().remove(CALLER);
                 upgrade.map(|it| request.extensions_mut().insert(it));
-                return Sent::Returned(request);
+                return Sent::Returned(request, chain(&error.into_error()));
             }
         };
         if let Some(upgrade) =
@@ -151,21 +154,24 @@ impl Forwarder {
         Sent::Answered(response.map(|it| until(it, interrupted)))
     }
 
-    async fn connection(&self, leader: &str, term: u64) -> Option<SendRequest<Incoming>> {
+    async fn connection(&self, leader: &str, term: u64) -> io::Result<SendRequest<Incoming>> {
         let idle = {
             let mut all = locks::lock(&self.idle);
             all.retain(|it| it.term == term && it.since.elapsed() < IDLE && it.sender.is_ready());
             all.pop()
         };
         if let Some(idle) = idle {
-            return Some(idle.sender);
+            return Ok(idle.sender);
         }
-        let connected = timeout(CONNECT_TIMEOUT, self.connect(leader))
-            .await
-            .unwrap_or_else(|it| Err(it.into()));
-        connected
-            .inspect_err(|error| tracing::debug!(leader, %error, "could not connect to the leader"))
-            .ok()
+        timeout(CONNECT_TIMEOUT, self.connect(leader)).await?
+    }
+
+    /// Logs that a request has found no leader, once for each term and reason.
+    pub fn log_refusal(&self, term: u64, error: &str) {
+        let refusal = (term, error.to_owned());
+        if std::mem::replace(&mut *locks::lock(&self.logged), refusal.clone()) != refusal {
+            tracing::warn!(term, error, "this replica refuses requests that need the leader");
+        }
     }
 
     async fn connect(&self, leader: &str) -> io::Result<SendRequest<Incoming>> {

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use http::{Method, Request, Response, header};
 use hyper::body::Incoming;
-use kogge_store::replica::{Replica, Role};
+use kogge_store::replica::{Peer, Replica, Role};
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout_at},
@@ -57,8 +57,11 @@ pub(super) async fn place(
     mut request: Request<Incoming>,
 ) -> Placed {
     let (context, deadline) = (contexts.borrow_and_update().clone(), Instant::now() + PATIENCE);
-    let is_forwarded = match context.forwarder.take_caller(request.headers_mut()) {
-        Ok(found) => found.map(|it| *caller = it).is_some(),
+    let forwarded_in = match context.forwarder.take_caller(request.headers_mut()) {
+        Ok(found) => found.map(|(sealed, term)| {
+            *caller = sealed;
+            term
+        }),
         Err(failure) => return refuse(request, &failure).await,
     };
     let path = request.uri().path();
@@ -69,7 +72,7 @@ pub(super) async fn place(
         return Placed::Here(context, request);
     }
     if context.is_follower {
-        if let Some(info) = stored_read(replication, &request).filter(|_| !is_forwarded) {
+        if let Some(info) = stored_read(replication, &request).filter(|_| forwarded_in.is_none()) {
             if let Err(failure) =
                 barrier(replication, needs_barrier(replication, &request), deadline).await
             {
@@ -85,27 +88,10 @@ pub(super) async fn place(
                 return Placed::Here(context, request);
             }
         }
-        while contexts.borrow_and_update().is_follower {
-            let mut standing = replication.store.standing();
-            let seen = standing.borrow_and_update().clone();
-            if seen.role == Role::Follower
-                && !is_forwarded
-                && let Some(leader) = &seen.leader
-            {
-                let to = (leader.address.as_str(), replication.store.standing(), seen.term);
-                match context.forwarder.send(to, (&context, caller), request).await {
-                    Sent::Answered(response) => return Placed::Answered(response),
-                    Sent::Returned(returned) => request = returned,
-                }
-            }
-            if deadline <= Instant::now() {
-                return refuse(request, &Failure::retry_soon(NO_LEADER)).await;
-            }
-            tokio::select! {
-                Ok(()) = standing.changed() => {}
-                Ok(()) = contexts.changed() => {}
-                () = sleep(RETRY) => {}
-            }
+        let hop = Hop { store: &replication.store, caller, forwarded_in, deadline };
+        match hop.find_leader(&mut contexts, request).await {
+            Placed::Here(_, returned) => request = returned,
+            answered @ Placed::Answered(_) => return answered,
         }
     }
     let context = contexts.borrow().clone();
@@ -116,8 +102,65 @@ pub(super) async fn place(
 }
 
 const NOT_READY: &str = "this replica of the hub is stopping, or has lost etcd";
-const NO_LEADER: &str =
-    "this replica of the hub reaches no leader; check etcd and the other replicas";
+const NO_LEADER: &str = "check etcd and the other replicas";
+
+/// The way of a request from a follower to the leader.
+struct Hop<'a> {
+    store: &'a Replica,
+    caller: &'a Caller,
+    /// The term in which another replica has forwarded the request.
+    forwarded_in: Option<u64>,
+    deadline: Instant,
+}
+
+impl Hop<'_> {
+    /// Forwards the request, or keeps it until this replica leads.
+    async fn find_leader(
+        &self,
+        contexts: &mut watch::Receiver<Arc<Context>>,
+        mut request: Request<Incoming>,
+    ) -> Placed {
+        loop {
+            let (context, mut standing) =
+                (contexts.borrow_and_update().clone(), self.store.standing());
+            if !context.is_follower {
+                return Placed::Here(context, request);
+            }
+            let (seen, mut why) = (standing.borrow_and_update().clone(), NO_LEADER.to_owned());
+            let leader = seen.leader.filter(|it| it.address != self.store.me().address);
+            match (self.forwarded_in, leader) {
+                // A leader that was restarted. The sender cannot know that nothing has happened.
+                (Some(term), _)
+                    if term < seen.term || (term == seen.term && seen.role != Role::Leader) =>
+                {
+                    return refuse(request, &Failure::retry_soon("the hub's leader has changed"))
+                        .await;
+                }
+                (None, Some(Peer { address, .. })) if seen.role == Role::Follower => {
+                    let to = (address.as_str(), self.store.standing(), seen.term);
+                    match context.forwarder.send(to, (&context, self.caller), request).await {
+                        Sent::Answered(response) => return Placed::Answered(response),
+                        Sent::Returned(returned, error) => {
+                            why = format!("{address}: {error}; check its --advertise-address");
+                            request = returned;
+                        }
+                    }
+                }
+                _ => {}
+            }
+            if self.deadline <= Instant::now() {
+                context.forwarder.log_refusal(seen.term, &why);
+                let message = format!("this replica of the hub reaches no leader: {why}");
+                return refuse(request, &Failure::retry_soon(message)).await;
+            }
+            tokio::select! {
+                Ok(()) = standing.changed() => {}
+                Ok(()) = contexts.changed() => {}
+                () = sleep(RETRY) => {}
+            }
+        }
+    }
+}
 
 fn stored_read(replication: &Replication, request: &Request<Incoming>) -> Option<RequestInfo> {
     let is_plain = request.method() == Method::GET

@@ -74,6 +74,16 @@ impl Keys {
         self.rule(path).is_some_and(|it| it.encrypts)
     }
 
+    /// The names of all keys, for messages.
+    pub fn names(&self) -> impl Iterator<Item = String> {
+        self.rules.iter().flat_map(|it| &it.keys).map(label)
+    }
+
+    /// Like [`Self::names`], for the keys that encrypt new values.
+    pub fn writer_names(&self) -> impl Iterator<Item = String> {
+        self.rules.iter().filter_map(Rule::writer).map(label)
+    }
+
     /// The first entry that includes the resource applies.
     fn rule(&self, path: &str) -> Option<&Rule> {
         let path = if path.starts_with(crate::INTERNAL) { "/core/secrets/" } else { path };
@@ -131,6 +141,10 @@ impl Keys {
         let first = digest.as_ref().first_chunk().expect("SHA-256 has 32 bytes");
         u128::from_le_bytes(*first).max(1)
     }
+}
+
+fn label(key: &Key) -> String {
+    format!("{:?} of {}", key.name, key.cipher.name())
 }
 
 /// Splits off a name that is preceded by its length.

@@ -1,7 +1,10 @@
 //! The state that the tasks of one replica share, and the times of the protocol.
 
 use std::{
-    sync::{Arc, Mutex, atomic::AtomicUsize},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicUsize},
+    },
     time::Duration,
 };
 
@@ -59,6 +62,7 @@ pub(super) struct Common {
     pub revision: watch::Sender<Revision>,
     /// The last moment at which this replica certainly had every commit.
     pub current_at: Mutex<Moment>,
+    pub is_shutting_down: AtomicBool,
     pub is_leaving: watch::Sender<bool>,
     /// The records that the leader has not yet rewritten with its keys.
     pub outdated: AtomicUsize,

@@ -228,6 +228,9 @@ impl Follower<'_> {
     }
 
     async fn take_over(&mut self) -> bool {
+        if self.common.is_shutting_down.load(Ordering::Relaxed) {
+            return false;
+        }
         let Common { journal, me, keys, now, .. } = self.common;
         let (next, sent) = (self.tip.head.next(), Moment::now(*now));
         let keys = Some(head::fingerprint(keys)).filter(|it| *it == next.keys).unwrap_or_default();

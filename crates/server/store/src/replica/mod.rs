@@ -72,7 +72,6 @@ pub struct Replica {
     requests: mpsc::UnboundedSender<Request>,
     barriers: mpsc::UnboundedSender<barrier::Waiter>,
     surroundings: Arc<Mutex<Surroundings>>,
-    is_shutting_down: AtomicBool,
 }
 
 impl Replica {
@@ -98,19 +97,15 @@ impl Replica {
             }),
             revision: watch::Sender::new(revision),
             current_at: Mutex::new(Moment::now(now)),
+            is_shutting_down: AtomicBool::new(false),
             is_leaving: watch::Sender::new(false),
             outdated: AtomicUsize::new(usize::MAX),
         });
         let ((requests, requested), (barriers, waiters)) =
             (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         let surroundings = Arc::<Mutex<Surroundings>>::default();
-        let replica = Self {
-            common: common.clone(),
-            requests,
-            barriers,
-            surroundings: surroundings.clone(),
-            is_shutting_down: AtomicBool::new(false),
-        };
+        let replica =
+            Self { common: common.clone(), requests, barriers, surroundings: surroundings.clone() };
         let task = async move {
             let roles = async {
                 match follower::follow(&common, tip).await {
@@ -177,14 +172,14 @@ impl Replica {
         self.lag() < PERMIT && !matches!(self.common.standing.borrow().role, Role::Ended(_))
     }
 
-    /// Makes [`Self::is_ready`] false for good, while the replica still serves.
+    /// Makes [`Self::is_ready`] false for good, while the replica still serves. It no longer takes over.
     pub fn begin_shutdown(&self) {
-        self.is_shutting_down.store(true, Ordering::Relaxed);
+        self.common.is_shutting_down.store(true, Ordering::Relaxed);
     }
 
     /// Whether a load balancer should send requests to this replica.
     pub fn is_ready(&self) -> bool {
-        self.is_current() && !self.is_shutting_down.load(Ordering::Relaxed)
+        self.is_current() && !self.common.is_shutting_down.load(Ordering::Relaxed)
     }
 
     /// Whether this replica may act outside of its process. No two replicas may at the same time.

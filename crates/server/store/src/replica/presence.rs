@@ -27,6 +27,9 @@ pub struct Presence {
     /// The last time at which it had every commit, by its own clock.
     pub current_at: Timestamp,
     written_at: Timestamp,
+    /// The names of the encryption keys with which it can read.
+    #[serde(default)]
+    pub keys: Vec<String>,
 }
 
 impl Presence {
@@ -81,6 +84,7 @@ async fn exchange(common: &Common, seen: &Mutex<Surroundings>) -> Result<(), Str
         peer: me.clone(),
         current_at: now.saturating_sub(common.lag()).unwrap_or(now),
         written_at: now,
+        keys: common.keys.names().collect(),
     };
     let note = serde_json::to_vec(&own).expect("a note is plain JSON");
     journal.announce(&me.address, Some(note.into())).await?;

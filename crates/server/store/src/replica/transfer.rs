@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::{
-    common::TAKEOVER,
+    common::{HEARTBEAT, TAKEOVER},
     error::ReplicaError,
     head::{self, Head, Phase},
     journal::{Group, Journal},
@@ -46,17 +46,33 @@ impl Snapshot {
         self.entries.iter().find(|it| *it.key == *key).map(|it| it.value.clone())
     }
 
-    /// Raises the revision, writes one entry there, and deposes the leader. Load the journal again
-    /// afterwards.
+    /// Whether the leader is gone, and no follower takes over. It waits for as long as that takes.
+    pub async fn is_abandoned(&self, journal: &dyn Journal) -> Result<bool, ReplicaError> {
+        let deadline = Instant::now() + 2 * TAKEOVER;
+        while self.head().leader.is_some() && inspect(journal).await?.as_ref() == Some(self.head())
+        {
+            if deadline < Instant::now() {
+                return Ok(true);
+            }
+            sleep(HEARTBEAT / 5).await;
+        }
+        Ok(false)
+    }
+
+    /// Raises the revision to that of a few entries, writes them, and deposes the leader. Load the
+    /// journal again afterwards.
     pub async fn raise(
         mut self,
         journal: &dyn Journal,
         keys: &Keys,
-        entry: Entry,
+        entries: &[Entry],
     ) -> Result<(), ReplicaError> {
         let next = self.tip.head.next();
-        let head = Head { term: next.term + 1, revision: entry.modified, ..next };
-        let puts = vec![(entry.key.clone(), head::encode(&entry, 0, keys))];
+        let revision = entries.iter().map(|it| it.modified).fold(next.revision, Revision::max);
+        let head = Head { term: next.term + 1, revision, ..next };
+        let records = entries.iter().zip(0..);
+        let puts =
+            records.map(|(it, number)| (it.key.clone(), head::encode(it, number, keys))).collect();
         commit(journal, &mut self.tip, Draft { puts, ..head.into() }).await
     }
 
@@ -106,6 +122,11 @@ impl Upload {
             return Err(ReplicaError::Present(tip.head.revision));
         }
         Ok(Self { tip, stale: contents.records.into_iter().map(|it| it.0).collect() })
+    }
+
+    /// The revision of the store that has left the journal, or 0.
+    pub fn last_revision(&self) -> Revision {
+        self.tip.head.revision
     }
 
     /// Writes the entries with their revisions. Replicas refuse the journal until the last commit.

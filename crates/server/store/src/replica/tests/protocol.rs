@@ -141,3 +141,15 @@ async fn older_or_empty_journal_ends_all_replicas() {
         assert_eq!(leader.link.data().commits.len(), older.commits.len());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn follower_that_shuts_down_leaves_the_lead_to_another() {
+    let (leader, follower) = pair().await;
+    follower.store.begin_shutdown();
+    leader.store.leave();
+    assert!(!follower.leads_within(5000).await);
+    let other = Node::start(&leader.link, "c", Keys::default()).await;
+    other.store.elected().await.unwrap();
+    other.put("a", "1").await.unwrap();
+    assert_eq!(follower.entries().await.len(), 1);
+}

@@ -78,3 +78,16 @@ async fn leader_rewrites_all_records_with_its_keys_and_causes_no_event() {
     let without = Snapshot::load(&journal, &Keys::default()).await.err();
     assert!(matches!(without, Some(ReplicaError::Key(_))));
 }
+
+#[tokio::test(start_paused = true)]
+async fn journal_is_abandoned_only_if_no_follower_takes_over() {
+    let (leader, follower) = pair().await;
+    let journal = leader.link.another();
+    let is_abandoned =
+        async || Snapshot::load(&*journal, &Keys::default()).await?.is_abandoned(&*journal).await;
+    assert_eq!(is_abandoned().await, Ok(false));
+    drop(leader);
+    assert_eq!(is_abandoned().await, Ok(false));
+    drop(follower);
+    assert_eq!(is_abandoned().await, Ok(true));
+}

@@ -3,7 +3,7 @@
 //! `cargo xtask bench fleet [wide|many] [CLUSTERS [DIALLED]]`. `wide` places 50 Deployments on all
 //! clusters. `many` has ten Deployments for each cluster, each on ten clusters, and then changes
 //! and `reads` that fleet. Without arguments both run at several sizes. With `etcd` the hub has
-//! its store in three members of etcd.
+//! its store in three members of etcd. `rest CLUSTERS etcd` shows how etcd grows.
 //!
 //! The clusters are light `agents` in the process of the bench. The last DIALLED ones are simulated
 //! clusters, which the hub dials. All figures are those of the hub's process.
@@ -52,7 +52,7 @@ fn main() -> anyhow::Result<()> {
     let arguments: Vec<String> = std::env::args().collect();
     let mut sizes = arguments.iter().filter_map(|it| it.parse::<usize>().ok());
     let (clusters, dialled) = (sizes.next().unwrap_or(1_000), sizes.next().unwrap_or(0));
-    let chosen = arguments.iter().find(|it| ["wide", "many"].contains(&it.as_str()));
+    let chosen = arguments.iter().find(|it| ["wide", "many", "rest"].contains(&it.as_str()));
     for (work, clusters) in chosen.map_or(RUNS.to_vec(), |it| vec![(it, clusters)]) {
         println!("{work}, {clusters} clusters, of which the hub dials {dialled}");
         let (dir, runtime) = (tempfile::tempdir()?, Runtime::new()?);
@@ -72,10 +72,22 @@ fn main() -> anyhow::Result<()> {
             rig.print("the clusters join", &before).await?;
             if work == "wide" {
                 return wide(&rig, clusters).await;
+            } else if work == "rest" {
+                return long_rest(&rig).await;
             }
             many(&mut rig, clusters).await?;
             reads::measure(&mut rig, dir.path()).await
         })?;
+    }
+    Ok(())
+}
+
+/// Lasts for two of etcd's compaction intervals, and a little more.
+async fn long_rest(rig: &Rig) -> anyhow::Result<()> {
+    for minute in 1..=12 {
+        let before = rig.mark().await?;
+        sleep(Duration::from_mins(1)).await;
+        rig.print(&format!("minute {minute} at rest"), &before).await?;
     }
     Ok(())
 }

@@ -12,7 +12,11 @@ use kogge_store::{
 use uuid::Uuid;
 
 use super::{files, position};
-use crate::{clock, data_dir::ENCRYPTION_FILE, hub_identity, serving};
+use crate::{
+    clock,
+    data_dir::{self, ENCRYPTION_FILE},
+    hub_identity, serving,
+};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -42,6 +46,7 @@ pub async fn open(
     let mut others = Presence::all(journal).await.map_err(ReplicaError::Unreachable)?;
     others.retain(|it| it.is_running(clock::now()) && it.peer.address != address);
     check_versions(&others)?;
+    data_dir::create(&dir.join("hub"))?;
     let keys = keys(head.is_some()).with_context(|| {
         format!("all replicas need the same encryption keys, such as a copy of the first one's {ENCRYPTION_FILE}")
     })?;

@@ -86,7 +86,12 @@ fn wrong_values_are_refused_by_name() {
     let Some(shell) = Shell::or_skip() else { return };
     for (chart, value, reason) in [
         ("hub", "service.tpye=NodePort", "'tpye' not allowed"),
-        ("hub", "replicas=2", "'replicas' not allowed"),
+        ("hub", "replicas=2", "more than one replica needs etcd.servers"),
+        (
+            "hub",
+            "'etcd.servers={https://a:2379}',encryption.existingSecret=",
+            "needs encryption.existingSecret",
+        ),
         ("hub", "service.port=0", "/service/port"),
         ("hub", "'names={192.0.2.1}'", "needs a host name in names"),
         ("hub", "webhooks.enabled=false", "needs webhooks.enabled"),

@@ -90,6 +90,8 @@ fn replica_refuses_a_store_that_is_not_its_own() {
 #[test]
 fn hub_uses_etcd_with_certificates() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
+    // The first replica makes keys of its own.
+    rig.args.clear();
     let (ca, other) =
         (Authority::create("etcd", now()).unwrap(), Authority::create("other", now()).unwrap());
     let (server, client) = (

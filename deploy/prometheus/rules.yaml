@@ -48,6 +48,15 @@ groups:
       description: '{{ $labels.replica }} has stopped, or does not reach etcd. It cannot take over.'
       runbook: docs/operations/replicas.md#a-replica-is-lost
 
+  - alert: KoggeReplicaCutOff
+    expr: min by (replica) (kogge_replica_reaches_leader{job="kogge-hub"}) == 0
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: A replica of the hub cannot connect to the leader.
+      description: Writes through {{ $labels.replica }} fail. Check the leader's --advertise-address, and the firewalls.
+      runbook: docs/operations/replicas.md#a-replica-is-lost
+
   - alert: KoggeEtcdAlmostFull
     expr: max(kogge_etcd_size_bytes{job="kogge-hub"}) > 0.8 * (min(kogge_etcd_quota_bytes{job="kogge-hub"}) or vector(2 * 2^30))
     for: 10m

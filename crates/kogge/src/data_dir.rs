@@ -64,8 +64,8 @@ pub fn refuse_restoring(dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Locks the directory against other processes of this `kind`, such as `agent`, until the returned file is dropped or this process
-/// ends.
+/// Locks the directory against other processes of this `kind`, such as `agent`, until the returned
+/// file is dropped or this process ends.
 pub fn lock(dir: &Path, kind: &str) -> anyhow::Result<File> {
     let failed = || format!("could not lock data directory {}", dir.display());
     let file = File::create(dir.join("lock")).with_context(failed)?;

@@ -3,7 +3,8 @@
 //! `cargo xtask bench fleet [wide|many] [CLUSTERS [DIALLED]]`. `wide` places 50 Deployments on all
 //! clusters. `many` has ten Deployments for each cluster, each on ten clusters, and then changes
 //! and `reads` that fleet. Without arguments both run at several sizes. With `etcd` the hub has
-//! its store in three members of etcd. `rest CLUSTERS etcd` shows how etcd grows.
+//! its store in three members of etcd, and `many` ends with a takeover. `rest CLUSTERS etcd` shows
+//! how etcd grows.
 //!
 //! The clusters are light `agents` in the process of the bench. The last DIALLED ones are simulated
 //! clusters, which the hub dials. All figures are those of the hub's process.
@@ -20,8 +21,12 @@ mod pulled;
 mod reads;
 mod rig;
 
-use std::time::{Duration, Instant};
+use std::{
+    path::Path,
+    time::{Duration, Instant},
+};
 
+use anyhow::{Context as _, ensure};
 use kogge_api::{
     condition,
     kind::{CLUSTER, CLUSTER_POLICY},
@@ -76,7 +81,8 @@ fn main() -> anyhow::Result<()> {
                 return long_rest(&rig).await;
             }
             many(&mut rig, clusters).await?;
-            reads::measure(&mut rig, dir.path()).await
+            reads::measure(&mut rig, dir.path()).await?;
+            if rig.hub.args.is_empty() { Ok(()) } else { takeover(&mut rig, dir.path()).await }
         })?;
     }
     Ok(())
@@ -179,6 +185,25 @@ async fn restart(rig: &mut Rig, clusters: usize) -> anyhow::Result<()> {
     sleep(Duration::from_secs(20)).await;
     let changed = ready_since(rig).await?.into_iter().zip(before).filter(|it| it.0 != it.1);
     println!("clusters whose condition Ready has changed meanwhile: {}", changed.count());
+    Ok(())
+}
+
+/// Starts a second replica, and kills the first one.
+async fn takeover(rig: &mut Rig, dir: &Path) -> anyhow::Result<()> {
+    let (own, keys) = (dir.join("second"), dir.join("hub-data/hub/encryption.yaml"));
+    std::fs::create_dir(&own)?;
+    let keys = format!("--encryption-provider-config={}", keys.display());
+    let second = pulled::Hub::or_skip_with(&own, "24h", &[&rig.hub.args[0], &keys]);
+    let mut first = std::mem::replace(&mut rig.hub, second.context("kubectl is missing")?);
+    let kubeconfig = std::fs::read_to_string(&rig.hub.kubectl.kubeconfig)?;
+    rig.admin = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
+    rig.settle().await?;
+    first.process.kill()?;
+    let (start, mut names) = (Instant::now(), (0..).map(|it| format!("taken-{it}")));
+    while rig.deploy(names.next().map(|it| (it, "late".to_owned())).into_iter()).await.is_err() {
+        ensure!(start.elapsed() < Duration::from_mins(1), "the second replica takes no write");
+    }
+    println!("the leader is killed, until a write succeeds: {:.1?}", start.elapsed());
     Ok(())
 }
 

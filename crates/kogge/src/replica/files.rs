@@ -23,13 +23,17 @@ use tokio::task::block_in_place;
 use crate::data_dir;
 
 pub const RECOVERING: &str = "hub/recovering.json";
+const ROTATED: &str = "hub/pki/rotated.json";
+const CERTIFICATE: &str = "hub/pki/ca.crt";
+const CA_KEY: &str = "hub/pki/ca.key";
+const FLEET_KEYS: &str = "hub/gossip/fleet.json";
 
 /// A rotated CA comes first, since its other two files are only copies.
 const SHARED: [&str; 9] = [
-    "hub/pki/rotated.json",
-    "hub/pki/ca.crt",
-    "hub/pki/ca.key",
-    "hub/gossip/fleet.json",
+    ROTATED,
+    CERTIFICATE,
+    CA_KEY,
+    FLEET_KEYS,
     "hub/gossip/incarnation",
     "hub/gossip/table",
     "hub/departures.json",
@@ -60,7 +64,8 @@ pub fn read(dir: &Path, revision: Revision) -> anyhow::Result<Vec<Entry>> {
 
 /// Returns the files of the CA and of the gossip's keys, if they were rotated after the stored ones.
 pub fn rotated(dir: &Path, find: impl Fn(&str) -> Option<Bytes>) -> anyhow::Result<Vec<Entry>> {
-    let [rotated, certificate, ca_key, fleet_keys] = [0, 1, 2, 3].map(|it| find(&key(SHARED[it])));
+    let [rotated, certificate, ca_key, fleet_keys] =
+        [ROTATED, CERTIFICATE, CA_KEY, FLEET_KEYS].map(|it| find(&key(it)));
     let text = |bytes: Option<Bytes>| String::from_utf8(bytes?.into()).ok();
     let stored = match rotated {
         Some(json) => serde_json::from_slice(&json).ok(),
@@ -71,7 +76,7 @@ pub fn rotated(dir: &Path, find: impl Fn(&str) -> Option<Bytes>) -> anyhow::Resu
     let is_newer = |entry: &Entry| {
         let order = || kogge_net::compare_keys(&entry.value, fleet_keys.as_ref()?);
         (has_ca && entry.key.starts_with(&key("hub/pki/")))
-            || (*entry.key == key(SHARED[3]) && order() == Some(Ordering::Greater))
+            || (*entry.key == key(FLEET_KEYS) && order() == Some(Ordering::Greater))
     };
     Ok(read(dir, 0)?.into_iter().filter(is_newer).collect())
 }

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use kogge_metrics::{DescriptorEncoder, Encode as _, Registration, Registry, from_fn};
-use kogge_store::replica::{Replica, Role, Surroundings};
+use kogge_store::replica::{Presence, Replica, Role, Surroundings};
 
 use crate::clock;
 
@@ -22,6 +22,14 @@ fn collect(replica: &Replica, out: &mut DescriptorEncoder) -> fmt::Result {
         [(own.clone(), u32::from(standing.role == Role::Leader))],
     )?;
     out.gauge("kogge_replica_term", "Grows with each change of the leader.", standing.term)?;
+    if standing.role == Role::Leader {
+        let reaches = |other: &Presence| {
+            let is_reached = other.unreached_term != standing.term;
+            ([("replica", other.peer.address.clone())], u32::from(is_reached))
+        };
+        let help = "Whether each follower can connect to the leader. Only the leader has it.";
+        out.gauges("kogge_replica_reaches_leader", help, others.iter().map(reaches))?;
+    }
     let lags = others.into_iter().map(|other| {
         (
             [("replica", other.peer.address)],

@@ -113,7 +113,7 @@ impl Older {
             && !files::has_mark(snapshot)
             && snapshot.is_abandoned(journal).await?
         {
-            "etcd may have an older state: all replicas were lost, and a new one has started first"
+            "etcd may have an older state: no replica was running, and a new one has started first"
         } else {
             return Ok(None);
         };

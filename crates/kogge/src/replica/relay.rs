@@ -1,9 +1,9 @@
 //! Passes the TCP connections of one port to the leader. So a load balancer can send gossip and
-//! webhooks to any replica.
+//! webhooks to any replica. It also checks that the leader can be reached.
 
 use std::{io, sync::Arc, time::Duration};
 
-use kogge_store::replica::{Peer, Replica};
+use kogge_store::replica::{Peer, Replica, Standing};
 use tokio::{
     net::{TcpListener, TcpStream},
     task::JoinSet,
@@ -13,6 +13,7 @@ use tokio::{
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// These ports have no authentication. The leader ends idle connections.
 const CONNECTIONS: usize = 4096;
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Selects a port of the leader.
 pub type PortOf = fn(&Peer) -> Option<u16>;
@@ -47,5 +48,17 @@ async fn relay(mut stream: TcpStream, replica: Arc<Replica>, port_of: PortOf) ->
     tokio::select! {
         copied = tokio::io::copy_bidirectional(&mut stream, &mut leader) => copied.map(drop),
         _ = standing.changed() => Ok(()),
+    }
+}
+
+/// Reports whether the leader's address takes a connection, until the future is dropped.
+pub async fn probe(replica: Arc<Replica>) {
+    loop {
+        let Standing { term, leader, .. } = replica.standing().borrow().clone();
+        if let Some(Peer { address, .. }) = leader {
+            let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
+            replica.report_reach(term, connected.is_ok_and(|it| it.is_ok()));
+        }
+        sleep(PROBE_INTERVAL).await;
     }
 }

@@ -102,7 +102,7 @@ impl Members {
             }
             let record = self.get(self.record_key(key)).await?.0;
             if record.is_none_or(|it| value::chunk_id(&it.value) != Some(id)) {
-                self.write(Op::delete(chunk.key.clone(), Bytes::new())).await?;
+                self.write(Op::delete(chunk.key.clone())).await?;
             }
         }
         Ok(())

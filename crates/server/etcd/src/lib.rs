@@ -88,9 +88,7 @@ impl Etcd {
             success
                 .push(members.put_record(expected.map_or(0, |it| it.position), key, record).await?);
         }
-        success.extend(
-            group.deletes.iter().map(|it| Op::delete(members.record_key(it), Bytes::new())),
-        );
+        success.extend(group.deletes.iter().map(|it| Op::delete(members.record_key(it))));
         let compare = match expected {
             Some(it) => Compare {
                 target: wire::VALUE,
@@ -211,7 +209,7 @@ impl Journal for Etcd {
         let key = self.members.key(&format!("r/{name}")).into();
         let op = match note {
             Some(note) => Op::put(key, note),
-            None => Op::delete(key, Bytes::new()),
+            None => Op::delete(key),
         };
         self.members.write(op).err_into().boxed()
     }

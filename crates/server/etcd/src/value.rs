@@ -16,7 +16,7 @@ const DEFLATED: u8 = 1;
 const CHUNKED: u8 = 2;
 
 /// Larger records are compressed.
-const SMALL: usize = 16 << 10;
+const SMALL: usize = 1 << 10;
 /// Larger values are split into chunks of this size.
 pub(crate) const CHUNK: usize = 1 << 20;
 

@@ -68,8 +68,6 @@ pub struct Put {
 pub struct Delete {
     #[prost(bytes = "bytes", tag = "1")]
     pub key: Bytes,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub end: Bytes,
 }
 
 /// One of its fields is set.
@@ -183,8 +181,8 @@ impl Op {
     }
 
     /// An empty `end` deletes one key.
-    pub fn delete(key: Bytes, end: Bytes) -> Self {
-        Self { delete: Some(Delete { key, end }), ..Self::default() }
+    pub fn delete(key: Bytes) -> Self {
+        Self { delete: Some(Delete { key }), ..Self::default() }
     }
 }
 

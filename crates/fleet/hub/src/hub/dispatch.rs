@@ -15,7 +15,7 @@ use futures::StreamExt as _;
 use kogge_agent::link::{AgentEvent, Drift};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
 use kogge_engine::{
-    cache::{Changed, NOT_CACHED, Object},
+    cache::{Changed, cached},
     causes::Causes,
     events::Event,
 };
@@ -104,15 +104,9 @@ impl Dispatch {
         }
     }
 
-    fn cache(self: &Arc<Self>, change: ObjectChange, listed: &mut Option<BTreeSet<ObjectKey>>) {
-        let resource = &change.resource;
-        if NOT_CACHED.contains(&resource.kind.as_str()) {
-            return;
-        }
-        let namespace = change.namespace.as_deref().unwrap_or("");
-        let key = ObjectKey::new(&resource.group, &resource.kind, namespace, &change.name);
-        let revision = change.revision;
-        let object = change.object.map(|bytes| Object::new(bytes, revision));
+    fn cache(self: &Arc<Self>, mut change: ObjectChange, listed: &mut Option<BTreeSet<ObjectKey>>) {
+        let request = change.request.take();
+        let Some((key, object)) = cached(change) else { return };
         // The first list has the stored deletions, which come first.
         if listed.is_none() || self.has_listed.load(Ordering::Relaxed) {
             deletions::observe(&self.hub, &key, object.as_ref(), listed.is_some());
@@ -122,7 +116,7 @@ impl Dispatch {
             Some(keys) => {
                 keys.insert(key);
             }
-            None => Causes::change(&key, change.request)
+            None => Causes::change(&key, request)
                 .sync_scope(|| self.dispatch(&Changed::new(key, object, previous))),
         }
     }

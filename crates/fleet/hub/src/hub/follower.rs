@@ -15,7 +15,7 @@ use kogge_apiserver::{
 use kogge_archive::Bounds;
 use kogge_engine::{
     Engine, bindings,
-    cache::{Cache, Changed},
+    cache::{Cache, Changed, cached},
     controllers::{Queues, Starter},
     recovery::Recovery,
 };
@@ -31,7 +31,6 @@ use crate::{
     fleet::HubState,
     reports::Reports,
     routes::events::OwnEvents,
-    sandbox::cached,
     state::{departures::Departures, policies::Policies},
     view,
     works::Works,

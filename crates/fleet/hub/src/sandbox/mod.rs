@@ -21,11 +21,11 @@ use std::{
 
 use futures::{FutureExt as _, StreamExt as _};
 use kogge_agent::link::Work;
-use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange, User};
+use kogge_apiserver::{ApiServer, Change, Changes, User};
 use kogge_client::{Client, Error};
 use kogge_engine::{
     Engine, bindings,
-    cache::{Cache, Changed, NOT_CACHED, Object},
+    cache::{Cache, Changed, Object, cached},
     runner::Controller as _,
 };
 use kogge_model::ObjectKey;
@@ -213,14 +213,6 @@ impl Sandbox {
         }
         self.log.push(change);
     }
-}
-
-pub(crate) fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
-    let ObjectChange { resource, namespace, name, revision, object, .. } = change;
-    let key =
-        ObjectKey::new(&resource.group, &resource.kind, &namespace.unwrap_or_default(), &name);
-    let is_cached = !NOT_CACHED.contains(&key.kind.as_str());
-    is_cached.then(|| (key, object.map(|bytes| Object::new(bytes, revision))))
 }
 
 /// The copy shares no state that its controllers could change. They only read the recovery. It has

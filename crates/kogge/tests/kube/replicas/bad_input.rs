@@ -5,6 +5,7 @@ use std::fs;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_apiserver::pki::Authority;
 use kogge_store::encryption::Keys;
+use kogge_testkit::wait_until;
 use serde_json::json;
 
 use super::{handover::with_keys_of, rig::Rig};
@@ -141,4 +142,8 @@ fn follower_names_the_leader_that_it_cannot_reach() {
     assert!(!rig.hubs[follower].kubectl.line("create configmap a --request-timeout=7s").is_success);
     let reason = format!("127.0.0.9:{}: Connection refused", rig.hubs[leader].port);
     rig.hubs[follower].process().wait_log(&reason, SOON);
+    wait_until(SOON, "doctor names the followers", || {
+        let report = rig.hubs[leader].kubectl.kogge("doctor").out;
+        report.contains("replicas cannot connect to it: 127.0.0.9:").then_some(())
+    });
 }

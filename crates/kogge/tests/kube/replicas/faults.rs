@@ -110,6 +110,20 @@ fn full_etcd_refuses_writes_until_it_has_space() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn member_of_etcd_with_a_full_disk_leaves_the_leader_in_place() {
+    let Some(mut rig) = Rig::or_skip(&[]) else { return };
+    let (leader, full) = (rig.leader(), rig.etcd.leader());
+    let member = rig.etcd.members[full].process.as_mut().unwrap();
+    // Each further write to a file fails.
+    let limit = [format!("--pid={}", member.pid()), "--fsize=0".to_owned()];
+    assert!(std::process::Command::new("prlimit").args(limit).status().unwrap().success());
+    assert!(member.wait_exit(SOON).unwrap().is_some());
+    rig.kubectl.line("create configmap after").ok();
+    assert_eq!(rig.leader(), leader);
+}
+
+#[test]
 fn follower_beyond_the_compaction_ends_watches_and_rights() {
     let Some(mut rig) = Rig::or_skip(&["--etcd-compaction-interval=1s"]) else { return };
     let (leader, follower) = (rig.leader(), rig.follower());
@@ -218,7 +232,7 @@ fn restored_etcd_is_noticed_by_a_new_replica_and_gets_the_rotated_ca() {
     rig.etcd.start();
     fs::remove_dir_all(&rig.hubs[1].dir).unwrap();
     rig.spawn(1);
-    rig.hubs[1].process().wait_log("all replicas were lost, and a new one has started first", SOON);
+    rig.hubs[1].process().wait_log("no replica was running, and a new one has started first", SOON);
     rig.spawn(0);
     assert!(rig.hubs[1].failure().contains("another replica has become the leader"));
     rig.start();

@@ -18,7 +18,13 @@ pub fn checks(observed: &Replicas) -> [Check; 2] {
     [("replicas", replicas(observed)), ("etcd", etcd(observed))]
 }
 
-fn replicas(Replicas { leader, followers, .. }: &Replicas) -> Outcome {
+fn replicas(Replicas { leader, followers, cut_off, .. }: &Replicas) -> Outcome {
+    if !cut_off.is_empty() {
+        return failed(
+            format!("{leader} leads, and replicas cannot connect to it: {}", cut_off.join(", ")),
+            format!("check the leader's --advertise-address, and the firewalls: {GUIDE}"),
+        );
+    }
     let lagging: Vec<_> = followers
         .iter()
         .filter(|it| LAG_SECONDS < it.1)
@@ -68,6 +74,8 @@ mod tests {
             outcomes(&format!("{healthy}kogge_etcd_quota_bytes 1100000\n"))
                 .contains("raise its quota")
         );
+        let cut_off = format!("{healthy}kogge_replica_reaches_leader{{replica=\"b:1\"}} 0\n");
+        assert!(outcomes(&cut_off).contains("cannot connect to it: b:1"));
         assert_eq!(Replicas::of("kogge_store_revision 7\n"), None);
     }
 }

@@ -5,6 +5,8 @@ pub struct Replicas {
     pub leader: String,
     /// The address of each follower, and its lag in seconds.
     pub followers: Vec<(String, f64)>,
+    /// The followers that cannot connect to the leader.
+    pub cut_off: Vec<String>,
     /// `None` if etcd has not answered the leader's last question.
     pub etcd_bytes: Option<f64>,
     pub etcd_quota_bytes: Option<f64>,
@@ -21,6 +23,10 @@ impl Replicas {
                 .filter(|it| it.0 != leader)
                 .collect(),
             leader,
+            cut_off: series(metrics, "kogge_replica_reaches_leader")
+                .filter(|it| it.1 < 1.0)
+                .map(|it| it.0)
+                .collect(),
             etcd_bytes: single("kogge_etcd_size_bytes"),
             etcd_quota_bytes: single("kogge_etcd_quota_bytes"),
             alarms: series(metrics, "kogge_etcd_alarm")

@@ -80,7 +80,8 @@ impl Forwarder {
         Self { authority, idle: Arc::default(), logged: Mutex::default() }
     }
 
-    /// Removes the header of a follower. Also returns the term whose leader it has meant. `None` if the request comes straight from its caller.
+    /// Removes the header of a follower. Also returns the term whose leader it has meant. `None` if
+    /// the request comes straight from its caller.
     pub fn take_caller(&self, headers: &mut HeaderMap) -> Result<Option<(Caller, u64)>, Failure> {
         let Some(sealed) = headers.remove(CALLER) else { return Ok(None) };
         let read = || {

@@ -298,7 +298,10 @@ async fn answer_here(
     }
     let (method, uri, started) = (request.method().clone(), request.uri().clone(), Instant::now());
     let id = RequestId::assign(&mut request);
-    let caller = context.authenticators.authenticate(request.headers(), peer).await;
+    let caller = match request.extensions_mut().remove() {
+        Some(replica::Authenticated(user)) => Ok(user),
+        None => context.authenticators.authenticate(request.headers(), peer).await,
+    };
     let credential = Credential::of(&context.authenticators, request.headers(), peer);
     request.extensions_mut().insert(context.draining.with(credential.clone()));
     if let Some(credential) = credential {

@@ -43,6 +43,10 @@ pub struct Replication {
     pub skips_barrier: fn(&str) -> bool,
 }
 
+/// The caller of a request that a follower keeps.
+#[derive(Clone)]
+pub(super) struct Authenticated(pub Arc<User>);
+
 pub(super) enum Placed {
     /// This process answers, with this context.
     Here(Arc<Context>, Request<Incoming>),
@@ -82,9 +86,11 @@ pub(super) async fn place(
             // The leader has more ways to authenticate, so it also gives all refusals.
             let user =
                 context.authenticators.authenticate(request.headers(), caller.peer.as_ref()).await;
-            if user.is_ok_and(|it| {
-                (replication.is_plain_user)(&it) && context.server.allows(&it, &info)
-            }) {
+            if let Ok(user) = user
+                && (replication.is_plain_user)(&user)
+                && context.server.allows(&user, &info)
+            {
+                request.extensions_mut().insert(Authenticated(user));
                 return Placed::Here(context, request);
             }
         }

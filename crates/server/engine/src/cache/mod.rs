@@ -13,6 +13,7 @@ use std::{
 };
 
 use kogge_api::{Kind, work::ResourceBinding};
+use kogge_apiserver::ObjectChange;
 use kogge_model::{ObjectKey, locks, well_known::DEPLOYMENT_REVISION};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -22,7 +23,16 @@ use self::placed::{Placed, Placement};
 use crate::bindings::{choose, is_binding};
 
 /// Kinds that no controller reads, and that change too often to be cached.
-pub const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
+const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
+
+/// Returns the key and the new object of a change, unless the cache leaves its kind out.
+pub fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
+    let ObjectChange { resource, namespace, name, revision, object, .. } = change;
+    let key =
+        ObjectKey::new(&resource.group, &resource.kind, &namespace.unwrap_or_default(), &name);
+    let is_cached = !NOT_CACHED.contains(&key.kind.as_str());
+    is_cached.then(|| (key, object.map(|bytes| Object::new(bytes, revision))))
+}
 
 /// Group and kind.
 pub type GroupKind = (String, String);

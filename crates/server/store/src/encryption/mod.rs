@@ -76,12 +76,12 @@ impl Keys {
 
     /// The names of all keys, for messages.
     pub fn names(&self) -> impl Iterator<Item = String> {
-        self.rules.iter().flat_map(|it| &it.keys).map(label)
+        self.rules.iter().flat_map(|it| &it.keys).map(|it| label(&it.name, it.cipher.name()))
     }
 
     /// Like [`Self::names`], for the keys that encrypt new values.
     pub fn writer_names(&self) -> impl Iterator<Item = String> {
-        self.rules.iter().filter_map(Rule::writer).map(label)
+        self.rules.iter().filter_map(Rule::writer).map(|it| label(&it.name, it.cipher.name()))
     }
 
     /// The first entry that includes the resource applies.
@@ -112,7 +112,7 @@ impl Keys {
         let (name, body) = split_name(rest).ok_or_else(unknown)?;
         let all = self.rules.iter().flat_map(|it| &it.keys);
         let mut named = all.filter(|it| it.cipher.name() == provider && it.name == name).peekable();
-        let (path, key) = (path.to_owned(), format!("{name:?} of {provider}"));
+        let (path, key) = (path.to_owned(), label(name, provider));
         if named.peek().is_none() {
             return Err(KeyError::Missing { path, key });
         }
@@ -143,8 +143,8 @@ impl Keys {
     }
 }
 
-fn label(key: &Key) -> String {
-    format!("{:?} of {}", key.name, key.cipher.name())
+fn label(name: &str, provider: &str) -> String {
+    format!("{name:?} of {provider}")
 }
 
 /// Splits off a name that is preceded by its length.

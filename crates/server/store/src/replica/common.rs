@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, AtomicUsize},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize},
     },
     time::Duration,
 };
@@ -66,6 +66,8 @@ pub(super) struct Common {
     pub is_leaving: watch::Sender<bool>,
     /// The records that the leader has not yet rewritten with its keys.
     pub outdated: AtomicUsize,
+    /// For this replica's note.
+    pub unreached_term: AtomicU64,
 }
 
 impl Moment {

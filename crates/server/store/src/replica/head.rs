@@ -43,7 +43,7 @@ pub struct Head {
     pub(super) layout: u32,
     pub id: Uuid,
     pub phase: Phase,
-    /// Grows with each change of the leader.
+    /// Grows with each change of the leader. 0 for a store that has just been written to the journal.
     pub term: u64,
     /// `None` if any replica may take over at once.
     pub leader: Option<Peer>,

@@ -1,10 +1,13 @@
 //! The leader commits groups of transactions, one at a time. An empty group renews its permit.
+//!
+//! A commit costs the journal far more than a record does. So a group waits for the writers that
+//! were active during the last commit. A single writer never waits.
 
 use std::{collections::BTreeSet, sync::atomic::Ordering, time::Duration};
 
 use tokio::{
     sync::mpsc::UnboundedReceiver,
-    time::{Instant, sleep_until},
+    time::{Instant, sleep, sleep_until},
 };
 
 use super::{
@@ -21,6 +24,11 @@ use crate::{
 
 /// The time limit for the last commit of a leader that stops.
 const RESIGNATION: Duration = Duration::from_secs(2);
+/// A group waits for at most this many transactions.
+const GATHERED: usize = 64;
+/// It waits at most this many times as long as the last commit took, and for `LONGEST_GATHERING`.
+const GATHERING_FACTOR: u32 = 3;
+const LONGEST_GATHERING: Duration = Duration::from_millis(20);
 
 struct Leader<'a> {
     common: &'a Common,
@@ -33,6 +41,8 @@ struct Leader<'a> {
     /// The sending of the last commit that succeeded, and of the last one.
     renewed: Instant,
     sent: Instant,
+    /// The number of transactions that the next group waits for, and until when.
+    expected: (usize, Instant),
 }
 
 /// Returns the reason why this replica no longer leads.
@@ -50,7 +60,16 @@ pub(super) async fn lead(
         tip.head.keys.is_empty().then(|| common.shared.read().range(&RangeQuery::default()).ok());
     let outdated = all.flatten().into_iter().flat_map(|it| it.entries).map(|it| it.key).collect();
     let now = Instant::now();
-    let mut it = Leader { common, tip, requests, carried: None, outdated, renewed: now, sent: now };
+    let mut it = Leader {
+        common,
+        tip,
+        requests,
+        carried: None,
+        outdated,
+        renewed: now,
+        sent: now,
+        expected: (0, now),
+    };
     while it.wait().await {
         if let Err(error) = it.commit_next().await {
             it.refuse_waiting();
@@ -85,7 +104,22 @@ impl Leader<'_> {
         true
     }
 
+    async fn gather(&self) {
+        let (count, until) = self.expected;
+        while self.carried.is_some() && self.requests.len() + 1 < count && Instant::now() < until {
+            sleep(Duration::from_millis(1)).await;
+        }
+    }
+
+    /// Counts the writers of a commit that has just ended. A group that was full makes none wait.
+    fn expect(&mut self, answered: usize) {
+        let writers = if self.carried.is_some() { 0 } else { answered + self.requests.len() };
+        let time = (GATHERING_FACTOR * self.sent.elapsed()).min(LONGEST_GATHERING);
+        self.expected = (writers.min(GATHERED), Instant::now() + time);
+    }
+
     async fn commit_next(&mut self) -> Result<(), ReplicaError> {
+        self.gather().await;
         let (answers, events) = writer::plan(&self.common.shared, self.group());
         if events.is_empty() && self.outdated.is_empty() && self.sent.elapsed() < HEARTBEAT {
             writer::answer(answers);
@@ -112,6 +146,7 @@ impl Leader<'_> {
                     self.common.shared.publish(events);
                 }
                 self.common.advance(&self.tip.head, Role::Leader);
+                self.expect(answers.len());
                 writer::answer(answers);
                 Ok(())
             }
@@ -179,14 +214,11 @@ impl Leader<'_> {
     /// Fills the group with outdated records. Returns the number of those that remain.
     fn add_outdated(&self, draft: &mut Draft) -> usize {
         let state = self.common.shared.read();
-        let mut bytes: usize = draft.puts.iter().map(|it| it.1.len()).sum();
         for (index, key) in self.outdated.iter().enumerate().rev() {
             let is_written =
                 draft.puts.iter().any(|it| it.0 == *key) || draft.deletes.contains(key);
             let Some(entry) = state.get(key).filter(|_| !is_written) else { continue };
-            let count = draft.puts.len() + draft.deletes.len();
-            bytes += entry.value.len();
-            if count == Group::KEYS || (0 < count && Group::BYTES < bytes) {
+            if !draft.has_room(entry.value.len()) {
                 return index + 1;
             }
             draft.puts.push((key.clone(), head::encode(entry, 0, &self.common.keys)));

@@ -25,7 +25,7 @@ use std::{
     collections::BTreeSet,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -100,6 +100,7 @@ impl Replica {
             is_shutting_down: AtomicBool::new(false),
             is_leaving: watch::Sender::new(false),
             outdated: AtomicUsize::new(usize::MAX),
+            unreached_term: AtomicU64::new(0),
         });
         let ((requests, requested), (barriers, waiters)) =
             (mpsc::unbounded_channel(), mpsc::unbounded_channel());
@@ -191,6 +192,11 @@ impl Replica {
     /// leader counts them.
     pub fn outdated_records(&self) -> Option<usize> {
         Some(self.common.outdated.load(Ordering::Relaxed)).filter(|it| *it != usize::MAX)
+    }
+
+    /// Reports to the other replicas whether this one could connect to the leader of a term.
+    pub fn report_reach(&self, term: u64, is_reached: bool) {
+        self.common.unreached_term.store(if is_reached { 0 } else { term }, Ordering::Relaxed);
     }
 
     pub fn surroundings(&self) -> Surroundings {

@@ -1,6 +1,9 @@
 //! The notes by which replicas see each other, and the journal's health. No election reads them.
 
-use std::{sync::Mutex, time::Duration};
+use std::{
+    sync::{Mutex, atomic::Ordering},
+    time::Duration,
+};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_model::locks;
@@ -30,6 +33,9 @@ pub struct Presence {
     /// The names of the encryption keys with which it can read.
     #[serde(default)]
     pub keys: Vec<String>,
+    /// The term whose leader it could not connect to in its last attempt, or 0.
+    #[serde(default)]
+    pub unreached_term: u64,
 }
 
 impl Presence {
@@ -85,6 +91,7 @@ async fn exchange(common: &Common, seen: &Mutex<Surroundings>) -> Result<(), Str
         current_at: now.saturating_sub(common.lag()).unwrap_or(now),
         written_at: now,
         keys: common.keys.names().collect(),
+        unreached_term: common.unreached_term.load(Ordering::Relaxed),
     };
     let note = serde_json::to_vec(&own).expect("a note is plain JSON");
     journal.announce(&me.address, Some(note.into())).await?;

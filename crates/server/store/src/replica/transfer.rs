@@ -10,7 +10,7 @@ use super::{
     common::{HEARTBEAT, TAKEOVER},
     error::ReplicaError,
     head::{self, Head, Phase},
-    journal::{Group, Journal},
+    journal::Journal,
     tip::{Draft, Tip},
 };
 use crate::{
@@ -46,11 +46,11 @@ impl Snapshot {
         self.entries.iter().find(|it| *it.key == *key).map(|it| it.value.clone())
     }
 
-    /// Whether the leader is gone, and no follower takes over. It waits for as long as that takes.
+    /// Whether the store has had a leader, and no replica runs any more. It waits for as long as a
+    /// takeover takes.
     pub async fn is_abandoned(&self, journal: &dyn Journal) -> Result<bool, ReplicaError> {
         let deadline = Instant::now() + 2 * TAKEOVER;
-        while self.head().leader.is_some() && inspect(journal).await?.as_ref() == Some(self.head())
-        {
+        while self.head().term != 0 && inspect(journal).await?.as_ref() == Some(self.head()) {
             if deadline < Instant::now() {
                 return Ok(true);
             }
@@ -142,22 +142,19 @@ impl Upload {
         }
         let deletes = mem::take(&mut self.stale).into_iter().map(|it| (it, None));
         let puts = entries.iter().map(|it| (it.key.clone(), Some(head::encode(it, 0, keys))));
-        let (mut draft, mut bytes) = (self.draft(), 0);
+        let mut draft = self.draft();
         for (key, record) in deletes.chain(puts) {
-            let (size, count) =
-                (record.as_ref().map_or(0, Bytes::len), draft.puts.len() + draft.deletes.len());
-            if count == Group::KEYS || (0 < count && Group::BYTES < bytes + size) {
+            if !draft.has_room(record.as_ref().map_or(0, Bytes::len)) {
                 commit(journal, &mut self.tip, draft).await?;
-                (draft, bytes) = (self.draft(), 0);
+                draft = self.draft();
             }
-            bytes += size;
             match record {
                 Some(record) => draft.puts.push((key, record)),
                 None => draft.deletes.push(key),
             }
         }
-        draft.head =
-            Head { phase: Phase::Active, revision, keys: head::fingerprint(keys), ..draft.head };
+        let keys = head::fingerprint(keys);
+        draft.head = Head { phase: Phase::Active, term: 0, revision, keys, ..draft.head };
         commit(journal, &mut self.tip, draft).await
     }
 

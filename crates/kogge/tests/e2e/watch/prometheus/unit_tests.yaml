@@ -65,6 +65,7 @@ tests:
   - {series: 'kogge_replica_leader{job="kogge-hub",replica="b:1"}', values: 0x30}
   - {series: 'kogge_replica_term{job="kogge-hub"}', values: 1x9 2+1x20}
   - {series: 'kogge_replica_lag_seconds{job="kogge-hub",replica="a:1"}', values: 1x9 60+60x20}
+  - {series: 'kogge_replica_reaches_leader{job="kogge-hub",replica="b:1"}', values: 1x9 0x20}
   - {series: 'kogge_etcd_size_bytes{job="kogge-hub"}', values: 1e9x9 2e9x20}
   - {series: 'kogge_etcd_alarm{job="kogge-hub",alarm="NOSPACE"}', values: 0x9 1x20}
   alert_rule_test:
@@ -94,6 +95,15 @@ tests:
       exp_annotations:
         summary: A replica of the hub lags.
         description: a:1 has stopped, or does not reach etcd. It cannot take over.
+        runbook: docs/operations/replicas.md#a-replica-is-lost
+  - {alertname: KoggeReplicaCutOff, eval_time: 9m}
+  - alertname: KoggeReplicaCutOff
+    eval_time: 25m
+    exp_alerts:
+    - exp_labels: {severity: critical, replica: 'b:1'}
+      exp_annotations:
+        summary: A replica of the hub cannot connect to the leader.
+        description: Writes through b:1 fail. Check the leader's --advertise-address, and the firewalls.
         runbook: docs/operations/replicas.md#a-replica-is-lost
   - {alertname: KoggeEtcdAlmostFull, eval_time: 9m}
   - alertname: KoggeEtcdAlmostFull

@@ -6,8 +6,8 @@ use futures::{StreamExt as _, future::join_all};
 use tokio::time::{Instant, advance, timeout};
 
 use super::*;
-use crate::replica::ReplicaError;
 use crate::replica::simulated::Fault;
+use crate::replica::{ReplicaError, inspect};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -152,4 +152,23 @@ async fn follower_that_shuts_down_leaves_the_lead_to_another() {
     other.store.elected().await.unwrap();
     other.put("a", "1").await.unwrap();
     assert_eq!(follower.entries().await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn concurrent_writers_share_commits_and_a_single_one_never_waits() {
+    let (leader, _follower) = pair().await;
+    let write = async |writer: u64| {
+        for _ in 0..20 {
+            // Each writer needs another time between two writes.
+            let _ = timeout(Duration::from_millis(writer), std::future::pending::<()>()).await;
+            leader.put(&format!("/{writer}"), "x").await.unwrap();
+        }
+    };
+    let start = Instant::now();
+    write(0).await;
+    assert!(start.elapsed() <= Duration::from_millis(20 * 4 + 4), "{:?}", start.elapsed());
+    let counter = async || inspect(&*leader.link).await.unwrap().unwrap().counter;
+    let before = counter().await;
+    join_all((0..8).map(write)).await;
+    assert!(counter().await - before <= 23);
 }

@@ -91,3 +91,16 @@ async fn journal_is_abandoned_only_if_no_follower_takes_over() {
     drop(follower);
     assert_eq!(is_abandoned().await, Ok(true));
 }
+
+#[tokio::test(start_paused = true)]
+async fn journal_is_abandoned_after_its_last_leader_has_resigned() {
+    let journal = new_journal().await;
+    let is_abandoned =
+        async || Snapshot::load(&journal, &Keys::default()).await?.is_abandoned(&journal).await;
+    assert_eq!(is_abandoned().await, Ok(false));
+    let only = Node::start(&journal, "a", Keys::default()).await;
+    assert!(only.leads_within(1000).await);
+    only.store.leave();
+    only.store.ended().await;
+    assert_eq!(is_abandoned().await, Ok(true));
+}

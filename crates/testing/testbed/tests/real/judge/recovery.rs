@@ -27,7 +27,7 @@ const RECOVER: &str = r#"
       --set persistence.existingClaim=kogge-recovered
     kubectl -n kogge scale deployment/kogge-hub --replicas=1"#;
 
-fn manifests() -> String {
+pub fn manifests() -> String {
     let (_, rest) = GUIDE.split_once("Write `recover.yaml`:\n```yaml\n").unwrap();
     rest.split_once("```").unwrap().0.replace("VERSION", TAG)
 }

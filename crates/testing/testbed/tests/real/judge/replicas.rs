@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use kogge_testbed::{Shape, site::ADDRESS};
 use kogge_testkit::{Process, process::Leash};
 
-use super::{alone, create_namespace, pods, workload};
+use super::{alone, create_namespace, pods, recovery::manifests, workload};
 use crate::fleet::{self, Fleet, TAG, contains, wait};
 
 const KEYS: &str = "
@@ -29,6 +29,16 @@ const REQUESTS: &str = "
 kubectl create configmap load-$RANDOM-$RANDOM -o name | xargs kubectl get
 kubectl get clusters
 kubectl get pods -n shop";
+
+/// The scripts of the guide's sections about a move. Their hub has one member of etcd.
+fn moves() -> [String; 2] {
+    const GUIDE: &str = include_str!("../../../../../../docs/operations/replicas.md");
+    ["### Move a release to etcd", "### Move a release back"].map(|title| {
+        let script = GUIDE.split_once(title).unwrap().1.split("```").nth(1).unwrap();
+        let servers = "https://a:2379,https://b:2379,https://c:2379";
+        script.trim_start_matches("sh").replace(servers, &format!("http://{ADDRESS}:2379"))
+    })
+}
 
 fn start_etcd(fleet: &Fleet) -> Result<Process> {
     let (site, url) = (&fleet.testbed.site, format!("http://{ADDRESS}:2379"));
@@ -92,5 +102,53 @@ fn a_rolling_upgrade_of_three_hubs_fails_no_request() {
             ensure!(pods(it, "eu-1", "shop")? == before, "the workload has other pods");
             it.hub("kubectl -n shop scale deployment/web --replicas=2 && kubectl -n shop rollout status deployment/web").map(drop)
         });
+    });
+}
+
+#[test]
+fn a_release_moves_to_replicas_and_back() {
+    alone(|| {
+        let Some(binary) = fleet::binary() else { return };
+        let Some(mut fleet) = Fleet::start(&[Shape::new("eu-1", 1)]) else { return };
+        let _etcd = fleet.step("etcd runs", |it| start_etcd(it));
+        let before = fleet.step("one hub serves a cluster with a workload", |it| {
+            it.use_binary(&binary, &[TAG])?;
+            it.install_hub("eu-1")?;
+            it.join_by_chart("eu-1", "")?;
+            create_namespace(it, "shop", "{clusterAffinity: {}}")?;
+            it.apply(&workload(
+                "Deployment",
+                "shop",
+                "web",
+                "containers: [{name: web, image: 'nginx:1.29'}]",
+            ))?;
+            it.wait_rollout("eu-1", "shop", "deployment/web")?;
+            pods(it, "eu-1", "shop")
+        });
+        let targets = [("kogge-hub", "statefulset"), ("data-kogge-hub-0", "deployment")];
+        for (script, (claim, kind)) in moves().iter().zip(targets) {
+            fleet.step(&format!("the hub becomes a {kind}, and restarts no pod"), |it| {
+                let pod =
+                    manifests().split_once("---\n").unwrap().1.replace("kogge-recovered", claim);
+                std::fs::write(it.testbed.site.dir().join("recover.yaml"), pod)?;
+                it.on("eu-1", script)?;
+                it.wait_rollout("eu-1", "kogge", &format!("{kind}/kogge-hub"))?;
+                wait("the hub takes a write", || {
+                    it.hub(&format!(
+                        "kubectl -n shop annotate --overwrite deployment/web hub={kind}"
+                    ))
+                })?;
+                wait("the cluster has it", || {
+                    contains(
+                        &it.on("eu-1", "kubectl -n shop get deployment/web -o yaml")?,
+                        &format!("hub: {kind}"),
+                    )
+                })?;
+                let recovery = it.hub("kubectl get --raw /kogge/v1/recovery")?;
+                ensure!(!recovery.contains("since"), "{recovery}");
+                ensure!(pods(it, "eu-1", "shop")? == before, "the workload has other pods");
+                Ok(())
+            });
+        }
     });
 }

@@ -126,6 +126,7 @@ impl Move<'_> {
             ),
             Err(error) => return Err(error.into()),
         }
+        crate::replica::open::note_upload(journal).await?;
         remove(&dir.join(MOVED))?;
         rename(&dir.join(STORE), &dir.join(MOVED))?;
         Ok(Some(moved))

@@ -14,9 +14,7 @@ use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use kogge_apiserver::pki::{Authority, CurrentAuthority};
 use kogge_store::{
-    Change, Entry, Expect, INTERNAL, Op, Revision, Store,
-    encryption::Keys,
-    replica::{Replica, Snapshot},
+    Change, Entry, Expect, INTERNAL, Op, Revision, Store, encryption::Keys, replica::Replica,
 };
 use tokio::task::block_in_place;
 
@@ -47,10 +45,6 @@ fn key(file: &str) -> String {
 
 pub fn entry(file: &str, value: Bytes, revision: Revision) -> Entry {
     Entry { key: key(file).into(), value, created: revision, modified: revision }
-}
-
-pub fn has_mark(snapshot: &Snapshot) -> bool {
-    snapshot.get(&key(RECOVERING)).is_some()
 }
 
 /// Reads the files of a data directory as entries.

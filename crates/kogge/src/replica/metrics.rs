@@ -28,7 +28,8 @@ fn collect(replica: &Replica, out: &mut DescriptorEncoder) -> fmt::Result {
             ([("replica", other.peer.address.clone())], u32::from(is_reached))
         };
         let help = "Whether each follower can connect to the leader. Only the leader has it.";
-        out.gauges("kogge_replica_reaches_leader", help, others.iter().map(reaches))?;
+        let running = others.iter().filter(|it| it.is_running(clock::now()));
+        out.gauges("kogge_replica_reaches_leader", help, running.map(reaches))?;
     }
     let lags = others.into_iter().map(|other| {
         (

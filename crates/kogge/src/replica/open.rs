@@ -3,12 +3,14 @@
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
+use jiff::{SignedDuration, Timestamp};
 use kogge_engine::recovery::Recovering;
 use kogge_store::{
     Entry,
     encryption::Keys,
     replica::{Journal, Presence, ReplicaError, Snapshot, Upload, inspect},
 };
+use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::{files, position};
@@ -19,6 +21,8 @@ use crate::{
 };
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+const UPLOADED: &str = "uploadedAt";
+const UPLOAD_IS_FRESH: SignedDuration = SignedDuration::from_hours(1);
 
 /// Returns the store with its keys, and writes its files to `dir`. Creates the store if neither etcd
 /// nor the directory has seen one. `keys` reads the keys, and may create them if it gets false.
@@ -57,8 +61,10 @@ pub async fn open(
     let mut snapshot = Snapshot::load(journal, &keys).await?;
     snapshot.head().check(id.unwrap_or(snapshot.head().id))?;
     check_keys(&others, &keys)?;
-    while let Some(older) = Older::find(journal, &snapshot, dir, seen).await? {
+    let mut is_new = seen.is_none();
+    while let Some(older) = Older::find(journal, &snapshot, dir, (seen, is_new)).await? {
         older.begin_recovery(journal, snapshot, &keys).await?;
+        is_new = false;
         snapshot = Snapshot::load(journal, &keys).await?;
     }
     files::write(dir, |key| snapshot.get(key))?;
@@ -92,12 +98,13 @@ struct Older {
 }
 
 impl Older {
-    /// `seen` is the revision that the data directory remembers.
+    /// `seen` is the revision that the data directory remembers. A replica that `is_new` has not seen
+    /// the store, and has not raised its revision.
     async fn find(
         journal: &dyn Journal,
         snapshot: &Snapshot,
         dir: &Path,
-        seen: Option<u64>,
+        (seen, is_new): (Option<u64>, bool),
     ) -> anyhow::Result<Option<Self>> {
         let revision = snapshot.head().revision;
         if let Some(seen) = seen.filter(|it| revision < *it) {
@@ -109,9 +116,8 @@ impl Older {
         let files = files::rotated(dir, |key| snapshot.get(key))?;
         let why = if !files.is_empty() {
             "etcd has an older state than a replica, whose keys were rotated since"
-        } else if seen.is_none()
-            && !files::has_mark(snapshot)
-            && snapshot.is_abandoned(journal).await?
+        } else if is_new
+            && (snapshot.is_abandoned(journal).await? || is_old_upload(journal, snapshot).await?)
         {
             "etcd may have an older state: no replica was running, and a new one has started first"
         } else {
@@ -140,6 +146,24 @@ impl Older {
             raised => Ok(raised?),
         }
     }
+}
+
+/// Records the time of a migration. New replicas start without a recovery only soon after it.
+pub async fn note_upload(journal: &dyn Journal) -> Result<(), ReplicaError> {
+    let note = json!({UPLOADED: clock::now()}).to_string();
+    journal.announce(UPLOADED, Some(note.into())).await.map_err(ReplicaError::Unreachable)
+}
+
+/// Whether the store has had no leader since a migration long ago, as in a snapshot of that time.
+async fn is_old_upload(journal: &dyn Journal, snapshot: &Snapshot) -> Result<bool, ReplicaError> {
+    let notes = journal.announcements().await.map_err(ReplicaError::Unreachable)?;
+    Ok(snapshot.head().term == 0 && notes.iter().any(|it| is_old_note(it, clock::now())))
+}
+
+fn is_old_note(note: &[u8], now: Timestamp) -> bool {
+    let note: Value = serde_json::from_slice(note).unwrap_or_default();
+    let time = note[UPLOADED].as_str().and_then(|it| it.parse().ok());
+    time.is_some_and(|it| UPLOAD_IS_FRESH < now.duration_since(it))
 }
 
 /// Refuses a key for writing that a running replica could not read.
@@ -182,6 +206,14 @@ fn are_neighbours(one: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn migration_is_fresh_for_an_hour() {
+        let note = br#"{"uploadedAt": "2026-01-01T12:00:00Z"}"#;
+        let is_old = |note: &[u8], now: &str| is_old_note(note, now.parse().unwrap());
+        assert!(!is_old(note, "2026-01-01T12:59:00Z") && is_old(note, "2026-01-01T13:01:00Z"));
+        assert!(!is_old(br#"{"writtenAt": "2020-01-01T12:00:00Z"}"#, "2026-01-01T13:01:00Z"));
+    }
 
     #[test]
     fn only_neighbouring_versions_run_together() {

@@ -3,6 +3,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
+use kogge_apiserver::{pki::CurrentAuthority, serve::reaches_replica};
 use kogge_store::replica::{Peer, Replica, Standing};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -51,13 +52,13 @@ async fn relay(mut stream: TcpStream, replica: Arc<Replica>, port_of: PortOf) ->
     }
 }
 
-/// Reports whether the leader's address takes a connection, until the future is dropped.
-pub async fn probe(replica: Arc<Replica>) {
+/// Reports whether a replica of this hub answers at the leader's address, until the future is dropped.
+pub async fn probe(replica: Arc<Replica>, authority: CurrentAuthority) {
     loop {
         let Standing { term, leader, .. } = replica.standing().borrow().clone();
         if let Some(Peer { address, .. }) = leader {
-            let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
-            replica.report_reach(term, connected.is_ok_and(|it| it.is_ok()));
+            replica
+                .report_reach(term, reaches_replica(&authority, &address, CONNECT_TIMEOUT).await);
         }
         sleep(PROBE_INTERVAL).await;
     }

@@ -180,7 +180,6 @@ impl Op {
         Self { put: Some(Put { key, value }), ..Self::default() }
     }
 
-    /// An empty `end` deletes one key.
     pub fn delete(key: Bytes) -> Self {
         Self { delete: Some(Delete { key }), ..Self::default() }
     }

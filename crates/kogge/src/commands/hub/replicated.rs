@@ -126,7 +126,7 @@ pub async fn run(
     let endpoint = front.serve(args, &server, api, extensions).await?;
     let mut relays =
         JoinSet::from_iter([relay::run(gossip, replica.clone(), |it| Some(it.gossip_port))]);
-    relays.spawn(relay::probe(replica.clone()));
+    relays.spawn(relay::probe(replica.clone(), authority.clone()));
     let webhook_url = webhooks.as_ref().map(plain_http::url).transpose()?;
     webhooks.map(|it| relays.spawn(relay::run(it, replica.clone(), |leader| leader.webhook_port)));
     let (metrics, registry) = watch::channel(server.metrics().clone());

@@ -164,7 +164,7 @@ impl Forwarder {
         if let Some(idle) = idle {
             return Ok(idle.sender);
         }
-        timeout(CONNECT_TIMEOUT, self.connect(leader)).await?
+        timeout(CONNECT_TIMEOUT, connect(self.authority.as_ref(), leader)).await?
     }
 
     /// Logs that a request has found no leader, once for each term and reason.
@@ -173,28 +173,6 @@ impl Forwarder {
         if std::mem::replace(&mut *locks::lock(&self.logged), refusal.clone()) != refusal {
             tracing::warn!(term, error, "this replica refuses requests that need the leader");
         }
-    }
-
-    async fn connect(&self, leader: &str) -> io::Result<SendRequest<Incoming>> {
-        let pem =
-            self.authority.as_ref().map(CurrentAuthority::certificate_pem).unwrap_or_default();
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
-        let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-        let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
-        let tls = TlsConnector::from(Arc::new(
-            builder.with_root_certificates(roots).with_no_client_auth(),
-        ));
-        let stream = TcpStream::connect(leader).await?;
-        stream.set_nodelay(true)?;
-        let stream = tls
-            .connect(ServerName::try_from(REPLICA_NAME).map_err(io::Error::other)?, stream)
-            .await?;
-        let (mut sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        tokio::spawn(connection.with_upgrades());
-        sender.ready().await.map_err(io::Error::other)?;
-        Ok(sender)
     }
 
     /// Keeps a connection for further requests, once its response has been read.
@@ -206,6 +184,37 @@ impl Forwarder {
             }
         });
     }
+}
+
+/// Whether a follower could forward requests to this address.
+pub async fn reaches_replica(
+    authority: &CurrentAuthority,
+    address: &str,
+    patience: Duration,
+) -> bool {
+    timeout(patience, connect(Some(authority), address)).await.is_ok_and(|it| it.is_ok())
+}
+
+async fn connect(
+    authority: Option<&CurrentAuthority>,
+    leader: &str,
+) -> io::Result<SendRequest<Incoming>> {
+    let pem = authority.map(CurrentAuthority::certificate_pem).unwrap_or_default();
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
+    let tls =
+        TlsConnector::from(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()));
+    let stream = TcpStream::connect(leader).await?;
+    stream.set_nodelay(true)?;
+    let stream =
+        tls.connect(ServerName::try_from(REPLICA_NAME).map_err(io::Error::other)?, stream).await?;
+    let (mut sender, connection) =
+        http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
+    tokio::spawn(connection.with_upgrades());
+    sender.ready().await.map_err(io::Error::other)?;
+    Ok(sender)
 }
 
 /// Makes a request of any version one of HTTP/1.1, which can be upgraded.

@@ -23,16 +23,16 @@ use tokio::{
 };
 
 use self::tls::Acceptors;
-pub use self::{
-    forwarder::REPLICA_NAME,
-    limits::Limits,
-    replica::Replication,
-    tls::{CertificateFiles, TlsConfig, TlsError},
-};
 use self::{
     forwarder::{Caller, Forwarder},
     limits::Slots,
     replica::Placed,
+};
+pub use self::{
+    forwarder::{REPLICA_NAME, reaches_replica},
+    limits::Limits,
+    replica::Replication,
+    tls::{CertificateFiles, TlsConfig, TlsError},
 };
 pub use crate::draining::Draining;
 use crate::{

@@ -218,7 +218,7 @@ impl Leader<'_> {
             let is_written =
                 draft.puts.iter().any(|it| it.0 == *key) || draft.deletes.contains(key);
             let Some(entry) = state.get(key).filter(|_| !is_written) else { continue };
-            if !draft.has_room(entry.value.len()) {
+            if !draft.has_space(entry.value.len()) {
                 return index + 1;
             }
             draft.puts.push((key.clone(), head::encode(entry, 0, &self.common.keys)));

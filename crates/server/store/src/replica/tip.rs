@@ -37,7 +37,7 @@ impl From<Head> for Draft {
 
 impl Draft {
     /// Whether one more change, with a record of this size, keeps the limits of a [`Group`].
-    pub fn has_room(&self, bytes: usize) -> bool {
+    pub fn has_space(&self, bytes: usize) -> bool {
         let count = self.puts.len() + self.deletes.len();
         let used: usize = self.puts.iter().map(|it| it.1.len()).sum();
         count == 0 || (count < Group::KEYS && used + bytes <= Group::BYTES)

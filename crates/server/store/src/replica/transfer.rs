@@ -144,7 +144,7 @@ impl Upload {
         let puts = entries.iter().map(|it| (it.key.clone(), Some(head::encode(it, 0, keys))));
         let mut draft = self.draft();
         for (key, record) in deletes.chain(puts) {
-            if !draft.has_room(record.as_ref().map_or(0, Bytes::len)) {
+            if !draft.has_space(record.as_ref().map_or(0, Bytes::len)) {
                 commit(journal, &mut self.tip, draft).await?;
                 draft = self.draft();
             }

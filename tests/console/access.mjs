@@ -7,7 +7,7 @@ import { launch, open, shows, workload } from "./support/browser.mjs";
 import { Fleet, deployment, until } from "./support/fleet.mjs";
 import { Issuer } from "./support/issuer.mjs";
 
-const [fleet, browser] = await Promise.all([Fleet.up("--demo", "--members=2"), launch()]);
+const [fleet, browser] = await Promise.all([Fleet.up("--demo=shop", "--members=2"), launch()]);
 after(() => Promise.all([fleet.stop(), browser.close()]));
 const admin = await open(browser, fleet.url);
 const hub = fleet.output().match(/^hub +(\S+)/m)[1];
@@ -58,7 +58,7 @@ test("forged requests change nothing", async () => {
 
 test("a reader of one namespace sees only that, and no action", async () => {
   const page = await signIn("rob", "view", "/ui");
-  assert.deepEqual(await texts(page, ".sidebar nav a"), ["Workloads"]);
+  assert.deepEqual(await texts(page, ".sidebar nav a"), ["Workloads", "Browse"]);
   await page.fill("[name=namespace]", "shop");
   await page.getByRole("link", { name: "checkout" }).click();
   await shows(page, ".tree", "ReplicaSet");

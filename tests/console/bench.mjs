@@ -15,7 +15,7 @@ const percentile = (times, share) =>
   times.toSorted((a, b) => a - b)[Math.ceil(times.length * share) - 1].toFixed(0);
 const summary = (times) => `${percentile(times, 0.5)} / ${percentile(times, 0.99)}`;
 
-const fleet = await Fleet.up("--demo", `--members=${CLUSTERS}`);
+const fleet = await Fleet.up("--demo=shop", `--members=${CLUSTERS}`);
 await fleet.kubectl(
   'patch clusterautoscaler kubernetes-autoscaler --type=merge -p {"spec":{"maxPods":200}}',
 );

@@ -7,7 +7,7 @@ import { PAGES, audit, lowContrasts, markupFaults } from "./support/audit.mjs";
 import { launch, open, shows, workload } from "./support/browser.mjs";
 import { Fleet, deployment, run, until } from "./support/fleet.mjs";
 
-const [fleet, browser] = await Promise.all([Fleet.up("--demo"), launch()]);
+const [fleet, browser] = await Promise.all([Fleet.up("--demo=shop"), launch()]);
 after(() => Promise.all([fleet.stop(), browser.close()]));
 const page = await open(browser, fleet.url);
 const storageState = await page.context().storageState();

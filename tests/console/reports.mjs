@@ -12,7 +12,7 @@ const BROKEN = fileURLToPath(import.meta.resolve("../../crates/kogge/tests/e2e/a
 const LABEL = /^([a-z]+|not assessable)( \(.*?\))?: +|^\d+\. /;
 const LOST = "ConfigMap broken/lost";
 
-const [fleet, browser] = await Promise.all([Fleet.up("--demo", "--members=2"), launch()]);
+const [fleet, browser] = await Promise.all([Fleet.up("--demo=shop", "--members=2"), launch()]);
 after(() => Promise.all([fleet.stop(), browser.close()]));
 const page = await open(browser, fleet.url);
 

@@ -7,9 +7,10 @@ use clap::{ArgAction, CommandFactory as _, Parser, Subcommand};
 use crate::{
     commands::{
         adopt, agent, apply, approve, backup, chart, check, completion, console, cost, decide,
-        doctor, events, failover, get, gossip, hub, identity, import, init, join, kubeconfig, man,
-        migrate_store, plan, reference, render, restore, rollout, sim, token, unjoin, up, upgrade,
-        why,
+        doctor, events, failover, get, gossip, hub, identity, import, init, join, kubeconfig,
+        maintenance::{drain, freeze},
+        man, migrate_store, plan, reference, render, restore, rollout, sim, token, unjoin, up,
+        upgrade, version, why,
     },
     examples,
     logs::{self, LogFormat, Role},
@@ -88,12 +89,23 @@ enum Command {
     Adopt(adopt::Args),
     #[command(after_long_help = examples::IMPORT)]
     Import(import::Args),
+    #[command(after_long_help = examples::DRAIN)]
+    Cordon(drain::Cordon),
+    #[command(after_long_help = examples::DRAIN)]
+    Drain(drain::Drain),
+    #[command(after_long_help = examples::DRAIN)]
+    Uncordon(drain::Uncordon),
+    #[command(after_long_help = examples::FREEZE)]
+    Freeze(freeze::Freeze),
+    #[command(after_long_help = examples::FREEZE)]
+    Unfreeze(freeze::Unfreeze),
     #[command(after_long_help = examples::FAILOVER)]
     Failover(failover::Args),
     #[command(after_long_help = examples::APPROVE)]
     Approve(approve::Args),
     #[command(after_long_help = examples::SIM)]
     Sim(sim::Args),
+    Version(version::Args),
     #[command(after_long_help = examples::COMPLETION)]
     Completion(completion::Args),
     #[command(after_long_help = examples::MAN)]
@@ -109,23 +121,10 @@ impl Cli {
     pub fn log(&self) {
         let role = match &self.command {
             Command::Agent(_) => Role::Agent,
-            Command::Hub(_) | Command::Sim(_) => Role::Server,
-            Command::Adopt(_)
-            | Command::Approve(_)
-            | Command::Backup(_)
-            | Command::Check(_)
-            | Command::Console(_)
-            | Command::Cost(_)
-            | Command::Doctor(_)
-            | Command::Events(_)
-            | Command::Get(_)
-            | Command::Gossip(_)
-            | Command::Import(_)
-            | Command::Kubeconfig(_)
-            | Command::Plan(_)
-            | Command::Restore(_)
-            | Command::Upgrade(_) => Role::Client,
-            _ => Role::Other,
+            Command::Hub(_) => Role::Server,
+            Command::Sim(args) if args.serves() => Role::Server,
+            Command::Up(_) => Role::Other,
+            _ => Role::Client,
         };
         logs::start(role, self.verbose, self.log_format);
     }
@@ -148,6 +147,11 @@ impl Cli {
             | Command::Apply(_)
             | Command::Approve(_)
             | Command::Backup(_)
+            | Command::Cordon(_)
+            | Command::Drain(_)
+            | Command::Uncordon(_)
+            | Command::Freeze(_)
+            | Command::Unfreeze(_)
             | Command::Failover(_)
             | Command::Identity(_)
             | Command::Import(_)
@@ -186,6 +190,12 @@ impl Cli {
             Command::Unjoin(args) => unjoin::run(args, out).await,
             Command::Adopt(args) => Box::pin(adopt::run(args, out)).await,
             Command::Import(args) => import::run(args, out).await,
+            Command::Cordon(args) => drain::cordon(args, out).await,
+            Command::Drain(args) => drain::drain(args, out).await,
+            Command::Uncordon(args) => drain::uncordon(args, out).await,
+            Command::Freeze(args) => freeze::freeze(args, out).await,
+            Command::Unfreeze(args) => freeze::unfreeze(args, out).await,
+            Command::Version(args) => version::run(args, out).await,
             Command::Failover(args) => failover::run(args, out).await,
             Command::Approve(args) => approve::run(args, out).await,
             Command::Sim(args) => sim::run(args, out).await,

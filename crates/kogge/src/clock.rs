@@ -6,3 +6,8 @@ use jiff::Timestamp;
 pub fn now() -> Timestamp {
     Timestamp::now()
 }
+
+/// The time after a wait from now on, in whole seconds.
+pub fn after(wait: std::time::Duration) -> anyhow::Result<Timestamp> {
+    Ok(kogge_api::whole_seconds(now().checked_add(wait)?))
+}

@@ -97,7 +97,8 @@ Examples:
   kogge plan -f manifests/ --from HEAD~1
                                   The effect of applying the directory of the previous commit
   kogge plan --from refs/pull/42/merge -o markdown
-                                  A comment for a pull request";
+                                  A comment for a pull request
+  kogge plan --lose region=eu     The workloads that would move or stop without this region";
 
 pub const WHY: &str = "\
 Examples:
@@ -156,6 +157,7 @@ Examples:
   kogge check health -n shop      One group of rules in one namespace
   kogge check -k overlays/prod --fail-on warning -o sarif > kogge.sarif
                                   Manifests in CI, without a hub
+  kogge check resilience          The effect of losing each cluster, zone and region
   kogge check who-can get secret/db -n shop
   kogge check reach deploy/db -n shop --port 5432";
 
@@ -212,6 +214,20 @@ Examples:
   kogge rollout approve web       Begin the next stage
   kogge rollout undo web          Roll back on all clusters";
 
+pub const DRAIN: &str = "\
+Examples:
+  kogge cordon eu-1               No further pods on this cluster
+  kogge drain eu-1 --dry-run      The workloads that would move, and those that would stay
+  kogge drain eu-1                Move them, and wait until the old replicas are gone
+  kogge drain region=eu           All clusters of a region
+  kogge uncordon eu-1             Bring the workloads back";
+
+pub const FREEZE: &str = "\
+Examples:
+  kogge freeze env=prod --until 2027-01-04 --reason holidays
+  kogge unfreeze eu-1 --for 30m   Let a fix in, and freeze again afterwards
+  kogge unfreeze env=prod";
+
 pub const FAILOVER: &str = "\
 Examples:
   kogge failover status           Failed clusters, and what happens to their workloads
@@ -236,6 +252,8 @@ Examples:
 
 pub const SIM: &str = "\
 Examples:
+  kogge sim fail member1          An outage on kogge up
+  kogge sim recover member1
   kogge sim gossip --members 1000 --loss 0.1
                                   A fleet of 1,000 members on a network that loses 10 %
   kogge sim nodes --kubeconfig eu-1.yaml --nodes 5

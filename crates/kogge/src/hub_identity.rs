@@ -96,10 +96,10 @@ impl HubIdentity {
     /// Reads an exported identity.
     pub fn from_file(path: &Path) -> anyhow::Result<Self> {
         let file = path.display();
-        let bytes = fs::read(path).map_err(|cause| {
+        let text = kogge_files::read_text(path).map_err(|cause| {
             anyhow!("could not read the hub's identity from {file}: {cause}; {EXPORTED}")
         })?;
-        Self::parse(&bytes, &file.to_string())
+        Self::parse(text.as_bytes(), &file.to_string())
     }
 
     /// Parses an exported identity. Errors name it `file`.

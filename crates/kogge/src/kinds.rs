@@ -32,6 +32,38 @@ pub async fn resource_named(client: &Client, kind: &str) -> Result<Option<Resour
     Ok(served.into_iter().find(is_match))
 }
 
+/// Returns the hint at a kind with a similar name, or nothing.
+pub async fn suggestion(client: &Client, kind: &str) -> String {
+    let served = client.discover().await.unwrap_or_default();
+    let names: Vec<String> =
+        served.iter().flat_map(|it| [it.plural.clone(), it.kind.to_lowercase()]).collect();
+    kogge_model::text::suggestion(&kind.to_lowercase(), names.iter().map(String::as_str))
+}
+
+/// Returns the hint at an object with a similar name, or nothing.
+pub async fn similar_object(
+    client: &Client,
+    resource: &Resource,
+    namespace: &str,
+    name: &str,
+) -> String {
+    let all = client.list(resource, namespace, "").await.unwrap_or_default();
+    kogge_model::text::suggestion(name, all.iter().map(kogge_model::object::name))
+}
+
+/// Returns the kind and the name of `KIND/NAME` or of `KIND NAME`.
+pub fn split<'a>(object: &'a str, name: Option<&'a str>) -> anyhow::Result<(&'a str, &'a str)> {
+    let parts = match (object.split_once('/'), name) {
+        (None, Some(name)) => Some((object, name)),
+        (parts, None) => parts,
+        (Some(_), Some(_)) => anyhow::bail!("give KIND/NAME or KIND NAME, not both"),
+    };
+    let parts = parts.filter(|it| !it.0.is_empty() && !it.1.is_empty());
+    parts.ok_or_else(|| {
+        anyhow::anyhow!("{object} is not an object; write KIND/NAME, such as deploy/web")
+    })
+}
+
 /// Splits `deploy.v1.apps` into `deploy.apps` and `v1`.
 fn split_version(kind: &str) -> Option<(String, String)> {
     let (name, rest) = kind.split_once('.')?;

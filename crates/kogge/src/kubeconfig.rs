@@ -1,7 +1,9 @@
 //! Writes the kubeconfigs of `kogge up` and `kogge hub`, and has the flags that select a server.
 //!
-//! `contexts` merges the contexts of a fleet into a file. The crate `client` reads the files.
+//! `contexts` merges the contexts of a fleet into a file, and `advice` explains a wrong context.
+//! The crate `client` reads the files.
 
+pub mod advice;
 mod contexts;
 
 use std::{
@@ -95,7 +97,25 @@ pub struct Target {
 impl Target {
     /// Returns a client of the hub. Reads the same files as kubectl, and that of `kogge up`.
     pub async fn client(&self) -> anyhow::Result<kogge_client::Client> {
+        self.record(false)?;
         Ok(self.load()?.client(self.context.as_deref()).await?)
+    }
+
+    /// Like [`Self::client`], for a command that also works on a single cluster.
+    pub async fn any_client(&self) -> anyhow::Result<kogge_client::Client> {
+        self.record(true)?;
+        Ok(self.load()?.client(self.context.as_deref()).await?)
+    }
+
+    /// Returns the flag's namespace, or that of the context, as kubectl does.
+    pub fn namespace(&self, flag: Option<&str>) -> String {
+        let of_context = || self.load().ok()?.namespace(self.context.as_deref());
+        flag.or_else(of_context).unwrap_or("default").to_owned()
+    }
+
+    fn record(&self, may_be_cluster: bool) -> anyhow::Result<()> {
+        advice::record(self.load()?, self.context.as_deref(), may_be_cluster);
+        Ok(())
     }
 
     /// Returns the address of the hub.
@@ -104,7 +124,10 @@ impl Target {
     }
 
     pub fn access(&self) -> anyhow::Result<Access> {
-        Ok(Access::read(self.load()?, self.context.as_deref())?)
+        let access = Access::read(self.load()?, self.context.as_deref())?;
+        // The context of a cluster leads to its hub here.
+        self.record(access.cluster.is_some())?;
+        Ok(access)
     }
 
     fn load(&self) -> anyhow::Result<&Loaded> {

@@ -31,6 +31,7 @@ mod metrics_port;
 mod output;
 mod plain_http;
 mod plugin;
+mod progress;
 mod replica;
 mod selection;
 mod serving;
@@ -70,16 +71,24 @@ fn main() -> ExitCode {
         Err(error) => return failed(&error.into()),
     };
     let done = runtime.block_on(cli.run(&mut Filter(io::stdout())));
+    let code = match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => match error.downcast_ref::<Failed>() {
+            Some(verdict) => (*verdict as u8).into(),
+            None if error.is::<HasChanges>() => HasChanges::CODE.into(),
+            None if !cli.serves() && is_closed_pipe(&error) => ExitCode::SUCCESS,
+            None => {
+                let error = format!("{error:#}");
+                let advice = runtime.block_on(kubeconfig::advice::after(&error));
+                failed(&anyhow::Error::msg(
+                    [error].into_iter().chain(advice).collect::<Vec<_>>().join("\n"),
+                ))
+            }
+        },
+    };
     // Does not wait for blocking tasks, such as a Git fetch: they are safe to interrupt.
     runtime.shutdown_background();
-    if let Some(failed) = done.as_ref().err().and_then(|it| it.downcast_ref::<Failed>()) {
-        return (*failed as u8).into();
-    }
-    match done {
-        Err(error) if error.is::<HasChanges>() => HasChanges::CODE.into(),
-        Err(error) if cli.serves() || !is_closed_pipe(&error) => failed(&error),
-        _ => ExitCode::SUCCESS,
-    }
+    code
 }
 
 /// rustls panics if its features name two providers and none is selected. A build without

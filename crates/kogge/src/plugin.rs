@@ -13,5 +13,16 @@ pub fn arguments() -> Vec<OsString> {
     if is_active() {
         arguments[0] = "kubectl kogge".into();
     }
-    arguments
+    as_kubectl(arguments)
+}
+
+/// Accepts kubectl's values of `--dry-run`. Every dry run of kogge asks the server.
+fn as_kubectl(arguments: Vec<OsString>) -> Vec<OsString> {
+    let convert =
+        |argument: OsString| match argument.to_str().and_then(|it| it.strip_prefix("--dry-run=")) {
+            Some("client" | "server" | "true") => Some("--dry-run".into()),
+            Some("none" | "false") => None,
+            _ => Some(argument),
+        };
+    arguments.into_iter().filter_map(convert).collect()
 }

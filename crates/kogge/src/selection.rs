@@ -5,12 +5,66 @@ use std::time::Duration;
 
 use anyhow::{anyhow, bail};
 use futures::{StreamExt as _, stream};
-use kogge_api::kind::CLUSTER;
-use kogge_client::{Client, encode};
-use kogge_model::object;
+use kogge_api::{
+    fleet::{Cluster, select_clusters},
+    kind::CLUSTER,
+};
+use kogge_client::{Client, encode, kubeconfig_files::Access};
+use kogge_model::{Resource, object, text::suggestion};
+use serde_json::Value;
 
 const CONCURRENCY: usize = 64;
 const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The flag that selects the clusters of a command that reads them.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub struct Clusters {
+    /// Clusters, as a,b or 'eu-*' or region=eu or LABEL=VALUE [default: that of the context, or all]
+    #[arg(id = "cluster", long = "cluster", alias = "clusters", value_name = "NAMES", value_delimiter = ',', value_parser = term)]
+    terms: Vec<String>,
+}
+
+impl Clusters {
+    /// Returns names and patterns of names. None stands for all clusters.
+    pub async fn patterns(&self, access: &Access, hub: &Client) -> anyhow::Result<Vec<String>> {
+        resolve(hub, if self.terms.is_empty() { access.cluster.as_slice() } else { &self.terms })
+            .await
+    }
+}
+
+/// Parses a cluster's name that may contain `*`, or `KEY=VALUE`. kubectl's `cluster/` may come first.
+pub fn term(text: &str) -> Result<String, String> {
+    if text.contains('=') {
+        return Ok(text.to_owned());
+    }
+    let name = text.strip_prefix("cluster/").unwrap_or(text);
+    // The archive of Events has the name `_hub`.
+    kogge_model::names::dns_label(&name.replace(['*', '_', '?'], "x")).map(|()| name.to_owned())
+}
+
+/// Replaces the terms with a key by the names of their clusters. The others need no right to list.
+pub async fn resolve(hub: &Client, terms: &[String]) -> anyhow::Result<Vec<String>> {
+    let (keyed, mut names): (Vec<_>, Vec<_>) =
+        terms.iter().cloned().partition(|it| it.contains('='));
+    if !keyed.is_empty() {
+        names.extend(select(hub, &keyed).await?.into_iter().map(|it| it.metadata.name));
+    }
+    Ok(names)
+}
+
+/// Returns the clusters that match any term. Fails for a term that matches none.
+pub async fn select(hub: &Client, terms: &[String]) -> anyhow::Result<Vec<Cluster>> {
+    let all: Vec<Cluster> = crate::kinds::readable(&list(hub).await?);
+    let selected = select_clusters(&Vec::from_iter(&all), terms).map_err(|it| anyhow!(it))?;
+    Ok(selected.into_iter().cloned().collect())
+}
+
+/// The error for a name or a pattern that none of the `known` clusters has.
+pub fn no_match(pattern: &str, known: &[String]) -> anyhow::Error {
+    let hint = suggestion(pattern, known.iter().map(String::as_str));
+    anyhow!("no cluster matches {pattern:?}{hint}; see: kubectl get clusters")
+}
 
 /// Fails if neither the hub nor a cluster has the namespace. For commands that found nothing in it.
 pub async fn check_namespace(hub: &Client, namespace: &str) -> anyhow::Result<()> {
@@ -26,20 +80,28 @@ pub async fn check_namespace(hub: &Client, namespace: &str) -> anyhow::Result<()
     if stream::iter(has).buffer_unordered(CONCURRENCY).any(std::future::ready).await {
         return Ok(());
     }
-    bail!("namespace {namespace:?} is neither on the hub nor on a cluster that you can read")
+    let hint = crate::kinds::similar_object(hub, &Resource::namespaces(), "", namespace).await;
+    bail!("namespace {namespace:?} is neither on the hub nor on a cluster that you can read{hint}")
 }
 
 /// Fails if the fleet lacks one of the clusters.
 pub async fn check_clusters(hub: &Client, names: &[String]) -> anyhow::Result<()> {
     let Ok(known) = cluster_names(hub).await else { return Ok(()) };
     match names.iter().find(|it| !known.contains(it)) {
-        Some(name) => bail!("no cluster matches {name:?}; see: kubectl get clusters"),
+        Some(name) => Err(no_match(name, &known)),
         None => Ok(()),
     }
 }
 
 /// Returns the sorted names of a hub's clusters.
 pub async fn cluster_names(hub: &Client) -> anyhow::Result<Vec<String>> {
+    let mut names: Vec<String> =
+        list(hub).await?.iter().map(|it| object::name(it).into()).collect();
+    names.sort();
+    Ok(names)
+}
+
+async fn list(hub: &Client) -> anyhow::Result<Vec<Value>> {
     const LIMIT: Duration = Duration::from_secs(15);
     let resource = CLUSTER.resource();
     let listed = tokio::time::timeout(LIMIT, hub.list(&resource, "", "")).await;
@@ -47,10 +109,6 @@ pub async fn cluster_names(hub: &Client) -> anyhow::Result<Vec<String>> {
         Err(error) if error.is_not_found() => {
             Err(anyhow!("the server is not a hub; select the fleet's context with --context"))
         }
-        listed => {
-            let mut names: Vec<String> = listed?.iter().map(|it| object::name(it).into()).collect();
-            names.sort();
-            Ok(names)
-        }
+        listed => Ok(listed?),
     }
 }

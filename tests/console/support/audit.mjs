@@ -6,7 +6,7 @@ import { workload } from "./browser.mjs";
 
 const web = workload("my-project", "web");
 
-/** The name, the path and an expected text of each page, for `kogge up --demo`. */
+/** The name, the path and an expected text of each page, for `kogge up --demo=shop`. */
 export const PAGES = [
   ["fleet", "/ui/", "Clusters ready"],
   ["workloads", "/ui/workloads", "shop"],
@@ -22,6 +22,8 @@ export const PAGES = [
   ["git", "/ui/git", "A first version"],
   ["kustomization", "/ui/git/kogge-system/my-project", "created"],
   ["add-ons", "/ui/add-ons", "No add-on is visible"],
+  ["policies", "/ui/policies", "eu-only"],
+  ["browse", "/ui/browse?on=member2&kind=deployments.apps", "storefront"],
   ["cluster", "/ui/clusters/member1", "vouch for it"],
   ["checks", "/ui/checks", "rules passed"],
   ["upgrade", "/ui/upgrade", "blocker"],

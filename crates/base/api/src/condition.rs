@@ -15,6 +15,8 @@ pub const UNSUPPORTED: &str = "Unsupported";
 // Clusters.
 pub const CONNECTED: &str = "Connected";
 pub const DEAD: &str = "Dead";
+pub const MAINTENANCE: &str = "Maintenance";
+pub const FROZEN: &str = "Frozen";
 pub const FAILOVER_HELD: &str = "FailoverHeld";
 pub const DELETIONS_HELD: &str = "DeletionsHeld";
 pub const DATA_LEFT: &str = "DataLeft";

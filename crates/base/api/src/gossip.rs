@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// The hub's route for the report.
+pub const PATH: &str = "/kogge/v1/gossip";
+
 /// The fleet detects failed clusters only if others can connect to this many of its agents.
 pub const MIN_DIALABLE: usize = 3;
 
@@ -18,6 +21,13 @@ pub struct FleetReport {
     /// The health of `from` itself, from 0 (good) to 3 (bad).
     pub local_health: u8,
     pub members: Vec<MemberReport>,
+}
+
+impl FleetReport {
+    /// The version of kogge that `from` runs.
+    pub fn kogge_version(&self) -> Option<&str> {
+        self.members.iter().find(|it| it.name == self.from)?.kogge_version.as_deref()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

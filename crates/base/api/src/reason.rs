@@ -21,6 +21,12 @@ pub const DUPLICATE: &str = "Duplicate";
 pub const WAITS_FOR_STATE: &str = "WaitsForState";
 pub const MEMBER_CONFLICT: &str = "MemberConflict";
 
+// The steps of a cluster's maintenance.
+pub const CORDONED: &str = "Cordoned";
+pub const DRAIN_STARTING: &str = "StartingElsewhere";
+pub const DRAIN_STOPPING: &str = "StoppingHere";
+pub const DRAINED: &str = "Drained";
+
 // Placement and rollouts.
 pub const NO_POLICY: &str = "NoPolicy";
 pub const POLICY_GONE: &str = "PolicyGone";

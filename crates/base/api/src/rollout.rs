@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::{
     Condition,
-    fleet::affinity_schema,
+    fleet::{affinity_schema, changes_schema},
     kind,
     policy::resource_selectors,
     row::{Column, Row},
@@ -18,6 +18,9 @@ pub const GROUP: &str = kind::ROLLOUT.group;
 pub const API_VERSION: &str = "kogge.dev/v1alpha1";
 pub const KIND: &str = kind::ROLLOUT.name;
 pub const CLUSTER_KIND: &str = kind::CLUSTER_ROLLOUT.name;
+
+/// The ClusterStagedRollout with which the hub holds changes that are in no other rollout.
+pub const FOR_WINDOWS: &str = "kogge-change-windows";
 
 /// Also the type of `ClusterStagedRollout`. The typed spec is in `kogge-placement`.
 pub type StagedRollout = crate::Object<IgnoredAny, RolloutStatus>;
@@ -54,6 +57,7 @@ pub enum Phase {
     Progressing,
     Soaking,
     WaitingForApproval,
+    WaitingForWindow,
     Stopped,
     Undone,
     Complete,
@@ -140,6 +144,7 @@ impl RolloutRequest {
         use Phase::{Complete, Stopped, Undone, WaitingForApproval};
         match (self, status.phase) {
             _ if status.revision == 0 => Some("the rollout has no revision yet"),
+            _ if status.stable_revision == 0 => Some("the hub uses this rollout only for windows"),
             (Self::Approve, WaitingForApproval) | (Self::Retry, Stopped | Undone) => None,
             (Self::Approve, _) => Some("no stage waits for an approval"),
             (Self::Retry, _) => Some("the rollout is neither stopped nor undone"),
@@ -200,6 +205,7 @@ fn spec() -> Schema {
         ("name", text("Name of the stage.").pattern("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")),
         ("targetCluster", affinity_schema("Clusters of the stage. By default all others.")),
         ("approval", boolean("The stage begins only after an approval.")),
+        ("changes", changes_schema("Times at which the stage takes changes. By default always.")),
         ("maxConcurrency", at_a_time.range(1, 100_000)),
         ("timeout", duration("Time to become healthy. Then the rollout stops.").default("10m")),
         ("soak", duration("Time that the stage must stay healthy before the next one begins.")),

@@ -101,6 +101,13 @@ fn dir_of(path: &Path) -> &Path {
     dir.unwrap_or(Path::new("."))
 }
 
+/// Reads a file that a user has saved: UTF-8 with or without a byte order mark, or UTF-16 with one.
+pub fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
+    let bytes = fs::read(path)?;
+    let text = kogge_model::yaml::decode_text(&bytes);
+    Ok(text.map_err(|it| io::Error::new(io::ErrorKind::InvalidData, it.to_string()))?.into_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;

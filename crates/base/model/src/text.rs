@@ -4,6 +4,30 @@ use std::fmt::Display;
 
 use jiff::{SignedDuration, Timestamp};
 
+/// Returns ` (did you mean NAME?)` for a mistyped word, or nothing if no name is close.
+pub fn suggestion<'a>(word: &str, names: impl Iterator<Item = &'a str>) -> String {
+    closest(word, names).map(|it| format!(" (did you mean {it}?)")).unwrap_or_default()
+}
+
+/// Returns the name that differs from `word` in the fewest characters, and in at most two.
+pub fn closest<'a>(word: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let near = names.map(|it| (distance(word, it), it)).min()?;
+    (near.0 <= 2).then_some(near.1)
+}
+
+/// Returns the Levenshtein distance.
+fn distance(a: &str, b: &str) -> usize {
+    let mut row: Vec<usize> = (0..=b.len()).collect();
+    for (i, left) in a.bytes().enumerate() {
+        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
+        for (j, right) in b.bytes().enumerate() {
+            let best = (diagonal + usize::from(left != right)).min(row[j] + 1).min(row[j + 1] + 1);
+            diagonal = std::mem::replace(&mut row[j + 1], best);
+        }
+    }
+    row[b.len()]
+}
+
 /// Returns `1 rule` or `2 rules`.
 pub fn count(number: impl Display, noun: &str) -> String {
     let number = number.to_string();

@@ -81,6 +81,15 @@ pub const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespace";
 pub const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
 pub const RETAIN_REPLICAS: &str = "resourcetemplate.karmada.io/retain-replicas";
 pub const CONFLICT_RESOLUTION: &str = "work.karmada.io/conflict-resolution";
+/// The taint of a cordoned cluster. With the effect `NoExecute` it drains the cluster.
+pub const CORDON_TAINT: &str = "kogge.dev/cordoned";
+/// The value of that taint for a drain that does not wait for the new copies.
+pub const FORCED_DRAIN: &str = "without-waiting";
+/// The annotation of a Cluster or a rollout with the time until which no window or freeze applies.
+pub const OPEN_UNTIL: &str = "kogge.dev/open-until";
+/// The annotation with the time after which the hub alone declares an unreachable cluster dead: a
+/// duration, or `never`. A time above the default also binds observers.
+pub const DEAD_AFTER: &str = "kogge.dev/dead-after";
 pub const NOT_READY_TAINT: &str = "cluster.karmada.io/not-ready";
 pub const UNREACHABLE_TAINT: &str = "cluster.karmada.io/unreachable";
 
@@ -94,3 +103,6 @@ pub const HELM_RELEASE_NAMESPACE: &str = "helm.toolkit.fluxcd.io/namespace";
 pub const HELM_HOOK: &str = "helm.sh/hook";
 /// The start of the name of the Secret or ConfigMap with a revision of a release.
 pub const HELM_REVISION_PREFIX: &str = "sh.helm.release.v1.";
+
+/// The annotation of a pod with the container for logs and shells.
+pub const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";

@@ -240,6 +240,7 @@ mod tests {
             allocatable: quantities("8", "2"),
             allocated: quantities("1500m", "0"),
             free_capacity: Some(vec![FreeCapacity {
+                price: None,
                 free: Resources::from_value(&free).unwrap(),
                 nodes: 2,
                 unpaid: false,

@@ -2,9 +2,11 @@
 
 use std::{ops::Deref, sync::Arc};
 
+use kogge_client::Error;
 use kogge_engine::Engine;
 use kogge_flux::Tenants;
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, Resource, well_known::SYSTEM_NAMESPACE};
+use serde_json::json;
 
 use crate::{
     access::ClusterApis,
@@ -44,6 +46,20 @@ impl Context {
             .as_ref()
             .and_then(kogge_api::flux::Instance::of)
             .is_some_and(|it| it.cluster == cluster)
+    }
+
+    /// Creates the namespace of the hub's own objects. A new hub lacks it.
+    pub async fn ensure_system_namespace(&self) -> Result<(), Error> {
+        let key = ObjectKey::new("", "Namespace", "", SYSTEM_NAMESPACE);
+        if self.cache.value(&key).is_some() {
+            return Ok(());
+        }
+        let namespace =
+            json!({"apiVersion": "v1", "kind": key.kind, "metadata": {"name": key.name}});
+        match self.client.create(&Resource::namespaces(), &namespace).await {
+            Err(error) if !error.is_conflict() => Err(error),
+            _ => Ok(()),
+        }
     }
 
     pub fn new(

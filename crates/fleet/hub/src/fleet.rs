@@ -56,7 +56,8 @@ impl Fleet for HubState {
 
     fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged> {
         let key = ObjectKey::of(parent);
-        let rollout = self.hub.rollouts.of(&key, Some(parent))?;
+        let rollout =
+            self.hub.rollouts.of(&key, Some(parent)).filter(|it| !it.passes(&cluster.name))?;
         let stage = &rollout.spec.stages[rollout.spec.stage_of(cluster)?].name;
         let number = rollout.status.revision_on(stage, &cluster.name);
         let explanation = rollout.explain(stage, number);

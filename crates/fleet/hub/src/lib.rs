@@ -26,6 +26,7 @@ mod state;
 mod view;
 mod works;
 
+pub use controllers::placement::RUNS_EVERYWHERE;
 pub use controllers::{
     cluster::{ENDPOINT, Record as EndpointRecord, member_client},
     federation::{ACCOUNT, clean_member},

@@ -119,7 +119,7 @@ mod tests {
             rolling: false,
             cause: String::new(),
         });
-        let node = FreeCapacity { free, nodes: 1, unpaid: false };
+        let node = FreeCapacity { free, nodes: 1, unpaid: false, price: None };
         capacity.record_report(Some(vec![node]), web.as_slice());
     }
 

@@ -35,6 +35,11 @@ pub struct Taint {
 }
 
 impl Cluster {
+    /// Whether it has a `NoExecute` taint.
+    pub fn evicts(&self) -> bool {
+        self.taints.iter().any(|it| it.effect == "NoExecute")
+    }
+
     /// Whether the cluster was declared dead.
     pub fn is_dead(&self) -> bool {
         self.taints.iter().any(|it| it.key == UNREACHABLE_TAINT && it.effect == "NoExecute")

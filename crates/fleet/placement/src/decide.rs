@@ -15,8 +15,9 @@ use kogge_model::text::{and_more, list};
 
 use self::messages::{summary, too_little_capacity, unmet_spread};
 use crate::cluster::Cluster;
+use crate::cordon;
 pub use crate::divide::Mode;
-use crate::divide::{by_tier, by_weight};
+use crate::divide::by_tier;
 use crate::filter::{Omitted, filter, matches, takes_new};
 use crate::select::Template;
 use crate::spread::{self, Candidate, sort};
@@ -218,6 +219,7 @@ fn candidates<'a>(
     let mut candidates = Vec::new();
     let mut omitted = BTreeMap::new();
     let most = request.template.replicas.unwrap_or(0);
+    let tolerations = &cordon::tolerations(request.placement, request.template);
     let groups = Groups::of(request.placement, request.template);
     let grouped = groups.map(|it| (it, request.usable_clusters()));
     for cluster in request.clusters {
@@ -226,7 +228,6 @@ fn candidates<'a>(
             continue;
         }
         let previous_replicas = request.previous.get(&cluster.name).map(|it| u64::from(*it));
-        let tolerations = &request.placement.cluster_tolerations;
         let is_running = previous_replicas.is_some();
         let (tier, affinity) = tier_of(cluster, affinity, overflow);
         let why = filter(request.template, affinity, tolerations, cluster, is_running);
@@ -242,7 +243,7 @@ fn candidates<'a>(
         // advantage.
         let free = match (request.free)(cluster) {
             // The cluster keeps its replicas and gets no more.
-            _ if !takes_new(cluster, tolerations) => 0,
+            _ if !takes_new(cluster, tolerations) || cordon::is_cordoned(cluster, tolerations) => 0,
             // Karmada ranks clusters by name if the template needs no capacity.
             _ if most == 0 => 0,
             u32::MAX => most,
@@ -285,7 +286,8 @@ pub(crate) fn divide(
     };
     let tie = Tie::of(request.template.uid);
     let assigned = if let Strategy::Static(weights) = strategy {
-        by_weight(u64::from(wanted), &weights_of(weights, chosen), tie)
+        let open = (chosen, &request.placement.cluster_tolerations[..]);
+        cordon::by_weight_without_growth(wanted.into(), weights_of(weights, chosen), open, tie)
     } else {
         let aggregated = strategy == Strategy::Aggregated;
         by_tier(u64::from(wanted), chosen, aggregated, request.mode, tie)

@@ -25,7 +25,7 @@ pub struct TooLittleCapacity {
     pub free: u64,
 }
 
-type Assignment = BTreeMap<String, u64>;
+pub(crate) type Assignment = BTreeMap<String, u64>;
 
 /// Divides by fixed weights and ignores free capacity. Clusters without a weight get no replicas.
 /// If no cluster has one, all count alike.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use kogge_api::policy::{ClusterAffinity, Toleration};
-use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
+use kogge_model::well_known::{CORDON_TAINT, NOT_READY_TAINT, UNREACHABLE_TAINT};
 
 use crate::cluster::{Cluster, Taint};
 use crate::select::Template;
@@ -64,13 +64,14 @@ impl Omitted {
             Self::Excluded | Self::NotNamed | Self::LabelsDiffer | Self::FieldsDiffer => {
                 "did not match the cluster affinity"
             }
+            Self::Tainted(taint) if taint.starts_with(CORDON_TAINT) => "cordoned",
             Self::Tainted(_) => "had a taint that is not tolerated",
             Self::NotServed(_) => "did not serve the API",
             Self::NotReady => "not ready",
             Self::Reserved(_) => "reserved the namespace",
             Self::Leaving => "being removed",
             Self::HasEnded => "would run it again",
-            Self::MovedOff(_) => "excluded after a failure",
+            Self::MovedOff(_) => "failed or drained",
             Self::LacksPeer { .. } => "did not match the workload affinity",
             Self::RunsPeer { .. } => "did not match the workload anti-affinity",
             Self::NoWeight => "had no weight",
@@ -92,6 +93,9 @@ impl fmt::Display for Omitted {
             Self::FieldsDiffer => f.write_str(
                 "its provider, region or zone does not match the policy's fieldSelector",
             ),
+            Self::Tainted(taint) if taint.starts_with(CORDON_TAINT) => {
+                f.write_str("it is cordoned")
+            }
             Self::Tainted(taint) => write!(f, "it has the taint {taint}, which is not tolerated"),
             Self::NotServed(api) => write!(f, "it does not serve {api}"),
             Self::NotReady => f.write_str("it is not ready"),

@@ -1,6 +1,9 @@
 //! The spec of a staged rollout: its objects, and the stage of each cluster.
 
-use kogge_api::policy::{ClusterAffinity, ResourceSelector};
+use kogge_api::{
+    fleet::ChangeTimes,
+    policy::{ClusterAffinity, ResourceSelector},
+};
 use serde::Deserialize;
 
 use crate::{
@@ -27,6 +30,7 @@ pub struct Stage {
     pub name: String,
     pub target_cluster: ClusterAffinity,
     pub approval: bool,
+    pub changes: ChangeTimes,
     /// The number of clusters that get a change at a time. `None` stands for all.
     pub max_concurrency: Option<usize>,
     /// This field and the next are Go durations, or empty.
@@ -80,6 +84,9 @@ impl RolloutSpec {
             };
             if self.stages[..i].iter().any(|earlier| earlier.name == it.name) {
                 add("name", "an earlier stage has the same name");
+            }
+            if let Some((field, why)) = it.changes.fault() {
+                add(&format!("changes.{field}"), &why);
             }
             if it.name == OTHERS && !it.matches_all() {
                 add("name", "others is the stage without a targetCluster");

@@ -3,10 +3,13 @@
 //! The hub computes a [`Plan`] for a [`Request`], and `kogge plan` prints it. Reading order:
 //! `request` and `plan` are their messages, `fields` compares two versions of an object,
 //! `sections` turns a plan into lines, and `print` formats these as text or Markdown. `hold`
-//! finds the changes that wait for an approval.
+//! finds the changes that wait for an approval. `loss` is the plan for clusters that go away.
 
 mod fields;
 mod hold;
+mod loss;
+pub mod maintenance;
+mod parts;
 mod plan;
 mod print;
 mod request;
@@ -15,8 +18,10 @@ mod sections;
 pub use self::{
     fields::{Field, compare},
     hold::Hold,
-    plan::{Action, Change, Clusters, Move, Plan, Remark, Share},
-    print::{markdown, text},
+    loss::{Impact, Loss, Purchase, Stranded},
+    parts::{Move, Remark, Share},
+    plan::{Action, Change, Clusters, Plan},
+    print::{markdown, overview, text},
     request::{Approval, Files, Manifest, PATH, Request, Revision},
     sections::list,
 };

@@ -1,11 +1,13 @@
 //! The content of a plan. Its JSON is the output of `kogge plan -o json`, so the names are stable.
 
-use std::collections::BTreeMap;
-
 use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize};
 
-use crate::fields::Field;
+use crate::{
+    fields::Field,
+    loss::Loss,
+    parts::{Move, Remark},
+};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -16,6 +18,9 @@ pub struct Plan {
     /// Each cluster with a change is in exactly one entry.
     pub clusters: Vec<Clusters>,
     pub moves: Vec<Move>,
+    /// The results for clusters that are lost or drained.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<Loss>,
     pub warnings: Vec<Remark>,
     /// Parts of the change that would fail. The plan shows the effect of the other parts.
     pub errors: Vec<Remark>,
@@ -54,33 +59,14 @@ pub enum Action {
     Release,
 }
 
-/// An object, or some of its replicas, leaves clusters for others.
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub struct Move {
-    pub object: ObjectKey,
-    pub from: Vec<Share>,
-    pub to: Vec<Share>,
-}
-
-/// The replicas that a cluster loses or gains. `None` for kinds without replicas.
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub struct Share {
-    pub cluster: String,
-    pub replicas: Option<u32>,
-}
-
-/// A message about an object, a file or a cluster. It may have several lines.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Remark {
-    pub about: String,
-    pub message: String,
-}
-
 impl Plan {
-    /// Whether anything would change now, on the hub or on a cluster.
+    /// Whether anything would change now, on the hub or on a cluster, or a loss would do harm.
     pub fn has_changes(&self) -> bool {
         let mut on_clusters = self.clusters.iter().flat_map(|it| &it.changes);
-        self.incomplete || !self.hub.is_empty() || on_clusters.any(|it| !it.suspended)
+        self.incomplete
+            || self.losses.iter().any(|it| !it.is_survived())
+            || !self.hub.is_empty()
+            || on_clusters.any(|it| !it.suspended)
     }
 
     /// Adds the changes of one cluster, to the entry of equal clusters if there is one.
@@ -98,33 +84,5 @@ impl Plan {
 impl Change {
     pub fn new(action: Action, object: ObjectKey) -> Self {
         Self { action, object, replicas: None, fields: Vec::new(), suspended: false }
-    }
-}
-
-/// Replicas by cluster.
-type Targets = BTreeMap<String, Option<u32>>;
-
-impl Move {
-    /// Compares two placements. `None` unless one cluster loses and another one gains.
-    pub fn between(object: &ObjectKey, before: &Targets, after: &Targets) -> Option<Self> {
-        let (from, to) = (surplus(before, after), surplus(after, before));
-        (!from.is_empty() && !to.is_empty()).then(|| Self { object: object.clone(), from, to })
-    }
-}
-
-fn surplus(targets: &Targets, other: &Targets) -> Vec<Share> {
-    let share = |(cluster, replicas): (&String, &Option<u32>)| {
-        let replicas = match other.get(cluster) {
-            Some(other) => Some((*replicas)?.checked_sub((*other)?).filter(|it| 0 < *it)?),
-            None => *replicas,
-        };
-        Some(Share { cluster: cluster.clone(), replicas })
-    };
-    targets.iter().filter_map(share).collect()
-}
-
-impl Remark {
-    pub fn new(about: &(impl ToString + ?Sized), message: impl Into<String>) -> Self {
-        Self { about: about.to_string(), message: message.into() }
     }
 }

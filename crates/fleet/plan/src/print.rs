@@ -1,8 +1,13 @@
 //! Formats a plan for a terminal, or for a comment on a pull request.
 
+use std::collections::BTreeMap;
+
+use kogge_model::{terminal::printable, text::Table};
+
 use crate::{
+    loss::{Impact, Loss},
     plan::Plan,
-    sections::{Section, changes, problems, summary},
+    sections::{Section, changes, list, problems, section, summary},
 };
 
 /// GitHub accepts comments of 65,536 characters. This limit leaves space for a pipeline's text.
@@ -12,11 +17,46 @@ const OPEN_LINES: usize = 30;
 
 /// The problems and the summary come last, so that they stay on the screen.
 pub fn text(plan: &Plan) -> String {
-    let mut text = String::new();
-    for Section { title, lines } in changes(plan).into_iter().chain(problems(plan)) {
-        text += &format!("{title}\n  {}\n\n", lines.join("\n  "));
+    indented(changes(plan).into_iter().chain(problems(plan))) + &summary(plan) + "\n"
+}
+
+fn indented(sections: impl Iterator<Item = Section>) -> String {
+    sections.map(|it| it.title + "\n  " + &it.lines.join("\n  ") + "\n\n").collect()
+}
+
+/// A line for each loss of a plan, and each workload that some loss harms.
+pub fn overview(plan: &Plan) -> String {
+    let mut rows = vec![
+        ["LOSS", "CLUSTERS", "VERDICT", "MOVED", "REDUCED", "DOWN", "TO BUY"].map(str::to_owned),
+    ];
+    let mut harmed: BTreeMap<_, Vec<String>> = BTreeMap::new();
+    for it in &plan.losses {
+        let [clusters, moved, reduced, down] =
+            [it.clusters.len(), it.moved, it.count(Impact::Reduced), it.count(Impact::Down)]
+                .map(|n| n.to_string());
+        rows.push([
+            printable(&it.subject),
+            clusters,
+            it.verdict().into(),
+            moved,
+            reduced,
+            down,
+            it.bought(),
+        ]);
+        for stranded in it.stranded.iter().filter(|found| found.impact.is_harm()) {
+            harmed.entry(&stranded.object).or_default().push(it.subject.clone());
+        }
     }
-    text + &summary(plan) + "\n"
+    let harmed = harmed.iter().map(|(key, losses)| format!("{key}: {}", list(losses)));
+    let sections = section("Workloads that a loss harms", harmed).into_iter().chain(problems(plan));
+    let survived = plan.losses.iter().filter(|it| Loss::is_survived(it)).count();
+    let hidden = if plan.incomplete { " Workloads that you may not get are left out." } else { "" };
+    format!(
+        "{}\n{}The fleet survives {survived} of {} losses.{hidden} For one of them, run: kogge plan --lose LOSS\n",
+        Table::NARROW.format(&rows),
+        indented(sections),
+        plan.losses.len()
+    )
 }
 
 /// The summary and the problems come first, since a long plan is cut. Text of users is only in

@@ -16,6 +16,12 @@ pub enum Request<O = Value> {
     Approval(Approval),
     /// The end of the hub's recovery.
     Recovery,
+    /// The loss of the clusters that these terms select, such as `region=eu`.
+    Loss(Vec<String>),
+    /// The drain of such clusters.
+    Drain(Vec<String>),
+    /// The loss of each cluster, each zone and each region.
+    Resilience,
 }
 
 /// An annotation that approves a held change, or that is another request to a staged rollout.

@@ -8,7 +8,9 @@ use similar::{ChangeTag, TextDiff};
 
 use crate::{
     fields::Field,
-    plan::{Action, Change, Move, Plan, Remark, Share},
+    loss::{Impact, Loss},
+    parts::{Move, Remark, Share},
+    plan::{Action, Change, Plan},
 };
 
 /// The number of names that a list shows.
@@ -40,7 +42,53 @@ pub(crate) fn changes(plan: &Plan) -> Vec<Section> {
     all.extend(section("Only on the hub", hub_only.flat_map(change)));
     all.extend(by_cluster(plan).into_iter().filter_map(|it| section(&list(&it.0), it.1)));
     all.extend(section("Moves", plan.moves.iter().map(moved)));
+    all.extend(plan.losses.iter().flat_map(of_loss));
     all
+}
+
+/// The worst comes last, so that it stays on the screen.
+fn of_loss(loss: &Loss) -> Vec<Section> {
+    let stranded = |impact, [lost, drained]: [&str; 2]| {
+        let own = loss.stranded.iter().filter(|it| it.impact == impact);
+        let title = if loss.is_drain { drained } else { lost };
+        section(title, own.map(|it| format!("{}: {}", it.object, it.reason)))
+    };
+    let bought = loss.purchases.iter().map(|it| format!("{}: {}", it.cluster, it.cost()));
+    let held =
+        loss.held.iter().map(|it| format!("{it}; nothing moves before: kogge failover approve"));
+    let all = [
+        section(
+            if loss.is_drain { "To drain" } else { "Lost" },
+            (!loss.clusters.is_empty()).then(|| list(&loss.clusters)),
+        ),
+        section("Moves", loss.moves.iter().map(moved)),
+        section("Nodes to buy", bought),
+        stranded(
+            Impact::Covered,
+            ["Runs on other clusters too", "Stays, and runs on other clusters too"],
+        ),
+        section("Data that stays behind", loss.data.iter().flat_map(remark)),
+        stranded(Impact::Accepted, ["May fail", "Stays, and may fail"]),
+        stranded(Impact::Reduced, ["Runs with fewer replicas", "Keeps replicas here"]),
+        stranded(Impact::Down, ["Runs nowhere", "Runs only here"]),
+        section("Held for an approval", held),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+fn loss_summary(loss: &Loss) -> String {
+    let [down, reduced] = [Impact::Down, Impact::Reduced].map(|it| loss.count(it));
+    let (clusters, moved) = (count(loss.clusters.len(), "cluster"), loss.moved);
+    if loss.is_drain {
+        return format!("Drain of {clusters}: {moved} to move, {} to stay.", loss.stranded.len());
+    }
+    let bought =
+        Some(loss.bought()).filter(|it| !it.is_empty()).map(|it| format!(" To buy: {it}."));
+    format!(
+        "Loss of {clusters}: {}. {moved} moved, {reduced} with fewer replicas, {down} down.{}",
+        loss.verdict(),
+        bought.unwrap_or_default()
+    )
 }
 
 pub(crate) fn problems(plan: &Plan) -> Vec<Section> {
@@ -68,6 +116,7 @@ pub(crate) fn summary(plan: &Plan) -> String {
     let counts: Vec<_> =
         counts.iter().filter(|it| 0 < it.0).map(|it| format!("{} {}", it.0, it.1)).collect();
     let mut text = match plan.clusters.iter().map(|it| it.names.len()).sum() {
+        _ if !plan.losses.is_empty() => loss_summary(&plan.losses[0]),
         0 if plan.incomplete => "No visible changes on clusters.".to_owned(),
         0 if plan.hub.is_empty() => "No changes.".to_owned(),
         0 => "No changes on clusters.".to_owned(),
@@ -82,7 +131,7 @@ pub(crate) fn summary(plan: &Plan) -> String {
     text
 }
 
-fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Option<Section> {
+pub(crate) fn section(title: &str, lines: impl IntoIterator<Item = String>) -> Option<Section> {
     let lines: Vec<_> = lines.into_iter().map(|it| printable(&it)).collect();
     (!lines.is_empty()).then(|| Section { title: printable(title), lines })
 }

@@ -120,7 +120,13 @@ fn summary(
     }
     if let Some(cluster) = typed.clusters.first().filter(|_| CLUSTER.matches(&observed.key)) {
         let (state, text) = fleet_cluster::summary(&cluster.status.conditions);
-        return (state, text.to_owned());
+        let taints =
+            cluster.spec.taints.iter().filter(|it| it.key != kogge_model::well_known::CORDON_TAINT);
+        return (
+            state,
+            taints
+                .fold(text, |all, it| format!("{all}; it has the taint {}:{}", it.key, it.effect)),
+        );
     }
     if !observed.may_run {
         return (State::HubOnly, "is the hub's own".to_owned());

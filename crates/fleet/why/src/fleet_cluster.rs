@@ -5,21 +5,29 @@ use kogge_api::{Condition, ConditionStatus, condition, find_condition, reason};
 use crate::cluster::State;
 
 /// Returns the state, and the text of the first line.
-pub fn summary(conditions: &[Condition]) -> (State, &'static str) {
-    match find_condition(conditions, condition::READY).map(|it| it.status) {
+pub fn summary(conditions: &[Condition]) -> (State, String) {
+    let (state, text) = match find_condition(conditions, condition::READY).map(|it| it.status) {
         Some(ConditionStatus::True) => (State::Healthy, "is ready"),
         Some(ConditionStatus::False) => (State::Unhealthy, "is not ready"),
         Some(ConditionStatus::Unknown) => (State::Unknown, "is in an unknown state"),
         None => (State::Unknown, "has not reported yet"),
-    }
+    };
+    let notes = restrictions(conditions).map(|it| format!("; {}: {}", it.reason, it.message));
+    (state, notes.fold(text.to_owned(), |all, it| all + &it))
 }
 
-/// Whether a condition reports a problem. All but `Ready` and `Connected` do while they are true.
+/// The conditions about a cordon, a drain or a freeze. A user wants them, so they are no problems.
+pub fn restrictions(conditions: &[Condition]) -> impl Iterator<Item = &Condition> {
+    let kinds = [condition::MAINTENANCE, condition::FROZEN];
+    conditions.iter().filter(move |it| it.is_true() && kinds.contains(&it.kind.as_str()))
+}
+
+/// Whether a condition reports a problem. Most do while they are true.
 pub fn is_problem(condition: &Condition) -> bool {
     match condition.kind.as_str() {
         condition::READY => !condition.is_true(),
         // The route through another member is shown separately, and `Ready` reports silence.
-        condition::CONNECTED => false,
+        condition::CONNECTED | condition::MAINTENANCE | condition::FROZEN => false,
         // `Dead` is false with this reason while only the hub does not reach the cluster.
         _ => condition.is_true() || condition.reason == reason::SEEN_BY_OTHERS,
     }

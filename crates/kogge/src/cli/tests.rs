@@ -104,9 +104,7 @@ fn help_of_apply() {
               Also read subdirectories
 
       -n, --namespace <NAMESPACE>
-              Namespace for objects that do not specify one
-
-              [default: default]
+              Namespace for objects that do not specify one [default: that of the context, or default]
 
           --dry-run
               Check the objects on the server, but change nothing
@@ -157,8 +155,13 @@ fn help_of_up() {
 
               [default: 3]
 
-          --demo
-              Also apply a shop with several workloads and policies, to explore the console
+          --demo[=<PART>]
+              Also apply a shop with several workloads and policies, and problems to find in the console
+
+              Possible values:
+              - all:  The shop, a crashing workload, a waiting approval, a chart, and a cluster to
+                upgrade
+              - shop: Only the shop, which is healthy
 
           --data-dir <DIR>
               Directory for all data [default: $XDG_DATA_HOME/kogge]
@@ -276,4 +279,97 @@ fn help_of_identity_recovered() {
 fn help_of_why_lists_examples_and_output_fields() {
     let text = help(&["why"]);
     assert!(text.contains("Examples:\n") && text.contains("Fields of -o json"), "{text}");
+}
+
+/// Returns each command without subcommands, with its words.
+fn leaves() -> Vec<(String, clap::Command)> {
+    fn add(words: &str, command: &clap::Command, all: &mut Vec<(String, clap::Command)>) {
+        for it in command.get_subcommands().filter(|it| it.get_name() != "help") {
+            let words = format!("{words} {}", it.get_name());
+            if it.has_subcommands() {
+                add(&words, it, all);
+            } else {
+                all.push((words.trim().to_owned(), it.clone()));
+            }
+        }
+    }
+    let (mut root, mut all) = (Cli::command(), Vec::new());
+    root.build();
+    add("", &root, &mut all);
+    all
+}
+
+fn flag<'a>(command: &'a clap::Command, long: &str) -> Option<&'a clap::Arg> {
+    let has = |it: &&clap::Arg| {
+        it.get_long() == Some(long) || it.get_all_aliases().is_some_and(|all| all.contains(&long))
+    };
+    command.get_arguments().find(has)
+}
+
+fn accepts(flag: &clap::Arg, value: &str) -> bool {
+    let alone = clap::Arg::new("value").value_parser(flag.get_value_parser().clone());
+    clap::Command::new("t").arg(alone).try_get_matches_from(["t", value]).is_ok()
+}
+
+/// Each exception to kubectl's conventions is listed here, with its reason.
+#[test]
+fn all_commands_follow_the_conventions_of_kubectl() {
+    let mut departures = Vec::new();
+    for (words, command) in leaves() {
+        let mut check = |rule: &str, holds: bool| {
+            departures.extend((!holds).then(|| format!("{words}: {rule}")));
+        };
+        let has = |long| flag(&command, long).is_some();
+        for (short, long) in [
+            ('n', "namespace"),
+            ('A', "all-namespaces"),
+            ('o', "output"),
+            ('f', "filename"),
+            ('l', "selector"),
+        ] {
+            let of_short = command.get_arguments().find(|it| it.get_short() == Some(short));
+            check(&format!("-{short} is --{long}"), of_short == flag(&command, long));
+        }
+        check("--kubeconfig has --context", has("kubeconfig") == has("context"));
+        if let Some(it) = flag(&command, "namespace").filter(|_| has("context")) {
+            check("-n defaults to the context's", it.get_default_values().is_empty());
+        }
+        if let Some(it) = flag(&command, "output") {
+            check(
+                "-o takes json, yaml, wide and text",
+                ["json", "yaml", "wide", "text"].iter().all(|format| accepts(it, format)),
+            );
+        }
+        if let Some(it) = flag(&command, "cluster").or(flag(&command, "clusters")) {
+            let selects = ["eu-1", "eu-*", "region=eu"].iter().all(|term| accepts(it, term));
+            check(
+                "--cluster and --clusters take terms",
+                selects && flag(&command, "cluster") == flag(&command, "clusters"),
+            );
+        }
+        let verb = words.rsplit(' ').next().unwrap();
+        if ["list", "status", "describe", "get"].contains(&verb) {
+            check("it has -o", has("output"));
+        }
+        if ["apply", "delete", "drain", "cordon", "uncordon", "freeze", "restore", "unjoin"]
+            .contains(&verb)
+        {
+            check("it has --dry-run", has("dry-run"));
+        }
+    }
+    let exceptions = [
+        // It prints manifests, and its file is a setting and no input.
+        "render: -f is --filename",
+        "render: -o takes json, yaml, wide and text",
+        // --cluster names the one source of a backup. --clusters takes terms, and adds the hub.
+        "backup create: --cluster and --clusters take terms",
+        "backup list: --cluster and --clusters take terms",
+        "backup schedule: --cluster and --clusters take terms",
+        "restore: --cluster and --clusters take terms",
+        // It is the file to write.
+        "kubeconfig: -o takes json, yaml, wide and text",
+        // It renames a cluster of Argo CD.
+        "import argocd: --cluster and --clusters take terms",
+    ];
+    assert_eq!(departures, exceptions);
 }

@@ -20,6 +20,8 @@ pub struct Args {
     /// Object that holds the deletions: cluster/eu-1, kustomization/app, federation/prod
     #[arg(value_name = "KIND/NAME")]
     object: String,
+    /// Name of the object, if the first argument is only its kind
+    name: Option<String>,
     /// Namespace of a Kustomization [default: that of the context, or default]
     #[arg(short, long)]
     namespace: Option<String>,
@@ -30,14 +32,25 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
-    let (kind, name) = args.object.split_once('/').context("the object must be KIND/NAME")?;
+    let (kind, name) = kinds::split(&args.object, args.name.as_deref())?;
     let access = args.target.access()?;
     let hub = access.client().await?;
     let resource = kinds::resource_named(&hub, kind).await?;
-    let resource = resource.with_context(|| format!("the hub has no kind {kind:?}"))?;
+    let Some(resource) = resource else {
+        bail!("the hub has no kind {kind:?}{}", kinds::suggestion(&hub, kind).await)
+    };
     let namespace = args.namespace.as_deref().or(access.namespace.as_deref()).unwrap_or("default");
     let namespace = if resource.namespaced { namespace } else { "" };
-    let found = hub.get(&resource, namespace, name).await?;
+    let found = match hub.get(&resource, namespace, name).await {
+        Err(error) if error.is_not_found() => {
+            bail!(
+                "{}{}",
+                error.chain(),
+                kinds::similar_object(&hub, &resource, namespace, name).await
+            )
+        }
+        found => found?,
+    };
     let (key, holds) = (ObjectKey::of(&found), Hold::all_of(&found));
     let Some(hold) = holds.iter().find(|it| matches!(it.subject, "deletions" | "removal")) else {
         match holds.first().map(|it| it.subject) {

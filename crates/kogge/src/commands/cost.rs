@@ -15,7 +15,13 @@ use clap::{
 use kogge_cost::{Bill, By, Period, Sheet, View};
 use kogge_model::duration::parse_flag;
 
-use crate::{clock, flags, kubeconfig::Target, selection};
+use crate::{
+    clock, flags,
+    kubeconfig::Target,
+    output::{self, TEXT_ALIASES},
+    progress,
+    selection::{self, Clusters},
+};
 
 const LONGEST_SAMPLE: Duration = Duration::from_hours(24);
 
@@ -36,25 +42,30 @@ pub struct Args {
     /// OpenCost's defaults]
     #[arg(long, value_name = "FILE")]
     prices: Option<PathBuf>,
-    /// Clusters, as a,b or eu-* [default: that of the context, or all]
-    #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',')]
-    cluster: Vec<String>,
+    #[command(flatten)]
+    clusters: Clusters,
     /// Namespace. The others share one row [default: all]
     #[arg(short, long, value_parser = flags::dns_label)]
     namespace: Option<String>,
+    /// Include all namespaces, as without --namespace
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    all_namespaces: bool,
     /// Measure use every 15 seconds for this long, such as 10m [default: one sample]
     #[arg(long, value_name = "TIME", value_parser = sample)]
     sample: Option<Duration>,
-    /// Output format [default: a table]
-    #[arg(short, long, value_enum)]
-    output: Option<Output>,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
     #[command(flatten)]
     target: Target,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Output {
+    #[value(aliases = TEXT_ALIASES)]
+    Text,
     Json,
+    Yaml,
     Csv,
 }
 
@@ -66,16 +77,16 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Some(sheet) => sheet,
         None => kogge_survey::cost::sheet(&hub).await?,
     };
-    let clusters = if args.cluster.is_empty() { access.cluster.as_slice() } else { &args.cluster };
+    let clusters = &args.clusters.patterns(&access, &hub).await?;
     let bill = async |sample| {
         let fleet = kogge_survey::cost::fleet(&hub, clusters, sample, clock::now()).await?;
         Bill::of(&fleet, &sheet).context("the price sheet does not fit the fleet")
     };
     // A missing price must show before a long measurement.
-    let mut found = bill(Duration::ZERO).await?;
+    let mut found = progress::show("Reading the clusters", bill(Duration::ZERO)).await?;
     if let Some(time) = args.sample {
         eprintln!("Measuring use for {:#}.", jiff::SignedDuration::try_from(time)?);
-        found = bill(time).await?;
+        found = progress::show("Measuring", bill(time)).await?;
     }
     let namespace = args.namespace.clone();
     let report = found.report(&View { by: args.by, per: args.per, clusters: None, namespace });
@@ -85,9 +96,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         selection::check_namespace(&hub, namespace).await?;
     }
     let text = match args.output {
-        None => report.text(),
-        Some(Output::Json) => report.json(),
-        Some(Output::Csv) => {
+        Output::Text => report.text(),
+        Output::Json => report.json(),
+        Output::Yaml => output::yaml(&report.json()),
+        Output::Csv => {
             eprintln!("{}", report.notes.join("\n"));
             report.csv()
         }

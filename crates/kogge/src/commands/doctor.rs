@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::ensure;
-use clap::{ArgGroup, ValueEnum};
+use clap::ArgGroup;
 use kogge_client::{
     Address,
     kubeconfig_files::{Access, Loaded},
@@ -23,6 +23,7 @@ use crate::{
     data_dir,
     gossip_port::{GossipPort, HUB_PORT},
     kubeconfig::Target,
+    output::Output,
 };
 
 /// Check connections, clocks, certificates, rights, ports and versions
@@ -51,17 +52,10 @@ pub struct Args {
     /// Gossip port that the hub will listen on [default: the last one used, at first 7946]
     #[arg(long, requires = "hub", conflicts_with = "agent")]
     gossip_port: Option<u16>,
-    /// Output format
-    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    #[command(flatten)]
     output: Output,
     #[command(flatten)]
     target: Target,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Output {
-    Text,
-    Json,
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -79,10 +73,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     } else {
         kogge_doctor::user(target.access().map_err(|it| format!("{it:#}")), now).await
     };
-    let text = match args.output {
-        Output::Text => report::text(&findings),
-        Output::Json => report::json(&findings),
-    };
+    let text = args.output.choose(|| report::text(&findings), || report::json(&findings));
     let written = out.write_all(text.as_bytes());
     // A failed check is reported before a failed write, so that a closed pipe does not hide it.
     let failed = report::count(&findings, Status::Failed);

@@ -14,12 +14,17 @@ use kogge_model::{
 };
 
 use super::get::objects;
-use crate::{clock, flags, kinds, kubeconfig::Target, selection};
+use crate::{
+    clock, flags, kinds,
+    kubeconfig::Target,
+    output,
+    selection::{self, Clusters},
+};
 
 /// Search the Events of all clusters, also those that the clusters have deleted
 ///
 /// The hub keeps the Events of its clusters and its own, by default for 30 days. You need the right
-/// to list Events on the hub. The newest Event is last.
+/// to list Events on the hub. The newest Event is last. The hub's own have the cluster "_hub".
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Words that must all occur in the reason, the object or the message, in any case
@@ -30,11 +35,8 @@ pub struct Args {
     /// Search all namespaces
     #[arg(short = 'A', long)]
     all_namespaces: bool,
-    /// Clusters, as a,b. The hub's own Events have the cluster "_hub" [default: that of the
-    /// context, or all]
-    #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',',
-        value_parser = cluster)]
-    cluster: Vec<String>,
+    #[command(flatten)]
+    clusters: Clusters,
     /// Object, as for kubectl: deploy/web, pod/web-0. It need not exist any more
     #[arg(long = "for", value_name = "KIND/NAME", value_parser = object)]
     object: Option<(String, String)>,
@@ -54,17 +56,20 @@ pub struct Args {
     /// Number of Events to show at most. The newest ones are shown
     #[arg(long, value_name = "NUMBER", default_value_t = DEFAULT_LIMIT, value_parser = limit)]
     limit: usize,
-    /// Output format [default: a table]
-    #[arg(short, long, value_enum)]
-    output: Option<Output>,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
     #[command(flatten)]
     target: Target,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
+    #[value(alias = "table")]
+    Text,
     Wide,
     Json,
+    Yaml,
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -72,10 +77,16 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = access.client().await?;
     let namespace = args.namespace.as_deref().or(access.namespace.as_deref());
     let (kind, name) = args.object.clone().unwrap_or_default();
-    let clusters = if args.cluster.is_empty() { access.cluster.as_slice() } else { &args.cluster };
+    let (patterns, mut clusters): (Vec<_>, Vec<_>) =
+        args.clusters.patterns(&access, &hub).await?.into_iter().partition(|it| it.contains('*'));
+    if !patterns.is_empty() {
+        clusters.extend(
+            selection::select(&hub, &patterns).await?.into_iter().map(|it| it.metadata.name),
+        );
+    }
     let query = Query {
         text: args.text.join(" "),
-        clusters: clusters.to_vec(),
+        clusters,
         namespace: if args.all_namespaces { "" } else { namespace.unwrap_or("default") }.into(),
         kind: resolve(&hub, kind).await?,
         name,
@@ -88,9 +99,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let found = search(&hub, &query).await?;
     check_names(&hub, &query, &found).await?;
     let text = match args.output {
-        Some(Output::Json) => objects::json(&serde_json::to_value(&found)?),
+        Output::Json => objects::json(&serde_json::to_value(&found)?),
+        Output::Yaml => output::yaml(&serde_json::to_string(&found)?),
         _ if found.items.is_empty() => String::new(),
-        wide => table(&found.items, args.all_namespaces, wide.is_some(), clock::now()),
+        format => table(&found.items, args.all_namespaces, format == Output::Wide, clock::now()),
     };
     if text.is_empty() && query.namespace.is_empty() {
         eprintln!("No events found.");
@@ -183,10 +195,6 @@ fn table(items: &[Item], namespaces: bool, wide: bool, now: Timestamp) -> String
     let mut rows: Vec<Vec<String>> = vec![shown().map(|it| it.1.to_owned()).collect()];
     rows.extend(items.iter().map(|item| shown().map(|it| printable(&(it.2)(item))).collect()));
     Table::KUBECTL.format(&rows)
-}
-
-fn cluster(text: &str) -> Result<String, String> {
-    if text == HUB { Ok(HUB.to_owned()) } else { flags::dns_label(text) }
 }
 
 fn object(text: &str) -> Result<(String, String), &'static str> {

@@ -15,6 +15,7 @@ use kogge_api::{
     work::ResourceBinding,
 };
 use kogge_client::Client;
+use kogge_hub::RUNS_EVERYWHERE;
 use kogge_model::{
     text::Table,
     well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
@@ -27,6 +28,7 @@ use super::preview::DryRun;
 use crate::{
     kinds::{readable, served},
     kubeconfig::Target,
+    output::Output,
 };
 
 /// Show failed clusters, and approve moving their workloads
@@ -51,12 +53,14 @@ enum Command {
 #[derive(Debug, clap::Args)]
 struct Status {
     #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
     target: Target,
 }
 
 #[derive(Debug, clap::Args)]
 struct Approve {
-    /// Clusters to approve [default: all held clusters]
+    /// Clusters to approve, by name or as region=eu [default: all held clusters]
     clusters: Vec<String>,
     #[command(flatten)]
     dry_run: DryRun,
@@ -71,12 +75,13 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let clusters = list(&client, CLUSTER).await?;
             let mut bindings = list(&client, BINDING).await?;
             bindings.extend(list(&client, CLUSTER_BINDING).await?);
-            out.write_all(show(&clusters, &bindings).as_bytes())?;
+            args.output.write(&data(&clusters, &bindings), &show(&clusters, &bindings), out)?;
         }
         Command::Approve(args) => {
             let client = args.target.client().await?;
             let clusters = list(&client, CLUSTER).await?;
-            let names = chosen(&clusters, &args.clusters)?;
+            let names =
+                chosen(&clusters, &crate::selection::resolve(&client, &args.clusters).await?)?;
             let objects = names.iter().map(|it| CLUSTER.key("", it)).collect();
             let approval =
                 Approval { objects, annotation: APPROVE_FAILOVER.into(), value: "true".into() };
@@ -129,15 +134,29 @@ fn is_in(named: &[String], name: &str) -> bool {
     named.iter().any(|it| it == name)
 }
 
+/// The rows of [`show`], for programs.
+fn data(clusters: &[Cluster], bindings: &[ResourceBinding]) -> serde_json::Value {
+    let failed = clusters.iter().filter(|it| has_failed(it)).map(cluster_row);
+    let failed = failed.map(|[name, state, since, why]| json!({"name": name, "state": state, "since": since, "why": why}));
+    let moves = bindings
+        .iter()
+        .filter_map(|it| Some(move_rows(it, find_condition(&it.status.conditions, FAILOVER)?)));
+    let moves = moves.flatten().map(|[object, state, cluster, why]| json!({"object": object, "state": state, "cluster": cluster, "why": why}));
+    json!({"clusters": failed.collect::<Vec<_>>(), "workloads": moves.collect::<Vec<_>>()})
+}
+
 fn show(clusters: &[Cluster], bindings: &[ResourceBinding]) -> String {
     let failed: Vec<&Cluster> = clusters.iter().filter(|it| has_failed(it)).collect();
     let mut rows = vec![["CLUSTER", "STATE", "SINCE", "WHY"].map(str::to_owned)];
     rows.extend(failed.iter().map(|it| cluster_row(it)));
-    let moves: Vec<_> = bindings
+    let mut moves: Vec<_> = bindings
         .iter()
         .filter_map(|it| Some((it, find_condition(&it.status.conditions, FAILOVER)?)))
         .collect();
-    if failed.is_empty() && moves.is_empty() {
+    let copies = moves
+        .extract_if(.., |it| it.1.message.lines().all(|line| line.ends_with(RUNS_EVERYWHERE)))
+        .count();
+    if failed.is_empty() && moves.is_empty() && copies == 0 {
         return format!("0 of {} clusters have failed, and no workload moves\n", clusters.len());
     }
     let mut text = if failed.is_empty() { String::new() } else { Table::NARROW.format(&rows) };
@@ -148,6 +167,12 @@ fn show(clusters: &[Cluster], bindings: &[ResourceBinding]) -> String {
             text.push('\n');
         }
         text.push_str(&Table::NARROW.format(&rows));
+    }
+    if 0 < copies {
+        let copies = kogge_model::text::count(copies, "object");
+        text.push_str(&format!(
+            "\nNot listed: {copies} that other clusters run too. See them with -o yaml.\n"
+        ));
     }
     if clusters.iter().any(is_held) {
         text.push_str("\nWorkloads stay on held clusters. To move them: kogge failover approve\n");

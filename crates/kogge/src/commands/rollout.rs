@@ -8,12 +8,12 @@ use kogge_api::{
     rollout::{API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, RolloutRequest, RolloutStatus},
 };
 use kogge_client::Client;
-use kogge_model::{ObjectKey, Resource, command, shell, text::Table};
+use kogge_model::{ObjectKey, Resource, command, shell, text::Table, well_known::OPEN_UNTIL};
 use kogge_plan::{Approval, Request};
 use serde_json::json;
 
 use super::preview::{self, DryRun};
-use crate::kubeconfig::Target;
+use crate::{clock, kinds, kubeconfig::Target, output::Output};
 
 /// The hub takes less time than this to notice a change.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,8 +32,10 @@ enum Command {
         #[command(flatten)]
         rollout: RolloutName,
         /// Print each step until the rollout ends. Fail if it stops or is undone
-        #[arg(short, long)]
+        #[arg(short, long, conflicts_with = "output")]
         watch: bool,
+        #[command(flatten)]
+        output: Output,
     },
     /// Begin the stage that waits for an approval
     Approve(RequestArgs),
@@ -45,15 +47,25 @@ enum Command {
     Retry(RequestArgs),
     /// Pass the current stage without its health gate and its soak time
     Promote(RequestArgs),
+    /// Let changes pass the windows and freezes of all stages for a time, in an emergency
+    ///
+    /// The times of single clusters still hold: see `kogge unfreeze`.
+    Unfreeze {
+        #[command(flatten)]
+        rollout: RolloutName,
+        /// Time until the windows and freezes apply again, such as 30m
+        #[arg(long = "for", value_name = "TIME", value_parser = kogge_model::duration::parse_flag)]
+        time: Duration,
+    },
 }
 
 #[derive(Debug, clap::Args)]
 struct RolloutName {
     /// Name of the StagedRollout
     name: String,
-    /// Namespace of the StagedRollout
-    #[arg(short, long, default_value = "default")]
-    namespace: String,
+    /// Namespace of the StagedRollout [default: that of the context, or default]
+    #[arg(short, long)]
+    namespace: Option<String>,
     /// Use the ClusterStagedRollout of this name
     #[arg(long, conflicts_with = "namespace")]
     cluster_wide: bool,
@@ -81,12 +93,13 @@ impl Args {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     match &args.command {
-        Command::Status { rollout, watch: true } => watch(rollout, out).await,
-        Command::Status { rollout, watch: false } => {
+        Command::Status { rollout, watch: true, .. } => watch(rollout, out).await,
+        Command::Status { rollout, output, .. } => {
             let client = rollout.target.client().await?;
             let status = rollout.status(&client).await?;
-            out.write_all(show(&status, &rollout.arguments()).as_bytes())?;
+            output.write(&status, &show(&status, &rollout.arguments()), out)?;
             let (request, title) = match status.phase {
+                _ if output.is_data() => return Ok(()),
                 Phase::WaitingForApproval => (RolloutRequest::Approve, "The approval"),
                 Phase::Stopped => (RolloutRequest::Undo, "An undo"),
                 _ => return Ok(()),
@@ -100,38 +113,51 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Command::Approve(args) => send(args, RolloutRequest::Approve, out).await,
         Command::Undo(args) => send(args, RolloutRequest::Undo, out).await,
         Command::Retry(args) => send(args, RolloutRequest::Retry, out).await,
+        Command::Unfreeze { rollout, time } => {
+            let (client, until) = (rollout.target.client().await?, clock::after(*time)?);
+            rollout.status(&client).await?;
+            let (resource, namespace) = rollout.locate(&client).await?;
+            let patch = json!({"metadata": {"annotations": {OPEN_UNTIL: until}}});
+            client.merge(&resource, &namespace, &rollout.name, None, &patch).await?;
+            Ok(writeln!(out, "the stages of {} take changes until {until}", rollout.name)?)
+        }
         Command::Promote(args) => send(args, RolloutRequest::Promote, out).await,
     }
 }
 
 impl RolloutName {
     /// Returns the kind and the namespace.
-    fn scope(&self) -> (&'static str, &str) {
-        if self.cluster_wide { (CLUSTER_KIND, "") } else { (KIND, &self.namespace) }
+    fn scope(&self) -> (&'static str, String) {
+        if self.cluster_wide {
+            (CLUSTER_KIND, String::new())
+        } else {
+            (KIND, self.target.namespace(self.namespace.as_deref()))
+        }
     }
 
     fn request(&self, request: RolloutRequest, status: &RolloutStatus) -> Request {
         let (kind, namespace) = self.scope();
         Request::Approval(Approval {
-            objects: vec![ObjectKey::new(GROUP, kind, namespace, &self.name)],
+            objects: vec![ObjectKey::new(GROUP, kind, &namespace, &self.name)],
             annotation: request.annotation().to_owned(),
             value: request.value(status),
         })
     }
 
     /// Returns the resource and the namespace.
-    async fn locate(&self, client: &Client) -> anyhow::Result<(Resource, &str)> {
+    async fn locate(&self, client: &Client) -> anyhow::Result<(Resource, String)> {
         let (kind, namespace) = self.scope();
         Ok((client.resource(API_VERSION, kind).await?, namespace))
     }
 
     async fn status(&self, client: &Client) -> anyhow::Result<RolloutStatus> {
         let (resource, namespace) = self.locate(client).await?;
-        let mut found = match client.get(&resource, namespace, &self.name).await {
+        let mut found = match client.get(&resource, &namespace, &self.name).await {
             Err(error) if error.is_not_found() => bail!(
-                "there is no rollout {}; to list them, run: kubectl get \
+                "there is no rollout {}{}; to list them, run: kubectl get \
                  stagedrollouts,clusterstagedrollouts -A",
-                self.arguments()
+                self.arguments(),
+                kinds::similar_object(client, &resource, &namespace, &self.name).await
             ),
             found => found?,
         };
@@ -140,9 +166,11 @@ impl RolloutName {
     }
 
     fn arguments(&self) -> shell::Command {
-        match (self.cluster_wide, self.namespace.as_str()) {
+        match (self.cluster_wide, self.scope().1.as_str()) {
             (true, _) => command!("{} --cluster-wide", self.name),
-            (false, "default") => command!("{}", self.name),
+            (false, "default") if self.target.namespace(None) == "default" => {
+                command!("{}", self.name)
+            }
             (false, namespace) => command!("{} -n {}", self.name, namespace),
         }
     }
@@ -169,7 +197,7 @@ async fn send(
     let value = request.value(&status);
     let patch = json!({"metadata": {"annotations": {request.annotation(): value}}});
     let (resource, namespace) = rollout.locate(&client).await?;
-    let written = client.merge(&resource, namespace, &rollout.name, None, &patch).await;
+    let written = client.merge(&resource, &namespace, &rollout.name, None, &patch).await;
     written.with_context(|| format!("could not change rollout {}", rollout.name))?;
     let stage = value.split_once('/').map_or("", |it| it.1);
     match request {

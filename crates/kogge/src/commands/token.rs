@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::join;
-use crate::{clock, flags, kubeconfig::Target};
+use crate::{clock, flags, kubeconfig::Target, output::Output};
 
 /// Manage the tokens with which agents join the fleet
 #[derive(Debug, clap::Args)]
@@ -42,11 +42,14 @@ enum Command {
     /// agent asks for. A Cluster that exists already keeps its own.
     Create(Create),
     /// List the tokens that have not expired
-    List,
+    List(Output),
     /// Delete a token. Clusters that joined with it stay in the fleet
     Delete {
         /// Id of the token: the part before its first dot
         id: String,
+        /// Check the request, but change nothing
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -81,14 +84,18 @@ impl Create {
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        args.target.access()?.cluster.is_none(),
+        "only the hub has tokens; use the fleet's context, with --context"
+    );
     let hub = args.target.client().await?;
     match &args.command {
         Command::Create(create_args) => {
             let url = create_args.hub.clone().map_or_else(|| args.target.server(), Ok)?;
             create(&hub, create_args, &url, out).await
         }
-        Command::List => list(&hub, out).await,
-        Command::Delete { id } => delete(&hub, id, out).await,
+        Command::List(output) => list(&hub, *output, out).await,
+        Command::Delete { id, dry_run } => delete(&hub, id, *dry_run, out).await,
     }
 }
 
@@ -192,35 +199,45 @@ fn random() -> (String, String) {
     (digits()[..6].to_owned(), secret[..16].to_owned())
 }
 
-async fn list(hub: &Client, out: &mut dyn Write) -> anyhow::Result<()> {
+async fn list(hub: &Client, output: Output, out: &mut dyn Write) -> anyhow::Result<()> {
     let found = hub.list(&Resource::secrets(), SYSTEM_NAMESPACE, "").await;
     let found = found.context("could not list the tokens")?;
-    writeln!(out, "{:8} {:16} {:22} USED", "ID", "CLUSTER", "EXPIRES")?;
+    let (mut items, mut table) =
+        (Vec::new(), format!("{:8} {:16} {:22} USED\n", "ID", "CLUSTER", "EXPIRES"));
     for secret in found.iter().filter(|it| object::text(it, "/type") == TOKEN_TYPE) {
         let text = |key: &str| {
             let bytes = STANDARD.decode(object::text(secret, &format!("/data/{key}")));
             String::from_utf8(bytes.unwrap_or_default()).unwrap_or_default()
         };
         let cluster = Some(text("cluster")).filter(|it| !it.is_empty());
-        let cluster = cluster.unwrap_or_else(|| "any".to_owned());
         let annotations = secret.pointer("/metadata/annotations");
         let used = annotations.is_some_and(|it| it.get(USED_BY).is_some());
-        let used = if used { "yes" } else { "no" };
-        writeln!(out, "{:8} {cluster:16} {:22} {used}", text("token-id"), text("expiration"))?;
+        let (id, expires) = (text("token-id"), text("expiration"));
+        let (shown, is_used) =
+            (cluster.as_deref().unwrap_or("any"), if used { "yes" } else { "no" });
+        table += &format!("{id:8} {shown:16} {expires:22} {is_used}\n");
+        items.push(
+            serde_json::json!({"id": id, "cluster": cluster, "expires": expires, "used": used}),
+        );
     }
-    Ok(())
+    output.write(&items, &table, out)
 }
 
-async fn delete(hub: &Client, id: &str, out: &mut dyn Write) -> anyhow::Result<()> {
+async fn delete(hub: &Client, id: &str, dry_run: bool, out: &mut dyn Write) -> anyhow::Result<()> {
     let id = id.split('.').next().unwrap_or(id);
-    let options = DeleteOptions::default();
-    match hub.delete(&Resource::secrets(), SYSTEM_NAMESPACE, &token_secret(id), &options).await {
+    let (secrets, name) = (Resource::secrets(), token_secret(id));
+    let deleted = if dry_run {
+        hub.get(&secrets, SYSTEM_NAMESPACE, &name).await.map(drop)
+    } else {
+        hub.delete(&secrets, SYSTEM_NAMESPACE, &name, &DeleteOptions::default()).await
+    };
+    match deleted {
         Err(error) if error.is_not_found() => {
             bail!("there is no token {id}; see: kogge token list")
         }
         other => other.with_context(|| format!("could not delete token {id}"))?,
     }
-    writeln!(out, "token {id} is deleted")?;
+    writeln!(out, "token {id} {} deleted", if dry_run { "would be" } else { "is" })?;
     Ok(())
 }
 

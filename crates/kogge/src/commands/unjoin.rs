@@ -29,6 +29,9 @@ pub struct Args {
     /// Remove the cluster even if it cannot be reached; kogge's labels then stay on it
     #[arg(long)]
     force: bool,
+    /// Check the request, but change nothing
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -38,12 +41,21 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let name = &args.name;
     refuse_listed(&hub, name).await?;
     let clusters = served(&hub, CLUSTER).await?;
+    crate::selection::check_clusters(&hub, std::slice::from_ref(name))
+        .await
+        .with_context(|| format!("could not read cluster {name} from the hub"))?;
     let cluster = hub
         .get(&clusters, "", name)
         .await
         .with_context(|| format!("could not read cluster {name} from the hub"))?;
     // `connect` reports a Cluster that cannot be read, so that --force can remove it.
     let typed: Cluster = read(&cluster).unwrap_or_default();
+    if args.dry_run {
+        return Ok(writeln!(
+            out,
+            "{name} would leave the fleet; its workloads would keep running"
+        )?);
+    }
     if typed.spec.sync_mode == SyncMode::Pull {
         // The hub notifies the cluster's agent, which then stops.
         ignore_missing(hub.delete(&clusters, "", name, &DeleteOptions::default()).await)?;

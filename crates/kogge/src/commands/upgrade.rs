@@ -1,7 +1,6 @@
 //! `kogge upgrade`: plans upgrades of Kubernetes.
 
 use std::{
-    fs,
     io::Write,
     path::{Path, PathBuf},
 };
@@ -15,7 +14,7 @@ use kogge_checks::{
 };
 
 use super::{get::objects, plan::HasChanges};
-use crate::{clock, kubeconfig::Target};
+use crate::{clock, kubeconfig::Target, output::Output, progress, selection::Clusters};
 
 /// Plan upgrades of Kubernetes
 #[derive(Debug, clap::Args)]
@@ -49,9 +48,8 @@ struct PlanArgs {
     /// Minor version for all clusters, such as 1.38 [default: the one that fits each cluster]
     #[arg(long, value_name = "VERSION")]
     to: Option<Minor>,
-    /// Clusters, as a,b or 'eu-*' [default: that of the context, or all]
-    #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',')]
-    cluster: Vec<String>,
+    #[command(flatten)]
+    clusters: Clusters,
     /// Label of a Cluster that names its ring
     #[arg(long, value_name = "KEY", default_value = Options::RING_LABEL)]
     ring_label: String,
@@ -68,19 +66,12 @@ struct PlanArgs {
     /// Also exit with 3 if something is not assessable
     #[arg(long)]
     strict: bool,
-    /// Output format
-    #[arg(short, long, value_enum, default_value = "text")]
+    #[command(flatten)]
     output: Output,
     #[command(flatten)]
     tables: TableFiles,
     #[command(flatten)]
     target: Target,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Output {
-    Text,
-    Json,
 }
 
 #[derive(Debug, clap::Args)]
@@ -122,7 +113,7 @@ impl TableFiles {
 
 fn read_table<T>(path: &Path, parse: fn(&str) -> Result<T, TableError>) -> anyhow::Result<T> {
     let context = || format!("could not read {}", path.display());
-    parse(&fs::read_to_string(path).with_context(context)?).with_context(context)
+    parse(&kogge_files::read_text(path).with_context(context)?).with_context(context)
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -150,14 +141,12 @@ async fn plan(args: &PlanArgs, out: &mut dyn Write) -> anyhow::Result<()> {
     let tables = args.tables.read(args.to)?;
     let access = args.target.access()?;
     let hub = access.client().await?;
-    let clusters = if args.cluster.is_empty() { access.cluster.as_slice() } else { &args.cluster };
-    let observed =
-        kogge_survey::versions::observe(&hub, clusters.to_vec(), tables, clock::now()).await?;
+    let clusters = args.clusters.patterns(&access, &hub).await?;
+    let observed = kogge_survey::versions::observe(&hub, clusters, tables, clock::now());
+    let observed = progress::show("Reading the clusters", observed).await?;
     let plan = upgrade::decide(&observed, &options(args));
-    let text = match args.output {
-        Output::Text => upgrade::text(&plan),
-        Output::Json => objects::json(&serde_json::to_value(&plan)?),
-    };
+    let json = serde_json::to_value(&plan)?;
+    let text = args.output.choose(|| upgrade::text(&plan), || objects::json(&json));
     let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
     // A closed pipe must not turn a blocked plan into a success.
     if plan.count(Level::Blocker) > 0 || (args.strict && plan.count(Level::NotAssessable) > 0) {

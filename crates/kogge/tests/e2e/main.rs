@@ -29,6 +29,7 @@ mod karmada;
 mod kubeconfigs;
 mod kustomizations;
 mod leaks;
+mod maintenance;
 mod order;
 mod people;
 mod previews;

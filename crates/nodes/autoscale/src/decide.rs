@@ -125,9 +125,9 @@ fn growth(round: &Round<'_>, owner: usize) -> Vec<FreeCapacity> {
     let is_halted = round.autoscalers[owner].halt.is_some();
     let mut allowance = if is_halted { 0 } else { round.allowance(owner) as u64 };
     let (mut reach, mut all) = (round.within_reach(owner), Vec::new());
-    let mut add = |free: &Resources, nodes: u64, unpaid: bool| {
+    let mut add = |free: &Resources, nodes: u64, unpaid: bool, price: Option<u64>| {
         let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
-        all.push(FreeCapacity { free: free.clone(), nodes, unpaid });
+        all.push(FreeCapacity { free: free.clone(), nodes, unpaid, price });
     };
     let open = |supply: usize| {
         let pattern = round.supplies[supply].pattern.as_ref()?;
@@ -139,13 +139,13 @@ fn growth(round: &Round<'_>, owner: usize) -> Vec<FreeCapacity> {
         let nodes = most.min(supply.available(round.now) as u64);
         allowance -= nodes;
         reach = reach.minus(supply.cost().map(|it| it.saturating_mul(nodes)));
-        add(free, nodes, true);
-        add(free, supply.coming as u64, false);
+        add(free, nodes, true, supply.group.price);
+        add(free, supply.coming as u64, false, None);
     }
     for (_, machine) in round.machines_of(owner).filter(|it| it.1.stage == Stage::Starting) {
         let is_counted = machine.node.ready && takes_any_pod(machine.node);
         if let Some(free) = machine.supply.and_then(open).filter(|_| !is_counted) {
-            add(free, 1, false);
+            add(free, 1, false, None);
         }
     }
     FreeCapacity::merge(all)

@@ -1,7 +1,7 @@
 //! Reads the certificates for mutual TLS. No message quotes them.
 
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -81,7 +81,9 @@ fn certificates(field: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>
 }
 
 fn read(field: &str, path: &Path) -> Result<Vec<u8>, Error> {
-    fs::read(path).map_err(|error| invalid(field, path, &error.to_string()))
+    kogge_files::read_text(path)
+        .map(String::into_bytes)
+        .map_err(|error| invalid(field, path, &error.to_string()))
 }
 
 fn invalid(field: &str, path: &Path, why: &str) -> Error {

@@ -89,7 +89,7 @@ fn entries(bytes: &[u8]) -> Result<Vec<Value>, String> {
 
 fn refuse_unknown(fields: &Map<String, Value>, known: &[&str]) -> Result<(), String> {
     let Some(name) = fields.keys().find(|it| !known.contains(&it.as_str())) else { return Ok(()) };
-    Err(match rule::closest(name, known.iter().copied()) {
+    Err(match kogge_model::text::closest(name, known.iter().copied()) {
         Some(other) => format!("unknown field {name:?} (did you mean {other}?)"),
         None => format!("unknown field {name:?} (the fields are {})", known.join(", ")),
     })

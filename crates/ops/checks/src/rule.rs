@@ -47,28 +47,9 @@ impl Group {
 /// Returns the rule with an id. The error suggests a similar one.
 pub fn find(rules: &[&'static Rule], id: &str) -> Result<&'static Rule, String> {
     rules.iter().copied().find(|it| it.id == id).ok_or_else(|| {
-        match closest(id, rules.iter().map(|it| it.id)) {
+        match kogge_model::text::closest(id, rules.iter().map(|it| it.id)) {
             Some(other) => format!("unknown rule {id:?} (did you mean {other}?)"),
             None => format!("unknown rule {id:?} (kogge check rules lists them)"),
         }
     })
-}
-
-/// Returns the name that differs from `word` in the fewest characters, and in at most two.
-pub(crate) fn closest<'a>(word: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let near = names.map(|it| (distance(word, it), it)).min()?;
-    (near.0 <= 2).then_some(near.1)
-}
-
-/// Returns the Levenshtein distance.
-fn distance(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, left) in a.bytes().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, right) in b.bytes().enumerate() {
-            let best = (diagonal + usize::from(left != right)).min(row[j] + 1).min(row[j + 1] + 1);
-            diagonal = std::mem::replace(&mut row[j + 1], best);
-        }
-    }
-    row[b.len()]
 }

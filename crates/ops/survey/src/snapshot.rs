@@ -47,8 +47,8 @@ pub enum Error {
     Denied,
     #[error("you may list neither the clusters nor the pods of namespace {0}")]
     NamespaceDenied(String),
-    #[error("no cluster matches {pattern:?}; {known}")]
-    NoSuchCluster { pattern: String, known: String },
+    #[error("no cluster matches {pattern:?}{hint}; {known}")]
+    NoSuchCluster { pattern: String, hint: String, known: String },
 }
 
 impl Default for Request {
@@ -124,7 +124,8 @@ fn select(mut all: Vec<Cluster>, patterns: &[String]) -> Result<Vec<Cluster>, Er
     if let Some(pattern) = patterns.iter().find(|it| !names.iter().any(|name| matches(it, name))) {
         let known = if names.is_empty() { "no cluster".to_owned() } else { text::list(&names, 10) };
         let known = format!("you can read {known}");
-        return Err(Error::NoSuchCluster { pattern: pattern.clone(), known });
+        let hint = text::suggestion(pattern, names.into_iter());
+        return Err(Error::NoSuchCluster { pattern: pattern.clone(), hint, known });
     }
     all.retain(|cluster| {
         patterns.is_empty() || patterns.iter().any(|it| matches(it, &cluster.name))

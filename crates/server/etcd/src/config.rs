@@ -1,6 +1,6 @@
 //! The addresses of etcd, and the files for TLS.
 
-use std::{fs, path::PathBuf, str::FromStr, time::Duration};
+use std::{path::PathBuf, str::FromStr, time::Duration};
 
 use http::Uri;
 use kogge_client::{Address, Stream};
@@ -51,7 +51,8 @@ impl Config {
     /// Reads the files each time, so that a renewed certificate needs no restart.
     pub(crate) async fn dial(&self, server: &Server) -> Result<Box<dyn Stream>, String> {
         let read = |flag: &str, path: &PathBuf| {
-            fs::read(path)
+            kogge_files::read_text(path)
+                .map(String::into_bytes)
                 .map_err(|error| format!("could not read {flag} {}: {error}", path.display()))
         };
         let ca = self.ca_file.as_ref().map(|it| read("--etcd-cafile", it)).transpose()?;

@@ -32,6 +32,9 @@ pub struct GroupSpec {
     pub price: Option<String>,
 }
 
+/// The label of a group's nodes with the version that their kubelets report.
+pub const VERSION_LABEL: &str = "kogge.dev/sim-version";
+
 /// Returns a group that starts with one node and grows to ten, with 4 CPU, 16Gi and 110 pods each.
 pub fn default_group() -> GroupSpec {
     let capacity =

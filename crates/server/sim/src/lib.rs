@@ -28,10 +28,10 @@ mod storage;
 mod streams;
 mod time;
 
-pub use config::{GroupSpec, NodesConfig, default_group};
+pub use config::{GroupSpec, NodesConfig, VERSION_LABEL, default_group};
 pub use faults::Faults;
 pub use kubelet_api::{KubeletListener, ListenError};
-pub use member::{SimMember, SimOptions, StartError};
+pub use member::{KUBERNETES_VERSION, SimMember, SimOptions, StartError};
 pub use metrics::{register_metrics, unregister_metrics};
 pub use nodes::{PROVIDER, PreparedGroup, prepare, run_nodes};
 pub use scheduler::run as run_scheduler;

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// The version that `/version` reports.
-const KUBERNETES_VERSION: &str = "v1.37.0+kogge-sim";
+pub const KUBERNETES_VERSION: &str = "v1.37.0+kogge-sim";
 const EVENT_TTL: Duration = Duration::from_hours(1);
 
 pub struct SimOptions {
@@ -53,6 +53,11 @@ pub struct SimMember {
 
 impl SimMember {
     pub async fn start(options: SimOptions) -> Result<Self, StartError> {
+        Self::start_as(KUBERNETES_VERSION, options).await
+    }
+
+    /// Starts a cluster whose API server reports a version such as `v1.35.4`. It behaves the same.
+    pub async fn start_as(version: &str, options: SimOptions) -> Result<Self, StartError> {
         let SimOptions { name, store, groups, faults, start_delay, now, authorization } = options;
         let config = Config {
             kinds: resource_metrics::rows(),
@@ -60,7 +65,7 @@ impl SimMember {
             authorization,
             now,
             audit: None,
-            git_version: KUBERNETES_VERSION.to_owned(),
+            git_version: version.to_owned(),
             event_ttl: EVENT_TTL,
         };
         let server = ApiServer::start(store, config)

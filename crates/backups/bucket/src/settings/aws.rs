@@ -1,6 +1,6 @@
 //! The provider `aws`, with the config keys of Velero's plugin for AWS.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use kogge_model::duration;
 use object_store::{
@@ -97,9 +97,9 @@ impl Bucket<'_> {
 
     fn http(&self, config: &mut Config, env: Variables<'_>) -> Result<Http> {
         let ca = match (self.ca.clone().or(config.take("caCert")), env("AWS_CA_BUNDLE")) {
-            (None, Some(path)) => {
-                Some(fs::read_to_string(&path).map_err(|it| Error::invalid("AWS_CA_BUNDLE", it))?)
-            }
+            (None, Some(path)) => Some(
+                kogge_files::read_text(&path).map_err(|it| Error::invalid("AWS_CA_BUNDLE", it))?,
+            ),
             (ca, _) => ca,
         };
         let timeout =

@@ -2,7 +2,7 @@
 //!
 //! Unlike those tools, kogge asks the instance metadata service only if the location enables it.
 
-use std::{collections::BTreeMap, fs, io};
+use std::{collections::BTreeMap, io};
 
 use object_store::aws::AmazonS3ConfigKey as Key;
 
@@ -136,7 +136,7 @@ fn user_files(env: Variables<'_>) -> Result<Vec<String>> {
     {
         let in_home = || env("HOME").map(|it| format!("{it}/.aws/{name}"));
         let Some(path) = env(variable).or_else(in_home) else { continue };
-        match fs::read_to_string(&path) {
+        match kogge_files::read_text(&path) {
             Ok(text) => files.push(text),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(Error::unavailable(format!("read {path}"), error)),

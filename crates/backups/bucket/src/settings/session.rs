@@ -1,6 +1,6 @@
 //! The region, servers and credentials of the environment, for services of AWS other than S3.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use object_store::{
     RetryConfig,
@@ -40,7 +40,7 @@ impl AwsSession {
             .ok_or_else(|| Error::invalid("AWS_REGION", "set it to a region such as eu-west-1"))?;
         let endpoint = |service: &&str| endpoint(service, &region, &profile, env);
         let bad_bundle = |reason: String| Error::invalid("AWS_CA_BUNDLE", reason);
-        let ca = env("AWS_CA_BUNDLE").map(fs::read_to_string).transpose();
+        let ca = env("AWS_CA_BUNDLE").map(kogge_files::read_text).transpose();
         let http = Http::new(ca.map_err(|it| bad_bundle(it.to_string()))?, false, timeout)
             .map_err(|_| bad_bundle("it contains no certificate in PEM format".to_owned()))?;
         // object_store hands out its sources of credentials only with a bucket.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::agent::AgentSummary;
+use super::{agent::AgentSummary, changes::ChangeTimes};
 use crate::{
     Condition, kind,
     meta::{LabelSelector, LabelSelectorRequirement, LocalReference, Object},
@@ -65,6 +65,9 @@ pub struct ClusterSpec {
     /// Taints of the cluster.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub taints: Vec<Taint>,
+    /// Times at which the cluster takes changes. By default always.
+    #[serde(skip_serializing_if = "ChangeTimes::is_empty")]
+    pub changes: ChangeTimes,
     /// Grades of node sizes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub resource_models: Vec<ResourceModel>,
@@ -214,9 +217,11 @@ pub(super) fn row() -> Row {
             Column::age(),
             // Last, so that the other columns keep their positions.
             Column::text("Note", r#".status.conditions[?(@.reason=="WaitsForState")].type"#),
+            Column::text("Maintenance", r#".status.conditions[?(@.type=="Maintenance")].reason"#),
             Column::text("Region", ".spec.region").wide(),
             Column::text("Zones", ".spec.zones").wide(),
             Column::text("APIEndpoint", ".spec.apiEndpoint").wide(),
+            Column::text("Changes", r#".status.conditions[?(@.type=="Frozen")].reason"#).wide(),
         ],
         ..Row::new(kind::CLUSTER, about, ClusterSpec::schema(), ClusterStatus::schema())
     }

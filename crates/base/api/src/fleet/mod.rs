@@ -1,17 +1,22 @@
 //! The kinds that describe the fleet: a Federation lists its clusters, and each has a Cluster.
 
 mod agent;
+mod changes;
 mod cluster;
 mod federation;
+mod selection;
 
 pub use agent::{AgentSummary, ApiServerAddress};
+pub use changes::{ChangeState, ChangeTimes, Freeze, Window};
 pub use cluster::{
     ApiEnablement, ApiResource, Cluster, ClusterAffinity, ClusterSpec, ClusterStatus,
     FieldSelector, NodeSummary, ResourceModel, ResourceModelRange, ResourceSummary, SyncMode,
     Taint,
 };
 pub use federation::{Federation, FederationMember, FederationStatus, MemberState, MemberStatus};
+pub use selection::{has_property, select_clusters};
 
+pub(crate) use changes::changes_schema;
 pub(crate) use cluster::{affinity_schema, toleration_schema};
 
 use crate::Row;

@@ -17,6 +17,9 @@ pub struct FreeCapacity {
     /// An autoscaler would have to buy the nodes. Older agents mark none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unpaid: bool,
+    /// The hourly price of such a node, in millionths. `None` if it is paid, or has no price.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub price: Option<u64>,
 }
 
 /// The pods of a workload on one cluster, at the moment of a report of its free capacity.
@@ -58,7 +61,7 @@ impl FreeCapacity {
                 let nodes = (pods / taken).min(entry.nodes);
                 free.subtract(&one.times(taken.into()));
                 (pods, entry.nodes) = (pods - taken * nodes, entry.nodes - nodes);
-                changed.push(Self { free, nodes, unpaid: entry.unpaid });
+                changed.push(Self { free, nodes, ..*entry });
             }
         }
         *all = Self::merge(all.drain(..).chain(changed));
@@ -66,12 +69,14 @@ impl FreeCapacity {
 
     /// Joins equal entries, and sorts them.
     pub fn merge(all: impl IntoIterator<Item = Self>) -> Vec<Self> {
-        let mut sums: BTreeMap<(bool, Resources), u32> = BTreeMap::new();
+        let mut sums: BTreeMap<(bool, Resources, Option<u64>), u32> = BTreeMap::new();
         for entry in all.into_iter().filter(|it| 0 < it.nodes) {
-            let sum = sums.entry((entry.unpaid, entry.free)).or_default();
+            let sum = sums.entry((entry.unpaid, entry.free, entry.price)).or_default();
             *sum = sum.saturating_add(entry.nodes);
         }
-        sums.into_iter().map(|((unpaid, free), nodes)| Self { free, nodes, unpaid }).collect()
+        sums.into_iter()
+            .map(|((unpaid, free, price), nodes)| Self { free, nodes, unpaid, price })
+            .collect()
     }
 
     fn each(&self, pod: &Resources) -> u32 {
@@ -112,7 +117,7 @@ mod tests {
     fn nodes(milli_cpu: i64, nodes: u32, unpaid: bool) -> FreeCapacity {
         let mut free = Resources::new(milli_cpu, 4 << 30);
         free.set(&ResourceName::Pods, 110);
-        FreeCapacity { free, nodes, unpaid }
+        FreeCapacity { free, nodes, unpaid, price: None }
     }
 
     #[test]

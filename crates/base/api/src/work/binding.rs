@@ -196,6 +196,11 @@ pub struct TargetCluster {
 /// The reason of an eviction task for a workload that was unhealthy.
 pub const APPLICATION_FAILURE: &str = "ApplicationFailure";
 
+/// The reason of an eviction task for a cluster that is drained.
+pub const DRAIN: &str = "Drain";
+/// The reason of a task for the cluster that gives its copy back after a drain.
+pub const DRAIN_ENDED: &str = "DrainEnded";
+
 /// A move off a failed cluster. While the task exists, the template is not placed there.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -221,6 +226,10 @@ pub struct EvictionTask {
     /// it until the template may use the cluster again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub purged_at: Option<Timestamp>,
+    /// Since when the copy runs again after a drain. Placement then gives the cluster its replicas
+    /// back, and removes the task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub returned_at: Option<Timestamp>,
 }
 
 impl EvictionTask {

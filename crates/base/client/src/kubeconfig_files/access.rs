@@ -2,7 +2,7 @@
 //!
 //! Entries stay plain JSON, so that fields of newer clients are kept.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_model::object;
@@ -96,7 +96,7 @@ fn embed(entry: &mut Value, field: &str) -> Result<()> {
     let data = format!("{field}-data");
     if entry[&data].as_str().is_none_or(str::is_empty) {
         // The error omits the path, since a user may have pasted a key there.
-        let bytes = fs::read(path);
+        let bytes = kogge_files::read_text(path);
         let bytes = bytes.with_context(|| format!("could not read the file of {field}"))?;
         entry[data] = STANDARD.encode(bytes).into();
     }

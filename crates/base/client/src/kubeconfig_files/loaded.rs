@@ -80,6 +80,12 @@ impl Loaded {
         CLUSTERS.find(&self.config, CONTEXTS.find(&self.config, context)?["cluster"].as_str()?)
     }
 
+    /// Returns the namespace of a context, if it has one.
+    pub fn namespace(&self, context: Option<&str>) -> Option<&str> {
+        let found = CONTEXTS.find(&self.config, self.context(context).ok()?)?;
+        found["namespace"].as_str().filter(|it| !it.is_empty())
+    }
+
     /// Returns the server of a context.
     pub fn server(&self, context: Option<&str>) -> Result<String> {
         let name = self.context(context)?;

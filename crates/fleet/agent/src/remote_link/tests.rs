@@ -137,7 +137,12 @@ fn agent_reports() -> Vec<Report> {
             vec![("pods".to_owned(), "Pod".to_owned())],
         )])
         .into(),
-        free_capacity: Some(vec![kogge_api::nodes::FreeCapacity { free, nodes: 3, unpaid: false }]),
+        free_capacity: Some(vec![kogge_api::nodes::FreeCapacity {
+            free,
+            nodes: 3,
+            unpaid: false,
+            price: None,
+        }]),
         ..ClusterState::default()
     };
     let well = ClusterState { ready: Some(Ok(())), ..ClusterState::default() };

@@ -10,9 +10,14 @@ use kogge_apiserver::{
     status::{Cause, Failure},
 };
 use kogge_model::{command, object};
+use kogge_placement::audit::Finding;
 use serde_json::Value;
 
-use super::{invalid, invalid_value, policy::read};
+use super::{
+    invalid, invalid_value,
+    policy::{cause, read},
+    rollout::bad_override,
+};
 use crate::{context::Context, pull::ADMITTER, state::departures::Departure};
 
 /// Stores that a Cluster is being deleted. After a restart its agent could otherwise join again.
@@ -60,6 +65,13 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
     }
     // The schema is checked next, and names each field of a wrong type.
     let [new, old] = [&request.object, &request.old].map(|it| spec(it).unwrap_or_default());
+    if let Some((field, message)) = new.changes.fault().filter(|_| new.changes != old.changes) {
+        let cause = cause(Finding::new(format!("spec.changes.{field}"), message));
+        return Err(invalid(request, vec![cause]));
+    }
+    if let Some(finding) = bad_override(request) {
+        return Err(invalid(request, vec![cause(finding)]));
+    }
     Ok(unsupported(&new, &old))
 }
 

@@ -111,7 +111,7 @@ impl HubAdmission {
             return quota::review(request, &self.policies);
         }
         if is_propagation(id) {
-            return policy::review(request, &self.policies, &self.cache);
+            return policy::review(request, &self.policies, &self.cache, server);
         }
         if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
             return overrides::review(request, &self.policies, &self.cache, server);

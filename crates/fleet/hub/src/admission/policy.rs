@@ -36,6 +36,7 @@ pub(super) fn review(
     request: &AdmissionRequest,
     policies: &Policies,
     cache: &Cache,
+    server: Option<&kogge_apiserver::ApiServer>,
 ) -> Result<Vec<String>, Failure> {
     let spec = checked_spec(&request.resource.kind, &request.object, &request.old);
     let spec = spec.map_err(|faults| invalid(request, faults))?;
@@ -57,7 +58,9 @@ pub(super) fn review(
     }
     warnings.extend(foreign_namespaces(&spec, namespace.as_deref()));
     let name = object::name(&request.object).to_owned();
+    let unknown = server.map(|it| unknown_kinds(&spec, it)).unwrap_or_default();
     let policy = Policy { namespace, name, spec };
+    warnings.extend(unknown);
     warnings.extend(selection(&policy, policies, cache));
     Ok(warnings)
 }
@@ -171,6 +174,38 @@ fn warnings(spec: &PolicySpec, clusters: &[Cluster]) -> Vec<String> {
         );
     }
     warnings
+}
+
+/// Warns about each selector whose kind the hub does not serve, with the nearest one that it does.
+fn unknown_kinds(spec: &PolicySpec, server: &kogge_apiserver::ApiServer) -> Vec<String> {
+    let registry = server.registry();
+    let warning = |(i, selector): (usize, &kogge_api::policy::ResourceSelector)| {
+        let (version, kind) = (selector.api_version.as_str(), selector.kind.as_str());
+        let group = object::group_of(version);
+        let is_served =
+            registry.stored().any(|it| it.kind == kind && (version == "*" || it.group == group));
+        if kind == "*" || is_served {
+            return None;
+        }
+        let lower: Vec<String> = registry.stored().map(|it| it.kind.to_lowercase()).collect();
+        let near =
+            kogge_model::text::closest(&kind.to_lowercase(), lower.iter().map(String::as_str));
+        let near = registry.stored().find(|it| Some(it.kind.to_lowercase().as_str()) == near);
+        let hint = near.map_or_else(
+            || "; apply its CustomResourceDefinition".to_owned(),
+            |kind| {
+                format!(
+                    " (did you mean {} of {}?)",
+                    kind.kind,
+                    format!("{}/{}", kind.group, kind.version).trim_start_matches('/')
+                )
+            },
+        );
+        Some(format!(
+            "spec.resourceSelectors[{i}]: the hub serves no kind {kind} of {version}{hint}"
+        ))
+    };
+    spec.resource_selectors.iter().enumerate().filter_map(warning).collect()
 }
 
 /// A policy with a namespace selects nothing in another one.

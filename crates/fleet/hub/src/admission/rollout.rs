@@ -1,11 +1,12 @@
 //! Checks staged rollouts, and the requests in their annotations.
 
-use kogge_api::rollout::{Phase, RolloutRequest, RolloutStatus};
+use kogge_api::rollout::{FOR_WINDOWS, Phase, RolloutRequest, RolloutStatus};
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
 use kogge_engine::HUB_USER;
 use kogge_model::{
     ObjectKey, duration,
     object::{self, group_of},
+    well_known::OPEN_UNTIL,
 };
 use kogge_placement::{audit::Finding, stages::RolloutSpec};
 use serde::Deserialize as _;
@@ -31,6 +32,12 @@ pub(super) fn review(
     let status = RolloutStatus::deserialize(&request.old["status"]).unwrap_or_default();
     match request.operation {
         Operation::Delete if status.phase == Phase::Complete => return Ok(Vec::new()),
+        Operation::Delete
+            if object::name(&request.old) == FOR_WINDOWS && request.user.name != HUB_USER =>
+        {
+            let why = "this rollout keeps changes off closed clusters; to let them in, run: kogge unfreeze CLUSTER --for 30m";
+            return Err(Failure::forbidden(why.to_owned()));
+        }
         Operation::Delete => {
             return Ok(vec!["all clusters now get the objects as they are on the hub".to_owned()]);
         }
@@ -40,7 +47,7 @@ pub(super) fn review(
     let spec: RolloutSpec =
         read(request.object.get("spec")).map_err(|it| invalid(request, vec![it]))?;
     let mut faults = spec.faults(object::namespace(&request.object));
-    faults.extend(bad_durations(&spec));
+    faults.extend(bad_durations(&spec).into_iter().chain(bad_override(request)));
     faults.extend(RolloutRequest::ALL.iter().filter_map(|it| bad_request(request, *it, &status)));
     if !faults.is_empty() {
         return Err(invalid(request, faults.into_iter().map(cause).collect()));
@@ -75,6 +82,14 @@ fn bad_request(
     let outdated = (value != expected).then(|| format!("the rollout is at {expected}"));
     let why = request.refusal(status).map(str::to_owned).or(outdated)?;
     Some(Finding::new(format!("metadata.annotations[{}]", request.annotation()), why))
+}
+
+/// Checks the annotation that overrides the windows of a rollout or of a Cluster.
+pub(super) fn bad_override(write: &AdmissionRequest) -> Option<Finding> {
+    let [before, now] = [&write.old, &write.object].map(|it| object::annotation(it, OPEN_UNTIL));
+    now.filter(|_| now != before)?.parse::<jiff::Timestamp>().err()?;
+    let why = "must be a time such as 2026-12-20T18:00:00Z";
+    Some(Finding::new(format!("metadata.annotations[{OPEN_UNTIL}]"), why))
 }
 
 fn bad_durations(spec: &RolloutSpec) -> Vec<Finding> {

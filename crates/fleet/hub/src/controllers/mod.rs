@@ -17,16 +17,42 @@ pub(crate) mod signing;
 pub(crate) mod status;
 pub(crate) mod works;
 
+use kogge_api::{Condition, kind::CLUSTER, set_condition};
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::Resource;
+use serde_json::json;
 
-use crate::context::Context;
+use crate::{context::Context, state::kinds::stored_cluster};
 
 impl Context {
     /// Deletes an object of the hub, if it exists.
     async fn delete(&self, resource: &Resource, namespace: &str, name: &str) -> Result<(), Error> {
         let options = DeleteOptions::default();
         ignore_not_found(self.client.delete(resource, namespace, name, &options).await)
+    }
+
+    /// Sets or removes one condition of a Cluster, unless it is like that already. Other controllers
+    /// write the same list, so a conflict is an error that needs a retry.
+    async fn set_cluster_condition(
+        &self,
+        name: &str,
+        kind: &str,
+        wanted: Option<Condition>,
+    ) -> Result<(), Error> {
+        let Some(cluster) = stored_cluster(&self.cache, name) else { return Ok(()) };
+        let mut all = cluster.status.conditions.clone();
+        match wanted {
+            Some(condition) => _ = set_condition(&mut all, condition, (self.now)()),
+            None => all.retain(|it| it.kind != kind),
+        }
+        if all == cluster.status.conditions {
+            return Ok(());
+        }
+        let metadata = json!({"resourceVersion": cluster.metadata.resource_version});
+        let patch = json!({"metadata": metadata, "status": {"conditions": all}});
+        ignore_not_found(
+            self.client.merge(&CLUSTER.resource(), "", name, Some("status"), &patch).await,
+        )
     }
 }
 

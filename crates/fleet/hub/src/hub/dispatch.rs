@@ -164,6 +164,15 @@ impl Dispatch {
         }
         self.enqueue_overridden(&change.key, &overrides, cluster.as_ref());
         self.enqueue_staged(change);
+        // Closed clusters take the templates of one that fails or is drained.
+        let evicts = |it: Option<&Cluster>| it.is_some_and(Cluster::evicts);
+        if evicts(cluster.as_ref()) != evicts(self.cluster(&change.key).as_ref())
+            && self.hub.rollouts.get(&crate::state::rollouts::windows_key()).is_some()
+        {
+            for key in self.hub.cache.templates_on(&change.key.name) {
+                self.controllers.works.enqueue(key);
+            }
+        }
         self.enqueue_defined(&change.key);
         self.controllers.all.enqueue_affected(change);
         if is_cluster(&change.key) && change.object.is_some() {

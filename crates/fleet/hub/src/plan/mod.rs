@@ -4,7 +4,8 @@
 //! own. It has no agents, writes no events, and ends with the plan.
 //!
 //! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
-//! renders it, with `charts`. `compare`, `live` and `remarks` describe the result, as far as `reader` allows.
+//! renders it, with `charts`. `compare`, `live` and `remarks` describe the result, as far as
+//! `reader` allows. `loss` needs no copy, since it calls only the planners.
 
 mod approval;
 mod charts;
@@ -12,6 +13,7 @@ mod compare;
 mod files;
 mod git;
 mod live;
+pub(crate) mod loss;
 mod reader;
 mod remarks;
 
@@ -73,6 +75,9 @@ async fn run(
     user: &User,
     request: Request<RawObject>,
 ) -> Result<Plan, PlanError> {
+    if matches!(request, Request::Loss(_) | Request::Drain(_) | Request::Resilience) {
+        return loss::plan(live, user, &request).await;
+    }
     let mut sandbox = Sandbox::copy(live).await?;
     let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
     let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git.clone()));
@@ -98,6 +103,7 @@ async fn run(
         Request::Approval(it) => {
             approval::approve(&reader, (&mut sandbox, &mut placer), &it, &mut plan).await?;
         }
+        Request::Loss(_) | Request::Drain(_) | Request::Resilience => {}
         Request::Recovery => {
             approval::recover((&mut sandbox, &mut placer), &mut plan).await?;
             remarks::add_unplaced(&reader, &sandbox, &mut plan);

@@ -10,9 +10,9 @@ use kogge_apiserver::{
     pki::{self, CurrentAuthority, PkiError},
 };
 use kogge_client::{Apply, Error};
-use kogge_model::{Resource, well_known::SYSTEM_NAMESPACE};
+use kogge_model::Resource;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::user_of;
 use crate::context::Context;
@@ -65,13 +65,6 @@ pub(crate) async fn revoke(hub: &Context, revoked: &Revoked) -> Result<Value, Er
     // A join dates its certificate a second ahead, so a user's revocation covers that second too.
     let ahead = SignedDuration::from_secs(matches!(revoked, Revoked::User(_)).into());
     let (maps, map) = (Resource::config_maps(), revoked.object((hub.now)() + ahead));
-    match hub.client.apply(&maps, &map, options).await {
-        Err(error) if error.is_not_found() => {
-            let namespace = json!({"apiVersion": "v1", "kind": "Namespace",
-                "metadata": {"name": SYSTEM_NAMESPACE}});
-            hub.client.create(&Resource::namespaces(), &namespace).await?;
-            hub.client.apply(&maps, &map, options).await
-        }
-        other => other,
-    }
+    hub.ensure_system_namespace().await?;
+    hub.client.apply(&maps, &map, options).await
 }

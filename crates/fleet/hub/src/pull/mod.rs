@@ -54,7 +54,7 @@ pub const IDENTITY_PATH: &str = "/kogge/v1/identity";
 
 /// The path of the fleet's gossip in the view of the hub. With `?from=MEMBER` it is that member's
 /// view.
-pub const GOSSIP_PATH: &str = "/kogge/v1/gossip";
+pub const GOSSIP_PATH: &str = kogge_api::gossip::PATH;
 
 /// The path at which an administrator reads (GET) and ends (POST) the hub's recovery.
 pub const RECOVERY_PATH: &str = "/kogge/v1/recovery";

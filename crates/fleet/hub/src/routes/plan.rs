@@ -133,7 +133,8 @@ fn check_sizes(request: &Request<RawObject>) -> Result<(), Refusal> {
     let (count, manifests) = match request {
         Request::Files(it) => (it.manifests.len(), it.manifests.as_slice()),
         Request::Approval(it) => (it.objects.len(), &[][..]),
-        Request::Revision(_) | Request::Recovery => return Ok(()),
+        Request::Loss(terms) | Request::Drain(terms) => (terms.len(), &[][..]),
+        Request::Revision(_) | Request::Recovery | Request::Resilience => return Ok(()),
     };
     if MOST_OBJECTS < count {
         return too_large(format!("the plan has {count} objects, and the limit is {MOST_OBJECTS}"));

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use kogge_api::{
+    condition, find_condition,
     fleet::{Cluster, ClusterStatus},
     kind::CLUSTER,
+    reason,
 };
 use kogge_engine::cache::{Cache, Changed, Object};
 use kogge_model::ObjectKey;
@@ -28,6 +30,12 @@ pub(crate) const SMALL_FLEET: usize = 32;
 
 pub(crate) fn stored_cluster(cache: &Cache, name: &str) -> Option<Arc<Cluster>> {
     cache.shared(&cluster_key(name))
+}
+
+/// Whether a drain has come so far that other clusters send no requests to the cluster.
+pub(crate) fn is_withdrawn(cluster: &Cluster) -> bool {
+    let step = find_condition(&cluster.status.conditions, condition::MAINTENANCE);
+    step.is_some_and(|it| [reason::DRAIN_STOPPING, reason::DRAINED].contains(&it.reason.as_str()))
 }
 
 /// Whether a change of a Cluster is only one of its usage, as most are.

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use kogge_api::work::{APPLICATION_FAILURE, EvictionTask};
+use kogge_api::work::{APPLICATION_FAILURE, DRAIN, EvictionTask};
 
 #[derive(Default)]
 pub(crate) struct Moves {
@@ -15,7 +15,7 @@ impl Moves {
     pub fn record(&self, before: &[EvictionTask], after: &[EvictionTask]) {
         let is_new =
             |it: &&EvictionTask| before.iter().all(|old| old.from_cluster != it.from_cluster);
-        for task in after.iter().filter(is_new) {
+        for task in after.iter().filter(is_new).filter(|it| !it.reason.starts_with(DRAIN)) {
             let is_application = task.reason == APPLICATION_FAILURE;
             let count = if is_application { &self.application } else { &self.cluster };
             count.fetch_add(1, Relaxed);

@@ -54,9 +54,8 @@ pub(crate) struct StagingInput<'a> {
 pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
     let StagingInput { rollout, binding, .. } = input;
     let (mut by_revision, mut copies) = (BTreeMap::new(), BTreeMap::new());
-    let evicted = binding.graceful_eviction_tasks.iter().map(|it| &it.from_cluster);
-    for name in binding.clusters.iter().map(|it| &it.name).chain(evicted) {
-        if copies.contains_key(name) {
+    for name in clusters(binding) {
+        if copies.contains_key(name) || rollout.passes(name) {
             continue;
         }
         let stage = input.stage_of(name);
@@ -69,6 +68,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         match staged {
             Some(_) if input.awaits_override(name, revision, &rendered.1) => hold(name, rendered),
             Some((staged, _)) => transfer(name, staged, rendered),
+            None if rollout.is_for_windows() && input.is_leaving_a_cluster() => {}
             None => input.withhold(name, revision, rendered),
         }
         let works = rendered.0.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
@@ -85,6 +85,12 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
     let evictions = binding.graceful_eviction_tasks.clone();
     rendered.0.staging =
         Some(Arc::new(Staging { rollout: rollout.key.clone(), copies, evictions }));
+}
+
+/// The clusters of a binding, and those that may keep an old copy.
+pub(crate) fn clusters(binding: &BindingSpec) -> impl Iterator<Item = &String> {
+    let evicted = binding.graceful_eviction_tasks.iter().map(|it| &it.from_cluster);
+    binding.clusters.iter().map(|it| &it.name).chain(evicted)
 }
 
 /// Moves the part of one cluster.
@@ -107,6 +113,15 @@ fn hold(cluster: &str, (wanted, overridden): &mut Rendered) {
 }
 
 impl StagingInput<'_> {
+    /// Whether one of the template's clusters has failed or is drained. Closed clusters then take it
+    /// although their revisions lack it. That also lets in the objects that a workload needs.
+    fn is_leaving_a_cluster(&self) -> bool {
+        let holds_it =
+            |cluster: &Cluster| self.binding.clusters.iter().any(|it| it.name == cluster.name);
+        !self.binding.graceful_eviction_tasks.is_empty()
+            || self.clusters.iter().filter(|it| it.evicts()).any(holds_it)
+    }
+
     /// Whether a new cluster needs one of the `dependentOverrides`, and its revision lacks that
     /// policy. `present` has the overrides of the hub's present objects.
     fn awaits_override(&self, cluster: &str, revision: u32, present: &OverriddenWorks) -> bool {
@@ -186,7 +201,8 @@ impl StagingInput<'_> {
         }
         let newest = rollout.revision(rollout.status.revision);
         let is_new = newest.and_then(|it| it.objects.get(self.key)).is_some_and(|it| it.is_new);
-        let is_removed = is_new && rollout.revision(revision).is_some();
+        let is_removed =
+            is_new && !rollout.is_for_windows() && rollout.revision(revision).is_some();
         let withheld = |work: &Arc<Work>| {
             let holds_data = is_data(&work.key)
                 || ["Namespace", "PersistentVolume", "CustomResourceDefinition"]

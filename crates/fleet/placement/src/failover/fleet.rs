@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use kogge_model::well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT};
+use kogge_model::well_known::{CORDON_TAINT, NOT_READY_TAINT, UNREACHABLE_TAINT};
 
 use super::{Millis, Settings};
 use crate::cluster::Taint;
@@ -46,6 +46,12 @@ pub struct TimedTaint {
     pub since: Option<Millis>,
     /// The ClusterTaintPolicy that has added it.
     pub policy: Option<String>,
+}
+
+impl TimedTaint {
+    pub fn is_drain(&self) -> bool {
+        self.taint.key == CORDON_TAINT && self.taint.effect == "NoExecute"
+    }
 }
 
 /// The hub's knowledge of one cluster.
@@ -271,8 +277,11 @@ fn guard(
         let lost = lost.max(evicting);
         let held = cluster.held.is_some_and(|it| it == HoldReason::Majority || evicting.is_some());
         let is_recent = lost.is_some_and(|it| held || now - it <= settings.outage_window);
-        failed += usize::from(is_recent);
-        total += usize::from(is_recent || lost.is_none());
+        // A drained cluster is expected to go away.
+        let counts =
+            lost.is_none() || is_recent && !cluster.taints.iter().any(TimedTaint::is_drain);
+        failed += usize::from(counts && lost.is_some());
+        total += usize::from(counts);
         reached += usize::from(matches!(cluster.link, Link::Ready | Link::NotReady));
     }
     if cut_off || (1 < total && reached == 0) {

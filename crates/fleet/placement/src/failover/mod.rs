@@ -3,9 +3,11 @@
 //!
 //! Reading order: `fleet` (dead clusters, their taints, and the guard for large outages), `moves`
 //! and `status` (the move of each template), `tasks` (the copy on the old cluster), `state` (labels
-//! that carry state to the new cluster). The rules and the reason for every number:
+//! that carry state to the new cluster), `drain` (moves off a healthy cluster, and back).
+//! The rules and the reason for every number:
 //! docs/internals/failover.md.
 
+pub mod drain;
 mod fleet;
 mod moves;
 mod state;

@@ -15,6 +15,10 @@ use crate::filter::{show, tolerates};
 #[derive(Clone, Debug, Default)]
 pub struct Placed {
     pub id: String,
+    /// Empty for a kind without namespaces.
+    pub namespace: String,
+    /// The template has pods, or an operator may run some for it.
+    pub is_workload: bool,
     pub clusters: BTreeSet<String>,
     pub tolerations: Vec<Toleration>,
     /// `failover.cluster` of the policy.
@@ -27,6 +31,8 @@ pub struct Placed {
     pub keeps_data: bool,
     /// The template is a finished Job or Pod. On another cluster it would run again.
     pub finished: bool,
+    /// The template is a Job or a Pod. Each move starts it again.
+    pub runs_once: bool,
     /// The template is healthy on all its clusters.
     pub healthy: bool,
     pub tasks: Vec<Task>,
@@ -53,6 +59,8 @@ pub enum Failed {
     Cluster,
     /// The template itself, on a healthy cluster.
     Application,
+    /// Nothing has failed, and a user drains the cluster.
+    Drain,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -77,6 +85,9 @@ const RETRY_INTERVAL: Millis = 10_000;
 /// Templates that left within this time count as part of the present outage. A large move takes
 /// this long.
 const MOVE_WINDOW: Millis = 10_000;
+
+/// The time in which placement usually follows a task.
+const PLACING_TIME: Millis = 3_000;
 
 /// Decides which templates move now. `recent` are the times of earlier moves.
 pub fn plan<'a>(
@@ -104,7 +115,7 @@ pub fn plan<'a>(
         planner.leave(it, due, elsewhere);
     }
     for it in order {
-        planner.update_tasks(it);
+        planner.update_tasks(it, elsewhere);
     }
     planner.moves
 }
@@ -238,6 +249,12 @@ impl Planner<'_> {
         if self.now < until {
             return Some(Err(MoveStatus::TaintTolerated { taint: show(&taint.taint), until }));
         }
+        if taint.is_drain() {
+            return Some(Ok(Cause {
+                failed: Failed::Drain,
+                why: format!("for the drain of {name}"),
+            }));
+        }
         let lasted = (self.now - taint.since.unwrap_or(self.now)) / 1_000;
         let why = match (&cluster.health, &taint.policy) {
             (_, Some(it)) => {
@@ -290,7 +307,7 @@ impl Planner<'_> {
         Some(since.saturating_add(seconds.max(0).saturating_mul(1_000)))
     }
 
-    fn update_tasks(&mut self, placed: &Placed) {
+    fn update_tasks(&mut self, placed: &Placed, elsewhere: &Elsewhere<'_>) {
         for task in &placed.tasks {
             // The task has ended already if its cluster is the last resort.
             if self.moves.changes.contains_key(&(placed.id.clone(), task.from.clone())) {
@@ -302,7 +319,7 @@ impl Planner<'_> {
             }
             let is_still_placed = placed.clusters.contains(&task.from);
             let status = if is_still_placed {
-                MoveStatus::Moving("as soon as its new clusters are chosen".to_owned())
+                self.unplaced(placed, task, elsewhere)
             } else {
                 MoveStatus::Moved
             };
@@ -317,6 +334,22 @@ impl Planner<'_> {
                 self.budget -= 1;
             }
             self.moves.changes.insert((placed.id.clone(), task.from.clone()), change);
+        }
+    }
+
+    /// The status of a task that placement has not followed. Other templates may have taken the
+    /// capacity meanwhile.
+    fn unplaced(&mut self, placed: &Placed, task: &Task, elsewhere: &Elsewhere<'_>) -> MoveStatus {
+        let departed = || placed.tasks.iter().map(|it| it.from.clone()).collect();
+        let is_late = task.since + PLACING_TIME <= self.now;
+        self.check_again_at(if is_late {
+            self.now + RETRY_INTERVAL
+        } else {
+            task.since + PLACING_TIME
+        });
+        match is_late.then(|| elsewhere(placed, &departed())) {
+            Some(Err(why)) => MoveStatus::NowhereElse(why),
+            _ => MoveStatus::Moving("as soon as its new clusters are chosen".to_owned()),
         }
     }
 

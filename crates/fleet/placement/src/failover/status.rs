@@ -13,6 +13,8 @@ pub enum MoveStatus {
     /// The move has been decided.
     Moving(String),
     Moved,
+    /// The drain is over, and the old copy starts again.
+    Returning,
     /// The cluster's taint is tolerated until this time.
     TaintTolerated {
         taint: String,
@@ -39,6 +41,7 @@ impl MoveStatus {
         match self {
             Self::Moving(_) => "Moving",
             Self::Moved => "Moved",
+            Self::Returning => "Returning",
             Self::TaintTolerated { .. } | Self::UnhealthyTolerated { .. } => "TolerationRuns",
             Self::FleetFailing(_) => "FleetFailing",
             Self::WaitsForTurn => "WaitsForTurn",
@@ -56,6 +59,9 @@ impl fmt::Display for MoveStatus {
         match self {
             Self::Moving(why) => write!(f, "moves {why}"),
             Self::Moved => f.write_str("was moved away"),
+            Self::Returning => {
+                f.write_str("gets its replicas back as soon as they are ready there")
+            }
             Self::TaintTolerated { taint, .. } => {
                 write!(f, "stays while the taint {taint} is tolerated")
             }

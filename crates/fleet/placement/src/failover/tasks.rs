@@ -17,6 +17,10 @@ pub struct Task {
     pub grace: Option<Millis>,
     /// The old copy is no longer kept.
     pub purged: bool,
+    /// The time since which placement may give the cluster its replicas back, after a drain.
+    pub returned: Option<Millis>,
+    /// The old copy may get requests until this time.
+    pub serves_until: Millis,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +29,10 @@ pub enum Change {
     Purge,
     /// End the task. The template may use the cluster again.
     End,
+    /// Start the old copy again, since its drain is over.
+    Restart,
+    /// Give the cluster its replicas back.
+    Return,
 }
 
 /// Returns the change that a task needs now, and the time of the next one if no event triggers it.
@@ -40,7 +48,9 @@ pub(super) fn change(
         // The template has not left yet. It stays if the reason to leave is gone.
         let evicts = |it: &TimedTaint| it.taint.effect == "NoExecute";
         let must_leave = match task.failed {
-            Failed::Cluster => cluster.is_some_and(|it| it.taints.iter().any(evicts)),
+            Failed::Cluster | Failed::Drain => {
+                cluster.is_some_and(|it| it.taints.iter().any(evicts))
+            }
             Failed::Application => placed.unhealthy.contains_key(&task.from),
         };
         return ((!must_leave).then_some(Change::End), None);
@@ -48,6 +58,8 @@ pub(super) fn change(
     let Some(cluster) = cluster else { return (Some(Change::End), None) };
     let behaviour = match task.failed {
         Failed::Cluster => placed.behaviour.as_ref(),
+        // `drain` decides for all templates of a cluster together.
+        Failed::Drain => return (None, None),
         Failed::Application => placed.application.as_ref().map(|it| &it.behaviour),
     };
     let mode = behaviour.and_then(|it| it.purge_mode).unwrap_or(task.purge);
@@ -57,6 +69,7 @@ pub(super) fn change(
         let grace_end = task.since + grace.or(task.grace).unwrap_or(settings.grace_period);
         return match mode {
             PurgeMode::Directly => (Some(Change::Purge), None),
+            PurgeMode::Gracefully if now < task.serves_until => (None, Some(task.serves_until)),
             PurgeMode::Gracefully if placed.healthy || grace_end <= now => {
                 (Some(Change::Purge), None)
             }
@@ -70,7 +83,7 @@ pub(super) fn change(
         return (None, None);
     }
     let since = match task.failed {
-        Failed::Cluster => since,
+        Failed::Cluster | Failed::Drain => since,
         // The cluster itself never failed, so the time starts with the move.
         Failed::Application => since.max(task.since),
     };

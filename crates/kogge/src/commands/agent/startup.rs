@@ -124,8 +124,11 @@ impl Args {
             return Ok(self.token.as_ref().map(|it| it.0.clone()));
         };
         let is_stdin = file.as_os_str() == "-";
-        let text =
-            if is_stdin { crate::text::read(io::stdin()) } else { crate::text::read_file(file) };
+        let text = if is_stdin {
+            crate::text::read(io::stdin())
+        } else {
+            kogge_files::read_text(file).map_err(Into::into)
+        };
         let text =
             text.with_context(|| format!("could not read --token-file {}", file.display()))?;
         Ok(Some(text.trim().to_owned()))

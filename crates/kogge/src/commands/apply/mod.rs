@@ -31,9 +31,9 @@ pub struct Args {
     /// Also read subdirectories
     #[arg(short = 'R', long)]
     recursive: bool,
-    /// Namespace for objects that do not specify one
-    #[arg(short, long, default_value = "default")]
-    namespace: String,
+    /// Namespace for objects that do not specify one [default: that of the context, or default]
+    #[arg(short, long)]
+    namespace: Option<String>,
     /// Check the objects on the server, but change nothing
     #[arg(long)]
     dry_run: bool,
@@ -45,6 +45,16 @@ pub struct Args {
 }
 
 impl Args {
+    /// The namespace of objects that specify none. It reports once if that is the context's.
+    fn namespace(&self) -> String {
+        static NOTE: std::sync::Once = std::sync::Once::new();
+        let namespace = self.target.namespace(self.namespace.as_deref());
+        if self.namespace.is_none() && namespace != "default" {
+            NOTE.call_once(|| eprintln!("note: objects without a namespace go to {namespace}, the namespace of the context"));
+        }
+        namespace
+    }
+
     fn apply_options(&self) -> Apply<'_> {
         Apply { manager: "kogge-apply", force: self.force_conflicts, dry_run: self.dry_run }
     }

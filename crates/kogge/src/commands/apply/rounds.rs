@@ -84,7 +84,7 @@ impl<'a> Rounds<'a> {
             return Ok(refused);
         }
         first.sort_by_key(|it| order::phase(&it.value));
-        let client = self.args.target.client().await?;
+        let client = self.args.target.any_client().await?;
         for manifest in first.iter().filter(|it| self.new.is_policy(&it.value)).cloned() {
             if let (key, Err(error)) = self.apply_one(&client, manifest.value.clone(), true).await
                 && !error.is_unreachable()
@@ -110,7 +110,7 @@ impl<'a> Rounds<'a> {
             return Ok(refused);
         }
         // A new client, since each client caches the kinds that the server serves.
-        let client = self.args.target.client().await?;
+        let client = self.args.target.any_client().await?;
         for manifest in manifests {
             let (key, applied) =
                 self.apply_one(&client, manifest.value.clone(), self.args.dry_run).await;
@@ -144,7 +144,7 @@ impl<'a> Rounds<'a> {
             Err(error) => return (ObjectKey::of(&object), Err(error)),
         };
         if resource.namespaced && object::namespace(&object).is_empty() {
-            object["metadata"]["namespace"] = self.args.namespace.clone().into();
+            object["metadata"]["namespace"] = self.args.namespace().into();
         }
         let key = ObjectKey::of(&object);
         if key.name.is_empty() {
@@ -163,7 +163,7 @@ impl<'a> Rounds<'a> {
         if kinds.is_empty() {
             return Ok(());
         }
-        let client = self.args.target.client().await?;
+        let client = self.args.target.any_client().await?;
         let deadline = Instant::now() + ESTABLISHED_TIMEOUT;
         while Instant::now() < deadline {
             let served = client.discover().await?;

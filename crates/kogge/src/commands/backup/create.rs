@@ -37,7 +37,7 @@ pub struct Args {
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = Hub::connect(target).await?;
     let mut backup = Backup::new("", args.request.spec()?);
-    backup.metadata.annotations = args.request.annotations(&hub);
+    backup.metadata.annotations = args.request.annotations(&hub).await?;
     backup.metadata.name = args.name.clone().unwrap_or_else(|| default_name(&backup));
     if let Some(error) = backup.validate().first() {
         bail!("{error}");

@@ -22,6 +22,9 @@ pub struct Args {
     /// Names of the backups
     #[arg(required = true, value_name = "NAME", value_parser = super::name)]
     names: Vec<String>,
+    /// Check the request, but change nothing
+    #[arg(long)]
+    dry_run: bool,
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -31,6 +34,10 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         hub.backup(name).await?;
     }
     for name in &args.names {
+        if args.dry_run {
+            writeln!(out, "Backup {name} would be deleted.")?;
+            continue;
+        }
         delete(&hub, name).await.with_context(|| format!("could not delete backup {name}"))?;
         writeln!(out, "Backup {name} is deleted.")?;
     }

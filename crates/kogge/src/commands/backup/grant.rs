@@ -16,7 +16,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use super::{access::hub::Hub, follow::poll, request};
-use crate::kubeconfig::Target;
+use crate::{kubeconfig::Target, selection};
 
 /// The time for the agents to apply the objects. A cluster that is away gets them when it returns.
 const DELIVERY_TIME: Duration = Duration::from_secs(20);
@@ -32,8 +32,9 @@ pub struct Args {
     /// Grant every right to kogge:restore, instead of reading to kogge:backup
     #[arg(long)]
     restore: bool,
-    /// Clusters to add, as a,b or eu-* [default: that of the context, or all, also future ones]
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = request::pattern)]
+    /// Clusters to add, as a,b or 'eu-*' or region=eu or LABEL=VALUE [default: that of the context, or
+    /// all, also future ones]
+    #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',', value_parser = selection::term)]
     cluster: Vec<String>,
     /// Only print the RBAC objects, which the owner of a cluster can apply there
     #[arg(long, conflicts_with = "cluster")]
@@ -55,6 +56,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let hub = Hub::connect(target).await?;
     let patterns =
         if args.cluster.is_empty() { hub.context_cluster.as_slice() } else { &args.cluster };
+    let patterns = &selection::resolve(&hub.client, patterns).await?;
     let old = granted_clusters(&hub.client, right).await?;
     let granted = grant(&hub.client, right, patterns, old.as_deref(), &right.rbac()).await?;
     Ok(writeln!(out, "{granted}")?)

@@ -63,8 +63,12 @@ async fn check_cluster(catalog: &Catalog, name: &String) -> anyhow::Result<()> {
     match catalog {
         Catalog::Store(location) => bail!("{location} has no backup of a cluster {name}"),
         Catalog::Hub(hub) => {
-            let is_unknown = cluster_names(&hub.client).await.is_ok_and(|it| !it.contains(name));
-            ensure!(!is_unknown, "the fleet has no cluster {name}; see: kubectl get clusters");
+            let Ok(known) = cluster_names(&hub.client).await else { return Ok(()) };
+            let hint = kogge_model::text::suggestion(name, known.iter().map(String::as_str));
+            ensure!(
+                known.contains(name),
+                "the fleet has no cluster {name}{hint}; see: kubectl get clusters"
+            );
             Ok(())
         }
     }

@@ -26,6 +26,7 @@ use kogge_model::names;
 
 pub(super) use self::request::cluster;
 use crate::kubeconfig::Target;
+pub(super) use crate::output::Output;
 
 /// Back up the hub and its clusters, and test the backups
 ///
@@ -51,40 +52,6 @@ enum Command {
     Grant(grant::Args),
     Verify(verify::Args),
     Drill(drill::Args),
-}
-
-/// The flag for output that programs read.
-#[derive(Clone, Copy, Debug, clap::Args)]
-#[group(skip)]
-pub(super) struct Output {
-    /// Output format [default: text]
-    #[arg(short, long, value_enum)]
-    output: Option<Format>,
-}
-
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
-enum Format {
-    Json,
-}
-
-impl Output {
-    pub fn is_json(self) -> bool {
-        self.output.is_some()
-    }
-
-    /// Writes `value` as JSON, or else `text`.
-    pub fn write(
-        self,
-        value: &impl serde::Serialize,
-        text: &str,
-        out: &mut dyn Write,
-    ) -> anyhow::Result<()> {
-        match self.output {
-            Some(Format::Json) => writeln!(out, "{}", serde_json::to_string_pretty(value)?)?,
-            None => out.write_all(text.as_bytes())?,
-        }
-        Ok(out.flush()?)
-    }
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {

@@ -15,7 +15,10 @@ use super::{
     filters::Filters,
     grant, location,
 };
-use crate::{flags, selection::cluster_names};
+use crate::{
+    flags,
+    selection::{self, cluster_names},
+};
 
 #[derive(Debug, clap::Args)]
 #[group(skip)]
@@ -30,8 +33,8 @@ pub struct Request {
     #[arg(long, value_name = "NAME", value_parser = cluster)]
     #[arg(conflicts_with_all = ["clusters", "hub_only"])]
     cluster: Option<String>,
-    /// Back up the hub and these clusters, as a,b or eu-*
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = pattern)]
+    /// Back up the hub and these clusters, as a,b or 'eu-*' or region=eu or LABEL=VALUE
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = selection::term)]
     clusters: Vec<String>,
     /// Back up the hub, and no cluster
     #[arg(long, conflicts_with = "clusters")]
@@ -55,21 +58,25 @@ impl Request {
         Ok(BackupSpec { ttl: self.ttl.map(GoDuration), ..spec })
     }
 
-    /// Returns the annotations that select the sources.
-    pub fn annotations(&self, hub: &Hub) -> BTreeMap<String, String> {
+    /// Returns the annotations that select the sources. They keep patterns of names, and have the
+    /// present names for the other terms.
+    pub async fn annotations(&self, hub: &Hub) -> anyhow::Result<BTreeMap<String, String>> {
         let (key, value) = match self.single_cluster(hub) {
             Some(cluster) => (well_known::CLUSTER_LABEL, cluster.clone()),
-            None if self.hub_only => return BTreeMap::new(),
+            None if self.hub_only => return Ok(BTreeMap::new()),
             None if self.clusters.is_empty() => (names::CLUSTERS, "*".to_owned()),
-            None => (names::CLUSTERS, self.clusters.join(",")),
+            None => {
+                (names::CLUSTERS, selection::resolve(&hub.client, &self.clusters).await?.join(","))
+            }
         };
-        [(key.to_owned(), value)].into()
+        Ok([(key.to_owned(), value)].into())
     }
 
     /// Sets up the location and the rights on clusters. Returns the name of the location, which
     /// is empty for the default one.
     pub async fn prepare(&self, hub: &Hub) -> anyhow::Result<String> {
-        let patterns = self.single_cluster(hub).map_or(&self.clusters[..], std::slice::from_ref);
+        let terms = self.single_cluster(hub).map_or(&self.clusters[..], std::slice::from_ref);
+        let patterns = &selection::resolve(&hub.client, terms).await?;
         if !patterns.is_empty() {
             clusters(&hub.client, patterns).await?;
         }
@@ -111,7 +118,8 @@ pub async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Result<Vec<S
     let mut names = cluster_names(hub).await?;
     for pattern in patterns {
         let is_used = names.iter().any(|it| Syntax::Velero.matches(pattern, it));
-        ensure!(is_used, "the fleet has no cluster {pattern}; see: kubectl get clusters");
+        let hint = kogge_model::text::suggestion(pattern, names.iter().map(String::as_str));
+        ensure!(is_used, "the fleet has no cluster {pattern}{hint}; see: kubectl get clusters");
     }
     names.retain(|name| {
         patterns.is_empty() || patterns.iter().any(|it| Syntax::Velero.matches(it, name))
@@ -121,9 +129,4 @@ pub async fn clusters(hub: &Client, patterns: &[String]) -> anyhow::Result<Vec<S
 
 pub fn cluster(text: &str) -> Result<String, &'static str> {
     flags::dns_label(text).map_err(|_| "it must be the name of one cluster")
-}
-
-pub fn pattern(text: &str) -> Result<String, &'static str> {
-    let pattern = cluster(&text.replace('*', "x")).map(|_| text.to_owned());
-    pattern.map_err(|_| "it must be the name of a cluster, which may contain *")
 }

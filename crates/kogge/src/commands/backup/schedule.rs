@@ -21,12 +21,13 @@ const APPLY: Apply<'_> = Apply { manager: "kogge-backup", force: true, dry_run: 
 /// To list or delete schedules, use `kubectl -n kogge-system get schedules`. Their backups stay.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Name of the schedule. Its backups are named NAME-YYYYMMDDhhmmss
+    /// Name of the schedule. Its backups are named NAME-YYYYMMDDhhmmss. The word list, without
+    /// --schedule, lists the schedules
     #[arg(value_parser = super::name)]
     name: String,
     /// Cron expression, such as "0 3 * * *", @daily or "@every 6h"
     #[arg(long, value_name = "CRON", value_parser = cron)]
-    schedule: String,
+    schedule: Option<String>,
     /// Time zone of the cron expression, such as Europe/Berlin [default: UTC]
     #[arg(long, value_name = "ZONE", value_parser = zone)]
     time_zone: Option<String>,
@@ -41,16 +42,23 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
+    let Some(cron) = &args.schedule else {
+        if args.name == "list" {
+            return list(&Hub::connect(target).await?, out).await;
+        }
+        let message = "a schedule needs --schedule <CRON>\n";
+        clap::Error::raw(clap::error::ErrorKind::MissingRequiredArgument, message).exit()
+    };
     let hub = Hub::connect(target).await?;
     let zone = args.time_zone.as_ref().map(|it| format!("CRON_TZ={it} ")).unwrap_or_default();
     let spec = ScheduleSpec {
         template: args.request.spec()?,
-        schedule: zone + &args.schedule,
+        schedule: zone + cron,
         paused: args.paused,
         ..ScheduleSpec::default()
     };
     let mut schedule = Schedule::new(&args.name, spec);
-    schedule.metadata.annotations = args.request.annotations(&hub);
+    schedule.metadata.annotations = args.request.annotations(&hub).await?;
     schedule.metadata.annotations.extend(args.keep.map(|it| (names::KEEP.into(), it.to_string())));
     if let Some(error) = schedule.validate().first() {
         bail!("{error}");
@@ -65,6 +73,22 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let written = hub.client.apply(&Kind::Schedule.resource(), &object, APPLY).await;
     written.with_context(|| format!("could not write schedule {}", args.name))?;
     Ok(writeln!(out, "{text}")?)
+}
+
+async fn list(hub: &Hub, out: &mut dyn Write) -> anyhow::Result<()> {
+    let all = hub.list(Kind::Schedule, "").await?;
+    if all.is_empty() {
+        eprintln!("There is no schedule.");
+    }
+    for schedule in all.iter().flat_map(Schedule::from_value) {
+        let text = summary(&schedule, clock::now());
+        writeln!(
+            out,
+            "{}",
+            text.unwrap_or_else(|error| format!("Schedule {}: {error:#}", schedule.name()))
+        )?;
+    }
+    Ok(())
 }
 
 fn summary(schedule: &Schedule, now: Timestamp) -> anyhow::Result<String> {

@@ -63,7 +63,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         });
         backup.name().clone_into(&mut verified.backup);
         verified.result.record(&catalog, &backup, VERIFIED).await;
-        if !args.output.is_json() {
+        if !args.output.is_data() {
             out.write_all(verified.text().as_bytes())?;
         }
         all.push(verified);

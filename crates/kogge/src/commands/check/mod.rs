@@ -5,6 +5,7 @@
 mod manifests;
 mod question;
 mod reach;
+mod resilience;
 mod verdict;
 mod versions;
 mod who_can;
@@ -18,7 +19,13 @@ use kogge_model::duration;
 use kogge_survey::Request;
 
 pub use self::verdict::Failed;
-use crate::{clock, flags, kubeconfig::Target, selection};
+use crate::{
+    clock, flags,
+    kubeconfig::Target,
+    output::{TEXT_ALIASES, yaml},
+    progress,
+    selection::{self, Clusters},
+};
 
 /// The number of problems in the text, without `--all`.
 const SHOWN: usize = 20;
@@ -32,6 +39,7 @@ const SHOWN: usize = 20;
 /// --fail-on-unassessed), and 1 for an error.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
+#[command(mut_arg("cluster", |it| it.conflicts_with("input")))]
 pub struct Args {
     #[command(subcommand)]
     command: Option<Command>,
@@ -41,18 +49,14 @@ pub struct Args {
     /// Run only these rules
     #[arg(long = "rule", value_name = "ID", value_delimiter = ',')]
     rules: Vec<String>,
-    /// Clusters, as a,b or 'eu-*' [default: that of the context, or all]
-    #[arg(
-        long = "cluster",
-        alias = "clusters",
-        value_name = "NAMES",
-        value_delimiter = ',',
-        conflicts_with = "input"
-    )]
-    clusters: Vec<String>,
+    #[command(flatten)]
+    clusters: Clusters,
     /// Check only this namespace [default: all]
     #[arg(short, long, value_parser = flags::dns_label, conflicts_with = "input")]
     namespace: Option<String>,
+    /// Include all namespaces, as without --namespace
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    all_namespaces: bool,
     /// Time to wait for each response
     #[arg(long, value_name = "DURATION", default_value = "30s", conflicts_with = "input",
         value_parser = duration::parse_flag)]
@@ -85,13 +89,10 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// List the rules
-    Rules {
-        /// Output format
-        #[arg(short, long, default_value = "text", value_parser = ["text", "json"])]
-        output: String,
-    },
+    Rules(crate::output::Output),
     WhoCan(who_can::Args),
     Reach(reach::Args),
+    Resilience(resilience::Args),
 }
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
@@ -104,8 +105,10 @@ enum GroupName {
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum Output {
+    #[value(aliases = TEXT_ALIASES)]
     Text,
     Json,
+    Yaml,
     Sarif,
     Junit,
 }
@@ -115,15 +118,17 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     match &args.command {
         Some(Command::WhoCan(it)) => who_can::run(it, &args.target, out).await,
         Some(Command::Reach(it)) => reach::run(it, &args.target, out).await,
-        Some(Command::Rules { output: format }) => {
-            let list = if format == "json" { output::rules_json } else { output::rules_text };
-            Ok(out.write_all(list(&all).as_bytes())?)
+        Some(Command::Resilience(it)) => resilience::run(it, &args.target, out).await,
+        Some(Command::Rules(format)) => {
+            let text = format.choose(|| output::rules_text(&all), || output::rules_json(&all));
+            Ok(out.write_all(text.as_bytes())?)
         }
         None => {
             let report = check(args, &all).await?;
             let text = match args.output {
                 Output::Text => output::text(&report, (!args.all).then_some(SHOWN)),
                 Output::Json => output::json(&report),
+                Output::Yaml => yaml(&output::json(&report)),
                 Output::Sarif => output::sarif(&report),
                 Output::Junit => args.verdict.junit(&report),
             };
@@ -159,15 +164,15 @@ async fn check(args: &Args, all: &[&'static Rule]) -> anyhow::Result<Report> {
 async fn read_fleet(args: &Args, rules: &[&Rule]) -> anyhow::Result<(Client, Snapshot)> {
     let access = args.target.access()?;
     let hub = access.client().await?;
-    let clusters =
-        if args.clusters.is_empty() { access.cluster.as_slice() } else { &args.clusters };
     let request = Request {
-        clusters: clusters.to_vec(),
+        clusters: args.clusters.patterns(&access, &hub).await?,
         namespace: args.namespace.clone(),
         timeout: args.timeout,
         ..Request::for_rules(rules)
     };
-    let snapshot = kogge_survey::read(&hub, &request, clock::now()).await?;
+    let snapshot =
+        progress::show("Reading the clusters", kogge_survey::read(&hub, &request, clock::now()))
+            .await?;
     let mut objects = snapshot.clusters.iter().chain(&snapshot.hub).flat_map(Cluster::objects);
     if let Some(namespace) = &args.namespace
         && !objects.any(|it| it.namespace() == namespace)

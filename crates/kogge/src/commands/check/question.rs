@@ -2,29 +2,21 @@
 
 use std::io::Write;
 
-use clap::ValueEnum;
 use kogge_api::Kind;
 use kogge_checks::{Snapshot, answer::Answer};
 use kogge_client::{Client, kubeconfig_files::Access};
 
-use crate::{clock, commands::get::objects, flags};
+use crate::{clock, commands::get::objects, flags, output::Output, selection::Clusters};
 
 #[derive(Debug, clap::Args)]
 pub struct Flags {
     /// Namespace [default: that of the context, or default]
     #[arg(short, long, value_parser = flags::dns_label)]
     pub namespace: Option<String>,
-    /// Clusters, as a,b or eu-* [default: that of the context, or all]
-    #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',')]
-    cluster: Vec<String>,
-    /// Output format [default: tables]
-    #[arg(short, long, value_enum)]
-    pub output: Option<Output>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Output {
-    Json,
+    #[command(flatten)]
+    clusters: Clusters,
+    #[command(flatten)]
+    pub output: Output,
 }
 
 impl Flags {
@@ -39,12 +31,10 @@ impl Flags {
         kinds: &[Kind],
         hub_kinds: &[Kind],
     ) -> anyhow::Result<Snapshot> {
-        let clusters =
-            if self.cluster.is_empty() { access.cluster.as_slice() } else { &self.cluster };
         let request = kogge_survey::Request {
             kinds: kinds.iter().copied().collect(),
             hub_kinds: hub_kinds.iter().copied().collect(),
-            clusters: clusters.to_vec(),
+            clusters: self.clusters.patterns(access, hub).await?,
             ..kogge_survey::Request::default()
         };
         Ok(kogge_survey::read(hub, &request, clock::now()).await?)
@@ -52,10 +42,7 @@ impl Flags {
 
     /// Prints the answer. Fails afterwards if it lacks a cluster, so that no script trusts it.
     pub fn print(&self, answer: &Answer, out: &mut dyn Write) -> anyhow::Result<()> {
-        let text = match self.output {
-            Some(Output::Json) => objects::json(&answer.json()),
-            None => answer.text(),
-        };
+        let text = self.output.choose(|| answer.text(), || objects::json(&answer.json()));
         out.write_all(text.as_bytes())?;
         out.flush()?;
         anyhow::ensure!(

@@ -17,6 +17,8 @@ pub struct Args {
     /// Destination, such as deploy/db, sts/db or pod/db-0
     #[arg(value_name = "KIND/NAME")]
     destination: String,
+    /// Name of the workload, if the first argument is only its kind
+    name: Option<String>,
     /// Port of the pod, such as 5432, 53/udp or a port's name [default: all]
     #[arg(long)]
     port: Option<Port>,
@@ -34,11 +36,13 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let access = target.access()?;
     let namespace = args.flags.namespace(&access);
     let from = args.from.as_deref().map(|it| Source::parse(it, namespace)).transpose();
+    let destination =
+        args.name.iter().fold(args.destination.clone(), |kind, name| format!("{kind}/{name}"));
     let question = Question {
-        to: network::workload(&args.destination, namespace).map_err(Error::msg)?,
+        to: network::workload(&destination, namespace).map_err(Error::msg)?,
         from: from.map_err(Error::msg).context("--from is neither an IP address nor a workload")?,
         port: args.port.clone(),
-        lists_all: args.all || args.flags.output.is_some(),
+        lists_all: args.all || args.flags.output.is_data(),
     };
     let hub = access.client().await?;
     let snapshot = args.flags.read((&access, &hub), network::KINDS, &[]).await?;

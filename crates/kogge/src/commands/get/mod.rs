@@ -18,7 +18,11 @@ use kogge_model::Selector;
 use kogge_model::{duration, terminal::printable};
 
 use self::fetch::{Listing, Query};
-use crate::{flags, kubeconfig::Target, selection};
+use crate::{
+    flags,
+    kubeconfig::Target,
+    selection::{self, Clusters},
+};
 
 /// The number of clusters that are read at a time. Each may need a connection to the hub.
 const CONCURRENCY: usize = 128;
@@ -43,12 +47,11 @@ pub struct Args {
     /// Label selector, such as app=web
     #[arg(short = 'l', long, value_parser = selector)]
     selector: Option<String>,
-    /// Clusters, as a,b. In a name, * matches any text [default: that of the context, or all]
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = select::pattern)]
-    clusters: Vec<String>,
-    /// Output format [default: a table]
-    #[arg(short, long, value_enum)]
-    output: Option<Output>,
+    #[command(flatten)]
+    clusters: Clusters,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
     /// Time to wait for each response of a cluster
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration::parse_flag)]
     timeout: Duration,
@@ -58,6 +61,8 @@ pub struct Args {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
+    #[value(alias = "table")]
+    Text,
     Wide,
     Json,
     Yaml,
@@ -68,8 +73,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let access = args.target.access()?;
     let query = args.query(access.namespace.as_deref().unwrap_or("default"))?;
     let hub = access.client().await?;
-    let patterns =
-        if args.clusters.is_empty() { access.cluster.as_slice() } else { &args.clusters };
+    let patterns = &args.clusters.patterns(&access, &hub).await?;
     let listings = fetch_all(&hub, &select::clusters(&hub, patterns).await?, &query).await?;
     if listings.iter().all(|it| it.items.is_empty()) {
         let is_namespaced = listings.iter().any(|it| it.resource.namespaced);
@@ -86,13 +90,13 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         }
     }
     let text = match args.output {
-        None | Some(Output::Wide) => {
-            let (wide, namespaces) = (args.output.is_some(), args.all_namespaces);
+        Output::Text | Output::Wide => {
+            let (wide, namespaces) = (args.output == Output::Wide, args.all_namespaces);
             table::tables(&listings, table::Layout { wide, namespaces })
         }
-        Some(Output::Json) => objects::json(&objects::list(listings)),
-        Some(Output::Yaml) => kogge_model::yaml::to_string(&objects::list(listings)),
-        Some(Output::Name) => objects::names(&listings),
+        Output::Json => objects::json(&objects::list(listings)),
+        Output::Yaml => kogge_model::yaml::to_string(&objects::list(listings)),
+        Output::Name => objects::names(&listings),
     };
     out.write_all(text.as_bytes())?;
     Ok(())
@@ -118,7 +122,7 @@ impl Args {
             name: name.unwrap_or_default(),
             namespace: if self.all_namespaces { "" } else { namespace },
             selector: self.selector.as_deref().unwrap_or_default(),
-            as_table: matches!(self.output, None | Some(Output::Wide)),
+            as_table: matches!(self.output, Output::Text | Output::Wide),
             timeout: self.timeout,
         })
     }
@@ -145,7 +149,10 @@ async fn fetch_all(
     }
     ensure!(failed < clusters.len(), "could not read any cluster");
     let other = if failed == 0 { "" } else { " other" };
-    ensure!(!listings.is_empty(), "no{other} cluster serves a kind named {}", query.kind);
+    if listings.is_empty() {
+        let hint = crate::kinds::suggestion(hub, query.kind).await;
+        anyhow::bail!("no{other} cluster serves a kind named {}{hint}", query.kind);
+    }
     listings.sort_by(|a, b| a.cluster.cmp(&b.cluster));
     Ok(listings)
 }

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use clap::ValueEnum;
-use kogge_api::gossip::FleetReport;
+use kogge_api::gossip::{FleetReport, PATH};
 use kogge_engine::recovery::Recovering;
 use kogge_hub::pull::RECOVERY_PATH;
 use tokio::{
@@ -59,6 +59,7 @@ pub struct Args {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
+    #[value(alias = "text")]
     Table,
     Wide,
     Json,
@@ -132,11 +133,11 @@ fn format(report: &FleetReport, output: Output) -> anyhow::Result<String> {
 
 /// Returns the hub's path for the report.
 fn path(from: Option<&str>) -> anyhow::Result<String> {
-    let Some(member) = from else { return Ok("/kogge/v1/gossip".to_owned()) };
+    let Some(member) = from else { return Ok(PATH.to_owned()) };
     if let Err(reason) = kogge_model::names::dns_label(member) {
         bail!("--from {member}: {reason}");
     }
-    Ok(format!("/kogge/v1/gossip?from={member}"))
+    Ok(format!("{PATH}?from={member}"))
 }
 
 async fn read(args: &Args, path: &str) -> anyhow::Result<FleetReport> {
@@ -148,7 +149,10 @@ async fn read(args: &Args, path: &str) -> anyhow::Result<FleetReport> {
                       agent: kogge gossip --agent [HOST:PORT]";
         let client = args.target.client().await?;
         let response = timeout(HUB_TIMEOUT, client.raw(path)).await;
-        response.context(failed)?.context(failed)?
+        match response.context(failed)? {
+            Err(error) if error.is_not_found() => return Err(error.into()),
+            response => response.context(failed)?,
+        }
     };
     serde_json::from_str(&text).context("the response is not a gossip report")
 }

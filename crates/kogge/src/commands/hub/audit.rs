@@ -1,7 +1,6 @@
 //! The flags of the hub's audit log. kube-apiserver has the same flags.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -75,7 +74,7 @@ impl AuditArgs {
 }
 
 fn read_policy(path: &Path) -> anyhow::Result<Policy> {
-    let text = fs::read_to_string(path)
+    let text = kogge_files::read_text(path)
         .with_context(|| format!("could not read the audit policy {}", path.display()))?;
     Policy::parse(&text).with_context(|| format!("{} is not a valid audit policy", path.display()))
 }

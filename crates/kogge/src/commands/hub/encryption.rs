@@ -2,7 +2,7 @@
 //! that the hub creates at its first start.
 
 use std::{
-    fs, io,
+    io,
     path::{Path, PathBuf},
 };
 
@@ -90,7 +90,7 @@ impl EncryptionArgs {
     pub fn keys(&self, dir: &Path, is_encrypted: bool) -> anyhow::Result<Keys> {
         let own_file = dir.join(ENCRYPTION_FILE);
         let path = self.encryption_provider_config.as_ref().unwrap_or(&own_file);
-        let text = match fs::read_to_string(path) {
+        let text = match kogge_files::read_text(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound && *path == own_file => {
                 if is_encrypted {
                     bail!(
@@ -151,7 +151,7 @@ mod tests {
 
     fn data_dir() -> tempfile::TempDir {
         let dir = tempfile::tempdir().expect("temp dir");
-        fs::create_dir(dir.path().join("hub")).expect("made");
+        std::fs::create_dir(dir.path().join("hub")).expect("made");
         dir
     }
 
@@ -195,7 +195,7 @@ mod tests {
         fill_plain(dir.path()).await;
         printed(dir.path()).await;
         // A hub that was restored from an export without keys has such a file.
-        fs::write(dir.path().join(ENCRYPTION_FILE), Keys::generate("key1")).expect("written");
+        std::fs::write(dir.path().join(ENCRYPTION_FILE), Keys::generate("key1")).expect("written");
         let opened = EncryptionArgs::default().open(dir.path(), None);
         let error = format!("{:#}", opened.err().expect("refused"));
         assert!(error.contains("use a later export") && error.contains("key1"), "{error}");
@@ -221,10 +221,10 @@ mod tests {
         let args = EncryptionArgs::default();
         assert!(args.keys(dir.path(), false).expect("made").encrypts("/core/secrets/a/b"));
         let path = dir.path().join(ENCRYPTION_FILE);
-        let text = fs::read_to_string(&path).expect("there");
+        let text = std::fs::read_to_string(&path).expect("there");
         assert_eq!(path.metadata().expect("there").permissions().mode() & 0o777, 0o600);
         args.keys(dir.path(), true).expect("read");
-        assert_eq!(fs::read_to_string(&path).expect("there"), text);
+        assert_eq!(std::fs::read_to_string(&path).expect("there"), text);
     }
 
     #[test]
@@ -243,7 +243,7 @@ mod tests {
         let args = EncryptionArgs { encryption_provider_config: Some(given.clone()) };
         let error = format!("{:#}", args.keys(dir.path(), false).expect_err("refused"));
         assert!(error.contains("could not read") && error.contains("given.yaml"), "{error}");
-        fs::write(&given, "kind: EncryptionConfiguration").expect("written");
+        std::fs::write(&given, "kind: EncryptionConfiguration").expect("written");
         let error = format!("{:#}", args.keys(dir.path(), false).expect_err("refused"));
         assert!(error.ends_with("apiVersion: must be apiserver.config.k8s.io/v1"), "{error}");
         assert!(!given.with_file_name("hub").join("encryption.yaml").exists());

@@ -1,7 +1,7 @@
 //! The flags for users of an OpenID Connect issuer. kube-apiserver has the same flags, except
 //! for the two that only the console needs.
 
-use std::{fs, path::PathBuf, sync::Arc};
+use std::{path::PathBuf, sync::Arc};
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::builder::NonEmptyStringValueParser as NonEmpty;
@@ -75,8 +75,10 @@ impl OidcArgs {
             groups_prefix: self.groups_prefix.clone().unwrap_or_default(),
             required_claims: self.required_claims.iter().cloned().collect(),
         };
-        let read = |it: &PathBuf| {
-            fs::read(it).with_context(|| format!("could not read --oidc-ca-file {}", it.display()))
+        let read = |file: &PathBuf| {
+            kogge_files::read_text(file)
+                .map(String::into_bytes)
+                .with_context(|| format!("could not read --oidc-ca-file {}", file.display()))
         };
         let authority = self.ca_file.as_ref().map(read).transpose()?;
         match Oidc::start(rules, self.signing_algs.clone(), authority.as_deref()) {
@@ -91,7 +93,7 @@ impl OidcArgs {
         let (Some(oidc), Some(id)) = (oidc, &self.client_id) else { return Ok(None) };
         let read = |file: &PathBuf| {
             let failed = || format!("could not read --oidc-client-secret-file {}", file.display());
-            let secret = crate::text::read_file(file).with_context(failed)?.trim().to_owned();
+            let secret = kogge_files::read_text(file).with_context(failed)?.trim().to_owned();
             ensure!(!secret.is_empty(), "--oidc-client-secret-file {} is empty", file.display());
             Ok(secret)
         };

@@ -5,7 +5,7 @@ use std::io::Write;
 use anyhow::Context as _;
 use kogge_hub::pull::credentials::{CA_PATH, CaReport, FINISH, FORCE, ROTATE};
 
-use crate::kubeconfig::Target;
+use crate::{kubeconfig::Target, output::Output};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -18,7 +18,7 @@ pub struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// Show the CA, and the agents that still need the old one
-    Status,
+    Status(Output),
     /// Create a new CA. The old one stays valid until you finish
     ///
     /// Nothing restarts. Agents renew their certificates, and the hub renews the kubeconfig in its
@@ -39,7 +39,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = args.target.client().await?;
     let post = async |query: &str| hub.post_bytes(&format!("{CA_PATH}?{query}"), Vec::new()).await;
     let response = match args.command {
-        Command::Status => hub.raw(CA_PATH).await.context("could not read the hub's CA")?,
+        Command::Status(_) => hub.raw(CA_PATH).await.context("could not read the hub's CA")?,
         Command::Rotate => post(ROTATE).await.context("could not rotate the CA")?,
         Command::Finish { force } => {
             let query = if force { FORCE } else { FINISH };
@@ -47,11 +47,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         }
     };
     let report = serde_json::from_str(&response).context("the hub's response describes no CA")?;
-    show(&report, out)?;
-    if !matches!(args.command, Command::Status) {
-        writeln!(out, "{EXPORT}")?;
+    match args.command {
+        Command::Status(output) if output.is_data() => output.write(&report, "", out),
+        Command::Status(_) => Ok(show(&report, out)?),
+        _ => Ok(show(&report, out).and_then(|()| writeln!(out, "{EXPORT}"))?),
     }
-    Ok(())
 }
 
 fn show(report: &CaReport, out: &mut dyn Write) -> std::io::Result<()> {

@@ -1,7 +1,6 @@
 //! `kogge identity revoke`: ends client certificates of the hub.
 
 use std::{
-    fs,
     io::Write,
     path::{Path, PathBuf},
 };
@@ -96,8 +95,8 @@ fn key_in(file: &Path) -> anyhow::Result<String> {
 }
 
 fn certificate_in(file: &Path) -> anyhow::Result<String> {
-    let text =
-        fs::read_to_string(file).with_context(|| format!("could not read {}", file.display()))?;
+    let text = kogge_files::read_text(file)
+        .with_context(|| format!("could not read {}", file.display()))?;
     if let Some(start) = text.find("-----BEGIN CERTIFICATE-----") {
         return Ok(text[start..].to_owned());
     }

@@ -10,9 +10,13 @@ use anyhow::{Context as _, anyhow, bail};
 use clap::builder::NonEmptyStringValueParser;
 use kogge_plan::{Files, PATH, Plan, Remark, Request, Revision};
 
-use crate::kubeconfig::Target;
+use crate::{
+    kubeconfig::Target,
+    output::{self, TEXT_ALIASES},
+    progress, selection,
+};
 
-/// Show what files or a Git revision would change on each cluster
+/// Show what files, a Git revision or the loss of clusters would change
 ///
 /// The hub makes the change in a copy of itself, and lists the objects that each cluster would
 /// create, change or delete. Nothing is changed, and values of Secrets are never shown. The command
@@ -20,12 +24,12 @@ use crate::kubeconfig::Target;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// File, directory or kustomization to plan; - for standard input. Can be repeated
-    #[arg(short, long = "filename", required_unless_present = "from", value_name = "FILE")]
+    #[arg(short, long = "filename", required_unless_present_any = ["from", "lose"], value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Also read subdirectories
     #[arg(short = 'R', long, requires = "files")]
     recursive: bool,
-    /// Namespace for objects that do not specify one [default: default]
+    /// Namespace for objects that do not specify one [default: that of the context, or default]
     #[arg(short, long, requires = "files")]
     namespace: Option<String>,
     /// Branch, tag or commit for the hub's Kustomizations; with -f, for these local files
@@ -34,13 +38,17 @@ pub struct Args {
     /// Plan the revision only for this Kustomization
     #[arg(long, value_name = "[NAMESPACE/]NAME", requires = "from", conflicts_with = "files")]
     kustomization: Option<String>,
+    /// Plan the loss of these clusters instead: a name, 'eu-*', region=eu, zone=eu-a or LABEL=VALUE
+    #[arg(long, value_name = "CLUSTERS", value_delimiter = ',', value_parser = selection::term)]
+    #[arg(conflicts_with_all = ["files", "from"])]
+    lose: Vec<String>,
     /// Field manager of the apply [default: kubectl for objects that it applied, else kogge-apply]
     #[arg(long, value_name = "NAME", requires = "files")]
     field_manager: Option<String>,
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     output: Output,
-    /// Exit with 3 if anything would change
+    /// Exit with 3 if anything would change, or if a loss would harm a workload
     #[arg(long)]
     exit_code: bool,
     #[command(flatten)]
@@ -49,10 +57,12 @@ pub struct Args {
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum Output {
+    #[value(aliases = TEXT_ALIASES)]
     Text,
     #[value(alias = "md")]
     Markdown,
     Json,
+    Yaml,
 }
 
 /// Ends the program with [`HasChanges::CODE`], and without a message.
@@ -68,17 +78,21 @@ impl HasChanges {
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let (request, unreadable) = request(args)?;
     let client = args.target.client().await?;
-    let answer = match client.post_bytes(PATH, serde_json::to_vec(&request)?).await {
-        Err(error) if error.is_not_found() => {
-            bail!("the server computes no plans; use the context of the hub, or update the hub")
-        }
-        other => other.map_err(|it| anyhow!(it.fault)).context("could not get a plan")?,
-    };
+    let answer =
+        match progress::show("Planning", client.post_bytes(PATH, serde_json::to_vec(&request)?))
+            .await
+        {
+            Err(error) if error.is_not_found() => {
+                bail!("the server computes no plans; use the context of the hub, or update the hub")
+            }
+            other => other.map_err(|it| anyhow!(it.fault)).context("could not get a plan")?,
+        };
     let mut plan: Plan = serde_json::from_str(&answer).context("could not read the plan")?;
     plan.errors.extend(unreadable.into_iter().map(|it| Remark::new("unreadable", it)));
     match args.output {
         Output::Text => write!(out, "{}", kogge_plan::text(&plan))?,
         Output::Markdown => write!(out, "{}", kogge_plan::markdown(&plan))?,
+        Output::Yaml => write!(out, "{}", output::yaml(&serde_json::to_string(&plan)?))?,
         Output::Json => writeln!(out, "{}", serde_json::to_string_pretty(&plan)?)?,
     }
     if let Some(Remark { about, message }) = plan.errors.first() {
@@ -93,6 +107,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 
 /// Returns the request, and a line for each file that could not be read.
 fn request(args: &Args) -> anyhow::Result<(Request, Vec<String>)> {
+    if !args.lose.is_empty() {
+        return Ok((Request::Loss(args.lose.clone()), Vec::new()));
+    }
     if let Some(name) = args.from.clone().filter(|_| args.files.is_empty()) {
         let revision = Revision { name, kustomization: args.kustomization.clone() };
         return Ok((Request::Revision(revision), Vec::new()));
@@ -103,7 +120,7 @@ fn request(args: &Args) -> anyhow::Result<(Request, Vec<String>)> {
     }
     let files = Files {
         manifests: found.manifests,
-        namespace: args.namespace.as_deref().unwrap_or("default").to_owned(),
+        namespace: args.target.namespace(args.namespace.as_deref()),
         field_manager: args.field_manager.clone(),
     };
     Ok((Request::Files(files), found.unreadable))

@@ -28,10 +28,37 @@ fn page(kogge: Command) -> String {
     let head = format!(
         "# Reference\n\n<!-- Generated. To update it, run: {REGENERATE} -->\n\n\
          This page lists kogge's [ports](#ports), [files](#files), [environment \
-         variables](#environment-variables) and [commands](#commands).\n"
+         variables](#environment-variables), [exit codes](#exit-codes) and [commands](#commands).\n"
     );
-    [head, ports::section(), files::section(), variables::section(), flags::section(kogge)]
-        .join("\n")
+    [
+        head,
+        ports::section(),
+        files::section(),
+        variables::section(),
+        exit_codes(),
+        flags::section(kogge),
+    ]
+    .join("\n")
+}
+
+fn exit_codes() -> String {
+    let rows = [
+        [
+            "0",
+            "success. `rollout status` without `--watch` also ends so for a rollout that has stopped",
+        ],
+        [
+            "1",
+            "an error, an incomplete answer, or a failure of the work itself: of `doctor`, a rollout or a backup",
+        ],
+        ["2", "wrong arguments"],
+        [
+            "3",
+            "findings: problems of `check`, changes or harm with `plan --exit-code`, workloads that a `drain` leaves at risk, a blocked `upgrade plan`",
+        ],
+        ["4", "`check` could not assess everything"],
+    ];
+    format!("## Exit codes\n\n{}", table(["code", "meaning"], rows))
 }
 
 /// Formats a table. A cell may contain Markdown.

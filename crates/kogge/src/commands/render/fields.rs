@@ -14,8 +14,6 @@ use kogge_model::{
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use crate::text;
-
 type Pair = (String, String);
 
 #[derive(Debug, clap::Args)]
@@ -149,7 +147,7 @@ pub fn read(file: &Path, name: Option<&str>) -> anyhow::Result<(Kustomization, O
 }
 
 fn documents(file: &Path) -> anyhow::Result<Vec<Value>> {
-    let read = || parse(&text::read_file(file)?);
+    let read = || parse(&kogge_files::read_text(file)?);
     read().with_context(|| format!("could not read {}", file.display()))
 }
 

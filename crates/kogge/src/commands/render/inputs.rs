@@ -9,7 +9,6 @@ use kogge_sops::{Format, Keys};
 use serde_json::{Map, Value, json};
 
 use super::fields::{extend_spec, parse};
-use crate::text;
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Files in place of the hub's ConfigMaps and Secrets")]
@@ -90,21 +89,21 @@ impl Inputs {
 }
 
 fn read_keys(file: &Path, keys: &mut DecryptionKeys) -> anyhow::Result<()> {
-    let text = text::read_file(file)?;
+    let text = kogge_files::read_text(file)?;
     let Some(objects) = manifests(&text) else { return Ok(keys.age.add(&text)?) };
     objects.iter().try_for_each(|it| add_keys(keys, it)).map_err(|reason| anyhow!(reason))
 }
 
 fn read_variables(file: &Path, keys: &Keys) -> anyhow::Result<Vec<Input>> {
-    let mut text = text::read_file(file)?;
-    if let Some(format) = Format::of_content(text.as_bytes()).filter(|it| *it != Format::Ini) {
+    let mut text = kogge_files::read_text(file)?;
+    let encrypted = Format::of_content(text.as_bytes()).filter(|it| *it != Format::Ini);
+    if let Some(format) = encrypted {
         let decrypted = kogge_sops::decrypt(text.as_bytes(), format, format, keys);
         text = String::from_utf8(decrypted.context("it needs --decryption-keys that fit")?)?;
     }
     let Some(objects) = manifests(&text) else {
         let name = file.display().to_string();
-        let object =
-            json!({"kind": "Secret", "metadata": {"name": name}, "stringData": lines(&text)?});
+        let object = json!({"kind": "Secret", "metadata": {"name": name}, "stringData": lines(&text, encrypted.is_some())?});
         return Ok(vec![Input { object, is_lines: true }]);
     };
     let has_data = |it: &Value| it["kind"] == "ConfigMap" || it["kind"] == "Secret";
@@ -124,12 +123,55 @@ fn manifests(text: &str) -> Option<Vec<Value>> {
     (!objects.is_empty() && objects.iter().all(is_object)).then_some(objects)
 }
 
-/// Reads lines as `kubectl create configmap --from-env-file` does.
-fn lines(text: &str) -> anyhow::Result<Map<String, Value>> {
+/// Reads lines of `NAME=VALUE`. SOPS writes values as they are, so `is_verbatim` keeps them.
+fn lines(text: &str, is_verbatim: bool) -> anyhow::Result<Map<String, Value>> {
     let lines = text.lines().map(str::trim_start).zip(1..);
     let variable = |(line, number): (&str, usize)| match line.split_once('=') {
-        Some((name, value)) => Ok((name.to_owned(), value.into())),
+        Some((name, value)) if is_verbatim => Ok((name.to_owned(), value.into())),
+        Some((name, value)) => {
+            let value =
+                unquote(value).with_context(|| format!("line {number} has a wrong quote"))?;
+            Ok((name.strip_prefix("export ").unwrap_or(name).trim().to_owned(), value.into()))
+        }
         None => bail!("it is not a valid manifest, and line {number} is not NAME=VALUE"),
     };
     lines.filter(|(it, _)| !it.is_empty() && !it.starts_with('#')).map(variable).collect()
+}
+
+/// Removes the quotes around a value, and the spaces and the comment after it. Within double quotes,
+/// a backslash keeps the next quote or backslash.
+fn unquote(value: &str) -> Option<String> {
+    let mut rest = value.trim_start().chars();
+    let Some(quote @ ('"' | '\'')) = rest.next() else {
+        let comment = value.find(" #").into_iter().chain(value.find("\t#")).min();
+        return Some(value[..comment.unwrap_or(value.len())].trim().to_owned());
+    };
+    let mut inside = String::new();
+    loop {
+        match rest.next()? {
+            '\\' if quote == '"' && rest.as_str().starts_with(['"', '\\']) => {
+                inside.extend(rest.next());
+            }
+            end if end == quote => break,
+            other => inside.push(other),
+        }
+    }
+    let after = rest.as_str().trim_start();
+    (after.is_empty() || after.starts_with('#')).then_some(inside)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_may_have_quotes_and_comments() {
+        let text =
+            "A=eu # note\nexport B=\"Hello \\\"world\\\" # 1\" # 2\nC= 'x ' \nD=#fff  \nE=\n";
+        let expected =
+            json!({"A": "eu", "B": "Hello \"world\" # 1", "C": "x ", "D": "#fff", "E": ""});
+        assert_eq!(Value::from(lines(text, false).unwrap()), expected);
+        assert_eq!(lines("A=eu # note", true).unwrap()["A"], "eu # note");
+        assert_eq!(lines("\nA=\"open", false).unwrap_err().to_string(), "line 2 has a wrong quote");
+    }
 }

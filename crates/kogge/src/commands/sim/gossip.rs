@@ -2,12 +2,13 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use clap::ValueEnum;
 use kogge_gossip::{
     SECOND,
     sim::{Figures, Progress, fleet_figures},
 };
 use serde_json::json;
+
+use crate::output::Output;
 
 /// Simulate the gossip of a fleet and measure its speed and traffic
 ///
@@ -28,15 +29,8 @@ pub(super) struct Args {
     /// Seed of the random numbers
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Output format
-    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    #[command(flatten)]
     output: Output,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Output {
-    Text,
-    Json,
 }
 
 pub(super) fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -46,11 +40,7 @@ pub(super) fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let report = |it| status.show(it);
     let figures = fleet_figures(members, split, millionths(args.loss), args.seed, report);
     status.clear();
-    match args.output {
-        Output::Text => out.write_all(text(&figures, members).as_bytes())?,
-        Output::Json => writeln!(out, "{}", serde_json::to_string_pretty(&json(&figures))?)?,
-    }
-    Ok(())
+    args.output.write(&json(&figures), &text(&figures, members), out)
 }
 
 /// The largest default of `--split-members`. Larger fleets heal hardly slower than this one.

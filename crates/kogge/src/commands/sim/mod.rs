@@ -1,6 +1,7 @@
-//! `kogge sim`: simulates nodes on a real cluster, and the gossip of a fleet.
+//! `kogge sim`: simulates an outage, nodes on a real cluster, and the gossip of a fleet.
 
 mod gossip;
+mod outage;
 
 use std::{io::Write, path::PathBuf, time::Duration};
 
@@ -14,12 +15,12 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{clock, flags, kubeconfig, stop::Stop};
+use crate::{clock, commands::maintenance::Clusters, flags, kubeconfig, stop::Stop};
 
 /// Time to unregister the metrics after Ctrl-C.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Simulate nodes on a real cluster, or the gossip of a large fleet
+/// Simulate an outage, nodes on a real cluster, or the gossip of a large fleet
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -28,6 +29,12 @@ pub struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
+    /// Stop clusters of `kogge up`, to try failover
+    ///
+    /// Their API servers and their gossip stop. The hub declares them dead after five seconds.
+    Fail(Clusters),
+    /// Start failed clusters of `kogge up` again, with the objects that they had
+    Recover(Clusters),
     Nodes(Nodes),
     Gossip(gossip::Args),
 }
@@ -74,8 +81,17 @@ struct Nodes {
     no_storage_class: bool,
 }
 
+impl Args {
+    /// Returns whether the command runs until it is stopped.
+    pub fn serves(&self) -> bool {
+        matches!(self.command, Command::Nodes(_))
+    }
+}
+
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     match &args.command {
+        Command::Fail(clusters) => outage::run(clusters, true, out).await,
+        Command::Recover(clusters) => outage::run(clusters, false, out).await,
         Command::Nodes(args) => nodes(args, out).await,
         Command::Gossip(args) => gossip::run(args, out),
     }

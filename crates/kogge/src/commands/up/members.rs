@@ -3,7 +3,11 @@
 use std::{fs, path::Path, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
-use kogge_apiserver::{Authorization, User, authn::StaticTokens, serve::Extensions};
+use kogge_apiserver::{
+    Authorization, User,
+    authn::StaticTokens,
+    serve::{Extensions, Serving},
+};
 use kogge_sim::{Faults, SimMember, SimOptions};
 use kogge_store::{Embedded, OpenError, Options};
 
@@ -11,7 +15,7 @@ use super::ADDRESS;
 use crate::{
     clock,
     commands::hub,
-    kubeconfig,
+    kubeconfig::{self, Entry},
     serving::{self, Endpoint, Port, ServerOptions},
 };
 
@@ -36,46 +40,103 @@ pub struct Member {
     pub region: &'static str,
     /// The hub's token for the member's API.
     pub token: String,
-    pub endpoint: Endpoint,
-    _sim: SimMember,
+    pub admin: Entry,
+    port: u16,
+    /// `None` during an outage.
+    serving: Option<Serving>,
+    sim: SimMember,
 }
 
 impl Member {
-    /// Starts member `number`, counted from one, with its state of earlier runs.
-    pub async fn start(dir: &Path, number: u16, port: Port) -> anyhow::Result<Self> {
+    /// Starts member `number`, counted from one, with its state of earlier runs. A new member that
+    /// `is_outdated` keeps reporting an older version of Kubernetes.
+    pub async fn start(
+        dir: &Path,
+        number: u16,
+        port: Port,
+        is_outdated: bool,
+    ) -> anyhow::Result<Self> {
         let name = format!("member{number}");
         let member_dir = dir.join("members").join(&name);
+        let version = version(&member_dir, is_outdated)?;
         let store = open_store(&member_dir.join("store")).await?;
-        let sim = SimMember::start(SimOptions {
+        let mut group = kogge_sim::default_group();
+        group.labels.extend(version.clone().map(|it| (kogge_sim::VERSION_LABEL.to_owned(), it)));
+        let options = SimOptions {
             name: name.clone(),
             store: Arc::new(store),
-            groups: vec![kogge_sim::default_group()],
+            groups: vec![group],
             faults: Faults::default(),
             start_delay: Duration::ZERO,
             now: clock::now,
             authorization: Authorization::Rbac,
-        })
-        .await
-        .with_context(|| format!("could not start {name}"))?;
-        let token = token(&member_dir.join("token"))?;
-        let known = StaticTokens([(token.clone(), User::system("kogge-hub"))].into());
-        let served = ServerOptions {
-            name: &name,
-            pki: &member_dir.join("pki"),
-            address: ADDRESS,
-            port,
-            names: &[],
         };
-        let extensions = Extensions { tokens: vec![Arc::new(known)], ..Extensions::default() };
-        let endpoint = serving::serve(sim.server(), &served, extensions, clock::now()).await?;
-        let direct = kubeconfig::build(std::slice::from_ref(&endpoint.admin));
-        kubeconfig::write(&kubeconfig::of_member(dir, &name), &direct)?;
-        Ok(Self { region: region(number), name, token, endpoint, _sim: sim })
+        let sim = SimMember::start_as(
+            version.as_deref().unwrap_or(kogge_sim::KUBERNETES_VERSION),
+            options,
+        )
+        .await;
+        let sim = sim.with_context(|| format!("could not start {name}"))?;
+        let token = token(&member_dir.join("token"))?;
+        let Endpoint { serving, admin, address } = serve(&sim, dir, (&name, &token), port).await?;
+        Ok(Self {
+            region: region(number),
+            name,
+            token,
+            admin,
+            port: address.port(),
+            serving: Some(serving),
+            sim,
+        })
+    }
+
+    /// Closes the member's API. Its pods keep their state.
+    pub async fn stop(&mut self) {
+        if let Some(serving) = self.serving.take() {
+            serving.stop().await;
+        }
+    }
+
+    pub async fn serve_again(&mut self, dir: &Path) -> anyhow::Result<()> {
+        self.stop().await;
+        let endpoint =
+            serve(&self.sim, dir, (&self.name, &self.token), Port::Preferred(self.port)).await?;
+        (self.admin, self.port, self.serving) =
+            (endpoint.admin, endpoint.address.port(), Some(endpoint.serving));
+        Ok(())
     }
 
     pub fn url(&self) -> &str {
-        &self.endpoint.admin.server
+        &self.admin.server
     }
+}
+
+/// Also writes the member's own kubeconfig.
+async fn serve(
+    sim: &SimMember,
+    dir: &Path,
+    (name, token): (&str, &str),
+    port: Port,
+) -> anyhow::Result<Endpoint> {
+    let known = StaticTokens([(token.to_owned(), User::system("kogge-hub"))].into());
+    let pki = &dir.join("members").join(name).join("pki");
+    let served = ServerOptions { name, pki, address: ADDRESS, port, names: &[] };
+    let extensions = Extensions { tokens: vec![Arc::new(known)], ..Extensions::default() };
+    let endpoint = serving::serve(sim.server(), &served, extensions, clock::now()).await?;
+    let direct = kubeconfig::build(std::slice::from_ref(&endpoint.admin));
+    kubeconfig::write(&kubeconfig::of_member(dir, name), &direct)?;
+    Ok(endpoint)
+}
+
+/// Returns the member's version, unless it has the simulator's own.
+fn version(dir: &Path, is_outdated: bool) -> anyhow::Result<Option<String>> {
+    let path = dir.join("version");
+    if is_outdated && !dir.exists() {
+        crate::data_dir::create(dir)?;
+        fs::write(&path, "v1.35.4")
+            .with_context(|| format!("could not write {}", path.display()))?;
+    }
+    Ok(fs::read_to_string(path).ok())
 }
 
 /// Returns the region: `us` for every third member, else `eu`. So one region has several clusters,

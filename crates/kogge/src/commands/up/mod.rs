@@ -2,15 +2,18 @@
 //!
 //! Reading order: this file starts and stops everything, `members` simulates the clusters, `gossip`
 //! connects them, `objects` writes Clusters and a sample to the hub, `ready` waits for them, and
-//! `guide` prints commands to try.
+//! `guide` prints commands to try. `demo` adds more to look at, and `outage` stops single clusters.
 
+mod demo;
 mod gossip;
 mod guide;
 mod members;
 mod objects;
+pub(super) mod outage;
 mod ready;
 
 use std::{
+    collections::BTreeMap,
     fs,
     io::{self, BufRead as _, IsTerminal as _, Write},
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -23,12 +26,11 @@ use kogge_apiserver::{User, authn::StaticTokens, user::ADMIN};
 use kogge_client::kubeconfig_files::{Access, Loaded};
 use kogge_flux::Tenancy;
 use kogge_model::well_known::CLUSTER_ADMINS;
-use kogge_store::Embedded;
+use kogge_store::{Embedded, OpenError};
 use serde_json::json;
-use tokio::task::JoinSet;
 use uuid::Uuid;
 
-use self::members::Member;
+use self::{demo::Demo, members::Member, outage::Outages};
 use super::hub::{self, CONTEXT};
 use crate::{
     clock, console, data_dir,
@@ -45,7 +47,7 @@ use crate::{
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// The files that `up` creates in its data directory. `--fresh` deletes only these.
-const OWN: [&str; 5] = ["hub", "members", "my-project", "kubeconfig", "sample"];
+const OWN: [&str; 6] = [demo::CHARTS, "hub", "members", "my-project", "kubeconfig", "sample"];
 
 /// Start a complete fleet on this machine, to try kogge
 ///
@@ -56,9 +58,9 @@ pub struct Args {
     /// Number of simulated clusters. With more than 100, only the first 50 gossip
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=250))]
     members: u16,
-    /// Also apply a shop with several workloads and policies, to explore the console
-    #[arg(long)]
-    demo: bool,
+    /// Also apply a shop with several workloads and policies, and problems to find in the console
+    #[arg(long, value_name = "PART", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
+    demo: Option<Demo>,
     /// Directory for all data [default: $XDG_DATA_HOME/kogge]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
@@ -100,7 +102,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     tokio::select! {
         () = stop.requested() => return Ok(()),
         fleet = Fleet::start(args, &dir, out) => {
-            let fleet = fleet?;
+            let mut fleet = fleet.map_err(|it| explain_use(it, &dir))?;
             let (path, admin) = (dir.join("kubeconfig"), fleet.endpoint.admin.clone());
             let user = json!({"token": fleet.console_token});
             let access = Access { user, ..Access::read(&Loaded::file(&path)?, None)? };
@@ -121,7 +123,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let last = fleet.members.last().map_or("", |it| it.name.as_str());
             guide::write(&dir, last, out)?;
             out.flush()?;
-            stop.requested().await;
+            tokio::select! {
+                () = stop.requested() => {}
+                () = fleet.outages.follow(&dir, &mut fleet.members) => {}
+            }
             writeln!(out, "stopping")?;
             drop((console, metrics, webhooks));
             fleet.stop().await;
@@ -130,12 +135,22 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn explain_use(error: anyhow::Error, dir: &Path) -> anyhow::Error {
+    if !matches!(error.downcast_ref(), Some(OpenError::Locked { .. })) {
+        return error;
+    }
+    error.context(format!(
+        "a fleet already runs in {}; for a second one, set --data-dir",
+        dir.display()
+    ))
+}
+
 /// The running hub and its members.
 struct Fleet {
     hub: Arc<kogge_hub::Hub>,
     endpoint: serving::Endpoint,
     members: Vec<Member>,
-    gossip: JoinSet<()>,
+    outages: Outages,
     /// The console's token exists only in this process. A certificate would end with its CA.
     console_token: String,
 }
@@ -182,7 +197,9 @@ impl Fleet {
         hub::print_recovery(&hub, out)?;
         let mut members = Vec::new();
         for number in 1..=args.members {
-            let member = Member::start(dir, number, args.port_for(hub::PORT + number)).await?;
+            let is_outdated = args.demo == Some(Demo::All) && number == args.members;
+            let member =
+                Member::start(dir, number, args.port_for(hub::PORT + number), is_outdated).await?;
             writeln!(out, "{:8} {}  {}", member.name, member.url(), member.region)?;
             members.push(member);
         }
@@ -193,28 +210,32 @@ impl Fleet {
         // Before the sample is written, so that no event reports a lack of clusters.
         ready::wait(&client, &[ready::clusters(&members)], out).await?;
         let hub = Arc::new(hub);
-        let mut tasks = JoinSet::new();
+        let mut outages = Outages {
+            hub: hub.clone(),
+            client: client.clone(),
+            fleet: gossip,
+            gossips: BTreeMap::new(),
+        };
         for member in &members {
-            let gossip_dir = dir.join("members").join(&member.name).join("gossip");
-            tasks.spawn(gossip::run(hub.clone(), gossip.clone(), member.name.clone(), gossip_dir));
+            outages.start_gossip(dir, &member.name);
         }
         objects::sample(&client, dir, clock::now()).await?;
-        if args.demo {
-            objects::demo(&client).await?;
+        if let Some(demo) = args.demo {
+            demo.apply(&client, dir, out).await?;
         }
         writeln!(out, "Git      {}", dir.join("my-project").display())?;
         ready::wait(&client, &ready::sample(), out).await?;
-        Ok(Self { hub, endpoint, members, gossip: tasks, console_token })
+        Ok(Self { hub, endpoint, members, outages, console_token })
     }
 
     /// Stops the hub's API first, so that no client sees half a fleet, then the hub, then its
     /// members.
     async fn stop(self) {
         self.endpoint.serving.stop().await;
-        drop(self.gossip);
+        drop(self.outages);
         drop(self.hub);
-        for member in self.members {
-            member.endpoint.serving.stop().await;
+        for mut member in self.members {
+            member.stop().await;
         }
     }
 }

@@ -10,10 +10,8 @@ use kogge_api::{
 };
 use kogge_client::{Apply, Client, Credentials};
 use kogge_git::Author;
-use kogge_model::{
-    well_known::{OS_LABEL, SYSTEM_NAMESPACE},
-    yaml::{self, Reading},
-};
+use kogge_model::well_known::{OS_LABEL, SYSTEM_NAMESPACE};
+use kogge_sim::PROVIDER;
 use serde_json::{Value, json};
 
 use super::members::Member;
@@ -31,7 +29,7 @@ pub async fn join(hub: &Client, members: &[Member]) -> anyhow::Result<()> {
         let secret = kogge_join::secret_name(&member.name);
         let credentials = Credentials {
             server: member.url().to_owned(),
-            ca: Some(member.endpoint.admin.ca.clone().into()),
+            ca: Some(member.admin.ca.clone().into()),
             token: member.token.clone(),
             ..Credentials::default()
         };
@@ -43,7 +41,7 @@ pub async fn join(hub: &Client, members: &[Member]) -> anyhow::Result<()> {
                 "metadata": {"name": member.name},
                 "spec": {
                     "syncMode": SyncMode::Push, "apiEndpoint": member.url(),
-                    "provider": "simulator", "region": member.region,
+                    "provider": PROVIDER, "region": member.region,
                     "secretRef": {"namespace": SYSTEM_NAMESPACE, "name": secret},
                 },
             }),
@@ -60,24 +58,20 @@ pub async fn sample(hub: &Client, dir: &Path, now: Timestamp) -> anyhow::Result<
     if marker.exists() {
         return Ok(());
     }
-    let repository = dir.join(PROJECT);
-    if !repository.join(".git").exists() {
-        let files = init::FILES.map(|(path, _, content)| (path, content));
-        let author = Author { name: "kogge".into(), email: "kogge@localhost".into() };
-        kogge_git::init_with(&repository, &files, "A first version", &author, now)?;
-    }
-    for object in sample_objects(&format!("file://{}", repository.display())) {
+    let files = init::FILES.map(|(path, _, content)| (path, content));
+    for object in sample_objects(&repository(&dir.join(PROJECT), &files, now)?) {
         apply(hub, &object).await?;
     }
     fs::write(&marker, "").with_context(|| format!("could not write {}", marker.display()))
 }
 
-/// Applies the shop of `--demo`.
-pub async fn demo(hub: &Client) -> anyhow::Result<()> {
-    for document in yaml::documents(include_str!("demo.yaml"), Reading::Kubectl)? {
-        apply(hub, &document.value).await?;
+/// Creates a Git repository, unless it exists. Returns its URL.
+pub fn repository(dir: &Path, files: &[(&str, &str)], now: Timestamp) -> anyhow::Result<String> {
+    if !dir.join(".git").exists() {
+        let author = Author { name: "kogge".into(), email: "kogge@localhost".into() };
+        kogge_git::init_with(dir, files, "A first version", &author, now)?;
     }
-    Ok(())
+    Ok(format!("file://{}", dir.display()))
 }
 
 fn sample_objects(url: &str) -> [Value; 4] {
@@ -118,7 +112,7 @@ fn sample_objects(url: &str) -> [Value; 4] {
     ]
 }
 
-async fn apply(hub: &Client, object: &Value) -> anyhow::Result<()> {
+pub async fn apply(hub: &Client, object: &Value) -> anyhow::Result<()> {
     let text = |path: &str| kogge_model::object::text(object, path).to_owned();
     let failed = || format!("could not write {} {}", text("/kind"), text("/metadata/name"));
     let resource = hub.resource(&text("/apiVersion"), &text("/kind")).await.with_context(failed)?;

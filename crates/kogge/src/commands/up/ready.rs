@@ -4,7 +4,7 @@ use std::{io::Write, time::Duration};
 
 use kogge_api::{
     Kind, condition,
-    kind::{CLUSTER, KUSTOMIZATION},
+    kind::{CLUSTER, KUSTOMIZATION, ROLLOUT},
 };
 use kogge_client::Client;
 use kogge_model::{
@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::{members::Member, objects::PROJECT};
 use crate::kinds::served;
 
+const DEPLOYMENT: Kind = Kind::namespaced("apps", "v1", "Deployment", "deployments");
 const POLL: Duration = Duration::from_millis(50);
 
 /// After this time, `up` prints the missing part and stops waiting. The fleet goes on starting.
@@ -53,11 +54,26 @@ pub fn sample() -> [Step<'static>; 2] {
         },
         Step {
             text: "the sample runs on every cluster",
-            kind: Kind::namespaced("apps", "v1", "Deployment", "deployments"),
+            kind: DEPLOYMENT,
             namespace: PROJECT,
             names: vec!["web"],
             condition: "Available",
         },
+    ]
+}
+
+/// The steps after which the demo's rollout has a first revision.
+pub fn demo() -> [Step<'static>; 2] {
+    let step = |text, kind, condition| Step {
+        text,
+        kind,
+        namespace: "search",
+        names: vec!["search"],
+        condition,
+    };
+    [
+        step("the demo runs", DEPLOYMENT, "Available"),
+        step("its rollout is set up", ROLLOUT, condition::READY),
     ]
 }
 

@@ -8,12 +8,16 @@ mod read;
 
 use std::io::Write;
 
-use anyhow::Context as _;
-use clap::ValueEnum;
+use anyhow::bail;
 use kogge_why::{explain, text};
 
-use self::read::{read, split};
-use crate::{clock, examples, kinds::resource_named, kubeconfig::Target};
+use self::read::read;
+use crate::{
+    clock, examples,
+    kinds::{self, resource_named},
+    kubeconfig::Target,
+    output::Output,
+};
 
 /// Explain where an object runs, why there, and what is wrong
 ///
@@ -26,11 +30,10 @@ pub struct Args {
     object: String,
     /// Name of the object, if OBJECT is only its kind
     name: Option<String>,
-    /// Namespace of the object
-    #[arg(short, long, default_value = "default")]
-    namespace: String,
-    /// Output format
-    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    /// Namespace of the object [default: that of the context, or default]
+    #[arg(short, long)]
+    namespace: Option<String>,
+    #[command(flatten)]
     output: Output,
     #[command(flatten)]
     target: Target,
@@ -58,46 +61,30 @@ A node has object, summary, cluster, and:
   added, removed     time, message
   reports[]          decisions of further autoscalers, which only report";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Output {
-    Text,
-    Json,
-    Yaml,
-}
-
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let client = args.target.client().await?;
-    let argument = match &args.name {
-        Some(name) => format!("{}/{name}", args.object),
-        None => args.object.clone(),
-    };
-    let (kind, name) = split(&argument)?;
+    let ((kind, name), namespace) = (
+        kinds::split(&args.object, args.name.as_deref())?,
+        &args.target.namespace(args.namespace.as_deref()),
+    );
     let resource = resource_named(&client, kind).await?;
-    let text = if resource.as_ref().is_some_and(|it| it.group.is_empty() && it.kind == "Node") {
+    if resource.as_ref().is_some_and(|it| it.group.is_empty() && it.kind == "Node") {
         let explanation = node::explain(&client, name).await?;
-        args.output.format(&explanation, explanation.text(clock::now()))?
+        args.output.write(&explanation, &explanation.text(clock::now()), out)
     } else {
-        let wanted = instances::Wanted { kind, name, namespace: &args.namespace };
+        let wanted = instances::Wanted { kind, name, namespace };
         let found = instances::read(&client, resource.as_ref(), wanted).await?;
         let explanation = if let Some(observed) = found {
             kogge_why::instances::explain(&observed)
         } else {
-            let resource =
-                resource.with_context(|| format!("the hub serves no kind named {kind}"))?;
-            explain(&read(&client, &resource, name, &args.namespace).await?, clock::now())
+            let Some(resource) = resource else {
+                bail!(
+                    "the hub serves no kind named {kind}{}",
+                    kinds::suggestion(&client, kind).await
+                )
+            };
+            explain(&read(&client, &resource, name, namespace).await?, clock::now())
         };
-        args.output.format(&explanation, text(&explanation, clock::now()))?
-    };
-    out.write_all(text.as_bytes())?;
-    Ok(())
-}
-
-impl Output {
-    fn format(self, explanation: &impl serde::Serialize, text: String) -> anyhow::Result<String> {
-        Ok(match self {
-            Self::Text => text,
-            Self::Json => serde_json::to_string_pretty(explanation)? + "\n",
-            Self::Yaml => kogge_model::yaml::to_string(&serde_json::to_value(explanation)?),
-        })
+        args.output.write(&explanation, &text(&explanation, clock::now()), out)
     }
 }

@@ -18,18 +18,10 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::node::on_pods;
-use crate::kinds::{readable, served};
+use crate::kinds::{readable, served, similar_object};
 
 /// The kinds that are placed together with the workloads that refer to them.
 const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
-
-/// Returns the parts of an argument of the form `KIND/NAME`.
-pub(super) fn split(argument: &str) -> anyhow::Result<(&str, &str)> {
-    let parts = argument.split_once('/').filter(|it| !it.0.is_empty() && !it.1.is_empty());
-    parts.with_context(|| {
-        format!("{argument} is not an object; write KIND/NAME, such as deploy/web")
-    })
-}
 
 pub(super) async fn read(
     client: &Client,
@@ -104,15 +96,17 @@ async fn stored(
 async fn missing(client: &Client, resource: &Resource, namespace: &str, name: &str) -> String {
     let key = ObjectKey::new(&resource.group, &resource.kind, "", name);
     if !resource.namespaced {
-        return format!("{key} does not exist");
+        return format!("{key} does not exist{}", similar_object(client, resource, "", name).await);
     }
     // Users without the right to list other namespaces get no hint.
     let everywhere = stored(client, resource, "").await.unwrap_or_default();
     let others = everywhere.iter().filter(|it| object::name(it) == name).map(object::namespace);
     let others: Vec<&str> = others.take(3).collect();
-    let hint = match others.first() {
-        Some(first) => format!("; it is in {}: add -n {first}", others.join(", ")),
-        None => String::new(),
+    let hint = if let Some(first) = others.first() {
+        format!("; it is in {}: add -n {first}", others.join(", "))
+    } else {
+        let beside = everywhere.iter().filter(|it| object::namespace(it) == namespace);
+        kogge_model::text::suggestion(name, beside.map(object::name))
     };
     format!("{key} is not in namespace {namespace}{hint}")
 }

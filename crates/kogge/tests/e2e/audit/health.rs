@@ -19,7 +19,7 @@ fn healthy_fleet_passes_and_faults_fold_over_clusters() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("data");
     let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _fleet = up_with(&data, &["--demo"], &[]);
+    let _fleet = up_with(&data, &["--demo=shop"], &[]);
     let (has_passed, report) = check(&kubectl);
     assert!(has_passed && report.starts_with("0 errors, 0 warnings"), "{report}");
 

@@ -76,7 +76,7 @@ impl Situation<'_> {
             }
             // An overcommitted node has no free resources, not a negative amount.
             free.raise_to(&Resources::default());
-            FreeCapacity { free, nodes: 1, unpaid: false }
+            FreeCapacity { free, nodes: 1, unpaid: false, price: None }
         });
         let own = self.outlook.into_iter().flat_map(|it| it.growth.iter().cloned());
         let mut all = FreeCapacity::merge(present.chain(own).chain(self.others.capacity()));

@@ -109,7 +109,8 @@ impl Others {
                 Shape::Like(node) => (&node.allocatable, &node.taints, pool.coming),
                 Shape::Any { rest, taints } => (rest, taints, 0),
             };
-            let entry = |(nodes, unpaid)| FreeCapacity { free: free.clone(), nodes, unpaid };
+            let entry =
+                |(nodes, unpaid)| FreeCapacity { free: free.clone(), nodes, unpaid, price: None };
             let is_open = kogge_model::PodSpec::default().untolerated(taints).is_none();
             is_open.then(|| [(coming, false), (pool.growth, true)].map(entry))
         };

@@ -100,8 +100,7 @@ fn gossip(report: &FleetReport) -> Outcome {
 
 /// Compares a version of kogge with the hub's. All releases work together.
 pub fn kogge(subject: &str, version: &str, report: &FleetReport) -> Outcome {
-    let hub = report.members.iter().find(|it| it.name == report.from);
-    let Some(hub) = hub.and_then(|it| it.kogge_version.as_deref()) else {
+    let Some(hub) = report.kogge_version() else {
         return skipped("the hub does not report its version; it may be an older release");
     };
     // Gossip carries no suffix, such as `-rc.1`.

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::{machines::NewNode, startup};
 use crate::{
     config::GroupSpec,
+    config::VERSION_LABEL,
     kinds::SIMULATED_LABEL,
     time::{micros, seconds},
 };
@@ -69,6 +70,8 @@ pub(super) fn node_status(name: &str, address: &str, group: &Value, now: Timesta
     if capacity["pods"].is_null() {
         capacity["pods"] = "110".into();
     }
+    let version =
+        group["spec"]["template"]["labels"][VERSION_LABEL].as_str().unwrap_or(KUBELET_VERSION);
     json!({
         "capacity": capacity, "allocatable": capacity, "conditions": conditions(now, now),
         "addresses": [{"type": "InternalIP", "address": address},
@@ -77,7 +80,7 @@ pub(super) fn node_status(name: &str, address: &str, group: &Value, now: Timesta
         "nodeInfo": {
             "architecture": "amd64", "operatingSystem": "linux", "osImage": "kogge simulator",
             "kernelVersion": "0", "containerRuntimeVersion": "kogge-sim://0",
-            "kubeletVersion": KUBELET_VERSION, "kubeProxyVersion": "",
+            "kubeletVersion": version, "kubeProxyVersion": "",
             "machineID": name, "systemUUID": name, "bootID": name,
         },
     })

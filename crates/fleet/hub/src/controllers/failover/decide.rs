@@ -9,7 +9,7 @@ use kogge_api::{
 };
 use kogge_model::{
     command, duration,
-    well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
+    well_known::{APPROVE_FAILOVER, DEAD_AFTER, UNREACHABLE_TAINT},
 };
 use kogge_placement::{
     cluster::Taint,
@@ -21,10 +21,6 @@ use kogge_placement::{
 
 use super::taint_policy::{self, POLICY_TAINTS};
 use crate::{reports::peer_health::PeerHealth, state::kinds::LEAVING};
-
-/// The annotation with the time after which the hub alone declares an unreachable cluster dead: a
-/// duration, or `never`. A time above the default also binds observers.
-const DEAD_AFTER: &str = "kogge.dev/dead-after";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Effect {
@@ -40,7 +36,7 @@ pub(super) enum Effect {
 }
 
 /// Converts a cluster for the planner. The time before the hub `started` does not count as silence.
-pub(super) fn observed_cluster(
+pub(crate) fn observed_cluster(
     now: Millis,
     started: Millis,
     cluster: &fleet::Cluster,

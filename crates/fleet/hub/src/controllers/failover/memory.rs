@@ -26,6 +26,8 @@ pub(super) struct Memory {
     pub read: BTreeMap<ObjectKey, ((u64, u64), Arc<Subject>)>,
     /// The clusters with a `NoExecute` taint.
     pub evicting: BTreeSet<String>,
+    /// The drained clusters, and since when other clusters send no requests to each.
+    pub withdrawn: BTreeMap<String, Millis>,
     /// The times of the latest moves.
     pub recent: Vec<Millis>,
     /// Templates are not checked before this time.

@@ -4,11 +4,12 @@
 //! output for clusters, and [`moves`] for templates. This file and `clusters` read and write around
 //! them. A move is an eviction task in the binding. The placement controller then chooses the new
 //! clusters, in one write. [`taint_policy`] adds the taints of ClusterTaintPolicies. `copy` runs
-//! the controller for a plan.
+//! the controller for a plan, and `drains` reports the maintenance of clusters.
 
 mod clusters;
 mod copy;
 mod decide;
+mod drains;
 mod memory;
 mod moves;
 pub(crate) mod taint_policy;
@@ -26,6 +27,7 @@ use jiff::Timestamp;
 use kogge_api::{
     fleet,
     kind::{BINDING, CLUSTER},
+    whole_seconds,
     work::{EvictionTask, ResourceBinding},
 };
 use kogge_client::Error;
@@ -39,9 +41,10 @@ use kogge_placement::failover::{Change, Fleet, Millis, Moves as Planned, Placed,
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+pub(crate) use self::{decide::observed_cluster, moves::placed};
 use self::{
     memory::{Memory, Subject, without_usage},
-    moves::{BindingState, describe, eviction_task, placed},
+    moves::{BindingState, describe, eviction_task},
 };
 use crate::{
     context::Shared,
@@ -195,7 +198,7 @@ impl FailoverController {
         let elsewhere = |placed: &Placed, departed: &BTreeSet<String>| {
             let key = keys.get(placed.id.as_str()).ok_or_else(|| "it was deleted".to_owned())?;
             let seen = placement::observe(&self.hub, &self.policies, &self.reports, key);
-            placement::could_leave(&seen, departed)
+            placement::could_leave(&seen, departed).map(drop)
         };
         let mut memory = locks::lock(&self.memory);
         memory.recent.retain(|it| now - it < 1_000);
@@ -220,8 +223,11 @@ impl FailoverController {
         let mut tasks = subject.binding.spec.graceful_eviction_tasks.clone();
         tasks.retain_mut(|task| {
             let change = planned.changes.get(&(id.clone(), task.from_cluster.clone()));
-            if change == Some(&Change::Purge) {
-                task.purged_at = Timestamp::from_second(now.as_second()).ok();
+            match change {
+                Some(Change::Purge) => task.purged_at = Some(whole_seconds(now)),
+                Some(Change::Restart) => task.purged_at = None,
+                Some(Change::Return) => task.returned_at = Some(whole_seconds(now)),
+                Some(Change::End) | None => {}
             }
             change != Some(&Change::End)
         });
@@ -244,7 +250,8 @@ impl FailoverController {
     ) -> Result<Round, Error> {
         let (now, begun) = (at.as_millisecond(), Instant::now());
         let subjects = self.subjects(evicting);
-        let planned = self.plan(now, fleet, &subjects);
+        let mut planned = self.plan(now, fleet, &subjects);
+        let drains = self.plan_drains(now, fleet, &subjects, &mut planned);
         self.publish(&subjects, &planned);
         let writes = subjects.iter().filter_map(|it| Some((it, self.tasks(at, it, &planned)?)));
         let writes: Vec<_> = writes.collect();
@@ -255,6 +262,7 @@ impl FailoverController {
         locks::lock(&self.memory).recent.extend(std::iter::repeat_n(now, moved));
         let writes = writes.iter().map(|(it, tasks)| self.write_tasks(it, tasks));
         try_join_all(writes).await?;
+        self.report_maintenance(fleet, &drains, &planned).await?;
         Ok(Round { next_check: planned.next_check, is_any_affected: !subjects.is_empty() })
     }
 

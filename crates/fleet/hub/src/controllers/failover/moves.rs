@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_api::{
     policy::{Failover, Placement, PurgeMode},
-    work::{APPLICATION_FAILURE, BindingSpec, EvictionTask, ResourceBinding},
+    work::{APPLICATION_FAILURE, BindingSpec, DRAIN, DRAIN_ENDED, EvictionTask, ResourceBinding},
 };
+use kogge_model::object;
 use kogge_placement::failover::{Cause, Failed, Millis, MoveStatus, Placed, Task, preserve_state};
 use serde_json::Value;
 
@@ -19,7 +20,7 @@ const APPLICATION: (&str, &str) =
     (APPLICATION_FAILURE, "resource-binding-application-failover-controller");
 
 /// Converts a template and its binding for the planner.
-pub(super) fn placed(
+pub(crate) fn placed(
     id: String,
     template: &Value,
     binding: &ResourceBinding,
@@ -30,8 +31,15 @@ pub(super) fn placed(
     let placement: Placement = placement.unwrap_or_default();
     let failover = spec.failover.clone().and_then(|it| serde_json::from_value(it).ok());
     let failover: Failover = failover.unwrap_or_default();
+    let is_pod_owner =
+        matches!(spec.resource.kind.as_str(), "CronJob" | "DaemonSet" | "Job" | "Pod");
+    let group = object::group(template);
     Placed {
         id,
+        namespace: object::namespace(template).to_owned(),
+        is_workload: spec.replicas.is_some()
+            || is_pod_owner
+            || kogge_sync::ownership::is_custom(group) && keeps_data(template),
         clusters: spec.clusters.iter().map(|it| it.name.clone()).collect(),
         tolerations: placement.cluster_tolerations,
         behaviour: failover.cluster,
@@ -39,20 +47,30 @@ pub(super) fn placed(
         unhealthy,
         keeps_data: keeps_data(template),
         finished: kogge_sync::status::is_finished(template),
+        runs_once: matches!(spec.resource.kind.as_str(), "Job" | "Pod"),
         healthy: is_healthy(binding),
-        tasks: spec.graceful_eviction_tasks.iter().map(task).collect(),
+        tasks: spec
+            .graceful_eviction_tasks
+            .iter()
+            .map(|it| task(it, &spec.resource.kind))
+            .collect(),
     }
 }
 
-fn task(stored: &EvictionTask) -> Task {
+fn task(stored: &EvictionTask, kind: &str) -> Task {
+    let since = stored.creation_timestamp.map_or(0, Timestamp::as_millisecond);
+    // After a drain, the export ends first, so that importers stop sending requests.
+    let waits = stored.reason == DRAIN_ENDED && kind != "ServiceExport";
     Task {
+        serves_until: if waits { since + kogge_placement::failover::drain::WITHDRAWAL } else { 0 },
         from: stored.from_cluster.clone(),
-        failed: if stored.reason == APPLICATION_FAILURE {
-            Failed::Application
-        } else {
-            Failed::Cluster
+        failed: match stored.reason.as_str() {
+            APPLICATION_FAILURE => Failed::Application,
+            DRAIN => Failed::Drain,
+            _ => Failed::Cluster,
         },
-        since: stored.creation_timestamp.map_or(0, Timestamp::as_millisecond),
+        returned: stored.returned_at.map(Timestamp::as_millisecond),
+        since,
         purge: serde_json::from_value(stored.purge_mode.clone().into()).unwrap_or_default(),
         grace: stored.grace_period_seconds.map(|it| Millis::from(it) * 1_000),
         purged: stored.purged_at.is_some(),
@@ -90,6 +108,7 @@ pub(super) fn eviction_task(
     let failover: Failover = failover.unwrap_or_default();
     let (behaviour, (reason, producer)) = match cause.failed {
         Failed::Cluster => (failover.cluster, CLUSTER),
+        Failed::Drain => (failover.cluster, (DRAIN, CLUSTER.1)),
         Failed::Application => (failover.application.map(|it| it.behaviour), APPLICATION),
     };
     let behaviour = behaviour.unwrap_or_default();
@@ -119,6 +138,7 @@ pub(super) fn eviction_task(
         preserved_label_state: kept.labels,
         clusters_before_failover: spec.clusters.iter().map(|it| it.name.clone()).collect(),
         purged_at: None,
+        returned_at: None,
     }
 }
 

@@ -167,7 +167,7 @@ fn of_leaving(name: &str, step: RemovalStep<'_>) -> MemberStatus {
             (reason::DRAINING, "its workloads move to other clusters".to_owned())
         }
         RemovalStep::Drains(Remaining::Nothing) => {
-            ("Drained", "it has no managed objects left".to_owned())
+            (reason::DRAINED, "it has no managed objects left".to_owned())
         }
         RemovalStep::Drains(Remaining::Objects(count)) => {
             (reason::DRAINING, format!("{count} objects are being deleted there"))

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use kogge_api::{
     policy::{ConflictResolution, Failover, Placement, PolicySpec},
     work::{
-        BindingSpec, EvictionTask, ObjectReference, ReplicaRequirements, ResourceBinding,
-        TargetCluster,
+        BindingSpec, DRAIN_ENDED, EvictionTask, ObjectReference, ReplicaRequirements,
+        ResourceBinding, TargetCluster,
     },
 };
 use kogge_engine::cache::Cache;
@@ -107,7 +107,37 @@ pub(super) fn shares(clusters: &[TargetCluster]) -> BTreeMap<String, u32> {
 
 /// The tasks that move the template off failed clusters. A decision does not change them.
 pub(super) fn tasks(binding: Option<&ResourceBinding>) -> Vec<EvictionTask> {
-    binding.map(|it| it.spec.graceful_eviction_tasks.clone()).unwrap_or_default()
+    let all = binding.iter().flat_map(|it| &it.spec.graceful_eviction_tasks);
+    all.filter(|it| it.returned_at.is_none()).cloned().collect()
+}
+
+/// The tasks whose clusters get their replicas back after a drain. A decision removes them.
+pub(super) fn returns(binding: Option<&ResourceBinding>) -> impl Iterator<Item = &EvictionTask> {
+    let all = binding.into_iter().flat_map(|it| &it.spec.graceful_eviction_tasks);
+    all.filter(|it| it.returned_at.is_some())
+}
+
+/// The tasks after a decision. A cluster that gives its copy back gets one, so that the copy ends as
+/// after any move.
+fn next_tasks(binding: Option<&ResourceBinding>, targets: &[Target]) -> Vec<EvictionTask> {
+    let mut all = tasks(binding);
+    let Some((task, binding)) = returns(binding).next().zip(binding) else { return all };
+    for it in &binding.spec.clusters {
+        let stays = targets.iter().any(|target| target.name == it.name);
+        if !stays && all.iter().all(|other| other.from_cluster != it.name) {
+            all.push(EvictionTask {
+                from_cluster: it.name.clone(),
+                purge_mode: task.purge_mode.clone(),
+                replicas: it.replicas,
+                reason: DRAIN_ENDED.to_owned(),
+                message: format!("after the drain of {} has ended", task.from_cluster),
+                producer: task.producer.clone(),
+                creation_timestamp: task.returned_at,
+                ..EvictionTask::default()
+            });
+        }
+    }
+    all
 }
 
 pub(super) fn spec(
@@ -143,7 +173,7 @@ pub(super) fn spec(
         },
         failover: policy.spec.failover.as_ref().map(|it| without_nulls(json!(it))),
         reschedule_triggered_at: binding.and_then(|it| it.spec.reschedule_triggered_at),
-        graceful_eviction_tasks: tasks(binding),
+        graceful_eviction_tasks: next_tasks(binding, targets),
         moves_waiting_replicas: binding.is_some_and(|it| it.spec.moves_waiting_replicas),
         suspension,
         preserve_resources_on_deletion: policy.spec.preserve_resources_on_deletion.filter(|it| *it),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{
     condition, reason,
-    work::{BindingSpec, EvictionTask, ResourceBinding},
+    work::{BindingSpec, DRAIN, EvictionTask, ResourceBinding},
 };
 use kogge_placement::{Cluster, Policy, Reason, Target};
 use serde_json::Value;
@@ -47,7 +47,7 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
-    pub(super) fn has_workload_affinity(&self) -> bool {
+    pub(crate) fn has_workload_affinity(&self) -> bool {
         let is_grouped = |it: &Value| it["workloadAffinity"].is_object();
         self.policy.as_ref().is_some_and(|it| it.spec.placement.workload_affinity.is_some())
             || self.binding.iter().flat_map(|it| &it.spec.placement).any(is_grouped)
@@ -79,6 +79,7 @@ pub(super) enum Effect {
     RecordMove {
         from: String,
         message: String,
+        is_drain: bool,
     },
 }
 
@@ -255,7 +256,7 @@ pub(super) fn moved(binding: Option<&ResourceBinding>, targets: &[Target]) -> Ve
         .map(|task| {
             let message =
                 format!("moved from {} to {} {}", task.from_cluster, to.join(", "), task.message);
-            Effect::RecordMove { from: task.from_cluster, message }
+            Effect::RecordMove { is_drain: task.reason == DRAIN, from: task.from_cluster, message }
         })
         .collect()
 }

@@ -46,11 +46,12 @@ use kogge_sync::{fields::entries, ownership::may_hold_data};
 use serde_json::json;
 
 use self::decide::{Effect, Plan, decide};
+pub use self::place::RUNS_EVERYWHERE;
 pub(crate) use self::{
     decide::Observed,
     explain::{how_to_take_over, name_of},
-    observe::{observe, observe_with},
-    place::{RUNS_EVERYWHERE, could_leave, fingerprint},
+    observe::{count_capacity_in, observe, observe_selected, observe_with},
+    place::{could_leave, fingerprint},
     preview::preview,
     requests::{as_quantities, requirements},
     spill::LAST_MOVE,
@@ -115,7 +116,7 @@ impl PlacementController {
     fn observe(&self, key: &ObjectKey) -> Observed {
         // A label may change after the clusters were read and before the policy is recorded.
         self.policies.followers.set(key, None);
-        let seen = observe::observe_selected(&self.hub, &self.policies, &self.reports, key);
+        let seen = observe_selected(&self.hub, &self.policies, &self.reports, key);
         if seen.policy.is_none() && seen.binding.is_none() {
             self.policies.followers.remove(key);
         } else {
@@ -246,14 +247,15 @@ impl PlacementController {
                     self.hub.events.record(Event::about(template, warning, reason, message));
                 }
             }
-            Effect::RecordMove { from, message } => {
+            Effect::RecordMove { from, message, is_drain } => {
+                let reason = if is_drain { "MovedForDrain" } else { "FailedOver" };
                 let cluster = cluster_key(&from);
                 let about = format!("{key}: {message}");
                 let events =
                     [(seen.template.clone(), message), (self.hub.cache.value(&cluster), about)];
                 for (object, message) in events {
                     if let Some(object) = object {
-                        let event = Event::about(&object, true, "FailedOver", message);
+                        let event = Event::about(&object, !is_drain, reason, message);
                         self.hub.events.record_reliably(event).await;
                     }
                 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kogge_api::{nodes::FreeCapacity, work::ResourceBinding};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, Resources, object};
 use kogge_placement::{Cluster, changes, spill::Pods};
 use kogge_sync::health::State;
 use serde_json::Value;
@@ -29,7 +29,7 @@ pub(crate) fn observe(
 }
 
 /// Like [`observe`], but in a large fleet only with the clusters that can affect the decision.
-pub(super) fn observe_selected(
+pub(crate) fn observe_selected(
     hub: &Shared,
     policies: &Policies,
     reports: &Reports,
@@ -115,12 +115,22 @@ fn used_clusters(binding: Option<&ResourceBinding>) -> Option<impl Iterator<Item
 
 /// Sets the number of further replicas that fit on each cluster.
 pub(super) fn count_capacity(reports: &Reports, seen: &mut Observed) {
-    let one = seen.template.as_ref().map(requirements).unwrap_or_default();
+    let (one, now) =
+        (seen.template.as_ref().map(requirements).unwrap_or_default(), seen.replicas.now);
     seen.replicas.claims = reports.claims_made();
+    count_capacity_in(seen, &one, |it| reports.free_capacity(it, now));
+}
+
+/// Like [`count_capacity`], for replicas with the requests `one`, and with any free capacity.
+pub(crate) fn count_capacity_in(
+    seen: &mut Observed,
+    one: &Resources,
+    free: impl Fn(&str) -> Option<Arc<Vec<FreeCapacity>>>,
+) {
     for Cluster { name, .. } in seen.clusters.iter() {
-        let Some(free) = reports.free_capacity(name, seen.replicas.now) else { continue };
-        seen.available_replicas.insert(name.clone(), FreeCapacity::count(free.iter(), &one));
-        seen.replicas.paid.insert(name.clone(), FreeCapacity::count_paid(&free, &one));
+        let Some(free) = free(name) else { continue };
+        seen.available_replicas.insert(name.clone(), FreeCapacity::count(free.iter(), one));
+        seen.replicas.paid.insert(name.clone(), FreeCapacity::count_paid(&free, one));
     }
 }
 

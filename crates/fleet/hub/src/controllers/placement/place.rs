@@ -12,6 +12,7 @@ use kogge_placement::{
     Cluster, Decision, Mode, Policy, Reason, Request, Target,
     changes::{has_same_rules, needs_capacity},
     decide as plan_placement,
+    failover::drain::give_back,
     filter::Omitted,
     spill::before_return,
     workload_affinity::Peer,
@@ -21,7 +22,7 @@ use serde_json::Value;
 use super::{
     binding::{
         PLACED_TEMPLATE, annotation, group, has_placement, last_placement, last_policy, previous,
-        tasks,
+        returns, tasks,
     },
     decide::Observed,
     handover, labels, rebalance, spill,
@@ -135,12 +136,14 @@ fn moved_off(binding: Option<&ResourceBinding>) -> BTreeMap<String, String> {
 }
 
 /// The one error of [`could_leave`] that needs no action from a user.
-pub(crate) const RUNS_EVERYWHERE: &str =
-    "it already runs on every other cluster that its policy allows";
+pub const RUNS_EVERYWHERE: &str = "it already runs on every other cluster that its policy allows";
 
-/// Checks whether a template could leave these clusters and still run as its policy requires. The
-/// error is the reason why not.
-pub(crate) fn could_leave(seen: &Observed, clusters: &BTreeSet<String>) -> Result<(), String> {
+/// Checks whether a template could leave these clusters and still run as its policy requires.
+/// Returns its clusters afterwards. The error is the reason why it could not.
+pub(crate) fn could_leave(
+    seen: &Observed,
+    clusters: &BTreeSet<String>,
+) -> Result<Vec<Target>, String> {
     let kept = || seen.binding.as_ref().and_then(last_policy);
     let (Some(template), Some(policy)) = (&seen.template, seen.policy.clone().or_else(kept)) else {
         return Err("no policy selects it".to_owned());
@@ -161,7 +164,7 @@ pub(crate) fn could_leave(seen: &Observed, clusters: &BTreeSet<String>) -> Resul
     if decided.targets.is_empty() || (!divided && !decided.targets.iter().any(is_new)) {
         return Err(RUNS_EVERYWHERE.to_owned());
     }
-    Ok(())
+    Ok(decided.targets)
 }
 
 fn plan(
@@ -174,10 +177,11 @@ fn plan(
     let labels = labels(template);
     let placement = &policy.spec.placement;
     let binding = seen.binding.as_ref();
+    let is_returning = returns(binding).next().is_some();
     let mode = if rebalance::is_due(binding) {
         Mode::Fresh
-    } else if last_placement(binding)
-        .is_some_and(|it| has_same_rules(&it, placement, group(binding)))
+    } else if !is_returning
+        && last_placement(binding).is_some_and(|it| has_same_rules(&it, placement, group(binding)))
     {
         Mode::SameRules
     } else {
@@ -188,6 +192,7 @@ fn plan(
     let is_restored = restored.is_some();
     let last_move = binding.and_then(|it| it.spec.capacity_move.as_ref());
     let mut previous = restored.unwrap_or_else(|| before_return(previous(binding), last_move));
+    returns(binding).for_each(|it| give_back(&mut previous, it, placement.is_divided()));
     let mut planned = policies::template(template, &labels);
     let is_one_replica = counts_as_replica(template, placement, mode, previous.len());
     if is_one_replica {
@@ -201,7 +206,7 @@ fn plan(
         is_narrowed: seen.is_narrowed,
         free: &|it| seen.available_replicas.get(&it.name).copied().unwrap_or(u32::MAX),
         previous: &previous,
-        previous_group: group(binding),
+        previous_group: group(binding).filter(|_| !is_returning),
         mode,
         moved_off,
         peers: &peers(seen, template, placement),

@@ -16,7 +16,7 @@ use kogge_placement::{Cluster, Policy, Reason};
 use serde_json::Value;
 
 use super::{
-    binding::{annotation, annotations, last_policy, previous, spec, tasks},
+    binding::{annotation, annotations, last_policy, previous, returns, spec, tasks},
     decide::{Effect, Observed, Plan, moved},
     place::place,
     quota, rebalance,
@@ -96,8 +96,12 @@ fn rebalance(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Op
 }
 
 fn end_return(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
-    let returns = !binding.spec.capacity_move.as_ref()?.returning.is_empty();
-    let policy = returns.then(|| last_policy(binding))??;
+    if returns(Some(binding)).next().is_some() {
+        let policy = last_policy(binding)?;
+        return place_again(seen, template, binding, (&policy, &policy), "a drain has ended");
+    }
+    let is_returning = !binding.spec.capacity_move.as_ref()?.returning.is_empty();
+    let policy = is_returning.then(|| last_policy(binding))??;
     place_again(seen, template, binding, (&policy, &policy), "a return of replicas was taken back")
 }
 

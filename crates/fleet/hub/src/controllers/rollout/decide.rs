@@ -1,6 +1,6 @@
 //! The rules of a staged rollout: its status and its health in, the next status out. Pure.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use kogge_api::{
@@ -8,7 +8,10 @@ use kogge_api::{
     rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
     set_condition,
 };
-use kogge_model::{ObjectKey, duration, text::first_lines};
+use kogge_model::{
+    ObjectKey, duration,
+    text::{first_lines, list},
+};
 use kogge_placement::stages::Stage;
 
 use super::gate::{Gate, Rating};
@@ -25,6 +28,7 @@ const FAILURE_GRACE: Duration = Duration::from_secs(30);
 const MAX_RELAPSES: u32 = 3;
 
 const MAX_LISTED_CHANGES: usize = 20;
+const MAX_LISTED_CLUSTERS: usize = 5;
 
 /// Present if a gate could not judge an object of the newest revision.
 const UNJUDGED: &str = "Unjudged";
@@ -37,6 +41,8 @@ pub(super) struct Observed<'a> {
     pub clusters: Vec<Vec<String>>,
     /// One for each of the first stages, as far as they have the newest revision.
     pub gates: Vec<Gate>,
+    /// The clusters that take no changes now, each with the reason.
+    pub closed: BTreeMap<String, String>,
     /// The hub still has the templates of the stable revision.
     pub can_restore_stable: bool,
     pub now: Timestamp,
@@ -94,7 +100,17 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
         StageStatus { name: name.clone(), revision, clusters: clusters.len(), waiting }
     });
     let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
-    if let Some((phase, mut message)) = step(seen, &mut status) {
+    release_passed(seen, &mut status);
+    let stepped = step(seen, &mut status);
+    hold_closed(seen, &mut status);
+    let is_complete = stepped.as_ref().map_or(status.phase, |it| it.0) == Phase::Complete;
+    let lags = |it: &RolloutStatus| it.stages.iter().any(|stage| !stage.waiting.is_empty());
+    let stepped = if is_complete && (lags(before) || lags(&status)) {
+        Some(completed(&status))
+    } else {
+        stepped
+    };
+    if let Some((phase, mut message)) = stepped {
         record_unjudged(seen, &mut status);
         if let Some(it) = find_condition(&status.conditions, UNJUDGED) {
             message = format!("{message}; {}", it.message);
@@ -114,6 +130,30 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     }
     status.observed_generation = metadata.generation;
     status
+}
+
+/// Gives the revision of a stage that has passed to its clusters that were closed then.
+fn release_passed(seen: &Observed<'_>, status: &mut RolloutStatus) {
+    let passed = match status.phase {
+        Phase::Complete | Phase::Undone => status.stages.len(),
+        Phase::Stopped => 0,
+        _ => status.reached().saturating_sub(1),
+    };
+    for stage in &mut status.stages[..passed] {
+        stage.waiting.retain(|it, _| seen.closed.contains_key(it));
+    }
+}
+
+/// A closed cluster gets no later revision. An undo still reaches it.
+fn hold_closed(seen: &Observed<'_>, status: &mut RolloutStatus) {
+    for (stage, clusters) in status.stages.iter_mut().zip(&seen.clusters) {
+        for name in clusters.iter().filter(|it| seen.closed.contains_key(*it)) {
+            let had = seen.rollout.status.revision_on(&stage.name, name);
+            if had < stage.waiting.get(name).copied().unwrap_or(stage.revision) {
+                stage.waiting.insert(name.clone(), had);
+            }
+        }
+    }
 }
 
 fn record_unjudged(seen: &Observed<'_>, status: &mut RolloutStatus) {
@@ -206,7 +246,7 @@ fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
         seen.clusters[reached].iter().map(|it| (it.clone(), status.revision_on(name, it)));
     status.stages[reached].waiting = earlier.collect();
     status.stages[reached].revision = revision;
-    release(next, &mut status.stages[reached]);
+    release(seen, next, &mut status.stages[reached]);
     status.progress = Some(begin(next, seen.now));
     (Phase::Progressing, format!("revision {revision}: stage {name} has begun"))
 }
@@ -227,16 +267,21 @@ fn check_stage(seen: &Observed<'_>, status: &mut RolloutStatus, index: usize) ->
     {
         return Some(step);
     }
-    release(stage, own);
+    let reasons: Option<Vec<_>> =
+        own.waiting.keys().map(|it| seen.closed.get_key_value(it)).collect();
+    if let Some([(cluster, why), ..]) = reasons.as_deref() {
+        return Some((Phase::WaitingForWindow, format!("waits for {cluster}: {why}")));
+    }
+    release(seen, stage, own);
     *progress = begin(stage, seen.now);
     let done = own.clusters - own.waiting.len();
     Some((Phase::Progressing, format!("has reached {done} of {} clusters", own.clusters)))
 }
 
-/// Gives the next clusters of a stage its revision.
-fn release(stage: &Stage, status: &mut StageStatus) {
-    let waiting = std::mem::take(&mut status.waiting).into_iter();
-    status.waiting = waiting.skip(stage.max_concurrency.unwrap_or(usize::MAX)).collect();
+/// Gives the next open clusters of a stage its revision.
+fn release(seen: &Observed<'_>, stage: &Stage, status: &mut StageStatus) {
+    let open = status.waiting.extract_if(.., |it, _| !seen.closed.contains_key(it));
+    open.take(stage.max_concurrency.unwrap_or(usize::MAX)).for_each(drop);
 }
 
 fn begin(stage: &Stage, now: Timestamp) -> Progress {
@@ -301,7 +346,17 @@ fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) ->
 
 fn complete(status: &mut RolloutStatus) -> Step {
     assign_to_all(status, status.revision);
-    (Phase::Complete, format!("revision {} is on all stages", status.revision))
+    completed(status)
+}
+
+fn completed(status: &RolloutStatus) -> Step {
+    let waiting = list(status.stages.iter().flat_map(|it| it.waiting.keys()), MAX_LISTED_CLUSTERS);
+    let rest = if waiting.is_empty() {
+        waiting
+    } else {
+        format!(", and waits for the windows of {waiting}")
+    };
+    (Phase::Complete, format!("revision {} is on all stages{rest}", status.revision))
 }
 
 fn restore(status: &mut RolloutStatus) -> Step {

@@ -2,7 +2,7 @@
 //! other. `works/staged` renders the assigned revisions.
 //!
 //! Reading order: `snapshot` builds a revision, `gate` rates the health of stages, and [`decide`]
-//! holds the rules. This file reads and writes around them. The invariants are in
+//! holds the rules. `windows` adds the times of clusters. This file reads and writes around them. The invariants are in
 //! docs/internals/rollouts.md.
 
 mod decide;
@@ -10,6 +10,7 @@ mod gate;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod windows;
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
@@ -89,6 +90,7 @@ impl RolloutController {
             change: present.and_then(|it| Change::of(rollout, it, exists)),
             clusters: clusters.iter().map(names).collect(),
             gates: if is_checked { self.gates(rollout, &clusters) } else { Vec::new() },
+            closed: self.closed(rollout, present, &clusters),
             can_restore_stable: stable.is_some_and(is_whole),
             now: (self.hub.now)(),
         }
@@ -113,6 +115,7 @@ impl RolloutController {
         let (client, key, before) = (&self.hub.client, &rollout.key, &rollout.status);
         let content = present.or(rollout.revision(before.revision));
         if let Some(content) = content.filter(|_| status.revision != before.revision) {
+            self.hub.ensure_system_namespace().await?;
             let secrets = self.hub.resource("v1", "Secret").await?;
             for secret in storage::secrets(key, status.revision, content) {
                 client.create(&secrets, &secret).await?;
@@ -150,7 +153,8 @@ impl Controller for RolloutController {
         // A rollout that completes may hand templates over to another one.
         let is_complete =
             || self.hub.rollouts.get(key).is_some_and(|it| it.status.phase == Phase::Complete);
-        let all = self.hub.rollouts.all();
+        let mut all = self.hub.rollouts.all();
+        all.retain(|it| !it.is_for_windows());
         // A parent may read a source of another namespace.
         let concerns_parents = !all.is_empty() && kogge_flux::stages::is_input(change);
         let concerns_templates = is_input && (!change.is_status_only() || is_complete());
@@ -172,7 +176,8 @@ impl Controller for RolloutController {
         if is_rollout(&key.group, &key.kind) {
             vec![key.clone()]
         } else if is_cluster(key) && !change.is_status_only() {
-            self.hub.rollouts.all().iter().map(|it| it.key.clone()).collect()
+            let all = self.hub.rollouts.all();
+            all.iter().map(|it| it.key.clone()).chain([rollouts::windows_key()]).collect()
         } else if key.kind == "Secret" && key.namespace == SYSTEM_NAMESPACE {
             change.object.iter().filter_map(|it| storage::rollout_of(&it.value())).collect()
         } else {
@@ -182,6 +187,9 @@ impl Controller for RolloutController {
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         self.prune(key, self.hub.rollouts.get(key).as_deref()).await?;
+        if *key == rollouts::windows_key() {
+            return self.reconcile_windows().await;
+        }
         let is_outdated = locks::lock(&self.outdated).remove(key);
         let Some(rollout) = self.hub.rollouts.get(key) else { return Ok(None) };
         let is_outdated = is_outdated || rollout.status.revision == 0;
@@ -192,6 +200,8 @@ impl Controller for RolloutController {
                 locks::lock(&self.outdated).insert(key.clone());
             })?;
         }
-        Ok(self.is_checked(&status).then_some(CHECK_INTERVAL))
+        let awaits_window =
+            status.phase != Phase::Stopped && status.stages.iter().any(|it| !it.waiting.is_empty());
+        Ok((self.is_checked(&status) || awaits_window).then_some(CHECK_INTERVAL))
     }
 }

@@ -56,6 +56,7 @@ impl Run {
     fn decide(&mut self, change: Option<Change>, ratings: &[Rating]) -> &mut Self {
         let names = |all: &[&str]| all.iter().map(|it| (*it).to_owned()).collect();
         self.rollout.status = decide(&Observed {
+            closed: BTreeMap::new(),
             rollout: &self.rollout,
             change,
             clusters: [&["a"][..], &["b", "c", "d"]].map(names).into(),

@@ -1,7 +1,7 @@
 //! Decides which slices each importer of one service gets. Pure.
 //!
-//! A slice is deleted only if its exporter lacks it, is dead, or no longer exports. While the hub
-//! cannot read an exporter, each importer keeps its slices from there.
+//! A slice is deleted only if its exporter lacks it, is dead or drained, or no longer exports.
+//! While the hub cannot read an exporter, each importer keeps its slices from there.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,12 +10,16 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_agent::link::{Mode, Work};
+use kogge_model::object;
 use serde_json::Value;
 
 use super::slices;
-use crate::works::{
-    endpoints::{ImportedSlices, Sources},
-    render::{self, Variant},
+use crate::{
+    state::services::is_headless,
+    works::{
+        endpoints::{ImportedSlices, Sources},
+        render::{self, Variant},
+    },
 };
 
 #[derive(Clone, Debug)]
@@ -23,6 +27,8 @@ pub(super) struct Observed {
     pub export: Option<Value>,
     pub import: Option<Value>,
     pub exporters: BTreeMap<String, Exporter>,
+    /// The clusters that should get no more requests.
+    pub drained: BTreeSet<String>,
     pub importers: BTreeMap<String, Importer>,
     pub now: Timestamp,
 }
@@ -54,6 +60,11 @@ impl Exporter {
 
     pub fn slices(&self) -> &[Value] {
         if let Self::Live(slices) = self { slices } else { &[] }
+    }
+
+    fn serves(&self) -> bool {
+        let mut endpoints = self.slices().iter().flat_map(|it| object::items(it, "/endpoints"));
+        endpoints.any(|it| it["conditions"]["ready"] != false)
     }
 
     fn is_unknown(&self) -> bool {
@@ -116,7 +127,12 @@ pub(super) fn decide(seen: &Observed) -> Plan {
 fn current_slices(seen: &Observed) -> Vec<(Arc<Work>, String)> {
     let Some(import) = &seen.import else { return Vec::new() };
     let mut works = Vec::new();
-    for (name, exporter) in &seen.exporters {
+    let mut others = seen.exporters.iter().filter(|it| !seen.drained.contains(it.0));
+    // The members of a headless Service need each other, also on a drained cluster.
+    let can_withdraw = !is_headless(import) && others.any(|it| it.1.serves());
+    for (name, exporter) in
+        seen.exporters.iter().filter(|it| !can_withdraw || !seen.drained.contains(it.0))
+    {
         for slice in exporter.slices() {
             let copy = slices::imported(import, name, slice);
             works.push((render::render(&copy, Mode::Abort, &Variant::default()), name.clone()));

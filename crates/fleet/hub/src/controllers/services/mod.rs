@@ -25,7 +25,7 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_engine::{
     bindings,
-    cache::Changed,
+    cache::{Changed, Object},
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, locks, object};
@@ -40,7 +40,7 @@ use crate::{
     context::Shared,
     reports::Reports,
     state::{
-        kinds::{cluster_key, is_cluster},
+        kinds::{cluster_key, is_cluster, is_withdrawn},
         services::{exports_and_imports, import_key, is_export_or_import},
     },
 };
@@ -53,12 +53,19 @@ pub(crate) struct ServicesController {
     reports: Reports,
     watches: Watches,
     dead_clusters: Mutex<BTreeSet<String>>,
+    drained_clusters: Mutex<BTreeSet<String>>,
 }
 
 impl ServicesController {
     pub fn new(hub: Shared, reports: Reports) -> Self {
         let watches = Watches::new(&hub, reports.clone());
-        Self { hub, reports, watches, dead_clusters: Mutex::default() }
+        Self {
+            hub,
+            reports,
+            watches,
+            dead_clusters: Mutex::default(),
+            drained_clusters: Mutex::default(),
+        }
     }
 
     fn observe(&self, key: &ObjectKey) -> Observed {
@@ -67,6 +74,7 @@ impl ServicesController {
             export: self.hub.cache.value(&export_key),
             import: self.hub.cache.value(key),
             exporters: self.exporters(&export_key),
+            drained: locks::lock(&self.drained_clusters).clone(),
             importers: self.importers(key),
             now: (self.hub.now)(),
         }
@@ -145,16 +153,24 @@ impl Controller for ServicesController {
     // A rollout changes a slice many times in a row.
     const DEBOUNCE: Duration = Duration::from_millis(50);
 
-    /// Records the dead clusters.
+    /// Records the dead and the drained clusters.
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
         if !is_cluster(&change.key) {
             return Vec::new();
         }
-        let (mut dead, name) = (locks::lock(&self.dead_clusters), &change.key.name);
-        let has_changed = match &change.object {
-            Some(it) if it.shared().as_deref().is_some_and(is_dead) => dead.insert(name.clone()),
-            now => dead.remove(name) || now.is_none() || change.previous.is_none(),
+        let (cluster, name) = (change.object.as_ref().and_then(Object::shared), &change.key.name);
+        let record = |all: &Mutex<BTreeSet<String>>, holds: fn(&Cluster) -> bool| {
+            let mut all = locks::lock(all);
+            if cluster.as_deref().is_some_and(holds) {
+                all.insert(name.clone())
+            } else {
+                all.remove(name)
+            }
         };
+        let changes =
+            [record(&self.dead_clusters, is_dead), record(&self.drained_clusters, is_withdrawn)];
+        let has_changed =
+            changes.contains(&true) || change.object.is_none() || change.previous.is_none();
         if !has_changed {
             return Vec::new();
         }

@@ -28,6 +28,7 @@ fn old() -> Sources {
 /// Cluster `eu` exports, and `us` imports.
 fn observed(exporter: Option<Exporter>, importer: &Importer) -> Observed {
     Observed {
+        drained: BTreeSet::new(),
         export: None,
         import: Some(import()),
         exporters: exporter.into_iter().map(|it| ("eu".to_owned(), it)).collect(),

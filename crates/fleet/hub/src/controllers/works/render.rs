@@ -46,8 +46,12 @@ impl WorksController {
         binding: &BindingSpec,
         rendered: &mut Rendered,
     ) {
-        let rollout = self.hub.rollouts.of(key, template).filter(|it| it.status.revision != 0);
-        let Some(rollout) = rollout else { return };
+        let rollouts = &self.hub.rollouts;
+        let rollout = rollouts.of(key, template).filter(|it| it.status.revision != 0);
+        let Some(rollout) = rollout.or_else(|| rollouts.for_windows(key, template)) else { return };
+        if rollout.is_for_windows() && staged::clusters(binding).all(|it| rollout.passes(it)) {
+            return;
+        }
         let written = template.map(|it| self.hub.written.of(it));
         let takes_over = template.is_some_and(|it| self.takes_over(it));
         let capacity = self.policies.quotas().capacity(&self.hub.cache, key);

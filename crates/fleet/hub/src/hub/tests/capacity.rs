@@ -15,16 +15,16 @@ use super::{
 };
 use crate::state::kinds::cluster_key;
 
-async fn seconds(count: u64) {
+pub async fn seconds(count: u64) {
     pass(Duration::from_secs(count)).await;
 }
 
-async fn apply(rig: &Rig, object: &Value) {
+pub async fn apply(rig: &Rig, object: &Value) {
     rig.hub().unwrap().apply(object).await.unwrap();
 }
 
 /// Starts a fleet with an autoscaler, unless its spec is null, and a policy for Deployments.
-async fn start(autoscaler: Value, placement: Value) -> Rig {
+pub async fn start(autoscaler: Value, placement: Value) -> Rig {
     let rig = Rig::simulated().await;
     apply(&rig, &namespace()).await;
     if !autoscaler.is_null() {
@@ -39,7 +39,7 @@ async fn start(autoscaler: Value, placement: Value) -> Rig {
     rig
 }
 
-fn deployment(name: &str, replicas: u32) -> Value {
+pub fn deployment(name: &str, replicas: u32) -> Value {
     let container = json!({"name": "c", "image": "i", "resources": {"requests": {"cpu": "1"}}});
     let labels = json!({"app": name});
     let spec = json!({"replicas": replicas, "selector": {"matchLabels": labels},
@@ -48,7 +48,7 @@ fn deployment(name: &str, replicas: u32) -> Value {
 }
 
 /// Returns the ready replicas on asia, eu and us.
-async fn ready(rig: &Rig, name: &str) -> Vec<i64> {
+pub async fn ready(rig: &Rig, name: &str) -> Vec<i64> {
     let (key, mut all) = (ObjectKey::of(&deployment(name, 0)), Vec::new());
     for cluster in CLUSTERS {
         let found = rig.cluster(cluster).get(&key).await.unwrap_or_default();
@@ -66,7 +66,7 @@ async fn nodes(rig: &Rig) -> Vec<i64> {
     all
 }
 
-async fn condition(rig: &Rig, key: &ObjectKey, kind: &str) -> String {
+pub async fn condition(rig: &Rig, key: &ObjectKey, kind: &str) -> String {
     let found = rig.hub().unwrap().get(key).await.unwrap();
     object::text(object::condition(&found, kind).unwrap(), "/message").to_owned()
 }
@@ -257,7 +257,6 @@ async fn cluster_that_a_staged_rollout_holds_back_proves_no_version() {
     let stages =
         json!([{"name": "first", "targetCluster": {"clusterNames": ["eu"]}}, {"name": "rest"}]);
     let rollout = plain(&ROLLOUT.api_version(), ROLLOUT.name, NAMESPACE, "web");
-    apply(&rig, &plain("v1", "Namespace", "", "kogge-system")).await;
     apply(&rig, &with_spec(rollout, json!({"stages": stages}))).await;
     seconds(20).await;
     web["spec"]["template"]["spec"]["nodeSelector"] = json!({"no": "node"});

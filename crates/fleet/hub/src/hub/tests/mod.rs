@@ -4,9 +4,12 @@
 //!
 //! A seed fixes the steps, but not the order of the tasks within them. Reading order: `rig` (the
 //! processes), `objects`, `steps`, `operators` (the controllers of a cluster), `promises`.
-//! `capacity` uses the same rig with simulated clusters, and `scale` with reports in place of clusters.
+//! `capacity`, `maintenance` and `losses` use the same rig with simulated clusters, and
+//! `scale` with reports in place of clusters.
 
 mod capacity;
+mod losses;
+mod maintenance;
 mod objects;
 mod operators;
 mod promises;

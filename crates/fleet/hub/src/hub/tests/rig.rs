@@ -27,7 +27,14 @@ use tempfile::TempDir;
 use tokio::{sync::watch, task::JoinSet, time::Instant};
 
 use super::objects;
-use crate::{Hub, Options, reports::Reports, state::kinds::cluster_key, works::Works};
+use crate::{
+    Hub, Options,
+    fleet::HubState,
+    plan::{RawObject, loss},
+    reports::Reports,
+    state::kinds::cluster_key,
+    works::Works,
+};
 
 pub const CLUSTERS: [&str; 3] = ["asia", "eu", "us"];
 
@@ -206,8 +213,12 @@ impl Rig {
 
     /// Starts clusters with controllers, a scheduler and a node group.
     pub async fn simulated() -> Self {
+        Self::simulating(&CLUSTERS).await
+    }
+
+    pub async fn simulating(names: &[&'static str]) -> Self {
         let mut rig = Self::without_clusters().await;
-        for name in CLUSTERS {
+        for &name in names {
             let options = SimOptions {
                 name: name.to_owned(),
                 store: Arc::new(Embedded::in_memory()),
@@ -260,6 +271,14 @@ impl Rig {
 
     pub fn reports(&self) -> Reports {
         self.hub.as_ref().unwrap().0.reports.clone()
+    }
+
+    /// Predicts a loss or a drain.
+    pub async fn predict(&self, request: kogge_plan::Request<RawObject>) -> kogge_plan::Loss {
+        let hub = &self.hub.as_ref().unwrap().0;
+        let (policies, reports) = (hub.dispatch.policies.clone(), hub.reports.clone());
+        let state = HubState { hub: hub.context.clone(), policies, reports };
+        loss::plan(&state, &User::system("user"), &request).await.unwrap().losses.remove(0)
     }
 
     pub fn writes(&self) -> u64 {

@@ -10,7 +10,7 @@ use std::{
 
 use kogge_api::{
     Object, ObjectMeta,
-    rollout::{CLUSTER_KIND, GROUP, KIND, Phase, RolloutStatus},
+    rollout::{CLUSTER_KIND, FOR_WINDOWS, GROUP, KIND, Phase, RolloutStatus},
 };
 use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, locks};
@@ -42,11 +42,22 @@ impl Rollout {
             Some((number, known.or_else(|| storage::read(cache, key, number).map(Arc::new))?))
         });
         let revisions = revisions.collect();
+        let spec = if *key == windows_key() { RolloutSpec::default() } else { spec };
         Some(Self { key: key.clone(), metadata, spec: spec.with_others(), status, revisions })
     }
 
     pub fn revision(&self, number: u32) -> Option<&Revision> {
         self.revisions.get(&number).map(Arc::as_ref)
+    }
+
+    pub fn is_for_windows(&self) -> bool {
+        self.key.namespace.is_empty() && self.key.name == FOR_WINDOWS
+    }
+
+    /// Whether a cluster gets the hub's present objects, and no revision.
+    pub fn passes(&self, cluster: &str) -> bool {
+        self.is_for_windows()
+            && self.status.stages.iter().all(|it| !it.waiting.contains_key(cluster))
     }
 
     /// Whether the rollout may select an object with this key.
@@ -64,7 +75,8 @@ impl Rollout {
     }
 
     fn matches(&self, template: &Value) -> bool {
-        self.spec.selects(&policies::template(template, &policies::labels(template)))
+        self.is_for_windows()
+            || self.spec.selects(&policies::template(template, &policies::labels(template)))
     }
 
     /// The revisions that the stages run, and the stable one, which an undo restores.
@@ -78,7 +90,12 @@ impl Rollout {
     /// The reason why a cluster of a stage has an older revision.
     pub fn explain(&self, stage: &str, revision: u32) -> String {
         let Self { key, status, .. } = self;
+        if self.is_for_windows() {
+            return "the cluster takes no changes now; its condition Frozen has the reason"
+                .to_owned();
+        }
         let state = match status.phase {
+            Phase::WaitingForWindow | Phase::Complete => "waits for a window",
             Phase::Stopped => "has stopped",
             Phase::Undone => "was undone",
             Phase::WaitingForApproval => "waits for an approval",
@@ -98,7 +115,13 @@ impl Rollout {
 /// The numbers of the revisions that a status refers to.
 pub(crate) fn numbers(status: &RolloutStatus) -> BTreeSet<u32> {
     let named = [status.revision, status.stable_revision, status.previous_revision];
+    // The rollout for windows has no stable revision, and needs only those of its clusters.
+    let named = named.into_iter().filter(|_| status.stable_revision != 0);
     status.running().chain(named).filter(|it| *it != 0).collect()
+}
+
+pub(crate) fn windows_key() -> ObjectKey {
+    ObjectKey::new(GROUP, CLUSTER_KIND, "", FOR_WINDOWS)
 }
 
 /// Jobs and Pods run once and cannot be changed. Objects of every revision need their Namespace.
@@ -154,9 +177,10 @@ impl Rollouts {
 
     /// The rollout of a template, which is `None` if it was deleted. That is the first rollout that
     /// selects it. Otherwise it is the first one that still runs it, or needs it as a dependency.
+    /// The rollout for windows has all other templates.
     pub fn of(&self, key: &ObjectKey, template: Option<&Value>) -> Option<Arc<Rollout>> {
         let all = locks::read(&self.0);
-        let covering = || all.values().filter(|it| it.covers(key));
+        let covering = || all.values().filter(|it| it.covers(key) && !it.is_for_windows());
         let needs = |it: &Revision| {
             it.objects.get(key).is_some_and(|found| found.is_dependency || template.is_none())
         };
@@ -171,6 +195,15 @@ impl Rollouts {
         let selecting = covering().filter(|it| template.is_some_and(|found| it.selects(found)));
         let is_relabelled = |it: &Rollout| template.is_some_and(|found| !it.matches(found));
         let selecting = selecting.min_by_key(|it| !is_busy(it) && !is_relabelled(it));
-        selecting.or_else(|| covering().find(|it| it.in_use().any(needs))).cloned()
+        let found = selecting.or_else(|| covering().find(|it| it.in_use().any(needs))).cloned();
+        drop(all);
+        found.or_else(|| self.for_windows(key, template))
+    }
+
+    /// The rollout for windows, if it may hold a template.
+    pub fn for_windows(&self, key: &ObjectKey, template: Option<&Value>) -> Option<Arc<Rollout>> {
+        let rollout = self.get(&windows_key()).filter(|it| it.covers(key))?;
+        (template.is_some() || rollout.in_use().any(|it| it.objects.contains_key(key)))
+            .then_some(rollout)
     }
 }

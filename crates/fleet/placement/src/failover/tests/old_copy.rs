@@ -16,6 +16,8 @@ fn check(placed: &Placed, task: Task, clusters: &[ObservedCluster], want: Option
 /// A move off `c0`, which failed 30 s ago.
 fn task(purge: PurgeMode, purged: bool) -> Task {
     Task {
+        returned: None,
+        serves_until: 0,
         from: "c0".into(),
         failed: Failed::Cluster,
         since: NOON - 30 * SECOND,
@@ -93,6 +95,8 @@ fn template_stays_if_the_cluster_returns_before_it_left() {
 /// A move off `c1`, where the template was unhealthy.
 fn application_task(seconds: i64, purged: bool) -> Task {
     Task {
+        returned: None,
+        serves_until: 0,
         from: "c1".into(),
         failed: Failed::Application,
         since: NOON - seconds * SECOND,

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
     path::{self, Path, PathBuf},
 };
 
@@ -119,7 +118,9 @@ pub fn keys(path: &Path) -> anyhow::Result<(Keys, String)> {
 
 /// The error omits the path, since a user may have pasted a key there.
 fn read(path: &Path, flag: &str) -> anyhow::Result<Vec<u8>> {
-    fs::read(path).with_context(|| format!("could not read the file of {flag}"))
+    kogge_files::read_text(path)
+        .map(String::into_bytes)
+        .with_context(|| format!("could not read the file of {flag}"))
 }
 
 #[cfg(test)]

@@ -61,7 +61,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         let drilled = drilled.unwrap_or_else(|error| Drilled::stopped(backup.name(), &error));
         progress.erase();
         drilled.result.record(&catalog, &backup, DRILLED).await;
-        if !args.output.is_json() {
+        if !args.output.is_data() {
             writeln!(out, "{}", drilled.text())?;
         }
         all.push(drilled);

@@ -1,4 +1,4 @@
-//! The watched fleet and its faults: `kogge up --demo`, and a fourth cluster with an agent.
+//! The watched fleet and its faults: `kogge up --demo=shop`, and a fourth cluster with an agent.
 
 use std::{
     fs,
@@ -92,7 +92,8 @@ impl Fleet {
         let dir = tempfile::tempdir().expect("temp dir");
         let hub = Kubectl::or_skip(data(dir.path()).join("kubeconfig"))?;
         let (metrics, status) = (free_address(), free_address());
-        let process = up_with(&data(dir.path()), &["--demo", "--metrics-address", &metrics], &[]);
+        let process =
+            up_with(&data(dir.path()), &["--demo=shop", "--metrics-address", &metrics], &[]);
         let api = hub.line("config view --minify -o jsonpath={..server}").ok();
         let api = api.trim_start_matches("https://").to_owned();
         let (to_hub, to_agent) = (Wire::to(&api), Wire::to(&status));

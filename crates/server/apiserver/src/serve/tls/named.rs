@@ -42,7 +42,11 @@ impl CertificateFiles {
             path: path.clone(),
             reason: reason.to_owned(),
         };
-        let read = |path| fs::read(path).map_err(|it| failed(path, &it.to_string()));
+        let read = |path| {
+            kogge_files::read_text(path)
+                .map(String::into_bytes)
+                .map_err(|it| failed(path, &it.to_string()))
+        };
         let (chain, key) = (read(&self.certificate)?, read(&self.key)?);
         let chain = CertificateDer::pem_slice_iter(&chain).collect::<Result<Vec<_>, _>>().ok();
         let chain = chain.filter(|it| !it.is_empty());

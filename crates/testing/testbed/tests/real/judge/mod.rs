@@ -2,8 +2,9 @@
 //!
 //! Most share one fleet, in which each has its own namespace and restores the nodes that it breaks.
 
-// Tests run in the order of their names. The first three modules share one installation that way.
+// Tests run in the order of their names. The first four modules share one installation that way.
 mod apps;
+mod daily;
 mod green;
 mod nodes;
 mod recovery;

@@ -161,7 +161,7 @@ fn template_leaves_a_failed_cluster_in_one_write_with_an_event() {
     let moved = "moved from eu to us (+2) 10 s after eu was dead".to_owned();
     assert_eq!(
         plan.effects.last(),
-        Some(&Effect::RecordMove { from: "eu".into(), message: moved })
+        Some(&Effect::RecordMove { is_drain: false, from: "eu".into(), message: moved })
     );
     let message = plan.decision.map(|it| it.message).unwrap_or_default();
     assert!(
@@ -183,7 +183,7 @@ fn template_without_another_cluster_stays() {
 fn check_elsewhere(seen: &Observed, want: Result<(), &str>) {
     let got = could_leave(seen, &["eu".to_owned()].into());
     match want {
-        Ok(()) => assert_eq!(got, Ok(())),
+        Ok(()) => assert!(got.is_ok(), "{got:?}"),
         Err(parts) => assert!(got.as_ref().is_err_and(|it| it.contains(parts)), "{got:?}"),
     }
 }

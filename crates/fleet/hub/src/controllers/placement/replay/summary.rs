@@ -13,7 +13,7 @@ pub(super) fn capacity(cluster: &Value, one: &Resources) -> Result<u32, Error> {
     let mut free = read("allocatable")?;
     free.subtract(&read("allocated")?);
     free.subtract(&read("allocating")?);
-    let whole = [FreeCapacity { free, nodes: 1, unpaid: false }];
+    let whole = [FreeCapacity { free, nodes: 1, unpaid: false, price: None }];
     let nodes = modelled_nodes(cluster)?;
     let has_requests = one.iter().any(|(name, amount)| name != ResourceName::Pods && 0 < amount);
     if nodes.is_empty() || !has_requests {
@@ -33,7 +33,7 @@ fn modelled_nodes(cluster: &Value) -> Result<Vec<FreeCapacity>, Error> {
         let mut free = Resources::from_value(&bounds.collect())?;
         free.set(&ResourceName::Pods, PODS_OF_A_NODE);
         let nodes = grade["count"].as_u64().and_then(|it| it.try_into().ok()).unwrap_or(0);
-        all.push(FreeCapacity { free, nodes, unpaid: false });
+        all.push(FreeCapacity { free, nodes, unpaid: false, price: None });
     }
     Ok(all)
 }

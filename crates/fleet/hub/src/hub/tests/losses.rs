@@ -1,0 +1,241 @@
+//! The prediction of a loss equals the outcome when those clusters are killed, on seeded fleets.
+
+use std::{collections::BTreeMap, env};
+
+use kogge_api::kind::{AUTOSCALER, BINDING, NODE_GROUP};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{APPROVE_FAILOVER, DEAD_AFTER},
+};
+use kogge_plan::{Impact, Loss, Move, Request};
+use serde_json::{Value, json};
+
+use super::{
+    Dice,
+    capacity::{apply, deployment, seconds},
+    objects::{NAMESPACE, claim, namespace, plain, with_spec},
+    rig::Rig,
+};
+use crate::state::kinds::cluster_key;
+
+/// The seeds to play, as `FIRST..END`.
+const SEEDS: &str = "KOGGE_LOSSES";
+const CLUSTERS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
+const REGIONS: [&str; 3] = ["asia", "eu", "us"];
+const WORKLOADS: usize = 8;
+
+type Targets = BTreeMap<String, Option<u32>>;
+
+fn placement(dice: &mut Dice) -> Value {
+    let mut some = || {
+        Vec::from_iter(
+            [0; 3]
+                .map(|_| dice.pick(&CLUSTERS))
+                .into_iter()
+                .collect::<std::collections::BTreeSet<_>>(),
+        )
+    };
+    let (first, second) = (some(), some());
+    let mut placement = match dice.below(4) {
+        0 => json!({"clusterAffinity": {"clusterNames": first}}),
+        1 => {
+            json!({"clusterAffinities": [{"affinityName": "first", "clusterNames": first}, {"affinityName": "second", "clusterNames": second}]})
+        }
+        _ => {
+            let groups = 1 + dice.below(2);
+            json!({"spreadConstraints": [{"spreadByField": "cluster", "minGroups": groups, "maxGroups": groups}]})
+        }
+    };
+    placement["replicaScheduling"] = match dice.below(4) {
+        0 => json!({"replicaDivisionPreference": "Weighted"}),
+        1 => json!({"replicaDivisionPreference": "Aggregated"}),
+        2 => {
+            json!({"replicaDivisionPreference": "Weighted", "weightPreference": {"dynamicWeight": "AvailableReplicas"}})
+        }
+        _ => json!({"replicaSchedulingType": "Duplicated"}),
+    };
+    placement
+}
+
+/// Returns a workload with its policy. One of six has data.
+fn workload(name: &str, dice: &mut Dice) -> [Value; 2] {
+    let mut workload = deployment(name, dice.pick(&[1, 1, 2, 3]));
+    if dice.below(6) == 0 {
+        workload["kind"] = "StatefulSet".into();
+        workload["spec"]["volumeClaimTemplates"] =
+            json!([{"metadata": {"name": "a"}, "spec": claim("a")["spec"]}]);
+    }
+    let selectors = json!([{"apiVersion": "apps/v1", "kind": workload["kind"], "name": name}]);
+    let policy = plain("policy.karmada.io/v1alpha1", "PropagationPolicy", NAMESPACE, name);
+    [
+        with_spec(policy, json!({"resourceSelectors": selectors, "placement": placement(dice)})),
+        workload,
+    ]
+}
+
+async fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
+    let (rig, mut keys) = (Rig::simulating(&CLUSTERS).await, Vec::new());
+    for (index, name) in CLUSTERS.into_iter().enumerate() {
+        let region = REGIONS.get(index).copied().unwrap_or_else(|| dice.pick(&REGIONS));
+        let patch =
+            json!({"metadata": {"annotations": {DEAD_AFTER: "10s"}}, "spec": {"region": region}});
+        rig.hub().unwrap().merge(&cluster_key(name), None, &patch).await.unwrap();
+    }
+    apply(&rig, &namespace()).await;
+    if dice.below(2) == 0 {
+        let autoscaler = plain(&AUTOSCALER.api_version(), AUTOSCALER.name, "", "nodes");
+        apply(&rig, &with_spec(autoscaler, json!({"minAvailable": 1}))).await;
+    }
+    seconds(10).await;
+    for number in 0..WORKLOADS {
+        let [policy, workload] = workload(&format!("w{number}"), dice);
+        apply(&rig, &policy).await;
+        apply(&rig, &workload).await;
+        keys.push(ObjectKey::of(&workload));
+        seconds(2).await;
+    }
+    seconds(60).await;
+    (rig, keys)
+}
+
+struct State {
+    targets: Targets,
+    /// The ready replicas on each cluster.
+    ready: BTreeMap<&'static str, i64>,
+}
+
+async fn observe(rig: &Rig, keys: &[ObjectKey]) -> Vec<State> {
+    let mut all = Vec::new();
+    for key in keys {
+        let name = format!("{}-{}", key.name, key.kind.to_lowercase());
+        let binding = rig.hub().unwrap().get(&BINDING.key(NAMESPACE, &name)).await.unwrap();
+        let target = |it: &Value| {
+            (
+                object::text(it, "/name").to_owned(),
+                serde_json::from_value(it["replicas"].clone()).unwrap(),
+            )
+        };
+        let (targets, mut ready) = (
+            object::items(&binding, "/spec/clusters").iter().map(target).collect(),
+            BTreeMap::new(),
+        );
+        for cluster in CLUSTERS {
+            let found = rig.cluster(cluster).get(key).await.unwrap_or_default();
+            ready.insert(cluster, object::count(&found, "/status/readyReplicas"));
+        }
+        all.push(State { targets, ready });
+    }
+    all
+}
+
+async fn nodes(rig: &Rig, cluster: &str) -> i64 {
+    object::count(
+        &rig.cluster(cluster).get(&NODE_GROUP.key("", "default")).await.unwrap(),
+        "/spec/desiredSize",
+    )
+}
+
+/// Kills the clusters, and approves their failover if the guard holds it. Returns whether it did.
+async fn kill(rig: &mut Rig, lost: &[&'static str]) -> bool {
+    for name in lost {
+        rig.toggle_agent(name);
+    }
+    seconds(45).await;
+    let mut was_held = false;
+    for key in lost.iter().map(|it| cluster_key(it)) {
+        let cluster = rig.hub().unwrap().get(&key).await.unwrap();
+        if let Some(hold) =
+            kogge_plan::Hold::all_of(&cluster).into_iter().find(|it| it.subject == "failover")
+        {
+            let patch = json!({"metadata": {"annotations": {APPROVE_FAILOVER: hold.approval(&cluster).unwrap().value}}});
+            rig.hub().unwrap().merge(&key, None, &patch).await.unwrap();
+            was_held = true;
+        }
+    }
+    seconds(45).await;
+    was_held
+}
+
+/// Returns the differences between the prediction and the outcome.
+async fn play(seed: u64) -> (Loss, Vec<String>) {
+    let mut dice = Dice(seed);
+    let (mut rig, keys) = start(&mut dice).await;
+    let term = if dice.below(3) == 0 {
+        dice.pick(&CLUSTERS).to_owned()
+    } else {
+        format!("region={}", dice.pick(&REGIONS))
+    };
+    let loss = rig.predict(Request::Loss(vec![term])).await;
+    let (lost, living): (Vec<_>, Vec<_>) =
+        CLUSTERS.into_iter().partition(|it| loss.clusters.iter().any(|name| name == it));
+    let (before, mut sizes, mut faults) = (observe(&rig, &keys).await, Vec::new(), Vec::new());
+    for it in &living {
+        sizes.push(nodes(&rig, it).await);
+    }
+    let mut compare = |subject: String, predicted: String, real: String| {
+        faults.extend(
+            (predicted != real)
+                .then(|| format!("seed {seed}, {subject}: predicted {predicted}, but got {real}")),
+        );
+    };
+    compare(
+        "the guard".into(),
+        loss.held.is_some().to_string(),
+        kill(&mut rig, &lost).await.to_string(),
+    );
+    for ((key, before), after) in keys.iter().zip(&before).zip(observe(&rig, &keys).await) {
+        let moved = Move::between(key, &before.targets, &after.targets);
+        compare(
+            format!("{key} on {:?}", before.targets),
+            format!("{:?}", loss.moves.iter().find(|it| it.object == *key)),
+            format!("{moved:?}"),
+        );
+        let running: i64 = living.iter().map(|it| after.ready[it]).sum();
+        let wanted: u32 = after.targets.values().flatten().sum();
+        let real = match running {
+            _ if lost.iter().all(|it| !before.targets.contains_key(*it)) => continue,
+            0 => "down",
+            _ if running < wanted.into() => "short",
+            _ => "whole",
+        };
+        let predicted = match loss.stranded.iter().find(|it| it.object == *key).map(|it| it.impact)
+        {
+            Some(Impact::Down) => "down",
+            Some(_) => "short",
+            None => "whole",
+        };
+        compare(
+            format!("{key} on {:?} with {:?}", after.targets, after.ready),
+            predicted.into(),
+            real.into(),
+        );
+    }
+    for (name, size) in living.iter().zip(sizes) {
+        let bought = loss.purchases.iter().find(|it| it.cluster == *name).map_or(0, |it| it.nodes);
+        compare(
+            format!("the nodes of {name}"),
+            bought.to_string(),
+            (nodes(&rig, name).await - size).to_string(),
+        );
+    }
+    (loss, faults)
+}
+
+#[test]
+fn prediction_equals_the_outcome_of_a_real_loss() {
+    let seeds = env::var(SEEDS).unwrap_or_else(|_| "8..14".to_owned());
+    let (first, end) = seeds.split_once("..").unwrap();
+    let (mut faults, mut counts) = (Vec::new(), [0; 4]);
+    for seed in first.parse().unwrap()..end.parse().unwrap() {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let (loss, found) =
+            runtime.enable_all().start_paused(true).build().unwrap().block_on(Box::pin(play(seed)));
+        let seen =
+            [loss.moves.len(), loss.stranded.len(), loss.purchases.len(), loss.held.iter().len()];
+        counts = std::array::from_fn(|at| counts[at] + seen[at]);
+        faults.extend(found);
+    }
+    eprintln!("moves, stranded workloads, purchases and holds: {counts:?}");
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(!counts.contains(&0), "the seeds must have each kind of outcome");
+}

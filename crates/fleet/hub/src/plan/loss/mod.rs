@@ -1,0 +1,165 @@
+//! Predicts the loss or the drain of clusters, with the planners of failover and placement.
+//!
+//! This file chooses the clusters and asks the guard. `workloads` moves the templates, and `capacity`
+//! counts the capacity that they take. The invariants are in docs/internals/failover.md.
+
+mod capacity;
+mod workloads;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use kogge_api::{
+    Condition, condition, find_condition,
+    fleet::{Cluster, has_property, select_clusters},
+};
+use kogge_apiserver::User;
+use kogge_model::{text::list, well_known::CORDON_TAINT};
+use kogge_placement::{
+    cluster::Taint,
+    failover::{Fleet, Link, Millis, ObservedCluster, PeerState, Settings, TimedTaint, assess},
+};
+use kogge_plan::{Impact, Loss, Plan, Remark, Request};
+
+use self::workloads::{Workloads, YEAR};
+use super::{PlanError, RawObject, reader::Reader};
+use crate::{
+    controllers::failover::observed_cluster,
+    fleet::HubState,
+    state::kinds::{cluster_key, stored_cluster},
+};
+
+const MOST_NAMED: usize = 5;
+
+pub(crate) async fn plan(
+    live: &HubState,
+    user: &User,
+    request: &Request<RawObject>,
+) -> Result<Plan, PlanError> {
+    let reader = Reader { live: live.clone(), copy: live.clone(), user: user.clone() };
+    if !reader.may("list", &cluster_key("")) {
+        return Err(PlanError::Forbidden("you may not list the clusters".to_owned()));
+    }
+    let stored: Vec<Arc<Cluster>> = live
+        .policies
+        .clusters()
+        .iter()
+        .filter_map(|it| stored_cluster(&live.hub.cache, &it.name))
+        .collect();
+    let all: Vec<&Cluster> = stored.iter().map(AsRef::as_ref).collect();
+    let (mut plan, now) = (Plan::default(), (live.hub.now)().as_millisecond());
+    let (observed, mut workloads) = (observe(&all, now), Workloads::new(&reader));
+    let cases = match request {
+        Request::Loss(terms) | Request::Drain(terms) => vec![terms.clone()],
+        _ => every_loss(&all).into_iter().map(|it| vec![it]).collect(),
+    };
+    let mut known: BTreeMap<BTreeSet<String>, Loss> = BTreeMap::new();
+    for terms in cases {
+        let is_drain = matches!(request, Request::Drain(_));
+        let selected = select_clusters(&all, &terms).map_err(PlanError::Invalid)?;
+        let (lost, spared): (Vec<_>, Vec<_>) =
+            selected.into_iter().partition(|it| is_drain || is_lost(it, &terms));
+        if !spared.is_empty() {
+            let names = list(spared.iter().map(|it| &it.metadata.name), MOST_NAMED);
+            let why = format!(
+                "these clusters have further zones, whose capacity is not checked: {names}"
+            );
+            plan.warnings.push(Remark::new(&terms.join(","), why));
+        }
+        let names = lost.iter().map(|it| it.metadata.name.clone()).collect();
+        let loss = known.entry(names).or_insert_with_key(|lost| {
+            let (fleet, held) =
+                if is_drain { drained(&observed, lost, now) } else { dead(&observed, lost, now) };
+            let mut loss = Loss { held, is_drain, ..workloads.without(&fleet, lost, now) };
+            if matches!(request, Request::Resilience) {
+                loss.moves.clear();
+                loss.stranded.retain(|it| it.impact != Impact::Covered);
+            }
+            loss
+        });
+        plan.losses.push(Loss { subject: terms.join(","), ..loss.clone() });
+        // The time limit of the plan needs a turn.
+        tokio::task::yield_now().await;
+    }
+    plan.incomplete = workloads.hides_any;
+    if !workloads.unmeasured.is_empty() {
+        let why = "the capacity is unknown, so everything counts as fitting there";
+        plan.warnings.push(Remark::new(&list(&workloads.unmeasured, MOST_NAMED), why));
+    }
+    Ok(plan)
+}
+
+/// The terms for each region, each zone and each cluster.
+fn every_loss(all: &[&Cluster]) -> Vec<String> {
+    let terms = |key: &str, values: &dyn Fn(&Cluster) -> Vec<String>| -> BTreeSet<String> {
+        let values = all.iter().flat_map(|it| values(it)).filter(|it| !it.is_empty());
+        values.map(|it| format!("{key}={it}")).collect()
+    };
+    let regions = terms("region", &|it| vec![it.spec.region.clone()]);
+    let zones = terms("zone", &|it| it.spec.all_zones());
+    regions.into_iter().chain(zones).chain(all.iter().map(|it| it.metadata.name.clone())).collect()
+}
+
+/// A cluster outlives the loss of some of its zones.
+fn is_lost(cluster: &Cluster, terms: &[String]) -> bool {
+    let (zones, others): (Vec<_>, Vec<_>) = terms.iter().partition(|it| it.starts_with("zone="));
+    let is_named = |zone: &String| {
+        zones.iter().any(|it| kogge_model::glob::matches(&it["zone=".len()..], zone))
+    };
+    others.iter().any(|it| has_property(cluster, it))
+        || cluster.spec.all_zones().iter().all(is_named)
+}
+
+/// The condition `Dead` stands for the votes of the gossip.
+fn observe(all: &[&Cluster], now: Millis) -> Vec<ObservedCluster> {
+    let observe = |cluster: &&Cluster| {
+        let is_dead = find_condition(&cluster.status.conditions, condition::DEAD)
+            .is_some_and(Condition::is_true);
+        let votes = if is_dead {
+            PeerState::Dead { since: now, observers: Vec::new() }
+        } else {
+            PeerState::Unobserved
+        };
+        observed_cluster(now, 0, cluster, votes)
+    };
+    all.iter().map(observe).collect()
+}
+
+/// Returns the fleet after an approval, and the reason why it needs one.
+fn dead(
+    observed: &[ObservedCluster],
+    lost: &BTreeSet<String>,
+    now: Millis,
+) -> (Fleet, Option<String>) {
+    let (mut all, settings) = (observed.to_vec(), Settings::default());
+    for it in all.iter_mut().filter(|it| lost.contains(&it.name)) {
+        (it.link, it.peer_state) =
+            (Link::Unreachable, PeerState::Dead { since: now, observers: Vec::new() });
+        it.since = now - it.dead_after.filter(|time| *time < YEAR).unwrap_or(0);
+    }
+    let fleet = assess(now, &all, false, &settings);
+    let held = lost.iter().find_map(|it| fleet.clusters.get(it)?.held).map(|it| it.to_string());
+    if held.is_none() {
+        return (fleet, None);
+    }
+    for it in &mut all {
+        it.approved = true;
+    }
+    (assess(now, &all, false, &settings), held)
+}
+
+fn drained(
+    observed: &[ObservedCluster],
+    names: &BTreeSet<String>,
+    now: Millis,
+) -> (Fleet, Option<String>) {
+    let taint =
+        Taint { key: CORDON_TAINT.into(), value: String::new(), effect: "NoExecute".into() };
+    let mut all = observed.to_vec();
+    for it in all.iter_mut().filter(|it| names.contains(&it.name)) {
+        it.taints.push(TimedTaint { taint: taint.clone(), since: Some(now), policy: None });
+    }
+    (assess(now, &all, false, &Settings::default()), None)
+}

@@ -1,0 +1,255 @@
+//! Moves the templates off lost clusters, in the order in which failover does.
+
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use kogge_model::{ObjectKey, Resources, object, text::count};
+use kogge_placement::failover::{self, ClusterHealth, Fleet, Millis, MoveStatus, Placed, Settings};
+use kogge_plan::{Impact, Loss, Move, Remark, Stranded};
+
+use super::capacity::Capacity;
+use crate::{
+    controllers::{
+        failover::placed,
+        placement::{self, Observed, RUNS_EVERYWHERE},
+    },
+    fleet::HubState,
+    plan::reader::Reader,
+    state::templates,
+};
+
+/// After this time every toleration with a limit has ended.
+pub(super) const YEAR: Millis = 365 * 24 * 3_600_000;
+/// The annotation of a workload whose owner accepts that it does not survive a loss.
+const MAY_FAIL: &str = "kogge.dev/may-fail";
+
+/// Replicas by cluster.
+type Targets = BTreeMap<String, Option<u32>>;
+
+/// Reads each template once, for any number of losses.
+pub(super) struct Workloads<'a> {
+    reader: &'a Reader,
+    read: BTreeMap<ObjectKey, Option<Workload>>,
+    capacity: Capacity,
+    /// Whether the caller may not see a template.
+    pub hides_any: bool,
+    /// The clusters that would get replicas, and have reported no capacity.
+    pub unmeasured: BTreeSet<String>,
+}
+
+struct Workload {
+    key: ObjectKey,
+    seen: RefCell<Observed>,
+    placed: Placed,
+    before: Targets,
+    requests: Resources,
+    is_divided: bool,
+    /// It has pods or data. A DaemonSet serves only its own cluster.
+    can_fail: bool,
+    may_fail: bool,
+    is_visible: bool,
+}
+
+/// The state of one loss.
+struct Moving {
+    capacity: Capacity,
+    after: BTreeMap<ObjectKey, Targets>,
+    /// The replicas that find no node, by template and cluster.
+    waiting: BTreeMap<ObjectKey, BTreeMap<String, u32>>,
+    unmeasured: BTreeSet<String>,
+}
+
+impl<'a> Workloads<'a> {
+    pub fn new(reader: &'a Reader) -> Self {
+        let HubState { hub, policies, reports } = &reader.live;
+        let capacity =
+            Capacity::new(reports, policies.clusters().iter().map(|it| &it.name), (hub.now)());
+        Self {
+            reader,
+            read: BTreeMap::new(),
+            capacity,
+            hides_any: false,
+            unmeasured: BTreeSet::new(),
+        }
+    }
+
+    /// `fleet` has the taints of the `lost` clusters.
+    pub fn without(&mut self, fleet: &Fleet, lost: &BTreeSet<String>, now: Millis) -> Loss {
+        let keys: BTreeSet<_> =
+            lost.iter().flat_map(|it| self.reader.live.hub.cache.templates_on(it)).collect();
+        for key in &keys {
+            if !self.read.contains_key(key) {
+                self.read.insert(key.clone(), Workload::read(self.reader, key));
+            }
+        }
+        let affected = keys.iter().filter_map(|it| self.read[it].as_ref());
+        let affected = affected.filter(|it| !it.placed.clusters.is_disjoint(lost));
+        let by_id: BTreeMap<&str, &Workload> = affected.map(|it| (&*it.placed.id, it)).collect();
+        let (after, waiting, unmeasured) = Default::default();
+        let moving =
+            RefCell::new(Moving { capacity: self.capacity.clone(), after, waiting, unmeasured });
+        let elsewhere = |placed: &Placed, departed: &BTreeSet<String>| {
+            by_id[&*placed.id].leave(departed, lost, &mut moving.borrow_mut())
+        };
+        let settings = Settings { moves_per_second: usize::MAX, ..Settings::default() };
+        let all = by_id.values().map(|it| &it.placed);
+        let report = failover::plan(now + YEAR, fleet, all, &[], &elsewhere, &settings).report;
+        let mut moving = moving.into_inner();
+        let mut loss = Loss {
+            clusters: lost.iter().cloned().collect(),
+            purchases: moving.capacity.purchases(),
+            ..Loss::default()
+        };
+        for it in by_id.values() {
+            let left = it.placed.clusters.intersection(lost).next().cloned().unwrap_or_default();
+            self.hides_any |= !it.is_visible;
+            if it.is_visible {
+                it.describe(
+                    (fleet, lost),
+                    report.get(&(it.placed.id.clone(), left)),
+                    &moving,
+                    &mut loss,
+                );
+            }
+        }
+        self.unmeasured.append(&mut moving.unmeasured);
+        loss.stranded.sort_by_key(|it| it.impact);
+        loss.moved = loss.moves.len();
+        loss
+    }
+}
+
+impl Workload {
+    fn read(reader: &Reader, key: &ObjectKey) -> Option<Self> {
+        let HubState { hub, policies, reports } = &reader.live;
+        let seen = placement::observe_selected(hub, policies, reports, key);
+        let (template, binding) = seen.template.as_ref().zip(seen.binding.as_ref())?;
+        let placed = placed(key.to_string(), template, binding, BTreeMap::new());
+        let has_pods =
+            binding.spec.replicas.map_or(matches!(&*key.kind, "CronJob" | "Pod"), |it| 0 < it);
+        Some(Self {
+            key: key.clone(),
+            before: binding.spec.clusters.iter().map(|it| (it.name.clone(), it.replicas)).collect(),
+            requests: placement::requirements(template),
+            is_divided: templates::is_divided(&binding.spec),
+            can_fail: (has_pods
+                || placed.keeps_data && !key.group.is_empty() && binding.spec.replicas.is_none())
+                && !placed.finished,
+            may_fail: object::annotation(template, MAY_FAIL) == Some("true"),
+            is_visible: reader.sees_placement(key),
+            placed,
+            seen: RefCell::new(seen),
+        })
+    }
+
+    /// Decides the new clusters, and takes their capacity.
+    fn leave(
+        &self,
+        departed: &BTreeSet<String>,
+        lost: &BTreeSet<String>,
+        moving: &mut Moving,
+    ) -> Result<(), String> {
+        let mut seen = self.seen.borrow_mut();
+        if !seen.available_replicas.is_empty() {
+            placement::count_capacity_in(&mut seen, &self.requests, |it| moving.capacity.free(it));
+        }
+        let is_known =
+            |name: &&String| seen.clusters.binary_search_by(|it| it.name.cmp(name)).is_ok();
+        let departed = departed.iter().chain(lost.iter().filter(is_known)).cloned().collect();
+        let targets = if seen.has_workload_affinity() {
+            placement::could_leave(&with_moved_peers(&seen, lost, moving), &departed)
+        } else {
+            placement::could_leave(&seen, &departed)
+        };
+        let after: Targets = targets?.into_iter().map(|it| (it.name, it.replicas)).collect();
+        for (cluster, replicas) in &after {
+            let had = self.before.get(cluster).copied().flatten().unwrap_or(0);
+            let Some(gain) = replicas.and_then(|it| it.checked_sub(had)).filter(|it| 0 < *it)
+            else {
+                continue;
+            };
+            match moving.capacity.occupy(cluster, &self.requests, gain) {
+                Some(0) => {}
+                Some(pods) => {
+                    let waiting = moving.waiting.entry(self.key.clone()).or_default();
+                    waiting.insert(cluster.clone(), pods);
+                }
+                None => _ = moving.unmeasured.insert(cluster.clone()),
+            }
+        }
+        moving.after.insert(self.key.clone(), after);
+        Ok(())
+    }
+
+    fn describe(
+        &self,
+        (fleet, lost): (&Fleet, &BTreeSet<String>),
+        status: Option<&MoveStatus>,
+        moving: &Moving,
+        loss: &mut Loss,
+    ) {
+        let after = moving.after.get(&self.key);
+        loss.moves.extend(after.and_then(|it| Move::between(&self.key, &self.before, it)));
+        let is_dead = |name: &String| {
+            fleet
+                .clusters
+                .get(name)
+                .is_some_and(|it| matches!(it.health, ClusterHealth::Dead { .. }))
+        };
+        let running = after
+            .unwrap_or(&self.before)
+            .iter()
+            .filter(|it| !lost.contains(it.0) && !is_dead(it.0));
+        let running: u32 = running.map(|it| it.1.unwrap_or(1)).sum();
+        let is_custom = kogge_sync::ownership::is_custom(&self.key.group);
+        if self.placed.keeps_data && (!is_custom || running == 0 || after.is_some()) {
+            let names: Vec<String> = self.placed.clusters.intersection(lost).cloned().collect();
+            loss.data.push(Remark::new(&self.key, format!("on {}", kogge_plan::list(&names))));
+        }
+        let (missing, reason) = match (after, moving.waiting.get(&self.key), status) {
+            (Some(_), None, _) => return,
+            (Some(_), Some(waiting), _) => {
+                let lacks = waiting.iter().map(|(name, pods)| {
+                    format!("{name} has no capacity for {}", count(pods, "replica"))
+                });
+                (waiting.values().sum(), lacks.collect::<Vec<_>>().join(", "))
+            }
+            (None, _, Some(MoveStatus::NowhereElse(why))) if why == RUNS_EVERYWHERE => {
+                (0, why.clone())
+            }
+            (None, _, Some(status)) => (0, format!("it {status}")),
+            (None, _, None) => (
+                0,
+                "its cluster is never declared dead, because of kogge.dev/dead-after".to_owned(),
+            ),
+        };
+        let impact = if running <= missing {
+            Impact::Down
+        } else if self.is_divided || 0 < missing {
+            Impact::Reduced
+        } else {
+            Impact::Covered
+        };
+        if self.can_fail && (!is_custom || impact != Impact::Covered) {
+            let impact = if self.may_fail { impact.max(Impact::Accepted) } else { impact };
+            loss.stranded.push(Stranded { object: self.key.clone(), impact, reason });
+        }
+    }
+}
+
+/// A group of workloads follows its first member that moves, and only off a cluster that has failed.
+fn with_moved_peers(seen: &Observed, lost: &BTreeSet<String>, moving: &Moving) -> Observed {
+    let mut seen = seen.clone();
+    for it in Arc::make_mut(&mut seen.clusters).iter_mut().filter(|it| lost.contains(&it.name)) {
+        it.ready = false;
+    }
+    for (key, peer) in Arc::make_mut(&mut seen.peers).values_mut() {
+        if let Some(after) = moving.after.get(key) {
+            peer.clusters = after.keys().cloned().collect();
+        }
+    }
+    seen
+}

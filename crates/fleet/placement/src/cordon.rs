@@ -1,0 +1,68 @@
+//! A cordoned cluster gets no further pods, as a cordoned node. Its other objects still arrive.
+
+use std::borrow::Cow;
+
+use kogge_api::policy::{Placement, Toleration};
+use kogge_model::well_known::CORDON_TAINT;
+
+use crate::{
+    cluster::Cluster,
+    divide::{Assignment, by_weight},
+    filter::tolerates,
+    select::Template,
+    spread::Candidate,
+    webster::Tie,
+};
+
+/// Whether the cluster has a cordon that is not tolerated.
+pub(crate) fn is_cordoned(cluster: &Cluster, tolerations: &[Toleration]) -> bool {
+    let mut cordons = cluster.taints.iter().filter(|it| it.key == CORDON_TAINT);
+    cordons.any(|taint| !tolerations.iter().any(|it| tolerates(it, taint)))
+}
+
+/// The tolerations for the choice of clusters. The pods that stay may need a new ConfigMap or the
+/// like. So an object without pods tolerates a cordon, if it goes to every matching cluster.
+pub(crate) fn tolerations<'a>(
+    placement: &'a Placement,
+    template: &Template<'_>,
+) -> Cow<'a, [Toleration]> {
+    let has_pods = template.replicas.is_some() || matches!(template.kind, "CronJob" | "Pod");
+    let chooses = !placement.spread_constraints.is_empty()
+        || !placement.cluster_affinities.is_empty()
+        || placement.workload_affinity.is_some();
+    let mut all = Cow::from(&placement.cluster_tolerations);
+    if !has_pods && !chooses {
+        let (key, operator) = (CORDON_TAINT.to_owned(), "Exists".to_owned());
+        all.to_mut().push(Toleration { key, operator, ..Toleration::default() });
+    }
+    all
+}
+
+/// Divides by static weights. A cordoned cluster gets more than it has only if no other can.
+pub(crate) fn by_weight_without_growth(
+    mut replicas: u64,
+    mut weights: Vec<(&str, u64)>,
+    (chosen, tolerations): (&[Candidate<'_>], &[Toleration]),
+    tie: Tie,
+) -> Assignment {
+    let (mut closed, mut kept) = (Vec::from_iter(chosen), Assignment::new());
+    closed.retain(|it| is_cordoned(it.cluster, tolerations));
+    let is_open =
+        |(name, weight): &(&str, u64)| 0 < *weight && closed.iter().all(|it| it.name != *name);
+    if !weights.iter().any(is_open) {
+        closed.clear();
+    }
+    loop {
+        let mut shares = by_weight(replicas, &weights, tie);
+        let had = |it: &Candidate<'_>| it.previous_replicas.unwrap_or(0);
+        let grows =
+            |it: &&&Candidate<'_>| shares.get(it.name).is_some_and(|share| had(it) < *share);
+        let Some(full) = closed.iter().find(grows) else {
+            shares.append(&mut kept);
+            return shares;
+        };
+        weights.retain(|it| it.0 != full.name);
+        replicas -= had(full);
+        kept.extend((0 < had(full)).then(|| (full.name.to_owned(), had(full))));
+    }
+}

@@ -1,0 +1,125 @@
+//! `kogge freeze` and `kogge unfreeze`.
+
+use std::{io::Write, time::Duration};
+
+use anyhow::{Context as _, bail};
+use kogge_api::{
+    condition::FROZEN,
+    fleet::{ChangeTimes, Cluster, Freeze as Period},
+};
+use kogge_model::{duration, well_known::OPEN_UNTIL};
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use super::{Clusters, POLL_INTERVAL, Selected};
+use crate::clock;
+
+/// The hub needs seconds to store the objects of a large fleet.
+const PATIENCE: Duration = Duration::from_mins(1);
+
+/// Keep changes off clusters
+///
+/// The clusters keep the versions that they have. Repair, scaling and failover go on. Waiting changes
+/// arrive when the freeze ends. For regular windows, set spec.changes of a Cluster.
+#[derive(Debug, clap::Args)]
+pub struct Freeze {
+    #[command(flatten)]
+    clusters: Clusters,
+    /// Length of the freeze, such as 2h or 3d [default: until kogge unfreeze]
+    #[arg(long = "for", value_name = "TIME", value_parser = duration::parse_flag)]
+    time: Option<Duration>,
+    /// End of the freeze in the cluster's time zone, such as 2027-01-04 or 2027-01-04T09:00
+    #[arg(long, value_name = "DATE", conflicts_with = "time")]
+    until: Option<String>,
+    /// Reason, which the cluster's condition Frozen shows
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+/// End the freeze of clusters, or let changes in for a time
+///
+/// All waiting changes arrive. Without --for, windows and freezes that begin later still hold.
+#[derive(Debug, clap::Args)]
+pub struct Unfreeze {
+    #[command(flatten)]
+    clusters: Clusters,
+    /// Keep all windows and freezes, and only set them aside for this time, such as 30m
+    #[arg(long = "for", value_name = "TIME", value_parser = duration::parse_flag)]
+    time: Option<Duration>,
+}
+
+pub async fn freeze(args: &Freeze, out: &mut dyn Write) -> anyhow::Result<()> {
+    let until = args.time.map(clock::after).transpose()?.map(|it| it.to_string());
+    let until = until.or_else(|| args.until.clone()).unwrap_or_default();
+    let period =
+        Period { from: String::new(), until, reason: args.reason.clone().unwrap_or_default() };
+    let selected = args.clusters.select().await?;
+    for Cluster { spec, .. } in &selected.clusters {
+        let alone = ChangeTimes {
+            windows: Vec::new(),
+            freezes: vec![period.clone()],
+            ..spec.changes.clone()
+        };
+        if let Some((_, why)) = alone.fault() {
+            bail!("--until: {why}");
+        } else if !alone.state(&kogge_api::ObjectMeta::default(), clock::now()).is_closed {
+            bail!("--until {} has passed", period.until);
+        }
+    }
+    let change = |cluster: &mut Cluster| {
+        cluster.metadata.annotations.remove(OPEN_UNTIL);
+        cluster.spec.changes.freezes.retain(|it| !it.from.is_empty());
+        cluster.spec.changes.freezes.insert(0, period.clone());
+    };
+    write(&selected, change, out).await
+}
+
+pub async fn unfreeze(args: &Unfreeze, out: &mut dyn Write) -> anyhow::Result<()> {
+    let until = args.time.map(clock::after).transpose()?;
+    let change = |Cluster { metadata, spec, .. }: &mut Cluster| match until {
+        Some(until) => _ = metadata.annotations.insert(OPEN_UNTIL.to_owned(), until.to_string()),
+        None => spec.changes.freezes = spec.changes.future_freezes(clock::now()),
+    };
+    write(&args.clusters.select().await?, change, out).await
+}
+
+/// Changes the clusters, and waits until the hub follows their new times.
+async fn write(
+    selected: &Selected,
+    change: impl Fn(&mut Cluster),
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    let changed = |mut cluster: Cluster| {
+        change(&mut cluster);
+        cluster
+    };
+    for name in selected.names() {
+        let patch = |cluster| {
+            let Cluster { metadata, spec, .. } = changed(cluster);
+            let changes =
+                (!spec.changes.is_empty()).then(|| json!({"freezes": spec.changes.freezes}));
+            json!({"metadata": {"annotations": {OPEN_UNTIL: metadata.annotations.get(OPEN_UNTIL)}}, "spec": {"changes": changes}})
+        };
+        selected.change(name, patch).await?;
+    }
+    for Cluster { metadata, spec, .. } in selected.clusters.iter().cloned().map(changed) {
+        let (name, state) = (&metadata.name, spec.changes.state(&metadata, clock::now()));
+        let followed = async {
+            while !selected.dry_run
+                && selected.condition(name, FROZEN).await?.is_some_and(|it| it.is_true())
+                    != state.is_closed
+            {
+                sleep(POLL_INTERVAL).await;
+            }
+            anyhow::Ok(())
+        };
+        let late = || {
+            format!(
+                "the hub has not followed the change of {name}; it may be of an earlier release"
+            )
+        };
+        timeout(PATIENCE, followed).await.ok().with_context(late)??;
+        writeln!(out, "cluster/{name}: {}{}", state.message, selected.note())?;
+    }
+    Ok(())
+}

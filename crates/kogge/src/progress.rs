@@ -1,0 +1,29 @@
+//! Shows on a terminal that long work goes on.
+
+use std::{
+    io::{self, IsTerminal as _},
+    time::Duration,
+};
+
+use tokio::time::sleep;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Runs `work`. From its second second on, a line on standard error counts the time.
+pub async fn show<T>(label: &str, work: impl Future<Output = T>) -> T {
+    let (mut work, mut seconds) = (std::pin::pin!(work), 0);
+    let is_shown = |seconds: u64| 2 <= seconds && io::stderr().is_terminal();
+    let result = loop {
+        tokio::select! {
+            result = &mut work => break result,
+            () = sleep(SECOND) => seconds += 1,
+        }
+        if is_shown(seconds) {
+            std::eprint!("\r{label}: {seconds} s");
+        }
+    };
+    if is_shown(seconds) {
+        std::eprint!("\r\x1b[K");
+    }
+    result
+}

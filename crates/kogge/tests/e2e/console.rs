@@ -31,3 +31,8 @@ fn reports_equal_those_of_the_commands_and_stay_with_their_user() {
 fn page_of_backups_has_the_text_of_its_command_and_commands_that_work() {
     in_browser("backups.mjs", None);
 }
+
+#[test]
+fn demo_has_problems_to_find_and_buttons_for_a_working_day() {
+    in_browser("daily.mjs", None);
+}

@@ -1,6 +1,6 @@
 //! The kinds of Kubernetes that pages use by name, and groups of kinds.
 
-use kogge_api::kind::{GIT_REPOSITORY, KUSTOMIZATION, OCI_REPOSITORY};
+use kogge_api::kind::{GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION, OCI_REPOSITORY};
 use kogge_model::{ObjectKey, Resource};
 
 /// The label selector for the hub's own objects, without those of the fleet view.
@@ -8,6 +8,10 @@ pub const ON_HUB: &str = "!kogge.dev/cluster";
 
 pub fn apps(kind: &str) -> Resource {
     regular("apps", "v1", kind)
+}
+
+pub fn velero(kind: &str) -> Resource {
+    regular(kogge_api::velero::GROUP, "v1", kind)
 }
 
 pub fn workloads() -> [Resource; 6] {
@@ -26,6 +30,11 @@ pub fn is(key: &ObjectKey, resource: &Resource) -> bool {
 /// Whether the section for Git lists objects of this kind.
 pub fn is_git(key: &ObjectKey) -> bool {
     [KUSTOMIZATION, GIT_REPOSITORY, OCI_REPOSITORY].iter().any(|it| it.matches(key))
+}
+
+/// Whether the object can be synced and suspended.
+pub fn is_synced(key: &ObjectKey) -> bool {
+    is_git(key) || HELM_RELEASE.matches(key)
 }
 
 /// A namespaced kind whose plural ends in `s`.

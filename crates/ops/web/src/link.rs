@@ -73,6 +73,11 @@ pub fn to(key: &ObjectKey) -> String {
     }
 }
 
+/// Returns the page that offers the actions of an object.
+pub fn origin(key: &ObjectKey) -> String {
+    if key.group == kind::BACKUP.group { "/ui/backups".to_owned() } else { to(key) }
+}
+
 /// Returns the page that objects of all kinds have.
 pub fn object(key: &ObjectKey) -> String {
     format!("/ui/objects/{}", path(key))

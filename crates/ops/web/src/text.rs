@@ -47,6 +47,24 @@ pub fn without_credentials(url: &str) -> String {
     }
 }
 
+/// Removes the sequences that control a terminal, and applies backspaces.
+pub fn without_escapes(text: &str) -> String {
+    let (mut plain, mut rest) = (String::new(), text.chars());
+    while let Some(next) = rest.next() {
+        match next {
+            '\x1b' => match rest.next() {
+                Some('[') => _ = rest.find(|it| ('@'..='~').contains(it)),
+                Some(']') => _ = rest.find(|it| matches!(it, '\x07' | '\\' | '\n')),
+                _ => {}
+            },
+            '\x08' if !plain.ends_with('\n') => _ = plain.pop(),
+            '\r' | '\x07' | '\x08' => {}
+            _ => plain.push(next),
+        }
+    }
+    plain
+}
+
 #[cfg(test)]
 mod tests {
     use kogge_model::ObjectKey;
@@ -74,5 +92,12 @@ mod tests {
         assert_eq!(without_credentials("https://t0ken@host/a"), "https://host/a");
         assert_eq!(without_credentials("ssh://git:p@ss@host/a"), "ssh://host/a");
         assert_eq!(without_credentials("ssh://git@host/a"), "ssh://git@host/a");
+    }
+
+    #[test]
+    fn colours_titles_and_backspaces_of_a_terminal_are_left_out() {
+        let printed =
+            "\x1b]0;root@web\x07\x1b[?2004h\x1b[1;31m#\x1b[0m lx\x08s\r\nbin\r\n\x08\x1b[";
+        assert_eq!(without_escapes(printed), "# ls\nbin\n");
     }
 }

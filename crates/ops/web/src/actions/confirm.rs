@@ -98,7 +98,7 @@ impl Confirmation {
                 input type="hidden" name="time" value=(self.time);
                 input type="hidden" name="preview" value=(hash(&self.preview.0));
                 button.primary disabled[self.plan.writes.is_empty()] { (label) }
-                a.button href=(link::to(key)) { "Cancel" }
+                a.button href=(link::origin(key)) { "Cancel" }
             }
         };
         let body = html! {

@@ -8,12 +8,12 @@ use serde_json::json;
 
 use super::{
     Action,
-    plan::{Plan, Request, Write},
+    plan::{Plan, Request, Write, on_clusters},
 };
 use crate::{
-    data::{Row as _, Visit, api},
+    data::Row as _,
     problem::{Optional as _, Result},
-    rows::{GitObject, Hold, Tone, short_revision},
+    rows::{GitObject, Hold, short_revision},
     ui::parts,
 };
 
@@ -21,8 +21,6 @@ const SUSPENDED: &str = "It is suspended. Resume it first.";
 
 /// The hub lists this many held objects at most.
 const MAX_HELD: usize = 50;
-
-const MAX_LINES: usize = 1000;
 
 /// A Kustomization also fetches its repository, if the user may request that.
 pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
@@ -39,6 +37,7 @@ pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
         keys.insert(0, source);
     }
     let summary = match (keys.len(), key.kind.as_str()) {
+        (_, "HelmRelease") => "The hub compares the release with its chart and values now.",
         (1, "Kustomization") => "The hub applies the last fetched revision now.",
         _ => "The hub fetches the repository now, and applies its newest revision.",
     };
@@ -105,7 +104,8 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
     }
     let metadata = json!({"resourceVersion": object::resource_version(object),
         "annotations": {annotation: value}});
-    let (mut effects, mut forecast) = (on_clusters(visit, &approval).await, Markup::default());
+    let planned = kogge_plan::Request::Approval(approval.clone());
+    let (mut effects, mut forecast) = (on_clusters(visit, &planned).await, Markup::default());
     // Other workloads move during an outage, and that must not keep a person from approving.
     if hold.subject == "failover" {
         std::mem::swap(&mut effects, &mut forecast);
@@ -120,31 +120,6 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
         command: command!("kubectl annotate {} {}={}", key, annotation, value).into(),
         ..Plan::default()
     })
-}
-
-/// The changes on each cluster, as `kogge plan` prints them.
-async fn on_clusters(visit: &Visit, approval: &Approval) -> Markup {
-    let request = json!(<kogge_plan::Request>::Approval(approval.clone()));
-    let Ok(plan) = api::post(visit.client(), kogge_plan::PATH, &request).await else {
-        return parts::notice(Tone::Warn, "The hub could not list the changes on the clusters.");
-    };
-    let text = kogge_plan::text(&plan);
-    let lines: Vec<&str> = text.split_inclusive('\n').collect();
-    html! {
-        div.part { h3 { "On the clusters" } }
-        pre.code.diff tabindex="0" {
-            @for line in lines.iter().take(MAX_LINES) {
-                @match line.trim_start().get(..2) {
-                    Some("- ") => del { (line) },
-                    Some("+ ") => ins { (line) },
-                    _ => span { (line) },
-                }
-            }
-            @if MAX_LINES < lines.len() {
-                span { "and " (lines.len() - MAX_LINES) " more lines" }
-            }
-        }
-    }
 }
 
 fn held_objects(kustomization: &GitObject) -> Markup {

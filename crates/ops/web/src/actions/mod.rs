@@ -1,10 +1,12 @@
 //! The writes that the console offers. Each has a page that shows its effect and asks to confirm.
 //!
 //! Reading order: this file (actions and their rights), `plan` (an action as data), `confirm` (its
-//! page and its execution). `scale`, `relocate`, `rollout` and `git` create the plans, the first
-//! two with `placement`.
+//! page and its execution). `scale`, `relocate`, `rollout`, `git`, `drain` and `backup` create
+//! the plans, the first two with `placement`.
 
+mod backup;
 mod confirm;
+mod drain;
 mod git;
 mod placement;
 mod plan;
@@ -34,10 +36,14 @@ pub enum Action {
     Suspend,
     Resume,
     Approve,
+    Drain,
+    Uncordon,
+    BackUp,
+    Restore,
 }
 
 impl Action {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 12] = [
         Self::Scale,
         Self::Restart,
         Self::RollBack,
@@ -46,6 +52,10 @@ impl Action {
         Self::Suspend,
         Self::Resume,
         Self::Approve,
+        Self::Drain,
+        Self::Uncordon,
+        Self::BackUp,
+        Self::Restore,
     ];
 
     /// The name in URLs.
@@ -56,6 +66,7 @@ impl Action {
     fn label(self) -> String {
         match self {
             Self::RollBack => "Roll back".to_owned(),
+            Self::BackUp => "Back up".to_owned(),
             Self::Sync => "Sync now".to_owned(),
             _ => format!("{self:?}"),
         }
@@ -68,7 +79,10 @@ impl Action {
             Self::Restart | Self::RollBack => is_app(&["Deployment", "StatefulSet", "DaemonSet"]),
             // A Job or a Pod would run again on its new cluster.
             Self::Move => kinds::is_workload(key) && !matches!(&*key.kind, "Job" | "Pod"),
-            Self::Sync | Self::Suspend | Self::Resume => kinds::is_git(key),
+            Self::Sync | Self::Suspend | Self::Resume => kinds::is_synced(key),
+            Self::Drain | Self::Uncordon => kind::CLUSTER.matches(key),
+            Self::BackUp => key.group == kind::BACKUP.group && key.kind == "BackupStorageLocation",
+            Self::Restore => kind::BACKUP.matches(key),
             Self::Approve => {
                 use kind::{CLUSTER, CLUSTER_ROLLOUT, FEDERATION, KUSTOMIZATION, ROLLOUT};
                 [KUSTOMIZATION, CLUSTER, FEDERATION, ROLLOUT, CLUSTER_ROLLOUT]
@@ -97,6 +111,14 @@ impl Action {
                     allow(&["get", "create", "patch"], kind::POLICY.resource(), "")
                         && allow(&["get", "list"], kind::BINDING.resource(), "")
                 }
+                Self::BackUp => {
+                    allow(&["get"], resource.clone(), name)
+                        && allow(&["create"], kind::BACKUP.resource(), "")
+                }
+                Self::Restore => {
+                    allow(&["get"], resource.clone(), name)
+                        && allow(&["create"], kinds::velero("Restore"), "")
+                }
                 _ => may_patch(name),
             }
         };
@@ -114,6 +136,10 @@ impl Action {
             Self::Suspend => Ok(git::suspend(request, true)),
             Self::Resume => Ok(git::suspend(request, false)),
             Self::Approve => git::approve(request).await,
+            Self::Drain => drain::drain(request).await,
+            Self::Uncordon => drain::uncordon(request),
+            Self::BackUp => backup::back_up(request).await,
+            Self::Restore => backup::restore(request).await,
         }
     }
 }

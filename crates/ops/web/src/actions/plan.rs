@@ -4,14 +4,14 @@ use http::{Method, Response, header};
 use jiff::Timestamp;
 use kogge_model::ObjectKey;
 use kogge_sync::strip::strip;
-use maud::Markup;
+use maud::{Markup, html};
 use serde_json::Value;
 
 use crate::{
     data::{Visit, api},
     problem::Result,
-    rows::workload,
-    ui::yaml,
+    rows::{Tone, workload},
+    ui::{parts, yaml},
 };
 
 const MERGE_PATCH: &str = "application/merge-patch+json";
@@ -135,4 +135,12 @@ impl Write {
         )
         .await
     }
+}
+
+/// The changes on each cluster, as `kogge plan` prints them.
+pub(super) async fn on_clusters(visit: &Visit, request: &kogge_plan::Request) -> Markup {
+    let Ok(plan) = api::plan(visit.client(), request).await else {
+        return parts::notice(Tone::Warn, "The hub could not list the changes on the clusters.");
+    };
+    html! { div.part { h3 { "On the clusters" } } (parts::plan(&plan)) }
 }

@@ -29,6 +29,8 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'=');
 
 pub const JSON: &str = "application/json";
+/// The columns that kubectl prints.
+pub const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 /// Returns the path of an object, or of its collection if `name` is empty.
 pub fn path(resource: &Resource, namespace: &str, name: &str) -> String {
@@ -43,6 +45,10 @@ pub async fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T> 
 pub async fn post<T: DeserializeOwned>(client: &Client, path: &str, body: &Value) -> Result<T> {
     let request = Request::post(path).header(header::CONTENT_TYPE, JSON);
     Ok(send(client, request, body).await?.into_body())
+}
+
+pub async fn plan(client: &Client, request: &kogge_plan::Request) -> Result<kogge_plan::Plan> {
+    post(client, kogge_plan::PATH, &serde_json::json!(request)).await
 }
 
 /// Sends a request, without a body if that is null. Fails unless the status is a success.
@@ -68,7 +74,7 @@ pub async fn open(
     let request = request.header(header::USER_AGENT, "kogge-console").body(body);
     let response = client.forward(request.map_err(|it| Problem::invalid(it.to_string()))?).await?;
     let status = response.status();
-    if status.is_success() {
+    if status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS {
         return Ok(response);
     }
     // A cluster has not answered a get on the fleet view, so the object may still exist.

@@ -14,7 +14,10 @@ use tokio::{
 };
 
 use super::{Visit, api};
-use crate::problem::{Problem, Result};
+use crate::{
+    problem::{Problem, Result},
+    text::without_escapes,
+};
 
 pub const MAX_LINES: usize = 200;
 const MAX_LINE_BYTES: usize = 2000;
@@ -110,12 +113,7 @@ impl Splitter {
 fn parse(line: &[u8]) -> Option<Line> {
     let line = String::from_utf8_lossy(line);
     let (time, text) = line.split_once(' ')?;
-    // Escape sequences for the colours of a terminal end with a letter.
-    let mut parts = text.trim_end().split("\x1b[");
-    let mut text = parts.next()?.to_owned();
-    text.extend(
-        parts.filter_map(|part| Some(part.split_once(|it: char| it.is_ascii_alphabetic())?.1)),
-    );
+    let mut text = without_escapes(text.trim_end());
     if !line.ends_with('\n') {
         text.push('…');
     }

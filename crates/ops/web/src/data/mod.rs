@@ -1,7 +1,7 @@
 //! Reads from the hub with the credentials of the user.
 //!
 //! Reading order: `visit` (the interface for pages), `viewer` (one user's state), `rights`, `api`
-//! (single requests), `cache` (data that tasks keep up to date). `list`, `logs`, `index` and
+//! (single requests), `cache` (data that tasks keep up to date). `list`, `logs`, `shell`, `index` and
 //! `survey` are those tasks. `decisions` reads the reasons of the node autoscalers.
 
 pub mod api;
@@ -11,6 +11,7 @@ pub mod index;
 mod list;
 pub mod logs;
 mod rights;
+pub mod shell;
 pub mod survey;
 mod viewer;
 mod visit;

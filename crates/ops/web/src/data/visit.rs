@@ -77,6 +77,14 @@ impl Visit {
         &self.viewer.client
     }
 
+    /// Returns a client that reaches a cluster as the user, or the hub for an empty name.
+    pub fn client_of(&self, cluster: &str) -> Client {
+        match cluster {
+            "" => self.client().clone(),
+            _ => kogge_client::through_hub(self.client(), cluster, |_| ()),
+        }
+    }
+
     pub async fn rights(&self, namespace: &str) -> Result<Arc<Rights>> {
         self.viewer.rights(namespace).await
     }
@@ -110,7 +118,7 @@ impl Visit {
 
     /// Reads an object from a cluster, as the user.
     pub async fn get_on(&self, cluster: &str, key: &ObjectKey) -> Result<Value> {
-        let client = kogge_client::through_hub(self.client(), cluster, |_| ());
+        let client = self.client_of(cluster);
         let own = async { Ok(client.resource_of_kind(&key.group, &key.kind).await?) };
         let resource = match self.resource(key).await.optional()? {
             Some(resource) => resource,

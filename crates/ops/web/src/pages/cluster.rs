@@ -6,16 +6,18 @@ use kogge_api::{
     fleet::{self, SyncMode},
     kind, read,
 };
-use kogge_model::{Resource, command, text::count};
-use kogge_why::fleet_cluster::is_problem;
+use kogge_model::{Resource, command, text::count, well_known::CORDON_TAINT};
+use kogge_plan::maintenance::Step;
+use kogge_why::fleet_cluster::{is_problem, restrictions};
 use maud::{Markup, html};
 
 use super::{gossip, holds};
 use crate::{
+    actions::{self, Action},
     data::{Query, Row as _, Visit},
     link,
     problem::{Optional as _, Result},
-    rows::{Cluster, Node, Pod, Usage},
+    rows::{Cluster, Node, Pod, Tone, Usage},
     text::without_credentials,
     ui::{
         Page, Section,
@@ -45,6 +47,9 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         @for it in problems.filter(|it| !it.kind.ends_with("Held")) {
             (parts::notice(cluster.status.tone, &it.message))
         }
+        @for it in restrictions(&typed.status.conditions) {
+            (parts::notice(Tone::Busy, format!("{}: {}", it.kind, it.message)))
+        }
         @if !cluster.is_ready {
             p.muted { "The figures below are those of its last report." }
         }
@@ -54,7 +59,15 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         @if let Some(pods) = pods { (tables::pods(visit, pods)) }
         (tables::conditions(visit, &object))
     };
+    let taints = &typed.spec.taints;
+    let offered = [
+        (Action::Drain, !Step::is_draining(taints)),
+        (Action::Uncordon, taints.iter().any(|it| it.key == CORDON_TAINT)),
+    ];
+    let offered: Vec<_> = offered.into_iter().filter(|it| it.1).map(|it| it.0).collect();
+    let actions = actions::buttons(visit, &key, &offered).await?;
     let buttons = html! {
+        (actions)
         a.button href={ (Section::WORKLOADS.path) (link::query(&[("cluster", name)])) } {
             "Workloads"
         }

@@ -1,4 +1,4 @@
-//! Repositories, Kustomizations, and the changes of each commit.
+//! Repositories, Kustomizations, HelmReleases, and the changes of each commit.
 
 use std::sync::Arc;
 
@@ -61,6 +61,14 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     })
 }
 
+pub async fn releases(visit: &Visit) -> Result<Page> {
+    let all = matching(visit, kind::HELM_RELEASE.resource()).await?;
+    let releases = table(visit, "HelmReleases", "Chart", &all).await?;
+    let body = html! { (form::filter(visit, &[], form::text(visit, "q", "Name, chart or status"))) (releases) };
+    let lead = html! { "The hub installs these charts, and policies place their objects" };
+    Ok(Page { lead, ..Page::of_section(Section::RELEASES, "kubectl get helmreleases -A", body) })
+}
+
 async fn matching(visit: &Visit, resource: kogge_model::Resource) -> Result<Rows<GitObject>> {
     let mut all: Rows<GitObject> = visit.visible(Query::all(resource)).await?;
     all.retain(|row| {
@@ -116,7 +124,8 @@ async fn table(
     let rows = html! {
         @for it in rows { (it) }
     };
-    Ok(card(title, &page, parts::table(["Name", "Status", location, "Revision", "Actions"], rows)))
+    let table = parts::table(["Name", "Status", location, "Revision", "Actions"], rows);
+    Ok(card(title, &page, html! { div.sources { (table) } }))
 }
 
 pub async fn buttons(visit: &Visit, row: &GitObject) -> Result<Markup> {

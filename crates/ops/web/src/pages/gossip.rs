@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kogge_api::gossip::{FleetReport, MemberReport};
+use kogge_api::gossip::{FleetReport, MemberReport, PATH};
 use kogge_client::encode;
 use kogge_model::{command, text::count};
 use maud::{Markup, html};
@@ -18,8 +18,6 @@ use crate::{
         parts::{self, card},
     },
 };
-
-pub const PATH: &str = "/kogge/v1/gossip";
 
 /// The hub has no watch for the gossip.
 const POLL: Duration = Duration::from_secs(1);

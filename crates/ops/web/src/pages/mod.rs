@@ -2,6 +2,7 @@
 
 mod add_ons;
 mod backups;
+mod browse;
 mod checks;
 mod cluster;
 mod cost;
@@ -10,14 +11,16 @@ mod fleet;
 mod git;
 mod gossip;
 mod holds;
+mod lists;
 mod nodes;
 mod object;
+mod resilience;
 mod search;
 mod upgrade;
 mod workloads;
 
 use futures::FutureExt as _;
-use kogge_api::kind;
+use kogge_api::{Kind, kind};
 use kogge_model::{Resource, well_known};
 
 use crate::{
@@ -36,6 +39,11 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
         ["git"] => git::list(visit).boxed(),
         ["git", namespace, name] => git::page(visit, namespace, name).boxed(),
         ["add-ons"] => add_ons::page(visit).boxed(),
+        ["releases"] => git::releases(visit).boxed(),
+        ["rollouts"] => lists::rollouts(visit).boxed(),
+        ["policies"] => lists::policies(visit).boxed(),
+        ["browse"] => browse::page(visit).boxed(),
+        ["resilience"] => resilience::page(visit).boxed(),
         ["checks"] => checks::page(visit).boxed(),
         ["upgrade"] => upgrade::page(visit).boxed(),
         ["backups"] => backups::page(visit).boxed(),
@@ -55,26 +63,34 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
     page.await
 }
 
-/// Returns the sections in which the user may see something.
+/// Returns the sections in which the user may see something, those for daily work first.
 pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
     let rights = visit.rights("").await?;
     let may_list = |resource| rights.allow("list", &resource, "");
-    let sees_git = !visit.namespaces(&kind::KUSTOMIZATION.resource()).await?.is_empty();
-    let sees_releases = !visit.namespaces(&kind::HELM_RELEASE.resource()).await?.is_empty();
-    let backups = backups::resource("Backup");
+    let sees_git = sees(visit, kind::KUSTOMIZATION).await?;
+    let sees_releases = sees(visit, kind::HELM_RELEASE).await?;
+    let backups = kind::BACKUP.resource();
     let sees_backups = may_list(backups.clone())
         || visit.rights(well_known::SYSTEM_NAMESPACE).await?.allow("list", &backups, "");
     let sections = [
         (Section::FLEET, may_list(kind::CLUSTER.resource())),
         (Section::WORKLOADS, true),
         (Section::GIT, sees_git || may_list(kind::GIT_REPOSITORY.resource())),
+        (Section::RELEASES, sees_releases),
+        (Section::ROLLOUTS, sees(visit, kind::ROLLOUT).await?),
+        (Section::BROWSE, true),
+        (Section::POLICIES, sees(visit, kind::POLICY).await?),
         (Section::ADD_ONS, sees_git || sees_releases),
+        (Section::NODES, may_list(kind::AUTOSCALER.resource()) || may_list(Resource::nodes())),
         (Section::CHECKS, may_list(kind::CLUSTER.resource())),
-        (Section::UPGRADE, may_list(kind::CLUSTER.resource())),
+        (Section::RESILIENCE, may_list(kind::CLUSTER.resource())),
         (Section::BACKUPS, sees_backups),
         (Section::COST, may_list(kind::CLUSTER.resource())),
-        (Section::NODES, may_list(kind::AUTOSCALER.resource()) || may_list(Resource::nodes())),
-        (Section::GOSSIP, rights.allow_path(gossip::PATH)),
+        (Section::UPGRADE, may_list(kind::CLUSTER.resource())),
     ];
     Ok(sections.into_iter().filter(|it| it.1).map(|it| it.0).collect())
+}
+
+async fn sees(visit: &Visit, kind: Kind) -> Result<bool> {
+    Ok(!visit.namespaces(&kind.resource()).await?.is_empty())
 }

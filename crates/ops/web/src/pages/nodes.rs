@@ -99,7 +99,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         return Ok(Page::of_section(Section::NODES, "kubectl get nodes -o wide", body));
     }
     let lead = html! {
-        "On each cluster, new = current + up − down"
+        "The nodes of each cluster, and the reasons why they come and go"
     };
     Ok(Page {
         lead,

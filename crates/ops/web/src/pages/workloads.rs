@@ -192,6 +192,15 @@ pub fn spread(workload: &Workload) -> Markup {
     }
 }
 
+/// The tag of a running image, or its registry if only that differs from a desired one.
+fn distinction(image: &str, desired: &[String]) -> String {
+    let short = short_image(image);
+    if desired.iter().all(|it| it != image) && desired.iter().any(|it| short_image(it) == short) {
+        return image.split('/').next().unwrap_or(image).to_owned();
+    }
+    short.split_once(':').map_or(short.as_str(), |it| it.1).to_owned()
+}
+
 fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
     let desired = &workload.template;
     let mut images = BTreeSet::new();
@@ -210,10 +219,7 @@ fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
         a.(share.tone().class()) href=(link) title=(text::shorten(&share.report.text(), 160)) {
             span.status { (share.counts()) }
             @for (is_desired, image) in images.into_iter().take(3) {
-                @let image = short_image(image);
-                small.differs[!is_desired] {
-                    (image.split_once(':').map_or(image.as_str(), |it| it.1))
-                }
+                small.differs[!is_desired] title=(image) { (distinction(image, &desired.images)) }
             }
         }
     }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::{Condition, condition, find_condition, fleet, kind};
+use kogge_api::{Condition, condition, find_condition, fleet, kind, reason};
 use kogge_model::{Quantity, object};
-use kogge_why::fleet_cluster::{is_problem, relay};
+use kogge_why::fleet_cluster::{is_problem, relay, restrictions};
 use serde_json::Value;
 
 use super::{Hold, Status, Tone, status::read_or_default};
@@ -101,13 +101,25 @@ impl Row for Cluster {
     }
 }
 
+fn restricted(condition: &Condition) -> Status {
+    let text = match condition.reason.as_str() {
+        _ if condition.kind == condition::FROZEN => "frozen",
+        reason::CORDONED => "cordoned",
+        reason::DRAINED => "drained",
+        _ => "draining",
+    };
+    Status::new(Tone::Idle, text)
+}
+
 fn health(conditions: &[Condition]) -> Status {
     let is_true = |kind| find_condition(conditions, kind).map(Condition::is_true);
     let problem = conditions.iter().find(|it| is_problem(it));
     match (is_true(condition::DEAD), is_true(condition::READY), problem) {
         (Some(true), ..) => Status::new(Tone::Bad, "dead"),
         (_, None, _) => Status::new(Tone::Idle, "joining"),
-        (_, Some(true), None) => Status::new(Tone::Good, "ready"),
+        (_, Some(true), None) => restrictions(conditions)
+            .next()
+            .map_or_else(|| Status::new(Tone::Good, "ready"), restricted),
         (_, Some(true), Some(it)) => Status::new(Tone::Warn, &it.reason),
         _ => Status::new(Tone::Bad, "not ready"),
     }

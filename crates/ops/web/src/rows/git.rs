@@ -144,6 +144,20 @@ impl GitObject {
         Self { location: without_credentials(url), revision, ..self }
     }
 
+    fn of_release(object: &Value) -> Self {
+        let (kogge_api::flux::HelmRelease { spec, status, .. }, unreadable) =
+            read_or_default(object);
+        let chart = spec
+            .chart
+            .and_then(|it| Some(it.spec.rest.get("chart")?.as_str()?.to_owned()))
+            .or(spec.chart_ref.map(|it| it.name));
+        Self {
+            location: chart.unwrap_or_default(),
+            revision: status.history.first().map(|it| it.chart_version.clone()).unwrap_or_default(),
+            ..Self::new(object, spec.suspend, &status.conditions, unreadable)
+        }
+    }
+
     fn of_kustomization(object: &Value) -> Self {
         let (Kustomization { metadata, spec, status, .. }, unreadable) = read_or_default(object);
         let source = &spec.source_ref;
@@ -181,6 +195,8 @@ impl Row for GitObject {
             let sources = it.spec.sources.iter().map(|it| format!("{} {}", it.kind, it.name));
             Self::new(object, it.is_suspended(), &it.status.conditions, unreadable)
                 .fetched(&kogge_model::text::list(sources, 3), None)
+        } else if object["kind"] == kind::HELM_RELEASE.name {
+            Self::of_release(object)
         } else {
             Self::of_kustomization(object)
         }

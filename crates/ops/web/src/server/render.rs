@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     actions::{self, Submitted},
-    data::Visit,
+    data::{Visit, shell},
     link::{self, Params},
     pages,
     problem::{Problem, Result},
@@ -61,16 +61,20 @@ impl Target {
         Ok(self.respond(&visit, &page).await)
     }
 
-    /// Performs a confirmed action.
+    /// Performs a confirmed action, or types a line in a shell.
     pub async fn submit(&self, form: &Params) -> Result<Response<Body>> {
         let segments: Vec<&str> = self.segments.iter().map(String::as_str).collect();
+        if let ["objects", "Pod", namespace, name] = segments[..] {
+            shell::write(&self.visit(), &link::key("Pod", namespace, name), form).await?;
+            return Ok(response::redirect(&self.params.with(&[]), None));
+        }
         let ["actions", action, kind, namespace, name] = segments[..] else {
             return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "this page has no form"));
         };
         let (visit, key) = (self.visit(), link::key(kind, namespace, name));
         visit.rights("").await?;
         let (mut last, done) =
-            (self.session.last_form.lock().await, response::redirect(&link::to(&key), None));
+            (self.session.last_form.lock().await, response::redirect(&link::origin(&key), None));
         if *last == *form {
             return Ok(done);
         }

@@ -35,6 +35,25 @@ impl Section {
         path: "/ui/add-ons",
         icon: "M7 2v4M13 2v4M4.5 6h11v3a5.5 5.5 0 0 1-11 0zM10 14.5V18",
     };
+    pub const RELEASES: Self = Self {
+        name: "Releases",
+        path: "/ui/releases",
+        icon: "M15 10a5 5 0 1 1-10 0 5 5 0 0 1 10 0M10 2v16M2 10h16",
+    };
+    pub const ROLLOUTS: Self =
+        Self { name: "Rollouts", path: "/ui/rollouts", icon: "M2.5 16.5h5v-5h5v-5h5v-4" };
+    pub const POLICIES: Self = Self {
+        name: "Policies",
+        path: "/ui/policies",
+        icon: "M5 2.5h10v15H5zM8 7h4M8 10h4M8 13h2",
+    };
+    pub const BROWSE: Self =
+        Self { name: "Browse", path: "/ui/browse", icon: "M2.5 4h5l2 2.5h8V16h-15z" };
+    pub const RESILIENCE: Self = Self {
+        name: "Resilience",
+        path: "/ui/resilience",
+        icon: "M10 2l6.5 2.5v5c0 4-3 7-6.5 8.5-3.5-1.5-6.5-4.5-6.5-8.5v-5z",
+    };
     pub const CHECKS: Self =
         Self { name: "Checks", path: "/ui/checks", icon: "M3 3h14v14H3zM6.5 10l2.5 2.5 4.5-5" };
     pub const UPGRADE: Self =

@@ -83,6 +83,27 @@ pub fn problem(problem: &Problem) -> Markup {
     notice(Tone::Bad, &problem.message)
 }
 
+/// The text of `kogge plan`.
+pub fn plan(plan: &kogge_plan::Plan) -> Markup {
+    const MAX_LINES: usize = 1000;
+    let text = kogge_plan::text(plan);
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    html! {
+        pre.code.diff tabindex="0" {
+            @for line in lines.iter().take(MAX_LINES) {
+                @match line.trim_start().get(..2) {
+                    Some("- ") => del { (line) },
+                    Some("+ ") => ins { (line) },
+                    _ => span { (line) },
+                }
+            }
+            @if MAX_LINES < lines.len() {
+                span { "and " (lines.len() - MAX_LINES) " more lines" }
+            }
+        }
+    }
+}
+
 /// A large number of the strip at the top of a page.
 pub fn figure(label: impl Render, value: impl Render, unit: &str, below: impl Render) -> Markup {
     html! {

@@ -14,19 +14,20 @@ use kogge_model::{
 };
 use maud::{Markup, html};
 
-use super::{link, matches, table_card};
+use super::{key, link, matches, table_card};
 use crate::{
+    actions::Action,
     data::Visit,
     rows::Tone,
     text::shorten,
     ui::{Paged, parts},
 };
 
-pub fn backups(visit: &Visit, all: Vec<Backup>) -> Markup {
+pub fn backups(visit: &Visit, all: Vec<Backup>, may_restore: bool) -> Markup {
     let mut all = newest_first(all);
     all.retain(|it| matches(visit, &BackupSummary::of(it).cells(visit.now)));
     let page = Paged::of(&visit.params, "backups", &all, 20);
-    let rows = html! { @for it in page.items { (backup(it, visit.now)) } };
+    let rows = html! { @for it in page.items { (backup(it, may_restore, visit.now)) } };
     let headings = BackupSummary::COLUMNS.into_iter().chain(["Verified", "Drilled"]);
     let tested = page.items.iter().find(|it| it.is_good());
     let commands = tested.iter().flat_map(|backup| {
@@ -36,7 +37,7 @@ pub fn backups(visit: &Visit, all: Vec<Backup>) -> Markup {
     table_card("Backups", &page, headings, &rows, &commands.collect::<Vec<_>>())
 }
 
-fn backup(backup: &Backup, now: Timestamp) -> Markup {
+fn backup(backup: &Backup, may_restore: bool, now: Timestamp) -> Markup {
     let it = BackupSummary::of(backup);
     let cells = it.cells(now);
     let tone = match it.phase {
@@ -50,6 +51,9 @@ fn backup(backup: &Backup, now: Timestamp) -> Markup {
             td {
                 (link(backup))
                 @if it.encrypted { small { "encrypted" } }
+                @if may_restore && it.phase.is_restorable() {
+                    a.button.compact href=(crate::link::action(&Action::Restore.name(), &key(backup))) { "Restore" }
+                }
             }
             td { (cells[1]) }
             td {

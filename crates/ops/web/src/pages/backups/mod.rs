@@ -10,13 +10,15 @@ use kogge_backup::{
     Backup, Kind, Location, Object, Protection, ProtectionState, Restore, Schedule, Source,
     protection,
 };
-use kogge_model::{ObjectKey, Resource, command, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{ObjectKey, command, well_known::SYSTEM_NAMESPACE};
 use maud::{Markup, html};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::{
+    actions::{self, Action},
     data::{Query, Row, Visit},
+    kinds,
     problem::{Optional as _, Result},
     rows::{Cluster, Tone},
     text::{contains_all, natural},
@@ -52,6 +54,13 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let sources =
         protection(&clusters, &backups, schedules.as_deref().unwrap_or_default(), visit.now);
     let has_no_location = locations.as_ref().is_some_and(Vec::is_empty);
+    let writable = locations.iter().flatten().filter(|it| !it.spec.is_read_only());
+    let buttons = match writable.max_by_key(|it| it.spec.default) {
+        Some(it) => actions::buttons(visit, &key(it), &[Action::BackUp]).await?,
+        None => Markup::default(),
+    };
+    let may_restore =
+        Action::Restore.is_allowed(visit, &kind::BACKUP.key(SYSTEM_NAMESPACE, "")).await?;
     let body = html! {
         @if backups.is_empty() {
             (first_backup(has_no_location))
@@ -60,7 +69,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         }
         @if !(backups.is_empty() && has_no_location) {
             (sources_card(visit, &sources))
-            (history::backups(visit, backups))
+            (history::backups(visit, backups, may_restore))
             @if let Some(it) = &restores { (history::restores(visit, it)) }
             @if let Some(it) = &schedules { (setup::schedules(visit, it)) }
             @if let Some(it) = &locations { (setup::locations(visit, it)) }
@@ -68,19 +77,16 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     };
     let protected = sources.iter().filter(|it| it.state == ProtectionState::Protected).count();
     let lead = html! { "Protected sources: " (protected) " of " (sources.len()) };
-    Ok(Page { lead, ..Page::of_section(Section::BACKUPS, "kogge backup list", body) })
-}
-
-pub fn resource(kind: &str) -> Resource {
-    Resource::new(GROUP, "v1", kind, &format!("{}s", kind.to_lowercase()), true)
+    Ok(Page { lead, buttons, ..Page::of_section(Section::BACKUPS, "kogge backup list", body) })
 }
 
 async fn list<T: Clone>(visit: &Visit, kind: &str) -> Result<Vec<T>>
 where
     Parsed<T>: Row,
 {
-    let rows =
-        visit.list::<Parsed<T>>(Query::all(resource(kind)).namespace(SYSTEM_NAMESPACE)).await?;
+    let rows = visit
+        .list::<Parsed<T>>(Query::all(kinds::velero(kind)).namespace(SYSTEM_NAMESPACE))
+        .await?;
     Ok(rows.iter().filter_map(|it| it.0.clone()).collect())
 }
 
@@ -156,5 +162,9 @@ fn table_card<'a, T>(
 }
 
 fn link<Spec: Kind, Status>(object: &Object<Spec, Status>) -> Markup {
-    parts::object_link(&ObjectKey::new(GROUP, Spec::KIND, SYSTEM_NAMESPACE, object.name()))
+    parts::object_link(&key(object))
+}
+
+fn key<Spec: Kind, Status>(object: &Object<Spec, Status>) -> ObjectKey {
+    ObjectKey::new(GROUP, Spec::KIND, SYSTEM_NAMESPACE, object.name())
 }

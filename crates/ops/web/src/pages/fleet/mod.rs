@@ -62,7 +62,13 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         " and "
         (count(sum(|it| it.pods.used), "pod"))
     };
-    Ok(Page { lead, ..Page::of_section(Section::FLEET, "kubectl get clusters -o wide", body) })
+    let sees_gossip = visit.rights("").await?.allow_path(kogge_api::gossip::PATH);
+    let buttons = html! { @if sees_gossip { a.button href=(Section::GOSSIP.path) { "Gossip" } } };
+    Ok(Page {
+        lead,
+        buttons,
+        ..Page::of_section(Section::FLEET, "kubectl get clusters -o wide", body)
+    })
 }
 
 fn cells<'a>(clusters: &'a [Arc<Cluster>], workloads: &[Workload]) -> Vec<Cell<'a>> {
@@ -73,7 +79,7 @@ fn cells<'a>(clusters: &'a [Arc<Cluster>], workloads: &[Workload]) -> Vec<Cell<'
     let cell = |cluster: &'a Arc<Cluster>| {
         let workloads = tones.remove(cluster.name.as_str()).unwrap_or_default();
         let status = match workloads.iter().filter(|it| it.is_problem()).count() {
-            _ if cluster.status.tone != Tone::Good => cluster.status.clone(),
+            _ if !cluster.is_ready || cluster.status.tone.is_problem() => cluster.status.clone(),
             0 if workloads.contains(&Tone::Busy) => Status::new(Tone::Busy, "in progress"),
             0 => cluster.status.clone(),
             problems => Status::new(Tone::Warn, count(problems, "unhealthy workload")),
@@ -143,6 +149,7 @@ async fn git_failures(visit: &Visit) -> Result<Markup> {
     all.extend(visit.visible(Query::all(kind::OCI_REPOSITORY.resource())).await?);
     all.extend(visit.visible(Query::all(kind::ARTIFACT_GENERATOR.resource())).await?);
     all.extend(visit.visible(Query::all(kind::KUSTOMIZATION.resource())).await?);
+    all.extend(visit.visible(Query::all(kind::HELM_RELEASE.resource())).await?);
     all.retain(|it| it.status.tone == Tone::Bad);
     let failure = |failed: &GitObject| {
         html! {
@@ -151,9 +158,10 @@ async fn git_failures(visit: &Visit) -> Result<Markup> {
             (parts::object_link(&failed.key))
             " fails: "
             (shorten(&failed.message, 300))
-            @if 1 < all.len() {
+            @if let Some(next) = all.get(1) {
+                @let section = if kinds::is_git(&next.key) { Section::GIT } else { Section::RELEASES };
                 " "
-                a href=(Section::GIT.path) { (all.len() - 1) " more" }
+                a href=(section.path) { (all.len() - 1) " more" }
             }
         }
     };

@@ -11,24 +11,17 @@ use serde_json::Value;
 use super::Subject;
 use crate::{
     data::{Visit, api},
+    pages::lists::cell,
     problem::Result,
     rows::reference,
-    text::{shorten, without_credentials},
     ui::parts,
 };
-
-const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 pub(super) async fn card(visit: &Visit, subject: &Subject) -> Markup {
     // Without the table, the card still has the labels.
     let table = table(visit, &subject.key).await.unwrap_or_default();
     let names = items(&table, "/columnDefinitions").iter().map(|it| text(it, "/name"));
-    let cells = items(&table, "/rows/0/cells").iter().map(|cell| match cell {
-        Value::Null => String::new(),
-        Value::String(text) if text == "<none>" => String::new(),
-        Value::String(text) => shorten(&without_credentials(text), 600),
-        other => other.to_string(),
-    });
+    let cells = items(&table, "/rows/0/cells").iter().map(cell);
     let mut facts: Vec<_> = names.zip(cells).skip(1).collect();
     facts.push(("Labels", parts::labels(&subject.object)));
     let mut links = Vec::new();
@@ -48,11 +41,8 @@ pub(super) async fn card(visit: &Visit, subject: &Subject) -> Markup {
 
 async fn table(visit: &Visit, key: &ObjectKey) -> Result<Value> {
     let path = api::path(&visit.resource(key).await?, &key.namespace, &key.name);
-    let client = match visit.param("on") {
-        "" => visit.client().clone(),
-        cluster => kogge_client::through_hub(visit.client(), cluster, |_| ()),
-    };
-    Ok(api::send(&client, Request::get(path).header(ACCEPT, TABLE), &Value::Null)
+    let client = visit.client_of(visit.param("on"));
+    Ok(api::send(&client, Request::get(path).header(ACCEPT, api::TABLE), &Value::Null)
         .await?
         .into_body())
 }

@@ -10,6 +10,7 @@ use kogge_model::{
     command,
     object::{self, annotation, text},
     text::count,
+    well_known::DEFAULT_CONTAINER,
 };
 use maud::{Markup, html};
 
@@ -32,7 +33,6 @@ const MAX_PODS: usize = 8;
 const MAX_BYTES: usize = 50_000;
 
 const RUNS: [(&str, &str); 2] = [("", "Current run"), ("previous", "Before the last restart")];
-const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
 pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Markup)> {
     let pods = if subject.is_workload() {

@@ -1,12 +1,13 @@
 //! An object of any kind: of the hub, of the fleet view, or of the cluster in the parameter `on`.
 //!
-//! A workload has the most tabs. Its overview has `why`, `tree` and `details`. `drift`, `events`
-//! and `logs` are tabs of their own.
+//! A workload has the most tabs. Its overview has `why`, `tree` and `details`. `drift`, `events`,
+//! `logs` and `shell` are tabs of their own.
 
 mod details;
 mod drift;
 mod events;
 mod logs;
+mod shell;
 mod subject;
 mod tree;
 mod why;
@@ -48,6 +49,7 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         "Difference" => drift::tab(visit, &subject).await?,
         "Events" => events::tab(visit, &subject).await?,
         "Logs" => logs::tab(visit, &subject).await?,
+        "Shell" => shell::tab(visit, &subject).await?,
         "YAML" => (subject.kubectl(visit, "get -o yaml"), manifest(visit, &subject.object)),
         _ => (
             subject.kubectl(visit, "describe"),

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::{
     actions::{self, Action},
-    data::{Query, Rights, Row as _, Rows, Visit},
+    data::{Query, Rights, Row as _, Rows, Visit, shell},
     kinds, link,
     pages::git,
     problem::{Optional as _, Problem, Result},
@@ -61,14 +61,15 @@ impl Subject {
         kinds::is(&self.key, resource)
     }
 
-    pub fn is_git(&self) -> bool {
-        self.cluster.is_empty() && kinds::is_git(&self.key)
+    fn is_synced(&self) -> bool {
+        self.cluster.is_empty() && kinds::is_synced(&self.key)
     }
 
     pub fn section(&self) -> Option<Section> {
         let sections = [
             (Section::WORKLOADS, kinds::is_workload(&self.key)),
-            (Section::GIT, self.is_git()),
+            (Section::RELEASES, self.is_synced() && kind::HELM_RELEASE.matches(&self.key)),
+            (Section::GIT, self.is_synced()),
             (Section::NODES, self.is(&Resource::nodes()) || kind::AUTOSCALER.matches(&self.key)),
             (Section::FLEET, kind::CLUSTER.matches(&self.key)),
         ];
@@ -88,6 +89,13 @@ impl Subject {
             ("Difference", self.binding.is_some() && sees_live && !self.is(&Resource::secrets())),
             ("Events", rights.allow("list", &Resource::events(), "")),
             ("Logs", has_logs && rights.allow("get", &pods, "/log")),
+            (
+                "Shell",
+                on_fleet
+                    && !self.cluster.is_empty()
+                    && self.is(&pods)
+                    && shell::is_allowed(rights, &self.key),
+            ),
             ("YAML", true),
         ];
         tabs.into_iter().filter(|it| it.1).map(|it| it.0).collect()
@@ -95,7 +103,7 @@ impl Subject {
 
     pub fn status(&self) -> Option<Status> {
         match self.key.kind.as_str() {
-            _ if self.is_git() => Some(GitObject::of(&self.object).status),
+            _ if self.is_synced() => Some(GitObject::of(&self.object).status),
             "Pod" => Some(Pod::of(&self.object).status),
             "Node" if self.key.group.is_empty() => Some(Node::of(&self.object).status),
             _ => kinds::is_workload(&self.key).then(|| Template::of(&self.object).state.into()),
@@ -103,7 +111,7 @@ impl Subject {
     }
 
     pub async fn buttons(&self, visit: &Visit) -> Result<Markup> {
-        if self.is_git() {
+        if self.is_synced() {
             return git::buttons(visit, &GitObject::of(&self.object)).await;
         }
         let mut offered = Vec::new();

@@ -153,10 +153,9 @@ fn show(clusters: &[Cluster], bindings: &[ResourceBinding]) -> String {
         .iter()
         .filter_map(|it| Some((it, find_condition(&it.status.conditions, FAILOVER)?)))
         .collect();
-    let copies = moves
-        .extract_if(.., |it| it.1.message.lines().all(|line| line.ends_with(RUNS_EVERYWHERE)))
-        .count();
-    if failed.is_empty() && moves.is_empty() && copies == 0 {
+    // Objects that other clusters run too need no action, so they come last.
+    moves.sort_by_key(|it| it.1.message.lines().all(|line| line.ends_with(RUNS_EVERYWHERE)));
+    if failed.is_empty() && moves.is_empty() {
         return format!("0 of {} clusters have failed, and no workload moves\n", clusters.len());
     }
     let mut text = if failed.is_empty() { String::new() } else { Table::NARROW.format(&rows) };
@@ -167,12 +166,6 @@ fn show(clusters: &[Cluster], bindings: &[ResourceBinding]) -> String {
             text.push('\n');
         }
         text.push_str(&Table::NARROW.format(&rows));
-    }
-    if 0 < copies {
-        let copies = kogge_model::text::count(copies, "object");
-        text.push_str(&format!(
-            "\nNot listed: {copies} that other clusters run too. See them with -o yaml.\n"
-        ));
     }
     if clusters.iter().any(is_held) {
         text.push_str("\nWorkloads stay on held clusters. To move them: kogge failover approve\n");

@@ -136,8 +136,21 @@ fn guide_predicts_and_plays_an_outage() {
     guide.next(0);
     guide.hub.member("member3").wait_gone(&["-n", "shop", "get", "deploy", "storefront"]);
 
+    let dir = tempfile::tempdir().unwrap();
+    let policy = "{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy, metadata: {name: typo}, \
+        spec: {resourceSelectors: [{apiVersion: v1, kind: deployment}], placement: {}}}";
+    std::fs::write(dir.path().join("typo.yaml"), policy).unwrap();
+    let dir = dir.path().display();
+    guide
+        .hub
+        .line(&format!("apply --dry-run=server -f {dir}/typo.yaml"))
+        .warns("did you mean Deployment of apps/v1?");
     guide.hub.line("config set-context --current --namespace=shop").ok();
     for (line, text) in [
+        (&*format!("apply -f {dir}/typo.yaml"), "did you mean Deployment.apps?"),
+        (&format!("backup create --clusters region=us --to {dir}/backups"), ".member3 "),
+        (&format!("backup list --from {dir}/backups/../backups"), "Completed"),
+        ("check security --rule rbac-escalation", "0 warnings"),
         ("why deploy checkout", "deployment.apps/checkout -n shop"),
         ("why deploy/chekout", "did you mean checkout?"),
         ("cordon cluster member2 --dry-run", "cluster/member2 cordoned (dry run)"),

@@ -125,7 +125,7 @@ fn check_kinds(hub: &Kubectl) {
     hub.kogge("get qu -l a=b").warns("No resources found in namespace default");
     hub.kogge("get qu post").fails("qu/post was not found in namespace default");
     hub.kogge("get stacks").fails("no cluster serves a kind named stacks");
-    hub.kogge("get qu --clusters eu-*").fails("matches no cluster");
+    hub.kogge("get qu --clusters eu-*").fails("no cluster matches");
 }
 
 fn check_pages(hub: &Kubectl) {

@@ -42,7 +42,11 @@ fn follower_forwards_streams_and_names_their_callers() {
     let names = rules
         .split(['(', '{', ' '])
         .filter(|it| it.starts_with("kogge_replica_") || it.starts_with("kogge_etcd_"));
-    for (name, hub) in names.flat_map(|name| rig.hubs.iter().map(move |it| (name, it))) {
+    let (of_leader, names): (Vec<_>, Vec<_>) = names.partition(|it| it.ends_with("reaches_leader"));
+    wait_until(SOON, "the leader reports its followers", || {
+        rig.hubs[leader].metrics().contains(&format!("\n{}{{", of_leader[0])).then_some(())
+    });
+    for (name, hub) in names.iter().flat_map(|name| rig.hubs.iter().map(move |it| (name, it))) {
         assert!(hub.metrics().contains(&format!("\n{name}")), "{name}");
     }
     let report = wait_until(SOON, "doctor sees all replicas", || {

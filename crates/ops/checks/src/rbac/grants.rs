@@ -12,7 +12,8 @@ use kogge_model::{
     json::{items, text},
     labels_of,
     well_known::{
-        AUTHENTICATED, BOOTSTRAPPING_LABEL, CLUSTER_ADMINS, KUBE_SYSTEM, MASTERS, SYSTEM_NAMESPACE,
+        AUTHENTICATED, BACKUP_USER, BOOTSTRAPPING_LABEL, CLUSTER_ADMINS, KUBE_SYSTEM, MASTERS,
+        RESTORE_USER, SYSTEM_NAMESPACE,
     },
 };
 use serde_json::{Value, json};
@@ -239,6 +240,13 @@ impl<'a> Binding<'a> {
                 let is_hub = (self.name, namespace.as_str(), name.as_str())
                     == ("kogge", SYSTEM_NAMESPACE, "kogge");
                 is_hub || is_kogges || (is_builtin && namespace == KUBE_SYSTEM)
+            }
+            // Only the hub acts as these users, and it has all rights on the cluster.
+            Subject::User(name)
+                if [("kogge-backup", BACKUP_USER), ("kogge-restore", RESTORE_USER)]
+                    .contains(&(self.name, name)) =>
+            {
+                true
             }
             Subject::User(name) | Subject::Group(name) => {
                 let is_reserved = name.starts_with("system:") || name.starts_with("kubeadm:");

@@ -105,7 +105,7 @@ impl<'a> Workloads<'a> {
         };
         for it in by_id.values() {
             let left = it.placed.clusters.intersection(lost).next().cloned().unwrap_or_default();
-            self.hides_any |= !it.is_visible;
+            self.hides_any |= !it.is_visible && (it.can_fail || it.placed.keeps_data);
             if it.is_visible {
                 it.describe(
                     (fleet, lost),

@@ -58,8 +58,17 @@ impl Args {
             bail!("--s3-url, --region, --credentials-file and --cacert need an s3:// URL");
         }
         let path = path::absolute(path).context("the directory has no name")?;
-        let path: PathBuf = path.components().collect();
-        Ok(json!({"provider": FILESYSTEM, "objectStorage": {"bucket": path.to_string_lossy()}}))
+        let mut plain = PathBuf::new();
+        for part in path.components() {
+            if part == path::Component::ParentDir {
+                // The parent of a link is that of its target.
+                plain = plain.canonicalize().unwrap_or(plain);
+                plain.pop();
+            } else {
+                plain.push(part);
+            }
+        }
+        Ok(json!({"provider": FILESYSTEM, "objectStorage": {"bucket": plain.to_string_lossy()}}))
     }
 
     /// Returns the flags that are set, for another command.

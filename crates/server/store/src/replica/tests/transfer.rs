@@ -101,6 +101,7 @@ async fn journal_is_abandoned_after_its_last_leader_has_resigned() {
     let only = Node::start(&journal, "a", Keys::default()).await;
     assert!(only.leads_within(1000).await);
     only.store.leave();
-    only.store.ended().await;
+    let Node { _task: task, .. } = only;
+    task.join_all().await;
     assert_eq!(is_abandoned().await, Ok(true));
 }

@@ -84,6 +84,31 @@ test("a shell keeps running between lines, and its output stays text", async () 
   assert.equal(forged.status(), 403);
 });
 
+test("an object is edited as YAML, after a preview", async () => {
+  await fleet.kubectl("create configmap notes -n search --from-literal=a=</textarea>");
+  await page.goto("/ui/objects/ConfigMap/search/notes?tab=yaml");
+  await follow("Edit");
+  const text = await page.inputValue("textarea");
+  for (const [edited, selector, shown] of [
+    [`${text}  b: [`, ".summary", /cannot be applied.*line/],
+    [text.replace("data:", "data:\n  b: c"), "ins", "b: c"],
+  ]) {
+    await page.fill("textarea", edited);
+    assert.ok(await page.isDisabled("main button.primary"));
+    await page.getByRole("button", { name: "Preview" }).click();
+    await shows(page, selector, shown);
+  }
+  await audit(page, "edit");
+  await page.click("main button.primary");
+  await fleet.prints("get configmap notes -n search -ojsonpath={.data.a}{.data.b}", "</textarea>c");
+});
+
+test("nodes show their use", async () => {
+  await page.goto("/ui/nodes");
+  await shows(page, "td .gauge", /\d%/);
+  await audit(page, "node-use");
+});
+
 test("a cluster is drained and comes back", async () => {
   const shares = "get rb storefront-deployment -n shop -ojsonpath={.spec.clusters[*].replicas}";
   await page.goto("/ui/clusters/member3");

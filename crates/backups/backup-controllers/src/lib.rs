@@ -47,7 +47,12 @@ pub use self::{
 
 /// The clusters of a hub.
 pub trait Clusters: Send + Sync {
-    fn names(&self) -> Vec<String>;
+    /// The Clusters, without their statuses.
+    fn all(&self) -> Vec<kogge_api::fleet::Cluster>;
+
+    fn names(&self) -> Vec<String> {
+        self.all().into_iter().map(|it| it.metadata.name).collect()
+    }
 
     /// A client that impersonates `user`. The error is the reason why there is none.
     fn client(&self, cluster: &str, user: &'static str) -> Result<Client, String>;

@@ -56,3 +56,8 @@ pub fn label_value(name: &str) -> String {
     let start = &name[..name.floor_char_boundary(57)];
     format!("{start}{:02x}{:02x}{:02x}", digest[0], digest[1], digest[2])
 }
+
+/// Returns the default name of a backup or a restore, such as `fleet-20260131120000`.
+pub fn stamped(prefix: &str, time: jiff::Timestamp) -> String {
+    format!("{prefix}-{}", time.strftime("%Y%m%d%H%M%S"))
+}

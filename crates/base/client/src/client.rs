@@ -32,6 +32,7 @@ pub struct Client {
     request_id: Option<header::HeaderValue>,
     user: Option<header::HeaderValue>,
     write_check: Option<WriteCheck>,
+    on_warning: Option<fn(&str)>,
 }
 
 /// Returns the reason why a client may not write now, if there is one.
@@ -59,7 +60,16 @@ impl Client {
     pub fn new(kube: kube::Client) -> Self {
         let reconnects = tokio::sync::watch::Sender::new(());
         let (transports, request_id, user, write_check) = (None, None, None, None);
-        Self { kube, kinds: Arc::default(), reconnects, transports, request_id, user, write_check }
+        Self {
+            kube,
+            kinds: Arc::default(),
+            reconnects,
+            transports,
+            request_id,
+            user,
+            write_check,
+            on_warning: None,
+        }
     }
 
     /// Returns a client whose verbs call `check` before each write. A refused write fails as
@@ -67,6 +77,12 @@ impl Client {
     #[must_use]
     pub fn with_write_check(&self, check: WriteCheck) -> Self {
         Self { write_check: Some(check), ..self.clone() }
+    }
+
+    /// Returns a client whose verbs pass the server's warnings to `show`.
+    #[must_use]
+    pub fn with_warnings(&self, show: fn(&str)) -> Self {
+        Self { on_warning: Some(show), ..self.clone() }
     }
 
     /// Returns a client whose verbs and forwarded requests carry `id` in the header `Audit-ID`. A
@@ -310,6 +326,21 @@ impl Client {
         self.send(verb, path, request(Method::PATCH, path, content_type, Some(body))).await
     }
 
+    async fn exchange(&self, request: Request<Vec<u8>>) -> Result<Value, kube::Error> {
+        let Some(show) = self.on_warning else { return self.kube.request(request).await };
+        let (head, body) = self.kube.send(request.map(ResponseBody::from)).await?.into_parts();
+        for it in forward::warnings(&head.headers) {
+            show(&it);
+        }
+        let body = body.collect_bytes().await?;
+        if head.status.is_success() {
+            return serde_json::from_slice(&body).map_err(kube::Error::SerdeError);
+        }
+        let plain = || kube::core::Status::failure(&String::from_utf8_lossy(&body), "");
+        let status: kube::core::Status = serde_json::from_slice(&body).unwrap_or_else(|_| plain());
+        Err(kube::Error::Api(Box::new(status.with_code(head.status.as_u16()))))
+    }
+
     /// The future is boxed. Every caller's future would otherwise contain it, and be slow to
     /// compile.
     fn send<'a>(
@@ -326,7 +357,7 @@ impl Client {
             }
             let timed_out = || Fault::Unreachable("no answer within a minute".to_owned());
             let response = tokio::select! {
-                response = self.kube.request(self.with_headers(request)) => response.map_err(Fault::from),
+                response = self.exchange(self.with_headers(request)) => response.map_err(Fault::from),
                 () = self.aborted() => Err(Fault::Aborted),
                 () = tokio::time::sleep(REQUEST_TIMEOUT) => Err(timed_out()),
             };

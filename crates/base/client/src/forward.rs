@@ -4,7 +4,7 @@ use std::{pin::pin, time::Duration};
 
 use bytes::Bytes;
 use futures::future::{Either, select};
-use http::{Request, Response, header};
+use http::{HeaderMap, HeaderValue, Request, Response, header};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 pub use kube::client::Body as ResponseBody;
@@ -25,6 +25,13 @@ pub const AS_AGENT: &str = "kogge-as-agent";
 const LINGER: Duration = Duration::from_secs(5);
 
 const BUFFER_BYTES: usize = 32 << 10;
+
+/// Reads the headers of the form `Warning: 299 - "TEXT"`.
+pub fn warnings(headers: &HeaderMap) -> Vec<String> {
+    let text =
+        |it: &HeaderValue| serde_json::from_slice(it.as_bytes().strip_prefix(b"299 - ")?).ok();
+    headers.get_all(header::WARNING).into_iter().filter_map(text).collect()
+}
 
 /// The connections of a client.
 pub(crate) struct Transports {

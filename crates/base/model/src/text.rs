@@ -9,23 +9,25 @@ pub fn suggestion<'a>(word: &str, names: impl Iterator<Item = &'a str>) -> Strin
     closest(word, names).map(|it| format!(" (did you mean {it}?)")).unwrap_or_default()
 }
 
-/// Returns the name that differs from `word` in the fewest characters, and in at most two.
+/// Returns the name that needs the fewest edits of `word`: at most two, and less than half of it.
 pub fn closest<'a>(word: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let near = names.map(|it| (distance(word, it), it)).min()?;
-    (near.0 <= 2).then_some(near.1)
+    let (edits, name) = names.map(|it| (distance(word.as_bytes(), it.as_bytes()), it)).min()?;
+    (edits <= 2 && edits * 2 < word.len().max(name.len())).then_some(name)
 }
 
-/// Returns the Levenshtein distance.
-fn distance(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, left) in a.bytes().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
-        for (j, right) in b.bytes().enumerate() {
-            let best = (diagonal + usize::from(left != right)).min(row[j] + 1).min(row[j + 1] + 1);
-            diagonal = std::mem::replace(&mut row[j + 1], best);
+/// Counts the bytes to add, remove, replace, or swap with their neighbours.
+fn distance(a: &[u8], b: &[u8]) -> usize {
+    let (mut older, mut last) = (Vec::new(), (0..=b.len()).collect::<Vec<_>>());
+    for i in 0..a.len() {
+        let mut row = vec![i + 1];
+        for j in 0..b.len() {
+            let best = (last[j] + usize::from(a[i] != b[j])).min(row[j] + 1).min(last[j + 1] + 1);
+            let is_swap = 0 < i && 0 < j && (a[i], a[i - 1]) == (b[j - 1], b[j]);
+            row.push(if is_swap { best.min(older[j - 1] + 1) } else { best });
         }
+        older = std::mem::replace(&mut last, row);
     }
-    row[b.len()]
+    last[b.len()]
 }
 
 /// Returns `1 rule` or `2 rules`.
@@ -187,6 +189,13 @@ pub fn table(rows: &[impl AsRef<[String]>]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nearest_name_must_resemble_the_word() {
+        let near = |word| closest(word, ["eu", "web", "member1"].into_iter());
+        assert_eq!(["wbe", "membr2", "eu1"].map(near), ["web", "member1", "eu"].map(Some));
+        assert_eq!(["us", "db", "wax", ""].map(near), [None; 4]);
+    }
 
     #[test]
     fn text_is_cut_between_characters() {

@@ -78,7 +78,12 @@ impl Capacity {
                         (round, extra) = (round.wrapping_add(1), extra.saturating_sub(1));
                         state.ready = Some(Ok(()));
                     }
-                    Err(unready) => {
+                    // The hub has renewed the connections, since the cluster is back.
+                    Err(None) => {
+                        failures = 0;
+                        continue;
+                    }
+                    Err(Some(unready)) => {
                         failures += 1;
                         record_failure(&mut state, failures, unready);
                     }
@@ -113,16 +118,23 @@ impl Capacity {
         }
     }
 
-    async fn probe_in_time(&self, state: &mut ClusterState, full: bool) -> Result<(), Unready> {
+    /// An aborted probe has no result.
+    async fn probe_in_time(
+        &self,
+        state: &mut ClusterState,
+        full: bool,
+    ) -> Result<(), Option<Unready>> {
         match tokio::time::timeout(PROBE_TIMEOUT, self.probe(state, full)).await {
-            Ok(probed) => probed.map_err(|error| unready(&error)),
-            Err(_) => Err(Unready {
+            Ok(probed) => {
+                probed.map_err(|it| (!matches!(it.fault, Fault::Aborted)).then(|| unready(&it)))
+            }
+            Err(_) => Err(Some(Unready {
                 reason: reason::CLUSTER_NOT_REACHABLE.into(),
                 message: format!(
                     "the API server did not answer within {} s",
                     PROBE_TIMEOUT.as_secs()
                 ),
-            }),
+            })),
         }
     }
 

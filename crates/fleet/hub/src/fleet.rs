@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use kogge_agent::link::Outcome;
-use kogge_api::{flux::InstanceStage, kind::CLUSTER, policy::Placement};
+use kogge_api::{fleet, flux::InstanceStage, kind::CLUSTER, policy::Placement};
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
 use kogge_flux::{Copies, Fleet, Staged};
@@ -18,7 +18,10 @@ use crate::{
     access::ClusterApi,
     context::{Context, Shared},
     reports::{ObjectReport, Reports, copy::on_cluster},
-    state::policies::{self, Policies},
+    state::{
+        kinds::stored_cluster,
+        policies::{self, Policies},
+    },
 };
 
 /// The state from which controllers decide, of the hub or of its copy. Cheap to clone.
@@ -143,9 +146,17 @@ fn overridden_spec(hub: &Context, key: &ObjectKey, cluster: &str) -> Option<Valu
 }
 
 impl Clusters for Context {
-    fn names(&self) -> Vec<String> {
+    fn all(&self) -> Vec<fleet::Cluster> {
+        let read = |key: ObjectKey| match stored_cluster(&self.cache, &key.name) {
+            Some(it) => fleet::Cluster {
+                metadata: it.metadata.clone(),
+                spec: it.spec.clone(),
+                ..Default::default()
+            },
+            None => fleet::Cluster::named(&key.name),
+        };
         let keys = self.cache.keys(|it| it.0 == CLUSTER.group && it.1 == CLUSTER.name);
-        keys.into_iter().map(|it| it.name).collect()
+        keys.into_iter().map(read).collect()
     }
 
     fn client(&self, cluster: &str, user: &'static str) -> Result<Client, String> {

@@ -34,15 +34,26 @@ pub struct Taint {
     pub effect: String,
 }
 
+impl Taint {
+    pub fn evicting(key: &str) -> Self {
+        Self { key: key.to_owned(), value: String::new(), effect: "NoExecute".to_owned() }
+    }
+
+    /// Whether running workloads leave the cluster because of it.
+    pub fn evicts(&self) -> bool {
+        self.effect == "NoExecute"
+    }
+}
+
 impl Cluster {
     /// Whether it has a `NoExecute` taint.
     pub fn evicts(&self) -> bool {
-        self.taints.iter().any(|it| it.effect == "NoExecute")
+        self.taints.iter().any(Taint::evicts)
     }
 
     /// Whether the cluster was declared dead.
     pub fn is_dead(&self) -> bool {
-        self.taints.iter().any(|it| it.key == UNREACHABLE_TAINT && it.effect == "NoExecute")
+        self.taints.iter().any(|it| it.key == UNREACHABLE_TAINT && it.evicts())
     }
 
     /// Returns the values of a field that a `fieldSelector` can use.

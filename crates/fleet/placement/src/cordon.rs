@@ -14,6 +14,11 @@ use crate::{
     webster::Tie,
 };
 
+/// Whether an object has pods that another cluster could run. Those of a DaemonSet serve their nodes.
+pub fn has_movable_pods(kind: &str, has_replicas: bool) -> bool {
+    has_replicas || matches!(kind, "CronJob" | "Job" | "Pod")
+}
+
 /// Whether the cluster has a cordon that is not tolerated.
 pub(crate) fn is_cordoned(cluster: &Cluster, tolerations: &[Toleration]) -> bool {
     let mut cordons = cluster.taints.iter().filter(|it| it.key == CORDON_TAINT);
@@ -26,7 +31,7 @@ pub(crate) fn tolerations<'a>(
     placement: &'a Placement,
     template: &Template<'_>,
 ) -> Cow<'a, [Toleration]> {
-    let has_pods = template.replicas.is_some() || matches!(template.kind, "CronJob" | "Pod");
+    let has_pods = has_movable_pods(template.kind, template.replicas.is_some());
     let chooses = !placement.spread_constraints.is_empty()
         || !placement.cluster_affinities.is_empty()
         || placement.workload_affinity.is_some();

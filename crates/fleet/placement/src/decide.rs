@@ -66,7 +66,7 @@ impl Request<'_> {
     /// The clusters on which an affinity group can stay. One unhealthy workload moves no group.
     fn usable_clusters(&self) -> BTreeSet<&str> {
         let has_failed = |candidate: &Cluster| {
-            let evicts = candidate.taints.iter().any(|taint| taint.effect == "NoExecute");
+            let evicts = candidate.evicts();
             self.moved_off.contains_key(&candidate.name) && (evicts || !candidate.ready)
         };
         let usable = self.clusters.iter().filter(|it| !it.deleting && !has_failed(it));

@@ -32,5 +32,6 @@ pub mod webster;
 pub mod workload_affinity;
 
 pub use cluster::Cluster;
+pub use cordon::has_movable_pods;
 pub use decide::{Decision, Mode, Reason, Request, Target, decide};
 pub use select::{LastPolicy, Policy, PolicyIndex, Template};

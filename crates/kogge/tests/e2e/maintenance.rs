@@ -147,7 +147,7 @@ fn guide_predicts_and_plays_an_outage() {
         .warns("did you mean Deployment of apps/v1?");
     guide.hub.line("config set-context --current --namespace=shop").ok();
     for (line, text) in [
-        (&*format!("apply -f {dir}/typo.yaml"), "did you mean Deployment.apps?"),
+        (&*format!("apply -f {dir}/typo.yaml"), "did you mean Deployment of apps/v1?"),
         (&format!("backup create --clusters region=us --to {dir}/backups"), ".member3 "),
         (&format!("backup list --from {dir}/backups/../backups"), "Completed"),
         ("check security --rule rbac-escalation", "0 warnings"),
@@ -155,6 +155,7 @@ fn guide_predicts_and_plays_an_outage() {
         ("why deploy/chekout", "did you mean checkout?"),
         ("cordon cluster member2 --dry-run", "cluster/member2 cordoned (dry run)"),
         ("drain member2 --dry-run -o json", "\"isDrain\": true"),
+        ("uncordon --cluster region=us --dry-run", "cluster/member3 already uncordoned"),
         ("drain membr1", "did you mean member1?"),
         ("plan --lose region=ue", "no cluster matches"),
         ("plan --lose member1 --context member1", "use the fleet's context"),

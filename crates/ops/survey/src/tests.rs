@@ -242,5 +242,5 @@ async fn a_viewer_finds_its_clusters_by_their_pods() {
 async fn an_unknown_cluster_is_an_error() {
     let request = Request { clusters: vec!["e*".into(), "us".into()], ..Request::default() };
     let error = try_read(fleet(|_| page(json!([]))), request).await.unwrap_err();
-    assert_eq!(error.to_string(), r#"no cluster matches "us" (did you mean eu?); you can read eu"#);
+    assert_eq!(error.to_string(), r#"no cluster matches "us"; you can read eu"#);
 }

@@ -115,10 +115,10 @@ function followPage(main) {
     follow();
   }
   main.addEventListener("input", ({ target: { form } }) => {
-    if (!form?.hasAttribute("data-auto")) return;
+    if (!form?.matches("[data-auto], .editor")) return;
     // A confirmation must not be possible while its preview is outdated.
-    $("form[method=post] button", main)?.setAttribute("disabled", "");
-    stream.open(urlOf(form), TYPING_PAUSE_MS);
+    $("form.buttons button", main)?.setAttribute("disabled", "");
+    if (form.matches("[data-auto]")) stream.open(urlOf(form), TYPING_PAUSE_MS);
   });
   // Paging and sorting keep the scroll position.
   main.addEventListener("click", (event) => {

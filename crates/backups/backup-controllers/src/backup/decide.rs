@@ -17,7 +17,7 @@ pub(super) struct Observed {
     /// The Backup's owner references, which its parts share.
     pub owners: Value,
     pub locations: Vec<Location>,
-    pub clusters: Vec<String>,
+    pub clusters: Vec<kogge_api::fleet::Cluster>,
     /// The Backups with a name that one of its parts could have.
     pub parts: Vec<Backup>,
     pub hub_id: String,
@@ -32,7 +32,9 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
     let mut faults = seen.faults.clone();
     let location = location(seen).map_err(|it| faults.push(it)).unwrap_or_default();
     let source = backup.source();
-    if let Some(cluster) = source.cluster().filter(|it| !seen.clusters.iter().any(|c| c == it)) {
+    if let Some(cluster) =
+        source.cluster().filter(|it| !seen.clusters.iter().any(|c| c.metadata.name == *it))
+    {
         faults.push(format!("the fleet has no cluster {cluster:?}"));
     }
     let parts = parts(seen, location);
@@ -52,6 +54,11 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
         "spec": {"storageLocation": location},
         "status": {"phase": "Queued", "expiration": expiration},
     });
+    // A reader of the bucket has only names to find a part that is missing.
+    if !parts.is_empty() && backup.annotation(names::CLUSTERS).is_some_and(|it| it.contains('=')) {
+        let clusters: Vec<_> = parts.iter().map(|it| it.source().name().to_owned()).collect();
+        queued["metadata"]["annotations"][names::CLUSTERS] = clusters.join(",").into();
+    }
     if backup.spec.ttl.as_ref().is_none_or(|it| it.0.is_zero()) {
         queued["spec"]["ttl"] = duration::format_millis(ttl).into();
     }
@@ -90,7 +97,11 @@ fn parts(seen: &Observed, location: &str) -> Vec<Backup> {
     location.clone_into(&mut backup.spec.storage_location);
     let listed = backup.annotation(names::CLUSTERS).unwrap_or_default().split(',').map(str::trim);
     let is_name = |it: &&str| kogge_model::names::dns_label(it).is_ok();
-    let selected = seen.clusters.iter().map(String::as_str).filter(|it| backup.selects_cluster(it));
+    let selected = seen
+        .clusters
+        .iter()
+        .filter(|it| backup.selects_cluster(it))
+        .map(|it| it.metadata.name.as_str());
     let clusters: BTreeSet<&str> = selected.chain(listed.filter(is_name)).collect();
     clusters.into_iter().map(|it| backup.for_cluster(it)).collect()
 }

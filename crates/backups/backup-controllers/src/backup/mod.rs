@@ -43,7 +43,7 @@ impl Controller for BackupController {
             faults,
             owners: object["metadata"]["ownerReferences"].clone(),
             locations: objects::locations(&hub.cache),
-            clusters: self.0.clusters.names(),
+            clusters: self.0.clusters.all(),
             parts: objects::backups(&hub.cache, &format!("{}.", key.name)),
             hub_id: hub.server.store().id().to_string(),
             now: self.0.now(),

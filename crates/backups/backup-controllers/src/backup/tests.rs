@@ -12,7 +12,7 @@ fn seen(annotations: &Value) -> Observed {
         faults: Vec::new(),
         owners: Value::Null,
         locations: vec![location("s3", &json!({}))],
-        clusters: ["eu-1", "eu-2", "us"].map(str::to_owned).into(),
+        clusters: ["eu-1", "eu-2", "us"].map(kogge_api::fleet::Cluster::named).into(),
         parts: Vec::new(),
         hub_id: "id".to_owned(),
         now: at("01:00:00"),
@@ -58,4 +58,15 @@ fn backup_needs_its_cluster_and_one_writable_location() {
     check_refusal(&seen, "spec.storageLocation: required, since no location has spec.default");
     seen.locations[1] = location("old", &json!({"default": true, "accessMode": "ReadOnly"}));
     check_refusal(&seen, "spec.storageLocation: the location old is read-only");
+}
+
+#[test]
+fn backup_by_region_records_the_names_of_its_clusters() {
+    let mut seen = seen(&json!({names::CLUSTERS: "region=eu"}));
+    seen.clusters[1].spec.region = "eu".into();
+    let effects = format!("{:?}", decide(&seen));
+    assert!(
+        effects.contains(r#""kogge.dev/clusters": String("eu-2")"#) && !effects.contains("eu-1"),
+        "{effects}"
+    );
 }

@@ -22,7 +22,7 @@ pub(super) struct Observed {
     /// The reason why the files of a Backup could not be deleted, by its name.
     pub obstacles: BTreeMap<String, String>,
     pub schedules: Vec<Schedule>,
-    pub clusters: Vec<String>,
+    pub clusters: Vec<kogge_api::fleet::Cluster>,
     pub locations: Vec<Location>,
     pub restores: Vec<Restore>,
     pub requests: Vec<Value>,

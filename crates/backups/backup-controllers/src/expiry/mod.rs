@@ -50,7 +50,7 @@ impl Controller for ExpiryController {
             obstacles: obstacles.collect(),
             backups: objects::backups(cache, ""),
             schedules: objects::schedules(cache),
-            clusters: self.0.clusters.names(),
+            clusters: self.0.clusters.all(),
             locations: objects::locations(cache),
             restores: objects::restores(cache),
             requests: objects::values(cache, DELETE_REQUEST, "").collect(),

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, fmt};
 
 use jiff::Timestamp;
-use kogge_api::velero;
+use kogge_api::{
+    fleet::{Cluster, has_property},
+    velero,
+};
 use kogge_model::{glob::Syntax, well_known};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -104,9 +107,11 @@ impl<Spec, Status> Object<Spec, Status> {
     }
 
     /// Whether the annotation [`names::CLUSTERS`] selects a cluster.
-    pub fn selects_cluster(&self, name: &str) -> bool {
-        let mut patterns = self.annotation(names::CLUSTERS).unwrap_or_default().split(',');
-        patterns.any(|it| Syntax::Velero.matches(it.trim(), name))
+    pub fn selects_cluster(&self, cluster: &Cluster) -> bool {
+        let terms = self.annotation(names::CLUSTERS).unwrap_or_default().split(',');
+        terms.map(str::trim).any(|term| {
+            has_property(cluster, term) || Syntax::Velero.matches(term, &cluster.metadata.name)
+        })
     }
 }
 

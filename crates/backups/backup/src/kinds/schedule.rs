@@ -81,7 +81,7 @@ impl Schedule {
 
     /// Returns the Backup for a time, with Velero's name, labels and annotations.
     pub fn backup_at(&self, time: Timestamp) -> Backup {
-        let name = format!("{}-{}", self.name(), time.strftime("%Y%m%d%H%M%S"));
+        let name = names::stamped(self.name(), time);
         let mut backup = Backup::new(name, self.spec.template.clone());
         let labels = &self.spec.template.metadata.labels;
         let metadata = &mut backup.metadata;

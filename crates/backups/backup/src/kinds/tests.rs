@@ -133,14 +133,16 @@ fn a_restore_goes_to_the_source_unless_it_names_a_target() {
 #[test]
 fn a_schedule_names_and_marks_its_backups() {
     let schedule = Schedule::from_value(&yaml(
-        "{metadata: {name: nightly, labels: {team: a}, annotations: {kogge.dev/clusters: 'eu-*, us-1'}},
+        "{metadata: {name: nightly, labels: {team: a}, annotations: {kogge.dev/clusters: 'eu-*, us-1, region=asia'}},
           spec: {schedule: CRON_TZ=Europe/Berlin 0 3 * * *}}",
     ))
     .unwrap();
     assert_eq!(schedule.cron(), "0 3 * * *");
     assert_eq!(schedule.time_zone().unwrap().iana_name(), Some("Europe/Berlin"));
     let backup = schedule.backup_at(time("2026-01-02T02:00:00Z"));
-    assert_eq!(["eu-2", "us-1", "us-2"].map(|it| backup.selects_cluster(it)), [true, true, false]);
+    let mut clusters = ["eu-2", "us-1", "us-2", "new"].map(kogge_api::fleet::Cluster::named);
+    clusters[3].spec.region = "asia".into();
+    assert_eq!(clusters.map(|it| backup.selects_cluster(&it)), [true, true, false, true]);
     let part = backup.for_cluster("eu-2");
     assert_eq!(part.name(), "nightly-20260102020000.eu-2");
     assert_eq!((part.schedule(), part.label("team")), (Some("nightly"), Some("a")));

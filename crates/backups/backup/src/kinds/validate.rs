@@ -220,7 +220,7 @@ impl Errors {
     fn clusters(&mut self, metadata: &Metadata) {
         self.cluster(metadata, names::CLUSTERS);
         let Some(patterns) = metadata.annotations.get(names::CLUSTERS) else { return };
-        for it in patterns.split(',').filter(|it| !is_pattern(it.trim())) {
+        for it in patterns.split(',').filter(|it| !is_pattern(it.trim()) && !it.contains('=')) {
             let reason = format!("{it:?} is not a cluster, or a pattern such as eu-*");
             self.add(&annotation_field(names::CLUSTERS), reason);
         }

@@ -14,6 +14,7 @@ use std::{
 };
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use kogge_api::fleet::Cluster;
 
 use crate::{
     Backup, Keep, Schedule, Source,
@@ -84,7 +85,7 @@ impl fmt::Display for Retention {
 pub fn retention(
     backups: &[Backup],
     schedules: &[Schedule],
-    clusters: &[String],
+    clusters: &[Cluster],
     now: Timestamp,
 ) -> Vec<Retained> {
     let mut runs = Runs::new(backups, now);
@@ -154,7 +155,7 @@ impl<'a> Runs<'a> {
         &mut self,
         backups: &[&'a Backup],
         schedule: Option<&Schedule>,
-        clusters: &[String],
+        clusters: &[Cluster],
     ) {
         let rule = schedule.map(|it| it.keep().and_then(|keep| Ok((keep, it.time_zone()?))));
         let Ok(rule) = rule.transpose() else {
@@ -166,9 +167,10 @@ impl<'a> Runs<'a> {
         }
         let mut current = self.current_sources(backups);
         // A failed part has no files, so a restored hub has no recent Backup of a lost cluster.
-        let selected =
-            clusters.iter().filter(|name| schedule.is_some_and(|it| it.selects_cluster(name)));
-        current.extend(selected.cloned().map(Source::Cluster));
+        let selected = clusters
+            .iter()
+            .filter(|cluster| schedule.is_some_and(|it| it.selects_cluster(cluster)));
+        current.extend(selected.map(|it| Source::Cluster(it.metadata.name.clone())));
         for (source, series) in by_source {
             let is_current = current.contains(&source);
             self.keep_last_good(&series, is_current && schedule.is_some());

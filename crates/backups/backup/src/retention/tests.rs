@@ -37,7 +37,7 @@ fn part(parent: &Backup, phase: BackupPhase) -> Backup {
 }
 
 fn kept(backups: &[Backup], schedules: &[Schedule]) -> Vec<Backup> {
-    let decisions = retention(backups, schedules, &["eu".to_owned()], time(NOW));
+    let decisions = retention(backups, schedules, &[Cluster::named("eu")], time(NOW));
     backups
         .iter()
         .zip(decisions)

@@ -14,7 +14,7 @@ pub use cluster::{
     Taint,
 };
 pub use federation::{Federation, FederationMember, FederationStatus, MemberState, MemberStatus};
-pub use selection::{has_property, select_clusters};
+pub use selection::{has_property, property, select_clusters};
 
 pub(crate) use changes::changes_schema;
 pub(crate) use cluster::{affinity_schema, toleration_schema};

@@ -4,6 +4,15 @@ use kogge_model::{glob, text::suggestion};
 
 use super::cluster::Cluster;
 
+impl Cluster {
+    /// A cluster of which only the name is known.
+    pub fn named(name: &str) -> Self {
+        let mut cluster = Self::default();
+        name.clone_into(&mut cluster.metadata.name);
+        cluster
+    }
+}
+
 /// Returns the clusters that match any term: a name, a name with `*`, or `KEY=VALUE`. The key is
 /// `cluster`, `region`, `zone`, `provider`, or a label. A term without a match is an error.
 pub fn select_clusters<'a>(
@@ -15,22 +24,22 @@ pub fn select_clusters<'a>(
         return Ok(all.iter().copied().filter(is_selected).collect());
     };
     let (key, value) = split(term);
-    let hint = suggestion(value, all.iter().flat_map(|it| values(it, key)));
+    let hint = suggestion(value, all.iter().flat_map(|it| property(it, key)));
     Err(format!("no cluster matches {term:?}{hint}; see: kubectl get clusters"))
 }
 
 /// Whether a cluster matches one term of [`select_clusters`].
 pub fn has_property(cluster: &Cluster, term: &str) -> bool {
     let (key, pattern) = split(term);
-    values(cluster, key).into_iter().any(|it| glob::matches(pattern, it))
+    property(cluster, key).into_iter().any(|it| glob::matches(pattern, it))
 }
 
 fn split(term: &str) -> (&str, &str) {
     term.split_once('=').unwrap_or(("cluster", term))
 }
 
-/// A label stands in for a field that is empty.
-fn values<'a>(Cluster { metadata, spec, .. }: &'a Cluster, key: &str) -> Vec<&'a str> {
+/// Returns a cluster's values for the key of a term. A label stands in for a field that is empty.
+pub fn property<'a>(Cluster { metadata, spec, .. }: &'a Cluster, key: &str) -> Vec<&'a str> {
     let fields = match key {
         "cluster" => vec![&metadata.name],
         "region" => vec![&spec.region],

@@ -17,7 +17,7 @@ pub(crate) mod signing;
 pub(crate) mod status;
 pub(crate) mod works;
 
-use kogge_api::{Condition, kind::CLUSTER, set_condition};
+use kogge_api::{Condition, find_condition, kind::CLUSTER, set_condition};
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::Resource;
 use serde_json::json;
@@ -40,6 +40,9 @@ impl Context {
         wanted: Option<Condition>,
     ) -> Result<(), Error> {
         let Some(cluster) = stored_cluster(&self.cache, name) else { return Ok(()) };
+        if wanted.is_none() && find_condition(&cluster.status.conditions, kind).is_none() {
+            return Ok(());
+        }
         let mut all = cluster.status.conditions.clone();
         match wanted {
             Some(condition) => _ = set_condition(&mut all, condition, (self.now)()),

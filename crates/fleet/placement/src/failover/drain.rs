@@ -89,8 +89,7 @@ fn runs(task: &Task) -> bool {
 }
 
 fn is_usable(cluster: &Assessment) -> bool {
-    matches!(cluster.health, ClusterHealth::Healthy { .. })
-        && cluster.taints.iter().all(|it| it.taint.effect != "NoExecute")
+    matches!(cluster.health, ClusterHealth::Healthy { .. }) && !cluster.evicts()
 }
 
 fn advance(
@@ -145,17 +144,8 @@ fn undo_all(seen: &Observed<'_>, moves: &mut Moves) -> bool {
     let is_over = |task: &&Task| seen.fleet.clusters.get(&task.from).is_some_and(is_usable);
     let all =
         seen.placed.iter().flat_map(|it| left(it).filter(is_over).map(move |task| (*it, task)));
-    // The newest data is on the new cluster, and a Job would start again.
-    let (staying, returning): (Vec<_>, Vec<_>) =
-        all.partition(|(it, task)| it.keeps_data && !runs(task) || it.runs_once && !it.finished);
-    let is_starting = |(placed, task): &&(&Placed, &Task)| {
-        let state = |cluster: &String| (seen.copies)(placed, cluster);
-        let is_broken = placed.clusters.iter().all(|it| state(it) == CopyState::Down);
-        let restarts =
-            !placed.runs_once && task.purge != PurgeMode::Directly && task.returned.is_none();
-        restarts && (task.purged || !is_broken && state(&task.from) != CopyState::Ready)
-    };
-    let starting = namespaces(returning.iter().filter(is_starting));
+    let (staying, returning): (Vec<_>, Vec<_>) = all.partition(|(it, task)| stays_away(it, task));
+    let starting = namespaces(returning.iter().filter(|(it, task)| is_starting(seen, it, task)));
     let in_use = namespaces(staying.iter().filter(|it| it.0.is_workload));
     let mut is_active = false;
     for (placed, task) in returning {
@@ -170,6 +160,21 @@ fn undo_all(seen: &Observed<'_>, moves: &mut Moves) -> bool {
         is_active = true;
     }
     is_active
+}
+
+/// The newest data is on the new cluster, and a Job would start again.
+fn stays_away(placed: &Placed, task: &Task) -> bool {
+    placed.keeps_data && !runs(task) || placed.runs_once && !placed.finished
+}
+
+/// Whether the old copy has yet to become ready. If all new copies are down, nothing waits for it.
+fn is_starting(seen: &Observed<'_>, placed: &Placed, task: &Task) -> bool {
+    if placed.runs_once || task.purge == PurgeMode::Directly || task.returned.is_some() {
+        return false;
+    }
+    let state = |cluster: &String| (seen.copies)(placed, cluster);
+    let is_broken = placed.clusters.iter().all(|it| state(it) == CopyState::Down);
+    task.purged || !is_broken && state(&task.from) != CopyState::Ready
 }
 
 /// The cluster of each task, with the template's namespace and with that of cluster-wide objects.

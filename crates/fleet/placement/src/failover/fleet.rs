@@ -50,7 +50,7 @@ pub struct TimedTaint {
 
 impl TimedTaint {
     pub fn is_drain(&self) -> bool {
-        self.taint.key == CORDON_TAINT && self.taint.effect == "NoExecute"
+        self.taint.key == CORDON_TAINT && self.taint.evicts()
     }
 }
 
@@ -73,10 +73,17 @@ pub struct ObservedCluster {
     pub leaving: bool,
 }
 
+impl Assessment {
+    /// Whether workloads leave the cluster.
+    pub fn evicts(&self) -> bool {
+        self.taints.iter().any(|it| it.taint.evicts())
+    }
+}
+
 impl ObservedCluster {
     /// The time since which a ClusterTaintPolicy evicts workloads. The guard counts that as a failure.
     fn evicting_since(&self) -> Option<Millis> {
-        let evicts = |it: &&TimedTaint| it.policy.is_some() && it.taint.effect == "NoExecute";
+        let evicts = |it: &&TimedTaint| it.policy.is_some() && it.taint.evicts();
         self.taints.iter().filter(evicts).map(|it| it.since.unwrap_or(self.since)).max()
     }
 }
@@ -334,7 +341,7 @@ fn taints(now: Millis, cluster: &ObservedCluster, health: &ClusterHealth) -> Vec
         _ => BTreeSet::new(),
     };
     let dated = |timed: &TimedTaint| {
-        let evicts = timed.taint.effect == "NoExecute";
+        let evicts = timed.taint.evicts();
         TimedTaint { since: timed.since.or_else(|| evicts.then_some(now)), ..timed.clone() }
     };
     let others = cluster.taints.iter().filter(|it| !is_own(it));

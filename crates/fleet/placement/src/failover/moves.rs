@@ -228,7 +228,7 @@ impl Planner<'_> {
     /// cluster has no `NoExecute` taint.
     fn check_taints(&self, placed: &Placed, name: &str) -> Option<Result<Cause, MoveStatus>> {
         let cluster = self.fleet.clusters.get(name)?;
-        let evicting = cluster.taints.iter().filter(|it| it.taint.effect == "NoExecute");
+        let evicting = cluster.taints.iter().filter(|it| it.taint.evicts());
         let deadlines: Vec<(Option<Millis>, &TimedTaint)> =
             evicting.map(|it| (self.deadline(placed, it), it)).collect();
         let (_, any) = deadlines.first()?;

@@ -2,7 +2,7 @@
 
 use kogge_api::policy::PurgeMode;
 
-use super::fleet::{ClusterHealth, Fleet, TimedTaint};
+use super::fleet::{Assessment, ClusterHealth, Fleet};
 use super::moves::{Failed, Placed};
 use super::{Millis, Settings};
 
@@ -46,11 +46,8 @@ pub(super) fn change(
     let cluster = fleet.clusters.get(&task.from);
     if placed.clusters.contains(&task.from) {
         // The template has not left yet. It stays if the reason to leave is gone.
-        let evicts = |it: &TimedTaint| it.taint.effect == "NoExecute";
         let must_leave = match task.failed {
-            Failed::Cluster | Failed::Drain => {
-                cluster.is_some_and(|it| it.taints.iter().any(evicts))
-            }
+            Failed::Cluster | Failed::Drain => cluster.is_some_and(Assessment::evicts),
             Failed::Application => placed.unhealthy.contains_key(&task.from),
         };
         return ((!must_leave).then_some(Change::End), None);

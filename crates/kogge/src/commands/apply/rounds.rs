@@ -2,11 +2,11 @@
 //! by kind. Further rounds retry refused objects, which may depend on objects that were applied
 //! after them.
 
-use std::{collections::BTreeSet, io::Write, time::Duration};
+use std::{collections::BTreeSet, io::Write, sync::Mutex, time::Duration};
 
 use anyhow::Context as _;
 use kogge_client::{Apply, Client, Error, Fault};
-use kogge_model::{ObjectKey, object, text::suggestion};
+use kogge_model::{ObjectKey, locks, object, terminal::printable};
 use kogge_sync::order;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -51,7 +51,8 @@ impl<'a> Rounds<'a> {
         let is_first =
             |it: &Manifest| has_policy && order::phase(&it.value) < order::AFTER_POLICIES;
         let (first, manifests): (Vec<_>, Vec<_>) = manifests.into_iter().partition(is_first);
-        let selected = self.selected_kinds(&first);
+        let policies =
+            first.iter().map(|it| it.value.clone()).filter(|it| self.new.is_policy(it)).collect();
         let mut refused = self.policies(first).await?;
         if self.lacks_policy {
             return Ok(refused.iter().map(Refused::line).collect());
@@ -74,42 +75,19 @@ impl<'a> Rounds<'a> {
             tried = refused.len();
             refused = self.round(refused.into_iter().map(|it| it.manifest).collect()).await?;
         }
-        self.warn_of_unknown(selected).await?;
+        self.review(policies).await?;
         Ok(refused.iter().map(Refused::line).collect())
     }
 
-    /// The kinds that policies name, and that no definition of the files adds.
-    fn selected_kinds(&self, manifests: &[Manifest]) -> BTreeSet<Kind> {
-        let policies = manifests.iter().filter(|it| self.new.is_policy(&it.value));
-        let selectors = policies.flat_map(|it| object::items(&it.value, "/spec/resourceSelectors"));
-        let named = selectors.filter(|it| it["apiVersion"] != "*" && it["kind"] != "*");
-        named.map(kind_of).filter(|it| !self.new.kinds.contains(it)).collect()
-    }
-
-    async fn warn_of_unknown(&self, kinds: BTreeSet<Kind>) -> anyhow::Result<()> {
-        if kinds.is_empty() {
+    /// Prints the warnings about policies. They come last, since most are about the other objects.
+    async fn review(&self, policies: Vec<Value>) -> anyhow::Result<()> {
+        if policies.is_empty() {
             return Ok(());
         }
-        let client = self.args.target.any_client().await?;
-        let served = client.discover().await.unwrap_or_default();
-        let name =
-            |group: &str, kind: &str| format!("{kind}.{group}").trim_end_matches('.').to_owned();
-        let served: Vec<String> = served.iter().map(|it| name(&it.group, &it.kind)).collect();
-        for wanted in kinds
-            .iter()
-            .map(|it| name(&it.0, &it.1))
-            .filter(|it| !served.is_empty() && !served.contains(it))
-        {
-            let kind = |name: &str| name.split('.').next().map(str::to_lowercase);
-            let same = served
-                .iter()
-                .find(|it| kind(it) == kind(&wanted))
-                .map(|it| format!(" (did you mean {it}?)"));
-            let hint =
-                same.unwrap_or_else(|| suggestion(&wanted, served.iter().map(String::as_str)));
-            eprintln!(
-                "warning: a policy selects {wanted:?}, and the hub serves no such kind{hint}"
-            );
+        let client = self.args.target.any_client().await?.with_warnings(warn);
+        for policy in policies {
+            // The write has reported any error.
+            let _ = self.apply_one(&client, policy, true).await;
         }
         Ok(())
     }
@@ -149,9 +127,11 @@ impl<'a> Rounds<'a> {
         }
         // A new client, since each client caches the kinds that the server serves.
         let client = self.args.target.any_client().await?;
+        let warning = client.with_warnings(warn);
         for manifest in manifests {
+            let client = if self.new.is_policy(&manifest.value) { &client } else { &warning };
             let (key, applied) =
-                self.apply_one(&client, manifest.value.clone(), self.args.dry_run).await;
+                self.apply_one(client, manifest.value.clone(), self.args.dry_run).await;
             let Err(error) = applied else {
                 let dry = if self.args.dry_run { " (dry run)" } else { "" };
                 writeln!(self.out, "{key} applied{dry}")?;
@@ -260,6 +240,14 @@ impl New {
             }
             _ => None,
         }
+    }
+}
+
+/// Prints each warning once, as kubectl does.
+fn warn(text: &str) {
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if locks::lock(&PRINTED).insert(text.to_owned()) {
+        eprintln!("warning: {}", printable(text));
     }
 }
 

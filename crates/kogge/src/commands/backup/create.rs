@@ -37,7 +37,7 @@ pub struct Args {
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
     let hub = Hub::connect(target).await?;
     let mut backup = Backup::new("", args.request.spec()?);
-    backup.metadata.annotations = args.request.annotations(&hub).await?;
+    backup.metadata.annotations = args.request.annotations(&hub);
     backup.metadata.name = args.name.clone().unwrap_or_else(|| default_name(&backup));
     if let Some(error) = backup.validate().first() {
         bail!("{error}");
@@ -73,7 +73,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
 fn default_name(backup: &Backup) -> String {
     let source = backup.source();
     let source = if backup.is_fleet() { "fleet" } else { source.name() };
-    format!("{source}-{}", clock::now().strftime("%Y%m%d%H%M%S"))
+    names::stamped(source, clock::now())
 }
 
 /// The hub creates the parts before the Backup leaves its first phase, so they are read after it.

@@ -58,18 +58,15 @@ impl Request {
         Ok(BackupSpec { ttl: self.ttl.map(GoDuration), ..spec })
     }
 
-    /// Returns the annotations that select the sources. They keep patterns of names, and have the
-    /// present names for the other terms.
-    pub async fn annotations(&self, hub: &Hub) -> anyhow::Result<BTreeMap<String, String>> {
+    /// Returns the annotations that select the sources.
+    pub fn annotations(&self, hub: &Hub) -> BTreeMap<String, String> {
         let (key, value) = match self.single_cluster(hub) {
             Some(cluster) => (well_known::CLUSTER_LABEL, cluster.clone()),
-            None if self.hub_only => return Ok(BTreeMap::new()),
+            None if self.hub_only => return BTreeMap::new(),
             None if self.clusters.is_empty() => (names::CLUSTERS, "*".to_owned()),
-            None => {
-                (names::CLUSTERS, selection::resolve(&hub.client, &self.clusters).await?.join(","))
-            }
+            None => (names::CLUSTERS, self.clusters.join(",")),
         };
-        Ok([(key.to_owned(), value)].into())
+        [(key.to_owned(), value)].into()
     }
 
     /// Sets up the location and the rights on clusters. Returns the name of the location, which

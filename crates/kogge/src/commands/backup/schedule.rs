@@ -58,7 +58,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         ..ScheduleSpec::default()
     };
     let mut schedule = Schedule::new(&args.name, spec);
-    schedule.metadata.annotations = args.request.annotations(&hub).await?;
+    schedule.metadata.annotations = args.request.annotations(&hub);
     schedule.metadata.annotations.extend(args.keep.map(|it| (names::KEEP.into(), it.to_string())));
     if let Some(error) = schedule.validate().first() {
         bail!("{error}");

@@ -21,8 +21,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 #[group(skip)]
 pub struct Clusters {
     /// Clusters, as names or 'eu-*' or region=eu or LABEL=VALUE
-    #[arg(required = true, value_name = "CLUSTER", value_delimiter = ',', value_parser = selection::term)]
+    #[arg(required_unless_present = "cluster", value_name = "CLUSTER", value_delimiter = ',', value_parser = selection::term)]
     terms: Vec<String>,
+    /// The same, as in other commands
+    #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',', value_parser = selection::term)]
+    cluster: Vec<String>,
     /// Only show the effect, and change nothing
     #[arg(long)]
     pub dry_run: bool,
@@ -40,7 +43,8 @@ pub struct Selected {
 impl Clusters {
     pub async fn select(&self) -> anyhow::Result<Selected> {
         let hub = self.target.client().await?;
-        let clusters = match (selection::select(&hub, &self.terms).await, &self.terms[..]) {
+        let terms = [&self.terms[..], &self.cluster].concat();
+        let clusters = match (selection::select(&hub, &terms).await, &terms[..]) {
             // kubectl's `KIND NAME`, unless a cluster has that name.
             (Err(_), [kind, names @ ..])
                 if matches!(&**kind, "cluster" | "clusters") && !names.is_empty() =>

@@ -123,7 +123,7 @@ impl Args {
             spec.namespace_mapping.len() == self.namespace_mappings.len(),
             "--namespace-mappings names a namespace twice"
         );
-        let name = format!("{backup}-{}", clock::now().strftime("%Y%m%d%H%M%S"));
+        let name = kogge_backup::names::stamped(backup, clock::now());
         let restore = Restore::new(name, spec);
         if let Some(error) = restore.validate().first() {
             bail!("{error}");

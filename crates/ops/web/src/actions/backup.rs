@@ -12,9 +12,6 @@ use crate::{
     ui::form,
 };
 
-/// The format of the time in the names of backups and restores.
-const STAMP: &str = "%Y%m%d%H%M%S";
-
 pub(super) async fn back_up(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, time, .. } = request;
     let (fields, included_namespaces) = namespaces(visit);
@@ -24,7 +21,7 @@ pub(super) async fn back_up(request: &Request<'_>) -> Result<Plan> {
         included_namespaces,
         ..BackupSpec::default()
     };
-    let mut backup = Backup::new(format!("fleet-{}", time.strftime(STAMP)), spec);
+    let mut backup = Backup::new(names::stamped("fleet", *time), spec);
     backup.metadata.annotations.insert(names::CLUSTERS.to_owned(), "*".to_owned());
     Ok(Plan {
         fields,
@@ -38,7 +35,7 @@ pub(super) async fn back_up(request: &Request<'_>) -> Result<Plan> {
 }
 
 pub(super) async fn restore(request: &Request<'_>) -> Result<Plan> {
-    let Request { visit, key, object, time } = request;
+    let Request { visit, key, object, time, .. } = request;
     let backup = Backup::from_value(object).map_err(|it| Problem::invalid(it.to_string()))?;
     let (fields, included_namespaces) = namespaces(visit);
     let command: String =
@@ -58,7 +55,7 @@ pub(super) async fn restore(request: &Request<'_>) -> Result<Plan> {
         included_namespaces,
         ..RestoreSpec::default()
     };
-    let mut restore = Restore::new(format!("{}-{}", key.name, time.strftime(STAMP)), spec);
+    let mut restore = Restore::new(names::stamped(&key.name, *time), spec);
     let (annotation, warnings) = match source {
         Source::Hub => (
             names::TARGET,

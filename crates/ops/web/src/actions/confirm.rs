@@ -26,7 +26,7 @@ const OUTDATED: &str =
 
 pub enum Submitted {
     Done,
-    /// The effect has changed since the user saw it. The page shows the new one.
+    /// The user has not seen this effect yet. The page shows it.
     Outdated(Box<Page>),
 }
 
@@ -38,7 +38,8 @@ struct Confirmation {
 }
 
 pub async fn page(visit: &Visit, action: &str, key: ObjectKey) -> Result<Page> {
-    let prepared = Confirmation::prepare(visit, action, &key, visit.now).await;
+    let prepared =
+        Confirmation::prepare(visit, action, &key, (&Params::default(), visit.now)).await;
     Ok(prepared.map_or_else(|it| Page::of_problem(&it).fixed(), |it| it.page(visit, &key, None)))
 }
 
@@ -50,7 +51,10 @@ pub async fn submit(
 ) -> Result<Submitted> {
     let time =
         form.get("time").parse().map_err(|_| Problem::invalid("time: it is not a timestamp"))?;
-    let confirmation = Confirmation::prepare(visit, action, key, time).await?;
+    let confirmation = Confirmation::prepare(visit, action, key, (form, time)).await?;
+    if form.get("preview").is_empty() && confirmation.plan.draft.is_some() {
+        return Ok(Submitted::Outdated(Box::new(confirmation.page(visit, key, None))));
+    }
     if confirmation.plan.writes.is_empty() || hash(&confirmation.preview.0) != form.get("preview") {
         let page =
             Page { status: StatusCode::CONFLICT, ..confirmation.page(visit, key, Some(OUTDATED)) };
@@ -63,7 +67,12 @@ pub async fn submit(
 }
 
 impl Confirmation {
-    async fn prepare(visit: &Visit, name: &str, key: &ObjectKey, time: Timestamp) -> Result<Self> {
+    async fn prepare(
+        visit: &Visit,
+        name: &str,
+        key: &ObjectKey,
+        (form, time): (&Params, Timestamp),
+    ) -> Result<Self> {
         let action = Action::ALL.into_iter().find(|it| it.name() == name && it.applies_to(key));
         let action = action
             .ok_or_else(|| Problem::not_found(format!("a {} has no action {name:?}", key.kind)))?;
@@ -73,7 +82,7 @@ impl Confirmation {
             )));
         }
         let mut plan =
-            action.plan(&Request { visit, key, object: visit.get(key).await?, time }).await?;
+            action.plan(&Request { visit, key, object: visit.get(key).await?, form, time }).await?;
         if plan.command.is_empty() {
             plan.command = command!("kubectl get {}", key).into();
         }
@@ -92,10 +101,16 @@ impl Confirmation {
 
     fn page(self, visit: &Visit, key: &ObjectKey, notice: Option<&str>) -> Page {
         let label = self.action.label();
+        let (address, draft) = (visit.params.with(&[]), self.plan.draft.as_ref());
+        let carried = html! {
+            (form::token(visit))
+            input type="hidden" name="time" value=(self.time);
+            @if let Some(it) = draft { input type="hidden" name="original" value=(it.original); }
+        };
         let buttons = html! {
-            form.buttons method="post" action=(visit.params.with(&[])) {
-                (form::token(visit))
-                input type="hidden" name="time" value=(self.time);
+            form.buttons method="post" action=(address) {
+                (carried)
+                @if let Some(it) = draft { input type="hidden" name="yaml" value=(it.text); }
                 input type="hidden" name="preview" value=(hash(&self.preview.0));
                 button.primary disabled[self.plan.writes.is_empty()] { (label) }
                 a.button href=(link::origin(key)) { "Cancel" }
@@ -107,6 +122,7 @@ impl Confirmation {
             }
             div.confirm {
                 @if !self.plan.fields.0.is_empty() { (form::filter(visit, &[], &self.plan.fields)) }
+                @if let Some(it) = draft { (editor(&address, &carried, &it.text)) }
                 (parts::card(
                     "What will change",
                     "",
@@ -124,6 +140,16 @@ impl Confirmation {
         Page {
             breadcrumbs,
             ..Page::new(format!("{label}: {}", key.name), self.plan.command, body).fixed()
+        }
+    }
+}
+
+fn editor(address: &str, hidden: &Markup, text: &str) -> Markup {
+    html! {
+        form.editor method="post" action=(address) {
+            (hidden)
+            textarea name="yaml" rows="20" wrap="off" spellcheck="false" aria-label="YAML" { (text) }
+            button { "Preview" }
         }
     }
 }

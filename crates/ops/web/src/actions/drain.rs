@@ -1,7 +1,6 @@
 //! Drains a cluster, and ends a drain or a cordon.
 
-use jiff::Timestamp;
-use kogge_api::{fleet::Cluster, read};
+use kogge_api::{fleet::Cluster, read, whole_seconds};
 use kogge_model::command;
 use kogge_plan::maintenance::Step;
 use maud::Markup;
@@ -44,7 +43,7 @@ fn write(request: &Request<'_>, step: Step) -> Result<Option<Write>> {
         return Ok(None);
     }
     // The hub would set its own time, and no write would equal its preview.
-    let time = Timestamp::from_second(request.time.as_second()).ok();
+    let time = Some(whole_seconds(request.time));
     for it in after.iter_mut().filter(|it| !before.contains(it)) {
         it.time_added = it.time_added.or(time);
     }

@@ -24,7 +24,7 @@ const MAX_HELD: usize = 50;
 
 /// A Kustomization also fetches its repository, if the user may request that.
 pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
-    let Request { visit, key, object, time } = request;
+    let Request { visit, key, object, time, .. } = request;
     let row = GitObject::of(object);
     if row.is_suspended {
         return Ok(Plan::nothing(Markup::default(), SUSPENDED));

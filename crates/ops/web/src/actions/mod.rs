@@ -1,12 +1,13 @@
 //! The writes that the console offers. Each has a page that shows its effect and asks to confirm.
 //!
 //! Reading order: this file (actions and their rights), `plan` (an action as data), `confirm` (its
-//! page and its execution). `scale`, `relocate`, `rollout`, `git`, `drain` and `backup` create
+//! page and its execution). `scale`, `relocate`, `rollout`, `git`, `drain`, `edit` and `backup` create
 //! the plans, the first two with `placement`.
 
 mod backup;
 mod confirm;
 mod drain;
+mod edit;
 mod git;
 mod placement;
 mod plan;
@@ -40,10 +41,11 @@ pub enum Action {
     Uncordon,
     BackUp,
     Restore,
+    Edit,
 }
 
 impl Action {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 13] = [
         Self::Scale,
         Self::Restart,
         Self::RollBack,
@@ -56,6 +58,7 @@ impl Action {
         Self::Uncordon,
         Self::BackUp,
         Self::Restore,
+        Self::Edit,
     ];
 
     /// The name in URLs.
@@ -83,6 +86,8 @@ impl Action {
             Self::Drain | Self::Uncordon => kind::CLUSTER.matches(key),
             Self::BackUp => key.group == kind::BACKUP.group && key.kind == "BackupStorageLocation",
             Self::Restore => kind::BACKUP.matches(key),
+            // No page shows the values of a Secret.
+            Self::Edit => !kinds::is(key, &kogge_model::Resource::secrets()),
             Self::Approve => {
                 use kind::{CLUSTER, CLUSTER_ROLLOUT, FEDERATION, KUSTOMIZATION, ROLLOUT};
                 [KUSTOMIZATION, CLUSTER, FEDERATION, ROLLOUT, CLUSTER_ROLLOUT]
@@ -138,6 +143,7 @@ impl Action {
             Self::Approve => git::approve(request).await,
             Self::Drain => drain::drain(request).await,
             Self::Uncordon => drain::uncordon(request),
+            Self::Edit => Ok(edit::plan(request)),
             Self::BackUp => backup::back_up(request).await,
             Self::Restore => backup::restore(request).await,
         }

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::{
     data::{Visit, api},
+    link::Params,
     problem::Result,
     rows::{Tone, workload},
     ui::{parts, yaml},
@@ -22,6 +23,8 @@ pub(super) struct Request<'a> {
     pub visit: &'a Visit,
     pub key: &'a ObjectKey,
     pub object: Value,
+    /// Empty until the user has sent a form.
+    pub form: &'a Params,
     /// The time of the preview. A write uses it, and so equals the preview.
     pub time: Timestamp,
 }
@@ -46,6 +49,7 @@ impl Request<'_> {
 pub(super) struct Plan {
     /// The fields for the user's choices.
     pub fields: Markup,
+    pub draft: Option<Draft>,
     /// The effect in a sentence. Without writes, the reason why there are none.
     pub summary: String,
     pub warnings: Vec<String>,
@@ -55,6 +59,12 @@ pub(super) struct Plan {
     pub forecast: Markup,
     pub writes: Vec<Write>,
     pub command: String,
+}
+
+/// The text in an editor. It travels in forms, since a URL would enter logs.
+pub(super) struct Draft {
+    pub original: String,
+    pub text: String,
 }
 
 impl Plan {
@@ -106,7 +116,7 @@ impl Write {
         let (head, after) = self.send(visit, "&dryRun=All").await?.into_parts();
         Ok(Preview {
             difference: yaml::difference(&strip(before), &strip(after)),
-            warnings: api::warnings(&head.headers),
+            warnings: kogge_client::forward::warnings(&head.headers),
         })
     }
 

@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, header, request::Builder};
+use http::{Request, Response, StatusCode, header, request::Builder};
 use http_body_util::{BodyExt as _, Limited};
-use kogge_client::{Client, encode, forward::ResponseBody};
+use kogge_client::{
+    Client, encode,
+    forward::{ResponseBody, warnings},
+};
 use kogge_model::Resource;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
@@ -84,13 +87,6 @@ pub async fn open(
     let failure: Value = json(response.into_body()).await.unwrap_or_default();
     let message = failure["message"].as_str().map_or_else(|| status.to_string(), str::to_owned);
     Err(Problem::new(status, message))
-}
-
-/// Reads the headers of the form `Warning: 299 - "TEXT"`.
-pub fn warnings(headers: &HeaderMap) -> Vec<String> {
-    let text =
-        |it: &HeaderValue| serde_json::from_slice(it.as_bytes().strip_prefix(b"299 - ")?).ok();
-    headers.get_all(header::WARNING).into_iter().filter_map(text).collect()
 }
 
 pub async fn with_timeout<T>(request: impl Future<Output = Result<T>>) -> Result<T> {

@@ -2,7 +2,7 @@
 //!
 //! Reading order: `visit` (the interface for pages), `viewer` (one user's state), `rights`, `api`
 //! (single requests), `cache` (data that tasks keep up to date). `list`, `logs`, `shell`, `index` and
-//! `survey` are those tasks. `decisions` reads the reasons of the node autoscalers.
+//! `survey` are those tasks. `decisions` reads the reasons of the node autoscalers, and `usage` the metrics of nodes.
 
 pub mod api;
 mod cache;
@@ -13,6 +13,7 @@ pub mod logs;
 mod rights;
 pub mod shell;
 pub mod survey;
+pub mod usage;
 mod viewer;
 mod visit;
 

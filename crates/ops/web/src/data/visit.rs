@@ -19,7 +19,7 @@ use kogge_client::Client;
 use kogge_model::{ObjectKey, Resource, locks, object};
 use serde_json::Value;
 use tokio::{
-    sync::watch::Receiver,
+    sync::watch::{Receiver, Sender},
     time::{sleep, timeout},
 };
 
@@ -37,6 +37,8 @@ use crate::{
 /// A list stays for this long after its last use, so that a return to a page is fast.
 const LIST_IDLE: Duration = Duration::from_mins(2);
 const OBJECT_IDLE: Duration = Duration::from_secs(15);
+
+const RETRY: Duration = Duration::from_secs(5);
 
 /// The time that a page waits for data that it can show later, as a live update.
 pub(super) const FIRST_WAIT: Duration = Duration::from_millis(30);
@@ -216,6 +218,35 @@ impl Visit {
     fn watch<R: Row>(&self, query: Query, max_idle: Duration) -> Receiver<Listed<R>> {
         let client = self.client().clone();
         self.viewer.cache.subscribe(query.path(), max_idle, |it| list::follow(client, query, it))
+    }
+
+    /// Returns a value that has no watch. A task reads it again while pages show it.
+    pub async fn polled<T, F>(
+        &self,
+        name: String,
+        interval: Duration,
+        read: impl Fn() -> F + Send + 'static,
+    ) -> Result<T>
+    where
+        T: Clone + PartialEq + Send + Sync + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
+    {
+        let poll = move |sender: Sender<Option<Result<T>>>| async move {
+            loop {
+                let next = read().await;
+                let is_new =
+                    !matches!((&*sender.borrow(), &next), (Some(Ok(old)), Ok(new)) if old == new);
+                let pause = if next.is_ok() { interval } else { interval.min(RETRY) };
+                if is_new {
+                    sender.send_replace(Some(next));
+                }
+                sleep(pause).await;
+            }
+        };
+        let mut value = self.viewer.cache.subscribe(name, OBJECT_IDLE, poll);
+        self.follow(&value);
+        let value = value.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+        value.unwrap_or_else(|| Err(api::late()))
     }
 
     /// Renders the page again at the next change of a value. Call it before reading the value.

@@ -1,18 +1,17 @@
 //! The objects of any kind, on the hub or on one cluster.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
-use kogge_api::kind;
 use kogge_model::{Resource, command, text::suggestion};
 use maud::html;
 
 use super::lists::Listing;
 use crate::{
-    data::{Query, Visit, api},
+    data::{Visit, api},
     link,
-    problem::{Problem, Result},
+    problem::{Optional as _, Problem, Result},
     rows::Cluster,
-    text::{natural, scope},
+    text::scope,
     ui::{Page, Section, form, parts},
 };
 
@@ -22,8 +21,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let cluster = link::checked_name("on", visit.param("on"))?;
     let namespace = link::checked_name("namespace", visit.param("namespace"))?;
     let wanted = Some(visit.param("kind")).filter(|it| !it.is_empty()).unwrap_or(FIRST_KIND);
-    let mut clusters = visit.visible::<Cluster>(Query::all(kind::CLUSTER.resource())).await?;
-    clusters.sort_by(|a, b| natural(&a.name).cmp(&natural(&b.name)));
+    let clusters = Cluster::all(visit).await.optional()?.unwrap_or_default();
     // The form stays if a cluster does not answer, so that the user can choose another.
     let kinds = kinds(visit, cluster).await;
     let is_short = kinds.as_ref().is_ok_and(|it| !it.contains_key(wanted));
@@ -62,7 +60,13 @@ pub async fn page(visit: &Visit) -> Result<Page> {
 
 /// The preferred version of each kind, by names such as `deployments.apps`.
 async fn kinds(visit: &Visit, cluster: &str) -> Result<BTreeMap<String, Resource>> {
-    let all = api::with_timeout(async { Ok(visit.client_of(cluster).discover().await?) }).await?;
+    let client = visit.client_of(cluster);
+    let discover = move || {
+        let client = client.clone();
+        async move { api::with_timeout(async { Ok(client.discover().await?) }).await }
+    };
+    let all: Vec<Resource> =
+        visit.polled(format!("kinds of {cluster}"), Duration::from_secs(30), discover).await?;
     Ok(all.into_iter().rev().map(|it| (name(&it), it)).collect())
 }
 

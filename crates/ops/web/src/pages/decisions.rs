@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use serde_json::Value;
 
 use crate::{
-    data::{Rows, Visit, decisions},
+    data::{Rows, Visit, decisions, usage},
     link,
     problem::Result,
     rows::{Node, Tone},
@@ -23,11 +23,12 @@ pub(super) async fn nodes(visit: &Visit, mut nodes: Rows<Node>) -> Result<Markup
     let rank = |it: &Node| it.status.tone.rank();
     nodes.sort_by(|a, b| (rank(a), natural(&a.cluster)).cmp(&(rank(b), natural(&b.cluster))));
     let page = Paged::of(&visit.params, "nodes", &nodes, 15);
-    let mut summaries = BTreeMap::new();
+    let (mut summaries, mut used) = (BTreeMap::new(), BTreeMap::new());
     if !page.items.is_empty() {
         let names: Vec<&str> = page.items.iter().map(|it| it.key.name.as_str()).collect();
         let clusters: Vec<&str> = page.items.iter().map(|it| it.cluster.as_str()).collect();
         let (names, clusters) = (names.join(","), clusters.join(","));
+        used = usage::of_nodes(visit, &clusters).await;
         let all = decisions::read(visit, &[("node", &names), ("cluster", &clusters)]).await?;
         let all = all.unwrap_or_default();
         for node in page.items.iter().filter(|_| !all.is_empty()) {
@@ -37,7 +38,7 @@ pub(super) async fn nodes(visit: &Visit, mut nodes: Rows<Node>) -> Result<Markup
             summaries.insert(node.key.name.as_str(), format!("{}{mode}", why.summary));
         }
     }
-    Ok(tables::nodes(visit, &page, &summaries))
+    Ok(tables::nodes(visit, &page, &summaries, &used))
 }
 
 /// The card of a node's page. `node` is its object in the fleet view.

@@ -8,12 +8,12 @@ use serde_json::Value;
 
 use super::{
     Paged,
-    parts::{age, card, cores, empty, gibibytes, short_image, table},
+    parts::{age, card, cores, empty, gauge, gibibytes, short_image, table},
 };
 use crate::{
-    data::{Rows, Visit},
+    data::{Rows, Visit, usage::Used},
     link,
-    rows::{Event, Node, Pod},
+    rows::{Event, Node, Pod, Usage},
     text::{natural, shorten},
 };
 
@@ -60,6 +60,7 @@ pub fn nodes(
     visit: &Visit,
     page: &Paged<'_, Arc<Node>>,
     decisions: &BTreeMap<&str, String>,
+    used: &BTreeMap<String, Used>,
 ) -> Markup {
     if page.items.is_empty() {
         return card("Nodes", "", empty("No node is reported.", ""));
@@ -73,8 +74,15 @@ pub fn nodes(
                 td { (it.status) }
                 td { (it.cluster) }
                 td { (it.version) }
-                td { (cores(it.milli_cpu)) }
-                td { (gibibytes(it.memory_bytes)) " GiB" }
+                @let used = used.get(&it.key.name);
+                td {
+                    (cores(it.milli_cpu))
+                    @if let Some(used) = used { (gauge(Usage { used: used.milli_cpu, total: it.milli_cpu })) }
+                }
+                td {
+                    (gibibytes(it.memory_bytes)) " GiB"
+                    @if let Some(used) = used { (gauge(Usage { used: used.memory_bytes, total: it.memory_bytes })) }
+                }
                 td { (age(&it.created, visit.now)) }
                 @if let Some(decision) = decisions.get(it.key.name.as_str()) {
                     td.message { (shorten(decision, 300)) }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_agent::link::Outcome;
-use kogge_api::{Condition, condition::MAINTENANCE, find_condition, reason};
+use kogge_api::{Condition, condition::MAINTENANCE, reason};
 use kogge_client::Error;
 use kogge_model::{
     command, locks, object,
@@ -93,17 +93,13 @@ impl FailoverController {
         drains: &BTreeMap<String, Drain>,
         planned: &Moves,
     ) -> Result<(), Error> {
-        let clusters = locks::lock(&self.memory).clusters.clone();
-        for (name, cluster) in &clusters {
-            let mut taints = fleet.clusters.get(name).into_iter().flat_map(|it| &it.taints);
+        for (name, cluster) in &fleet.clusters {
+            let mut taints = cluster.taints.iter();
             let wanted = match drains.get(name) {
                 Some(drain) => Some(progress(name, drain, planned)),
                 None => taints.any(|it| it.taint.key == CORDON_TAINT).then(|| cordoned(name)),
             };
-            if wanted.is_some() || find_condition(&cluster.status.conditions, MAINTENANCE).is_some()
-            {
-                self.hub.set_cluster_condition(name, MAINTENANCE, wanted).await?;
-            }
+            self.hub.set_cluster_condition(name, MAINTENANCE, wanted).await?;
         }
         Ok(())
     }

@@ -340,10 +340,7 @@ impl Controller for FailoverController {
         }
         let at = (self.hub.now)();
         let (fleet, written) = self.assess_clusters(at).await;
-        let evicts = |it: &kogge_placement::failover::Assessment| {
-            it.taints.iter().any(|timed| timed.taint.effect == "NoExecute")
-        };
-        let evicting = fleet.clusters.iter().filter(|it| evicts(it.1)).map(|it| it.0.clone());
+        let evicting = fleet.clusters.iter().filter(|it| it.1.evicts()).map(|it| it.0.clone());
         let evicting: BTreeSet<String> = evicting.collect();
         locks::lock(&self.memory).evicting.clone_from(&evicting);
         let rests_until = locks::lock(&self.memory).rests_until;

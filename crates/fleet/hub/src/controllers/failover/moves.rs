@@ -31,14 +31,14 @@ pub(crate) fn placed(
     let placement: Placement = placement.unwrap_or_default();
     let failover = spec.failover.clone().and_then(|it| serde_json::from_value(it).ok());
     let failover: Failover = failover.unwrap_or_default();
-    let is_pod_owner =
-        matches!(spec.resource.kind.as_str(), "CronJob" | "DaemonSet" | "Job" | "Pod");
     let group = object::group(template);
     Placed {
         id,
         namespace: object::namespace(template).to_owned(),
-        is_workload: spec.replicas.is_some()
-            || is_pod_owner
+        is_workload: kogge_placement::has_movable_pods(
+            &spec.resource.kind,
+            spec.replicas.is_some(),
+        ) || spec.resource.kind == "DaemonSet"
             || kogge_sync::ownership::is_custom(group) && keeps_data(template),
         clusters: spec.clusters.iter().map(|it| it.name.clone()).collect(),
         tolerations: placement.cluster_tolerations,

@@ -9,7 +9,6 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{FROZEN, READY},
-    find_condition,
     fleet::ChangeState,
     kind::CLUSTER_ROLLOUT,
     rollout::{FOR_WINDOWS, Phase, RolloutStatus, StageStatus},
@@ -100,10 +99,7 @@ impl RolloutController {
             let wanted = states
                 .get(&**name)
                 .map(|it| Condition::new(FROZEN, it.is_closed, it.reason, &it.message));
-            let stored = stored_cluster(&self.hub.cache, name).unwrap_or_default();
-            if wanted.is_some() || find_condition(&stored.status.conditions, FROZEN).is_some() {
-                self.hub.set_cluster_condition(name, FROZEN, wanted).await?;
-            }
+            self.hub.set_cluster_condition(name, FROZEN, wanted).await?;
         }
         let next = states.values().filter_map(|it| it.next_check).min();
         // A timer may run late after the machine was suspended.

@@ -1,9 +1,9 @@
 //! Renders a template for its clusters, from the hub's present objects or from the revisions of its
 //! staged rollout.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::work::{BindingSpec, ResourceBinding};
+use kogge_api::work::{BindingSpec, DRAIN, ResourceBinding};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::reserved::allows_overwrite;
 use serde::de::IgnoredAny;
@@ -11,7 +11,10 @@ use serde_json::Value;
 
 use super::{WorksController, admitted, ignored, namespace_of};
 use crate::{
-    state::{overrides, services, templates::recorded_policy},
+    state::{
+        overrides, services,
+        templates::{self, recorded_policy},
+    },
     works::{
         desired::{Placed, desired_objects},
         overridden::{self, OverrideInput},
@@ -89,8 +92,10 @@ impl WorksController {
             on_hub.and_then(|stored| stored.derive(|it| Some(self.hub.written.of(&it.value()))));
         // A ServiceImport has no other dependency.
         let derived = services::derived_service(&content.template);
+        let autoscaled = self.autoscaled(&key);
+        let grown = self.grown(&content.template, binding, &autoscaled);
         let placed = Placed {
-            template: &content.template,
+            template: grown.as_ref().unwrap_or(&content.template),
             binding,
             namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_deref())),
             dependencies: if derived.is_some() {
@@ -98,7 +103,7 @@ impl WorksController {
             } else {
                 &content.dependencies
             },
-            autoscaled: &self.autoscaled(&key),
+            autoscaled: &autoscaled,
             awaits_old_copy: self.awaits_old_copy(&key, binding),
             takes_over,
         };
@@ -124,6 +129,39 @@ impl WorksController {
             handling.ignored = ignored.get(key).cloned().unwrap_or_default();
         });
         (wanted, overridden)
+    }
+
+    /// The template with the replicas that autoscalers have reached, while a drain moves it. A new
+    /// copy must carry the load of the old one. Running copies keep their own replicas.
+    fn grown(
+        &self,
+        template: &Value,
+        binding: &BindingSpec,
+        autoscaled: &BTreeSet<String>,
+    ) -> Option<Value> {
+        let task = binding.graceful_eviction_tasks.iter().find(|it| it.reason == DRAIN)?;
+        let placed = || binding.clusters.iter().map(|it| &it.name);
+        let is_fixed = |name: &&String| {
+            task.clusters_before_failover.contains(name)
+                && !autoscaled.contains(*name)
+                && **name != task.from_cluster
+        };
+        if autoscaled.is_empty()
+            || templates::is_divided(binding)
+            || placed().any(|it| is_fixed(&it))
+        {
+            return None;
+        }
+        let key = ObjectKey::of(template);
+        let running = |cluster: &String| {
+            self.reports.object_on(&key, cluster)?.status?["readyReplicas"].as_u64()
+        };
+        let most = placed().chain([&task.from_cluster]).filter_map(running).max()?;
+        (template["spec"]["replicas"].as_u64().unwrap_or(1) < most).then(|| {
+            let mut grown = template.clone();
+            grown["spec"]["replicas"] = most.into();
+            grown
+        })
     }
 
     /// Whether copies may take over objects of other owners on a cluster.

@@ -77,8 +77,12 @@ async fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
     let (rig, mut keys) = (Rig::simulating(&CLUSTERS).await, Vec::new());
     for (index, name) in CLUSTERS.into_iter().enumerate() {
         let region = REGIONS.get(index).copied().unwrap_or_else(|| dice.pick(&REGIONS));
-        let patch =
-            json!({"metadata": {"annotations": {DEAD_AFTER: "10s"}}, "spec": {"region": region}});
+        let mut patch = json!({"metadata": {"annotations": {DEAD_AFTER: "10s"}}});
+        if index % 2 == 0 {
+            patch["spec"]["region"] = region.into();
+        } else {
+            patch["metadata"]["labels"]["region"] = region.into();
+        }
         rig.hub().unwrap().merge(&cluster_key(name), None, &patch).await.unwrap();
     }
     apply(&rig, &namespace()).await;
@@ -95,6 +99,14 @@ async fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
         seconds(2).await;
     }
     seconds(60).await;
+    // The dice stay as they are for the choices that follow.
+    let (name, freeze) = (CLUSTERS[usize::try_from(dice.0 % 6).unwrap()], json!({"freezes": [{}]}));
+    rig.hub()
+        .unwrap()
+        .merge(&cluster_key(name), None, &json!({"spec": {"changes": freeze}}))
+        .await
+        .unwrap();
+    seconds(3).await;
     (rig, keys)
 }
 

@@ -300,3 +300,62 @@ async fn stage_waits_for_its_window_in_its_time_zone() {
     seconds(60).await;
     assert_eq!(images(&rig).await, ["last", "next", "next"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn drain_moves_a_running_job_and_an_autoscaled_workload() {
+    let rig = start(Value::Null, eu_then_us()).await;
+    let kinds = [("batch/v1", "Job"), ("autoscaling/v2", "HorizontalPodAutoscaler")];
+    place(&rig, &kinds, eu_then_us()).await;
+    let mut pods = deployment("job", 1)["spec"]["template"].clone();
+    pods["spec"]["restartPolicy"] = "Never".into();
+    pods["metadata"] = json!({"annotations": {"kogge.dev/sim-duration": "1h"}});
+    let job = with_spec(plain(kinds[0].0, kinds[0].1, NAMESPACE, "job"), json!({"template": pods}));
+    let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"});
+    let scaler = with_spec(
+        plain(kinds[1].0, kinds[1].1, NAMESPACE, "web"),
+        json!({"scaleTargetRef": target, "maxReplicas": 3}),
+    );
+    for it in [&job, &scaler, &deployment("web", 1)] {
+        apply(&rig, it).await;
+    }
+    seconds(10).await;
+    let web = ObjectKey::of(&deployment("web", 0));
+    rig.cluster("eu").merge(&web, Some("scale"), &json!({"spec": {"replicas": 3}})).await.unwrap();
+    seconds(10).await;
+    assert_eq!(ready(&rig, "web").await, [0, 3, 0]);
+    let has =
+        async |cluster, object| rig.cluster(cluster).get(&ObjectKey::of(object)).await.is_some();
+    take(&rig, "eu", DRAIN).await;
+    keeps(&rig, 3, 60).await;
+    assert!(
+        maintenance(&rig, "eu").await.contains("3 objects moved"),
+        "{}",
+        maintenance(&rig, "eu").await
+    );
+    assert_eq!(ready(&rig, "web").await, [0, 0, 3]);
+    assert_eq!(
+        (has("eu", &job).await, has("us", &job).await, has("us", &scaler).await),
+        (false, true, true)
+    );
+    take(&rig, "eu", Step::Uncordon).await;
+    keeps(&rig, 3, 60).await;
+    assert_eq!((ready(&rig, "web").await, has("eu", &job).await), (vec![0, 3, 0], false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stopped_stage_names_the_pod_that_fits_no_node() {
+    let rig = divided().await;
+    let stages = json!([{"name": "first", "targetCluster": {"clusterNames": ["asia"]}}]);
+    let rollout = with_spec(
+        plain(&ROLLOUT.api_version(), ROLLOUT.name, NAMESPACE, "web"),
+        json!({"stages": stages}),
+    );
+    apply(&rig, &rollout).await;
+    seconds(10).await;
+    let mut web = deployment("web", 6);
+    web["spec"]["template"]["spec"]["containers"][0]["resources"]["requests"]["cpu"] = "500".into();
+    apply(&rig, &web).await;
+    seconds(700).await;
+    let why = condition(&rig, &ObjectKey::of(&rollout), "Ready").await;
+    assert!(why.contains("nsufficient cpu"), "{why}");
+}

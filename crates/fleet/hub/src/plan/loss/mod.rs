@@ -13,7 +13,7 @@ use std::{
 
 use kogge_api::{
     Condition, condition, find_condition,
-    fleet::{Cluster, has_property, select_clusters},
+    fleet::{Cluster, has_property, property, select_clusters},
 };
 use kogge_apiserver::User;
 use kogge_model::{text::list, well_known::CORDON_TAINT};
@@ -93,23 +93,20 @@ pub(crate) async fn plan(
 
 /// The terms for each region, each zone and each cluster.
 fn every_loss(all: &[&Cluster]) -> Vec<String> {
-    let terms = |key: &str, values: &dyn Fn(&Cluster) -> Vec<String>| -> BTreeSet<String> {
-        let values = all.iter().flat_map(|it| values(it)).filter(|it| !it.is_empty());
-        values.map(|it| format!("{key}={it}")).collect()
+    let terms = |key: &str| -> BTreeSet<String> {
+        all.iter().flat_map(|it| property(it, key)).map(|it| format!("{key}={it}")).collect()
     };
-    let regions = terms("region", &|it| vec![it.spec.region.clone()]);
-    let zones = terms("zone", &|it| it.spec.all_zones());
-    regions.into_iter().chain(zones).chain(all.iter().map(|it| it.metadata.name.clone())).collect()
+    let names = all.iter().map(|it| it.metadata.name.clone());
+    terms("region").into_iter().chain(terms("zone")).chain(names).collect()
 }
 
 /// A cluster outlives the loss of some of its zones.
 fn is_lost(cluster: &Cluster, terms: &[String]) -> bool {
     let (zones, others): (Vec<_>, Vec<_>) = terms.iter().partition(|it| it.starts_with("zone="));
-    let is_named = |zone: &String| {
-        zones.iter().any(|it| kogge_model::glob::matches(&it["zone=".len()..], zone))
-    };
+    let is_named =
+        |zone: &str| zones.iter().any(|it| kogge_model::glob::matches(&it["zone=".len()..], zone));
     others.iter().any(|it| has_property(cluster, it))
-        || cluster.spec.all_zones().iter().all(is_named)
+        || property(cluster, "zone").into_iter().all(is_named)
 }
 
 /// The condition `Dead` stands for the votes of the gossip.
@@ -155,8 +152,7 @@ fn drained(
     names: &BTreeSet<String>,
     now: Millis,
 ) -> (Fleet, Option<String>) {
-    let taint =
-        Taint { key: CORDON_TAINT.into(), value: String::new(), effect: "NoExecute".into() };
+    let taint = Taint::evicting(CORDON_TAINT);
     let mut all = observed.to_vec();
     for it in all.iter_mut().filter(|it| names.contains(&it.name)) {
         it.taints.push(TimedTaint { taint: taint.clone(), since: Some(now), policy: None });

@@ -129,7 +129,8 @@ impl Workload {
         let (template, binding) = seen.template.as_ref().zip(seen.binding.as_ref())?;
         let placed = placed(key.to_string(), template, binding, BTreeMap::new());
         let has_pods =
-            binding.spec.replicas.map_or(matches!(&*key.kind, "CronJob" | "Pod"), |it| 0 < it);
+            kogge_placement::has_movable_pods(&key.kind, binding.spec.replicas.is_some())
+                && binding.spec.replicas != Some(0);
         Some(Self {
             key: key.clone(),
             before: binding.spec.clusters.iter().map(|it| (it.name.clone(), it.replicas)).collect(),

@@ -117,7 +117,11 @@ impl Catalog {
             "the store lacks this part".clone_into(&mut part.status.failure_reason);
             part
         };
-        clusters.iter().filter(|it| fleet.selects_cluster(it)).map(failed).collect()
+        clusters
+            .iter()
+            .filter(|it| fleet.selects_cluster(&kogge_api::fleet::Cluster::named(it)))
+            .map(failed)
+            .collect()
     }
 
     /// Returns the private keys for a backup: those of the flag, or else those of its location.

@@ -16,11 +16,11 @@ use http::StatusCode;
 use kogge_api::kind;
 use kogge_model::{ObjectKey, Resource};
 use maud::{Markup, html};
-use serde_json::Value;
 
 use self::subject::Subject;
 use super::decisions;
 use crate::{
+    actions::{self, Action},
     data::Visit,
     kinds, link,
     problem::{Optional as _, Problem, Result},
@@ -50,7 +50,7 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         "Events" => events::tab(visit, &subject).await?,
         "Logs" => logs::tab(visit, &subject).await?,
         "Shell" => shell::tab(visit, &subject).await?,
-        "YAML" => (subject.kubectl(visit, "get -o yaml"), manifest(visit, &subject.object)),
+        "YAML" => (subject.kubectl(visit, "get -o yaml"), manifest(visit, &subject).await?),
         _ => (
             subject.kubectl(visit, "describe"),
             overview(visit, &subject, explanation.as_ref()).await?,
@@ -123,9 +123,11 @@ async fn overview(
     })
 }
 
-fn manifest(visit: &Visit, object: &Value) -> Markup {
-    let text = yaml::text(object);
+async fn manifest(visit: &Visit, subject: &Subject) -> Result<Markup> {
+    let offered: &[_] = if subject.cluster.is_empty() { &[Action::Edit] } else { &[] };
+    let edit = actions::buttons(visit, &subject.key, offered).await?;
+    let text = yaml::text(&subject.object);
     let lines: Vec<&str> = text.lines().collect();
     let page = Paged::of(&visit.params, "lines", &lines, 1200);
-    parts::card("YAML", &page, yaml::highlighted(page.items))
+    Ok(parts::card("YAML", html! { (page) (edit) }, yaml::highlighted(page.items)))
 }

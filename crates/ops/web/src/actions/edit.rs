@@ -1,0 +1,91 @@
+//! Edits an object as YAML. As with `kubectl edit`, only the changed fields are written.
+
+use kogge_model::{
+    ObjectKey, command,
+    yaml::{Reading, objects},
+};
+use kogge_sync::strip::strip;
+use maud::Markup;
+use serde_json::{Map, Value};
+
+use super::plan::{Draft, Plan, Request, Write};
+use crate::{rows::workload, ui::yaml};
+
+/// A form has the text twice, and encoded.
+const MAX_BYTES: usize = 16 << 10;
+
+pub(super) fn plan(Request { key, object, form, .. }: &Request<'_>) -> Plan {
+    let command = command!("kubectl edit {}", key).into();
+    let nothing = |reason: &str| Plan::nothing(Markup::default(), reason);
+    // Parameters arrive without their last newline.
+    let posted =
+        |name| Some(form.get(name)).filter(|it| !it.is_empty()).map(|it| format!("{it}\n"));
+    let original = posted("original").unwrap_or_else(|| yaml::text(&strip(object.clone())));
+    if MAX_BYTES < original.len() {
+        return Plan { command, ..nothing("The object has more than 16 KiB. Use the command.") };
+    }
+    let draft = Draft { text: posted("yaml").unwrap_or_else(|| original.clone()), original };
+    let mut plan = match patch(key, &draft) {
+        Err(fault) => nothing(&format!("The text cannot be applied: {fault}")),
+        Ok(None) => nothing("Change the text, and choose Preview."),
+        Ok(Some(patch)) => {
+            Plan { writes: vec![Write::merge(key, patch)], ..nothing("These fields change.") }
+        }
+    };
+    plan.warnings.extend(workload::source(object).map(|source| {
+        format!(
+            "Kustomization {}/{} applies this object from Git, and reverts changes of its fields at its next sync.",
+            source.namespace, source.name
+        )
+    }));
+    Plan { draft: Some(draft), command, ..plan }
+}
+
+fn patch(key: &ObjectKey, draft: &Draft) -> Result<Option<Value>, String> {
+    let read = |text: &str| match &objects(text, Reading::Kubectl).map_err(|it| it.to_string())?[..]
+    {
+        [only] if ObjectKey::of(&only.value) == *key => Ok(only.value.clone()),
+        _ => Err(format!("it must have only {key}")),
+    };
+    Ok(changes(&read(&draft.original)?, &read(&draft.text)?))
+}
+
+/// Returns the merge patch from `old` to `new`, if they differ.
+fn changes(old: &Value, new: &Value) -> Option<Value> {
+    let (Some(old), Some(new)) = (old.as_object(), new.as_object()) else {
+        return (old != new).then(|| new.clone());
+    };
+    let change = |name: &String| {
+        let (before, after) = (old.get(name).unwrap_or(&Value::Null), new.get(name));
+        // The text leaves some annotations out, which must stay.
+        let is_metadata = matches!(name.as_str(), "labels" | "annotations") && after.is_none();
+        let none = if is_metadata { Map::new().into() } else { Value::Null };
+        Some((name.clone(), changes(before, after.unwrap_or(&none))?))
+    };
+    let all: Map<_, _> = old.keys().chain(new.keys()).filter_map(change).collect();
+    (!all.is_empty()).then_some(all.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn edited(from: &str, to: &str) -> Result<Option<Value>, String> {
+        let original = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, labels: {x: z}}\ndata: {b: c, d: e}\n";
+        let draft = Draft { text: original.replace(from, to), original: original.to_owned() };
+        patch(&ObjectKey::new("", "ConfigMap", "", "a"), &draft)
+    }
+
+    #[test]
+    fn patch_has_only_the_changed_fields() {
+        assert_eq!(edited("\n", " # note\r\n"), Ok(None));
+        assert_eq!(edited("b: c", "f: g"), Ok(Some(json!({"data": {"b": null, "f": "g"}}))));
+        assert_eq!(
+            edited(", labels: {x: z}", ""),
+            Ok(Some(json!({"metadata": {"labels": {"x": null}}})))
+        );
+        assert_eq!(edited("name: a", "name: b"), Err("it must have only configmap/a".to_owned()));
+    }
+}

@@ -214,5 +214,22 @@ impl Cli {
     }
 }
 
+/// Moves `--context`, `--kubeconfig` and `-n` behind the command. kubectl takes them in front of it too.
+pub fn with_target_last(mut words: Vec<std::ffi::OsString>) -> Vec<std::ffi::OsString> {
+    let mut moved = Vec::new();
+    while let Some(word) = words.get(1).and_then(|it| it.to_str()) {
+        let (name, length) = word.split_once('=').map_or((word, 2), |it| (it.0, 1));
+        if !["--context", "--kubeconfig", "--namespace", "-n"].contains(&name)
+            || words.len() <= length + 1
+        {
+            break;
+        }
+        moved.extend(words.drain(1..=length));
+    }
+    let end = words.iter().position(|it| it == "--").unwrap_or(words.len());
+    words.splice(end..end, moved);
+    words
+}
+
 #[cfg(test)]
 mod tests;

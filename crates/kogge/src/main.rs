@@ -52,7 +52,8 @@ fn main() -> ExitCode {
     if let Some(code) = kogge_git::try_system_calls() {
         return code;
     }
-    let cli = cli::Cli::parse_from(plugin::arguments());
+    let cli =
+        cli::Cli::parse_from(cli::with_target_last(plugin::arguments().into_iter().collect()));
     if cli.is_agent()
         && let Err(error) = memory::return_freed_memory()
     {

@@ -32,11 +32,13 @@ pub struct Client {
     request_id: Option<header::HeaderValue>,
     user: Option<header::HeaderValue>,
     write_check: Option<WriteCheck>,
-    on_warning: Option<fn(&str)>,
+    on_warning: Option<OnWarning>,
 }
 
 /// Returns the reason why a client may not write now, if there is one.
 pub type WriteCheck = Arc<dyn Fn() -> Option<&'static str> + Send + Sync>;
+
+type OnWarning = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Options of a server-side apply.
 #[derive(Clone, Copy, Debug)]
@@ -79,10 +81,10 @@ impl Client {
         Self { write_check: Some(check), ..self.clone() }
     }
 
-    /// Returns a client whose verbs pass the server's warnings to `show`.
+    /// Returns a client whose verbs pass the warnings of successful requests to `show`.
     #[must_use]
-    pub fn with_warnings(&self, show: fn(&str)) -> Self {
-        Self { on_warning: Some(show), ..self.clone() }
+    pub fn with_warnings(&self, show: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        Self { on_warning: Some(Arc::new(show)), ..self.clone() }
     }
 
     /// Returns a client whose verbs and forwarded requests carry `id` in the header `Audit-ID`. A
@@ -327,13 +329,13 @@ impl Client {
     }
 
     async fn exchange(&self, request: Request<Vec<u8>>) -> Result<Value, kube::Error> {
-        let Some(show) = self.on_warning else { return self.kube.request(request).await };
+        let Some(show) = &self.on_warning else { return self.kube.request(request).await };
         let (head, body) = self.kube.send(request.map(ResponseBody::from)).await?.into_parts();
-        for it in forward::warnings(&head.headers) {
-            show(&it);
-        }
         let body = body.collect_bytes().await?;
         if head.status.is_success() {
+            for it in forward::warnings(&head.headers) {
+                show(&it);
+            }
             return serde_json::from_slice(&body).map_err(kube::Error::SerdeError);
         }
         let plain = || kube::core::Status::failure(&String::from_utf8_lossy(&body), "");

@@ -45,6 +45,13 @@ impl Fleet for HubState {
         self.policies.clusters()
     }
 
+    fn is_closed(&self, cluster: &str) -> bool {
+        let is_closed = |it: Arc<fleet::Cluster>| {
+            it.spec.changes.state(&it.metadata, (self.hub.now)()).is_closed
+        };
+        stored_cluster(&self.hub.cache, cluster).is_some_and(is_closed)
+    }
+
     fn placement(&self, object: &Value) -> Option<Placement> {
         self.policies.select(object).map(|it| it.spec.placement)
     }

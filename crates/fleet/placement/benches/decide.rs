@@ -79,6 +79,7 @@ fn measure(title: &str, strategies: u32) {
         let app = i % POLICIES;
         let (name, uid) = (format!("app-{app}"), format!("uid-{i}"));
         let template = Template {
+            is_hook: false,
             api_version: "apps/v1",
             kind: "Deployment",
             namespace: "shop",

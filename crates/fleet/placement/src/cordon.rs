@@ -14,7 +14,7 @@ use crate::{
     webster::Tie,
 };
 
-/// Whether an object has pods that another cluster could run. Those of a DaemonSet serve their nodes.
+/// Whether an object has pods that another cluster could run. The pods of a DaemonSet serve their nodes.
 pub fn has_movable_pods(kind: &str, has_replicas: bool) -> bool {
     has_replicas || matches!(kind, "CronJob" | "Job" | "Pod")
 }
@@ -36,7 +36,8 @@ pub(crate) fn tolerations<'a>(
         || !placement.cluster_affinities.is_empty()
         || placement.workload_affinity.is_some();
     let mut all = Cow::from(&placement.cluster_tolerations);
-    if !has_pods && !chooses {
+    // The workloads that stay are upgraded, and need the hooks of their release.
+    if (!has_pods || template.is_hook && !placement.is_divided()) && !chooses {
         let (key, operator) = (CORDON_TAINT.to_owned(), "Exists".to_owned());
         all.to_mut().push(Toleration { key, operator, ..Toleration::default() });
     }

@@ -28,6 +28,8 @@ pub struct Template<'a> {
     pub labels: &'a BTreeMap<String, String>,
     /// `None` for kinds without replicas.
     pub replicas: Option<u32>,
+    /// Whether it is a hook of a Helm release.
+    pub is_hook: bool,
 }
 
 static NO_LABELS: BTreeMap<String, String> = BTreeMap::new();
@@ -35,6 +37,7 @@ static NO_LABELS: BTreeMap<String, String> = BTreeMap::new();
 impl Default for Template<'_> {
     fn default() -> Self {
         Self {
+            is_hook: false,
             api_version: "",
             kind: "",
             namespace: "",

@@ -36,6 +36,9 @@ pub struct Staged {
 pub trait Fleet: Send + Sync {
     fn clusters(&self) -> Arc<Vec<Cluster>>;
 
+    /// Whether a freeze or a window keeps changes off a cluster now.
+    fn is_closed(&self, cluster: &str) -> bool;
+
     /// The placement that a new object would get, if a policy selects it.
     fn placement(&self, object: &Value) -> Option<Placement>;
 

@@ -69,7 +69,7 @@ fn manifests_of_init_can_be_applied() {
     deployment.apps/web -n my-project not checked (dry run): namespace my-project does not exist yet
     ");
     let (code, out, err) = hub.apply(&[], &manifests);
-    assert_eq!((code, err), (Some(0), unplaced("Service") + &unplaced("Deployment")));
+    assert_eq!((code, err), (Some(0), unplaced("Service", "web") + &unplaced("Deployment", "web")));
     insta::assert_snapshot!(out, @"
     namespace/my-project applied
     service/web -n my-project applied
@@ -77,9 +77,10 @@ fn manifests_of_init_can_be_applied() {
     ");
 }
 
-fn unplaced(kind: &str) -> String {
+fn unplaced(kind: &str, name: &str) -> String {
     format!(
-        "warning: no PropagationPolicy selects this {kind}, so it stays on the hub and runs nowhere\n"
+        "warning: {}/{name}: no PropagationPolicy selects this {kind}, so it stays on the hub and runs nowhere\n",
+        kind.to_lowercase()
     )
 }
 
@@ -108,10 +109,17 @@ fn definitions_are_served_before_their_objects_are_applied() {
     let hub = Hub::start();
     let file = hub.write("widgets.yaml", WIDGETS);
     let (code, out, err) = hub.apply(&["--dry-run"], &file);
-    assert_eq!((code, err), (Some(0), unplaced("CustomResourceDefinition")));
+    assert_eq!((code, err), (Some(0), unplaced("CustomResourceDefinition", "widgets.example.com")));
     assert!(out.contains("widget.example.com/first not checked (dry run): kind Widget"), "{out}");
     let (code, out, err) = hub.apply(&[], &file);
-    assert_eq!((code, err), (Some(0), unplaced("CustomResourceDefinition") + &unplaced("Widget")));
+    assert_eq!(
+        (code, err),
+        (
+            Some(0),
+            unplaced("CustomResourceDefinition", "widgets.example.com")
+                + &unplaced("Widget", "first")
+        )
+    );
     insta::assert_snapshot!(out, @"
     customresourcedefinition.apiextensions.k8s.io/widgets.example.com applied
     widget.example.com/first -n default applied
@@ -128,7 +136,7 @@ fn failures_are_listed_and_do_not_stop_the_others() {
     let (code, out, err) = hub.apply(&[], &hub.dir.path().join("all"));
     assert_eq!((code, out.as_str()), (Some(1), "configmap/good -n default applied\n"));
     insta::assert_snapshot!(err, @r#"
-    warning: no PropagationPolicy selects this ConfigMap, so it stays on the hub and runs nowhere, unless a workload that names it is placed with its dependencies (propagateDeps)
+    warning: configmap/good: no PropagationPolicy selects this ConfigMap, so it stays on the hub and runs nowhere, unless a workload that names it is placed with its dependencies (propagateDeps)
     error: 2 objects were not applied, 1 file could not be read:
       all/a.yaml: line 6: document 2: apiVersion is missing
       configmap/Not_A_Name -n default (all/b.yaml:1): could not apply /api/v1/namespaces/default/configmaps/Not_A_Name: ConfigMap "Not_A_Name" is invalid: metadata.name: Invalid value: "Not_A_Name": a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')

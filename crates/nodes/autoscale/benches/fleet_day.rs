@@ -152,6 +152,7 @@ impl Fleet {
                 uid: name,
                 labels,
                 replicas,
+                is_hook: false,
             },
             placement: &workload.placement,
             clusters: &self.clusters,

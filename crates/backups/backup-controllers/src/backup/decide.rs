@@ -68,7 +68,14 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
         part["metadata"]["ownerReferences"] = seen.owners.clone();
         Effect::Create(part)
     };
-    parts.iter().filter(is_missing).map(create).chain([target.patch(queued)]).collect()
+    let terms = backup.annotation(names::CLUSTERS).filter(|it| *it != "*" && parts.is_empty());
+    let alone = terms.map(|terms| {
+        target.warn(
+            "NoClusterMatches",
+            format!("no cluster matches {terms}, so only the hub is saved"),
+        )
+    });
+    parts.iter().filter(is_missing).map(create).chain(alone).chain([target.patch(queued)]).collect()
 }
 
 /// The name of the location: the one in the spec, else the default one, else the only one.

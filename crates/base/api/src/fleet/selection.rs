@@ -50,7 +50,12 @@ pub fn property<'a>(Cluster { metadata, spec, .. }: &'a Cluster, key: &str) -> V
     };
     let mut values: Vec<&String> = fields.into_iter().filter(|it| !it.is_empty()).collect();
     if values.is_empty() {
-        values.extend(metadata.labels.get(key));
+        values.extend(
+            metadata
+                .labels
+                .get(key)
+                .or_else(|| metadata.labels.get(&format!("topology.kubernetes.io/{key}"))),
+        );
     }
     values.into_iter().map(String::as_str).collect()
 }

@@ -348,6 +348,7 @@ pub(crate) fn template<'a>(
         uid: uid(object),
         labels,
         replicas: templates::replicas(object),
+        is_hook: object::annotation(object, kogge_model::well_known::HELM_HOOK).is_some(),
     }
 }
 

@@ -41,7 +41,7 @@ impl Reach {
         head.is_some_and(|head| {
             let (api_version, labels) = (&head.api_version, &labels_of(&head.metadata.labels));
             let template =
-                Template { api_version, kind, namespace, name, uid: "", labels, replicas: None };
+                Template { api_version, kind, namespace, name, labels, ..Template::default() };
             self.0.select(&template).is_some()
         })
     }

@@ -43,6 +43,8 @@ pub(crate) type OverriddenWorks = BTreeMap<String, Vec<Arc<Overridden>>>;
 
 pub(crate) struct OverrideInput<'a> {
     pub placed: &'a Placed<'a>,
+    /// No override may give the template's copy fewer.
+    pub least_replicas: Option<u64>,
     pub overrides: &'a Overrides,
     /// Sorted by name.
     pub clusters: &'a [Cluster],
@@ -117,6 +119,13 @@ impl OverrideInput<'_> {
             let names: Vec<String> = applied.iter().map(ToString::to_string).collect();
             format!("{}: {why}", names.join(", "))
         })?;
+        let is_larger = |least: &u64| {
+            work.key == ObjectKey::of(self.placed.template)
+                && object["spec"]["replicas"].as_u64() < Some(*least)
+        };
+        if let Some(least) = self.least_replicas.filter(is_larger) {
+            object["spec"]["replicas"] = least.into();
+        }
         if let Some(total) = self.placed.total() {
             kogge_sync::retention::mark(&mut object, total);
         }

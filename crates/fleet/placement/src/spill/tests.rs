@@ -86,7 +86,16 @@ impl Life {
         let [api_version, kind, namespace, name, uid] = ["apps/v1", "Deployment", "", "web", "u"];
         let request = Request {
             is_narrowed: false,
-            template: &Template { api_version, kind, namespace, name, uid, labels, replicas },
+            template: &Template {
+                api_version,
+                kind,
+                namespace,
+                name,
+                uid,
+                labels,
+                replicas,
+                is_hook: false,
+            },
             placement: &self.placement,
             clusters: &NAMES.map(cluster),
             free: &|it| self.free[at(it)],

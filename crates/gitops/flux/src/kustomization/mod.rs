@@ -384,6 +384,10 @@ impl Controller for KustomizationController {
             return Ok(Some(Clients::NEXT_TURN));
         };
         if it.metadata.deletion_timestamp.is_some() {
+            let is_closed = matches!(Place::of(&owner), Place::Cluster(name) if self.hub.fleet.is_closed(&name));
+            if is_closed && !it.spec.suspend {
+                return Ok(Some(Clients::NEXT_TRY));
+            }
             return self.finish(key, &it, &owner).await;
         }
         if it.spec.suspend {

@@ -105,7 +105,7 @@ impl ReleaseController {
         names
     }
 
-    async fn clusters_of(&self, subject: &Subject, stored: &Stored) -> Names {
+    pub(super) async fn clusters_of(&self, subject: &Subject, stored: &Stored) -> Names {
         let mut names = Names::new();
         for entry in self.inventory(subject, stored).await.entries {
             let Some(id) = Id::parse(&entry.id) else { continue };

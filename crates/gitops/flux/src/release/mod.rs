@@ -4,7 +4,7 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart`, `act`, `runs` with `slots`,
-//! `rivals`, `holds`, `children`, `unplaced`, `objects`, `hooks`, `status`.
+//! `rivals`, `holds`, `windows`, `children`, `unplaced`, `objects`, `hooks`, `status`.
 
 mod act;
 mod chart;
@@ -19,6 +19,7 @@ mod slots;
 mod status;
 mod triggers;
 mod unplaced;
+mod windows;
 
 use std::{
     collections::BTreeMap,
@@ -185,6 +186,7 @@ impl ReleaseController {
         }
         let next = plan.action.zip(storage.latest.as_ref());
         let held = next.and_then(|it| self.renders.hold(subject, (it.0, &inputs.wanted), it.1));
+        let held = held.or(self.await_windows(subject, plan.action, storage.latest.as_ref()).await);
         let is_own =
             |it: &&Stored| plan.status.history.first().is_some_and(|own| own.version == it.version);
         if let Some(stored) = storage.latest.as_ref().filter(is_own)
@@ -209,6 +211,7 @@ impl ReleaseController {
         if !is_suspended && let Some(storage) = self.last_storage(subject).await? {
             let plan = self.decide(subject, None, &storage, &[]);
             if plan.action.is_some() || plan.wait.is_some() {
+                self.check_removal(subject)?;
                 return self.apply(subject, plan, None, &storage).await;
             }
         }

@@ -2,11 +2,11 @@
 //! by kind. Further rounds retry refused objects, which may depend on objects that were applied
 //! after them.
 
-use std::{collections::BTreeSet, io::Write, sync::Mutex, time::Duration};
+use std::{io::Write, time::Duration};
 
 use anyhow::Context as _;
 use kogge_client::{Apply, Client, Error, Fault};
-use kogge_model::{ObjectKey, locks, object, terminal::printable};
+use kogge_model::{ObjectKey, object, terminal::printable};
 use kogge_sync::order;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -84,12 +84,26 @@ impl<'a> Rounds<'a> {
         if policies.is_empty() {
             return Ok(());
         }
-        let client = self.args.target.any_client().await?.with_warnings(warn);
+        let client = self.args.target.any_client().await?;
         for policy in policies {
             // The write has reported any error.
-            let _ = self.apply_one(&client, policy, true).await;
+            let _ = self.apply_one(&self.with_warnings(&client, &policy), policy, true).await;
         }
         Ok(())
+    }
+
+    fn with_warnings(&self, client: &Client, object: &Value) -> Client {
+        let name =
+            format!("{}/{}", object::text(object, "/kind").to_lowercase(), object::name(object));
+        // In a dry run the hub has neither the policies of the files nor their other objects.
+        let is_blind = self.args.dry_run && self.new.has_both;
+        client.with_warnings(move |text| {
+            if !is_blind
+                || !["selects no object", "selects this"].iter().any(|it| text.contains(it))
+            {
+                eprintln!("warning: {}", printable(&format!("{name}: {text}")));
+            }
+        })
     }
 
     /// Applies the policies and the Namespaces, and stops at a refused policy. A dry run finds
@@ -127,8 +141,8 @@ impl<'a> Rounds<'a> {
         }
         // A new client, since each client caches the kinds that the server serves.
         let client = self.args.target.any_client().await?;
-        let warning = client.with_warnings(warn);
         for manifest in manifests {
+            let warning = self.with_warnings(&client, &manifest.value);
             let client = if self.new.is_policy(&manifest.value) { &client } else { &warning };
             let (key, applied) =
                 self.apply_one(client, manifest.value.clone(), self.args.dry_run).await;
@@ -208,6 +222,8 @@ impl Refused {
 struct New {
     kinds: Vec<Kind>,
     namespaces: Vec<String>,
+    /// Whether there are policies, and other objects.
+    has_both: bool,
 }
 
 impl New {
@@ -215,7 +231,9 @@ impl New {
         let all = || manifests.iter().map(|it| &it.value);
         let is_namespace = |it: &&Value| ObjectKey::of(it).is_namespace();
         let name = |it: &Value| object::name(it).to_owned();
+        let policies = all().map(kind_of).filter(|it| order::is_policy(&it.0, &it.1)).count();
         Self {
+            has_both: (1..manifests.len()).contains(&policies),
             kinds: all().filter(|it| is_definition(it)).map(defined_by).collect(),
             namespaces: all().filter(is_namespace).map(name).collect(),
         }
@@ -240,14 +258,6 @@ impl New {
             }
             _ => None,
         }
-    }
-}
-
-/// Prints each warning once, as kubectl does.
-fn warn(text: &str) {
-    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    if locks::lock(&PRINTED).insert(text.to_owned()) {
-        eprintln!("warning: {}", printable(text));
     }
 }
 

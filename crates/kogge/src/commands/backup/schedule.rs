@@ -72,6 +72,11 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     object["spec"]["paused"] = args.paused.into();
     let written = hub.client.apply(&Kind::Schedule.resource(), &object, APPLY).await;
     written.with_context(|| format!("could not write schedule {}", args.name))?;
+    if schedule.annotation(names::CLUSTERS).is_some_and(|it| it != "*" && it.contains(['=', '*'])) {
+        eprintln!(
+            "note: a cluster that matches later needs the right too: kogge backup grant --cluster NAME"
+        );
+    }
     Ok(writeln!(out, "{text}")?)
 }
 

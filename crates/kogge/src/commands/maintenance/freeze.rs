@@ -76,9 +76,12 @@ pub async fn freeze(args: &Freeze, out: &mut dyn Write) -> anyhow::Result<()> {
 
 pub async fn unfreeze(args: &Unfreeze, out: &mut dyn Write) -> anyhow::Result<()> {
     let until = args.time.map(clock::after).transpose()?;
-    let change = |Cluster { metadata, spec, .. }: &mut Cluster| match until {
-        Some(until) => _ = metadata.annotations.insert(OPEN_UNTIL.to_owned(), until.to_string()),
-        None => spec.changes.freezes = spec.changes.future_freezes(clock::now()),
+    let change = |Cluster { metadata, spec, .. }: &mut Cluster| {
+        metadata.annotations.remove(OPEN_UNTIL);
+        metadata.annotations.extend(until.map(|it| (OPEN_UNTIL.to_owned(), it.to_string())));
+        if until.is_none() {
+            spec.changes.freezes = spec.changes.future_freezes(clock::now());
+        }
     };
     write(&args.clusters.select().await?, change, out).await
 }

@@ -1,7 +1,8 @@
 //! Edits an object as YAML. As with `kubectl edit`, only the changed fields are written.
 
 use kogge_model::{
-    ObjectKey, command,
+    ObjectKey, command, object,
+    well_known::CLUSTER_LABEL,
     yaml::{Reading, objects},
 };
 use kogge_sync::strip::strip;
@@ -11,8 +12,8 @@ use serde_json::{Map, Value};
 use super::plan::{Draft, Plan, Request, Write};
 use crate::{rows::workload, ui::yaml};
 
-/// A form has the text twice, and encoded.
-const MAX_BYTES: usize = 16 << 10;
+/// The limit for the encoded text. A form has it twice, and may have 64 KiB.
+const MAX_BYTES: usize = 24 << 10;
 
 pub(super) fn plan(Request { key, object, form, .. }: &Request<'_>) -> Plan {
     let command = command!("kubectl edit {}", key).into();
@@ -21,16 +22,28 @@ pub(super) fn plan(Request { key, object, form, .. }: &Request<'_>) -> Plan {
     let posted =
         |name| Some(form.get(name)).filter(|it| !it.is_empty()).map(|it| format!("{it}\n"));
     let original = posted("original").unwrap_or_else(|| yaml::text(&strip(object.clone())));
-    if MAX_BYTES < original.len() {
-        return Plan { command, ..nothing("The object has more than 16 KiB. Use the command.") };
+    if MAX_BYTES
+        < form_urlencoded::byte_serialize(original.replace('\n', "\r\n").as_bytes())
+            .map(str::len)
+            .sum()
+    {
+        return Plan {
+            command,
+            ..nothing("The object is too large for this page. Use the command.")
+        };
+    }
+    if object::label(object, CLUSTER_LABEL).is_some_and(|it| key.name.ends_with(&format!(".{it}")))
+    {
+        return Plan { command, ..nothing("The object belongs to a cluster. Edit its template.") };
     }
     let draft = Draft { text: posted("yaml").unwrap_or_else(|| original.clone()), original };
-    let mut plan = match patch(key, &draft) {
+    let mut plan = match patch(key, &draft, &yaml::redacted(strip(object.clone()))) {
         Err(fault) => nothing(&format!("The text cannot be applied: {fault}")),
         Ok(None) => nothing("Change the text, and choose Preview."),
-        Ok(Some(patch)) => {
-            Plan { writes: vec![Write::merge(key, patch)], ..nothing("These fields change.") }
-        }
+        Ok(Some(patch)) => Plan {
+            writes: vec![Write::merge(key, patch)],
+            ..nothing("The hub has tried your changes.")
+        },
     };
     plan.warnings.extend(workload::source(object).map(|source| {
         format!(
@@ -41,13 +54,28 @@ pub(super) fn plan(Request { key, object, form, .. }: &Request<'_>) -> Plan {
     Plan { draft: Some(draft), command, ..plan }
 }
 
-fn patch(key: &ObjectKey, draft: &Draft) -> Result<Option<Value>, String> {
+fn patch(key: &ObjectKey, draft: &Draft, live: &Value) -> Result<Option<Value>, String> {
     let read = |text: &str| match &objects(text, Reading::Kubectl).map_err(|it| it.to_string())?[..]
     {
         [only] if ObjectKey::of(&only.value) == *key => Ok(only.value.clone()),
         _ => Err(format!("it must have only {key}")),
     };
-    Ok(changes(&read(&draft.original)?, &read(&draft.text)?))
+    let original = read(&draft.original)?;
+    let patch = changes(&original, &read(&draft.text)?);
+    match patch.as_ref().zip(changes(&original, live)).and_then(|it| overlap(it.0, &it.1)) {
+        Some(field) => Err(format!(
+            "somebody has changed {field} meanwhile; copy your changes, and open the page again"
+        )),
+        None => Ok(patch),
+    }
+}
+
+/// The first field that two merge patches set to different values, such as `.spec.replicas`.
+fn overlap(one: &Value, other: &Value) -> Option<String> {
+    let (Some(one), Some(other)) = (one.as_object(), other.as_object()) else {
+        return (one != other).then(String::new);
+    };
+    one.iter().find_map(|(name, it)| Some(format!(".{name}{}", overlap(it, other.get(name)?)?)))
 }
 
 /// Returns the merge patch from `old` to `new`, if they differ.
@@ -75,7 +103,11 @@ mod tests {
     fn edited(from: &str, to: &str) -> Result<Option<Value>, String> {
         let original = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, labels: {x: z}}\ndata: {b: c, d: e}\n";
         let draft = Draft { text: original.replace(from, to), original: original.to_owned() };
-        patch(&ObjectKey::new("", "ConfigMap", "", "a"), &draft)
+        patch(
+            &ObjectKey::new("", "ConfigMap", "", "a"),
+            &draft,
+            &json!({"metadata": {"name": "a", "labels": {"x": "z"}}, "data": {"b": "c", "d": "newer"}}),
+        )
     }
 
     #[test]
@@ -86,6 +118,7 @@ mod tests {
             edited(", labels: {x: z}", ""),
             Ok(Some(json!({"metadata": {"labels": {"x": null}}})))
         );
+        assert!(edited("d: e", "d: f").unwrap_err().contains("has changed .data.d meanwhile"));
         assert_eq!(edited("name: a", "name: b"), Err("it must have only configmap/a".to_owned()));
     }
 }

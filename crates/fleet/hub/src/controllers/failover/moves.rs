@@ -86,9 +86,13 @@ fn keeps_data(template: &Value) -> bool {
 /// Whether every cluster reports the template healthy, as it is placed now.
 fn is_healthy(binding: &ResourceBinding) -> bool {
     let status = &binding.status;
+    // It may lack metrics for ever.
+    let is_autoscaler = binding.spec.resource.kind == "HorizontalPodAutoscaler";
     let healthy = |name: &str| {
         let mut items = status.aggregated_status.iter().filter(|it| it.cluster_name == name);
-        items.any(|it| it.applied && (it.health == "Healthy" || it.state == "Current"))
+        items.any(|it| {
+            it.applied && (it.health == "Healthy" || it.state == "Current" || is_autoscaler)
+        })
     };
     let clusters = &binding.spec.clusters;
     status.scheduler_observed_generation == binding.metadata.generation

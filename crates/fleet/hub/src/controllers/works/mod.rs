@@ -2,6 +2,7 @@
 
 mod admitted;
 mod frozen;
+mod grown;
 mod ignored;
 mod render;
 

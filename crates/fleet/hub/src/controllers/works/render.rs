@@ -1,20 +1,17 @@
 //! Renders a template for its clusters, from the hub's present objects or from the revisions of its
 //! staged rollout.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use kogge_api::work::{BindingSpec, DRAIN, ResourceBinding};
+use kogge_api::work::{BindingSpec, ResourceBinding};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::reserved::allows_overwrite;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::{WorksController, admitted, ignored, namespace_of};
+use super::{WorksController, admitted, grown::Grown, ignored, namespace_of};
 use crate::{
-    state::{
-        overrides, services,
-        templates::{self, recorded_policy},
-    },
+    state::{overrides, services, templates::recorded_policy},
     works::{
         desired::{Placed, desired_objects},
         overridden::{self, OverrideInput},
@@ -93,10 +90,13 @@ impl WorksController {
         // A ServiceImport has no other dependency.
         let derived = services::derived_service(&content.template);
         let autoscaled = self.autoscaled(&key);
-        let grown = self.grown(&content.template, binding, &autoscaled);
+        let running = |cluster: &str| {
+            self.reports.object_on(&key, cluster)?.status?["readyReplicas"].as_u64()
+        };
+        let grown = Grown::of(&content.template, binding, &autoscaled, &running);
         let placed = Placed {
-            template: grown.as_ref().unwrap_or(&content.template),
-            binding,
+            template: grown.template.as_ref().unwrap_or(&content.template),
+            binding: grown.binding.as_ref().unwrap_or(binding),
             namespace: namespace.as_ref().map(|it| (it.name.as_str(), on_hub.as_deref())),
             dependencies: if derived.is_some() {
                 derived.as_slice()
@@ -109,6 +109,7 @@ impl WorksController {
         };
         let input = OverrideInput {
             placed: &placed,
+            least_replicas: grown.replicas,
             overrides: content.overrides,
             clusters: &self.policies.clusters(),
             with_defaults: &|it| self.hub.written.with_defaults(it),
@@ -129,39 +130,6 @@ impl WorksController {
             handling.ignored = ignored.get(key).cloned().unwrap_or_default();
         });
         (wanted, overridden)
-    }
-
-    /// The template with the replicas that autoscalers have reached, while a drain moves it. A new
-    /// copy must carry the load of the old one. Running copies keep their own replicas.
-    fn grown(
-        &self,
-        template: &Value,
-        binding: &BindingSpec,
-        autoscaled: &BTreeSet<String>,
-    ) -> Option<Value> {
-        let task = binding.graceful_eviction_tasks.iter().find(|it| it.reason == DRAIN)?;
-        let placed = || binding.clusters.iter().map(|it| &it.name);
-        let is_fixed = |name: &&String| {
-            task.clusters_before_failover.contains(name)
-                && !autoscaled.contains(*name)
-                && **name != task.from_cluster
-        };
-        if autoscaled.is_empty()
-            || templates::is_divided(binding)
-            || placed().any(|it| is_fixed(&it))
-        {
-            return None;
-        }
-        let key = ObjectKey::of(template);
-        let running = |cluster: &String| {
-            self.reports.object_on(&key, cluster)?.status?["readyReplicas"].as_u64()
-        };
-        let most = placed().chain([&task.from_cluster]).filter_map(running).max()?;
-        (template["spec"]["replicas"].as_u64().unwrap_or(1) < most).then(|| {
-            let mut grown = template.clone();
-            grown["spec"]["replicas"] = most.into();
-            grown
-        })
     }
 
     /// Whether copies may take over objects of other owners on a cluster.

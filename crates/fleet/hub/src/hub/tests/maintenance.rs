@@ -303,7 +303,26 @@ async fn stage_waits_for_its_window_in_its_time_zone() {
 
 #[tokio::test(start_paused = true)]
 async fn drain_moves_a_running_job_and_an_autoscaled_workload() {
-    let rig = start(Value::Null, eu_then_us()).await;
+    let mut divided = eu_then_us();
+    divided["replicaScheduling"] = json!({"replicaDivisionPreference": "Aggregated"});
+    for (placement, is_overridden) in
+        [(eu_then_us(), false), (eu_then_us(), true), (divided, false)]
+    {
+        let rig = start(Value::Null, placement).await;
+        if is_overridden {
+            let rule = json!({"overriders": {"plaintext": [{"path": "/spec/replicas", "operator": "replace", "value": 2}]}});
+            let spec = json!({"resourceSelectors": [{"apiVersion": "apps/v1", "kind": "Deployment"}], "overrideRules": [rule]});
+            apply(
+                &rig,
+                &with_spec(plain(&POLICY.api_version(), "OverridePolicy", NAMESPACE, "two"), spec),
+            )
+            .await;
+        }
+        Box::pin(drain_with_autoscaler(rig)).await;
+    }
+}
+
+async fn drain_with_autoscaler(rig: Rig) {
     let kinds = [("batch/v1", "Job"), ("autoscaling/v2", "HorizontalPodAutoscaler")];
     place(&rig, &kinds, eu_then_us()).await;
     let mut pods = deployment("job", 1)["spec"]["template"].clone();

@@ -4,6 +4,7 @@
 //! counts the capacity that they take. The invariants are in docs/internals/failover.md.
 
 mod capacity;
+mod instances;
 mod workloads;
 
 use std::{
@@ -84,6 +85,12 @@ pub(crate) async fn plan(
         tokio::task::yield_now().await;
     }
     plan.incomplete = workloads.hides_any;
+    for (object, workload) in &workloads.parted {
+        let why = format!(
+            "it would go to other clusters than {workload}; keep them together with propagateDeps, or with clusterAffinities in their policy"
+        );
+        plan.warnings.push(Remark::new(object, why));
+    }
     if !workloads.unmeasured.is_empty() {
         let why = "the capacity is unknown, so everything counts as fitting there";
         plan.warnings.push(Remark::new(&list(&workloads.unmeasured, MOST_NAMED), why));

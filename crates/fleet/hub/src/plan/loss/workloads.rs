@@ -10,7 +10,7 @@ use kogge_model::{ObjectKey, Resources, object, text::count};
 use kogge_placement::failover::{self, ClusterHealth, Fleet, Millis, MoveStatus, Placed, Settings};
 use kogge_plan::{Impact, Loss, Move, Remark, Stranded};
 
-use super::capacity::Capacity;
+use super::{capacity::Capacity, instances::Instances};
 use crate::{
     controllers::{
         failover::placed,
@@ -24,7 +24,7 @@ use crate::{
 /// After this time every toleration with a limit has ended.
 pub(super) const YEAR: Millis = 365 * 24 * 3_600_000;
 /// The annotation of a workload whose owner accepts that it does not survive a loss.
-const MAY_FAIL: &str = "kogge.dev/may-fail";
+pub(super) const MAY_FAIL: &str = "kogge.dev/may-fail";
 
 /// Replicas by cluster.
 type Targets = BTreeMap<String, Option<u32>>;
@@ -38,6 +38,9 @@ pub(super) struct Workloads<'a> {
     pub hides_any: bool,
     /// The clusters that would get replicas, and have reported no capacity.
     pub unmeasured: BTreeSet<String>,
+    /// The objects that would leave their workloads, each with one of these.
+    pub parted: BTreeMap<ObjectKey, ObjectKey>,
+    instances: Instances,
 }
 
 struct Workload {
@@ -46,6 +49,8 @@ struct Workload {
     placed: Placed,
     before: Targets,
     requests: Resources,
+    /// The running replicas for each placed one, in thousandths. An autoscaler makes it more than 1000.
+    growth: u64,
     is_divided: bool,
     /// It has pods or data. A DaemonSet serves only its own cluster.
     can_fail: bool,
@@ -72,6 +77,8 @@ impl<'a> Workloads<'a> {
             read: BTreeMap::new(),
             capacity,
             hides_any: false,
+            parted: BTreeMap::new(),
+            instances: Instances::read(&hub.cache),
             unmeasured: BTreeSet::new(),
         }
     }
@@ -115,6 +122,13 @@ impl<'a> Workloads<'a> {
                 );
             }
         }
+        self.parted.extend(
+            by_id
+                .values()
+                .filter(|it| it.is_visible)
+                .filter_map(|it| it.parted_from(&by_id, &moving.after)),
+        );
+        self.hides_any |= self.instances.describe(self.reader, lost, &mut loss);
         self.unmeasured.append(&mut moving.unmeasured);
         loss.stranded.sort_by_key(|it| it.impact);
         loss.moved = loss.moves.len();
@@ -131,7 +145,16 @@ impl Workload {
         let has_pods =
             kogge_placement::has_movable_pods(&key.kind, binding.spec.replicas.is_some())
                 && binding.spec.replicas != Some(0);
+        let growth = binding.spec.clusters.iter().filter_map(|target| {
+            let running = reports
+                .object_on(key, &target.name)
+                .filter(|report| report.scaled)?
+                .status?["readyReplicas"]
+                .as_u64()?;
+            running.saturating_mul(1000).checked_div(target.replicas?.into())
+        });
         Some(Self {
+            growth: growth.fold(1000, u64::max),
             key: key.clone(),
             before: binding.spec.clusters.iter().map(|it| (it.name.clone(), it.replicas)).collect(),
             requests: placement::requirements(template),
@@ -172,6 +195,8 @@ impl Workload {
             else {
                 continue;
             };
+            let gain = u32::try_from(self.growth.saturating_mul(gain.into()).div_ceil(1000))
+                .unwrap_or(gain);
             match moving.capacity.occupy(cluster, &self.requests, gain) {
                 Some(0) => {}
                 Some(pods) => {
@@ -183,6 +208,29 @@ impl Workload {
         }
         moving.after.insert(self.key.clone(), after);
         Ok(())
+    }
+
+    /// Returns this object and a workload, if it would be left without any of those that ran beside it.
+    fn parted_from(
+        &self,
+        all: &BTreeMap<&str, &Self>,
+        after: &BTreeMap<ObjectKey, Targets>,
+    ) -> Option<(ObjectKey, ObjectKey)> {
+        let own = after
+            .get(&self.key)
+            .filter(|_| !self.placed.is_workload && !self.key.namespace.is_empty())?;
+        let was_beside = |other: &&&Self| {
+            other.placed.is_workload
+                && other.key.namespace == self.key.namespace
+                && other.before.keys().eq(self.before.keys())
+        };
+        let moved: Vec<_> = all
+            .values()
+            .filter(was_beside)
+            .filter_map(|it| Some((&it.key, after.get(&it.key)?)))
+            .collect();
+        let is_parted = moved.iter().all(|it| it.1.keys().any(|name| !own.contains_key(name)));
+        moved.first().filter(|_| is_parted).map(|it| (self.key.clone(), it.0.clone()))
     }
 
     fn describe(

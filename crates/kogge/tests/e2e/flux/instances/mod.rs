@@ -11,6 +11,7 @@ mod repair;
 mod sources;
 mod stages;
 mod tenants;
+mod windows;
 
 use std::{path::Path, thread};
 

@@ -46,11 +46,12 @@ pub(super) fn state_in_force(seen: &Observed, template: &Value, policy: &Policy)
     let placed_it = recorded_policy(binding, template).is_some_and(|it| {
         (it.namespace, it.name) == (policy.namespace.as_deref(), policy.name.as_str())
     });
-    let recorded = annotation(binding, PLACED_TEMPLATE);
+    // A policy that takes a template over waits for a change after that.
+    let recorded = annotation(binding, PLACED_TEMPLATE).filter(|_| placed_it);
     let is_changed = recorded.is_some_and(|it| it != fingerprint(template));
     let previous = previous(Some(binding));
     let runs = seen.clusters.iter().any(|it| !it.deleting && previous.contains_key(&it.name));
-    if !placed_it || is_changed || !runs {
+    if is_changed || !runs {
         return None;
     }
     last_policy(binding)

@@ -225,11 +225,12 @@ fn lazy_policy_waits_for_a_change_of_the_object() {
     life.check("us=1");
     life.clusters.push("de");
     life.check("de=1");
-    // The same holds for a lazy policy that takes over from a deleted one.
+    // A lazy policy that takes over from a deleted one waits too.
     life.policies =
         vec![policy("shop", "next", &with(on(&["fr"]), &json!({"activationPreference": "Lazy"})))];
-    life.check("de=1");
     life.clusters.push("fr");
+    life.check("de=1");
+    life.template["spec"]["template"] = json!({"x": 3});
     life.check("fr=1");
     // A policy that becomes lazy together with another change also defers that change.
     let mut life = Life::new(1, [policy("shop", "many", &on(&["eu"]))]);

@@ -15,6 +15,8 @@ use crate::{cluster, go::Module, kube, run, test, tools};
 
 const ARGO_ROLLOUTS: &str = "github.com/argoproj/argo-rollouts";
 const ARGO_VERSION: &str = "v1.8.5";
+const GATEKEEPER: &str = "github.com/open-policy-agent/gatekeeper/v3";
+const GATEKEEPER_VERSION: &str = "v3.23.1";
 
 /// Run long scenarios against real programs
 #[derive(clap::Args)]
@@ -34,6 +36,16 @@ enum Judge {
     },
     /// The real controller of Argo Rollouts: its health, its stages and its fields. Needs root and Go
     Operators,
+    /// The real Gatekeeper on a cluster, as a webhook of the hub. Needs root and Go
+    Gatekeeper,
+    /// The real kube-apiserver: the same requests get the same answers. Needs Go
+    ///
+    /// KOGGE_TEST_APPS names the folder with the manifests to edit.
+    Api {
+        /// The number of random edits
+        #[arg(long, value_name = "N", default_value_t = 10_000)]
+        edits: u64,
+    },
     /// The real Gitea and MinIO: sources, webhooks, commit statuses and backups. Needs micromamba
     Services,
     /// A server on Google's gRPC library: the node provider grpc, in both wire formats. Needs Go
@@ -55,6 +67,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let mut tests = run::cargo(&["test", "--workspace", "--features", "kogge-testbed/judge"]);
     let filter = match &args.judge {
         Judge::Services => return services(),
+        Judge::Api { edits } => return api(*edits),
         Judge::Grpc => return grpc::run(),
         Judge::ClusterApi => return cluster_api::run(),
         Judge::Scheduler { clusters, first_seed } => return scheduler(*clusters, *first_seed),
@@ -65,6 +78,10 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         Judge::Operators => {
             tests.env("KOGGE_ARGO_ROLLOUTS", argo_rollouts()?);
             "operators::"
+        }
+        Judge::Gatekeeper => {
+            tests.env("KOGGE_GATEKEEPER", gatekeeper()?);
+            "gatekeeper::"
         }
     };
     cluster::prepare(NEWEST)?;
@@ -80,6 +97,14 @@ fn services() -> anyhow::Result<ExitCode> {
     let mut tests = run::cargo(&["test", "--workspace", "--test", "e2e", "notify::services::"]);
     tests.env("KOGGE_SERVICES", kogge_testbed::tools::services()?);
     test::run_tests(tests.env(skip::REQUIRE, "1"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn api(edits: u64) -> anyhow::Result<ExitCode> {
+    kube::build()?.context("Go is not installed, and the Kubernetes testbed needs it")?;
+    let mut tests =
+        run::cargo(&["test", "--workspace", "--test", "kube", "--", "api::", "--nocapture"]);
+    test::run_tests(tests.env("KOGGE_EDITS", edits.to_string()).env(skip::REQUIRE, "1"))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -107,6 +132,19 @@ fn argo_rollouts() -> anyhow::Result<PathBuf> {
         let definitions = module.path().join("manifests/crds");
         run::checked(run::command("cp", &["-R"]).arg(definitions).arg(&folder))?;
         module.build("./cmd/rollouts-controller", "", &program)?;
+    }
+    Ok(folder)
+}
+
+/// Builds it once. Returns the folder with the program and its manifest.
+fn gatekeeper() -> anyhow::Result<PathBuf> {
+    let folder = cache::root().join(format!("gatekeeper-{GATEKEEPER_VERSION}"));
+    let program = folder.join("manager");
+    if !program.is_file() {
+        let module = Module::copy(GATEKEEPER, GATEKEEPER_VERSION)?;
+        fs::create_dir_all(&folder)?;
+        fs::copy(module.path().join("deploy/gatekeeper.yaml"), folder.join("gatekeeper.yaml"))?;
+        module.build(".", "", &program)?;
     }
     Ok(folder)
 }

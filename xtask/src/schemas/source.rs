@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::run;
 
 /// Groups that the API server serves, in their stable versions.
-const GROUPS: [&str; 19] = [
+const GROUPS: [&str; 21] = [
     "",
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
@@ -24,10 +24,12 @@ const GROUPS: [&str; 19] = [
     "coordination.k8s.io",
     "discovery.k8s.io",
     "events.k8s.io",
+    "flowcontrol.apiserver.k8s.io",
     "networking.k8s.io",
     "node.k8s.io",
     "policy",
     "rbac.authorization.k8s.io",
+    "resource.k8s.io",
     "scheduling.k8s.io",
     "storage.k8s.io",
 ];

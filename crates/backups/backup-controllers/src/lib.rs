@@ -35,6 +35,7 @@ use jiff::Timestamp;
 use kogge_client::Client;
 use kogge_engine::{Engine, controllers::Starter};
 
+pub use self::restore::ON_HUB as RESTORER;
 use self::{
     backup::BackupController, erase::EraseController, expiry::ExpiryController,
     location::LocationController, restore::RestoreController, run::RunController,

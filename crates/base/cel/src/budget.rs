@@ -14,7 +14,7 @@ use cel::{
 };
 
 /// Enough to read the largest object of the hub several times.
-const LIMIT: usize = 16 << 20;
+pub(crate) const LIMIT: usize = 16 << 20;
 /// The cost of a value without its content.
 const PER_VALUE: usize = 32;
 
@@ -33,8 +33,9 @@ thread_local! {
     static BUDGET: RefCell<Budget> = RefCell::default();
 }
 
-pub(crate) fn reset() {
-    BUDGET.take();
+/// Returns the cost since the last call.
+pub(crate) fn reset() -> usize {
+    BUDGET.take().spent
 }
 
 pub(crate) fn spend(cost: usize) {

@@ -14,7 +14,7 @@ use cel::{
     },
     extensions,
 };
-use regex::bytes::RegexBuilder;
+use regex::bytes::{Regex, RegexBuilder};
 
 use crate::budget;
 
@@ -34,8 +34,8 @@ const REGEX_SIZES: [usize; 3] = [4 << 10, 64 << 10, 1 << 20];
 /// A match takes a step for each byte of the text and about this many bytes of the expression.
 const REGEX_BYTES_PER_STEP: usize = 128;
 
-type Args<'b, 'v> = Vec<CowVal<'b, 'v>>;
-type Returned<'b, 'v> = Result<CowVal<'b, 'v>, ExecutionError>;
+pub(crate) type Args<'b, 'v> = Vec<CowVal<'b, 'v>>;
+pub(crate) type Returned<'b, 'v> = Result<CowVal<'b, 'v>, ExecutionError>;
 
 pub(crate) fn environment() -> Arc<Env> {
     static SHARED: LazyLock<Arc<Env>> =
@@ -53,15 +53,15 @@ pub(crate) fn is_built_in(name: &str) -> bool {
 }
 
 /// The library lists no functions, so this calls one without arguments.
-pub(crate) fn exists(name: &str, is_method: bool) -> bool {
+pub(crate) fn exists(environment: Arc<Env>, (name, is_method): &(String, bool)) -> bool {
     let null = || Box::new(IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::Null) });
-    let call = CallExpr { func_name: name.to_owned(), target: is_method.then(null), args: vec![] };
+    let call = CallExpr { func_name: name.clone(), target: is_method.then(null), args: vec![] };
     let call = IdedExpr { id: 0, expr: Expr::Call(call) };
-    let result = Context::with_env(environment()).resolve(&call);
+    let result = Context::with_env(environment).resolve(&call);
     !matches!(result, Err(ExecutionError::UndeclaredReference(_)))
 }
 
-fn declare() -> Result<Env, DeclarationError> {
+pub(crate) fn declare() -> Result<Env, DeclarationError> {
     let mut env = Env::stdlib();
     env.add_extension(extensions::strings)?;
     env.add_extension(extensions::encoders)?;
@@ -89,11 +89,11 @@ fn declare() -> Result<Env, DeclarationError> {
     Ok(env)
 }
 
-fn list<'a, 'v>(value: &'a CowVal<'_, 'v>) -> &'a [Box<dyn Val + 'v>] {
+pub(crate) fn list<'a, 'v>(value: &'a CowVal<'_, 'v>) -> &'a [Box<dyn Val + 'v>] {
     value.downcast_ref::<CelList>().map_or(&[], CelList::inner)
 }
 
-fn boolean<'b, 'v>(holds: bool) -> CowVal<'b, 'v> {
+pub(crate) fn boolean<'b, 'v>(holds: bool) -> CowVal<'b, 'v> {
     CowVal::owned(CelBool::from(holds))
 }
 
@@ -113,11 +113,19 @@ fn found(items: &CowVal<'_, '_>, within: &CowVal<'_, '_>) -> std::vec::IntoIter<
 #[expect(clippy::needless_pass_by_value, reason = "the signature of an overload")]
 fn matches<'b, 'v>(args: Args<'b, 'v>) -> Returned<'b, 'v> {
     let string = |at: usize| args[at].downcast_ref::<CelString>().map_or("", CelString::inner);
-    let (text, pattern) = (string(0), string(1));
+    let regex = regex_for(string(0), string(1));
+    let invalid = || ExecutionError::function_error("matches", "invalid regular expression");
+    Ok(boolean(regex.ok_or_else(invalid)?.is_match(string(0).as_bytes())))
+}
+
+/// Compiles a regular expression, and pays for one search in `text`.
+pub(crate) fn regex_for(text: &str, pattern: &str) -> Option<Regex> {
+    let translated = kogge_model::go_regex::translate(pattern);
     for size in REGEX_SIZES {
         budget::spend(size + pattern.len().saturating_mul(REGEX_BYTES_PER_STEP));
-        // Classes such as `\w` are much smaller without Unicode.
-        let build = |unicode| RegexBuilder::new(pattern).unicode(unicode).size_limit(size).build();
+        // Negated classes are much smaller without Unicode.
+        let build =
+            |unicode| RegexBuilder::new(&translated).unicode(unicode).size_limit(size).build();
         let built = match build(!text.is_ascii()) {
             Err(regex::Error::Syntax(_)) => build(true),
             built => built,
@@ -125,11 +133,13 @@ fn matches<'b, 'v>(args: Args<'b, 'v>) -> Returned<'b, 'v> {
         match built {
             Ok(regex) => {
                 budget::spend(text.len().saturating_mul(size / REGEX_BYTES_PER_STEP));
-                return Ok(boolean(regex.is_match(text.as_bytes())));
+                return Some(regex);
             }
             Err(regex::Error::CompiledTooBig(_)) => {}
-            Err(_) => break,
+            Err(_) => return None,
         }
     }
-    Err(ExecutionError::function_error("matches", "invalid regular expression"))
+    // The expression is valid, and too large for any budget.
+    budget::spend(budget::LIMIT);
+    None
 }

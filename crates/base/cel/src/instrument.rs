@@ -44,7 +44,7 @@ impl Walk {
 
     fn children(&mut self, node: &mut IdedExpr, depth: usize) -> Result<(), Error> {
         if MAX_DEPTH < depth {
-            return Err(Error::Invalid(format!("it has more than {MAX_DEPTH} levels")));
+            return Err(too_deep());
         }
         let (depth, is_step) = (depth + 1, accumulates(node));
         match &mut node.expr {
@@ -130,6 +130,10 @@ fn wrap<const N: usize>(node: &mut IdedExpr, function: &str, numbers: [u64; N]) 
     let args = numbers.into_iter().chain([mem::take(node)]).collect();
     let call = CallExpr { func_name: function.to_owned(), target: None, args };
     *node = IdedExpr { id, expr: Expr::Call(call) };
+}
+
+pub(crate) fn too_deep() -> Error {
+    Error::Invalid(format!("it has more than {MAX_DEPTH} levels"))
 }
 
 fn no_messages() -> Error {

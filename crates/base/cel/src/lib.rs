@@ -5,12 +5,14 @@
 //! the library is an error. Types are checked during the evaluation only.
 //!
 //! Reading order: [`Expression`], then `budget` and `instrument` for the cost, `functions` and
-//! `values`. [`Checks`] has the three expressions of a health check.
+//! `values`. [`Checks`] has the three expressions of a health check, and [`kubernetes`] the
+//! dialect of the Kubernetes API.
 
 mod budget;
 mod checks;
 mod functions;
 mod instrument;
+pub mod kubernetes;
 mod values;
 
 use std::{
@@ -59,13 +61,8 @@ impl Expression {
         if MAX_LENGTH < source.len() {
             return Err(Error::Invalid(format!("it is longer than {MAX_LENGTH} bytes")));
         }
-        let parsed = thread::scope(|scope| {
-            let parser = thread::Builder::new().stack_size(PARSER_STACK);
-            let parser = parser.spawn_scoped(scope, || parse(source));
-            let parser = parser.map_err(|it| Error::Failed(it.to_string()))?;
-            parser.join().unwrap_or_else(|_| Err(Error::Invalid("the parser failed".to_owned())))
-        });
-        parsed.map(|it| Self(Arc::new(it)))
+        let parse = || Parsed::of(syntax_tree(&functions::environment(), source)?);
+        with_large_stack(PARSER_STACK, parse).map(|it| Self(Arc::new(it)))
     }
 
     /// Like [`Expression::compile`], but refuses an expression that uses another variable.
@@ -83,7 +80,8 @@ impl Expression {
     }
 
     fn check_functions(&self) -> Result<(), Error> {
-        let unknown = self.0.calls.iter().find(|it| !functions::exists(&it.0, it.1));
+        let unknown =
+            self.0.calls.iter().find(|it| !functions::exists(functions::environment(), it));
         unknown.map_or(Ok(()), |it| Err(Error::Invalid(format!("{} is not a function", it.0))))
     }
 
@@ -125,15 +123,30 @@ impl Expression {
     }
 }
 
-fn parse(source: &str) -> Result<Parsed, Error> {
-    let parser = functions::environment().parser().error_recovery_limit(1);
-    let mut tree = parser.parse(source).map_err(|errors| {
+impl Parsed {
+    fn of(mut tree: IdedExpr) -> Result<Self, Error> {
+        let (names, calls) = instrument::instrument(&mut tree)?;
+        Ok(Self { tree, names, calls })
+    }
+}
+
+fn with_large_stack<T: Send>(
+    bytes: usize,
+    parse: impl FnOnce() -> Result<T, Error> + Send,
+) -> Result<T, Error> {
+    thread::scope(|scope| {
+        let parser = thread::Builder::new().stack_size(bytes).spawn_scoped(scope, parse);
+        let parser = parser.map_err(|it| Error::Failed(it.to_string()))?;
+        parser.join().unwrap_or_else(|_| Err(Error::Invalid("the parser failed".to_owned())))
+    })
+}
+
+fn syntax_tree(environment: &cel::Env, source: &str) -> Result<IdedExpr, Error> {
+    environment.parser().error_recovery_limit(1).parse(source).map_err(|errors| {
         let first = errors.errors.first();
         let first = first.map(|it| format!("line {}, column {}: {}", it.pos.0, it.pos.1, it.msg));
         Error::Invalid(one_line(&first.unwrap_or_default()))
-    })?;
-    let (names, calls) = instrument::instrument(&mut tree)?;
-    Ok(Parsed { tree, names, calls })
+    })
 }
 
 /// Most messages of the library quote values, which may come from a Secret.

@@ -22,6 +22,7 @@ pub mod duration;
 mod error;
 pub mod glob;
 pub mod go_json;
+pub mod go_regex;
 mod interned;
 pub mod json;
 pub mod locks;

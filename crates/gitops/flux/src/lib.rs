@@ -66,3 +66,6 @@ pub fn start(hub: Arc<Context>, git: Git, charts: PathBuf, start: &mut Starter<'
     start.add(KustomizationController::new(hub, git));
     webhooks
 }
+
+/// The group of the hub's user while it writes the objects of a Kustomization or a HelmRelease.
+pub const SOURCES_GROUP: &str = "system:kogge:sources";

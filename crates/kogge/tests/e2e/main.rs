@@ -5,6 +5,7 @@
 mod support;
 
 mod admins;
+mod admission;
 mod apply;
 mod apps;
 mod audit;

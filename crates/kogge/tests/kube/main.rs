@@ -7,6 +7,7 @@ mod support;
 mod access;
 mod add_ons;
 mod adopt;
+mod api;
 mod apps;
 mod bootstrapped;
 mod control_plane;

@@ -8,6 +8,8 @@ use kogge_store::Store;
 
 use crate::{
     accept::Accept,
+    admission::Standing,
+    audit::Notes,
     body::BoxError,
     draining::Draining,
     in_flight::Permit,
@@ -27,6 +29,8 @@ use crate::{
 pub(crate) struct Call {
     pub state: Arc<State>,
     pub user: Arc<User>,
+    pub standing: Standing,
+    notes: Option<Notes>,
     pub info: RequestInfo,
     pub id: Option<RequestId>,
     pub resource: Arc<Resource>,
@@ -66,10 +70,15 @@ impl Call {
         let accept = Accept::parse(text(&parts.headers, header::ACCEPT))?;
         let content_type = text(&parts.headers, header::CONTENT_TYPE).to_owned();
         let user_agent = text(&parts.headers, header::USER_AGENT).to_owned();
-        let warnings = state.admission_warnings(&info);
+        let mut warnings = state.admission_warnings(&info);
+        warnings.extend(resource.deprecation.clone());
+        let standing =
+            state.enforcer().map_or(Standing::Checked, |it| it.standing(&user, info.is_local));
         Ok(Self {
             state,
             user,
+            standing,
+            notes: parts.extensions.get().cloned(),
             info,
             id: parts.extensions.get().cloned(),
             resource,
@@ -101,6 +110,22 @@ impl Call {
             self.body = receive::read(body).await?;
         }
         Ok(())
+    }
+
+    /// Adds warnings, and annotations for the audit log. A repeated attempt repeats no warning.
+    pub fn notice(&mut self, warnings: Vec<String>, annotations: Vec<(String, String)>) {
+        for warning in warnings {
+            if !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+            }
+        }
+        if let Some(notes) = self.notes.as_ref().filter(|_| !annotations.is_empty()) {
+            notes.annotate(annotations);
+        }
+    }
+
+    pub fn has_configurations(&self) -> bool {
+        !kogge_model::locks::read(&self.state.configured).is_empty()
     }
 
     pub fn namespace(&self) -> Option<&str> {

@@ -59,6 +59,7 @@ impl CustomKinds {
             if refused.is_none() && !is_ignored { Resource::of(&row, true) } else { Vec::new() };
         for row in rows.iter_mut().filter_map(Arc::get_mut) {
             row.has_webhook = object["spec"]["conversion"]["strategy"] == "Webhook";
+            row.deprecation = deprecation(&object["spec"], row);
         }
         self.definitions.insert(name.to_owned(), Definition { object, rows, refused, is_ignored });
         true
@@ -82,6 +83,13 @@ impl CustomKinds {
             _ => None,
         })
     }
+}
+
+fn deprecation(spec: &Value, row: &Resource) -> Option<String> {
+    let mut versions = json::items(&spec["versions"]).iter();
+    let version = versions.find(|it| it["name"] == row.version && it["deprecated"] == true)?;
+    let given = version["deprecationWarning"].as_str().map(str::to_owned);
+    Some(given.unwrap_or_else(|| format!("{} {} is deprecated", row.api_version, row.kind)))
 }
 
 pub(crate) fn text(value: &Value) -> String {
@@ -174,7 +182,7 @@ pub(crate) fn check(definition: &Value) -> Vec<Cause> {
         ));
     }
     if text(&spec["names"]["kind"]).is_empty() {
-        causes.push(Cause::invalid("spec.names.kind", "Required value"));
+        causes.push(Cause::new("FieldValueRequired", "spec.names.kind", "Required value"));
     }
     let versions: Vec<&Value> = json::items(&spec["versions"]).iter().collect();
     if versions.iter().filter(|it| it["storage"] == true).count() != 1 {
@@ -189,12 +197,16 @@ pub(crate) fn check(definition: &Value) -> Vec<Cause> {
         if schema.is_object() {
             causes.extend(check_structural(schema, &field));
         } else {
-            causes.push(Cause::invalid(&field, "Required value: schemas are required"));
+            causes.push(Cause::new(
+                "FieldValueRequired",
+                &field,
+                "Required value: schemas are required",
+            ));
         }
     }
     if !matches!(spec["scope"].as_str(), Some("Namespaced" | "Cluster")) {
         let message = "Unsupported value: supported values: \"Cluster\", \"Namespaced\"";
-        causes.push(Cause::invalid("spec.scope", message));
+        causes.push(Cause::new("FieldValueNotSupported", "spec.scope", message));
     }
     causes
 }

@@ -1,4 +1,4 @@
-//! Keeps the roles and custom kinds in memory equal to their stored objects.
+//! Keeps the roles, custom kinds and configurations of admission in memory equal to their stored objects.
 //!
 //! [`catch_up`] reads the store's history. If that has a gap, it compares a list with the known
 //! revisions, so it cannot miss a deletion. Each write calls it before its response. A task for each
@@ -15,7 +15,7 @@ use kogge_store::{Entry, Key, RangeQuery, Revision, Store};
 use tokio::time::{Duration, sleep};
 
 use crate::{
-    crd,
+    admission, crd,
     registry::Resource,
     state::{Followed, Listed, State},
 };
@@ -27,13 +27,15 @@ const RETRY: Duration = Duration::from_millis(100);
 type Changed = BTreeMap<Key, Option<Entry>>;
 
 /// Whether the server itself depends on objects of this kind.
-pub(crate) fn is_followed(resource: &Resource) -> bool {
-    resource.group == well_known::RBAC_GROUP || crd::is_definition(resource)
+pub(crate) fn is_followed(state: &State, resource: &Resource) -> bool {
+    resource.group == well_known::RBAC_GROUP
+        || crd::is_definition(resource)
+        || resource.group == admission::GROUP && state.enforcer().is_some()
 }
 
 /// Loads the stored roles and definitions, then starts tasks that follow their changes.
 pub(crate) fn start(state: &Arc<State>) {
-    for resource in state.fixed.iter().filter(|it| is_followed(it)) {
+    for resource in state.fixed.iter().filter(|it| is_followed(state, it)) {
         catch_up(state, resource);
         state.run(follow(Arc::downgrade(state), resource.clone()));
     }
@@ -43,7 +45,7 @@ pub(crate) fn start(state: &Arc<State>) {
 pub(crate) fn catch_up_all(state: &State) {
     let revision = state.store.revision();
     if locks::lock(&state.followed).lists.values().any(|it| it.revision < revision) {
-        for resource in state.fixed.iter().filter(|it| is_followed(it)) {
+        for resource in state.fixed.iter().filter(|it| is_followed(state, it)) {
             catch_up(state, resource);
         }
     }
@@ -85,6 +87,15 @@ pub(crate) fn catch_up(state: &State, resource: &Resource) -> Revision {
         match entry.as_ref().map(|it| resource.read(&it.value, it.modified)) {
             object if crd::is_definition(resource) => {
                 has_other_kinds |= custom.set(&state.fixed, name, object);
+            }
+            object if resource.group == admission::GROUP => {
+                let enforced =
+                    object.filter(|object| state.enforcer().is_some_and(|it| it.enforces(object)));
+                Arc::make_mut(&mut locks::write(&state.configured)).set(
+                    &resource.kind,
+                    name,
+                    enforced,
+                );
             }
             Some(object) => state.rbac.upsert(&object),
             None => state.rbac.remove(&resource.kind, namespace.unwrap_or_default(), name),

@@ -25,6 +25,7 @@ pub mod depth;
 mod discovery;
 mod draining;
 mod encode;
+mod enforcement;
 pub mod fields;
 mod follow;
 mod impersonation;
@@ -49,6 +50,7 @@ mod request_log;
 pub mod resource_metrics;
 pub mod response;
 mod right;
+mod scale;
 pub mod schema;
 mod selector;
 pub mod serve;
@@ -63,7 +65,7 @@ mod view;
 pub mod websocket;
 
 pub use self::{
-    admission::{Admission, AdmissionRequest, Operation},
+    admission::{Admission, AdmissionRequest, Enforcer, Operation, Standing, WebhookCall},
     body::{Body, BoxError},
     changes::{Change, Changes, ObjectChange},
     delegate::Delegate,
@@ -72,11 +74,11 @@ pub use self::{
     mirror::{Mirror, MirrorReader},
     registry::{Column, KindRow, OnDefinition, Registry, Resource, ScalePaths, Scope, VersionRow},
     request::RequestInfo,
+    scale::selector_text,
     selector::Withheld,
     server::ApiServer,
     start::StartError,
     state::{Authorization, Config},
     user::User,
-    verbs::scale::selector_text,
     view::{Encoded, LabelColumn, Reading, Source, View, ViewRequest},
 };

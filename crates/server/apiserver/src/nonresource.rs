@@ -96,7 +96,8 @@ fn paths(state: &State) -> Vec<String> {
         paths.push(format!("/apis/{group}"));
         paths.extend(registry.versions(group).iter().map(|it| format!("/apis/{group}/{it}")));
     }
-    let others = ["/healthz", "/livez", "/metrics", "/openapi/v3", "/readyz", "/version"];
+    let others =
+        ["/healthz", "/livez", "/metrics", "/openapi/v2", "/openapi/v3", "/readyz", "/version"];
     paths.extend(others.map(str::to_owned));
     paths
 }

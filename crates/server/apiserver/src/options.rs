@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::status::{Cause, Failure};
+use crate::status::Failure;
 
 /// The handling of unknown and duplicate fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -147,10 +147,18 @@ pub(crate) fn dry_run(value: &str) -> Result<bool, Failure> {
 
 fn field_manager(value: String) -> Result<String, Failure> {
     if value.chars().count() > 128 {
-        return Err(invalid_option("fieldManager", "Too long: may not be more than 128 bytes"));
+        return Err(Failure::of_field(
+            "FieldValueTooLong",
+            "fieldManager",
+            "Too long: may not be more than 128 bytes",
+        ));
     }
     if value.chars().any(char::is_control) {
-        return Err(invalid_option("fieldManager", "should only contain printable characters"));
+        return Err(Failure::of_field(
+            "FieldValueInvalid",
+            "fieldManager",
+            "should only contain printable characters",
+        ));
     }
     Ok(value)
 }
@@ -188,13 +196,13 @@ fn integer(key: &str, value: &str) -> Result<i64, Failure> {
         .map_err(|_| Failure::bad_request(format!("{key}: {value:?} is not a whole number")))
 }
 
-fn unsupported(field: &'static str, value: &str, supported: &str) -> Failure {
-    invalid_option(field, &format!("Unsupported value: {value:?}: supported values: {supported}"))
+pub(crate) fn unsupported(field: &str, value: &str, supported: &str) -> Failure {
+    let message = format!("Unsupported value: {value:?}: supported values: {supported}");
+    Failure::of_field("FieldValueNotSupported", field, &message)
 }
 
-fn invalid_option(field: &'static str, message: &str) -> Failure {
-    let cause = Cause::invalid(field, message);
-    Failure::new(422, "Invalid", format!("{field}: {message}")).causes(vec![cause])
+pub(crate) fn forbidden(field: &str, why: &str) -> Failure {
+    Failure::of_field("FieldValueForbidden", field, &format!("Forbidden: {why}"))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::{
     iter,
-    sync::{Arc, Mutex, OnceLock},
+    sync::{Arc, Mutex, OnceLock, RwLock},
 };
 
 use kogge_store::{Embedded, HistoryError, Store};
@@ -31,7 +31,7 @@ impl ApiServer {
     /// they are missing.
     pub async fn start(store: Arc<dyn Store>, config: Config) -> Result<Self, StartError> {
         let fixed = registry::fixed(&config.kinds);
-        let server = Self::load(store, config, fixed);
+        let server = Self::load(store, config, fixed, false);
         controllers::definitions::start(&server);
         bootstrap::run(&server).await.map_err(StartError::Bootstrap)?;
         controllers::start(&server);
@@ -42,7 +42,7 @@ impl ApiServer {
     /// needs a runtime.
     pub fn follower(store: Arc<dyn Store>, config: Config) -> Self {
         let fixed = registry::fixed(&config.kinds);
-        Self::load(store, config, fixed)
+        Self::load(store, config, fixed, false)
     }
 
     /// Starts a server over a copy of the store in memory, with other admission hooks. It has no
@@ -52,7 +52,7 @@ impl ApiServer {
         let State { store, config, fixed, .. } = &*self.state;
         let (kinds, git_version) = (config.kinds.clone(), config.git_version.clone());
         let config = Config { kinds, admission, git_version, audit: None, ..*config };
-        let fork = Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone());
+        let fork = Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone(), true);
         controllers::definitions::start(&fork);
         Ok(fork)
     }
@@ -62,7 +62,12 @@ impl ApiServer {
         controllers::run_until_idle(self).await;
     }
 
-    fn load(store: Arc<dyn Store>, config: Config, fixed: Vec<Arc<Resource>>) -> Self {
+    fn load(
+        store: Arc<dyn Store>,
+        config: Config,
+        fixed: Vec<Arc<Resource>>,
+        is_fork: bool,
+    ) -> Self {
         let rbac = Rbac::default();
         let authorizer: Box<dyn Authorizer> = match config.authorization {
             Authorization::Rbac => Box::new(rbac.clone()),
@@ -77,6 +82,8 @@ impl ApiServer {
             fixed,
             authenticators: OnceLock::new(),
             rbac,
+            configured: RwLock::default(),
+            is_fork,
             authorizer,
             openapi: OpenApi::default(),
             views: OnceLock::new(),

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fmt,
-    sync::{Arc, Mutex, OnceLock},
+    sync::{Arc, Mutex, OnceLock, RwLock},
     time::Duration,
 };
 
@@ -14,7 +14,7 @@ use kogge_store::{Key, Revision, Store};
 use tokio::{sync::watch, task::JoinSet};
 
 use crate::{
-    admission::Admission,
+    admission::{Admission, Enforcer, configured::Configured},
     audit::Audit,
     authn::Authenticators,
     authz::{Authorizer, Rbac},
@@ -62,6 +62,9 @@ pub(crate) struct State {
     /// Set when the server starts to listen.
     pub authenticators: OnceLock<Arc<Authenticators>>,
     pub rbac: Rbac,
+    pub configured: RwLock<Arc<Configured>>,
+    /// Whether the store is a copy.
+    pub is_fork: bool,
     pub authorizer: Box<dyn Authorizer>,
     pub openapi: OpenApi,
     pub views: OnceLock<Vec<Arc<dyn View>>>,
@@ -99,6 +102,10 @@ impl State {
             |it: &&Arc<Resource>| !custom.iter().any(|by| it.is_replaced_by(&by.group, &by.plural));
         self.registry.set(Registry::new(self.fixed.iter().filter(stays).chain(&custom).cloned()));
         self.metrics.requests.retain(&self.registry());
+    }
+
+    pub fn enforcer(&self) -> Option<&dyn Enforcer> {
+        self.config.admission.iter().find_map(|it| it.enforcer())
     }
 
     pub fn views(&self) -> impl Iterator<Item = &Arc<dyn View>> {

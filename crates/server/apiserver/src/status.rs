@@ -52,6 +52,16 @@ impl Cause {
     }
 }
 
+/// Returns a reason of a status or a cause that Kubernetes defines. Other words become empty.
+pub(crate) fn known_reason(word: &str) -> &'static str {
+    const KNOWN: &str = "Unauthorized Forbidden NotFound AlreadyExists Conflict Gone Invalid ServerTimeout Timeout \
+        TooManyRequests BadRequest MethodNotAllowed NotAcceptable RequestEntityTooLarge UnsupportedMediaType \
+        InternalError Expired ServiceUnavailable FieldValueNotFound FieldValueRequired FieldValueDuplicate \
+        FieldValueInvalid FieldValueNotSupported FieldValueForbidden FieldValueTooLong FieldValueTooMany \
+        FieldValueTypeInvalid";
+    KNOWN.split(' ').find(|it| *it == word).unwrap_or_default()
+}
+
 impl Failure {
     /// 503 for a request that was not carried out. kubectl and client-go repeat it.
     pub(crate) fn retry_soon(message: impl Into<String>) -> Self {
@@ -112,6 +122,12 @@ impl Failure {
         Self::new(422, "Invalid", message)
             .details(StatusDetails::named(group, kind, name))
             .causes(causes)
+    }
+
+    /// The error 422 for an option, or for a field of a request that is not stored.
+    pub(crate) fn of_field(reason: &'static str, field: &str, message: &str) -> Self {
+        Self::new(422, "Invalid", format!("{field}: {message}"))
+            .causes(vec![Cause::new(reason, field, message)])
     }
 
     /// The error 415 for a body.

@@ -35,7 +35,7 @@ use super::{
 };
 
 /// The user of a restore into the hub. Unlike the hub's own user, it passes all of admission.
-const ON_HUB: &str = "system:kogge:restore";
+pub const ON_HUB: &str = "system:kogge:restore";
 
 /// The number of errors that a status quotes.
 const QUOTED_ERRORS: usize = 3;

@@ -3,11 +3,14 @@
 //! `policy` checks propagation policies, and `template` the objects that they place. `agents`
 //! checks requests with a bootstrap token or an agent's certificate, `secrets` the Secrets that a
 //! Cluster names, and `namespace` the limits of a namespace. `pod` checks Pods, and
-//! `overrides` override policies. `backups` checks Velero's kinds.
+//! `overrides` override policies. `backups` checks Velero's kinds. `consent`, `enforcer` and `pod_security`
+//! apply the rules of the administrator.
 
 pub(crate) mod agents;
 mod cluster;
+pub(crate) mod consent;
 mod conversion;
+mod enforcer;
 mod flux;
 mod handover;
 mod health_rules;
@@ -17,6 +20,7 @@ mod job;
 mod namespace;
 mod overrides;
 mod pod;
+mod pod_security;
 pub(crate) mod policy;
 mod quota;
 mod release;
@@ -33,7 +37,7 @@ use std::{
 
 use kogge_api::kind::{ARTIFACT_GENERATOR, AUTOSCALER, CLUSTER};
 use kogge_apiserver::{
-    Admission, AdmissionRequest, ApiServer, Operation, RequestInfo, User,
+    Admission, AdmissionRequest, ApiServer, Enforcer, Operation, RequestInfo, User,
     status::{Cause, Failure},
 };
 use kogge_backup_controllers::admission as backups;
@@ -45,7 +49,7 @@ use kogge_flux::{KUSTOMIZATION_GROUP, SOURCE_GROUP, Unsupported, kinds};
 use kogge_model::{ObjectKey, well_known};
 use serde_json::Value;
 
-use self::agents::Pace;
+use self::{agents::Pace, enforcer::HubEnforcer};
 use crate::{
     context::{Context, Shared},
     controllers::signing,
@@ -58,16 +62,28 @@ use crate::{
 /// The hub, once it has started. The reference is weak, since the hub holds the API server, which
 /// holds these hooks.
 #[derive(Clone, Default)]
-pub(crate) struct Started(Arc<OnceLock<Weak<Context>>>);
+pub(crate) struct Started {
+    own: Arc<OnceLock<Weak<Context>>>,
+    /// For a copy, the hub that reaches the clusters.
+    origin: Weak<Context>,
+}
 
 impl Started {
+    pub fn copy_of(origin: &Shared) -> Self {
+        Self { own: Arc::default(), origin: Arc::downgrade(origin) }
+    }
+
+    fn live(&self) -> Option<Shared> {
+        self.origin.upgrade().or_else(|| self.get())
+    }
+
     pub fn set(&self, hub: &Shared) {
         // The hub is set once, at the start.
-        let _ = self.0.set(Arc::downgrade(hub));
+        let _ = self.own.set(Arc::downgrade(hub));
     }
 
     fn get(&self) -> Option<Shared> {
-        self.0.get()?.upgrade()
+        self.own.get()?.upgrade()
     }
 }
 
@@ -76,6 +92,7 @@ pub(crate) struct HubAdmission {
     cache: Cache,
     hub: Started,
     pace: Pace,
+    enforcer: HubEnforcer,
     /// Groups and kinds that only the hub writes.
     read_only: BTreeSet<(String, String)>,
 }
@@ -88,7 +105,8 @@ impl HubAdmission {
             .filter(|it| it.read_only)
             .map(|it| (it.group.to_owned(), it.kind.to_owned()))
             .collect();
-        Self { policies, cache, hub, pace: Pace::default(), read_only }
+        let enforcer = HubEnforcer::new(hub.clone());
+        Self { policies, cache, hub, enforcer, pace: Pace::default(), read_only }
     }
 
     /// Checks a created or updated object by the rules of its kind.
@@ -154,10 +172,9 @@ impl HubAdmission {
         warnings.extend(conversion::review(request, &self.cache, server)?);
         Ok(warnings)
     }
-}
 
-impl Admission for HubAdmission {
-    fn review(&self, request: &mut AdmissionRequest) -> Result<Vec<String>, Failure> {
+    /// The rules of kogge itself.
+    fn review_own(&self, request: &mut AdmissionRequest) -> Result<Vec<String>, Failure> {
         let resource = &request.resource;
         let id = (resource.group.clone(), resource.kind.clone());
         if self.read_only.contains(&id) && request.user.name != HUB_USER {
@@ -203,6 +220,22 @@ impl Admission for HubAdmission {
             return Ok(warnings);
         }
         self.review_content(request, &id, server)
+    }
+}
+
+impl Admission for HubAdmission {
+    fn review(&self, request: &mut AdmissionRequest) -> Result<Vec<String>, Failure> {
+        let mut warnings = Vec::new();
+        if let Some(hub) = self.hub.get() {
+            warnings = consent::review(request, &hub.server)?;
+            warnings.extend(pod_security::review(request, &hub.server)?);
+        }
+        warnings.extend(self.review_own(request)?);
+        Ok(warnings)
+    }
+
+    fn enforcer(&self) -> Option<&dyn Enforcer> {
+        Some(&self.enforcer)
     }
 
     fn authorize(&self, user: &User, request: &RequestInfo) -> Result<(), Failure> {

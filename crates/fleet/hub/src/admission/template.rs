@@ -125,6 +125,7 @@ pub(super) fn advise(
     warnings.extend(runs_nowhere(&key).filter(|_| is_new));
     if templates::is_template(cache, &key)
         && key.kind != "Namespace"
+        && !super::consent::is_given(object)
         && policies.select(object).is_none()
     {
         let binding = cache.binding(&key).filter(|_| !is_new);

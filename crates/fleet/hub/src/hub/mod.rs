@@ -29,6 +29,7 @@ use kogge_engine::{
 };
 use kogge_flux::{Tenancy, Tenants, Webhooks};
 use kogge_metrics::Registration;
+use kogge_model::well_known::KUBE_SYSTEM;
 use kogge_store::{Embedded, Store, replica::Replica};
 use tokio::task::JoinSet;
 
@@ -39,7 +40,7 @@ use self::{
 };
 use crate::{
     access::{ClusterApis, proxy},
-    admission::{HubAdmission, Started},
+    admission::{HubAdmission, Started, consent},
     archive::{Inputs, replicas::Others},
     context::{Context, Shared},
     controllers::placement::upgrade::record_spread,
@@ -139,10 +140,11 @@ impl Hub {
         let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
         let config = config(admission, options.now, options.audit);
         let id = options.store.id().to_string();
+        let is_new = options.store.get(&format!("/core/namespaces/{KUBE_SYSTEM}")).is_none();
         let server = ApiServer::start(options.store, config).await?;
         let works = Works::new(id, recovery.is_active());
         let (engine, recorded) = Engine::new(server.clone(), cache, recovery, options.now);
-        write_own_objects(&engine, &options.tenancy).await?;
+        write_own_objects(&engine, &options.tenancy, is_new).await?;
         let tenants = Tenants::start(options.tenancy, &engine).await;
         let departures = Departures::open(&options.data_dir).map_err(StartError::Recovery)?;
         let (tenants, apis) =
@@ -299,7 +301,15 @@ fn serve_views(
     fleet
 }
 
-async fn write_own_objects(engine: &Engine, tenancy: &Tenancy) -> Result<(), StartError> {
+async fn write_own_objects(
+    engine: &Engine,
+    tenancy: &Tenancy,
+    is_new: bool,
+) -> Result<(), StartError> {
+    if is_new {
+        // An upgrade must refuse nothing, so only a new hub enforces Pod Security by itself.
+        kogge_engine::upgrades::mark_done(&engine.client, consent::ENFORCE).await?;
+    }
     // Placement has its own line.
     engine.server.log_requests(|it| it.is_local && it.group == "work.karmada.io");
     upgrade::record(&engine.client, &tenancy.policies.reserved).await?;

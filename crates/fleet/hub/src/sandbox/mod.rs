@@ -69,7 +69,7 @@ pub struct Sandbox {
 impl Sandbox {
     pub(crate) async fn copy(live: &HubState) -> Result<Self, HistoryError> {
         let (cache, policies, started) =
-            (Cache::default(), live.policies.fork(), Started::default());
+            (Cache::default(), live.policies.fork(), Started::copy_of(&live.hub));
         let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
         let server = live.hub.server.fork(vec![Arc::new(admission)]).await?;
         let (copied_at, mut changes) = (server.store().revision(), server.changes(None)?);

@@ -141,7 +141,13 @@ impl Tenants {
 
     /// A client with the rights of `identity` and no others.
     pub(crate) fn client(&self, identity: &Identity) -> Client {
-        let Some(user) = user(identity) else { return self.hub.client.clone() };
+        let hub = || {
+            User::new(
+                kogge_engine::HUB_USER,
+                [kogge_model::well_known::MASTERS, crate::SOURCES_GROUP].map(str::to_owned),
+            )
+        };
+        let user = user(identity).unwrap_or_else(hub);
         kogge_client::from_service(self.hub.server.local(user))
     }
 

@@ -45,7 +45,7 @@ pub struct Event {
     #[serde(serialize_with = "micros")]
     pub stage_timestamp: Timestamp,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub annotations: BTreeMap<&'static str, String>,
+    pub annotations: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -182,7 +182,7 @@ mod tests {
         event.source_ips = vec!["192.0.2.1".into()];
         event.stage = Stage::ResponseComplete;
         event.response_status = Some(response_status(200, Some(&json!({"kind": "Scale"}))));
-        event.annotations.insert("authorization.k8s.io/decision", "allow".into());
+        event.annotations.insert("authorization.k8s.io/decision".into(), "allow".into());
         let want = concat!(
             r#"{"kind":"Event","apiVersion":"audit.k8s.io/v1","level":"Metadata","auditID":"1","#,
             r#""stage":"ResponseComplete","requestURI":"/apis/apps/v1/namespaces/shop/deployments/web/scale","#,

@@ -117,7 +117,7 @@ fn lost_line(lost: u64, now: Timestamp) -> String {
         Event::new(Level::Metadata, uuid::Uuid::new_v4().to_string(), &RequestInfo::default(), now);
     event.stage = Stage::ResponseComplete;
     event.user = (&User::system(APISERVER)).into();
-    event.annotations.insert(LOST, lost.to_string());
+    event.annotations.insert(LOST.to_owned(), lost.to_string());
     event.to_line()
 }
 

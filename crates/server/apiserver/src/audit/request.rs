@@ -43,6 +43,7 @@ struct Noted {
     impersonated: Option<UserInfo>,
     decision: Option<Decision>,
     object: Option<Value>,
+    annotations: Vec<(String, String)>,
 }
 
 #[derive(Clone)]
@@ -64,6 +65,10 @@ impl Notes {
             draft.impersonated = (caller != user).then(|| user.into());
             draft.decision = Some(allowed.map_or(Decision::Forbidden, Decision::Allowed));
         });
+    }
+
+    pub fn annotate(&self, annotations: Vec<(String, String)>) {
+        self.edit(|it| it.annotations.extend(annotations));
     }
 
     /// Records the request body.
@@ -165,10 +170,12 @@ impl AuditedRequest {
             noted.impersonated.clone_from(&draft.impersonated);
             noted.decision.clone_from(&draft.decision);
             noted.object = draft.object.take();
+            noted.annotations = std::mem::take(&mut draft.annotations);
         });
         if let Some(object) = noted.object {
             self.event.request_object = Some(self.to_log(object));
         }
+        self.event.annotations.extend(noted.annotations);
         self.event.impersonated_user = noted.impersonated;
         let is_forbidden = self.event.response_status.as_ref().is_some_and(|it| it["code"] == 403);
         // Extra routes and the check of an impersonation record no decision.
@@ -177,8 +184,8 @@ impl AuditedRequest {
                 Decision::Allowed(reason) => ("allow", reason),
                 Decision::Forbidden => ("forbid", String::new()),
             };
-            self.event.annotations.insert(DECISION, decision.to_owned());
-            self.event.annotations.insert(REASON, reason);
+            self.event.annotations.insert(DECISION.to_owned(), decision.to_owned());
+            self.event.annotations.insert(REASON.to_owned(), reason);
         }
         self.event.stage = stage;
         self.event.stage_timestamp = (self.audit.now)();

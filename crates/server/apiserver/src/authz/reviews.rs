@@ -22,8 +22,9 @@ pub fn answer(
         "LocalSubjectAccessReview" => {
             let given = review["spec"]["resourceAttributes"]["namespace"].as_str();
             if given != namespace {
-                return Err(Failure::bad_request(
-                    "spec.resourceAttributes.namespace must match metadata.namespace",
+                return Err(invalid(
+                    "spec.resourceAttributes.namespace",
+                    "must match metadata.namespace",
                 ));
             }
             access(authorizer, &subject(&review["spec"])?, &review["spec"])?
@@ -36,7 +37,14 @@ pub fn answer(
         return Err(Failure::bad_request("a review must be an object"));
     }
     review["status"] = status;
+    if let Some(namespace) = namespace {
+        crate::object::set_meta(&mut review, "namespace", namespace);
+    }
     Ok(review)
+}
+
+fn invalid(field: &str, why: &str) -> Failure {
+    Failure::of_field("FieldValueInvalid", field, why)
 }
 
 fn access(authorizer: &dyn Authorizer, user: &User, spec: &Value) -> Result<Value, Failure> {
@@ -70,7 +78,8 @@ fn request_of(spec: &Value) -> Result<RequestInfo, Failure> {
             verb: text(path, "verb"),
             ..RequestInfo::default()
         }),
-        _ => Err(Failure::bad_request(
+        _ => Err(invalid(
+            "spec",
             "exactly one of nonResourceAttributes or resourceAttributes must be specified",
         )),
     }
@@ -82,7 +91,7 @@ fn subject(spec: &Value) -> Result<User, Failure> {
     let groups: Vec<String> = groups.filter_map(Value::as_str).map(str::to_owned).collect();
     let name = spec["user"].as_str().unwrap_or_default().to_owned();
     if name.is_empty() && groups.is_empty() {
-        return Err(Failure::bad_request("at least one of user or group must be specified"));
+        return Err(invalid("spec.user", "at least one of user or group must be specified"));
     }
     let uid = spec["uid"].as_str().unwrap_or_default().to_owned();
     Ok(User { name, uid, groups, ..User::default() })

@@ -1,5 +1,4 @@
-//! OpenAPI v3: an index, and a document for each group and version. For version 2 there is only an
-//! empty document.
+//! OpenAPI v3: an index, and a document for each group and version. `v2` makes one document of them.
 //!
 //! `schemas` writes types, `paths` operations, and `document` combines them. A document is created
 //! on its first request and kept while its kinds stay the same. Its hash depends only on the kinds,
@@ -10,6 +9,7 @@ mod paths;
 mod schemas;
 #[cfg(test)]
 mod tests;
+mod v2;
 
 use std::{collections::BTreeMap, sync::Mutex};
 
@@ -29,11 +29,6 @@ use crate::{
 const V2: &str = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
 /// The name of that format in responses, since media types cannot contain `@`.
 const V2_ANSWER: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
-/// An empty document of version 2 with the fields swagger, info, paths and definitions. Clients
-/// that validate objects with it leave that to the server. kubectl does this for the items of a
-/// List.
-const V2_DOCUMENT: &[u8] = b"\x0a\x032.0\x12\x0b\x0a\x05kogge\x12\x02v1\x42\x00\x4a\x00";
-
 /// The attributes of a kind that its document needs.
 #[expect(clippy::struct_field_names, reason = "a kind's kind is what Kubernetes calls it")]
 #[derive(Clone, Copy, Debug)]
@@ -83,13 +78,17 @@ impl OpenApi {
         headers: &HeaderMap,
     ) -> Result<Response<Body>, Failure> {
         if path == ["v2"] && accepts(headers, V2) {
-            return Ok(typed(200, V2_ANSWER, Body::whole(V2_DOCUMENT)));
+            let encode = || v2::protobuf(&v2::document(kinds));
+            return Ok(self.cached((V2, V2_ANSWER), kinds, headers, &encode));
         }
         if !accepts_json(headers) {
             let message = "only the following media types are accepted: application/json";
             return Err(Failure::new(406, "NotAcceptable", message));
         }
         match path {
+            ["v2"] => Ok(self.cached(("v2", "application/json"), kinds, headers, &|| {
+                v2::document(kinds).to_string().into()
+            })),
             ["v3"] => Ok(response::json(200, &index(kinds), false)),
             ["v3", document_path @ ..] => self.document(kinds, &document_path.join("/"), headers),
             _ => Err(Failure::no_such_resource()),
@@ -107,22 +106,34 @@ impl OpenApi {
         if kinds.is_empty() {
             return Err(Failure::no_such_resource());
         }
-        let hash = hash(&kinds);
+        Ok(self.cached((document_path, "application/json"), &kinds, headers, &|| {
+            document::document(&kinds).to_string().into()
+        }))
+    }
+
+    fn cached(
+        &self,
+        (name, media): (&str, &'static str),
+        kinds: &[Kind],
+        headers: &HeaderMap,
+        create: &dyn Fn() -> Vec<u8>,
+    ) -> Response<Body> {
+        let hash = hash(kinds);
         let tag = format!("\"{hash}\"");
         let known = headers.get(header::IF_NONE_MATCH).and_then(|it| it.to_str().ok());
         let mut response = if known == Some(&tag) {
-            typed(304, "application/json", Body::empty())
+            typed(304, media, Body::empty())
         } else {
-            typed(200, "application/json", Body::whole(self.bytes(document_path, hash, &kinds)))
+            typed(200, media, Body::whole(self.bytes(name, hash, create)))
         };
         if let Ok(tag) = HeaderValue::from_str(&tag) {
             response.headers_mut().insert(header::ETAG, tag);
         }
         response.headers_mut().insert(header::VARY, HeaderValue::from_static("Accept"));
-        Ok(response)
+        response
     }
 
-    fn bytes(&self, document_path: &str, hash: String, kinds: &[Kind]) -> Bytes {
+    fn bytes(&self, document_path: &str, hash: String, create: &dyn Fn() -> Vec<u8>) -> Bytes {
         let lock = || locks::lock(&self.0);
         if let Some((known, bytes)) = lock().get(document_path)
             && *known == hash
@@ -130,7 +141,7 @@ impl OpenApi {
             return bytes.clone();
         }
         // Created without the lock. Two concurrent requests may create it twice.
-        let bytes = Bytes::from(document::document(kinds).to_string());
+        let bytes = Bytes::from(create());
         lock().insert(document_path.to_owned(), (hash, bytes.clone()));
         bytes
     }

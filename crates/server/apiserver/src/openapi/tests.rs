@@ -138,7 +138,7 @@ fn unknown_documents_and_media_types_are_refused() {
     let protobuf = "application/com.github.proto-openapi.spec.v3.v1.0+protobuf";
     assert_eq!(refuse(&["v3"], protobuf), 406);
     assert_eq!(refuse(&["v3"], "application/json"), 200);
-    assert_eq!(refuse(&["v2"], "*/*"), 404);
+    assert_eq!(refuse(&["v2"], "*/*"), 200);
     assert_eq!(refuse(&["v2"], V2), 200);
     assert_eq!(refuse(&["v3", "apis", "nothing", "v1"], "*/*"), 404);
 }

@@ -3,6 +3,7 @@
 use std::{borrow::Cow, sync::Arc};
 
 use bytes::Bytes;
+use kogge_cel::kubernetes::Programs;
 use serde_json::Value;
 
 use super::row::{Column, KindRow, OnDefinition, ScalePaths, Scope, VersionRow};
@@ -11,8 +12,8 @@ use crate::{
     names::NameRule,
     object,
     request::qualified,
-    schema::{Schema, Type, builtin, builtin_defaults, intake, validate},
-    status::Failure,
+    schema::{Schema, Type, builtin, builtin_defaults, intake, rules, validate},
+    status::{Failure, StatusDetails},
 };
 
 /// One version of a kind.
@@ -35,6 +36,8 @@ pub struct Resource {
     pub custom: bool,
     /// Whether a webhook converts between the versions of the kind. This server calls none.
     pub(crate) has_webhook: bool,
+    /// The warning for each request in this version.
+    pub(crate) deprecation: Option<String>,
     pub(crate) is_served: bool,
     pub(crate) on_definition: OnDefinition,
     pub(crate) is_storage_version: bool,
@@ -51,6 +54,8 @@ pub struct Resource {
     /// The schema of a custom kind as it was defined. `schema` is its type graph.
     pub(crate) open_api: Value,
     schema: Option<Schema>,
+    /// The rules in CEL, if the schema has any.
+    pub(crate) rules: Option<Programs>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,9 +108,11 @@ impl Resource {
                 (false, false) => Verbs::All,
             },
             schema: custom.then(|| Schema::of_kind(&version.schema)),
+            rules: rules::has_any(&version.schema).then(Programs::default),
             open_api: version.schema.clone(),
             custom,
             has_webhook: false,
+            deprecation: None,
             is_served: !version.not_served,
             on_definition: version.on_definition,
             is_storage_version: version.name == storage,
@@ -243,6 +250,13 @@ impl Resource {
             Some(namespace) => format!("{}{namespace}/", self.prefix),
             None => self.prefix.clone(),
         }
+    }
+
+    /// The error 403 for an object, whose name may be empty.
+    pub fn forbidden(&self, name: &str, why: &str) -> Failure {
+        let quoted = if name.is_empty() { String::new() } else { format!(" {name:?}") };
+        Failure::forbidden(format!("{}{quoted} is forbidden: {why}", self.qualified()))
+            .details(StatusDetails::named(&self.group, &self.plural, name))
     }
 
     pub fn not_found(&self, name: &str) -> Failure {

@@ -9,11 +9,13 @@
 mod builtin;
 pub mod builtin_defaults;
 pub mod defaults;
+pub(crate) mod definition;
 mod graph;
 pub mod intake;
 pub mod normalize;
 mod path;
 pub mod prune;
+pub(crate) mod rules;
 mod structural;
 pub mod validate;
 pub mod warnings;

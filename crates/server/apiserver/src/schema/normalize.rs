@@ -5,7 +5,10 @@
 //! omitted where Go omits them, and zero structs are written where Go writes them. Quantities and
 //! times get their canonical form.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use base64::{
+    Engine as _, alphabet,
+    engine::{GeneralPurpose, general_purpose::PAD},
+};
 use jiff::Timestamp;
 use kogge_model::Quantity;
 use serde_json::{Map, Value};
@@ -162,7 +165,7 @@ fn zero(ty: Type) -> Value {
         Shape::Integer | Shape::Number | Shape::IntOrString => 0.into(),
         Shape::Boolean => false.into(),
         Shape::String if ty.format() == Format::Quantity => "0".into(),
-        Shape::String if ty.format() == Format::Plain => "".into(),
+        Shape::String if matches!(ty.format(), Format::Plain | Format::Bytes) => "".into(),
         Shape::String | Shape::Any => Value::Null,
     }
 }
@@ -284,10 +287,15 @@ fn time(text: &str, format: &str, path: &Path) -> Result<String, TypeError> {
 }
 
 fn base64(text: &mut String, path: &Path) -> Result<(), TypeError> {
-    // Go's decoder ignores line breaks.
+    // Go's decoder ignores line breaks, and the spare bits of the last character.
+    const LENIENT: GeneralPurpose =
+        GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
     text.retain(|it| !matches!(it, '\n' | '\r'));
-    match STANDARD.decode(&*text) {
-        Ok(_) => Ok(()),
+    match LENIENT.decode(&*text) {
+        Ok(bytes) => {
+            *text = LENIENT.encode(bytes);
+            Ok(())
+        }
         Err(error) => {
             let at = match error {
                 base64::DecodeError::InvalidByte(at, _)

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use kogge_model::go_regex;
 use regex::Regex;
 use serde_json::{Map, Value};
 
@@ -216,7 +217,7 @@ fn rules(builder: &mut Builder, schema: &Map<String, Value>) -> Option<Rules> {
         max_items: count("maxItems"),
         min_properties: count("minProperties"),
         max_properties: count("maxProperties"),
-        pattern: word("pattern").and_then(|it| Regex::new(it).ok()),
+        pattern: word("pattern").and_then(|it| Regex::new(&go_regex::translate(it)).ok()),
         format: word("format").unwrap_or_default().into(),
         one_of_values: schema.get("enum").and_then(Value::as_array).cloned().unwrap_or_default(),
         required: texts(schema.get("required")).map(Into::into).collect(),
@@ -283,7 +284,9 @@ fn check_node(schema: &Value, field: &str, is_root: bool, causes: &mut Vec<Cause
             );
         }
     }
-    if map.contains_key("properties") && map.contains_key("additionalProperties") {
+    if map.contains_key("properties")
+        && map.get("additionalProperties").is_some_and(|it| it != true)
+    {
         let message = "Forbidden: additionalProperties and properties are mutual exclusive";
         report("FieldValueForbidden", ".additionalProperties", message.into());
     }
@@ -291,7 +294,8 @@ fn check_node(schema: &Value, field: &str, is_root: bool, causes: &mut Vec<Cause
         report("FieldValueForbidden", ".uniqueItems", "Forbidden: uniqueItems cannot be set to true since the runtime complexity becomes quadratic".into());
     }
     if let Some(pattern) = map.get("pattern").and_then(Value::as_str)
-        && let Err(error) = Regex::new(pattern)
+        // A pattern that is only too large is left to the clusters.
+        && let Err(error @ regex::Error::Syntax(_)) = Regex::new(&go_regex::translate(pattern))
     {
         let first = error.to_string().lines().last().unwrap_or_default().to_owned();
         let message = format!(

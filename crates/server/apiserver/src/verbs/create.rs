@@ -7,6 +7,7 @@ use serde_json::Value;
 use uuid::Uuid;
 
 use super::{
+    configured,
     meta::{self, FieldOwners},
     strategy,
     write::{self, ATTEMPTS, WriteError},
@@ -40,6 +41,11 @@ pub(super) async fn insert(
     check_definition(call)?;
     meta::normalize(call, &mut object)?;
     meta::check_identity(call, &mut object, None)?;
+    if call.has_configurations() {
+        open_namespace(call, &object)?;
+        strategy::label_with_name(&call.resource, &mut object);
+    }
+    let (mut object, owners) = configured::mutate(call, object, None, owners).await?;
     set_server_metadata(call, &mut object)?;
     let prefix = object::meta(&object, "generateName").to_owned();
     let generates = object::meta(&object, "name").is_empty() && !prefix.is_empty();
@@ -52,6 +58,7 @@ pub(super) async fn insert(
         let namespace = open_namespace(call, &attempt)?;
         let attempt = write::admit(call, Operation::Create, attempt, &Value::Null)?;
         let attempt = meta::finish(call, attempt, None, owners)?;
+        configured::validate(call, &attempt, None).await?;
         match write::insert(call, &attempt, namespace).await {
             Ok(stored) => return Ok(stored),
             Err(WriteError::Failure(failure)) if generates && failure.reason == "AlreadyExists" => {
@@ -113,19 +120,13 @@ fn open_namespace(call: &Call, object: &Value) -> Result<Option<Entry>, Failure>
     if !is_terminating(&parsed) {
         return Ok(Some(entry));
     }
-    let resource = &call.resource;
-    let name = object::meta(object, "name");
-    let message = format!(
-        "{} {name:?} is forbidden: unable to create new content in namespace {namespace} because \
-         it is being terminated",
-        resource.qualified()
+    let why = format!(
+        "unable to create new content in namespace {namespace} because it is being terminated"
     );
     let cause = Cause::new(
         "NamespaceTerminating",
         "metadata.namespace",
         format!("namespace {namespace} is being terminated"),
     );
-    Err(Failure::forbidden(message)
-        .details(crate::status::StatusDetails::named(&resource.group, &resource.plural, name))
-        .causes(vec![cause]))
+    Err(call.resource.forbidden(object::meta(object, "name"), &why).causes(vec![cause]))
 }

@@ -4,7 +4,9 @@ use http::Response;
 use serde_json::{Value, json};
 
 use super::{
-    input, list, selector, strategy,
+    configured, input, list,
+    meta::FieldOwners,
+    selector, strategy,
     update::{can_be_removed, too_many_conflicts},
     write::{self, ATTEMPTS, Live, WriteError},
 };
@@ -102,7 +104,9 @@ async fn remove(call: &mut Call, options: &DeleteOptions) -> Result<Outcome, Fai
         let live = write::live(call)?;
         check_preconditions(call, options, &live.object)?;
         strategy::may_be_deleted(&call.resource, call.name())?;
+        configured::mutate(call, Value::Null, Some(&live.object), FieldOwners::Known).await?;
         write::admit(call, Operation::Delete, Value::Null, &live.object)?;
+        configured::validate(call, &Value::Null, Some(&live.object)).await?;
         let mut object = live.object.clone();
         mark(call, options, &mut object)?;
         match apply(call, &live, &object).await {
@@ -176,7 +180,9 @@ fn finalizers(options: &DeleteOptions, object: &Value) -> Result<Vec<String>, Fa
     let mut finalizers = object::finalizers(object);
     let policy = match (options.propagation_policy.as_deref(), options.orphan_dependents) {
         (Some(_), Some(_)) => {
-            return Err(Failure::bad_request(
+            return Err(Failure::of_field(
+                "FieldValueInvalid",
+                "propagationPolicy",
                 "orphanDependents and propagationPolicy cannot be both set",
             ));
         }
@@ -191,14 +197,8 @@ fn finalizers(options: &DeleteOptions, object: &Value) -> Result<Vec<String>, Fa
         "Foreground" => finalizers.push(FOREGROUND.into()),
         "Background" => {}
         other => {
-            return Err(Failure::new(
-                422,
-                "Invalid",
-                format!(
-                    "propagationPolicy: Unsupported value: {other:?}: supported values: \
-                     \"Foreground\", \"Background\", \"Orphan\""
-                ),
-            ));
+            let supported = r#""Foreground", "Background", "Orphan""#;
+            return Err(crate::options::unsupported("propagationPolicy", other, supported));
         }
     }
     Ok(finalizers)

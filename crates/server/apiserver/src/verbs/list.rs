@@ -77,7 +77,8 @@ fn requested_revision(call: &Call) -> Result<Option<Revision>, Failure> {
     let options = &call.options;
     let text = options.resource_version.as_str();
     if text.is_empty() && options.version_match.is_some() {
-        return Err(Failure::bad_request(
+        return Err(crate::options::forbidden(
+            "resourceVersionMatch",
             "resourceVersionMatch is forbidden unless resourceVersion is provided",
         ));
     }

@@ -5,13 +5,14 @@ use serde_json::{Map, Value};
 
 use super::input;
 use crate::{
+    admission::Standing,
     authz::{EscalationCheck, escalation::RoleWrite},
     call::Call,
     crd, depth,
     fields::{self, Write},
     object::{self, meta, remove_meta, set_meta},
     options::FieldValidation,
-    schema::{intake, validate, warnings},
+    schema::{definition, intake, rules, validate, warnings},
     status::{Cause, Failure},
 };
 
@@ -72,9 +73,7 @@ pub(super) fn normalize(call: &mut Call, object: &mut Value) -> Result<(), Failu
             Err(intake::strict(resource.kind_named(), &found))
         }
         FieldValidation::Warn => {
-            // A repeated attempt must not repeat its warnings.
-            found.retain(|it| !call.warnings.contains(it));
-            call.warnings.extend(found);
+            call.notice(found, Vec::new());
             Ok(())
         }
         FieldValidation::Strict | FieldValidation::Ignore => Ok(()),
@@ -180,15 +179,8 @@ pub(super) fn finish(
         // Admission may have added fields that need defaults.
         intake::complete(resource.kind_named(), ty, &mut object);
     }
-    if owners == FieldOwners::Record
-        && let Some(ty) = call.resource.ty()
-    {
-        let manager = call.field_manager();
-        let write = writer(call, &manager);
-        match live {
-            Some(_) => fields::on_update(live, &mut object, ty, &write),
-            None => fields::on_create(&mut object, ty, &write),
-        }
+    if owners == FieldOwners::Record {
+        record_owner(call, &mut object, live);
     }
     let mut causes = check_meta(call, &object, live.is_none());
     causes.extend(depth::new_fault(&object, live));
@@ -199,6 +191,14 @@ pub(super) fn finish(
     if crd::is_definition(&call.resource) {
         causes.extend(crd::check(&object));
     }
+    if call.standing != Standing::Own {
+        let (mut broken, mut warnings) = rules_of_definitions(call, &object, live, &causes);
+        if call.standing == Standing::Restoring {
+            warnings.extend(broken.drain(..).map(|it| format!("{}: {}", it.field, it.message)));
+        }
+        causes.append(&mut broken);
+        call.notice(warnings, Vec::new());
+    }
     check_escalation(call, &object, live)?;
     if !causes.is_empty() {
         let resource = &call.resource;
@@ -207,6 +207,32 @@ pub(super) fn finish(
     }
     warn(call, &object, live);
     Ok(object)
+}
+
+/// Makes the caller the owner of the fields that it has changed.
+pub(super) fn record_owner(call: &Call, object: &mut Value, live: Option<&Value>) {
+    let Some(ty) = call.resource.ty() else { return };
+    let manager = call.field_manager();
+    let write = writer(call, &manager);
+    match live {
+        Some(_) => fields::on_update(live, object, ty, &write),
+        None => fields::on_create(object, ty, &write),
+    }
+}
+
+/// Checks a custom resource by its rules in CEL, and a definition beyond the needs of this server.
+/// Returns the faults, and warnings.
+fn rules_of_definitions(
+    call: &Call,
+    object: &Value,
+    live: Option<&Value>,
+    known: &[Cause],
+) -> (Vec<Cause>, Vec<String>) {
+    if crd::is_definition(&call.resource) {
+        return definition::review(object, live, known);
+    }
+    let Some(programs) = &call.resource.rules else { return Default::default() };
+    rules::validate((&call.resource.open_api, programs), object, live, known)
 }
 
 /// Adds warnings about probable mistakes when an object is created or its generation changes.
@@ -220,11 +246,7 @@ fn warn(call: &mut Call, object: &Value, live: Option<&Value>) {
     });
     if is_new && call.info.subresource.is_empty() {
         let found = warnings::of(resource.stored_kind(), &resource.stored_form(object));
-        for warning in found {
-            if !call.warnings.contains(&warning) {
-                call.warnings.push(warning);
-            }
-        }
+        call.notice(found, Vec::new());
     }
 }
 

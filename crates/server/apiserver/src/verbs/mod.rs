@@ -3,6 +3,7 @@
 mod approval;
 mod binding;
 mod computed;
+mod configured;
 mod create;
 mod delete;
 mod eviction;
@@ -13,7 +14,7 @@ mod meta;
 mod patch;
 mod qos;
 mod review;
-pub(crate) mod scale;
+mod scale;
 mod services;
 mod strategy;
 mod token;
@@ -29,7 +30,7 @@ pub(crate) async fn serve(call: &mut Call) -> Result<Response<Body>, Failure> {
     computed::read_view(call).await?;
     let response = dispatch(call).await;
     // Also after an error: `deletecollection` may have deleted some objects.
-    if !call.info.is_read_only() && follow::is_followed(&call.resource) {
+    if !call.info.is_read_only() && follow::is_followed(&call.state, &call.resource) {
         follow::catch_up(&call.state, &call.resource);
     }
     response

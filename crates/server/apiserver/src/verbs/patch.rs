@@ -9,8 +9,8 @@ use super::{
     update, write,
 };
 use crate::{
-    authz, body::Body, call::Call, encode, object::remove_meta, patch, request::RequestInfo,
-    status::Failure,
+    authz, body::Body, call::Call, encode, object::remove_meta, options, patch,
+    request::RequestInfo, status::Failure,
 };
 
 /// The four patch types, by content type.
@@ -48,7 +48,7 @@ pub(super) async fn patch(call: &mut Call) -> Result<Response<Body>, Failure> {
         return apply(call).await;
     }
     if call.options.force {
-        return Err(Failure::bad_request("force: may only be set for apply patches"));
+        return Err(options::forbidden("force", "may only be set for apply patches"));
     }
     let patch = input::patch(call)?;
     let stored = update::rewrite(call, |call, live| {
@@ -73,7 +73,11 @@ fn patched(kind: Kind, live: &Value, patch: &Value, call: &Call) -> Result<Value
 /// Server-side apply. Creates the object if it does not exist.
 async fn apply(call: &mut Call) -> Result<Response<Body>, Failure> {
     if call.options.field_manager.is_empty() {
-        return Err(Failure::bad_request("fieldManager: is required for apply patch"));
+        return Err(Failure::of_field(
+            "FieldValueRequired",
+            "fieldManager",
+            "is required for apply patch",
+        ));
     }
     let config = input::patch(call)?;
     let config = meta::check_kind(call, config)?;

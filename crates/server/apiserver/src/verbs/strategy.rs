@@ -99,7 +99,7 @@ fn on_every_write(resource: &Resource, object: &mut Value) {
     }
 }
 
-fn label_with_name(resource: &Resource, object: &mut Value) {
+pub(super) fn label_with_name(resource: &Resource, object: &mut Value) {
     if resource.is("", "namespaces") {
         let name = object::meta(object, "name").to_owned();
         object["metadata"]["labels"][NAMESPACE_NAME_LABEL] = name.into();
@@ -155,6 +155,7 @@ pub(super) fn has_generation(resource: &Resource) -> bool {
             matches!(resource.plural.as_str(), "pods" | "replicationcontrollers" | "podtemplates")
         }
         "apps" => resource.plural != "controllerrevisions",
+        "resource.k8s.io" => !resource.plural.starts_with("resourceclaim"),
         "batch"
         | "networking.k8s.io"
         | "policy"

@@ -4,7 +4,7 @@ use http::Response;
 use serde_json::Value;
 
 use super::{
-    approval,
+    approval, configured,
     meta::{self, FieldOwners},
     strategy,
     write::{self, ATTEMPTS, Live, WriteError},
@@ -68,8 +68,16 @@ async fn try_replace(
     owners: FieldOwners,
 ) -> Result<Stored, WriteError> {
     let name = call.name().to_owned();
-    meta::normalize(call, &mut object)?;
+    meta::normalize(call, &mut object).map_err(|failure| {
+        match (call.info.verb.as_str(), owners, failure.code) {
+            ("patch", FieldOwners::Record, 400) => {
+                Failure::of_field("FieldValueInvalid", "patch", &failure.message)
+            }
+            _ => failure,
+        }
+    })?;
     meta::check_identity(call, &mut object, Some(&name))?;
+    let (mut object, owners) = configured::mutate(call, object, Some(&live.object), owners).await?;
     meta::carry_over(call, &mut object, &live.object)?;
     let object = match call.info.subresource.as_str() {
         "status" | "approval" if approval::is_signing_request(&call.resource) => {
@@ -84,6 +92,7 @@ async fn try_replace(
     };
     let object = write::admit(call, Operation::Update, object, &live.object)?;
     let object = meta::finish(call, object, Some(&live.object), owners)?;
+    configured::validate(call, &object, Some(&live.object)).await?;
     if can_be_removed(&object) {
         write::remove(call, live).await?;
         return Ok(Stored { bytes: write::stored_bytes(call, &object), ..live.stored() });

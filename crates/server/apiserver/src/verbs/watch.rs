@@ -1,7 +1,7 @@
 //! Streams changes as JSON lines.
 //!
 //! A watch without a resourceVersion starts with the existing objects as ADDED events. An object
-//! that starts to match the selectors is ADDED, one that stops is DELETED.
+//! that starts to match the selectors is ADDED, one that stops is DELETED, with its content from before.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -52,9 +52,8 @@ pub(super) fn watch(call: &mut Call) -> Result<Response<Body>, Failure> {
 
 fn check_options(call: &Call) -> Result<(), Failure> {
     let options = &call.options;
-    let forbidden = |field: &str, why: &str| {
-        Err(Failure::new(422, "Invalid", format!("{field}: Forbidden: {field} {why}")))
-    };
+    let forbidden =
+        |field: &str, why: &str| Err(crate::options::forbidden(field, &format!("{field} {why}")));
     match (options.initial_events, options.version_match) {
         (Some(_), Some(VersionMatch::NotOlderThan)) | (None, None) => Ok(()),
         (Some(_), _) => forbidden(
@@ -236,7 +235,7 @@ impl Feed {
         let (kind, bytes) = match (before, after) {
             (None, Some(now)) => ("ADDED", now),
             (Some(_), Some(now)) => ("MODIFIED", now),
-            (Some(was), None) => ("DELETED", event.value.as_ref().unwrap_or(was)),
+            (Some(was), None) => ("DELETED", was),
             (None, None) => return,
         };
         self.events.object(out, kind, bytes, event.revision);

@@ -67,6 +67,7 @@ pub(super) fn admit(
     let mut request = AdmissionRequest {
         operation,
         user: call.user.clone(),
+        standing: call.standing,
         resource: call.resource.clone(),
         subresource: call.info.subresource.clone(),
         namespace: call.namespace().map(str::to_owned),
@@ -75,9 +76,12 @@ pub(super) fn admit(
         object,
         old: old.clone(),
         body: call.body.clone(),
+        annotations: Vec::new(),
     };
-    for hook in &call.state.config.admission {
-        call.warnings.extend(hook.review(&mut request)?);
+    for hook in call.state.config.admission.clone() {
+        let result = hook.review(&mut request);
+        call.notice(result.clone().unwrap_or_default(), std::mem::take(&mut request.annotations));
+        result?;
     }
     Ok(request.object)
 }

@@ -9,6 +9,8 @@
 mod add_on;
 mod fleet;
 #[cfg(feature = "judge")]
+mod gatekeeper;
+#[cfg(feature = "judge")]
 mod judge;
 mod machine;
 mod main_job;

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-pub use breach::Breach;
+pub use breach::{Breach, describe};
 pub use controls::{Control, evaluate};
 
 use super::policy::{LABEL, Level, Policy, Settings, Version};
@@ -70,7 +70,7 @@ fn finding(workload: Workload<'_>, verdict: &str, breaches: Breaches) -> Option<
     if breaches.is_empty() {
         return None;
     }
-    let details = breach::describe(breaches.iter().map(|(_, it)| it));
+    let details = describe(breaches.iter().map(|(_, it)| it));
     let breaks = |ids: [&str; 2]| breaches.iter().any(|(control, _)| ids.contains(&control.id));
     let mut advice =
         "Correct these fields, and test that the program works with fewer rights.".to_owned();

@@ -9,6 +9,8 @@ mod apps;
 mod autoscaling;
 mod batch;
 mod core;
+mod devices;
+mod flow_control;
 mod networking;
 mod pod;
 mod rbac;
@@ -38,6 +40,8 @@ pub fn apply(api_version: &str, kind: &str, object: &mut Value) {
         ("admissionregistration.k8s.io" | "apiregistration.k8s.io" | DEFINITION_GROUP, _) => {
             admission::apply(kind, object);
         }
+        ("resource.k8s.io", _) => devices::apply(kind, object),
+        ("flowcontrol.apiserver.k8s.io", _) => flow_control::apply(kind, object),
         ("scheduling.k8s.io", "PriorityClass") => {
             set(object, "preemptionPolicy", "PreemptLowerPriority");
         }

@@ -7,7 +7,7 @@ use super::{
     causes::{Causes, has},
     labels,
 };
-use crate::schema::path::Path;
+use crate::{names::NameRule, schema::path::Path};
 
 pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
     let spec = &object["spec"];
@@ -25,7 +25,7 @@ fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
     if most.as_i64().unwrap_or(0) < least {
         causes.invalid(&at, most, "must be greater than or equal to `minReplicas`");
     }
-    if most.as_i64().unwrap_or(0) < 1 {
+    if most.as_i64().unwrap_or(0) == 0 {
         causes.required(&at, "");
     }
     causes.not_negative(spec, path, "minReplicas");
@@ -39,14 +39,50 @@ fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
     for field in ["kind", "name"] {
         if text(target, field).is_empty() {
             causes.required(&at.field(field), "");
+        } else if let Some(why) = NameRule::PathSegment.check(text(target, field)) {
+            causes.invalid(&at.field(field), &target[field], why);
         }
     }
     let version = text(target, "apiVersion");
-    if version.is_empty() {
+    let has_group =
+        version.split_once('/').is_some_and(|it| !it.0.is_empty() && !it.1.contains('/'));
+    if !has_group && target["kind"] != "ReplicationController" {
         let why = "apiVersion must specify API group";
         causes.invalid(&at.field("apiVersion"), &version.into(), why);
     }
     metrics(spec, path, causes);
+    for direction in ["scaleUp", "scaleDown"] {
+        scaling_rules(
+            &spec["behavior"][direction],
+            &path.field("behavior").field(direction),
+            causes,
+        );
+    }
+}
+
+fn scaling_rules(rules: &Value, path: &Path, causes: &mut Causes) {
+    within(rules, path, "stabilizationWindowSeconds", (0, 3600), causes);
+    causes.one_of(rules, path, "selectPolicy", &["Disabled", "Max", "Min"]);
+    causes.each(rules, path, "policies", |policy, path, causes| {
+        causes.one_of(policy, path, "type", &["Percent", "Pods"]);
+        within(policy, path, "value", (1, i64::MAX), causes);
+        within(policy, path, "periodSeconds", (1, 1800), causes);
+    });
+}
+
+fn within(
+    holder: &Value,
+    path: &Path,
+    field: &str,
+    (least, most): (i64, i64),
+    causes: &mut Causes,
+) {
+    let why = match holder[field].as_i64() {
+        Some(it) if it < least => format!("must be greater than or equal to {least}"),
+        Some(it) if most < it => format!("must be less than or equal to {most}"),
+        _ => return,
+    };
+    causes.invalid(&path.field(field), &holder[field], why);
 }
 
 const SOURCES: [(&str, &str); 5] = [
@@ -92,7 +128,14 @@ fn target(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     let (target, at) = (&source["target"], path.field("target"));
     if text(target, "type").is_empty() {
         causes.required(&at.field("type"), "must specify a metric target type");
-    } else if !matches!(text(target, "type"), "Utilization" | "Value" | "AverageValue") {
+    }
+    within(target, &at, "averageUtilization", (1, i64::MAX), causes);
+    for field in ["value", "averageValue"] {
+        if target[field] == "0" || text(target, field).starts_with('-') {
+            causes.invalid(&at.field(field), &target[field], "must be positive");
+        }
+    }
+    if !matches!(text(target, "type"), "Utilization" | "Value" | "AverageValue") {
         let why = "must be either Utilization, Value, or AverageValue";
         causes.invalid(&at.field("type"), &target["type"], why);
     }

@@ -18,6 +18,10 @@ impl Causes {
         self.0.len()
     }
 
+    pub fn add(&mut self, cause: Cause) {
+        self.0.push(cause);
+    }
+
     fn push(&mut self, reason: &'static str, path: &Path, message: String) {
         self.0.push(Cause { reason, message, field: path.to_string() });
     }
@@ -76,6 +80,26 @@ impl Causes {
         if text.parse::<IpAddr>().is_ok_and(|it| it.is_loopback()) {
             let why = "may not be in the loopback range (127.0.0.0/8, ::1/128)";
             self.invalid(path, &text.into(), why);
+        }
+    }
+
+    /// Fields that may not be absent or empty.
+    pub fn present(&mut self, holder: &Value, path: &Path, fields: &[&str]) {
+        for field in fields.iter().filter(|it| !has(holder, it) || holder[it] == "") {
+            self.required(&path.field(field), "");
+        }
+    }
+
+    /// Checks each item of a list.
+    pub fn each(
+        &mut self,
+        holder: &Value,
+        path: &Path,
+        field: &str,
+        mut check: impl FnMut(&Value, &Path, &mut Self),
+    ) {
+        for (index, item) in kogge_model::json::items(&holder[field]).iter().enumerate() {
+            check(item, &path.field(field).index(index), self);
         }
     }
 

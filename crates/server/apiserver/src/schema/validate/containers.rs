@@ -208,6 +208,14 @@ fn handler(asked: &Value, known: &[&str], path: &Path, causes: &mut Causes) {
             let (handler, path) = (&asked[handler], path.field(handler));
             port(&handler["port"], &path.field("port"), causes);
             causes.one_of(handler, &path, "scheme", &["HTTP", "HTTPS"]);
+            for name in items(handler, "httpHeaders").iter().map(|it| text(it, "name")) {
+                if name.is_empty()
+                    || !name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-')
+                {
+                    let why = "a valid HTTP header must consist of alphanumeric characters or '-'";
+                    causes.invalid(&path.field("httpHeaders"), &name.into(), why);
+                }
+            }
         }
         Some(_) => {}
     }

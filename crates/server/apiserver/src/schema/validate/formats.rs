@@ -31,6 +31,7 @@ pub fn fits(format: &str, text: &str) -> bool {
                 })
         }
         "uri" | "url" => text.parse::<http::Uri>().is_ok_and(|it| it.scheme().is_some()),
+        "duration" if text.ends_with(['d', 'w']) => kogge_model::duration::parse_flag(text).is_ok(),
         "duration" => parse_go(text.strip_prefix('-').unwrap_or(text)).is_some(),
         _ => true,
     }

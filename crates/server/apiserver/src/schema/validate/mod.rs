@@ -4,13 +4,13 @@
 //! `custom` checks against the schema. For built-in kinds, `workloads`, `pods`, `objects` and
 //! others check the most common mistakes, and `updates` the immutable fields. Checks that need the
 //! state of a cluster are left to the clusters. A fault that the stored object already has is not
-//! reported, so that rules may become stricter. CEL rules (`x-kubernetes-validations`) are not
-//! evaluated.
+//! reported, so that rules may become stricter.
 
+mod admission;
 mod autoscaling;
-mod causes;
+pub(super) mod causes;
 mod containers;
-mod custom;
+pub(super) mod custom;
 mod environment;
 mod formats;
 mod jobs;
@@ -78,6 +78,7 @@ pub fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
         "" => objects::validate(kind, object, &mut causes),
         "apps" | "batch" => workloads::validate(kind, object, &mut causes),
         "networking.k8s.io" => networking::validate(kind, object, &mut causes),
+        "admissionregistration.k8s.io" => admission::validate(kind, object, &mut causes),
         RBAC_GROUP => rbac::validate(kind, object, &mut causes),
         "autoscaling" | "policy" => autoscaling::validate(kind, object, &mut causes),
         "storage.k8s.io" if kind == "StorageClass" => storage::storage_class(object, &mut causes),

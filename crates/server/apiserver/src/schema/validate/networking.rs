@@ -142,6 +142,13 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
         }
     }
     let types = path.field("policyTypes");
+    if 2 < items(spec, "policyTypes").len() {
+        return causes.invalid(
+            &types,
+            &spec["policyTypes"],
+            "may not specify more than two policyTypes",
+        );
+    }
     for (index, it) in items(spec, "policyTypes").iter().enumerate() {
         if *it != "Ingress" && *it != "Egress" {
             causes.unsupported(&types.index(index), it, &["Ingress", "Egress"]);

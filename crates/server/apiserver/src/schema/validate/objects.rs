@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{
     causes::{Causes, entries, has},
-    labels, pods, resources, services, storage,
+    containers, labels, pods, resources, services, storage,
 };
 use crate::schema::path::Path;
 
@@ -181,6 +181,17 @@ fn endpoints(object: &Value, causes: &mut Causes) {
         if groups.iter().all(|it| items(subset, it).is_empty()) {
             causes.required(&path, "must specify `addresses` or `notReadyAddresses`");
         }
+        causes.each(subset, &path, "ports", |port, path, causes| {
+            containers::port_number(
+                port.get("port").unwrap_or(&0.into()),
+                &path.field("port"),
+                causes,
+            );
+            causes.one_of(port, path, "protocol", &["SCTP", "TCP", "UDP"]);
+            if 1 < items(subset, "ports").len() {
+                causes.present(port, path, &["name"]);
+            }
+        });
         for group in groups {
             let path = path.field(group);
             for (index, it) in items(subset, group).iter().enumerate() {

@@ -7,7 +7,7 @@ use kogge_model::{
 use serde_json::Value;
 
 use super::causes::Causes;
-use crate::schema::path::Path;
+use crate::{names::NameRule, schema::path::Path};
 
 pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
     match kind {
@@ -60,6 +60,8 @@ fn binding(object: &Value, namespaced: bool, causes: &mut Causes) {
     }
     if text(role, "name").is_empty() {
         causes.required(&path.field("name"), "");
+    } else if let Some(why) = NameRule::PathSegment.check(text(role, "name")) {
+        causes.invalid(&path.field("name"), &role["name"], why);
     }
     let subjects = Path::Root.field("subjects");
     for (index, subject) in items(object, "subjects").iter().enumerate() {
@@ -69,6 +71,11 @@ fn binding(object: &Value, namespaced: bool, causes: &mut Causes) {
         }
         match text(subject, "kind") {
             "ServiceAccount" => {
+                let name = Some(text(subject, "name")).filter(|it| !it.is_empty());
+                if let Some(why) = name.and_then(|it| NameRule::Subdomain.check(it)) {
+                    causes.invalid(&path.field("name"), &subject["name"], why);
+                }
+                causes.one_of(subject, &path, "apiGroup", &[""]);
                 if text(subject, "namespace").is_empty() && !namespaced {
                     causes.required(&path.field("namespace"), "");
                 }

@@ -1,0 +1,63 @@
+//! Plays the same requests to a hub and to a real kube-apiserver, and compares the answers.
+//!
+//! Reading order: this file, `server` (one request), `cases` (those in the YAML files), `webhook`, `edits`.
+//! docs/reference/api.md must list exactly the cases that differ.
+
+mod cases;
+mod edits;
+mod server;
+mod webhook;
+
+use std::collections::BTreeSet;
+
+use kogge_testkit::{
+    Process, TempDir,
+    kube::{self, Cluster, Options},
+    process::Leash,
+};
+
+use self::server::Server;
+use crate::common::{SOON, kogge};
+
+const PAGE: &str = include_str!("../../../../../docs/reference/api.md");
+
+/// These plugins add the values of one cluster, or look for its objects. In a fleet each cluster runs them.
+const PLUGINS: &str = "--disable-admission-plugins=ServiceAccount,Priority,DefaultTolerationSeconds,RuntimeClass,\
+                       StorageObjectInUseProtection,TaintNodesByCondition";
+
+struct Pair {
+    hub: Server,
+    real: Server,
+    _processes: (Process, Cluster, TempDir),
+}
+
+impl Pair {
+    async fn or_skip() -> Option<Self> {
+        let options = Options {
+            apiserver: vec![PLUGINS.to_owned()],
+            runs_controllers: false,
+            ..Options::default()
+        };
+        let (binary, dir, mut command) = (kube::or_skip()?, tempfile::tempdir().unwrap(), kogge());
+        command.args(["hub", "--port", "0", "--data-dir"]).arg(dir.path().join("data"));
+        let mut process =
+            Process::spawn("hub", command, &dir.path().join("hub.log"), Leash::Watchdog).unwrap();
+        let cluster = Cluster::start(&binary, &options).unwrap();
+        process.wait_log("kogge join", SOON);
+        let (hub, real) = (
+            Server::at(&dir.path().join("data/kubeconfig")).await,
+            Server::at(cluster.kubeconfig()).await,
+        );
+        Some(Self { hub, real, _processes: (process, cluster, dir) })
+    }
+}
+
+/// The words in backticks in the first column of the table below a heading of the page.
+fn listed(heading: &str) -> BTreeSet<&'static str> {
+    let section = PAGE
+        .split("\n#")
+        .find(|it| it.lines().next().is_some_and(|line| line.ends_with(heading)))
+        .unwrap();
+    let cells = section.lines().filter_map(|it| it.strip_prefix('|')?.split('|').next());
+    cells.flat_map(|it| it.split('`').skip(1).step_by(2)).collect()
+}

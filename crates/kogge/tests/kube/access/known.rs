@@ -39,12 +39,10 @@ pub const DISCOVERY: &Known = &[
     ("services/proxy", "pods run on clusters"),
     ("nodes/proxy", "nodes are on clusters"),
     ("componentstatuses", "deprecated"),
-    ("flowcontrol.apiserver.k8s.io/*", "limits are options of kogge hub"),
-    ("resource.k8s.io/*", DEVICES),
     ("storagemigration.k8s.io/*", "the hub migrates its store itself"),
 ];
 
-const DEVICES: &str = "dynamic resource allocation is not supported";
+const DEVICES: &str = "the built-in roles lack these kinds";
 
 pub const REVIEWS: &Known = &[("* resource.k8s.io/*", DEVICES)];
 

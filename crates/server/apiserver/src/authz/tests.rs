@@ -314,15 +314,15 @@ fn access_reviews_cover_oneself_and_others() {
     );
     let path = json!({"nonResourceAttributes": {"verb": "get", "path": "/version"}});
     assert_eq!(ask(&vic, "SelfSubjectAccessReview", &path).unwrap()["allowed"], true);
-    assert_eq!(ask(&vic, "SelfSubjectAccessReview", &json!({})), Err(400));
+    assert_eq!(ask(&vic, "SelfSubjectAccessReview", &json!({})), Err(422));
 
     let mut about_vic = pods("list");
     about_vic["user"] = "vic".into();
     assert_eq!(ask(&user("ann"), "SubjectAccessReview", &about_vic).unwrap()["allowed"], true);
     assert_eq!(ask(&user("ann"), "LocalSubjectAccessReview", &about_vic).unwrap()["allowed"], true);
     about_vic["resourceAttributes"]["namespace"] = "other".into();
-    assert_eq!(ask(&user("ann"), "LocalSubjectAccessReview", &about_vic), Err(400));
-    assert_eq!(ask(&user("ann"), "SubjectAccessReview", &pods("list")), Err(400));
+    assert_eq!(ask(&user("ann"), "LocalSubjectAccessReview", &about_vic), Err(422));
+    assert_eq!(ask(&user("ann"), "SubjectAccessReview", &pods("list")), Err(422));
     assert_eq!(ask(&vic, "Pod", &json!({})), Err(404));
 }
 

@@ -244,7 +244,7 @@ async fn overloaded_server_still_serves_administrators() {
     assert_eq!(&begun, b"HTTP/1.1 100", "the server reads the body");
 
     let whole = format!("{head}connection: close\r\ncontent-length: 2\r\n\r\n{{}}");
-    let expected = [("users", "429"), ("system:masters", "400"), ("kogge:cluster-admins", "400")];
+    let expected = [("users", "429"), ("system:masters", "422"), ("kogge:cluster-admins", "422")];
     for (group, status) in expected {
         let mut stream = server.connect(Some(group)).await;
         stream.write_all(whole.as_bytes()).await.unwrap();

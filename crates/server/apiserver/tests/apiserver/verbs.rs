@@ -213,7 +213,7 @@ async fn list_checks_the_requested_revision() {
     assert_eq!(count("resourceVersion=0").await, (200, Some(2)));
     assert_eq!(count("resourceVersion=999999").await, (504, None));
     assert_eq!(count("resourceVersion=x").await, (400, None));
-    assert_eq!(count("resourceVersionMatch=Exact").await, (400, None));
+    assert_eq!(count("resourceVersionMatch=Exact").await, (422, None));
 }
 
 #[tokio::test]

@@ -47,11 +47,11 @@ pub(super) fn review(
     };
     let [enforced, warned, audited] = ["enforce", "warn", "audit"].map(breach);
     // The default is that of this hub, and a backup may come from one without it.
-    let refuses = match request.standing {
+    let refuses = || match request.standing {
         Standing::Restoring => super::consent::is_given(&namespace),
         _ => is_enforced(&namespace, server),
     };
-    let refusal = enforced.as_ref().filter(|_| refuses);
+    let refusal = enforced.as_ref().filter(|_| refuses());
     let refusal =
         refusal.map(|it| request.resource.forbidden(object::name(new), &format!("violates {it}")));
     request.annotations.extend(

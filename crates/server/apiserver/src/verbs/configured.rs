@@ -10,6 +10,7 @@ use crate::{
     admission::Operation,
     call::Call,
     enforcement::{attempt::Attempt, policies, webhooks},
+    registry::ScalePaths,
     scale::{scale_of, value_at},
     status::Failure,
 };
@@ -34,7 +35,7 @@ pub(super) async fn mutate(
     let notices = mem::take(&mut *locks::lock(&attempt.notices));
     call.notice(notices.warnings, notices.annotations);
     let mut changed = result?;
-    if let Some(paths) = call.resource.scale.as_ref().filter(|_| call.info.subresource == "scale") {
+    if let Some(paths) = scale_paths(call) {
         if let Some(field) = value_at(&mut object, &paths.spec_replicas) {
             *field = changed["spec"].get("replicas").cloned().unwrap_or(0.into());
         }
@@ -74,6 +75,9 @@ fn attempt<'a>(call: &'a Call, object: &Value, live: Option<&Value>) -> Option<A
 
 /// The object as its subresource has it.
 fn shown<'a>(call: &Call, object: &'a Value) -> Cow<'a, Value> {
-    let paths = call.resource.scale.as_ref().filter(|_| call.info.subresource == "scale");
-    paths.map_or(Cow::Borrowed(object), |it| Cow::Owned(scale_of(it, object)))
+    scale_paths(call).map_or(Cow::Borrowed(object), |it| Cow::Owned(scale_of(it, object)))
+}
+
+fn scale_paths(call: &Call) -> Option<&ScalePaths> {
+    call.resource.scale.as_ref().filter(|_| call.info.subresource == "scale")
 }

@@ -80,8 +80,8 @@ pub(super) fn admit(
     };
     for hook in call.state.config.admission.clone() {
         let result = hook.review(&mut request);
-        call.notice(result.clone().unwrap_or_default(), std::mem::take(&mut request.annotations));
-        result?;
+        call.notice(Vec::new(), std::mem::take(&mut request.annotations));
+        call.notice(result?, Vec::new());
     }
     Ok(request.object)
 }

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{names::NameRule, schema::path::Path};
 
-const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
+pub const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
 const PULL: [&str; 3] = ["Always", "IfNotPresent", "Never"];
 const HOOKS: [&str; 4] = ["exec", "httpGet", "tcpSocket", "sleep"];
 const PROBES: [&str; 3] = ["livenessProbe", "readinessProbe", "startupProbe"];

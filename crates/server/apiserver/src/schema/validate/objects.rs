@@ -187,7 +187,7 @@ fn endpoints(object: &Value, causes: &mut Causes) {
                 &path.field("port"),
                 causes,
             );
-            causes.one_of(port, path, "protocol", &["SCTP", "TCP", "UDP"]);
+            causes.one_of(port, path, "protocol", &containers::PROTOCOLS);
             if 1 < items(subset, "ports").len() {
                 causes.present(port, path, &["name"]);
             }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::run;
 
 /// Groups that the API server serves, in their stable versions.
-const GROUPS: [&str; 21] = [
+const GROUPS: [&str; 22] = [
     "",
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
@@ -32,6 +32,7 @@ const GROUPS: [&str; 21] = [
     "resource.k8s.io",
     "scheduling.k8s.io",
     "storage.k8s.io",
+    "storagemigration.k8s.io",
 ];
 
 /// A server's schemas and resources.

@@ -23,6 +23,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("engine", "apiserver client files metrics"),
     ("sim", "apiserver client store"),
     ("archive", "files"),
+    ("interpreter", ""),
     ("net", "files"),
     ("agent", "client files metrics net"),
     ("provider", "client"),
@@ -39,7 +40,8 @@ const WITH_IO: &[(&str, &str)] = &[
     ("backup-controllers", "apiserver bucket client engine store transfer"),
     (
         "hub",
-        "agent apiserver archive backup-controllers client engine files flux metrics net release store",
+        "agent apiserver archive backup-controllers client engine files flux interpreter metrics net \
+         release store",
     ),
     ("join", "agent client hub"),
     ("migrate", "agent client engine flux git hub join release"),

@@ -29,7 +29,7 @@ pub use kinds::{
 pub use kogge_model::Error as FieldError;
 pub use problem::Problem;
 pub use report::{Cause, Counts, Example, Messages, Mode, Outcome, Report, Results, Section};
-pub use resources::{ApiResource, ObjectRef};
+pub use resources::{ApiResource, LEARNT_DEFINITIONS, ObjectRef};
 pub use restore::{
     Action, Difference, EarlierPlacement, Modifiers, Preparation, Prepared, RestoreRules, Skip,
     StorageClasses, compare, conceal_message, waves,

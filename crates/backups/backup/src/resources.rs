@@ -10,6 +10,8 @@ pub(crate) const BINDINGS: &str = "clusterrolebindings.rbac.authorization.k8s.io
 pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
 pub(crate) const CLUSTER_ROLES: &str = "clusterroles.rbac.authorization.k8s.io";
 pub(crate) const DEFINITIONS: &str = "customresourcedefinitions.apiextensions.k8s.io";
+/// The kinds that a hub has learnt from its clusters.
+pub const LEARNT_DEFINITIONS: &str = "learntdefinitions.kogge.dev";
 pub(crate) const JOBS: &str = "jobs.batch";
 pub(crate) const MUTATING_WEBHOOKS: &str =
     "mutatingwebhookconfigurations.admissionregistration.k8s.io";

@@ -14,7 +14,9 @@ pub mod condition;
 pub mod fleet;
 pub mod flux;
 pub mod gossip;
+pub mod interpreter;
 pub mod kind;
+pub mod learnt;
 pub mod nodes;
 pub mod placing;
 pub mod policy;
@@ -43,6 +45,8 @@ pub fn rows() -> Vec<Row> {
         work::rows(),
         flux::rows(),
         nodes::rows(),
+        interpreter::rows(),
+        learnt::rows(),
         rebalancer::rows(),
         rollout::rows(),
         scaling::rows(),

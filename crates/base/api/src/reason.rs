@@ -34,6 +34,7 @@ pub const NOWHERE_ELSE: &str = "NowhereElse";
 pub const WAITING_FOR_APPROVAL: &str = "WaitingForApproval";
 pub const SCHEDULE_BINDING_FAILED: &str = "ScheduleBindingFailed";
 pub const SCHEDULE_BINDING_SUCCEED: &str = "ScheduleBindingSucceed";
+pub const PREEMPT_POLICY_SUCCEED: &str = "PreemptPolicySucceed";
 pub const SYNC_FAILED: &str = "SyncFailed";
 pub const NOT_ACTED_ON: &str = "NotActedOn";
 

@@ -36,6 +36,8 @@ fn hub_serves_these_kinds() {
     notification.toolkit.fluxcd.io/v1beta3 Alert alerts namespaced
     autoscaling/v1beta2 ClusterAutoscaler clusterautoscalers cluster
     kogge.dev/v1alpha1 NodeGroup nodegroups cluster
+    config.karmada.io/v1alpha1 ResourceInterpreterCustomization resourceinterpretercustomizations cluster
+    kogge.dev/v1alpha1 LearntDefinition learntdefinitions cluster
     apps.karmada.io/v1alpha1 WorkloadRebalancer workloadrebalancers cluster
     kogge.dev/v1alpha1 StagedRollout stagedrollouts namespaced
     kogge.dev/v1alpha1 ClusterStagedRollout clusterstagedrollouts cluster

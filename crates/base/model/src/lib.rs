@@ -34,6 +34,7 @@ mod percent;
 mod pod;
 mod pod_spec;
 mod quantity;
+pub mod quota;
 pub mod rbac;
 mod resource;
 mod resources;

@@ -79,6 +79,10 @@ pub const CERTIFICATES_GROUP: &str = "certificates.k8s.io";
 pub const POLICY_NAME: &str = "propagationpolicy.karmada.io/name";
 pub const POLICY_NAMESPACE: &str = "propagationpolicy.karmada.io/namespace";
 pub const CLUSTER_POLICY_NAME: &str = "clusterpropagationpolicy.karmada.io/name";
+pub const POLICY_ID: &str = "propagationpolicy.karmada.io/permanent-id";
+pub const CLUSTER_POLICY_ID: &str = "clusterpropagationpolicy.karmada.io/permanent-id";
+pub const BINDING_ID: &str = "resourcebinding.karmada.io/permanent-id";
+pub const CLUSTER_BINDING_ID: &str = "clusterresourcebinding.karmada.io/permanent-id";
 pub const RETAIN_REPLICAS: &str = "resourcetemplate.karmada.io/retain-replicas";
 pub const CONFLICT_RESOLUTION: &str = "work.karmada.io/conflict-resolution";
 /// The taint of a cordoned cluster. With the effect `NoExecute` it drains the cluster.
@@ -106,3 +110,10 @@ pub const HELM_REVISION_PREFIX: &str = "sh.helm.release.v1.";
 
 /// The annotation of a pod with the container for logs and shells.
 pub const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
+
+/// The annotation with the apiVersion of an object's fields, if only a webhook could convert them.
+pub const WRITTEN_AS: &str = "kogge.dev/written-as";
+/// The annotation with the node ports of a Service that the hub has chosen: `30123,31456`.
+pub const ASSIGNED_NODE_PORTS: &str = "kogge.dev/assigned-node-ports";
+/// The label of a binding whose divided replicas follow the autoscalers on its clusters.
+pub const FOLLOWS_AUTOSCALERS: &str = "kogge.dev/follows-autoscalers";

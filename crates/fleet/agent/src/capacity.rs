@@ -67,7 +67,7 @@ impl Capacity {
         let mut state = ClusterState { accepts_slices: true, ..ClusterState::default() };
         let mut reported = None;
         let (mut failures, mut round, mut extra) = (0, 0_u32, 0_u32);
-        let mut changes = self.view.changes();
+        let (mut changes, mut limits) = (self.view.changes(), self.view.quotas.changes());
         let mut probe_at = Instant::now();
         loop {
             if probe_at <= Instant::now() {
@@ -90,6 +90,7 @@ impl Capacity {
                 }
                 probe_at = Instant::now() + if failures == 0 { PROBE } else { PROBE_FAILED };
             }
+            limits.mark_unchanged();
             self.view.summarise(&mut state, (self.now)());
             state.faults = self.view.faults((self.now)());
             state.owned = *self.owned.borrow_and_update();
@@ -105,6 +106,9 @@ impl Capacity {
                 .free_capacity
                 .as_ref()
                 .map_or_else(Instant::now, |_| Instant::now() + DEBOUNCE);
+            // The workloads for a new quota may follow it at once.
+            let mut debounce =
+                async || drop(tokio::time::timeout_at(report_at, limits.changed()).await);
             tokio::select! {
                 () = tokio::time::sleep_until(probe_at) => {}
                 Ok(()) = self.other_hub.changed() => probe_at = Instant::now(),
@@ -112,8 +116,8 @@ impl Capacity {
                     extra = EXTRA_DISCOVERIES;
                     probe_at = probe_at.min(Instant::now() + AFTER_DEFINITION);
                 }
-                Ok(()) = changes.changed() => tokio::time::sleep_until(report_at).await,
-                Ok(()) = self.owned.changed() => tokio::time::sleep_until(report_at).await,
+                Ok(()) = changes.changed() => debounce().await,
+                Ok(()) = self.owned.changed() => debounce().await,
             }
         }
     }

@@ -3,20 +3,17 @@
 
 mod claims;
 mod removal;
+mod services;
 mod users;
 
 use std::{borrow::Cow, sync::Arc};
 
 use kogge_client::{Apply, Client, DeleteOptions, Error, Fault};
-use kogge_model::{
-    ObjectKey, Resource,
-    object::resource_version,
-    well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
-};
+use kogge_model::{ObjectKey, Resource, object::resource_version};
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},
-    env, pod, retention,
+    env, node_ports, pod, retention,
     secrets::{without_values, without_values_of},
     steered,
 };
@@ -86,6 +83,8 @@ pub(crate) struct ApplyResult {
     pub kept_everything: bool,
     /// Paths of fields that the cluster's admission has changed.
     pub overruled: Vec<String>,
+    /// The node ports that differ from the hub's choice.
+    pub other_ports: Vec<String>,
     /// The object's status in the response. An apply without a change causes no watch event.
     pub status: Option<Value>,
 }
@@ -168,10 +167,7 @@ async fn try_apply(
     env::remove_duplicates(&mut object);
     let (before, kept) =
         keep_steered(client, &resource, (&mut object, work), live, is_repair).await?;
-    object["metadata"]["labels"][MANAGED_LABEL] = "true".into();
-    if work.handling.is_preserved() {
-        object["metadata"]["annotations"][PRESERVE_ON_DELETION] = "true".into();
-    }
+    work.handling.mark(&mut object);
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     let mut object = leave_to_cluster(client, &resource, object, &ownership).await?;
     let keeps_claims =
@@ -180,7 +176,13 @@ async fn try_apply(
     if matches!(live, Live::Present(it) if is_stopped(it)) && object["spec"]["replicas"].is_null() {
         removal::resume(client, &resource, key).await?;
     }
-    let Some(mut applied) = write(client, &resource, &object, before.as_ref(), owned).await? else {
+    let written =
+        match services::with_node_ports(client, &resource, (&object, work), before.as_ref()).await?
+        {
+            None => write(client, &resource, &object, before.as_ref(), owned).await?,
+            applied => applied,
+        };
+    let Some(mut applied) = written else {
         let message = "waiting for the end of an earlier pod of this name".to_owned();
         return Ok(EffectResult::Failed { hash, message, fault: FailureKind::Other });
     };
@@ -198,6 +200,7 @@ async fn try_apply(
         kept_everything: !kept.is_empty()
             && before.is_some_and(|it| steered::is_same(&it, &applied)),
         overruled: admission::overruled(&object, &applied),
+        other_ports: node_ports::differences(&object, &work.handling.node_ports, &applied),
         status: applied.get("status").cloned(),
     }))
 }

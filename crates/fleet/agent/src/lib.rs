@@ -32,6 +32,7 @@ mod meter;
 pub mod metrics;
 mod namespaces;
 mod other_autoscalers;
+mod quotas;
 pub mod remote_link;
 mod repair;
 pub mod rights;

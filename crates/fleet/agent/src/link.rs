@@ -1,6 +1,7 @@
 //! The messages between hub and agent. They travel through a channel in one process, or as JSON
 //! over HTTP.
 
+mod handling;
 mod text;
 
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
@@ -12,11 +13,12 @@ use kogge_api::{
     fleet::AgentSummary,
     nodes::{Decisions, FreeCapacity, WorkloadPods},
 };
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, quota::Quota};
 use kogge_sync::fault::Fault;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use self::handling::{Handling, Marks};
 use crate::metrics::Sample;
 
 /// The desired state of one object on one cluster.
@@ -34,41 +36,6 @@ pub struct Work {
     /// Omitted if it is the default. Missing in messages of older releases.
     #[serde(default, skip_serializing_if = "Handling::is_plain")]
     pub handling: Handling,
-}
-
-/// Instructions for the agent beside the manifest. Agents of older releases ignore them and apply
-/// the manifest as it is.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Handling {
-    /// Fields of `spec` that are set only when the object is created, such as `replicas`. Later
-    /// applies omit them, and the cluster keeps its own value.
-    pub initial: Vec<String>,
-    /// The agent neither creates nor changes nor deletes the object.
-    pub suspended: bool,
-    /// If a complete set lacks the object, the agent releases it ([`Desired::Release`]) instead of
-    /// deleting it. A [`Desired::Remove`] still deletes it.
-    pub preserved: bool,
-    /// `preserved` is set only for older agents, which would delete the object's data otherwise.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub holds_data: bool,
-    /// JSON pointers of fields that others on the cluster may change, from Flux's `ignore` rules.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub ignored: Vec<String>,
-    /// The uid of the object on the hub, if it has one. Only the hub reads it.
-    #[serde(skip)]
-    pub uid: String,
-}
-
-impl Handling {
-    pub fn is_plain(&self) -> bool {
-        self.initial.is_empty() && self.ignored.is_empty() && !self.suspended && !self.preserved
-    }
-
-    /// Whether the object's policy preserves it.
-    pub fn is_preserved(&self) -> bool {
-        self.preserved && !self.holds_data
-    }
 }
 
 /// The effect of a removal on an object that may hold data.
@@ -298,6 +265,9 @@ pub struct ClusterState {
     /// The workloads of kogge with new or waiting pods. `None` for older agents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workloads: Option<Vec<WorkloadPods>>,
+    /// The ResourceQuotas that limit pods. Older agents send none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub quotas: Vec<Quota>,
     /// The names of the node autoscalers besides kogge's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_autoscalers: Vec<String>,

@@ -29,6 +29,7 @@ use crate::{
     faults::{Faults, pod_key},
     link::{ClusterState, ExportedServices, WorkloadFault},
     metrics::{ClusterSums, PodTally, sum_up},
+    quotas::Quotas,
     watches::GroupKind,
 };
 
@@ -53,6 +54,7 @@ pub(crate) struct View {
     /// ServiceExports, where the cluster serves them.
     exports: channel::Sender<Option<Resource>>,
     node_pools: channel::Sender<bool>,
+    pub quotas: Arc<Quotas>,
 }
 
 #[derive(Default)]
@@ -79,6 +81,7 @@ impl Default for View {
             changes: channel::Sender::new(()),
             exports: channel::Sender::new(None),
             node_pools: channel::Sender::new(false),
+            quotas: Arc::new(Quotas::new()),
         }
     }
 }
@@ -97,6 +100,7 @@ impl View {
             self.watch(client, nodes, Contents::update_nodes),
             self.watch(client, pods, Contents::update_pods),
             self.follow_exports(client),
+            self.quotas.follow(client, || self.changes.send_replace(())),
             self.find_missing(client, now),
         );
     }
@@ -230,6 +234,7 @@ impl View {
     /// Fills in the fields that depend on nodes, pods and exports.
     pub fn summarise(&self, state: &mut ClusterState, now: Timestamp) {
         self.lock().summarise(state, now);
+        state.quotas = self.quotas.report();
     }
 
     /// Returns the sums for the metrics. `None` until nodes and pods have been listed, and while

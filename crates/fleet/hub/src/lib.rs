@@ -19,6 +19,7 @@ mod hub;
 mod metrics;
 mod plan;
 pub mod pull;
+mod records;
 mod reports;
 mod routes;
 mod sandbox;

@@ -82,6 +82,17 @@ impl Capacity {
         self.free.clone()
     }
 
+    /// The requests of the pods that are on their way into a namespace.
+    pub fn claimed_in(&self, namespace: &str, now: Timestamp) -> Resources {
+        let mut all = Resources::default();
+        for (claimant, claim) in &self.claims {
+            if claimant.0.namespace == namespace && now < claim.end {
+                all.add(&claimant.1.times((claim.wanted - claim.present).into()));
+            }
+        }
+        all
+    }
+
     pub fn has_claims(&self) -> bool {
         !self.claims.is_empty()
     }

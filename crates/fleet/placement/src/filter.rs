@@ -168,8 +168,9 @@ pub fn filter(
     // The hub acts on these kinds itself.
     let needs_no_api = matches!(template.kind, "ServiceExport" | "ServiceImport")
         && template.api_version.starts_with("multicluster.x-k8s.io/");
-    if !needs_no_api && !cluster.serves(template.api_version, template.kind) {
-        return Some(Omitted::NotServed(format!("{} {}", template.api_version, template.kind)));
+    let version = template.written_as.unwrap_or(template.api_version);
+    if !needs_no_api && !cluster.serves(version, template.kind) {
+        return Some(Omitted::NotServed(format!("{version} {}", template.kind)));
     }
     (!takes_new(cluster, tolerations)).then_some(Omitted::NotReady)
 }

@@ -21,6 +21,9 @@ pub mod system;
 #[derive(Clone, Copy, Debug)]
 pub struct Template<'a> {
     pub api_version: &'a str,
+    /// The apiVersion of its fields, if a conversion webhook makes that another one. Selectors may
+    /// name either.
+    pub written_as: Option<&'a str>,
     pub kind: &'a str,
     pub namespace: &'a str,
     pub name: &'a str,
@@ -39,6 +42,7 @@ impl Default for Template<'_> {
         Self {
             is_hook: false,
             api_version: "",
+            written_as: None,
             kind: "",
             namespace: "",
             name: "",
@@ -274,7 +278,9 @@ impl Bucket {
 /// The values of `apiVersion` with which a selector of this `kind` includes the template.
 fn versions<'a>(template: &Template<'a>, kind: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let any = may_match_any(template);
-    [(any || kind != ANY).then_some(template.api_version), any.then_some(ANY)].into_iter().flatten()
+    let named = [Some(template.api_version), template.written_as]
+        .map(|it| it.filter(|_| any || kind != ANY));
+    named.into_iter().flatten().chain(any.then_some(ANY))
 }
 
 /// Whether a policy selects the template by a selector of this `kind`, regardless of other policies.
@@ -293,7 +299,9 @@ fn selected_by(
     selector: &ResourceSelector,
     template: &Template<'_>,
 ) -> Option<Match> {
-    let is_named = || policy.namespace.is_none() && system::is_named_by(selector);
+    let is_named = || {
+        system::is_named_by(selector) && system::may_select(policy.namespace.as_deref(), selector)
+    };
     matched_by(selector, template).filter(|_| !system::is_system(template) || is_named())
 }
 
@@ -311,8 +319,9 @@ fn matched_by(selector: &ResourceSelector, template: &Template<'_>) -> Option<Ma
 }
 
 /// The API groups that configure the hub itself.
-const HUB_GROUPS: [&str; 8] = [
+const HUB_GROUPS: [&str; 9] = [
     "apps.karmada.io",
+    "config.karmada.io",
     "cluster.karmada.io",
     "federation.k8s.io",
     "kogge.dev",
@@ -334,9 +343,9 @@ fn may_match_any(template: &Template<'_>) -> bool {
 
 /// The most specific match among selectors. An empty list selects every object.
 pub(crate) fn best_match(selectors: &[ResourceSelector], object: &Template<'_>) -> Option<Match> {
-    let of_kind = selectors
-        .iter()
-        .filter(|it| fits(&it.api_version, object.api_version) && fits(&it.kind, object.kind));
+    let has_version = |it: &str| fits(it, object.api_version) || Some(it) == object.written_as;
+    let of_kind =
+        selectors.iter().filter(|it| has_version(&it.api_version) && fits(&it.kind, object.kind));
     let best = of_kind.filter_map(|it| matched_by(it, object)).min();
     best.or(selectors.is_empty().then_some(Match::All))
 }

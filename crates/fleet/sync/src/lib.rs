@@ -18,6 +18,7 @@ pub mod fault;
 pub mod fields;
 pub mod health;
 pub mod inventory;
+pub mod node_ports;
 pub mod order;
 pub mod ownership;
 pub mod pod;

@@ -4,13 +4,14 @@
 use kogge_model::{
     object::text,
     well_known::{
-        ACCOUNT_TOKEN_TYPE, ACCOUNT_UID, BIND_COMPLETED, DEPLOYMENT_REVISION, JOB_NAME_LABEL,
-        JOB_UID_LABEL, LAST_APPLIED, SELECTED_NODE, STORAGE_PROVISIONER,
+        ACCOUNT_TOKEN_TYPE, ACCOUNT_UID, ASSIGNED_NODE_PORTS, BIND_COMPLETED, DEPLOYMENT_REVISION,
+        JOB_NAME_LABEL, JOB_UID_LABEL, LAST_APPLIED, SELECTED_NODE, STORAGE_PROVISIONER,
+        WRITTEN_AS,
     },
 };
 use serde_json::{Map, Value};
 
-use crate::pod::is_pod;
+use crate::{node_ports, pod::is_pod};
 
 /// The field manager of the hub's own controllers. Its updates do not express a user's intent. Its
 /// applies, for example from Git, do.
@@ -20,7 +21,9 @@ pub const INTERNAL_MANAGER: &str = "kogge-hub";
 const KEPT_METADATA: [&str; 4] = ["name", "namespace", "labels", "annotations"];
 
 /// Annotations that clients and controllers write for a single cluster.
-const OWN_ANNOTATIONS: [&str; 12] = [
+const OWN_ANNOTATIONS: [&str; 14] = [
+    ASSIGNED_NODE_PORTS,
+    WRITTEN_AS,
     LAST_APPLIED,
     DEPLOYMENT_REVISION,
     "deployment.kubernetes.io/revision-history",
@@ -42,6 +45,7 @@ const JOB_LABELS: [&str; 4] = ["controller-uid", "job-name", JOB_UID_LABEL, JOB_
 pub fn strip(mut object: Value) -> Value {
     // First, because it reads annotations that are removed below.
     strip_kind(&mut object);
+    node_ports::remove_assigned(&mut object);
     let Some(fields) = object.as_object_mut() else { return object };
     fields.remove("status");
     if let Some(metadata) = fields.get_mut("metadata").and_then(Value::as_object_mut) {

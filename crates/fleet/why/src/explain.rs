@@ -17,7 +17,7 @@ use crate::{
     cluster::{OnCluster, State},
     fleet_cluster,
     nodes::{WaitingPods, waiting_pods},
-    observed::{Observed, Typed},
+    observed::{Companion, Observed, Typed},
 };
 
 /// The largest number of events in an explanation.
@@ -68,7 +68,8 @@ pub struct Event {
 
 pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
     let typed = Typed::of(observed);
-    let clusters = clusters(&observed.key.kind, &typed.binding);
+    let mut clusters = clusters(&observed.key.kind, &typed.binding);
+    clusters.retain(|_| typed.companion.is_none());
     let (state, summary) = summary(observed, &typed, &clusters, now);
     let moves = find_condition(&typed.binding.status.conditions, condition::FAILOVER);
     let relays = typed.clusters.iter().filter_map(|it| fleet_cluster::relay(&it.status.conditions));
@@ -131,8 +132,14 @@ fn summary(
     if !observed.may_run {
         return (State::HubOnly, "is the hub's own".to_owned());
     }
-    if clusters.is_empty() && !observed.needed_by.is_empty() {
-        return (State::Applied, "is placed with the workloads that need it".to_owned());
+    if let Some(companion) = &typed.companion {
+        let text = match companion {
+            Companion::NeededBy(_) => "is placed with the workloads that need it".to_owned(),
+            Companion::LeftOn(clusters) => {
+                format!("stays on {clusters}, although no workload needs it")
+            }
+        };
+        return (State::Applied, text);
     }
     if clusters.is_empty() {
         return (State::Nowhere, "runs nowhere".to_owned());
@@ -208,8 +215,13 @@ fn placement(observed: &Observed, typed: &Typed) -> String {
     if !observed.may_run {
         return "on no cluster, whatever a policy says".to_owned();
     }
-    if !observed.needed_by.is_empty() {
-        return format!("with {}", observed.needed_by.join("\nwith "));
+    match &typed.companion {
+        Some(Companion::NeededBy(all)) => return format!("with {}", all.join("\nwith ")),
+        Some(Companion::LeftOn(_)) => {
+            return "with a workload that no longer needs it; kogge keeps data until you delete it"
+                .to_owned();
+        }
+        None => {}
     }
     if observed.binding.is_null() {
         let hint = "no PropagationPolicy or ClusterPropagationPolicy selects it";

@@ -1,8 +1,17 @@
 //! The objects that an explanation depends on, as JSON and through their types.
 
-use kogge_api::{Unreadable, fleet::Cluster, flux::Kustomization, kind, work::ResourceBinding};
-use kogge_model::{ObjectKey, object::items};
-use serde::de::DeserializeOwned;
+use kogge_api::{
+    Unreadable,
+    fleet::Cluster,
+    flux::Kustomization,
+    kind,
+    work::{ObjectReference, ResourceBinding},
+};
+use kogge_model::{
+    ObjectKey,
+    object::{items, text},
+};
+use serde::{Deserialize as _, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::nodes::ClusterDecisions;
@@ -16,10 +25,8 @@ pub struct Observed {
     pub object: Value,
     /// The Kustomization that created the object, or null.
     pub source: Value,
-    /// Null if no policy selects the object.
+    /// Null if no policy selects the object, and it is no dependency on a cluster.
     pub binding: Value,
-    /// The workloads that need the object, with their clusters: `deployment.apps/web on eu, us`.
-    pub needed_by: Vec<String>,
     /// The Clusters where the object runs. For a Cluster, the object itself.
     pub clusters: Vec<Value>,
     /// The volume claims that the object's pods mount.
@@ -50,12 +57,49 @@ pub(crate) struct Typed {
     pub source: Option<Kustomization>,
     /// Empty if the object has no binding.
     pub binding: ResourceBinding,
+    pub companion: Option<Companion>,
     pub clusters: Vec<Cluster>,
     /// The names of the volume claims, with their bindings.
     pub volume_claims: Vec<(String, ResourceBinding)>,
     pub unreadable: Vec<Unreadable>,
     /// Whether the object with the state is unreadable: the binding, or the explained Cluster.
     pub is_unknown: bool,
+}
+
+/// An object without a policy of its own, which came to its clusters as a dependency.
+pub(crate) enum Companion {
+    /// The workloads that need it, with their clusters: `deployment.apps/web on eu, us`.
+    NeededBy(Vec<String>),
+    /// No workload needs it any more. These clusters keep it.
+    LeftOn(String),
+}
+
+impl Companion {
+    /// The hub computes the binding of a dependency. So it has no uid, and no placement.
+    fn of(binding: &ResourceBinding) -> Option<Self> {
+        let spec = &binding.spec;
+        let is_computed = spec.placement.is_none() && spec.preserve_resources_on_deletion.is_some();
+        if !is_computed || !binding.metadata.uid.is_empty() {
+            return None;
+        }
+        let dependent = |entry: &Value| {
+            let key = ObjectReference::deserialize(&entry["resource"]).ok()?.key();
+            let clusters: Vec<&str> =
+                items(entry, "/clusters").iter().map(|it| text(it, "/name")).collect();
+            Some(format!(
+                "{} on {}",
+                ObjectKey { namespace: String::new(), ..key },
+                clusters.join(", ")
+            ))
+        };
+        let dependents: Vec<String> = spec.required_by.iter().filter_map(dependent).collect();
+        let clusters: Vec<&str> = spec.clusters.iter().map(|it| it.name.as_str()).collect();
+        Some(if dependents.is_empty() {
+            Self::LeftOn(clusters.join(", "))
+        } else {
+            Self::NeededBy(dependents)
+        })
+    }
 }
 
 impl Typed {
@@ -69,10 +113,12 @@ impl Typed {
         Self {
             volume_claims: mounted
                 .filter_map(|it| Some((it.name.clone(), read(&it.binding, &mut unreadable)?)))
+                .filter(|it| Companion::of(&it.1).is_none())
                 .collect(),
             source: read(&observed.source, &mut unreadable),
             is_unknown: lacks_binding
                 || kind::CLUSTER.matches(&observed.key) && clusters.is_empty(),
+            companion: Companion::of(&binding),
             binding,
             clusters,
             unreadable,

@@ -14,7 +14,6 @@ fn observed(mut binding: Value) -> Observed {
         object: json!({}),
         source: Value::Null,
         binding,
-        needed_by: Vec::new(),
         clusters: Vec::new(),
         volume_claims: Vec::new(),
         decisions: Vec::new(),
@@ -289,14 +288,20 @@ fn job_has_failed_only_after_its_end() {
 
 #[test]
 fn dependency_is_placed_with_its_workloads() {
-    let mut it = observed(Value::Null);
+    let on = |names: &[&str]| names.iter().map(|it| json!({"name": it})).collect::<Value>();
+    let by = |version: &str, kind: &str, name: &str, clusters: &[&str]| json!({"resource": {"apiVersion": version, "kind": kind, "name": name}, "clusters": on(clusters)});
+    let all =
+        [by("apps/v1", "Deployment", "web", &["eu", "us"]), by("batch/v1", "Job", "seed", &["eu"])];
+    let spec = json!({"clusters": on(&["eu", "us"]), "requiredBy": all, "preserveResourcesOnDeletion": false});
+    let mut it = observed(json!({"spec": spec}));
     it.key = ObjectKey::new("", "Secret", "shop", "db");
-    it.needed_by = vec!["deployment.apps/web on eu, us".into(), "job.batch/seed on eu".into()];
     insta::assert_snapshot!(explained(&it), @r"
     secret/db -n shop is placed with the workloads that need it
       placed  with deployment.apps/web on eu, us
               with job.batch/seed on eu
     ");
+    it.binding["spec"]["requiredBy"] = json!([]);
+    assert!(explained(&it).contains("stays on eu, us, although no workload needs it"));
 }
 
 #[test]

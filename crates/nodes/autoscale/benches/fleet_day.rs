@@ -153,6 +153,7 @@ impl Fleet {
                 labels,
                 replicas,
                 is_hook: false,
+                written_as: None,
             },
             placement: &workload.placement,
             clusters: &self.clusters,

@@ -48,6 +48,8 @@ pub(crate) struct Call {
     pub warnings: Vec<String>,
     /// The origin of the objects of a get, list or watch.
     pub source: Source,
+    /// See [`Reading::more`](crate::Reading::more).
+    pub more: Vec<serde_json::Value>,
     pub permit: Option<Permit>,
     pub column: Option<LabelColumn>,
     pub withheld: Option<Withheld>,
@@ -92,6 +94,7 @@ impl Call {
             right: None,
             warnings,
             source: Source::Store,
+            more: Vec::new(),
             permit: None,
             column: None,
             withheld: None,

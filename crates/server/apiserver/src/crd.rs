@@ -25,6 +25,7 @@ pub(crate) fn is_definition(resource: &Resource) -> bool {
 #[derive(Default)]
 pub(crate) struct CustomKinds {
     pub definitions: BTreeMap<String, Definition>,
+    fallbacks: BTreeMap<String, Vec<Arc<Resource>>>,
 }
 
 #[derive(Clone)]
@@ -55,18 +56,41 @@ impl CustomKinds {
         }
         let row = kind_row(&object["spec"]);
         let refused = self.conflict(base, name, &row);
-        let mut rows =
-            if refused.is_none() && !is_ignored { Resource::of(&row, true) } else { Vec::new() };
-        for row in rows.iter_mut().filter_map(Arc::get_mut) {
-            row.has_webhook = object["spec"]["conversion"]["strategy"] == "Webhook";
-            row.deprecation = deprecation(&object["spec"], row);
-        }
+        let is_served = refused.is_none() && !is_ignored;
+        let rows = if is_served { resources(&object["spec"], &row, false) } else { Vec::new() };
         self.definitions.insert(name.to_owned(), Definition { object, rows, refused, is_ignored });
         true
     }
 
+    /// Adds, replaces or removes a fallback. An invalid one defines nothing, and neither does one for a
+    /// group of the server itself.
+    pub fn set_fallback(&mut self, base: &[Arc<Resource>], name: &str, object: Option<&Value>) {
+        self.fallbacks.remove(name);
+        let Some(spec) = object.filter(|it| check(it).is_empty()).map(|it| &it["spec"]) else {
+            return;
+        };
+        let row = kind_row(spec);
+        let is_label = |it: &str| kogge_model::names::dns_label(it).is_ok();
+        let has_names = is_label(&row.plural)
+            && is_label(&row.kind.to_lowercase())
+            && row.versions.iter().all(|it| is_label(&it.name));
+        if has_names && row.group.contains('.') && base.iter().all(|it| it.group != row.group) {
+            self.fallbacks.insert(name.to_owned(), resources(spec, &row, true));
+        }
+    }
+
+    /// A definition comes before each fallback with its plural or its kind.
     pub fn rows(&self) -> impl Iterator<Item = Arc<Resource>> {
-        self.definitions.values().flat_map(|it| it.rows.iter().cloned())
+        let mut all: Vec<_> = self.definitions.values().flat_map(|it| it.rows.clone()).collect();
+        for rows in self.fallbacks.values() {
+            let clash = |a: &Resource, b: &Resource| {
+                a.group == b.group && (a.plural == b.plural || a.kind == b.kind)
+            };
+            if rows.first().is_some_and(|first| !all.iter().any(|it| clash(it, first))) {
+                all.extend(rows.iter().cloned());
+            }
+        }
+        all.into_iter()
     }
 
     /// The reason why the names are refused: another kind of the group has them.
@@ -85,11 +109,27 @@ impl CustomKinds {
     }
 }
 
+fn resources(spec: &Value, row: &KindRow, is_fallback: bool) -> Vec<Arc<Resource>> {
+    let mut all = Resource::of(row, true);
+    for it in all.iter_mut().filter_map(Arc::get_mut) {
+        it.has_webhook = spec["conversion"]["strategy"] == "Webhook";
+        it.deprecation = deprecation(spec, it);
+        it.is_fallback = is_fallback;
+    }
+    all
+}
+
 fn deprecation(spec: &Value, row: &Resource) -> Option<String> {
     let mut versions = json::items(&spec["versions"]).iter();
     let version = versions.find(|it| it["name"] == row.version && it["deprecated"] == true)?;
     let given = version["deprecationWarning"].as_str().map(str::to_owned);
     Some(given.unwrap_or_else(|| format!("{} {} is deprecated", row.api_version, row.kind)))
+}
+
+/// The served versions of a CustomResourceDefinition. Empty if it is invalid.
+pub fn versions_of(definition: &Value) -> Vec<Arc<Resource>> {
+    let spec = &definition["spec"];
+    if check(definition).is_empty() { resources(spec, &kind_row(spec), true) } else { Vec::new() }
 }
 
 pub(crate) fn text(value: &Value) -> String {
@@ -125,6 +165,7 @@ fn version_row(version: &Value) -> VersionRow {
         read_only: false,
         no_collection: false,
         on_definition: OnDefinition::Refuse,
+        has_fallbacks: false,
         schema: version["schema"]["openAPIV3Schema"].clone(),
         status: version["subresources"].get("status").is_some_and(|it| !it.is_null()),
         scale: scale.is_object().then(|| ScalePaths {

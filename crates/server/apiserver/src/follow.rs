@@ -30,6 +30,7 @@ type Changed = BTreeMap<Key, Option<Entry>>;
 pub(crate) fn is_followed(state: &State, resource: &Resource) -> bool {
     resource.group == well_known::RBAC_GROUP
         || crd::is_definition(resource)
+        || resource.has_fallbacks
         || resource.group == admission::GROUP && state.enforcer().is_some()
 }
 
@@ -87,6 +88,10 @@ pub(crate) fn catch_up(state: &State, resource: &Resource) -> Revision {
         match entry.as_ref().map(|it| resource.read(&it.value, it.modified)) {
             object if crd::is_definition(resource) => {
                 has_other_kinds |= custom.set(&state.fixed, name, object);
+            }
+            object if resource.has_fallbacks => {
+                custom.set_fallback(&state.fixed, name, object.as_ref());
+                has_other_kinds = true;
             }
             object if resource.group == admission::GROUP => {
                 let enforced =

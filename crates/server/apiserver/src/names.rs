@@ -1,6 +1,8 @@
 //! Validates names, labels and annotation keys.
 
-use kogge_model::well_known::RBAC_GROUP;
+use std::net::IpAddr;
+
+use kogge_model::well_known::{CERTIFICATES_GROUP, RBAC_GROUP};
 
 /// The rule for the names of a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -9,8 +11,10 @@ pub(crate) enum NameRule {
     Subdomain,
     /// Lower-case letters, digits and `-`; 63 at most. Namespaces, Services, StatefulSets.
     Label,
-    /// Anything that can be a path segment. RBAC.
+    /// Anything that can be a path segment. RBAC, and a few others.
     PathSegment,
+    /// An IP address in its shortest form.
+    Address,
 }
 
 const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case alphanumeric \
@@ -25,7 +29,10 @@ impl NameRule {
     pub fn of(group: &str, plural: &str) -> Self {
         match (group, plural) {
             ("", "namespaces" | "services") | ("apps", "statefulsets") => Self::Label,
-            (RBAC_GROUP, _) => Self::PathSegment,
+            (RBAC_GROUP, _)
+            | (CERTIFICATES_GROUP, "certificatesigningrequests" | "clustertrustbundles")
+            | ("policy", "poddisruptionbudgets") => Self::PathSegment,
+            ("networking.k8s.io", "ipaddresses") => Self::Address,
             _ => Self::Subdomain,
         }
     }
@@ -39,6 +46,8 @@ impl NameRule {
             Self::Label if is_label(name) => None,
             Self::Label if name.split('.').all(is_label) => Some("must not contain dots"),
             Self::Label => Some(LABEL),
+            Self::Address if name.parse::<IpAddr>().is_ok_and(|it| it.to_string() == name) => None,
+            Self::Address => Some("must be a valid IP address in canonical form"),
             Self::PathSegment if matches!(name, "." | "..") => Some("may not be '.' or '..'"),
             Self::PathSegment => name.contains(['/', '%']).then_some("may not contain '/' or '%'"),
         }

@@ -111,6 +111,12 @@ fn without<'a>(object: &'a Value, field: &str) -> Vec<(&'a String, &'a Value)> {
     object.as_object().into_iter().flatten().filter(|it| it.0 != field).collect()
 }
 
+/// The fields of an object that depend on its version, without its status.
+pub fn content(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let fields = object.as_object().into_iter().flatten();
+    fields.filter(|it| !matches!(it.0.as_str(), "apiVersion" | "metadata" | "status"))
+}
+
 pub(crate) fn meta<'a>(object: &'a Value, field: &str) -> &'a str {
     object["metadata"][field].as_str().unwrap_or_default()
 }

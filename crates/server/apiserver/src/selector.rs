@@ -97,10 +97,12 @@ impl Selector {
 
     /// The name that the field selector requires, if any.
     pub fn name(&self) -> Option<&str> {
-        self.fields
-            .iter()
-            .find(|it| it.equal && it.path == ["metadata", "name"])
-            .map(|it| it.value.as_str())
+        self.required("metadata.name")
+    }
+
+    pub fn required(&self, path: &str) -> Option<&str> {
+        let term = self.fields.iter().find(|it| it.equal && it.path.iter().eq(path.split('.')));
+        term.map(|it| it.value.as_str())
     }
 
     /// Whether an object with this label can match.
@@ -171,13 +173,16 @@ fn string_at(bytes: &[u8], path: &[&str]) -> Option<String> {
 
 /// The scalar at a path as text. Empty if it is missing.
 fn text_at(object: &Value, path: &[&str]) -> String {
+    // Old and new Events have the component in different fields.
+    if path == ["source"] && !object["source"].is_string() {
+        let old = object["source"]["component"].as_str().filter(|it| !it.is_empty());
+        return old.or(object["reportingComponent"].as_str()).unwrap_or_default().to_owned();
+    }
     match path.iter().try_fold(object, |at, field| at.get(field)) {
         Some(Value::String(text)) => text.clone(),
         Some(Value::Bool(_) | Value::Number(_)) => {
             path.iter().fold(object, |at, field| &at[*field]).to_string()
         }
-        // Old and new Events have the component in different fields.
-        Some(Value::Object(_)) if path == ["source"] => text_at(object, &["source", "component"]),
         None | Some(Value::Null) if path == ["reportingComponent"] => {
             text_at(object, &["source", "component"])
         }

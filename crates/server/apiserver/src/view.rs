@@ -62,6 +62,11 @@ impl ViewRequest<'_> {
         self.selector.name()
     }
 
+    /// The value that the field selector requires at a path, such as `involvedObject.name`.
+    pub fn selected(&self, path: &str) -> Option<&str> {
+        self.selector.required(path)
+    }
+
     /// Whether the label selector can match an object with this label.
     pub fn allows_label(&self, key: &str, value: &str) -> bool {
         self.selector.allows_label(key, value)
@@ -77,6 +82,8 @@ impl ViewRequest<'_> {
 #[derive(Default)]
 pub struct Reading {
     pub source: Source,
+    /// Further objects for the first page of a list. A watch gets none of them.
+    pub more: Vec<Value>,
     /// Sent as `Warning` headers.
     pub warnings: Vec<String>,
     pub column: Option<LabelColumn>,

@@ -12,9 +12,10 @@ use serde_json::Value;
 pub const GROUP: &str = "work.karmada.io";
 
 /// Groups of objects that configure the hub, and so never run on clusters.
-pub const HUB_GROUPS: [&str; 10] = [
+pub const HUB_GROUPS: [&str; 11] = [
     GROUP,
     "apps.karmada.io",
+    "config.karmada.io",
     "autoscaling.karmada.io",
     "policy.karmada.io",
     "cluster.karmada.io",

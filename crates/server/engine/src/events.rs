@@ -269,7 +269,8 @@ async fn write_one(
         .map(|known| (id, known))
 }
 
-fn object(event: &Event, count: u32, now: Timestamp) -> Value {
+/// Returns an Event of Kubernetes, without a name.
+pub fn object(event: &Event, count: u32, now: Timestamp) -> Value {
     let about = &event.about;
     let namespace = namespace_of(about);
     json!({

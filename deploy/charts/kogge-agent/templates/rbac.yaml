@@ -66,6 +66,10 @@ rules:
   - apiGroups: [autoscaling]
     resources: [horizontalpodautoscalers]
     verbs: [list, watch]
+  # Placement respects quotas.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list, watch]
   # The limits of other node autoscalers count as capacity.
   - apiGroups: [""]
     resources: [configmaps]

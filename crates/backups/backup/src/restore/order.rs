@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::resources::{
     BINDINGS, CLAIMS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, CLUSTER_ROLES, DEFINITIONS,
-    MUTATING_WEBHOOKS, NAMESPACES, OVERRIDES, PODS, POLICIES, PRIORITY_CLASSES, REPLICA_SETS,
-    ROLE_BINDINGS, SERVICE_ACCOUNTS, VALIDATING_WEBHOOKS, VOLUMES,
+    LEARNT_DEFINITIONS, MUTATING_WEBHOOKS, NAMESPACES, OVERRIDES, PODS, POLICIES, PRIORITY_CLASSES,
+    REPLICA_SETS, ROLE_BINDINGS, SERVICE_ACCOUNTS, VALIDATING_WEBHOOKS, VOLUMES,
 };
 
 /// Stands for all resources that [`WAVES`] does not name.
@@ -13,7 +13,7 @@ const OTHERS: &str = "*";
 
 /// Velero's order. Neighbours that do not depend on each other share a wave.
 const WAVES: &[&[&str]] = &[
-    &[DEFINITIONS],
+    &[DEFINITIONS, LEARNT_DEFINITIONS],
     &[NAMESPACES],
     &["storageclasses.storage.k8s.io", "volumesnapshotclasses.snapshot.storage.k8s.io"],
     &[VOLUMES],

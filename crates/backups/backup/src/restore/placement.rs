@@ -96,9 +96,12 @@ impl RestoreRules {
             ..ObjectReference::default()
         };
         // The placement passes unread, so that an unreadable binding keeps it too.
-        let binding = json!({"apiVersion": saved["apiVersion"], "kind": saved["kind"],
+        let mut binding = json!({"apiVersion": saved["apiVersion"], "kind": saved["kind"],
             "metadata": {"name": name(saved), "namespace": new, "annotations": annotations},
             "spec": {"placement": saved["spec"]["placement"], "resource": template}});
+        if let Some(labels) = saved["metadata"].get("labels") {
+            binding["metadata"]["labels"] = labels.clone();
+        }
         let (is_mapped, is_confined) = (old != new, earlier.as_ref().is_none_or(is_confined));
         Some(EarlierPlacement { binding, saved_policy, policy, template, is_mapped, is_confined })
     }

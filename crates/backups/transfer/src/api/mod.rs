@@ -22,6 +22,10 @@ pub use self::refusal::{Answer, Refusal};
 use crate::{error::Error, limits::Limits};
 
 pub const DEFINITIONS: &str = "customresourcedefinitions.apiextensions.k8s.io";
+
+pub fn defines_kinds(resource: &str) -> bool {
+    [DEFINITIONS, kogge_backup::LEARNT_DEFINITIONS].contains(&resource)
+}
 pub const NAMESPACES: &str = "namespaces";
 
 const JSON: &str = "application/json";

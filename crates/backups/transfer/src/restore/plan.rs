@@ -117,12 +117,18 @@ impl Plan {
         target: &Discovery,
     ) -> Result<Option<Loaded>, Error> {
         let versions = target.versions(id);
-        let Some(object) = self.best_version(id, entry, &versions)? else {
+        let Some(mut object) = self.best_version(id, entry, &versions)? else {
             let at = ObjectRef::new(id, entry.namespace(), entry.name());
             let problem = Problem::new("Damaged", "its file in the backup is no JSON object");
             let step = Step::Settled(Outcome::Failed(problem));
             return Ok(Some(Loaded { kind: id.to_owned(), at, step }));
         };
+        // A hub serves the fields of this version under each other one.
+        if let Some(version) =
+            kogge_model::object::annotation(&object, kogge_model::well_known::WRITTEN_AS)
+        {
+            object["apiVersion"] = version.into();
+        }
         let kind = format!("{}/{}", text(&object, "/apiVersion"), text(&object, "/kind"));
         let (at, step) = match self.rules.prepare(id, object) {
             Preparation::NotSelected => return Ok(None),

@@ -16,7 +16,7 @@ use super::{
     read_back::{Live, ReadBack},
 };
 use crate::{
-    api::{Api, DEFINITIONS, NAMESPACES, discovery::Discovery, path},
+    api::{Api, NAMESPACES, defines_kinds, discovery::Discovery, path},
     error::Error,
     thread::off_runtime,
 };
@@ -141,7 +141,7 @@ impl Preview<'_> {
     fn record_write(&mut self, prepared: &Prepared) {
         let at = &prepared.at;
         prepared.warnings.iter().for_each(|it| self.report.warn(Some(at), it.clone()));
-        if at.resource == DEFINITIONS {
+        if defines_kinds(&at.resource) {
             self.written_definitions.insert(at.name.clone());
         } else if self.target.rules.is_policy(&at.resource) {
             self.written_policies.insert(at.clone(), prepared.object.clone());

@@ -20,7 +20,7 @@ use super::{
     write::earlier_write,
 };
 use crate::{
-    api::{Api, DEFINITIONS, discovery::Discovery},
+    api::{Api, defines_kinds, discovery::Discovery},
     error::Error,
     thread::off_runtime,
 };
@@ -104,7 +104,7 @@ impl<'a> Run<'a> {
             for wave in plan.waves.iter().filter(|it| !it.is_empty()) {
                 round.blocked = self.checkpoint.refused_policy.as_ref().map(Failure::without);
                 self.wave(&round, wave).await?;
-                if plan.entry(wave.start).0 == DEFINITIONS {
+                if defines_kinds(plan.entry(wave.start).0) {
                     round.discovery = Discovery::read(api).await?;
                 }
             }

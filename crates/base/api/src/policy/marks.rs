@@ -51,7 +51,7 @@ fn is_karmadas(key: &str) -> bool {
 
 fn is_supported(field: &str, key: &str, value: &Value) -> bool {
     let values: &[&str] = match (field, key) {
-        ("labels", DELETION_PROTECTED) => &[PROTECTED],
+        ("labels", DELETION_PROTECTED) => &[PROTECTED, ""],
         ("labels", RETAIN_REPLICAS) => &["true", "false"],
         ("annotations", CONFLICT_RESOLUTION) => &["abort", "overwrite"],
         _ => &[],

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use kogge_model::{ObjectKey, object::group_of};
+use kogge_model::{ObjectKey, ResourceName, Resources, object::group_of};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -22,7 +22,6 @@ pub type ResourceBinding = Object<BindingSpec, BindingStatus>;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[schema(required(&["resource"]))]
-#[schema(field("components", list("Components of the object.", anything("A component."))))]
 #[schema(field("schedulerName", text("Name of the scheduler.")))]
 pub struct BindingSpec {
     /// The placed object.
@@ -33,6 +32,9 @@ pub struct BindingSpec {
     /// Requirements of one replica.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replica_requirements: Option<ReplicaRequirements>,
+    /// Kinds of pods of an object whose replicas cannot be divided.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub components: Vec<Component>,
     /// Chosen clusters.
     pub clusters: Vec<TargetCluster>,
     /// Clusters, and the division of replicas.
@@ -67,7 +69,7 @@ pub struct BindingSpec {
     /// Its affinityGroup and antiAffinityGroup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub workload_affinity_groups: Option<Value>,
-    /// Bindings of objects that use this one.
+    /// Bindings of objects that use this one. Only the computed binding of a dependency has any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(each("A binding."))]
     pub required_by: Vec<Value>,
@@ -167,7 +169,6 @@ impl ObjectReference {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[schema(field("namespace", text("Namespace of the quota that applies.")))]
 #[schema(field("priorityClassName", text("Priority class.")))]
 pub struct ReplicaRequirements {
     /// Resource requests of one replica.
@@ -178,6 +179,48 @@ pub struct ReplicaRequirements {
     /// Node selector, affinity and tolerations of a replica.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_claim: Option<Value>,
+    /// Namespace of the quota that applies.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+}
+
+/// A kind of pods.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Component {
+    /// Name of the component.
+    pub name: String,
+    /// Number of its pods.
+    pub replicas: u32,
+    /// Requirements of one pod.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replica_requirements: Option<ReplicaRequirements>,
+}
+
+impl ReplicaRequirements {
+    /// The requests of one pod. An invalid quantity leaves all out.
+    pub fn requests(requirements: Option<&Self>) -> Resources {
+        let list = serde_json::json!(requirements.map(|it| &it.resource_request));
+        let mut one = Resources::from_value(&list).unwrap_or_default();
+        one.set(&ResourceName::Pods, 1);
+        one
+    }
+}
+
+impl Component {
+    /// The requests of one of its pods.
+    pub fn requests(&self) -> Resources {
+        ReplicaRequirements::requests(self.replica_requirements.as_ref())
+    }
+
+    /// The requests of all pods of the components.
+    pub fn sum(all: &[Self]) -> Resources {
+        let mut sum = Resources::default();
+        for it in all {
+            sum.add(&it.requests().times(it.replicas.into()));
+        }
+        sum
+    }
 }
 
 /// A cluster.

@@ -5,9 +5,9 @@ mod binding;
 mod manifest;
 
 pub use binding::{
-    APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, DRAIN,
-    DRAIN_ENDED, EvictionTask, KeptObject, ObjectReference, ReplicaRequirements, ResourceBinding,
-    SuspendedClusters, Suspension, TargetCluster,
+    APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, Component,
+    DRAIN, DRAIN_ENDED, EvictionTask, KeptObject, ObjectReference, ReplicaRequirements,
+    ResourceBinding, SuspendedClusters, Suspension, TargetCluster,
 };
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 

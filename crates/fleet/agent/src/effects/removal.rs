@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::{EffectResult, FailureKind, claims, users};
 use crate::{
     FIELD_MANAGER,
+    link::Marks,
     link::Propagation,
     tracked_object::{Content, Meta, Removal, STOP_MANAGER},
 };
@@ -54,7 +55,7 @@ async fn try_remove(
     }
 }
 
-/// Removes kogge's label and annotation from an object, and its field manager [`FIELD_MANAGER`].
+/// Removes kogge's labels and annotations from an object, and its field manager [`FIELD_MANAGER`].
 /// Fields of kogge's other managers keep their owners.
 async fn try_release(client: &Client, key: &ObjectKey, meta: &Meta) -> Result<EffectResult, Error> {
     let resource = client.resource_of_kind(&key.group, &key.kind).await?;
@@ -71,7 +72,9 @@ fn release_patch(found: &Value) -> Value {
     let metadata = &found["metadata"];
     let mut operations = vec![json!({
         "op": "test", "path": "/metadata/resourceVersion", "value": metadata["resourceVersion"]})];
-    for (map, name) in [("labels", MANAGED_LABEL), ("annotations", PRESERVE_ON_DELETION)] {
+    let labels = [MANAGED_LABEL].into_iter().chain(Marks::LABELS).map(|it| ("labels", it));
+    let annotations = [PRESERVE_ON_DELETION].into_iter().chain(Marks::ANNOTATIONS);
+    for (map, name) in labels.chain(annotations.map(|it| ("annotations", it))) {
         if metadata[map].get(name).is_some() {
             let path = format!("/metadata/{map}/{}", name.replace('/', "~1"));
             operations.push(json!({"op": "remove", "path": path}));

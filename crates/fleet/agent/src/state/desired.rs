@@ -65,8 +65,8 @@ impl State {
             tracked.live = Live::Absent;
         }
         let is_new = tracked.desired.as_ref().is_none_or(|it| it.hash != work.hash);
-        let ignored = tracked.desired.as_ref().map(|it| &it.handling.ignored);
-        let has_new_rules = ignored.is_some_and(|it| *it != work.handling.ignored);
+        let has_new_rules =
+            tracked.desired.as_ref().is_some_and(|it| !it.handling.applies_like(&work.handling));
         if has_new_rules {
             tracked.applied.iter_mut().for_each(|it| it.hash.clear());
             tracked.heal_backoff = HealBackoff::default();

@@ -61,6 +61,13 @@ impl State {
         self.report_drift(key, what, true);
     }
 
+    pub(super) fn report_ports(&self, key: &ObjectKey, others: &[String]) {
+        if !others.is_empty() {
+            let why = "the Service had it before, or the cluster refuses the hub's port";
+            self.report_drift(key, format!("{}: {why}", list(others, 3)), true);
+        }
+    }
+
     fn report_drift(&self, key: &ObjectKey, what: String, stays: bool) {
         let at = (self.now)();
         self.link.report(Report::Drift(Drift { key: key.clone(), at, what, stays }));

@@ -81,7 +81,7 @@ impl State {
 
     /// Returns the hash of the work if the hub needs a report.
     fn on_apply_result(&mut self, key: &ObjectKey, done: ApplyResult) -> Option<String> {
-        let ApplyResult { hash, meta, scaler, overruled, status, .. } = done;
+        let ApplyResult { hash, meta, scaler, overruled, other_ports, status, .. } = done;
         let tracked = self.objects.get_mut(key)?;
         let now = Applied { hash: hash.clone(), fields: meta.fields.clone(), scaler };
         let before = tracked.applied.replace(now);
@@ -105,6 +105,7 @@ impl State {
         self.report_repair(key);
         if is_new {
             self.report_overruled(key, &overruled);
+            self.report_ports(key, &other_ports);
         }
         is_reported.then_some(hash)
     }

@@ -1,56 +1,116 @@
 //! Kinds whose versions a webhook converts. The webhook runs on the clusters, and the hub cannot
-//! call it. Clusters get each object in the storage version, so its fields must fit that one.
+//! call it. So each object records the version of its fields, and clusters get it in that one.
+//!
+//! The objects of a learnt kind record it too, since a cluster decides on their storage version.
+//! An object of an earlier release has no record. Clusters get it in the storage version.
 
-use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
+use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, content, status::Failure};
+use kogge_backup::names::RESTORE_NAME_LABEL;
 use kogge_engine::cache::Cache;
-use kogge_model::object;
+use kogge_model::{
+    object::{self, annotation},
+    well_known::{LAST_APPLIED, WRITTEN_AS},
+    yaml::{self, Reading},
+};
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
 
-/// The label of restored objects. A backup has each object in the preferred version.
-const RESTORED: &str = "velero.io/restore-name";
-
 pub(super) fn review(
-    request: &AdmissionRequest,
+    request: &mut AdmissionRequest,
     cache: &Cache,
     server: Option<&ApiServer>,
 ) -> Result<Vec<String>, Failure> {
-    let (new, old) = (&request.object, &request.old);
     if request.resource.kind == "CustomResourceDefinition" {
-        return Ok(new_storage_version(new, old, cache).into_iter().collect());
+        return Ok(Vec::from_iter(new_storage_version(&request.object, &request.old, cache)));
     }
-    let Some(stored) = request.resource.unconverted_to() else { return Ok(Vec::new()) };
-    let is_new = request.operation == Operation::Create;
-    if request.operation == Operation::Delete || !is_new && content(new).eq(content(old)) {
+    if !request.resource.has_webhook && !request.resource.is_fallback
+        || request.operation == Operation::Delete
+    {
         return Ok(Vec::new());
     }
-    let written = request.resource.api_version();
+    let refuse = |why: String| {
+        let cause = invalid_value("apiVersion".to_owned(), request.resource.api_version(), &why);
+        invalid(request, vec![cause])
+    };
+    let decided = if request.old.is_null() { of_new(request) } else { of_changed(request, server) };
+    let (version, warning) = decided.map_err(refuse)?;
+    let annotations = &mut request.object["metadata"]["annotations"];
+    match version {
+        Some(version) => annotations[WRITTEN_AS] = version.into(),
+        None => _ = annotations.as_object_mut().and_then(|it| it.remove(WRITTEN_AS)),
+    }
+    Ok(Vec::from_iter(warning))
+}
+
+/// The version to record, and a warning.
+type Decided = Result<(Option<String>, Option<String>), String>;
+
+fn of_new(request: &AdmissionRequest) -> Decided {
+    let (new, written) = (&request.object, request.resource.api_version());
+    match annotation(new, WRITTEN_AS) {
+        Some(other) if other != written && request.resource.has_webhook => Err(format!(
+            "the object was exported with its fields of {other}; set that apiVersion, or remove the \
+             annotation {WRITTEN_AS}"
+        )),
+        // The backup of an earlier release has the stored fields under the preferred version.
+        None if object::label(new, RESTORE_NAME_LABEL).is_some() => Ok((None, None)),
+        _ => Ok((Some(written.to_owned()), None)),
+    }
+}
+
+fn of_changed(request: &AdmissionRequest, server: Option<&ApiServer>) -> Decided {
+    let AdmissionRequest { object: new, old, resource, .. } = request;
+    let (written, recorded) = (resource.api_version(), annotation(old, WRITTEN_AS));
+    let (kept, present) = (recorded.map(str::to_owned), recorded.unwrap_or(resource.stored_as()));
+    if content(new).eq(content(old)) && (recorded.is_none() || !is_whole(request)) {
+        return Ok((kept, None));
+    }
+    if present == written || is_whole(request) || recorded.is_none() && was_written_as(old, written)
+    {
+        return Ok((Some(written.to_owned()), None));
+    }
+    if !resource.has_webhook {
+        return Ok((kept, None));
+    }
     let why = format!(
-        "the hub cannot call the conversion webhook of {}, and clusters get the object as \
-         {stored}; write it in that version, or make {written} the storage version",
-        request.resource.qualified()
+        "the hub cannot call the conversion webhook of {}, and the object has the fields of \
+         {present}; change it in that version, or apply all of it as {written} without the \
+         annotation {WRITTEN_AS}",
+        resource.qualified()
     );
-    let is_restored = is_new && object::label(new, RESTORED).is_some();
     // Clusters accept such an object, though a field may mean something else there.
     let fits_both = |server: &ApiServer| {
-        let (registry, plural) = (server.registry(), &request.resource.plural);
-        let storage =
-            registry.stored().find(|it| it.api_version() == stored && it.plural == *plural);
-        storage.is_some_and(|it| it.fits(new)) && (is_new || request.resource.fits(old))
+        let registry = server.registry();
+        let mut all = registry.iter().chain(registry.stored());
+        let other = all.find(|it| it.api_version() == present && it.plural == resource.plural);
+        other.is_some_and(|it| it.fits(new)) && resource.fits(old)
     };
-    if is_restored || was_written_as(old, written) || server.is_some_and(fits_both) {
-        return Ok(vec![why]);
-    }
-    Err(invalid(request, vec![invalid_value("apiVersion".to_owned(), written, &why)]))
+    if server.is_some_and(fits_both) { Ok((kept, Some(why))) } else { Err(why) }
 }
 
-fn content(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    let fields = object.as_object().into_iter().flatten();
-    fields.filter(|it| !matches!(it.0.as_str(), "metadata" | "status"))
+/// The whole object that a client applies or sends, as it wrote it. `None` for other patches.
+pub(super) fn manifest(request: &AdmissionRequest) -> Option<Value> {
+    let [before, now] = [&request.old, &request.object].map(|it| annotation(it, LAST_APPLIED));
+    let body = || str::from_utf8(&request.body).ok().filter(|_| !request.is_partial);
+    let text = now.filter(|_| before != now).or_else(body)?;
+    Some(yaml::documents(text, Reading::Kubectl).ok()?.pop()?.value)
 }
 
-/// Whether a stored object got its content in a version. It stays writable in that one.
+/// Whether the client applies a manifest. An edit or a patch starts from the stored fields instead.
+fn is_whole(request: &AdmissionRequest) -> bool {
+    let [before, now] = [&request.old, &request.object].map(|it| annotation(it, LAST_APPLIED));
+    manifest(request).is_some_and(|manifest| {
+        let version = request.resource.api_version();
+        manifest["apiVersion"] == version
+            && manifest["kind"] == request.resource.kind
+            && annotation(&manifest, WRITTEN_AS).is_none_or(|it| it == version)
+            && (before != now || object::resource_version(&manifest).is_empty())
+            && content(&manifest).any(|it| it.0 != "kind")
+    })
+}
+
+/// Whether an object of an earlier release got its content in a version.
 fn was_written_as(stored: &Value, api_version: &str) -> bool {
     let managers = stored["metadata"]["managedFields"].as_array().into_iter().flatten();
     let sets = managers.filter(|it| it["apiVersion"] == api_version);
@@ -58,7 +118,7 @@ fn was_written_as(stored: &Value, api_version: &str) -> bool {
     fields.any(|it| !matches!(it.as_str(), "f:metadata" | "f:status"))
 }
 
-/// The warning for a definition that gives stored objects another version.
+/// The warning for a definition that gives objects without a record another version.
 fn new_storage_version(new: &Value, old: &Value, cache: &Cache) -> Option<String> {
     let storage = |definition: &Value| {
         let mut versions = definition["spec"]["versions"].as_array()?.iter();
@@ -69,10 +129,11 @@ fn new_storage_version(new: &Value, old: &Value, cache: &Cache) -> Option<String
         return None;
     }
     let (group, kind) = (object::text(new, "/spec/group"), object::text(new, "/spec/names/kind"));
-    (!cache.all(group, kind).is_empty()).then(|| {
+    cache.all(group, kind).iter().any(|it| !it.1.mentions(WRITTEN_AS)).then(|| {
         format!(
-            "the hub cannot call the conversion webhook: clusters now get each stored {kind} as \
-             {now} with its fields of {before}; write these objects again as {now}"
+            "the hub cannot call the conversion webhook: clusters now get each {kind} without the \
+             annotation {WRITTEN_AS} as {now} with its fields of {before}; write these objects again \
+             as {now}"
         )
     })
 }

@@ -7,6 +7,7 @@
 //! apply the rules of the administrator.
 
 pub(crate) mod agents;
+mod autoscaler;
 mod cluster;
 pub(crate) mod consent;
 mod conversion;
@@ -16,8 +17,11 @@ mod handover;
 mod health_rules;
 mod import;
 mod instance;
+mod interpreter;
 mod job;
+mod learnt;
 mod namespace;
+mod node_ports;
 mod overrides;
 mod pod;
 mod pod_security;
@@ -35,7 +39,10 @@ use std::{
     sync::{Arc, OnceLock, Weak},
 };
 
-use kogge_api::kind::{ARTIFACT_GENERATOR, AUTOSCALER, CLUSTER};
+use kogge_api::{
+    interpreter::KIND as INTERPRETER,
+    kind::{ARTIFACT_GENERATOR, AUTOSCALER, CLUSTER},
+};
 use kogge_apiserver::{
     Admission, AdmissionRequest, ApiServer, Enforcer, Operation, RequestInfo, User,
     status::{Cause, Failure},
@@ -128,7 +135,13 @@ impl HubAdmission {
         if id.0 == policies::GROUP && id.1 == "FederatedResourceQuota" {
             return quota::review(request, &self.policies);
         }
+        if let Some(hub) =
+            self.hub.get().filter(|_| id.0 == INTERPRETER.group && id.1 == INTERPRETER.name)
+        {
+            return interpreter::review(request, &self.cache, (hub.now)());
+        }
         if is_propagation(id) {
+            policy::set_id(&mut request.object, &request.old);
             return policy::review(request, &self.policies, &self.cache, server);
         }
         if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
@@ -147,13 +160,22 @@ impl HubAdmission {
             return Ok(kogge_notify::unsupported(&id.1, &request.object["spec"]));
         }
         if id.0 == AUTOSCALER.group && id.1 == AUTOSCALER.name {
-            let mut causes = crossed_bounds(&request.object["spec"]);
-            causes.extend(zero_provision_time(&request.object["spec"]));
-            causes.extend(invalid_startup_taints(&request.object["spec"]));
-            return if causes.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, causes)) };
+            return autoscaler::review(request);
         }
-        if id.0 == "batch" && id.1 == "Job" {
-            job::set_selector(&mut request.object, &request.old);
+        self.review_template(request, id, server)
+    }
+
+    /// Completes and checks an object that policies may place.
+    fn review_template(
+        &self,
+        request: &mut AdmissionRequest,
+        id: &GroupKind,
+        server: Option<&ApiServer>,
+    ) -> Result<Vec<String>, Failure> {
+        match (id.0.as_str(), id.1.as_str()) {
+            ("batch", "Job") => job::set_selector(&mut request.object, &request.old),
+            ("", "Service") => node_ports::assign(request, &self.cache),
+            _ => {}
         }
         let causes = [
             pod::faults(request, &self.cache),
@@ -197,6 +219,7 @@ impl HubAdmission {
             template::await_stored_deletion(request, &hub)?;
         }
         health_rules::review(request)?;
+        learnt::review(request, &self.cache)?;
         if backups::applies_to(request) {
             return backups::review(request);
         }
@@ -287,35 +310,6 @@ fn invalid(request: &AdmissionRequest, causes: Vec<Cause>) -> Failure {
     Failure::invalid(&request.resource.group, &request.resource.kind, name, causes)
 }
 
-/// Checks that an autoscaler's lower bounds are not above the upper ones.
-fn crossed_bounds(spec: &Value) -> Vec<Cause> {
-    let pairs = [("minAvailable", "maxAvailable"), ("minPods", "maxPods")];
-    pairs.into_iter().filter_map(|it| crossed(spec, "spec", it)).collect()
-}
-
-/// Without any time, the autoscaler would give up each node as soon as it has requested it.
-fn zero_provision_time(spec: &Value) -> Option<Cause> {
-    let time = spec["maxNodeProvisionTime"].as_str()?;
-    kogge_model::duration::parse_go(time)?.is_zero().then(|| Cause {
-        reason: "FieldValueInvalid",
-        message: format!("Invalid value: {time:?}: must be more than 0, such as 15m"),
-        field: "spec.maxNodeProvisionTime".to_owned(),
-    })
-}
-
-/// A whole taint in the syntax of kubectl would never match.
-fn invalid_startup_taints(spec: &Value) -> Vec<Cause> {
-    let keys = kogge_model::json::strings(&spec["startupTaints"]).into_iter().enumerate();
-    let cause = |(index, key): (usize, String)| Cause {
-        reason: "FieldValueInvalid",
-        message: format!(
-            "Invalid value: {key:?}: must be the key of a taint, without its value and effect"
-        ),
-        field: format!("spec.startupTaints[{index}]"),
-    };
-    keys.filter(|it| kogge_model::names::qualified_name(&it.1).is_err()).map(cause).collect()
-}
-
 fn crossed(holder: &Value, path: &str, (low, high): (&str, &str)) -> Option<Cause> {
     let (least, most) = (holder[low].as_u64()?, holder[high].as_u64()?);
     (most < least).then(|| Cause {
@@ -329,8 +323,6 @@ fn crossed(holder: &Value, path: &str, (low, high): (&str, &str)) -> Option<Caus
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[track_caller]
@@ -346,50 +338,5 @@ mod tests {
             check_kind(Operation::Update, kind, "");
             check_kind(Operation::Delete, kind, "keep running where they are");
         }
-    }
-
-    #[track_caller]
-    fn check(spec: &Value, want: &[&str]) {
-        let policy = serde_json::from_value(spec.clone()).unwrap();
-        let causes = [crossed_bounds(spec), policy::crossed_groups(&policy)].concat();
-        let faults: Vec<String> =
-            causes.iter().map(|it| format!("{}: {}", it.field, it.message)).collect();
-        assert_eq!(faults, want);
-    }
-
-    #[test]
-    fn provision_time_must_be_positive() {
-        let is_refused = |it| zero_provision_time(&json!({"maxNodeProvisionTime": it})).is_some();
-        assert_eq!(["0s", "0m0s", "1s"].map(is_refused), [true, true, false]);
-    }
-
-    #[test]
-    fn startup_taints_must_be_keys() {
-        let causes =
-            invalid_startup_taints(&json!({"startupTaints": ["a.io/b", "a=b:NoSchedule"]}));
-        assert_eq!(
-            causes.iter().map(|it| &it.field).collect::<Vec<_>>(),
-            ["spec.startupTaints[1]"]
-        );
-    }
-
-    #[test]
-    fn crossed_bounds_are_refused_with_both_fields() {
-        check(&json!({"minAvailable": 3, "maxAvailable": 3, "minPods": 9}), &[]);
-        check(
-            &json!({"minAvailable": 3, "maxAvailable": 2, "minPods": 9, "maxPods": 8}),
-            &[
-                "spec.minAvailable: Invalid value: 3: may not be more than spec.maxAvailable, \
-                 which is 2",
-                "spec.minPods: Invalid value: 9: may not be more than spec.maxPods, which is 8",
-            ],
-        );
-        let groups = |least: u32, most: u32| json!({"minGroups": least, "maxGroups": most});
-        let spread = [groups(2, 2), groups(3, 0), json!({"minGroups": 4}), groups(3, 2)];
-        check(
-            &json!({"placement": {"spreadConstraints": spread}}),
-            &["spec.placement.spreadConstraints[3].minGroups: Invalid value: 3: may not be more \
-               than spec.placement.spreadConstraints[3].maxGroups, which is 2"],
-        );
     }
 }

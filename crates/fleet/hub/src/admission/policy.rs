@@ -22,6 +22,7 @@ use super::{crossed, invalid, template::ignored_marks};
 use crate::{
     controllers::placement::{how_to_take_over, name_of},
     state::{
+        marks,
         policies::{self, Policies},
         reach::Reach,
         templates::{self, recorded_policy},
@@ -65,6 +66,14 @@ pub(super) fn review(
     Ok(warnings)
 }
 
+/// Gives a new policy the label by which Karmada's tools find its bindings, and keeps it.
+pub(super) fn set_id(policy: &mut Value, old: &Value) {
+    let (label, id) = marks::of_policy(&ObjectKey::of(policy));
+    if old.is_null() || object::label(old, label).is_some() {
+        policy["metadata"]["labels"][label] = id.into();
+    }
+}
+
 /// Reads the spec of a policy that replaces `old`, which is null for a new one.
 pub(crate) fn checked_spec(
     kind: &str,
@@ -79,9 +88,11 @@ pub(crate) fn checked_spec(
 }
 
 fn system_warning(policy: &Value, spec: &PolicySpec) -> Option<String> {
-    let cause = if !policies::names_system(spec) {
+    let namespace = Some(object::namespace(policy)).filter(|it| !it.is_empty());
+    let selectors = policies::system_selectors(namespace, spec);
+    let cause = if selectors.is_empty() {
         return None;
-    } else if !object::namespace(policy).is_empty() {
+    } else if selectors.contains(&false) {
         "use a ClusterPropagationPolicy".to_owned()
     } else if policies::spares_system(policy) {
         format!("remove its annotation {}", kogge_placement::select::system::SYSTEM_OBJECTS)

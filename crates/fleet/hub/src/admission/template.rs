@@ -32,11 +32,12 @@ const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "Persi
 /// Refuses to delete a protected object, and a namespace that contains one. Its other objects would
 /// be deleted before the protected one stopped the deletion.
 pub(super) fn may_be_deleted(request: &AdmissionRequest, cache: &Cache) -> Result<(), Failure> {
+    // Karmada's tools look for the first words.
     let refuse = |object: String| {
-        let message = format!(
-            "{object} is protected from deletion; remove its label {DELETION_PROTECTED} first"
-        );
-        Err(Failure::forbidden(message))
+        Err(Failure::forbidden(format!(
+            "This resource is protected from deletion; remove the label {DELETION_PROTECTED} from \
+             {object} first"
+        )))
     };
     if is_protected(&request.old) {
         return refuse(format!("{} {:?}", request.resource.kind, request.name));
@@ -46,12 +47,7 @@ pub(super) fn may_be_deleted(request: &AdmissionRequest, cache: &Cache) -> Resul
     }
     let inside = cache.keys(|_| true).into_iter().filter(|it| it.namespace == request.name);
     let mut protected = inside.filter(|it| is_protected_in(cache, it));
-    match protected.next() {
-        Some(key) => {
-            refuse(format!("namespace {:?} cannot be deleted, since {key} in it", request.name))
-        }
-        None => Ok(()),
-    }
+    protected.next().map_or(Ok(()), |key| refuse(format!("{key} in it")))
 }
 
 /// Keeps the garbage collector from ending an orphaning deletion before the hub has stored its
@@ -155,8 +151,10 @@ fn runs_nowhere(key: &ObjectKey) -> Option<String> {
 
 fn unnamed(key: &ObjectKey) -> String {
     let field = if key.namespace.starts_with("kube-") { "namespace" } else { "name" };
+    let is_tenants = !key.namespace.is_empty() && field == "name";
+    let policy = if is_tenants { "policy" } else { "ClusterPropagationPolicy" };
     format!(
-        "no policy selects this {}; as a system object, it needs a ClusterPropagationPolicy with \
+        "no policy selects this {}; as a system object, it needs a {policy} with \
          its apiVersion, kind and {field} in one selector",
         key.kind
     )

@@ -1,12 +1,15 @@
 //! The hub's controllers, a folder for each. `mod.rs` reads and writes, `decide.rs` holds the
 //! rules.
 
+mod autoscaled;
 pub(crate) mod autoscaler;
 pub(crate) mod cluster;
 pub(crate) mod deletions;
 pub(crate) mod failover;
 pub(crate) mod federation;
 pub(crate) mod history;
+pub(crate) mod interpreters;
+pub(crate) mod learnt;
 pub(crate) mod placement;
 pub(crate) mod quota;
 pub(crate) mod rebalancer;

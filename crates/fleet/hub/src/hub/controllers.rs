@@ -19,6 +19,8 @@ use crate::{
         failover::FailoverController,
         federation::FederationController,
         history::HistoryController,
+        interpreters::InterpretersController,
+        learnt::LearntController,
         placement::PlacementController,
         quota::QuotaController,
         rebalancer::RebalancerController,
@@ -110,6 +112,8 @@ impl Controllers {
         start.add(CronController::new(hub()));
         let services = start.add(ServicesController::new(hub(), reports()));
         start.add(DefinitionsController(hub()));
+        start.add(InterpretersController(hub()));
+        start.add(LearntController::new(hub()));
         let webhooks = kogge_flux::start(state.flux(), git, charts, &mut start);
         backups.start(&mut start);
         if let Some(certificates) = certificates {

@@ -133,8 +133,7 @@ fn reads_store(info: &RequestInfo) -> bool {
         return info.path == replicas::PATH
             || matches!(info.path.split('/').nth(1), Some("api" | "apis" | "openapi"));
     }
-    let is_work = info.group == bindings::GROUP && info.resource == "works";
-    info.subresource.is_empty() && !is_work && !view::may_serve(info)
+    info.subresource.is_empty() && !crate::records::may_serve(info) && !view::may_serve(info)
 }
 
 /// Only the leader has the state for the admission of agents.

@@ -1,5 +1,6 @@
 //! Converts the hub's own kinds to rows of the API server's table of kinds.
 
+use kogge_api::learnt;
 use kogge_apiserver::{Column, KindRow, OnDefinition, Scope, VersionRow, resource_metrics};
 use kogge_flux::kinds;
 use kogge_model::well_known;
@@ -22,6 +23,7 @@ fn row(kind: kogge_api::Row) -> KindRow {
         columns: columns.collect(),
         status: kind.has_status,
         on_definition: on_definition(kind.group, kind.kind),
+        has_fallbacks: (kind.group, kind.kind) == (learnt::KIND.group, learnt::KIND.name),
         schema: kind.schema,
         ..VersionRow::default()
     };

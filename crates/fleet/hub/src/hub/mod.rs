@@ -48,6 +48,7 @@ use crate::{
     gossip::{FleetGossip, GossipCell, GossipError, GossipOptions},
     metrics::{self, SERIES_LIMIT, Sources, Summaries},
     pull::{self, AgentCertificates},
+    records::Records,
     reports::{
         ReportEvents, Reports, peer_health::FleetHealth, placement_status::PlacementStatuses,
     },
@@ -55,7 +56,7 @@ use crate::{
     sandbox::Sandbox,
     state::{departures::Departures, kinds::cluster_key, policies::Policies},
     view::FleetView,
-    works::{Works, WorksView},
+    works::Works,
 };
 
 /// The version that `/version` returns. The hub's API is that of Kubernetes 1.37.
@@ -289,14 +290,13 @@ fn cluster_apis(policies: Policies) -> ClusterApis {
 /// Serves the objects that the hub does not store: works, those of the clusters, and backups.
 fn serve_views(
     server: &ApiServer,
-    hub: &Context,
+    hub: &Shared,
     reports: &Reports,
     backups: Arc<Backups>,
 ) -> Arc<FleetView> {
-    let (works, cache) = (hub.works.clone(), hub.cache.clone());
-    let fleet = FleetView::new(server, hub.apis.clone(), cache.clone(), hub.now);
-    let works = WorksView { works, reports: reports.clone(), cache };
-    server.serve_views(vec![Arc::new(works), fleet.clone()]);
+    let fleet = FleetView::new(server, hub.apis.clone(), hub.cache.clone(), hub.now);
+    let records = Records::new(hub, reports.clone(), fleet.clone());
+    server.serve_views(vec![Arc::new(records), fleet.clone()]);
     server.delegate_to(Arc::new(FilesRoute { backups, next: fleet.clone() }));
     fleet
 }

@@ -4,16 +4,18 @@
 //! The Secret of each Cluster gets the server that its token is for. A Namespace that is now
 //! reserved keeps the effect of its policies, and so does one whose policies took over objects.
 //! Pods stay unplaced, since older releases stored them without running them. Override and taint
-//! policies and autoscalers stay inactive, since they would change workloads. Stored definitions of
+//! policies, interpreters and autoscalers stay inactive, since they would change workloads. Stored definitions of
 //! Flux's kinds keep replacing the built-in ones. Policies make no instances and place no system
-//! objects, and `spec.kubeConfig` reaches no cluster.
+//! objects, `spec.kubeConfig` reaches no cluster, and the hub learns no kinds from its clusters.
 
 use std::collections::BTreeMap;
 
 use kogge_api::{
     fleet::{Cluster, SyncMode},
     flux::{INSTANCE_HOME, INSTANCES},
-    kind::{ARTIFACT_GENERATOR, CLUSTER_POLICY, EXTERNAL_ARTIFACT, POLICY},
+    interpreter,
+    kind::{ARTIFACT_GENERATOR, CLUSTER, CLUSTER_POLICY, EXTERNAL_ARTIFACT, POLICY},
+    learnt::LEARN_KINDS,
     scaling,
 };
 use kogge_client::{Client, Error};
@@ -43,6 +45,8 @@ const ARTIFACTS_DONE: &str = "kogge.dev/artifacts-recorded";
 const AUTOSCALERS_DONE: &str = "kogge.dev/autoscalers-recorded";
 const FLUX_DONE: &str = "kogge.dev/flux-definitions-recorded";
 const INSTANCES_DONE: &str = "kogge.dev/instances-recorded";
+const INTERPRETERS_DONE: &str = "kogge.dev/interpreters-recorded";
+const LEARNING_DONE: &str = "kogge.dev/learning-recorded";
 const OVERRIDES_DONE: &str = "kogge.dev/overrides-recorded";
 const PODS_DONE: &str = "kogge.dev/pods-recorded";
 const RIGHTS_DONE: &str = "kogge.dev/rights-recorded";
@@ -56,10 +60,13 @@ pub(crate) async fn record(client: &Client, reserved: &[String]) -> Result<(), E
     deactivate(client, policies::GROUP, &[taint_policy::KIND], TAINTS_DONE).await?;
     let autoscalers = [scaling::HPA_KIND, scaling::CRON_KIND];
     deactivate(client, scaling::GROUP, &autoscalers, AUTOSCALERS_DONE).await?;
+    deactivate(client, interpreter::KIND.group, &[interpreter::KIND.name], INTERPRETERS_DONE)
+        .await?;
     record_flux(client).await?;
     record_artifacts(client).await?;
     record_instances(client).await?;
     record_system(client).await?;
+    record_learning(client).await?;
     binding_names::record(client).await?;
     record_pods(client).await
 }
@@ -138,19 +145,41 @@ async fn record_system(client: &Client) -> Result<(), Error> {
     if is_done(client, SYSTEM_DONE).await? {
         return Ok(());
     }
-    let resource = CLUSTER_POLICY.resource();
-    for stored in list(client, &resource).await? {
-        if policies::policy(&stored).is_some_and(|it| policies::names_system(&it.spec)) {
-            let name = object::name(&stored);
-            annotate(client, &resource, ("", name), &json!({SYSTEM_OBJECTS: "false"})).await?;
-            tracing::warn!(
-                name,
-                "this {} places no system objects until you remove its annotation {SYSTEM_OBJECTS}",
-                resource.kind
-            );
+    for resource in [POLICY.resource(), CLUSTER_POLICY.resource()] {
+        for stored in list(client, &resource).await? {
+            let Some(it) = policies::policy(&stored) else { continue };
+            if policies::system_selectors(it.namespace.as_deref(), &it.spec).contains(&true) {
+                let (namespace, name) = (object::namespace(&stored), object::name(&stored));
+                annotate(client, &resource, (namespace, name), &json!({SYSTEM_OBJECTS: "false"}))
+                    .await?;
+                tracing::warn!(
+                    namespace,
+                    name,
+                    "this {} places no system objects until you remove its annotation {SYSTEM_OBJECTS}",
+                    resource.kind
+                );
+            }
         }
     }
     mark_done(client, SYSTEM_DONE).await
+}
+
+/// With further kinds, a chart would render other objects, and a failed Kustomization would prune.
+async fn record_learning(client: &Client) -> Result<(), Error> {
+    if is_done(client, LEARNING_DONE).await? {
+        return Ok(());
+    }
+    let (resource, annotation) = (CLUSTER.resource(), json!({LEARN_KINDS: "false"}));
+    let clusters = list(client, &resource).await?;
+    for cluster in &clusters {
+        annotate(client, &resource, ("", object::name(cluster)), &annotation).await?;
+    }
+    if !clusters.is_empty() {
+        tracing::info!(
+            "to serve the custom kinds of a Cluster, remove its annotation {LEARN_KINDS}"
+        );
+    }
+    mark_done(client, LEARNING_DONE).await
 }
 
 async fn deactivate(client: &Client, group: &str, kinds: &[&str], mark: &str) -> Result<(), Error> {

@@ -1,11 +1,14 @@
 //! The free capacity of each cluster with the claims on it, and the pods that get no node.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_agent::link::ClusterState;
 use kogge_api::nodes::{FreeCapacity, WorkloadPods};
-use kogge_model::ObjectKey;
+use kogge_model::{
+    ObjectKey,
+    quota::{Demand, Quota},
+};
 use kogge_placement::claims::{Capacity, Claimant};
 
 use super::Reports;
@@ -16,11 +19,17 @@ pub(super) struct ClusterCapacity {
     /// Without that, a replica would count twice until its claim ends.
     counts_pods: bool,
     waiting: BTreeMap<ObjectKey, WorkloadPods>,
+    /// By namespace.
+    quotas: BTreeMap<String, Vec<Quota>>,
 }
 
 impl ClusterCapacity {
     /// Moves the workloads out of a cluster's state. Returns those whose waiting pods have changed.
     pub fn take_from(&mut self, state: &mut ClusterState) -> Vec<ObjectKey> {
+        self.quotas.clear();
+        for quota in std::mem::take(&mut state.quotas) {
+            self.quotas.entry(quota.namespace.clone()).or_default().push(quota);
+        }
         self.counts_pods = state.workloads.is_some();
         let workloads = state.workloads.as_mut().map(std::mem::take).unwrap_or_default();
         self.capacity.record_report(state.free_capacity.clone(), &workloads);
@@ -36,6 +45,25 @@ impl Reports {
     /// The free capacity that no replica on its way has claimed. `None` before the first report.
     pub fn free_capacity(&self, cluster: &str, now: Timestamp) -> Option<Arc<Vec<FreeCapacity>>> {
         self.lock().capacities.get_mut(cluster)?.capacity.free(now)
+    }
+
+    /// The further pods that the ResourceQuotas of a namespace admit on each cluster that has any, with
+    /// the name of the tightest.
+    pub fn admitted_by_quotas(
+        &self,
+        namespace: &str,
+        pod: impl FnOnce() -> Demand,
+        now: Timestamp,
+    ) -> BTreeMap<String, (u32, String)> {
+        let (pod, inner) = (LazyCell::new(pod), self.lock());
+        let tightest = |(cluster, known): (&String, &ClusterCapacity)| {
+            let quotas = known.quotas.get(namespace)?.iter();
+            let coming = known.capacity.claimed_in(namespace, now);
+            let admitted =
+                quotas.filter_map(|it| Some((it.admits(&pod, &coming)?, it.name.clone())));
+            Some((cluster.clone(), admitted.min()?))
+        };
+        inner.capacities.iter().filter_map(tightest).collect()
     }
 
     /// The pods of a workload on a cluster, if some of them get no node.

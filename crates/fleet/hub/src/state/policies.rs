@@ -314,9 +314,10 @@ pub(crate) fn is_parent_kind(group: &str, kind: &str) -> bool {
     [KUSTOMIZATION, HELM_RELEASE].iter().any(|it| (it.group, it.name) == (group, kind))
 }
 
-/// Whether a selector of a policy names system objects.
-pub(crate) fn names_system(spec: &PolicySpec) -> bool {
-    spec.resource_selectors.iter().any(system::is_named_by)
+/// For each selector that names system objects, whether the policy gets them.
+pub(crate) fn system_selectors(namespace: Option<&str>, spec: &PolicySpec) -> Vec<bool> {
+    let named = spec.resource_selectors.iter().filter(|it| system::is_named_by(it));
+    named.map(|it| system::may_select(namespace, it)).collect()
 }
 
 /// Whether the annotation of a policy keeps it from selecting system objects.
@@ -342,6 +343,8 @@ pub(crate) fn template<'a>(
 
     Template {
         api_version: text(object, "/apiVersion"),
+        written_as: Some(templates::written_version(object))
+            .filter(|it| *it != text(object, "/apiVersion")),
         kind: text(object, "/kind"),
         namespace: namespace(object),
         name: name(object),

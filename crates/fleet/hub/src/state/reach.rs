@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kogge_engine::cache::{Cache, Changed};
-use kogge_model::{ObjectKey, labels_of};
+use kogge_model::{ObjectKey, labels_of, well_known::WRITTEN_AS};
 use kogge_placement::{Policy, PolicyIndex, Template};
 use serde::Deserialize;
 use serde_json::Value;
@@ -22,6 +22,8 @@ struct Head {
 struct Metadata {
     #[serde(default)]
     labels: Value,
+    #[serde(default)]
+    annotations: Value,
 }
 
 /// A policy without its rivals.
@@ -40,8 +42,16 @@ impl Reach {
         let head = stored.and_then(|it| serde_json::from_slice::<Head>(&it.bytes).ok());
         head.is_some_and(|head| {
             let (api_version, labels) = (&head.api_version, &labels_of(&head.metadata.labels));
-            let template =
-                Template { api_version, kind, namespace, name, labels, ..Template::default() };
+            let written_as = head.metadata.annotations[WRITTEN_AS].as_str();
+            let template = Template {
+                api_version,
+                written_as,
+                kind,
+                namespace,
+                name,
+                labels,
+                ..Template::default()
+            };
             self.0.select(&template).is_some()
         })
     }

@@ -8,7 +8,7 @@ use kogge_engine::{bindings, cache::Cache};
 use kogge_flux::kinds;
 use kogge_model::{
     ObjectKey, object,
-    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE, WRITTEN_AS},
 };
 use kogge_placement::LastPolicy;
 use serde::Deserialize as _;
@@ -69,8 +69,8 @@ pub(crate) fn is_divided(binding: &BindingSpec) -> bool {
         && placement.is_some_and(|it| it.is_ok_and(|placement| placement.is_divided()))
 }
 
-/// The number of replicas of a template. `None` for kinds that cannot be divided: the
-/// `spec.replicas` of a custom resource may be the members of one quorum.
+/// The number of replicas of a workload of Kubernetes. `None` for other kinds: the `spec.replicas` of
+/// a custom resource may be the members of one quorum.
 ///
 /// A workload without a number has one replica, as in Kubernetes. A Job never runs more pods at a
 /// time than it needs to complete.
@@ -95,6 +95,17 @@ pub(crate) fn dependencies(template: &Value) -> Vec<ObjectKey> {
     let mut all = kogge_placement::dependencies::of(template);
     all.retain(|it| !bindings::is_hub_state(it));
     all
+}
+
+/// The apiVersion in which clusters get a template.
+pub(crate) fn written_version(template: &Value) -> &str {
+    let stored = object::text(template, "/apiVersion");
+    let is_of_kind =
+        |it: &&str| it.contains('/') && object::group_of(it) == object::group_of(stored);
+    let is_custom = || kogge_sync::ownership::is_custom(object::group_of(stored));
+    object::annotation(template, WRITTEN_AS)
+        .filter(|it| is_of_kind(it) && is_custom())
+        .unwrap_or(stored)
 }
 
 #[cfg(test)]

@@ -81,7 +81,7 @@ impl Placed<'_> {
     /// The replicas of the template. A binding changes them together with its shares.
     pub fn total(&self) -> Option<u32> {
         let divided = self.binding.replicas.filter(|_| templates::is_divided(self.binding));
-        (self.template["kind"] == "StatefulSet")
+        (self.template["kind"] == "StatefulSet" && self.template["apiVersion"] == "apps/v1")
             .then(|| divided.or_else(|| templates::replicas(self.template)))?
     }
 }

@@ -4,9 +4,9 @@
 //! objects on clusters. If several templates desire one object (a namespace, a ConfigMap that two
 //! workloads name), the strongest of their works wins. Reading order: this file keeps the desired
 //! objects, and `cluster` those of one cluster. `desired` computes them for one template,
-//! [`render`] builds one work, and `overridden` applies override policies to that work. `staged`
+//! [`render`] builds one work, `revised` divides a custom one, and `overridden` applies override policies. `staged`
 //! selects the revisions of a staged rollout. `deletions` keeps the deletions by users
-//! until clusters have carried them out. `view` shows works as Karmada does.
+//! until clusters have carried them out.
 
 mod claims;
 mod cluster;
@@ -17,9 +17,9 @@ mod kept;
 mod listeners;
 pub(crate) mod overridden;
 pub(crate) mod render;
+pub(crate) mod revised;
 pub(crate) mod snapshot;
 pub(crate) mod staged;
-mod view;
 pub(crate) mod written;
 
 use std::{
@@ -37,13 +37,13 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
+pub(crate) use self::desired::DesiredObjects;
 use self::{
     cluster::{ClusterWorks, Completeness, Removal},
     desired::Staging,
     listeners::Listeners,
     overridden::{Overridden, OverriddenWorks},
 };
-pub(crate) use self::{desired::DesiredObjects, view::WorksView};
 
 /// The longest time in which other work waits for the first delivery.
 const LONGEST_START: Duration = Duration::from_secs(30);

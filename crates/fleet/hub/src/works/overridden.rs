@@ -35,7 +35,26 @@ pub(crate) struct Overridden {
     pub cluster_policies: Vec<String>,
     /// The names of the applied OverridePolicies, in order.
     pub policies: Vec<String>,
-    pub failure: Option<String>,
+    pub failure: Option<Failure>,
+}
+
+/// The reason why a cluster keeps its last version of an object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Failure {
+    /// For events and conditions.
+    pub reason: &'static str,
+    pub message: String,
+}
+
+impl Overridden {
+    pub(super) fn failed(work: &Work, failure: Failure) -> Self {
+        Self {
+            work: held(work),
+            cluster_policies: Vec::new(),
+            policies: Vec::new(),
+            failure: Some(failure),
+        }
+    }
 }
 
 /// The overridden works of a template, by cluster.
@@ -175,8 +194,8 @@ impl OverrideInput<'_> {
 }
 
 fn failed(work: &Work, why: &str) -> Overridden {
-    let failure = Some(format!("could not override {}: {why}", work.key));
-    Overridden { work: held(work), cluster_policies: Vec::new(), policies: Vec::new(), failure }
+    let message = format!("could not override {}: {why}", work.key);
+    Overridden::failed(work, Failure { reason: OVERRIDE_FAILED, message })
 }
 
 /// The result has no content, so even an agent that ignores suspensions cannot apply the object

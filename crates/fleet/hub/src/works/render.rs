@@ -9,6 +9,7 @@ use kogge_model::{
     well_known::{CONFLICT_RESOLUTION, NAMESPACE_NAME_LABEL, RETAIN_REPLICAS},
 };
 use kogge_placement::reserved::{ALLOW_OVERWRITE, RESERVED};
+use kogge_sync::ownership::is_custom;
 use serde_json::{Value, json};
 
 pub(crate) type Labels = BTreeMap<String, String>;
@@ -39,7 +40,9 @@ pub(crate) fn render(template: &Value, mode: Mode, variant: &Variant) -> Arc<Wor
         object["metadata"]["labels"][key.as_str()] = value.as_str().into();
     }
     // A binding from Karmada counts a Pod as one replica, but a Pod has no such field.
-    if let Some(replicas) = variant.replicas.filter(|_| !kogge_sync::pod::is_pod(template)) {
+    // `revised` finds the field of a custom resource.
+    let has_field = !kogge_sync::pod::is_pod(template) && !is_custom(object::group(template));
+    if let Some(replicas) = variant.replicas.filter(|_| has_field) {
         let field = if object["kind"] == "Job" { "parallelism" } else { "replicas" };
         object["spec"][field] = replicas.into();
     }

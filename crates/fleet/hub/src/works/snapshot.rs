@@ -89,7 +89,9 @@ impl Works {
         let mut failures: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (template, clusters) in &self.lock().overridden {
             for (cluster, works) in clusters {
-                for message in works.iter().filter_map(|it| it.failure.clone()) {
+                for message in
+                    works.iter().filter_map(|it| Some(it.failure.as_ref()?.message.clone()))
+                {
                     failures.entry((template.clone(), message)).or_default().push(cluster.clone());
                 }
             }

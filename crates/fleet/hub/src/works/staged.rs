@@ -18,7 +18,6 @@ use super::{
 use crate::state::{
     overrides::Overrides,
     rollouts::{Rollout, revision::Revision},
-    templates,
 };
 
 pub(crate) type Rendered = (DesiredObjects, OverriddenWorks);
@@ -41,6 +40,7 @@ pub(crate) struct StagingInput<'a> {
     /// Sorted by name.
     pub clusters: &'a [Cluster],
     pub has_binding: &'a dyn Fn(&ObjectKey) -> bool,
+    pub dependencies: &'a dyn Fn(&Value) -> Vec<ObjectKey>,
     /// The `dependentOverrides` of the template's policy.
     pub dependent_overrides: &'a [ObjectKey],
     /// Whether a cluster has reported a copy of the template.
@@ -184,7 +184,7 @@ impl StagingInput<'_> {
             let is_pruned = found.has_binding && !(self.has_binding)(key);
             (self.binding.propagate_deps || is_pruned).then(|| found.object())
         };
-        let keys = templates::dependencies(&template);
+        let keys = (self.dependencies)(&template);
         let dependencies = keys.iter().filter_map(dependency).collect();
         let uid = |key: &ObjectKey| Some((key.clone(), revision.objects.get(key)?.uid.clone()));
         let uids = keys.iter().chain([self.key]).filter_map(uid).collect();

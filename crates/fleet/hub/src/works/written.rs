@@ -1,6 +1,6 @@
 //! Templates as their authors wrote them. This is the content that clusters get.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use kogge_apiserver::{ApiServer, Resource, intent};
 use kogge_model::ObjectKey;
@@ -9,6 +9,8 @@ use kogge_sync::{
     strip::{INTERNAL_MANAGER, strip},
 };
 use serde_json::Value;
+
+use crate::state::templates;
 
 /// Reads templates by the schemas of the hub's API server.
 #[derive(Clone)]
@@ -23,6 +25,12 @@ impl Written {
     /// and without fields that belong to one cluster. A kind that is no longer served is returned
     /// unchanged.
     pub fn of(&self, template: &Value) -> Value {
+        let (version, mut template) =
+            (templates::written_version(template), Cow::Borrowed(template));
+        if template.get("apiVersion").is_some_and(|it| it != version) {
+            template.to_mut()["apiVersion"] = version.into();
+        }
+        let template = &*template;
         couple(strip(match self.resource(template) {
             Some(resource) => intent::strip_defaults(&resource, template, INTERNAL_MANAGER),
             None => template.clone(),

@@ -1,7 +1,8 @@
 //! System objects: those in `kube-*`, APIServices, and roles and bindings named `system:*`.
 //!
 //! A cluster depends on its own ones, and policies are often broad. So only a selector that
-//! [names](is_named_by) such an object selects it, and only in a ClusterPropagationPolicy.
+//! [names](is_named_by) such an object selects it. A PropagationPolicy [gets](may_select) only the
+//! Roles and RoleBindings of its namespace.
 
 use kogge_api::policy::ResourceSelector;
 use kogge_model::{object::group_of, well_known::RBAC_GROUP};
@@ -20,6 +21,15 @@ pub fn is_system(object: &Template<'_>) -> bool {
         (RBAC_GROUP, _) if object.name.starts_with("system:") => true,
         _ => object.namespace.starts_with("kube-"),
     }
+}
+
+/// Whether a policy with this namespace gets the system objects that a selector names.
+pub fn may_select(policy_namespace: Option<&str>, selector: &ResourceSelector) -> bool {
+    policy_namespace.is_none_or(|own| {
+        ["Role", "RoleBinding"].contains(&selector.kind.as_str())
+            && !own.starts_with("kube-")
+            && !selector.namespace.starts_with("kube-")
+    })
 }
 
 /// Whether a selector has a kind, and either a namespace `kube-*` or the name of a system object.
@@ -63,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_cluster_policy_that_names_a_system_object_selects_it() {
+    fn only_a_policy_that_names_a_system_object_selects_it() {
         for (object, naming, others) in [
             (MAP, "xxx- xxxx", "**-- **xx x*xx *xxx xx-- xx-x"),
             (API, "xx-x", "**-- **-x xx--"),
@@ -72,7 +82,11 @@ mod tests {
         ] {
             for fields in naming.split(' ') {
                 assert!(selects(None, object, fields), "{object:?} {fields}");
-                assert!(!selects(Some(object[2]), object, fields), "{object:?} {fields}");
+                assert_eq!(
+                    selects(Some(object[2]), object, fields),
+                    object == ROLE,
+                    "{object:?} {fields}"
+                );
             }
             for fields in others.split(' ') {
                 assert!(!selects(None, object, fields), "{object:?} {fields}");

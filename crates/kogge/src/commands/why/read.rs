@@ -1,12 +1,10 @@
 //! Reads an object from the hub, with everything that its explanation depends on.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use anyhow::{Context as _, bail};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use kogge_api::{
     kind::{BINDING, CLUSTER, KUSTOMIZATION},
-    work::{ObjectReference, ResourceBinding},
+    work::ResourceBinding,
 };
 use kogge_client::{Client, Error};
 use kogge_model::{
@@ -18,10 +16,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::node::on_pods;
-use crate::kinds::{readable, served, similar_object};
-
-/// The kinds that are placed together with the workloads that refer to them.
-const DEPENDENCIES: [&str; 4] = ["ConfigMap", "Secret", "ServiceAccount", "PersistentVolumeClaim"];
+use crate::kinds::{served, similar_object};
 
 pub(super) async fn read(
     client: &Client,
@@ -53,7 +48,6 @@ pub(super) async fn read(
     }
     let mut binding = binding(client, &key).await?;
     complete_reasons(client, &found, &mut binding).await?;
-    let is_dependency = binding.is_null() && DEPENDENCIES.contains(&key.kind.as_str());
     let has_pods = key.kind == "Pod" || object::pod_template_path(&key.group, &key.kind).is_some();
     Ok(Observed {
         decisions: if has_pods { on_pods(client, namespace).await? } else { Vec::new() },
@@ -61,7 +55,6 @@ pub(super) async fn read(
             && !(binding.is_null() && kogge_flux::kinds::is_run_by_hub(client, &key).await),
         source: source(client, &found).await?,
         clusters: clusters(client, &found, &binding).await?,
-        needed_by: if is_dependency { needed_by(client, &key).await? } else { Vec::new() },
         binding,
         events: events(client, &key).await?,
         volume_claims: mounted,
@@ -121,34 +114,6 @@ async fn binding(client: &Client, key: &ObjectKey) -> Result<Value, Error> {
         }
     }
     Ok(Value::Null)
-}
-
-/// Returns the workloads that need an object on their clusters, each with the clusters.
-async fn needed_by(client: &Client, key: &ObjectKey) -> Result<Vec<String>, Error> {
-    let bindings = served(client, BINDING).await?;
-    let bindings = match client.list(&bindings, &key.namespace, "").await {
-        Err(error) if error.is_forbidden() => return Ok(Vec::new()),
-        bindings => readable::<ResourceBinding>(&bindings?),
-    };
-    let mut placed: BTreeMap<(&str, &str), BTreeMap<&str, Vec<&str>>> = BTreeMap::new();
-    for spec in bindings.iter().map(|it| &it.spec).filter(|it| it.propagate_deps) {
-        let ObjectReference { api_version, kind, name, .. } = &spec.resource;
-        let clusters = spec.clusters.iter().map(|it| it.name.as_str()).collect();
-        placed.entry((api_version, kind)).or_default().insert(name, clusters);
-    }
-    let mut found = BTreeSet::new();
-    for ((version, kind), placed) in placed {
-        let resource = client.resource(version, kind).await?;
-        for template in stored(client, &resource, &key.namespace).await? {
-            let Some(clusters) = placed.get(object::name(&template)) else { continue };
-            if !clusters.is_empty() && kogge_placement::dependencies::of(&template).contains(key) {
-                let mut template = ObjectKey::of(&template);
-                template.namespace.clear();
-                found.insert(format!("{template} on {}", clusters.join(", ")));
-            }
-        }
-    }
-    Ok(found.into_iter().collect())
 }
 
 /// The number of Clusters that are requested at a time.

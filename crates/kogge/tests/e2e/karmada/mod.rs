@@ -2,6 +2,8 @@
 
 mod binding_names;
 mod complaints;
+mod custom;
+mod following;
 mod overrides;
 mod placement;
 mod plan;

@@ -112,7 +112,7 @@ fn patches_cannot_add_up_to_any_size() {
 }
 
 #[test]
-fn version_that_needs_a_conversion_webhook_is_refused() {
+fn write_in_another_version_loses_no_field() {
     let dir = tempfile::tempdir().unwrap();
     let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
     let hub = &running.kubectl;
@@ -123,21 +123,27 @@ fn version_that_needs_a_conversion_webhook_is_refused() {
     let cause = "the hub cannot call the conversion webhook";
     apply(&definition("v1beta1", &webhook)).ok();
     apply(&pool("v1beta1", "old", &json!({"maxNodes": 1}))).ok();
-    apply(&pool("v1", "new", &json!({"nodes": 1}))).fails(cause);
-    apply(&pool("v1", "new", &json!({"size": 1}))).fails(cause);
-    // Clusters have always accepted an object that fits both versions.
-    apply(&pool("v1", "same", &json!({"text": "a"}))).warns(cause);
-    apply(&pool("v1beta1", "plain", &json!({"text": "a"}))).ok();
-    hub.line(r#"patch pool plain --type=merge -p {"spec":{"text":"b"}}"#).warns(cause);
-    hub.line("label pool plain a=b").ok();
-    // This write would drop `maxNodes`.
+    apply(&pool("v1", "new", &json!({"nodes": 1}))).ok();
+    let shows = |name: &str, text: &str| {
+        let fields = r"{.spec}{.metadata.annotations.kogge\.dev/written-as}";
+        assert_eq!(hub.line(&format!("get pool {name} -o jsonpath={fields}")).ok(), text);
+    };
+    // kubectl prefers v1, which lacks `maxNodes`.
+    hub.line("label pool old a=b").ok();
     hub.line(r#"patch pool old --type=merge -p {"spec":{"text":"b"}}"#).fails(cause);
     hub.line(r#"patch pool old --type=merge -p {"spec":{"nodes":2}}"#).fails(cause);
+    shows("old", r#"{"maxNodes":1}example.com/v1beta1"#);
+    shows("new", r#"{"nodes":1}example.com/v1"#);
+    // Clusters have always accepted a change that fits both versions.
+    apply(&pool("v1beta1", "plain", &json!({"text": "a"}))).ok();
+    hub.line(r#"patch pool plain --type=merge -p {"spec":{"text":"b"}}"#).warns(cause);
+    shows("plain", r#"{"text":"b"}example.com/v1beta1"#);
 
-    apply(&definition("v1", &webhook)).warns("write these objects again as v1");
-    apply(&pool("v1beta1", "old", &json!({"maxNodes": 2}))).warns(cause);
-    apply(&pool("v1beta1", "new", &json!({"maxNodes": 1}))).fails(cause);
+    apply(&definition("v1", &webhook)).ok();
+    apply(&pool("v1beta1", "old", &json!({"maxNodes": 2}))).ok();
+    shows("old", r#"{"maxNodes":2}example.com/v1beta1"#);
     apply(&pool("v1", "old", &json!({"nodes": 2}))).ok();
+    shows("old", r#"{"nodes":2}example.com/v1"#);
 }
 
 const DATABASE: &str = "

@@ -39,15 +39,11 @@ pub const DISCOVERY: &Known = &[
     ("services/proxy", "pods run on clusters"),
     ("nodes/proxy", "nodes are on clusters"),
     ("componentstatuses", "deprecated"),
-    ("storagemigration.k8s.io/*", "the hub migrates its store itself"),
 ];
 
-const DEVICES: &str = "the built-in roles lack these kinds";
-
-pub const REVIEWS: &Known = &[("* resource.k8s.io/*", DEVICES)];
+pub const REVIEWS: &Known = &[];
 
 pub const RULES: &Known = &[
-    ("* resource.k8s.io/*", DEVICES),
     ("* extensions/*", "no kind is left in this group"),
     ("* certificates.k8s.io/clustertrustbundles *", "only pods need them"),
     ("* /openid/*", "the key of the hub's tokens is not public"),

@@ -12,3 +12,17 @@ flow-control:
 - create: {apiVersion: flowcontrol.apiserver.k8s.io/v1, kind: PriorityLevelConfiguration, spec: {type: Limited, limited: {limitResponse: {type: Queue, queuing: {}}}}}
 component-status:
 - request: [GET, /api/v1/componentstatuses/scheduler]
+sysctls:
+- create:
+    apiVersion: v1
+    kind: Pod
+    spec:
+      containers: [{name: a, image: a}]
+      securityContext: {sysctls: [{name: a-, value: "1"}, {name: net/b_c.d, value: "1"}, {name: net/b_c.d, value: "1"}, {name: "", value: "1"}]}
+names-that-are-no-subdomains:
+- create: {apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: "A:b"}, spec: {minAvailable: 1}}
+- create: {apiVersion: networking.k8s.io/v1, kind: IPAddress, metadata: {name: "fe80::1"}, spec: {parentRef: {resource: services, name: a}}}
+- create: {apiVersion: networking.k8s.io/v1, kind: IPAddress, metadata: {name: "fe80:0::2"}, spec: {parentRef: {resource: services, name: a}}}
+annotation-by-status:
+- create: {apiVersion: policy/v1, kind: PodDisruptionBudget, spec: {minAvailable: 1}}
+- request: [PATCH, /apis/policy/v1/NS/poddisruptionbudgets/NAME/status, {metadata: {annotations: {a: b}}, spec: {minAvailable: 2}}, application/merge-patch+json]

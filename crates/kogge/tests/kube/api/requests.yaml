@@ -39,6 +39,10 @@ codes-of-patches:
 - create: {}
 - request: [PATCH, /api/v1/NS/configmaps/NAME, {metadata: {uid: other}}, application/merge-patch+json]
 - request: [PATCH, /api/v1/NS/configmaps/NAME, {data: {$patch: maybe}}, application/strategic-merge-patch+json]
+replacement-of-a-missing-key:
+- create: {data: {a: b}}
+- request: [PATCH, /api/v1/NS/configmaps/NAME, [{op: replace, path: /data/c, value: d}], application/json-patch+json]
+- request: [PATCH, /api/v1/NS/configmaps/NAME, [{op: replace, path: /binaryData/c, value: ""}], application/json-patch+json]
 bad-bodies:
 - request: [POST, /api/v1/NS/configmaps, "{"]
 - request: [POST, /api/v1/NS/configmaps, {}]

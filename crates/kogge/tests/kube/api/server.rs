@@ -27,6 +27,9 @@ const OWN: [&str; 13] = [
     "ipFamilyPolicy",
 ];
 
+const HUB_ANNOTATIONS: [&str; 3] =
+    ["deployment.kubernetes.io/revision", "kogge.dev/assigned-node-ports", "kogge.dev/written-as"];
+
 /// Kubernetes names the schema of a definition by a path that only its internal type has.
 const INTERNAL_SCHEMA: &str = "spec.validation.";
 const SCHEMA: &str = "spec.versions[0].schema.";
@@ -117,13 +120,29 @@ fn keep_own_writes(object: &mut Value) {
     let is_review = text(object, "/kind").ends_with("Review");
     let Some(Value::Object(metadata)) = object.get_mut("metadata") else { return };
     if let Some(Value::Object(all)) = metadata.get_mut("annotations") {
-        all.remove("deployment.kubernetes.io/revision");
+        all.retain(|name, _| !HUB_ANNOTATIONS.contains(&name.as_str()));
     }
     if let Some(Value::Array(owners)) = metadata.get_mut("managedFields") {
         owners.retain(|it| it["manager"] == "judge" && !is_review);
+        for it in &mut *owners {
+            disown_annotations(&mut it["fieldsV1"]);
+        }
         owners.sort_by_key(|it| format!("{} {}", it["operation"], it["subresource"]));
     }
     metadata.retain(|_, it| *it != json!({}) && *it != json!([]));
+}
+
+fn disown_annotations(fields: &mut Value) {
+    let Some(Value::Object(metadata)) = fields.get_mut("f:metadata") else { return };
+    if let Some(Value::Object(all)) = metadata.get_mut("f:annotations") {
+        all.retain(|name, _| {
+            name != "." && !HUB_ANNOTATIONS.contains(&name.trim_start_matches("f:"))
+        });
+    }
+    metadata.retain(|name, it| name != "f:annotations" || *it != json!({}));
+    if metadata.is_empty() {
+        fields.as_object_mut().and_then(|it| it.remove("f:metadata"));
+    }
 }
 
 pub fn neutralize(value: &mut Value) {

@@ -75,6 +75,8 @@ pub struct AdmissionRequest {
     pub old: Value,
     /// The body of the request as the client sent it.
     pub body: Bytes,
+    /// Whether the body is a patch that leaves all other fields as they are, unlike an applied one.
+    pub is_partial: bool,
     /// Hooks may add annotations for the audit log.
     pub annotations: Vec<(String, String)>,
 }

@@ -37,6 +37,7 @@ const VIEW: &[Grant] = &[
     (READ, "events.k8s.io", "events"),
     (READ, "networking.k8s.io", "ingresses ingresses/status networkpolicies"),
     (READ, "policy", "poddisruptionbudgets poddisruptionbudgets/status"),
+    (READ, "resource.k8s.io", "resourceclaims resourceclaims/status resourceclaimtemplates"),
 ];
 
 const EDIT: &[Grant] = &[
@@ -61,6 +62,7 @@ const EDIT: &[Grant] = &[
     (WRITE, "events.k8s.io", "events"),
     (WRITE, "networking.k8s.io", "ingresses networkpolicies"),
     (WRITE, "policy", "poddisruptionbudgets"),
+    (WRITE, "resource.k8s.io", "resourceclaims resourceclaimtemplates"),
     (READ_WRITE, "coordination.k8s.io", "leases"),
 ];
 

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::{Kind, document};
 
-const COPIED: [&str; 4] = ["type", "format", "description", "enum"];
+const COPIED: [&str; 5] = ["type", "format", "description", "enum", "pattern"];
 
 pub fn document(kinds: &[Kind]) -> Value {
     let newer = document::document(kinds);
@@ -46,9 +46,8 @@ fn schema(newer: &Value) -> Value {
     }
     if newer["nullable"] == true || newer["x-kubernetes-preserve-unknown-fields"] == true {
         // Clients need the type of a kind itself.
-        if !older.contains_key("x-kubernetes-group-version-kind") {
-            older.remove("type");
-        }
+        let is_kind = older.contains_key("x-kubernetes-group-version-kind");
+        older.remove(if is_kind { "x-kubernetes-preserve-unknown-fields" } else { "type" });
         return older.into();
     }
     for field in ["items", "additionalProperties"].into_iter().filter(|it| newer[it].is_object()) {
@@ -167,6 +166,7 @@ fn encode_schema(schema: &Value) -> Message {
         .texts(1, &schema["$ref"])
         .texts(2, &schema["format"])
         .texts(4, &schema["description"])
+        .texts(13, &schema["pattern"])
         .texts(19, &schema["required"])
         .nested(20, items(&schema["enum"]).iter().map(Message::any))
         .nested(21, inner("additionalProperties"))

@@ -1,6 +1,6 @@
 //! JSON patch (RFC 6902). Applies all operations or none.
 
-use json_patch::{Patch, PatchOperation, jsonptr::Pointer};
+use json_patch::{AddOperation, Patch, PatchOperation, jsonptr::Pointer};
 use serde_json::Value;
 
 use crate::{depth::Growth, status::Failure};
@@ -26,7 +26,8 @@ pub fn apply(live: &Value, patch: &Value) -> Result<Value, Failure> {
         .map_err(|error| Failure::bad_request(format!("error decoding patch: {error}")))?;
     let mut object = live.clone();
     let (mut copied, mut growth) = (0, Growth::of(live));
-    for (at, operation) in patch.0.iter().enumerate() {
+    for (at, operation) in patch.0.into_iter().enumerate() {
+        let operation = &lenient(&object, operation);
         copied += copied_bytes(&object, operation);
         if MAX_BYTES < copied {
             let message = format!("the copies of a JSON patch may add at most {MAX_BYTES} bytes");
@@ -48,6 +49,19 @@ pub fn apply(live: &Value, patch: &Value) -> Result<Value, Failure> {
         }
     }
     Ok(object)
+}
+
+/// Unlike the RFC, Kubernetes replaces a key that an object lacks.
+fn lenient(object: &Value, operation: PatchOperation) -> PatchOperation {
+    let is_key = |path: &Pointer| {
+        path.parent().and_then(|it| object.pointer(it.as_str())).is_some_and(Value::is_object)
+    };
+    match operation {
+        PatchOperation::Replace(it) if is_key(&it.path) => {
+            PatchOperation::Add(AddOperation { path: it.path, value: it.value })
+        }
+        other => other,
+    }
 }
 
 fn grow(growth: &mut Growth, operation: &PatchOperation) {

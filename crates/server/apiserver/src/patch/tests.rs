@@ -397,6 +397,14 @@ fn json_patch_is_atomic() {
 }
 
 #[test]
+fn json_patch_replaces_a_missing_key_but_no_missing_item() {
+    let replace = |path: &str| json!([{"op": "replace", "path": path, "value": 2}]);
+    check_json(&replace("/spec/new"), &Ok(json!({"replicas": 1, "zones": ["a"], "new": 2})));
+    check_json(&replace("/spec/zones/1"), &Err(422));
+    check_json(&replace("/spec/none/new"), &Err(422));
+}
+
+#[test]
 fn copies_cannot_exceed_the_size_limit() {
     let mut copies = vec![json!({"op": "add", "path": "/a", "value": "x".repeat(1000)})];
     copies.extend((0..40).map(|_| json!({"op": "copy", "from": "/a", "path": "/a/a"})));

@@ -35,7 +35,10 @@ pub struct Resource {
     /// Whether a CustomResourceDefinition or the embedder defines the kind.
     pub custom: bool,
     /// Whether a webhook converts between the versions of the kind. This server calls none.
-    pub(crate) has_webhook: bool,
+    pub has_webhook: bool,
+    /// Whether a [fallback](VersionRow::has_fallbacks) defines the kind.
+    pub is_fallback: bool,
+    pub(crate) has_fallbacks: bool,
     /// The warning for each request in this version.
     pub(crate) deprecation: Option<String>,
     pub(crate) is_served: bool,
@@ -112,6 +115,8 @@ impl Resource {
             open_api: version.schema.clone(),
             custom,
             has_webhook: false,
+            is_fallback: false,
+            has_fallbacks: version.has_fallbacks,
             deprecation: None,
             is_served: !version.not_served,
             on_definition: version.on_definition,
@@ -128,10 +133,9 @@ impl Resource {
         &self.api_version
     }
 
-    /// The stored apiVersion, if only a conversion webhook could convert this version to it. This
-    /// server changes the apiVersion of such an object, and none of its fields.
-    pub fn unconverted_to(&self) -> Option<&str> {
-        (self.has_webhook && !self.is_storage_version).then_some(&self.stored_as)
+    /// The apiVersion of the storage version.
+    pub fn stored_as(&self) -> &str {
+        &self.stored_as
     }
 
     /// Whether this version has each field of an object's content, and allows its value.

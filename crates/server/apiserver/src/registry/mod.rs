@@ -7,7 +7,7 @@ mod kind;
 mod row;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, RwLock},
 };
 
@@ -79,14 +79,16 @@ impl Registry {
     }
 
     /// The named groups, sorted. kubectl takes the first group with a plural, so those with
-    /// [`OnDefinition::Share`] are last, and hide no custom kind.
+    /// [`OnDefinition::Share`] come late, and hide no custom kind. Groups of fallbacks hide none at all.
     pub fn groups(&self) -> Vec<&str> {
         let mut groups: Vec<&str> = self.iter().map(|it| it.group.as_str()).collect();
         groups.dedup();
         groups.retain(|it| !it.is_empty());
         let shared = self.iter().filter(|it| it.on_definition.own_namespace().is_some());
         let shared: Vec<&str> = shared.map(|it| it.group.as_str()).collect();
-        groups.sort_by_key(|it| shared.contains(it));
+        let defined: BTreeSet<&str> =
+            self.iter().filter(|it| !it.is_fallback).map(|it| it.group.as_str()).collect();
+        groups.sort_by_key(|it| (!defined.contains(it), shared.contains(it)));
         groups
     }
 }

@@ -38,6 +38,9 @@ pub struct VersionRow {
     /// Whether `deletecollection` is missing.
     pub no_collection: bool,
     pub on_definition: OnDefinition,
+    /// Whether the objects are fallbacks: each has the name and the spec of a CustomResourceDefinition,
+    /// and defines its kind while none does.
+    pub has_fallbacks: bool,
     /// An OpenAPI v3 schema as in a CustomResourceDefinition. `Null` allows any fields.
     pub schema: Value,
     pub status: bool,

@@ -36,6 +36,7 @@ pub(super) async fn read_view(call: &mut Call) -> Result<(), Failure> {
         call.options.limit = 0;
     }
     call.warnings.extend(reading.warnings);
+    call.more = reading.more;
     (call.source, call.column, call.withheld) = (reading.source, reading.column, reading.withheld);
     Ok(())
 }

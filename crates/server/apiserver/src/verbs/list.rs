@@ -13,6 +13,7 @@ use crate::{
     options::VersionMatch,
     selector::Selector,
     status::{Cause, Failure},
+    view::Encoded,
     view::Source,
 };
 
@@ -30,7 +31,10 @@ struct Token {
 pub(super) fn list(call: &Call) -> Result<Response<Body>, Failure> {
     let selector = selector(call)?;
     let (query, continues) = first_query(call)?;
-    let (entries, meta) = gather(call, &selector, query, continues)?;
+    let (mut entries, meta) = gather(call, &selector, query, continues)?;
+    let more = call.more.iter().filter(|_| !continues).map(|it| Encoded::new(&call.resource, it).0);
+    let more = more.filter(|it| selector.matches(&it.value));
+    entries.extend(more.map(|it| Entry { modified: meta.revision, ..it }));
     let items: Vec<Stored> =
         entries.into_iter().map(|it| Stored { bytes: it.value, revision: it.modified }).collect();
     Ok(encode::list(call, &items, &meta))

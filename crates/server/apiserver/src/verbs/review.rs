@@ -3,9 +3,13 @@
 use http::Response;
 
 use super::meta;
-use crate::{authz::reviews, body::Body, call::Call, response, status::Failure};
+use crate::{accept::Form, authz::reviews, body::Body, call::Call, response, status::Failure};
 
 pub(super) fn review(call: &mut Call) -> Result<Response<Body>, Failure> {
+    if call.accept.form != Form::Object {
+        let message = "a review has no table and no metadata: accept application/json";
+        return Err(Failure::new(406, "NotAcceptable", message));
+    }
     let review = meta::read_object(call)?;
     let authorizer = call.state.authorizer.as_ref();
     let kind = &call.resource.kind;

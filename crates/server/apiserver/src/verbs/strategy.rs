@@ -156,8 +156,8 @@ pub(super) fn has_generation(resource: &Resource) -> bool {
         }
         "apps" => resource.plural != "controllerrevisions",
         "resource.k8s.io" => !resource.plural.starts_with("resourceclaim"),
+        "networking.k8s.io" => !matches!(resource.plural.as_str(), "ipaddresses" | "servicecidrs"),
         "batch"
-        | "networking.k8s.io"
         | "policy"
         | "discovery.k8s.io"
         | DEFINITION_GROUP

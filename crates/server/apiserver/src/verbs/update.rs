@@ -1,7 +1,14 @@
 //! Replaces a stored object: PUT, and the last steps of all other changes.
 
+use std::sync::Arc;
+
 use http::Response;
-use serde_json::Value;
+use kogge_model::{
+    json::entries,
+    object::annotation,
+    well_known::{LAST_APPLIED, WRITTEN_AS},
+};
+use serde_json::{Map, Value};
 
 use super::{
     approval, configured,
@@ -15,6 +22,7 @@ use crate::{
     call::Call,
     encode::{self, Stored},
     object::{self, set_meta},
+    registry::Resource,
     size,
     status::{Cause, Failure},
 };
@@ -43,15 +51,41 @@ pub(super) async fn rewrite(
     change: impl Fn(&mut Call, &Value) -> Result<(Value, FieldOwners), Failure>,
 ) -> Result<Stored, Failure> {
     for _ in 0..ATTEMPTS {
-        let live = write::live(call)?;
-        let (object, owners) = change(call, &live.object)?;
-        match try_replace(call, &live, object, owners).await {
+        let mut live = write::live(call)?;
+        let (mut object, owners) = change(call, &live.object)?;
+        let requested = call.resource.clone();
+        if let Some(written) = unconverted(call, &object, &live.object, owners) {
+            object["apiVersion"] = written.api_version().into();
+            live.object["apiVersion"] = written.api_version().into();
+            call.resource = written;
+        }
+        let replaced = try_replace(call, &live, object, owners).await;
+        call.resource = requested;
+        match replaced {
             Ok(stored) => return Ok(stored),
             Err(WriteError::Failure(failure)) => return Err(failure),
             Err(WriteError::Conflict) => {}
         }
     }
     Err(too_many_conflicts(call))
+}
+
+/// Returns the version of an object's fields, if only a webhook could convert them and the write leaves
+/// them alone. The schema of the requested version would prune them.
+fn unconverted(
+    call: &Call,
+    new: &Value,
+    old: &Value,
+    owners: FieldOwners,
+) -> Option<Arc<Resource>> {
+    let Resource { group, plural, has_webhook, .. } = &*call.resource;
+    let is_same = *has_webhook
+        && owners == FieldOwners::Record
+        && annotation(new, LAST_APPLIED) == annotation(old, LAST_APPLIED)
+        && new["apiVersion"] == old["apiVersion"]
+        && object::content(new).eq(object::content(old));
+    let written = annotation(old, WRITTEN_AS).filter(|_| is_same)?;
+    call.state.registry().find(group, written.rsplit('/').next()?, plural).cloned()
 }
 
 /// The error after every attempt met a concurrent change.
@@ -81,9 +115,9 @@ async fn try_replace(
     meta::carry_over(call, &mut object, &live.object)?;
     let object = match call.info.subresource.as_str() {
         "status" | "approval" if approval::is_signing_request(&call.resource) => {
-            approval::checked(call, status_of(object, &live.object), &live.object)?
+            approval::checked(call, status_of(&call.resource, object, &live.object), &live.object)?
         }
-        "status" => status_of(object, &live.object),
+        "status" => status_of(&call.resource, object, &live.object),
         "finalize" => finalized(&object, &live.object),
         _ => {
             strategy::on_update(&call.resource, &mut object, &live.object);
@@ -108,9 +142,30 @@ async fn try_replace(
     write::replace(call, live, &object).await
 }
 
-/// Takes only the status from a write to `status`.
-fn status_of(object: Value, live: &Value) -> Value {
+/// These built-in kinds let a write to `status` change annotations, as in Kubernetes.
+fn annotates_by_status(resource: &Resource) -> bool {
+    let kinds = ["certificatesigningrequests", "ingresses"];
+    let groups = ["", "apps", "autoscaling", "batch", "policy"];
+    !resource.custom
+        && (groups.contains(&resource.group.as_str()) || kinds.contains(&resource.plural.as_str()))
+}
+
+/// Takes the status from a write to `status`, and for some kinds the annotations. Labels, and the
+/// annotations of kogge and Karmada, stay: they decide where an object runs.
+fn status_of(resource: &Resource, object: Value, live: &Value) -> Value {
     let mut result = live.clone();
+    let (new, old) = (&object["metadata"]["annotations"], &live["metadata"]["annotations"]);
+    if new != old && annotates_by_status(resource) {
+        let steers = |key: &str| key.contains("kogge.dev/") || key.contains("karmada.io/");
+        let all =
+            entries(new).filter(|it| !steers(it.0)).chain(entries(old).filter(|it| steers(it.0)));
+        let all: Map<String, Value> = all.map(|it| (it.0.clone(), it.1.clone())).collect();
+        if all.is_empty() {
+            drop(result["metadata"].as_object_mut().and_then(|it| it.remove("annotations")));
+        } else {
+            set_meta(&mut result, "annotations", all);
+        }
+    }
     if let Value::Object(mut fields) = object {
         match fields.remove("status") {
             Some(status) => result["status"] = status,
@@ -139,4 +194,30 @@ pub(super) fn can_be_removed(object: &Value) -> bool {
         && object["kind"] == "Namespace";
     let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0);
     object::is_terminating(object) && object::finalizers(object).is_empty() && !held && grace == 0
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_write_of_the_status_changes_only_annotations_that_steer_nothing() {
+        let object = |it: &str| {
+            let annotations =
+                json!({"a": it, "kogge.dev/b": it, format!("work.karmada.io/{it}"): it});
+            json!({"metadata": {"labels": {"a": it}, "annotations": annotations}, "spec": it, "status": it})
+        };
+        let all = crate::registry::fixed(&[]);
+        let written = |plural: &str| {
+            let resource = all.iter().find(|it| it.plural == plural).unwrap();
+            status_of(resource, object("new"), &object("old"))
+        };
+        let mut expected = object("old");
+        expected["status"] = "new".into();
+        assert_eq!(written("resourceclaims"), expected);
+        expected["metadata"]["annotations"]["a"] = "new".into();
+        assert_eq!(written("services"), expected);
+    }
 }

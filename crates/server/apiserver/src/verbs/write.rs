@@ -76,6 +76,7 @@ pub(super) fn admit(
         object,
         old: old.clone(),
         body: call.body.clone(),
+        is_partial: call.info.verb == "patch" && !call.content_type.contains("apply-patch"),
         annotations: Vec::new(),
     };
     for hook in call.state.config.admission.clone() {

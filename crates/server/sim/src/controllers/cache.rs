@@ -160,6 +160,7 @@ impl Cache {
             Kind::Pod => {
                 keys.extend(self.keys(Kind::Service, namespace));
                 keys.extend(self.keys(Kind::PodDisruptionBudget, namespace));
+                keys.extend(self.keys(Kind::ResourceQuota, namespace));
                 let claims = claims_of(stored)
                     .map(|name| Key::new(Kind::PersistentVolumeClaim, namespace, &name));
                 keys.extend(claims);

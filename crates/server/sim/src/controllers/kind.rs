@@ -18,6 +18,7 @@ pub(super) enum Kind {
     Job,
     Pod,
     PodDisruptionBudget,
+    ResourceQuota,
     StorageClass,
     PersistentVolumeClaim,
     PersistentVolume,
@@ -28,7 +29,7 @@ pub(super) enum Kind {
 }
 
 /// The API group, version, name and plural of each kind.
-const SERVED: [(Kind, &str, &str, &str, &str); 20] = [
+const SERVED: [(Kind, &str, &str, &str, &str); 21] = [
     (Kind::Namespace, "", "v1", "Namespace", "namespaces"),
     (Kind::ServiceAccount, "", "v1", "ServiceAccount", "serviceaccounts"),
     (
@@ -48,6 +49,7 @@ const SERVED: [(Kind, &str, &str, &str, &str); 20] = [
     (Kind::Job, "batch", "v1", "Job", "jobs"),
     (Kind::Pod, "", "v1", "Pod", "pods"),
     (Kind::PodDisruptionBudget, "policy", "v1", "PodDisruptionBudget", "poddisruptionbudgets"),
+    (Kind::ResourceQuota, "", "v1", "ResourceQuota", "resourcequotas"),
     (Kind::StorageClass, "storage.k8s.io", "v1", "StorageClass", "storageclasses"),
     (Kind::PersistentVolumeClaim, "", "v1", "PersistentVolumeClaim", "persistentvolumeclaims"),
     (Kind::PersistentVolume, "", "v1", "PersistentVolume", "persistentvolumes"),

@@ -18,6 +18,7 @@ mod job;
 mod kind;
 mod pod_gc;
 mod pods;
+mod quota;
 mod replica_set;
 mod revision;
 mod service;
@@ -256,6 +257,7 @@ fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
         Kind::Node => pod_gc::decide(cache, key, now),
         Kind::Pod => ephemeral_volumes::decide(cache, key).into(),
         Kind::PodDisruptionBudget => disruption::decide(cache, key, now).into(),
+        Kind::ResourceQuota => quota::decide(cache, key).into(),
         Kind::PersistentVolumeClaim => volumes::claim(cache, key).into(),
         Kind::PersistentVolume => volumes::volume(cache, key).into(),
         Kind::StorageClass

@@ -11,7 +11,7 @@ use kogge_api::{
 };
 use kogge_engine::cache::Cache;
 use kogge_model::{
-    ObjectKey, Resources,
+    ObjectKey,
     object::{self, text},
     well_known::{AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
 };
@@ -19,8 +19,8 @@ use kogge_placement::{Policy, Target, workload_affinity::Groups};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{requests, suspended};
-use crate::state::{overrides, policies, quotas, templates};
+use super::{size::Size, suspended};
+use crate::state::{marks, overrides, policies, quotas, templates};
 
 /// The annotation with the hash of the template that a lazy policy placed last.
 pub(super) const PLACED_TEMPLATE: &str = "kogge.dev/placed-template";
@@ -32,8 +32,12 @@ pub(super) const REBALANCED: &str = "kogge.dev/rebalanced";
 /// effect depends on the version have it.
 pub(super) const PLACEMENT_RULES: &str = "kogge.dev/placement-rules";
 
+/// The annotation with the hash of a template that was there before its lazy policy.
+pub(super) const AWAITS_CHANGE: &str = "kogge.dev/awaits-change";
+
 /// Every annotation that a decision writes or removes.
-const OWN_ANNOTATIONS: [&str; 10] = [
+const OWN_ANNOTATIONS: [&str; 11] = [
+    AWAITS_CHANGE,
     templates::YIELDS,
     overrides::FROZEN,
     quotas::HELD,
@@ -143,10 +147,17 @@ fn next_tasks(binding: Option<&ResourceBinding>, targets: &[Target]) -> Vec<Evic
 pub(super) fn spec(
     template: &Value,
     policy: &Policy,
-    targets: &[Target],
+    (size, targets): (Size, &[Target]),
     binding: Option<&ResourceBinding>,
 ) -> BindingSpec {
-    let requirements = requests::requirements(template);
+    // These two would make the hub write each binding of an earlier release.
+    let shows_false = binding.is_none_or(|it| {
+        it.metadata.labels.contains_key(marks::of_binding(&it.spec.resource.key()).0)
+    });
+    let stored = binding.and_then(|it| it.spec.replica_requirements.as_ref());
+    let namespace =
+        stored.is_none_or(|it| !it.namespace.is_empty()).then(|| object::namespace(template));
+    let namespace = namespace.unwrap_or_default().to_owned();
     let suspension = suspended::of(policy);
     let labels = policies::labels(template);
     let groups = Groups::of(&policy.spec.placement, &policies::template(template, &labels));
@@ -159,11 +170,9 @@ pub(super) fn spec(
             uid: object::uid(template).to_owned(),
             resource_version: String::new(),
         },
-        replicas: templates::replicas(template),
-        replica_requirements: (requirements != Resources::default()).then(|| ReplicaRequirements {
-            resource_request: requests::as_quantities(&requirements),
-            node_claim: None,
-        }),
+        replicas: size.replicas,
+        replica_requirements: size.requirements.map(|it| ReplicaRequirements { namespace, ..it }),
+        components: size.components,
         clusters: suspended::clusters(targets, suspension.as_ref(), binding),
         placement: Some(without_nulls(json!(policy.spec.placement))),
         propagate_deps: policy.spec.brings_dependencies(),
@@ -176,7 +185,10 @@ pub(super) fn spec(
         graceful_eviction_tasks: next_tasks(binding, targets),
         moves_waiting_replicas: binding.is_some_and(|it| it.spec.moves_waiting_replicas),
         suspension,
-        preserve_resources_on_deletion: policy.spec.preserve_resources_on_deletion.filter(|it| *it),
+        preserve_resources_on_deletion: policy
+            .spec
+            .preserve_resources_on_deletion
+            .filter(|it| *it || shows_false),
         workload_affinity_groups: groups.map(|it| without_nulls(json!(it))),
         ..BindingSpec::default()
     }

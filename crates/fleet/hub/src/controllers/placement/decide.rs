@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{
-    condition, reason,
+    condition,
+    policy::Preemption,
+    reason,
     work::{BindingSpec, DRAIN, EvictionTask, ResourceBinding},
 };
 use kogge_placement::{Cluster, Policy, Reason, Target};
@@ -11,13 +13,15 @@ use serde_json::Value;
 
 use super::{
     binding::{
-        annotations, group, has_annotations, has_placement, last_policy, previous, spec, tasks,
+        AWAITS_CHANGE, annotations, group, has_annotations, has_placement, last_policy, previous,
+        spec, tasks,
     },
     explain::{
         awaited_overrides, explain, how_to_take_over, is_kept_by_wildcard, name_of, unsupported,
     },
+    lazy,
     place::{fingerprint, is_lazy, place, state_in_force},
-    quota, rebalance,
+    quota, rebalance, size,
     spill::{self, Replicas},
     suspended, unselected,
 };
@@ -25,6 +29,9 @@ use crate::{
     reports::placement_status::PlacementStatus,
     state::{peers::Peers, policies::names_kind_of, quotas::usage::Capacity, templates, unplaced},
 };
+
+const GET_REPLICAS_FAILED: &str = "GetReplicasFailed";
+const WAITING_FOR_CHANGE: &str = "WaitingForChange";
 
 /// One template with its policy, its binding and the clusters, at one instant.
 #[derive(Clone, Debug)]
@@ -134,8 +141,13 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
     let awaited = awaited_overrides(policy)
         .map(|it| ("WaitingForOverrides", format!("{}: {it}", name_of(policy))));
     // A template that already runs must still leave a cluster that fails.
+    let fault = seen.replicas.custom.fault().map(|it| (GET_REPLICAS_FAILED, it.clone()));
+    let lazy = lazy::awaits_change(seen, template, policy).then(|| {
+        let why = "the object is older than the policy, so it is placed when it changes next";
+        (WAITING_FOR_CHANGE, format!("{}: {why} (activationPreference: Lazy)", name_of(policy)))
+    });
     if let Some((reason, message)) =
-        unplaced::explain(template).map(|it| ("Unplaced", it)).or(awaited)
+        unplaced::explain(template).map(|it| ("Unplaced", it)).or(lazy).or(awaited).or(fault)
         && previous(seen.binding.as_ref()).is_empty()
     {
         let (reason, unsupported) = (reason.to_owned(), Vec::new());
@@ -162,12 +174,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
             message,
         });
     }
-    if let Some(other) = seen.kept_from(template, policy) {
-        let (holder, advice) = (name_of(policy), how_to_take_over(template, policy, other));
-        let message =
-            format!("it stays with {holder}, although {} names its kind; {advice}", name_of(other));
-        effects.push(Effect::RecordEvent { warning: true, reason: "KeptByWildcard", message });
-    }
+    effects.extend(notices(seen, template, policy));
     effects.extend(moved(seen.binding.as_ref(), &decided.targets));
     let last = seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref());
     if let Some(new) = decided.capacity_move.filter(|it| Some(it) != last) {
@@ -175,6 +182,28 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         effects.push(Effect::RecordEvent { warning: false, reason, message });
     }
     Plan { effects, decision: Some(decision) }
+}
+
+/// Events about the template's policies and scripts.
+fn notices(seen: &Observed, template: &Value, policy: &Policy) -> Vec<Effect> {
+    let mut effects = Vec::new();
+    if let Some(message) = seen.replicas.custom.fault().cloned() {
+        effects.push(Effect::RecordEvent { warning: true, reason: GET_REPLICAS_FAILED, message });
+    }
+    let preempts = policy.spec.preemption == Preemption::Always;
+    let last = seen.binding.as_ref().filter(|_| preempts).and_then(last_policy);
+    if let Some(last) = last.filter(|it| name_of(it) != name_of(policy)) {
+        let (reason, message) =
+            (reason::PREEMPT_POLICY_SUCCEED, format!("{policy} took it over from {last}"));
+        effects.push(Effect::RecordEvent { warning: false, reason, message });
+    }
+    if let Some(other) = seen.kept_from(template, policy) {
+        let (holder, advice) = (name_of(policy), how_to_take_over(template, policy, other));
+        let message =
+            format!("it stays with {holder}, although {} names its kind; {advice}", name_of(other));
+        effects.push(Effect::RecordEvent { warning: true, reason: "KeptByWildcard", message });
+    }
+    effects
 }
 
 /// Returns the write that records a decision, unless the binding is already like that.
@@ -205,19 +234,27 @@ fn write(
     let is_recorded = is_applied || (is_placed && has_placement(binding, &applied.spec.placement));
     let in_use = if is_recorded { decided.group.as_deref() } else { kept_group() };
     // Clusters that stay keep the placement that divided the replicas, until the new one applies.
-    if !is_applied
-        && !targets.is_empty()
-        && let Some(last) = binding.and_then(last_policy)
-    {
-        if !last.spec.placement.is_divided() {
-            let replicas = templates::replicas(template);
-            for target in &mut targets {
-                target.replicas = replicas;
-            }
-        }
-        applied.spec.placement = last.spec.placement;
+    let last = binding.filter(|_| !is_applied && !targets.is_empty());
+    let last = last.and_then(|it| Some((it, last_policy(it)?.spec.placement)));
+    if let Some((_, placement)) = &last {
+        applied.spec.placement.clone_from(placement);
     }
-    let mut spec = spec(template, &applied, &targets, binding);
+    let mut size = size::of(seen, template, &applied);
+    if let Some((stored, placement)) = last {
+        // Whole copies of a custom resource have no shares to keep.
+        let is_built_in = templates::replicas(template).is_some();
+        size.replicas = size.replicas.filter(|_| is_built_in || stored.spec.replicas.is_some());
+        let shares = previous(binding);
+        for it in &mut targets {
+            let share = || it.replicas.or(shares.get(&it.name).copied());
+            it.replicas = if placement.is_divided() {
+                size.replicas.and_then(|_| share())
+            } else {
+                size.replicas
+            };
+        }
+    }
+    let mut spec = spec(template, &applied, (size, &targets), binding);
     spec.moves_waiting_replicas = spill::moves_by_default(seen, &applied.spec.placement);
     spec.capacity_move.clone_from(&decided.capacity_move);
     let mut annotations = annotations(policy, in_use, placed_template);
@@ -286,9 +323,12 @@ fn place_nothing(
 ) -> Plan {
     let mut effects = Vec::new();
     if seen.binding.is_none() {
-        let mut spec = spec(template, policy, &[], None);
+        let mut spec = spec(template, policy, (size::of(seen, template, policy), &[]), None);
         spec.moves_waiting_replicas = spill::moves_by_default(seen, &policy.spec.placement);
-        let annotations = annotations(policy, None, None);
+        let mut annotations = annotations(policy, None, None);
+        if decision.reason == WAITING_FOR_CHANGE {
+            annotations.insert(AWAITS_CHANGE, fingerprint(template));
+        }
         effects.push(Effect::CreateBinding { annotations, spec });
     }
     let reason = reason::SCHEDULE_BINDING_FAILED;

@@ -3,6 +3,7 @@
 use crate::state::kinds::SMALL_FLEET;
 use kogge_model::command;
 use kogge_model::omissions;
+use kogge_model::text::count;
 use kogge_model::well_known::INACTIVE;
 use kogge_placement::{Policy, Reason};
 use serde_json::Value;
@@ -52,6 +53,7 @@ pub(super) fn explain(
         );
     }
     let scheduled = decided.reason == Reason::Success;
+    lines.extend(about_size(seen, template, (policy, placement), decided));
     lines
         .extend(rebalance::explain(seen.binding.as_ref(), placement, scheduled).map(str::to_owned));
     lines.extend(seen.passed_over.iter().map(|other| {
@@ -66,6 +68,36 @@ pub(super) fn explain(
         message: lines.join("\n"),
         unsupported,
     }
+}
+
+/// The lines about quotas of clusters, and about the replicas of a custom workload.
+fn about_size(
+    seen: &Observed,
+    template: &Value,
+    (policy, placement): (&Policy, &kogge_api::policy::Placement),
+    decided: &kogge_placement::Decision,
+) -> Vec<String> {
+    let mut lines = Vec::new();
+    let quotas = seen.replicas.admitted.iter().filter(|_| decided.reason == Reason::Unschedulable);
+    let tightest = quotas.filter(|(name, it)| {
+        seen.available_replicas.get(*name) == Some(&it.0) && !decided.omitted.contains_key(*name)
+    });
+    lines.extend(tightest.take(SMALL_FLEET).map(|(cluster, (replicas, quota))| {
+        format!("ResourceQuota {quota} on {cluster} admits {}", count(replicas, "more replica"))
+    }));
+    lines.extend(
+        seen.replicas.custom.fault().map(|it| format!("it keeps its last size, since {it}")),
+    );
+    let is_whole = decided.targets.iter().any(|it| it.replicas.is_none());
+    if is_whole && placement.is_divided() && seen.replicas.custom.scale.is_some() {
+        let advice = if names_kind_of(policy, template) {
+            "change the placement or create a WorkloadRebalancer"
+        } else {
+            "a policy must name its kind"
+        };
+        lines.push(format!("each cluster has all replicas; to divide it, {advice}"));
+    }
+    lines
 }
 
 /// Keeps the messages of a plan from growing with a large fleet.

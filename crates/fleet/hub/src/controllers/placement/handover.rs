@@ -16,7 +16,7 @@ use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
 use kogge_engine::bindings;
 use kogge_model::{
     object::{annotation, name, text},
-    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+    well_known::{CLUSTER_POLICY_NAME, FOLLOWS_AUTOSCALERS, POLICY_NAME, POLICY_NAMESPACE},
 };
 use serde_json::{Value, json};
 
@@ -48,6 +48,7 @@ pub fn from_karmada(original: &Value) -> Result<Value, InvalidCase> {
             target["replicas"] = target["replicas"].as_u64().unwrap_or(0).into();
         }
     }
+    binding["metadata"]["labels"] = json!({FOLLOWS_AUTOSCALERS: "true"});
     if [POLICY_NAME, CLUSTER_POLICY_NAME].iter().all(|it| annotation(original, it).is_none()) {
         let annotations = &mut binding["metadata"]["annotations"];
         annotations[POLICY_NAME] = DELETED_POLICY.into();
@@ -63,6 +64,9 @@ pub fn handed_over(binding: &Value) -> Option<Value> {
     let mut new = json!({"apiVersion": BINDING.api_version(), "kind": key.kind, "spec": binding["spec"],
         "metadata": {"name": key.name, "namespace": key.namespace,
             "annotations": binding["metadata"]["annotations"]}});
+    if let Some(labels) = binding["metadata"].get("labels") {
+        new["metadata"]["labels"] = labels.clone();
+    }
     new["metadata"]["annotations"][HANDED_OVER] = "true".into();
     let template = new["spec"]["resource"].as_object_mut()?;
     template.retain(|name, _| name != "uid" && name != "resourceVersion");

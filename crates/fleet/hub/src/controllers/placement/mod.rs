@@ -5,12 +5,14 @@
 //! builds the record, and `explain` its messages. This file reads and writes around them.
 //! `rebalance` handles requests to place a template again. `preview` and `replay` decide without
 //! writing. `quota` holds back growth beyond a FederatedResourceQuota, and `spill` has the rules
-//! for full clusters. `observe` reads the input.
+//! for full clusters. `size` has the replicas and requests, and `observe` reads the input.
 
 mod binding;
 mod decide;
 mod explain;
 pub(crate) mod handover;
+mod labels;
+mod lazy;
 mod log;
 mod observe;
 mod place;
@@ -18,7 +20,7 @@ mod preview;
 mod quota;
 mod rebalance;
 pub(crate) mod replay;
-mod requests;
+mod size;
 mod spill;
 mod suspended;
 #[cfg(test)]
@@ -53,7 +55,7 @@ pub(crate) use self::{
     observe::{count_capacity_in, observe, observe_selected, observe_with},
     place::{could_leave, fingerprint},
     preview::preview,
-    requests::{as_quantities, requirements},
+    size::{Size, as_quantities, requests, requirements},
     spill::LAST_MOVE,
 };
 use super::ignore_not_found;
@@ -61,7 +63,9 @@ use crate::{
     context::Shared,
     reports::{Reports, placement_status::PlacementStatuses},
     state::{
+        interpreters,
         kinds::cluster_key,
+        marks,
         policies::{self, Policies},
         quotas::{QUOTA_EXCEEDED, Reservation, usage},
         templates,
@@ -134,8 +138,8 @@ impl PlacementController {
     /// A binding that was handed over waits for its template.
     fn holds_deletion(&self, binding: Option<&ResourceBinding>) -> bool {
         let Some(binding) = binding else { return false };
-        let policy =
-            suspended::policy_key(&binding.metadata).and_then(|it| self.hub.cache.value(&it));
+        let policy = marks::policy_key(&binding.metadata.annotations)
+            .and_then(|it| self.hub.cache.value(&it));
         policy.is_some_and(|it| suspended::holds_deletion(binding, &it))
             || handover::awaits_template(binding, (self.hub.now)())
     }
@@ -178,18 +182,24 @@ impl PlacementController {
 
     /// Claims the capacity for the write of a plan, or gives it back.
     fn claim(&self, key: &ObjectKey, seen: &Observed, plan: &Plan, is_undone: bool) {
-        let (Some(template), Some(spec)) = (&seen.template, plan.spec()) else { return };
-        if spec.replica_requirements.as_ref().is_none_or(|it| it.resource_request.is_empty()) {
+        let Some(spec) = plan.spec().filter(|_| seen.template.is_some()) else { return };
+        let has_components = !spec.components.is_empty();
+        let requirements = spec.replica_requirements.as_ref();
+        let has_requests = requirements.is_some_and(|it| !it.resource_request.is_empty());
+        if !has_components && !has_requests && seen.replicas.admitted.is_empty() {
             return;
         }
         let mut shares =
-            [&binding::previous(seen.binding.as_ref()), &binding::shares(&spec.clusters)];
+            [binding::previous(seen.binding.as_ref()), binding::shares(&spec.clusters)];
+        for sets in shares.iter_mut().flat_map(|it| it.values_mut()).filter(|_| has_components) {
+            *sets = 1;
+        }
         if is_undone {
             shares.reverse();
         }
         self.reports.claim(
-            &Arc::new((key.clone(), requirements(template))),
-            shares,
+            &Arc::new((key.clone(), requests(seen))),
+            shares.each_ref(),
             (self.hub.now)(),
         );
     }
@@ -214,25 +224,22 @@ impl PlacementController {
         let log = log::PlacementLog::of(key, seen.binding.as_ref(), &effect);
         let client = self.hub.client.for_request(Some(&log.request));
         match effect {
-            Effect::CreateBinding { annotations, spec } => {
-                let mut object = json!({
-                    "apiVersion": BINDING.api_version(), "kind": binding_key.kind,
-                    "metadata": {"name": binding_key.name, "annotations": annotations},
-                    "spec": spec,
-                });
-                if !binding_key.namespace.is_empty() {
-                    object["metadata"]["namespace"] = binding_key.namespace.into();
-                }
-                let written = client.create(&resource, &object).await?;
-                log.write(key);
-                self.hub.revisions.reached(&written).await;
-            }
-            Effect::UpdateBinding { annotations, spec } => {
-                let mut binding =
-                    ResourceBinding { spec, ..seen.binding.clone().unwrap_or_default() };
+            Effect::CreateBinding { annotations, spec }
+            | Effect::UpdateBinding { annotations, spec } => {
+                let stored = seen.binding.as_ref();
+                let mut binding = ResourceBinding { spec, ..stored.cloned().unwrap_or_default() };
                 binding.metadata.annotations =
                     annotations.into_iter().map(|(key, it)| (key.to_owned(), it)).collect();
-                let written = client.update(&resource, &json!(binding)).await?;
+                binding.metadata.labels = labels::of(&binding, stored);
+                let written = if stored.is_some() {
+                    client.update(&resource, &json!(binding)).await?
+                } else {
+                    let ResourceBinding { mut metadata, spec, .. } = binding;
+                    (metadata.namespace, metadata.name) = (binding_key.namespace, binding_key.name);
+                    let object = json!({"apiVersion": BINDING.api_version(), "kind": binding_key.kind,
+                        "metadata": metadata, "spec": spec});
+                    client.create(&resource, &object).await?
+                };
                 log.write(key);
                 self.hub.revisions.reached(&written).await;
             }
@@ -304,7 +311,7 @@ impl Controller for PlacementController {
         if templates::is_template(&self.hub.cache, key) || is_placed() {
             vec![key.clone()]
         } else {
-            Vec::new()
+            interpreters::affected_keys(&self.hub.cache, change)
         }
     }
 
@@ -347,10 +354,10 @@ impl Controller for PlacementController {
         if reason == Some(Reason::Unschedulable.as_str()) && self.reports.has_claims() {
             return Ok(Some(CLAIM_CHECK));
         }
+        if seen.replicas.custom.fault().is_some() {
+            return Ok(Some(interpreters::RETRY));
+        }
         let spec = plan.spec().or(seen.binding.as_ref().map(|it| &it.spec));
         Ok(spec.filter(|_| seen.policy.is_some()).and_then(|it| spill::next_check(&seen, it)))
     }
 }
-
-/// The labels of a template, for label selectors.
-pub(super) use policies::labels;

@@ -5,17 +5,28 @@ use std::{
     sync::Arc,
 };
 
-use kogge_api::{nodes::FreeCapacity, work::ResourceBinding};
+use kogge_api::{
+    kind::{CLUSTER_POLICY, POLICY},
+    nodes::FreeCapacity,
+    work::{Component, ResourceBinding},
+};
 use kogge_model::{ObjectKey, Resources, object};
 use kogge_placement::{Cluster, changes, spill::Pods};
 use kogge_sync::health::State;
 use serde_json::Value;
 
-use super::{binding, decide::Observed, place, requests::requirements, spill::Replicas};
+use super::{
+    binding,
+    decide::Observed,
+    lazy, place,
+    size::{self, Custom, Size},
+    spill::Replicas,
+};
 use crate::{
     context::Shared,
+    controllers::autoscaled,
     reports::Reports,
-    state::{kinds::SMALL_FLEET, policies::Policies, templates::recorded_policy},
+    state::{interpreters, kinds::SMALL_FLEET, policies::Policies, templates::recorded_policy},
 };
 
 /// Reads the input of a decision about a template.
@@ -90,16 +101,40 @@ fn read(
         binding,
         peers: policies.peers.of(&key.namespace),
     };
-    if needs_capacity
-        && seen.template.is_some()
-        && (seen.policy.is_some() || seen.binding.is_some())
+    if let Some(template) =
+        seen.template.as_ref().filter(|_| seen.policy.is_some() || seen.binding.is_some())
     {
-        count_capacity(reports, &mut seen);
+        seen.replicas.custom = custom(hub, template);
+        seen.replicas.is_older_than_policy = is_older_than_policy(hub, &seen, template);
+        if needs_capacity {
+            count_capacity(reports, &mut seen);
+        }
     }
     if is_divided {
         count_pods(reports, key, &mut seen);
+        let binding = seen.binding.as_ref();
+        seen.replicas.autoscaled = binding.and_then(|it| autoscaled::running(hub, reports, it));
     }
     seen
+}
+
+fn custom(hub: &Shared, template: &Value) -> Custom {
+    let (scripts, scale) =
+        (interpreters::scripts(hub, template), interpreters::scale(hub, template));
+    Custom {
+        scripted: scripts.and_then(|it| Size::by_scripts(&it, template)),
+        scale: scale.and_then(|it| interpreters::number_at(template, &it.spec_replicas)),
+        most: None,
+    }
+}
+
+fn is_older_than_policy(hub: &Shared, seen: &Observed, template: &Value) -> bool {
+    let policy = seen.policy.as_ref().filter(|it| seen.binding.is_none() && place::is_lazy(it));
+    let key = policy.map(|policy| match &policy.namespace {
+        Some(namespace) => POLICY.key(namespace, &policy.name),
+        None => CLUSTER_POLICY.key("", &policy.name),
+    });
+    key.and_then(|it| hub.cache.value(&it)).is_some_and(|it| lazy::is_older(template, &it))
 }
 
 /// The clusters that a binding names. `None` while a move or a handover may refer to others.
@@ -115,9 +150,13 @@ fn used_clusters(binding: Option<&ResourceBinding>) -> Option<impl Iterator<Item
 
 /// Sets the number of further replicas that fit on each cluster.
 pub(super) fn count_capacity(reports: &Reports, seen: &mut Observed) {
-    let (one, now) =
-        (seen.template.as_ref().map(requirements).unwrap_or_default(), seen.replicas.now);
+    let (one, now) = (size::requests(seen), seen.replicas.now);
     seen.replicas.claims = reports.claims_made();
+    if let Some(template) = &seen.template {
+        let demand = || size::demand(seen, template);
+        seen.replicas.admitted =
+            reports.admitted_by_quotas(object::namespace(template), demand, now);
+    }
     count_capacity_in(seen, &one, |it| reports.free_capacity(it, now));
 }
 
@@ -129,9 +168,26 @@ pub(crate) fn count_capacity_in(
 ) {
     for Cluster { name, .. } in seen.clusters.iter() {
         let Some(free) = free(name) else { continue };
-        seen.available_replicas.insert(name.clone(), FreeCapacity::count(free.iter(), one));
-        seen.replicas.paid.insert(name.clone(), FreeCapacity::count_paid(&free, one));
+        let [all, paid] = match seen.replicas.custom.components() {
+            [] => [FreeCapacity::count(free.iter(), one), FreeCapacity::count_paid(&free, one)],
+            components => [count_sets(&free, components); 2],
+        };
+        let admitted = seen.replicas.admitted.get(name).map_or(u32::MAX, |it| it.0);
+        seen.available_replicas.insert(name.clone(), all.min(admitted));
+        seen.replicas.paid.insert(name.clone(), paid.min(admitted));
     }
+}
+
+/// Returns 0 unless all components fit together. A larger number only ranks the clusters.
+fn count_sets(free: &[FreeCapacity], components: &[Component]) -> u32 {
+    let mut pods: Vec<_> = components.iter().map(|it| (it.requests(), it.replicas)).collect();
+    pods.sort();
+    let (mut left, mut sets) = (free.to_vec(), u32::MAX);
+    for (one, replicas) in pods.iter().rev().filter(|it| 0 < it.1) {
+        sets = sets.min(FreeCapacity::count(&left, one) / replicas);
+        FreeCapacity::occupy(&mut left, one, *replicas);
+    }
+    sets
 }
 
 /// Sets the waiting replicas of each cluster of the binding, and the ready ones if a move needs them.

@@ -25,13 +25,9 @@ use super::{
         returns, tasks,
     },
     decide::Observed,
-    handover, labels, rebalance, spill,
+    handover, rebalance, size, spill,
 };
-use crate::state::{
-    kinds::LEAVING,
-    policies,
-    templates::{self, recorded_policy},
-};
+use crate::state::{kinds::LEAVING, policies, templates::recorded_policy};
 
 /// Returns the older state of a lazy policy that still applies: a change of the policy waits until
 /// the template itself changes. `None` if the policy applies as it is now. That includes templates
@@ -160,7 +156,8 @@ pub(crate) fn could_leave(
         return Err(decided.message);
     }
     let previous = previous(seen.binding.as_ref());
-    let divided = policy.spec.placement.is_divided() && templates::replicas(template).is_some();
+    let divided =
+        policy.spec.placement.is_divided() && size::of(seen, template, &policy).replicas.is_some();
     let is_new = |it: &Target| !previous.contains_key(&it.name);
     if decided.targets.is_empty() || (!divided && !decided.targets.iter().any(is_new)) {
         return Err(RUNS_EVERYWHERE.to_owned());
@@ -175,7 +172,7 @@ fn plan(
     clusters: &[Cluster],
     moved_off: &BTreeMap<String, String>,
 ) -> Decision {
-    let labels = labels(template);
+    let labels = policies::labels(template);
     let placement = &policy.spec.placement;
     let binding = seen.binding.as_ref();
     let is_returning = returns(binding).next().is_some();
@@ -195,7 +192,10 @@ fn plan(
     let mut previous = restored.unwrap_or_else(|| before_return(previous(binding), last_move));
     returns(binding).for_each(|it| give_back(&mut previous, it, placement.is_divided()));
     let mut planned = policies::template(template, &labels);
-    let is_one_replica = counts_as_replica(template, placement, mode, previous.len());
+    let size = size::of(seen, template, policy);
+    planned.replicas = size.replicas;
+    let is_unit = kogge_sync::pod::is_pod(template) || !size.components.is_empty();
+    let is_one_replica = is_unit && counts_as_replica(placement, mode, previous.len());
     if is_one_replica {
         planned.replicas = Some(1);
         previous = previous.into_keys().map(|it| (it, 1)).collect();
@@ -212,7 +212,8 @@ fn plan(
         moved_off,
         peers: &peers(seen, template, placement),
     };
-    let mut decided = plan_placement(&request);
+    let mut decided =
+        follow_autoscalers(seen, &request).unwrap_or_else(|| plan_placement(&request));
     spill::correct(seen, template, &request, &mut decided);
     for it in decided.targets.iter_mut().filter(|_| is_one_replica) {
         it.replicas = None;
@@ -224,12 +225,28 @@ fn plan(
     decided
 }
 
-/// Whether the template is a Pod that the planner places as one replica. Earlier releases copied
-/// a divided Pod to every cluster. These `copies` stay until the placement changes.
-fn counts_as_replica(template: &Value, placement: &Placement, mode: Mode, copies: usize) -> bool {
+/// Takes the replicas that autoscalers have set as the shares, once the template has their sum. Fixed
+/// weights still decide, unless they would remove a copy.
+fn follow_autoscalers(seen: &Observed, request: &Request<'_>) -> Option<Decision> {
+    let running = seen.replicas.autoscaled.as_ref().filter(|_| request.mode == Mode::SameRules)?;
+    let has_sum =
+        |shares: &BTreeMap<String, u32>| request.template.replicas == Some(shares.values().sum());
+    if !has_sum(running) || has_sum(request.previous) {
+        return None;
+    }
+    let by_weights = (!request.placement.is_divided_by_capacity()).then(|| plan_placement(request));
+    let keeps_all = |decided: &Decision| {
+        running.keys().all(|name| decided.targets.iter().any(|it| it.name == *name))
+    };
+    let as_they_run = || plan_placement(&Request { previous: running, ..*request });
+    Some(by_weights.filter(keeps_all).unwrap_or_else(as_they_run))
+}
+
+/// Whether the planner places a Pod, or all components of a template, as one replica. Earlier
+/// releases copied them to every cluster. These `copies` stay until the placement changes.
+fn counts_as_replica(placement: &Placement, mode: Mode, copies: usize) -> bool {
     let has_earlier_copies = mode == Mode::SameRules && 1 < copies;
-    kogge_sync::pod::is_pod(template)
-        && if placement.is_divided() { !has_earlier_copies } else { needs_capacity(placement) }
+    if placement.is_divided() { !has_earlier_copies } else { needs_capacity(placement) }
 }
 
 fn peers<'a>(seen: &'a Observed, template: &Value, placement: &Placement) -> Vec<&'a Peer> {

@@ -78,6 +78,7 @@ fn usage_before(seen: &Observed) -> Resources {
 pub(super) fn record_size(binding: &ResourceBinding, current: BindingSpec) -> Option<Effect> {
     let mut draft = Draft::stored(binding);
     draft.spec.replica_requirements = current.replica_requirements;
+    draft.spec.components = current.components;
     if draft.annotations.remove(HELD).is_some() {
         draft.spec.replicas = current.replicas;
     }
@@ -127,6 +128,7 @@ fn smaller(seen: &Observed, binding: &ResourceBinding) -> [Draft; 3] {
     };
     let mut seen = seen.clone();
     seen.template = seen.template.map(|it| with_placed_replicas(it, &binding.spec));
+    seen.replicas.custom.most = usage::placed_replicas(&binding.spec).try_into().ok();
     let same_replicas = draft(&seen);
     if let (Some(policy), Some(last)) = (&mut seen.policy, last_policy(binding)) {
         policy.spec.placement = last.spec.placement;

@@ -26,7 +26,7 @@ use super::{
     decide::{Effect, Observed, decide},
     preview::preview,
     rebalance::CURRENT_RULES,
-    requests,
+    size,
 };
 use crate::state::{peers::peer, policies, templates::recorded_policy};
 
@@ -87,7 +87,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     let index = PolicyIndex::new(vec![policy(&case.policy)?]);
     let recorded = binding.as_ref().and_then(|it| recorded_policy(it, &template));
     let (policy, passed_over) = policies::follow(&index, &template, recorded);
-    let requirements = requests::requirements(&template);
+    let requirements = size::requirements(&template);
     let (mut clusters, mut available_replicas) = (Vec::new(), BTreeMap::new());
     for (i, object) in case.clusters.into_iter().enumerate() {
         let field = format!("clusters[{i}]");

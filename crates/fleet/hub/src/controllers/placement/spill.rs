@@ -17,7 +17,7 @@ use kogge_placement::{
 };
 use serde_json::Value;
 
-use super::{binding::last_placement, decide::Observed, suspended};
+use super::{binding::last_placement, decide::Observed, size::Custom, suspended};
 
 /// The start of the line about the last move.
 pub(crate) const LAST_MOVE: &str = "last move, at ";
@@ -44,6 +44,13 @@ pub(crate) struct Replicas {
     pub claims: u64,
     /// The namespace's quota has no space for replicas that run twice.
     pub lacks_quota: bool,
+    /// The further replicas that the ResourceQuotas of a cluster admit, with the name of the tightest.
+    pub admitted: BTreeMap<String, (u32, String)>,
+    /// The replicas that autoscalers have set on each cluster, if the template follows them.
+    pub autoscaled: Option<BTreeMap<String, u32>>,
+    pub custom: Custom,
+    /// The template has no binding, and was last written before its lazy policy.
+    pub is_older_than_policy: bool,
 }
 
 /// Whether a binding with this placement moves waiting replicas without being asked. That is so for

@@ -1,14 +1,6 @@
 //! Suspended clusters keep their workloads, whatever is decided meanwhile. Pure.
 
-use kogge_api::{
-    ObjectMeta,
-    kind::{CLUSTER_POLICY, POLICY},
-    work::{ResourceBinding, Suspension, TargetCluster},
-};
-use kogge_model::{
-    ObjectKey,
-    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
-};
+use kogge_api::work::{ResourceBinding, Suspension, TargetCluster};
 use kogge_placement::{Policy, Target};
 use serde_json::Value;
 
@@ -54,15 +46,6 @@ pub(super) fn delays_division(
         && clusters(targets, Some(&suspension), binding) != clusters(targets, None, binding)
 }
 
-/// The policy that placed a binding's template.
-pub(super) fn policy_key(binding: &ObjectMeta) -> Option<ObjectKey> {
-    let recorded = |name: &str| binding.annotations.get(name).map(String::as_str);
-    match recorded(POLICY_NAME) {
-        Some(name) => Some(POLICY.key(recorded(POLICY_NAMESPACE)?, name)),
-        None => Some(CLUSTER_POLICY.key("", recorded(CLUSTER_POLICY_NAME)?)),
-    }
-}
-
 /// Whether the deletion of a template waits, since `policy` (as stored) suspends a cluster that
 /// runs it.
 pub(super) fn holds_deletion(binding: &ResourceBinding, policy: &Value) -> bool {
@@ -74,9 +57,11 @@ pub(super) fn holds_deletion(binding: &ResourceBinding, policy: &Value) -> bool 
 
 #[cfg(test)]
 mod tests {
+    use kogge_model::well_known::CLUSTER_POLICY_NAME;
     use serde_json::json;
 
     use super::*;
+    use crate::state::marks::policy_key;
 
     fn binding() -> Value {
         json!({"metadata": {"annotations": {CLUSTER_POLICY_NAME: "all"}},
@@ -108,7 +93,7 @@ mod tests {
     #[test]
     fn deletion_waits_for_the_policy_that_placed_the_template() {
         let binding: ResourceBinding = kogge_api::read(&binding()).unwrap();
-        let key = policy_key(&binding.metadata).expect("a policy");
+        let key = policy_key(&binding.metadata.annotations).expect("a policy");
         assert_eq!((key.kind.as_str(), key.name.as_str()), ("ClusterPropagationPolicy", "all"));
         let holds = |suspension: Value| {
             holds_deletion(&binding, &json!({"spec": {"suspension": suspension}}))

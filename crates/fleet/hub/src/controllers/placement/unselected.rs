@@ -19,11 +19,11 @@ use super::{
     binding::{annotation, annotations, last_policy, previous, returns, spec, tasks},
     decide::{Effect, Observed, Plan, moved},
     place::place,
-    quota, rebalance,
+    quota, rebalance, size,
 };
 use crate::{
     reports::placement_status::PlacementStatus,
-    state::{kinds::LEAVING, overrides::FROZEN, templates},
+    state::{kinds::LEAVING, overrides::FROZEN},
 };
 
 pub(super) fn decide(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Plan {
@@ -31,10 +31,10 @@ pub(super) fn decide(seen: &Observed, template: &Value, binding: &ResourceBindin
         .or_else(|| rebalance(seen, template, binding))
         .or_else(|| end_return(seen, template, binding))
         .or_else(|| rescale(seen, template, binding))
-        .unwrap_or_else(|| stay(template, binding))
+        .unwrap_or_else(|| stay(seen, template, binding))
 }
 
-fn stay(template: &Value, binding: &ResourceBinding) -> Plan {
+fn stay(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Plan {
     let clusters: Vec<String> = previous(Some(binding)).into_keys().collect();
     let message = format!(
         "no policy selects this {} any more; {}",
@@ -62,7 +62,8 @@ fn stay(template: &Value, binding: &ResourceBinding) -> Plan {
         reason: reason::POLICY_GONE,
         message: message.clone(),
     };
-    let current = last_policy(binding).map(|it| spec(template, &it, &[], None));
+    let current = last_policy(binding)
+        .map(|it| spec(template, &it, (size::of(seen, template, &it), &[]), Some(binding)));
     let resized = current.and_then(|it| quota::record_size(binding, it));
     let effects = resized.into_iter().chain([event]).collect();
     Plan { effects, decision: Some(policy_gone(scheduled, message)) }
@@ -112,7 +113,7 @@ fn rescale(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Opti
     let policy = last_policy(binding)?;
     let clusters = seen.clusters.iter().filter(|it| previous.contains_key(&it.name)).cloned();
     let clusters: Vec<Cluster> = clusters.collect();
-    let has_its_replicas = templates::replicas(template).is_none_or(|wanted| {
+    let has_its_replicas = size::of(seen, template, &policy).replicas.is_none_or(|wanted| {
         if policy.spec.placement.is_divided() {
             previous.values().sum::<u32>() == wanted
         } else {
@@ -140,7 +141,8 @@ fn place_again(
     why: &str,
 ) -> Option<Plan> {
     let decided = place(seen, template, by);
-    let mut spec = spec(template, recorded, &decided.targets, Some(binding));
+    let mut spec =
+        spec(template, recorded, (size::of(seen, template, by), &decided.targets), Some(binding));
     spec.capacity_move.clone_from(&decided.capacity_move);
     // A division among its present clusters is not the requested rebalance.
     let is_rebalanced = rebalance::is_due(Some(binding)) && by.spec == recorded.spec;

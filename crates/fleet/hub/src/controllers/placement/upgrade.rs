@@ -20,8 +20,10 @@ use kogge_model::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::suspended::policy_key;
-use crate::{controllers::ignore_not_found, state::policies};
+use crate::{
+    controllers::ignore_not_found,
+    state::{marks, policies},
+};
 
 const DONE: &str = "kogge.dev/spread-recorded";
 
@@ -41,8 +43,9 @@ pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
     for kind in ["ResourceBinding", "ClusterResourceBinding"] {
         let resource = client.resource(&BINDING.api_version(), kind).await?;
         for it in list(client, &resource).await? {
-            let policy =
-                ObjectMeta::deserialize(&it["metadata"]).ok().as_ref().and_then(policy_key);
+            let policy = ObjectMeta::deserialize(&it["metadata"])
+                .ok()
+                .and_then(|it| marks::policy_key(&it.annotations));
             let Some(patch) = policy.and_then(|key| patches.get(&key)) else { continue };
             ignore_not_found(
                 client.merge(&resource, namespace(&it), name(&it), None, patch).await,

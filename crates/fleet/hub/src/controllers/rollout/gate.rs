@@ -149,7 +149,9 @@ impl RolloutController {
         if copy.revision != rollout.status.revision {
             return Gate::unreported().about(key, name);
         }
-        if let Some(why) = works.overridden(name, key).iter().find_map(|it| it.failure.as_ref()) {
+        if let Some(why) =
+            works.overridden(name, key).iter().find_map(|it| Some(&it.failure.as_ref()?.message))
+        {
             return rated(Rating::Failed, why);
         }
         if let Some(why) = &copy.quota_refusal {

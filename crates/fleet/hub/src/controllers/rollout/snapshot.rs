@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::RolloutController;
 use crate::state::{
-    overrides, policies,
+    interpreters, overrides, policies,
     rollouts::{
         Rollout,
         revision::{Revision, Version},
@@ -86,7 +86,9 @@ impl RolloutController {
             if rollout.selects(&template) && owner().is_some_and(|it| it.key == rollout.key) {
                 let places_all =
                     own_binding.read().is_some_and(|it: ResourceBinding| it.spec.propagate_deps);
-                let needed = templates::dependencies(&template).into_iter();
+                let needed = interpreters::dependencies(&self.hub, &template)
+                    .unwrap_or_default()
+                    .into_iter();
                 dependencies.extend(needed.filter(|it| places_all || binding(it).is_some()));
                 templates.insert(key);
             }

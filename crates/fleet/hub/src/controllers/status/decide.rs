@@ -3,12 +3,15 @@
 //! Reading order: [`decide`] and the status of the template. `report` has the status of the
 //! binding.
 
+use std::{borrow::Cow, sync::Arc};
+
 use jiff::Timestamp;
 use kogge_api::{
     Condition, condition, find_condition, reason, set_condition,
     work::{BindingStatus, KeptObject, ResourceBinding},
 };
 use kogge_health::{FleetRules, is_custom};
+use kogge_interpreter::Interpreter;
 use kogge_model::{ObjectKey, object, well_known};
 use kogge_sync::{
     fault::Fault,
@@ -21,6 +24,7 @@ use kogge_sync::{
 use serde_json::{Value, json};
 
 use super::{
+    interpreted::{Scripts, sum_replicas},
     report::{self, Refusal, is_applied},
     target::{Contact, Judged, Target},
 };
@@ -40,6 +44,9 @@ pub(super) struct Observed {
     /// The template as its author wrote it.
     pub written: Value,
     pub rules: FleetRules,
+    pub scripts: Option<Arc<Interpreter>>,
+    /// The path of `status.replicas` in the scale subresource of a custom resource.
+    pub scale_path: Option<String>,
     pub binding: Option<ResourceBinding>,
     /// Whether a policy selects it. Then a missing binding is about to be created.
     pub is_selected: bool,
@@ -67,18 +74,26 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     let divided = seen.binding.as_ref().is_some_and(|it| templates::is_divided(&it.spec));
     let judge = |target: &Target| {
         let live = target.live(&seen.written, divided);
-        Judged { health: seen.rules.judge(&live, seen.now), live }
+        Judged { health: seen.rules.judge(&live, seen.now), live, is_unhealthy: false }
     };
-    let judged: Vec<Judged> = seen.targets.iter().map(judge).collect();
-    let template = template_status(seen, &judged);
+    let mut judged: Vec<Judged> = seen.targets.iter().map(judge).collect();
+    let (mut scripts, mut seen) = (Scripts::of(seen), Cow::Borrowed(seen));
+    if seen.scripts.is_some() {
+        let generation = object::count(&seen.template, "/metadata/generation");
+        for (target, judged) in seen.to_mut().targets.iter_mut().zip(&mut judged) {
+            scripts.read(generation, target, judged);
+        }
+    }
+    let status = seen.binding.as_ref().map(|it| binding_status(&seen, it, &judged));
+    let items = status.as_ref().map(|it| &it.aggregated_status).filter(|it| !it.is_empty());
+    let template = items.and_then(|it| scripts.aggregate(&seen, it));
+    let template = template.or_else(|| template_status(&seen, &judged));
     let template = template.filter(|it| Some(it) != seen.template.get("status"));
     let Some(binding) = &seen.binding else { return Plan { template, ..Plan::default() } };
-    let status = binding_status(seen, binding, &judged);
-    Plan {
-        template,
-        refusals: report::refusals(&seen.targets, &binding.status),
-        binding: Some(status).filter(|it| *it != binding.status),
-    }
+    let status = status.filter(|it| *it != binding.status);
+    let mut refusals = report::refusals(&seen.targets, &binding.status);
+    refusals.extend(scripts.failure);
+    Plan { template, refusals, binding: status }
 }
 
 fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
@@ -128,6 +143,9 @@ fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
     let Some(mut status) = aggregate(&template, &reports, seen.now) else {
         return without_reported_status(seen).filter(|_| is_custom(&key));
     };
+    if template.divided && is_custom(&key) {
+        sum_replicas(&mut status, &seen.targets, seen.scale_path.as_deref());
+    }
     if !has_ended(&key.kind, &status) {
         add_pod_failure(&template, &lasting_faults(&seen.targets), &mut status, seen.now);
     }

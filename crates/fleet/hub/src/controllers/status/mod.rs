@@ -1,7 +1,7 @@
 //! Writes the reports of clusters into the statuses of templates and bindings.
 //!
 //! Reading order: `observe` collects the input, and [`decide`] computes the two statuses, with
-//! `report` for the part of each cluster. `pace` limits how often they are written, and `arrival`
+//! `report` for the part of each cluster, and `interpreted` for custom workloads. `pace` limits how often they are written, and `arrival`
 //! tracks changes that are still on their way to clusters. This file runs them.
 //!
 //! Reports come in bursts. Each template is written at most once a second, less often while many
@@ -9,6 +9,7 @@
 
 mod arrival;
 mod decide;
+mod interpreted;
 mod observe;
 mod pace;
 mod report;
@@ -42,12 +43,14 @@ use self::{
     arrival::Arrivals,
     decide::{Observed, Plan, decide},
     pace::Pace,
-    target::UNRENDERED,
+    target::{Contact, Target, UNRENDERED},
 };
+use super::ignore_not_found;
 use crate::{
     context::Shared,
+    controllers::autoscaled,
     reports::{Reports, failover_status::FailoverStatuses, placement_status::PlacementStatuses},
-    state::{kinds::is_cluster, policies::Policies, templates, wide::WideTurn},
+    state::{interpreters, kinds::is_cluster, policies::Policies, templates, wide::WideTurn},
 };
 
 /// A hub that has just started waits this long for the first reports of its clusters.
@@ -125,6 +128,33 @@ impl StatusController {
         Ok(())
     }
 
+    /// Writes the replicas that autoscalers on the clusters have set into a divided template.
+    async fn follow_autoscalers(&self, key: &ObjectKey, seen: &Observed) -> Result<(), Error> {
+        let is_current = |it: &Target| it.contact == Contact::Ready && report::is_applied(it);
+        let binding = seen.binding.as_ref().filter(|_| seen.targets.iter().all(is_current));
+        let Some(binding) = binding else { return Ok(()) };
+        let Some(running) = autoscaled::running(&self.hub, &self.reports, binding) else {
+            return Ok(());
+        };
+        let sum = running.into_values().fold(0, u32::saturating_add);
+        // The write of the status has changed its resourceVersion.
+        let Some(template) = self.hub.cache.value(key) else { return Ok(()) };
+        let is_placed = templates::replicas(&template) == binding.spec.replicas
+            && template["metadata"]["generation"] == seen.template["metadata"]["generation"];
+        if !is_placed || binding.spec.replicas == Some(sum) {
+            return Ok(());
+        }
+        let resource = self.hub.resource(&binding.spec.resource.api_version, &key.kind).await?;
+        let metadata = json!({"resourceVersion": object::resource_version(&template)});
+        let patch = json!({"metadata": metadata, "spec": {"replicas": sum}});
+        ignore_not_found(
+            self.hub
+                .client
+                .merge(&resource, &key.namespace, &key.name, Some("scale"), &patch)
+                .await,
+        )
+    }
+
     /// Writes a status. That change causes no further run.
     async fn replace(
         &self,
@@ -192,7 +222,7 @@ impl Controller for StatusController {
             };
         }
         if change.object.is_none() || !templates::is_template(&self.hub.cache, key) {
-            return Vec::new();
+            return interpreters::affected_keys(&self.hub.cache, change);
         }
         // A status that another client wrote is corrected.
         let is_affected = !change.is_status_only() || is_aggregated(&key.group, &key.kind);
@@ -227,10 +257,13 @@ impl Controller for StatusController {
         if plan.template.is_some() || plan.binding.is_some() || turn.is_some() {
             locks::lock(&self.pace).record_write(key, seen.targets.len(), Instant::now());
         }
+        let retry =
+            (seen.scripts.is_some() && !plan.refusals.is_empty()).then_some(interpreters::RETRY);
         self.write(key, &seen.template, plan).await?;
+        self.follow_autoscalers(key, &seen).await?;
         // Works that stay the same cause no report.
         let is_outdated = seen.targets.iter().any(|it| it.wanted.as_deref() == Some(UNRENDERED));
-        Ok(arriving.or(is_outdated.then_some(RENDER_WAIT)))
+        Ok(arriving.or(is_outdated.then_some(RENDER_WAIT)).or(retry))
     }
 }
 

@@ -16,8 +16,9 @@ use super::{
 use crate::{
     reports::ObjectReport,
     state::{
+        interpreters,
         quotas::{HELD, usage::with_placed_replicas},
-        services, templates,
+        services,
     },
 };
 
@@ -61,6 +62,8 @@ impl StatusController {
             is_selected: binding.is_none() && self.policies.select(&object).is_some(),
             written,
             rules: self.hub.health_rules.get(&self.hub.cache),
+            scripts: interpreters::scripts(&self.hub, &object),
+            scale_path: interpreters::scale(&self.hub, &object).map(|it| it.status_replicas),
             template: object,
             binding,
         })
@@ -90,7 +93,7 @@ impl StatusController {
         if !binding.is_some_and(|it| it.spec.propagate_deps) {
             return refused;
         }
-        for key in templates::dependencies(template) {
+        for key in interpreters::dependencies(&self.hub, template).unwrap_or_default() {
             for (cluster, report) in self.reports.object(&key) {
                 let outcome = report.outcome.filter(|it| *it != Outcome::Applied);
                 refused.entry(cluster).or_default().extend(outcome);
@@ -115,7 +118,11 @@ impl StatusController {
         let overridden = self.hub.works.overridden(cluster, template);
         let staging = self.hub.works.staging(template);
         let own = overridden.iter().find(|it| it.work.key == *template);
-        let manifest = own.and_then(|it| serde_json::from_slice::<Value>(&it.work.manifest).ok());
+        let is_revised = placed.replicas.is_some() && kogge_health::is_custom(template);
+        let own = own
+            .map(|it| it.work.clone())
+            .or_else(|| is_revised.then(|| self.hub.works.get(cluster, template))?);
+        let manifest = own.and_then(|it| serde_json::from_slice::<Value>(&it.manifest).ok());
         Target {
             cluster: cluster.clone(),
             replicas: placed.replicas,

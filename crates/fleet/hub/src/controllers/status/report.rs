@@ -16,7 +16,7 @@ use kogge_sync::{
 use serde_json::{Value, json};
 
 use super::target::{Contact, Judged, Target};
-use crate::works::overridden::OVERRIDE_FAILED;
+use crate::works::overridden::Failure;
 
 /// The longest status of one cluster in a binding, in bytes.
 const MAX_STATUS_BYTES: usize = 4_096;
@@ -111,7 +111,7 @@ fn assess(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'stati
         }
         Contact::Ready => {}
     }
-    if let Some(message) = &target.override_failure {
+    if let Some(Failure { message, .. }) = &target.override_failure {
         return (Health::new(State::Failed, truncated(message)), "Unhealthy");
     }
     if target.is_stored {
@@ -146,6 +146,7 @@ fn applied(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'stat
     let is_job = key.group == "batch";
     let rating = match health.state {
         State::Current => "Healthy",
+        _ if judged.is_unhealthy => "Unhealthy",
         // A Job that runs or is suspended is healthy, so that it is not moved.
         State::InProgress | State::Pending if is_job => "Healthy",
         State::InProgress if !has_status || health::is_serving(live) => "Unknown",
@@ -227,8 +228,8 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
 /// Returns why a reachable cluster refuses the newest version or a dependency, with the reason of
 /// the event.
 fn refusal(target: &Target) -> Option<(&'static str, String)> {
-    if let (Contact::Ready, Some(message)) = (&target.contact, &target.override_failure) {
-        return Some((OVERRIDE_FAILED, truncated(message)));
+    if let (Contact::Ready, Some(failure)) = (&target.contact, &target.override_failure) {
+        return Some((failure.reason, truncated(&failure.message)));
     }
     if target.contact != Contact::Ready || !is_newest(target) {
         return None;

@@ -4,7 +4,10 @@ use kogge_agent::link::Outcome;
 use kogge_sync::health::Health;
 use serde_json::{Value, json};
 
-use crate::reports::{ObjectReport, copy::on_cluster};
+use crate::{
+    reports::{ObjectReport, copy::on_cluster},
+    works::overridden::Failure,
+};
 
 /// The wanted hash while the works are those of an earlier generation. No report has it.
 pub(super) const UNRENDERED: &str = "unrendered";
@@ -19,10 +22,10 @@ pub(super) struct Target {
     pub report: ObjectReport,
     /// The results of dependencies, except [`Outcome::Applied`].
     pub refused: Vec<Outcome>,
-    /// The spec for this cluster, if override policies apply there.
+    /// The spec for this cluster, if override policies apply there, or if a custom resource is divided.
     pub overridden_spec: Option<Value>,
     /// The reason why an override of the template, its namespace or a dependency failed.
-    pub override_failure: Option<String>,
+    pub override_failure: Option<Failure>,
     /// An autoscaler on the cluster sets the number of replicas.
     pub is_autoscaled: bool,
     /// The policy suspends changes there.
@@ -56,6 +59,8 @@ pub(super) struct Judged {
     pub live: Value,
     /// `None` if no rule can judge it.
     pub health: Option<Health>,
+    /// The verdict of a script, which knows no progress. Only failover counts it as a failure.
+    pub is_unhealthy: bool,
 }
 
 /// How current the reports of a cluster are.

@@ -4,13 +4,17 @@
 //! clusters get no more replicas and no larger requests than the binding has.
 
 use kogge_api::work::BindingSpec;
-use kogge_engine::cache::Cache;
+use kogge_engine::Engine;
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use crate::{
-    controllers::{history, placement::requirements},
+    controllers::{
+        history,
+        placement::{Size, requirements},
+    },
     state::{
+        interpreters,
         quotas::{HELD, HELD_REQUESTS, usage},
         templates,
     },
@@ -18,11 +22,20 @@ use crate::{
 
 /// Reduces a template to the size of its binding. If the hub has no pod template of that size, it
 /// suspends the binding, so that clusters keep their version.
-pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingSpec) {
-    if templates::replicas(template).is_none() && !kogge_sync::pod::is_pod(template) {
+pub(super) fn reduce(hub: &Engine, template: &mut Value, binding: &mut BindingSpec) {
+    let cache = &hub.cache;
+    let scripted =
+        interpreters::scripts(hub, template).and_then(|it| Size::by_scripts(&it, template));
+    if let Some(size) = scripted {
+        if !size.is_ok_and(|it| fits(&it, binding)) {
+            binding.suspension.get_or_insert_default().dispatching = Some(true);
+        }
         return;
     }
-
+    let has_pods = binding.replicas.is_some() || templates::replicas(template).is_some();
+    if !has_pods && !kogge_sync::pod::is_pod(template) {
+        return;
+    }
     *template = usage::with_placed_replicas(template.take(), binding);
     let admitted = usage::of_pod(binding);
     if admitted.lacking(&requirements(template)).is_empty() {
@@ -37,6 +50,15 @@ pub(super) fn reduce(cache: &Cache, template: &mut Value, binding: &mut BindingS
         Some(pod) => template["spec"]["template"] = pod,
         None => binding.suspension.get_or_insert_default().dispatching = Some(true),
     }
+}
+
+/// Whether a binding has admitted a size. Divided replicas are limited by their shares.
+fn fits(size: &Size, binding: &BindingSpec) -> bool {
+    let has_replicas = |it: u32| {
+        templates::is_divided(binding) || i64::from(it) <= usage::placed_replicas(binding)
+    };
+    size.replicas.is_none_or(has_replicas)
+        && Size::of_binding(binding).requests().covers(&size.requests())
 }
 
 /// Returns a message if the requests of a staged revision do not fit.

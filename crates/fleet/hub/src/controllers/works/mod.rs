@@ -27,6 +27,7 @@ use crate::{
     context::Shared,
     reports::{Reports, is_silent},
     state::{
+        interpreters,
         kinds::cluster_key,
         policies::Policies,
         services,
@@ -206,10 +207,12 @@ impl Controller for WorksController {
             return templates::all(&self.hub.cache);
         }
         if !bindings::may_be_placed(&change.key) {
-            return Vec::new();
+            return interpreters::affected_keys(&self.hub.cache, change);
         }
+        let (needs, like) = (locks::lock(&self.needs), interpreters::any_like(&change.key));
         let mut keys: Vec<ObjectKey> =
-            locks::lock(&self.needs).referrers(&change.key).cloned().collect();
+            needs.referrers(&change.key).chain(needs.referrers(&like)).cloned().collect();
+        drop(needs);
         if is_default(&change.key) {
             // The namespace `default` exists on every cluster, so templates are not linked to it.
             keys.extend(
@@ -238,11 +241,13 @@ impl Controller for WorksController {
         if let (Some(template), Some(binding)) = (&mut template, &mut binding)
             && self.policies.quotas().is_limited(&key.namespace)
         {
-            admitted::reduce(&self.hub.cache, template, binding);
+            admitted::reduce(&self.hub, template, binding);
         }
         let places_dependencies = binding.as_ref().is_some_and(|it| it.propagate_deps);
-        let dependencies =
-            template.as_ref().filter(|_| places_dependencies).map(templates::dependencies);
+        let dependencies = template
+            .as_ref()
+            .filter(|_| places_dependencies)
+            .and_then(|it| interpreters::dependencies(&self.hub, it).ok());
         let dependencies = dependencies.unwrap_or_default();
         let leaves_pods = self.hub.works.leaves_pods(key, template.as_ref());
         let kept = self.record_dependencies(key, &dependencies, leaves_pods);
@@ -261,6 +266,9 @@ impl Controller for WorksController {
         let is_restaged = wanted.staging != self.hub.works.staging(key);
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
         let again = again.or(wanted.awaits_quota().then_some(QUOTA_INTERVAL));
+        let has_scripts = |it: &Value| interpreters::scripts(&self.hub, it).is_some();
+        let is_held = !wanted.outdated.is_empty() && template.as_ref().is_some_and(has_scripts);
+        let again = again.or(is_held.then_some(interpreters::RETRY));
         // A template that is being deleted waits for its finalizers on the hub only.
         let propagation = if leaves_pods { Propagation::Orphan } else { Propagation::Background };
         let deleted = template.is_none().then_some(propagation);

@@ -4,20 +4,29 @@
 use std::collections::BTreeMap;
 
 use kogge_api::work::{BindingSpec, ResourceBinding};
+use kogge_interpreter::Operation;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::reserved::allows_overwrite;
+use kogge_sync::{node_ports, ownership::is_custom, strip::strip};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::{WorksController, admitted, grown::Grown, ignored, namespace_of};
 use crate::{
-    state::{overrides, services, templates::recorded_policy},
+    state::{
+        interpreters, marks, overrides, services,
+        templates::{self, recorded_policy},
+    },
     works::{
-        desired::{Placed, desired_objects},
-        overridden::{self, OverrideInput},
+        desired::{DesiredObjects, Placed, desired_objects},
+        overridden::{self, Failure, OverrideInput},
+        revised,
         staged::{self, Content, Rendered, StagingInput},
     },
 };
+
+const UNDIVIDABLE: &str = "its replicas are divided, but its kind has lost its scale subresource or its \
+                           ResourceInterpreterCustomization; restore that, or duplicate the replicas";
 
 impl WorksController {
     /// Renders the hub's present objects.
@@ -64,6 +73,7 @@ impl WorksController {
             rollout: &rollout,
             clusters: &self.policies.clusters(),
             has_binding: &|it| self.hub.cache.stored_binding(it).is_some(),
+            dependencies: &|it| self.dependencies_of_written(it).unwrap_or_default(),
             dependent_overrides: &dependent_overrides.unwrap_or_default(),
             has_copy: &|cluster| has_copy(&stored, cluster),
             quota_refusal: &|it| admitted::refusal(capacity.as_ref()?, it, binding),
@@ -121,15 +131,69 @@ impl WorksController {
                 .entry(cluster.to_owned())
                 .and_modify(|all| all.retain(|it| it.key != key));
         }
-        let overridden = overridden::apply(&input, &mut wanted);
+        let overridden = match self.interpret(&placed, &mut wanted) {
+            Ok(()) => overridden::apply(&input, &mut wanted),
+            Err(failure) => revised::hold(&key, &failure, &mut wanted),
+        };
+        self.complete_handling(content, &mut wanted);
+        (wanted, overridden)
+    }
+
+    /// Runs the scripts of a template's kind, or else uses its scale subresource.
+    fn interpret(&self, placed: &Placed<'_>, wanted: &mut DesiredObjects) -> Result<(), Failure> {
+        let Placed { template, binding, .. } = *placed;
+        let scripts = interpreters::scripts(&self.hub, template);
+        let has = |operation| scripts.as_ref().is_some_and(|it| it.has(operation));
+        if binding.propagate_deps && has(Operation::Dependencies) {
+            let found = self.dependencies_of_written(template);
+            found.map_err(|message| Failure { reason: "GetDependenciesFailed", message })?;
+        }
+        let is_built_in = !is_custom(object::group(template));
+        if is_built_in && !has(Operation::Revise) || !templates::is_divided(binding) {
+            return Ok(());
+        }
+        let scale = interpreters::scale(&self.hub, template);
+        let revise = |mut copy: Value, share| {
+            if let Some(revised) = scripts.as_ref().and_then(|it| it.revise(&copy, share)) {
+                return revised.map(strip);
+            }
+            match &scale {
+                Some(scale) => interpreters::set_number(&mut copy, &scale.spec_replicas, share),
+                // As in Karmada, each cluster then gets the whole object.
+                None if has(Operation::Replicas) => {}
+                None => return Err(UNDIVIDABLE.to_owned()),
+            }
+            Ok(copy)
+        };
+        let revised = revised::apply(placed, &revise, wanted);
+        revised.map_err(|message| Failure { reason: "SyncWorkFailed", message })
+    }
+
+    /// Scripts expect an object with its defaults.
+    fn dependencies_of_written(&self, template: &Value) -> Result<Vec<ObjectKey>, String> {
+        let has_scripts = interpreters::scripts(&self.hub, template).is_some();
+        let whole = has_scripts.then(|| self.hub.written.with_defaults(template).ok()).flatten();
+        interpreters::dependencies(&self.hub, whole.as_ref().unwrap_or(template))
+    }
+
+    fn complete_handling(&self, content: &Content<'_>, wanted: &mut DesiredObjects) {
+        let own = ObjectKey::of(&content.template);
+        let binding = self.hub.cache.stored_binding(&own);
+        let head = binding.and_then(|it| it.read::<kogge_api::Object<IgnoredAny, IgnoredAny>>());
+        let marks = head.and_then(|it| marks::of_copies(it.metadata));
+        let service = (own.kind == "Service").then(|| self.hub.cache.value(&own)).flatten();
+        let ports = service.as_ref().map(node_ports::assigned).unwrap_or_default();
         let objects = content.dependencies.iter().chain([&content.template]);
         let ignored: BTreeMap<_, _> =
             objects.map(|it| (ObjectKey::of(it), ignored::paths(&self.hub.cache, it))).collect();
         wanted.update_handling(|key, handling| {
             handling.uid = content.uids.get(key).cloned().unwrap_or_default();
             handling.ignored = ignored.get(key).cloned().unwrap_or_default();
+            if *key == own {
+                handling.marks.clone_from(&marks);
+                handling.node_ports.clone_from(&ports);
+            }
         });
-        (wanted, overridden)
     }
 
     /// Whether copies may take over objects of other owners on a cluster.

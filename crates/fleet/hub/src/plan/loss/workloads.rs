@@ -157,7 +157,7 @@ impl Workload {
             growth: growth.fold(1000, u64::max),
             key: key.clone(),
             before: binding.spec.clusters.iter().map(|it| (it.name.clone(), it.replicas)).collect(),
-            requests: placement::requirements(template),
+            requests: placement::requests(&seen),
             is_divided: templates::is_divided(&binding.spec),
             can_fail: (has_pods
                 || placed.keeps_data && !key.group.is_empty() && binding.spec.replicas.is_none())

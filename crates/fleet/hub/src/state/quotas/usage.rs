@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use kogge_api::{
     policy::{QuotaSpec, ResourceList},
-    work::{BindingSpec, ResourceBinding},
+    work::{BindingSpec, Component, ReplicaRequirements, ResourceBinding},
 };
 use kogge_engine::cache::Object;
 use kogge_model::{Quantity, ResourceName, Resources};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::state::templates;
 
@@ -93,10 +93,7 @@ pub(crate) fn unenforced(spec: &QuotaSpec) -> Option<String> {
 
 /// The requests of one pod in a binding's spec.
 pub(crate) fn of_pod(spec: &BindingSpec) -> Resources {
-    let requests = &json!(spec.replica_requirements.as_ref().map(|it| &it.resource_request));
-    let mut one = Resources::from_value(requests).unwrap_or_default();
-    one.set(&ResourceName::Pods, 1);
-    one
+    ReplicaRequirements::requests(spec.replica_requirements.as_ref())
 }
 
 /// The pods on each cluster of a binding's spec. Kinds without replicas have none, except a Pod.
@@ -107,17 +104,23 @@ pub(crate) fn pods(spec: &BindingSpec) -> impl Iterator<Item = i64> {
 
 /// The usage of a binding's spec. Old copies of a failover do not count.
 pub(crate) fn of(spec: &BindingSpec) -> Resources {
-    of_pod(spec).times(pods(spec).sum())
+    let mut all = of_pod(spec).times(pods(spec).sum());
+    all.add(&Component::sum(&spec.components).times(spec.clusters.len().try_into().unwrap_or(0)));
+    all
 }
 
 pub(crate) fn of_stored(binding: &Object) -> Option<Resources> {
     binding.read().map(|it: ResourceBinding| of(&it.spec))
 }
 
+/// The replicas of a template that its binding's spec has placed.
+pub(crate) fn placed_replicas(spec: &BindingSpec) -> i64 {
+    if templates::is_divided(spec) { pods(spec).sum() } else { pods(spec).max().unwrap_or(0) }
+}
+
 /// Lowers a template's replicas to the number that its binding's spec has placed.
 pub(crate) fn with_placed_replicas(mut template: Value, spec: &BindingSpec) -> Value {
-    let is_divided = templates::is_divided(spec);
-    let placed = if is_divided { pods(spec).sum() } else { pods(spec).max().unwrap_or(0) };
+    let placed = placed_replicas(spec);
     if templates::replicas(&template).is_some_and(|it| placed < i64::from(it)) {
         let field = if template["kind"] == "Job" { "parallelism" } else { "replicas" };
         template["spec"][field] = placed.into();

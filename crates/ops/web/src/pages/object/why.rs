@@ -71,7 +71,6 @@ pub(super) async fn explain(visit: &Visit, subject: &Subject) -> Result<Option<E
         object: subject.object.clone(),
         source,
         binding,
-        needed_by: Vec::new(),
         clusters: relays.map(relayed).collect(),
         volume_claims,
         events: events.collect(),

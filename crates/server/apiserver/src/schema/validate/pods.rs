@@ -62,6 +62,7 @@ pub fn spec(spec: &Value, context: &PodContext, path: &Path, causes: &mut Causes
         host_network(spec, context.is_pod, path, causes);
     }
     containers::ids(&spec["securityContext"], &path.field("securityContext"), causes);
+    sysctls(&spec["securityContext"], &path.field("securityContext"), causes);
     dns(spec, path, causes);
     labels::labels(spec, "nodeSelector", &path.field("nodeSelector"), causes);
     scheduling::affinity(&spec["affinity"], &path.field("affinity"), causes);
@@ -80,6 +81,27 @@ pub fn spec(spec: &Value, context: &PodContext, path: &Path, causes: &mut Causes
 }
 
 /// The DNS configuration of the pod.
+fn sysctls(security: &Value, path: &Path, causes: &mut Causes) {
+    let is_end = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
+    let is_segment = |segment: &str| {
+        let is_inner = |it: char| is_end(it) || matches!(it, '-' | '_');
+        segment.starts_with(is_end) && segment.ends_with(is_end) && segment.chars().all(is_inner)
+    };
+    let (path, mut names) = (path.field("sysctls"), BTreeSet::new());
+    for (index, sysctl) in items(security, "sysctls").iter().enumerate() {
+        let (name, item) = (text(sysctl, "name"), path.index(index));
+        let path = item.field("name");
+        if name.is_empty() {
+            causes.required(&path, "");
+        } else if 253 < name.len() || !name.split(['.', '/']).all(is_segment) {
+            let why = "must have at most 253 characters, in lower-case segments between '.' or '/'";
+            causes.invalid(&path, &sysctl["name"], why);
+        } else if !names.insert(name) {
+            causes.duplicate(&path, &sysctl["name"]);
+        }
+    }
+}
+
 fn dns(spec: &Value, path: &Path, causes: &mut Causes) {
     causes.one_of(spec, path, "dnsPolicy", &DNS);
     let at = path.field("dnsConfig");

@@ -60,6 +60,8 @@ fn seen(template: Value, targets: Vec<Target>) -> Observed {
     Observed {
         now: "2026-01-01T00:00:30Z".parse().unwrap(),
         written: template.clone(),
+        scripts: None,
+        scale_path: None,
         rules: FleetRules::default(),
         template,
         binding: Some(ResourceBinding { spec, ..ResourceBinding::default() }),

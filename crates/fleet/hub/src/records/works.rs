@@ -2,22 +2,16 @@
 
 use std::sync::Arc;
 
-use futures::future::{self, BoxFuture};
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{
     Condition,
     work::{ManifestIdentifier, ManifestStatus, WorkSpec, WorkStatus, Workload},
 };
-use kogge_apiserver::{Reading, Source, View, ViewRequest, status::Failure};
-use kogge_engine::{bindings, cache::Cache};
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
-use super::{
-    Works,
-    overridden::{OVERRIDE_FAILED, Overridden},
-};
-use crate::reports::{ObjectReport, Reports};
+use super::Records;
+use crate::{reports::ObjectReport, works::overridden::Overridden};
 
 /// The prefix of Karmada's namespace for a cluster's works.
 const NAMESPACE: &str = "karmada-es-";
@@ -25,19 +19,10 @@ const NAMESPACE: &str = "karmada-es-";
 /// Replaces each value of a Secret, since the right to read works does not include Secrets.
 const HIDDEN: &str = "(hidden)";
 
-pub(crate) struct WorksView {
-    pub works: Works,
-    pub reports: Reports,
-    pub cache: Cache,
-}
-
-impl View for WorksView {
-    fn serves(&self, request: &ViewRequest<'_>) -> bool {
-        request.resource.group == bindings::GROUP && request.resource.kind == "Work"
-    }
-
-    fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>> {
-        let clusters = match request.namespace() {
+impl Records {
+    /// The works of a namespace, or of all clusters.
+    pub(super) fn works(&self, namespace: Option<&str>) -> Vec<Value> {
+        let clusters = match namespace {
             Some(it) => it.strip_prefix(NAMESPACE).map(str::to_owned).into_iter().collect(),
             None => self.works.clusters(),
         };
@@ -45,12 +30,20 @@ impl View for WorksView {
             let works = self.works.of_cluster(&cluster).into_iter();
             works.map(move |it| self.object(&cluster, &it)).collect::<Vec<_>>()
         };
-        let works = clusters.into_iter().flat_map(works_of).collect();
-        Box::pin(future::ok(Source::Computed(works).into()))
+        clusters.into_iter().flat_map(works_of).collect()
     }
-}
 
-impl WorksView {
+    /// Finds a work by its own name, or by the one that Karmada's tools compute.
+    pub(super) fn work(&self, namespace: &str, wanted: &str) -> Option<Value> {
+        let cluster = namespace.strip_prefix(NAMESPACE)?;
+        let all = self.works.of_cluster(cluster);
+        let own = all.iter().find(|it| name(it) == wanted);
+        let work = own.or_else(|| all.iter().find(|it| karmadas_name(&it.key) == wanted))?;
+        let mut object = self.object(cluster, work);
+        object["metadata"]["name"] = wanted.into();
+        Some(object)
+    }
+
     fn object(&self, cluster: &str, work: &Arc<Work>) -> Value {
         let report = self.reports.object_on(&work.key, cluster);
         let created = self.cache.value(&work.key);
@@ -60,12 +53,15 @@ impl WorksView {
         if let Some(created) = created {
             metadata["creationTimestamp"] = created;
         }
+        if let Some(marks) = &work.handling.marks {
+            metadata["labels"] = json!(marks.labels);
+        }
         let mut status = status(work, report);
         if let Some(overridden) = self.overridden(cluster, &work.key) {
             annotate(&mut metadata, &overridden);
-            if let Some(why) = &overridden.failure {
+            if let Some(it) = &overridden.failure {
                 status.conditions =
-                    vec![Condition::new("Applied", false, OVERRIDE_FAILED, why.as_str())];
+                    vec![Condition::new("Applied", false, it.reason, it.message.as_str())];
             }
         }
         json!({
@@ -101,6 +97,17 @@ fn name(work: &Work) -> String {
     let hash = kogge_sync::canonical::hash(key.to_string().as_bytes());
     let name: String = key.name.replace(':', ".").to_lowercase().chars().take(200).collect();
     format!("{name}-{}", &hash[..10])
+}
+
+/// The object's name, and the FNV-1a hash of its key with a letter for each decimal digit.
+fn karmadas_name(key: &ObjectKey) -> String {
+    let name = key.name.replace(':', ".").to_lowercase();
+    let identity = format!("{}-{name}-{}", key.namespace, key.kind).to_lowercase();
+    let bytes = identity.strip_prefix('-').unwrap_or(&identity).bytes();
+    let hash =
+        bytes.fold(0x811c_9dc5_u32, |hash, it| (hash ^ u32::from(it)).wrapping_mul(0x0100_0193));
+    let letter = |digit: u8| char::from(b"456789bcdf"[usize::from(digit - b'0')]);
+    format!("{name}-{}", hash.to_string().bytes().map(letter).collect::<String>())
 }
 
 fn spec(work: &Work) -> WorkSpec {

@@ -1,0 +1,163 @@
+//! The replicas of a template and their requests. Pure.
+
+use std::collections::BTreeMap;
+
+use kogge_api::work::{BindingSpec, Component, ReplicaRequirements};
+use kogge_backup::names::HANDED_OVER;
+use kogge_interpreter::Interpreter;
+use kogge_model::{PodSpec, ResourceName, Resources, object::pod_template, quota::Demand};
+use kogge_placement::Policy;
+use serde_json::Value;
+
+use super::{
+    binding::{annotation, has_placement, previous},
+    decide::Observed,
+    rebalance,
+};
+use crate::state::{policies::names_kind_of, templates};
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Size {
+    /// `None` if the template cannot be divided.
+    pub replicas: Option<u32>,
+    /// The requirements of one replica.
+    pub requirements: Option<ReplicaRequirements>,
+    /// The pods of a template without replicas. They run on one cluster.
+    pub components: Vec<Component>,
+}
+
+/// The size that a template has by other rules than those for the workloads of Kubernetes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Custom {
+    /// The result of the scripts for its kind.
+    pub scripted: Option<Result<Size, String>>,
+    /// The replicas of its scale subresource.
+    pub scale: Option<u32>,
+    /// A quota admits no more replicas.
+    pub most: Option<u32>,
+}
+
+impl Size {
+    /// `None` if no script describes the size.
+    pub fn by_scripts(scripts: &Interpreter, template: &Value) -> Option<Result<Self, String>> {
+        let of_replicas = |(replicas, requirements)| Self {
+            replicas: Some(replicas),
+            requirements,
+            components: Vec::new(),
+        };
+        match scripts.components(template).filter(|it| *it != Ok(Vec::new())) {
+            Some(all) => Some(all.map(|components| Self { components, ..Self::default() })),
+            None => Some(scripts.replicas(template)?.map(of_replicas)),
+        }
+    }
+
+    fn built_in(template: &Value) -> Self {
+        let requests = requirements(template);
+        let listed = || ReplicaRequirements {
+            resource_request: as_quantities(&requests),
+            ..ReplicaRequirements::default()
+        };
+        let requirements = (requests != Resources::default()).then(listed);
+        Self { replicas: templates::replicas(template), requirements, components: Vec::new() }
+    }
+
+    pub fn of_binding(spec: &BindingSpec) -> Self {
+        let (requirements, components) =
+            (spec.replica_requirements.clone(), spec.components.clone());
+        Self { replicas: spec.replicas, requirements, components }
+    }
+
+    /// The requests of one replica, or of all components.
+    pub fn requests(&self) -> Resources {
+        if self.components.is_empty() {
+            ReplicaRequirements::requests(self.requirements.as_ref())
+        } else {
+            Component::sum(&self.components)
+        }
+    }
+}
+
+impl Custom {
+    pub(super) fn fault(&self) -> Option<&String> {
+        self.scripted.as_ref()?.as_ref().err()
+    }
+
+    fn size(&self) -> Option<&Size> {
+        self.scripted.as_ref()?.as_ref().ok()
+    }
+
+    pub(super) fn components(&self) -> &[Component] {
+        self.size().map_or(&[], |it| &it.components)
+    }
+}
+
+/// Returns the size with which a policy places a template. While a script fails, it keeps its last one.
+pub(super) fn of(seen: &Observed, template: &Value, policy: &Policy) -> Size {
+    let custom = &seen.replicas.custom;
+    let mut size = match &custom.scripted {
+        Some(Ok(size)) => size.clone(),
+        Some(Err(_)) => {
+            seen.binding.as_ref().map(|it| Size::of_binding(&it.spec)).unwrap_or_default()
+        }
+        None => {
+            let size = Size::built_in(template);
+            let replicas = size.replicas.or_else(|| by_scale(seen, template, policy));
+            // Without the last components, each cluster would get a copy.
+            let last = seen.binding.as_ref().filter(|_| replicas.is_none());
+            let components = last.map(|it| it.spec.components.clone()).unwrap_or_default();
+            Size { replicas, components, ..size }
+        }
+    };
+    size.replicas = size.replicas.map(|it| custom.most.map_or(it, |most| it.min(most)));
+    size
+}
+
+/// The replicas of a custom resource may be the members of one quorum. So only a policy that names
+/// the kind divides them. Whole copies stay until the placement changes, or until a rebalance.
+fn by_scale(seen: &Observed, template: &Value, policy: &Policy) -> Option<u32> {
+    let (binding, placement) = (seen.binding.as_ref(), &policy.spec.placement);
+    let scale = seen.replicas.custom.scale;
+    match binding.filter(|it| templates::is_divided(&it.spec)) {
+        _ if !placement.is_divided() => None,
+        Some(it) if annotation(it, HANDED_OVER).is_some() => scale,
+        // Without the last number, each cluster would get all replicas.
+        Some(it) => {
+            scale.or(it.spec.replicas.filter(|_| kogge_health::is_custom(&it.spec.resource.key())))
+        }
+        None => {
+            let is_asked = previous(binding).is_empty()
+                || !has_placement(binding, placement)
+                || rebalance::is_due(binding);
+            scale.filter(|_| is_asked && names_kind_of(policy, template))
+        }
+    }
+}
+
+/// The requests of one replica of the observed template, or of all its components.
+pub(crate) fn requests(seen: &Observed) -> Resources {
+    let of_pods = || seen.template.as_ref().map(requirements).unwrap_or_default();
+    seen.replicas.custom.size().map_or_else(of_pods, Size::requests)
+}
+
+/// The same for a ResourceQuota, which also reads limits and priorities.
+pub(super) fn demand(seen: &Observed, template: &Value) -> Demand {
+    let of_pods = || Demand::of(&pod_template(template)["spec"]);
+    seen.replicas.custom.size().map_or_else(of_pods, |it| Demand::of_requests(it.requests()))
+}
+
+/// The requests of a template's pods. Empty for kinds without pods.
+pub(crate) fn requirements(template: &Value) -> Resources {
+    let spec = pod_template(template).get("spec").and_then(|it| PodSpec::from_value(it).ok());
+    spec.map(|it| it.requests).unwrap_or_default()
+}
+
+/// Converts to a resource list of Kubernetes, without the number of pods.
+pub(crate) fn as_quantities(resources: &Resources) -> BTreeMap<String, String> {
+    let pods = ResourceName::Pods;
+    let listed = resources.iter().filter(|(name, amount)| *name != pods && *amount != 0);
+    let text = |name: &ResourceName, amount: i64| match name {
+        ResourceName::Other(_) => amount.to_string(),
+        _ => resources.quantity(name).to_string(),
+    };
+    listed.map(|(name, amount)| (name.as_str().to_owned(), text(&name, amount))).collect()
+}

@@ -62,18 +62,22 @@ pub fn build() -> anyhow::Result<Option<PathBuf>> {
     Ok(Some(binary))
 }
 
+/// Clients cannot parse a version without major and minor.
+pub fn link_flags() -> String {
+    let version = "-X k8s.io/component-base/version.git";
+    let mut numbers = kube::VERSION.split('.');
+    let (major, minor) = (numbers.next().unwrap_or(""), numbers.next().unwrap_or(""));
+    format!(
+        "-s -w {version}Version=v{} {version}Major={major} {version}Minor={minor}",
+        kube::VERSION
+    )
+}
+
 fn compile(binary: &std::path::Path) -> anyhow::Result<()> {
     // The binary gets its name only when it is complete.
     let partial = binary.with_extension("partial");
     let output = partial.display().to_string();
-    // Clients cannot parse a version without major and minor.
-    let version = "-X k8s.io/component-base/version.git";
-    let mut numbers = kube::VERSION.split('.');
-    let (major, minor) = (numbers.next().unwrap_or(""), numbers.next().unwrap_or(""));
-    let flags = format!(
-        "-s -w {version}Version=v{} {version}Major={major} {version}Minor={minor}",
-        kube::VERSION
-    );
+    let flags = link_flags();
     let arguments = ["build", "-trimpath", "-ldflags", &flags, "-o", &output, "."];
     let mut go = run::command("go", &arguments);
     go.current_dir(run::root().join("tests/kube")).env("CGO_ENABLED", "0");

@@ -1,7 +1,10 @@
 //! `cargo xtask judge`: scenarios on the real thing that take too long for each change.
 
 mod cluster_api;
+mod conformance;
+mod ginkgo;
 mod grpc;
+mod karmada;
 
 use std::fs;
 use std::path::PathBuf;
@@ -38,7 +41,7 @@ enum Judge {
     Operators,
     /// The real Gatekeeper on a cluster, as a webhook of the hub. Needs root and Go
     Gatekeeper,
-    /// The real kube-apiserver: the same requests get the same answers. Needs Go
+    /// The real kube-apiserver: the same requests get the same answers. Then `conformance`. Needs Go
     ///
     /// KOGGE_TEST_APPS names the folder with the manifests to edit.
     Api {
@@ -46,6 +49,10 @@ enum Judge {
         #[arg(long, value_name = "N", default_value_t = 10_000)]
         edits: u64,
     },
+    /// Karmada's own end-to-end suite and scripts, on simulated clusters. Needs Go
+    Karmada(ginkgo::Args),
+    /// Kubernetes' conformance tests that need no kubelet, against a hub. Needs Go
+    Conformance(conformance::Args),
     /// The real Gitea and MinIO: sources, webhooks, commit statuses and backups. Needs micromamba
     Services,
     /// A server on Google's gRPC library: the node provider grpc, in both wire formats. Needs Go
@@ -68,6 +75,8 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let filter = match &args.judge {
         Judge::Services => return services(),
         Judge::Api { edits } => return api(*edits),
+        Judge::Karmada(args) => return karmada::run(args),
+        Judge::Conformance(args) => return conformance::run(args),
         Judge::Grpc => return grpc::run(),
         Judge::ClusterApi => return cluster_api::run(),
         Judge::Scheduler { clusters, first_seed } => return scheduler(*clusters, *first_seed),
@@ -105,7 +114,7 @@ fn api(edits: u64) -> anyhow::Result<ExitCode> {
     let mut tests =
         run::cargo(&["test", "--workspace", "--test", "kube", "--", "api::", "--nocapture"]);
     test::run_tests(tests.env("KOGGE_EDITS", edits.to_string()).env(skip::REQUIRE, "1"))?;
-    Ok(ExitCode::SUCCESS)
+    conformance::run(&conformance::Args::default())
 }
 
 fn scheduler(clusters: u64, first_seed: u64) -> anyhow::Result<ExitCode> {

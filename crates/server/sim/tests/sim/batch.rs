@@ -40,8 +40,13 @@ async fn a_job_completes_and_leaves_its_pods() {
 #[tokio::test]
 async fn a_finished_job_with_a_ttl_of_zero_is_deleted_at_once() {
     let member = start(1).await;
-    job(&member, json!({}), &json!({"ttlSecondsAfterFinished": 0})).await;
-    member.until("Pod", |it| !it.is_empty()).await;
+    // Without the finalizer, the pod may come and go between two looks.
+    let template = json!({"metadata": {"finalizers": ["example.com/hold"]},
+        "spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}});
+    job(&member, json!({}), &json!({"ttlSecondsAfterFinished": 0, "template": template})).await;
+    let is_over = |it: &Value| object::is_deleting(it) && it["status"]["phase"] == "Succeeded";
+    let pods = member.until("Pod", |all| matches!(all, [pod] if is_over(pod))).await;
+    member.patch("Pod", object::name(&pods[0]), json!({"metadata": {"finalizers": null}})).await;
     member.until("Job", <[Value]>::is_empty).await;
     member.until("Pod", <[Value]>::is_empty).await;
 }

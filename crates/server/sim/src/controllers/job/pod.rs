@@ -35,7 +35,9 @@ pub(super) fn new_pods(
 fn pod(job: &Value, index: Option<i64>) -> Value {
     let mut pod = from_template(job, &job["spec"]["template"], None);
     let (name, uid) = (object::name(job), object::uid(job));
-    pod["metadata"]["finalizers"] = json!([TRACKING]);
+    let mut finalizers = object::items(job, "/spec/template/metadata/finalizers").to_vec();
+    finalizers.push(TRACKING.into());
+    pod["metadata"]["finalizers"] = finalizers.into();
     for prefix in ["", "batch.kubernetes.io/"] {
         pod["metadata"]["labels"][format!("{prefix}job-name")] = name.into();
         pod["metadata"]["labels"][format!("{prefix}controller-uid")] = uid.into();

@@ -45,7 +45,7 @@ enum Judge {
     ///
     /// KOGGE_TEST_APPS names the folder with the manifests to edit.
     Api {
-        /// The number of random edits
+        /// The number of random edits, and of random additions
         #[arg(long, value_name = "N", default_value_t = 10_000)]
         edits: u64,
     },

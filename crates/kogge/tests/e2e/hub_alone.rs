@@ -115,6 +115,21 @@ fn find<'a>(events: &'a [Value], what: &str, is: impl Fn(&Value) -> bool) -> &'a
     events.iter().find(|it| is(it)).unwrap_or_else(|| panic!("no event of {what}"))
 }
 
+const AUDITING_RULE: &str = "\
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: owners, annotations: {kogge.dev/enforce-on-hub: 'true'}}
+spec:
+  matchConstraints: {resourceRules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [secrets]}]}
+  validations: [{expression: has(object.metadata.labels), message: no owner}]
+  auditAnnotations: [{key: name, valueExpression: string(object.metadata.name)}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: owners, annotations: {kogge.dev/enforce-on-hub: 'true'}}
+spec: {policyName: owners, validationActions: [Audit]}
+";
+
 #[test]
 fn audit_log_has_every_request_and_no_secret() {
     let dir = tempfile::tempdir().expect("temp dir");
@@ -124,6 +139,7 @@ fn audit_log_has_every_request_and_no_secret() {
     fs::write(&policy, POLICY).expect("written");
     let args = ["--audit-policy-file", text(&policy), "--audit-log-path", text(&log)];
     let hub = serve(&data, &args);
+    kubectl.send("apply", AUDITING_RULE);
     kubectl.ok(&["create", "secret", "generic", "db", &format!("--from-literal=password={MARK}")]);
     kubectl.ok(&["get", "secret", "db", "-o", "yaml"]);
     kubectl.run(&["get", "pods", "--as", "ada"]).expect_err("ada may not");
@@ -144,6 +160,9 @@ fn audit_log_has_every_request_and_no_secret() {
     assert_eq!(created["responseStatus"]["code"], 201);
     assert_eq!(created["sourceIPs"], json!(["127.0.0.1"]));
     assert_eq!(created["annotations"]["authorization.k8s.io/decision"], "allow");
+    assert_eq!(created["annotations"]["owners/name"], "db");
+    let failures = &created["annotations"]["validation.policy.admission.k8s.io/validation_failure"];
+    assert!(failures.as_str().is_some_and(|it| it.contains("no owner")), "{created}");
     let denied = find(&events, "the refusal", |it| it["impersonatedUser"]["username"] == "ada");
     assert_eq!(denied["responseStatus"]["reason"], "Forbidden");
     assert_eq!(denied["annotations"]["authorization.k8s.io/decision"], "forbid");

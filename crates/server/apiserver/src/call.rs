@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{HeaderMap, header, request::Parts};
-use kogge_store::Store;
+use kogge_store::{Entry, Store};
 
 use crate::{
     accept::Accept,
@@ -133,6 +133,11 @@ impl Call {
 
     pub fn namespace(&self) -> Option<&str> {
         self.info.namespace.as_deref().filter(|_| self.resource.is_namespaced())
+    }
+
+    /// The stored namespace of the request.
+    pub fn stored_namespace(&self) -> Option<Entry> {
+        self.state.store.get(&format!("/core/namespaces/{}", self.namespace()?))
     }
 
     pub fn name(&self) -> &str {

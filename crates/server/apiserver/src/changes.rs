@@ -96,8 +96,8 @@ impl Changes {
             namespace: namespace.map(Into::into),
             name: name.into(),
             revision,
-            object: object.map(|it| resource.served(it, revision)),
-            previous: previous.map(|(it, at)| resource.served(it, at)),
+            object: object.map(|it| resource.as_written(it, revision)),
+            previous: previous.map(|(it, at)| resource.as_written(it, at)),
             resource: resource.clone(),
             request: None,
         })

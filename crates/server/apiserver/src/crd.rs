@@ -57,7 +57,7 @@ impl CustomKinds {
         let row = kind_row(&object["spec"]);
         let refused = self.conflict(base, name, &row);
         let is_served = refused.is_none() && !is_ignored;
-        let rows = if is_served { resources(&object["spec"], &row, false) } else { Vec::new() };
+        let rows = if is_served { resources(&object, &row, false) } else { Vec::new() };
         self.definitions.insert(name.to_owned(), Definition { object, rows, refused, is_ignored });
         true
     }
@@ -66,16 +66,14 @@ impl CustomKinds {
     /// group of the server itself.
     pub fn set_fallback(&mut self, base: &[Arc<Resource>], name: &str, object: Option<&Value>) {
         self.fallbacks.remove(name);
-        let Some(spec) = object.filter(|it| check(it).is_empty()).map(|it| &it["spec"]) else {
-            return;
-        };
-        let row = kind_row(spec);
+        let Some(object) = object.filter(|it| check(it).is_empty()) else { return };
+        let row = kind_row(&object["spec"]);
         let is_label = |it: &str| kogge_model::names::dns_label(it).is_ok();
         let has_names = is_label(&row.plural)
             && is_label(&row.kind.to_lowercase())
             && row.versions.iter().all(|it| is_label(&it.name));
         if has_names && row.group.contains('.') && base.iter().all(|it| it.group != row.group) {
-            self.fallbacks.insert(name.to_owned(), resources(spec, &row, true));
+            self.fallbacks.insert(name.to_owned(), resources(object, &row, true));
         }
     }
 
@@ -109,12 +107,16 @@ impl CustomKinds {
     }
 }
 
-fn resources(spec: &Value, row: &KindRow, is_fallback: bool) -> Vec<Arc<Resource>> {
-    let mut all = Resource::of(row, true);
+fn resources(definition: &Value, row: &KindRow, is_fallback: bool) -> Vec<Arc<Resource>> {
+    let (spec, mut all) = (&definition["spec"], Resource::of(row, true));
     for it in all.iter_mut().filter_map(Arc::get_mut) {
         it.has_webhook = spec["conversion"]["strategy"] == "Webhook";
         it.deprecation = deprecation(spec, it);
         it.is_fallback = is_fallback;
+        // The other objects may have the fields of another version.
+        if it.is_storage_version && !it.has_webhook && !is_fallback {
+            it.defaults_since = object::meta(definition, "resourceVersion").parse().unwrap_or(0);
+        }
     }
     all
 }
@@ -129,7 +131,11 @@ fn deprecation(spec: &Value, row: &Resource) -> Option<String> {
 /// The served versions of a CustomResourceDefinition. Empty if it is invalid.
 pub fn versions_of(definition: &Value) -> Vec<Arc<Resource>> {
     let spec = &definition["spec"];
-    if check(definition).is_empty() { resources(spec, &kind_row(spec), true) } else { Vec::new() }
+    if check(definition).is_empty() {
+        resources(definition, &kind_row(spec), true)
+    } else {
+        Vec::new()
+    }
 }
 
 pub(crate) fn text(value: &Value) -> String {

@@ -87,6 +87,14 @@ impl Selector {
         Ok(Self { labels, fields, withheld: None })
     }
 
+    /// Renames the first field of each path.
+    pub fn renamed(mut self, name: impl Fn(&str) -> &str) -> Self {
+        for first in self.fields.iter_mut().filter_map(|it| it.path.first_mut()) {
+            *first = name(first).to_owned();
+        }
+        self
+    }
+
     pub fn without(self, withheld: Option<Withheld>) -> Self {
         Self { withheld, ..self }
     }

@@ -5,13 +5,13 @@ use std::{
     sync::{Arc, Mutex, OnceLock, RwLock},
 };
 
-use kogge_store::{Embedded, HistoryError, Store};
+use kogge_store::{Embedded, HistoryError, Store, TxnError};
 use tokio::sync::watch;
 
 use crate::{
     admission::Admission,
     authz::{AllowAll, Authorizer, Rbac},
-    bootstrap, controllers, follow,
+    bootstrap, controllers, convert, follow,
     metrics::Metrics,
     openapi::OpenApi,
     registry::{self, Resource},
@@ -24,12 +24,15 @@ use crate::{
 pub enum StartError {
     #[error("could not create the default objects")]
     Bootstrap(#[source] Failure),
+    #[error("could not move the Events of an earlier release")]
+    Events(#[source] TxnError),
 }
 
 impl ApiServer {
     /// Starts a server over `store`. Creates the namespaces and roles that every cluster has, if
     /// they are missing.
     pub async fn start(store: Arc<dyn Store>, config: Config) -> Result<Self, StartError> {
+        convert::event::move_stored(&store).await.map_err(StartError::Events)?;
         let fixed = registry::fixed(&config.kinds);
         let server = Self::load(store, config, fixed, false);
         controllers::definitions::start(&server);

@@ -43,6 +43,10 @@ pub struct Cause {
 }
 
 impl Cause {
+    pub(crate) fn as_warning(&self) -> String {
+        format!("{}: {}", self.field, self.message)
+    }
+
     pub fn new(reason: &'static str, field: impl Into<String>, message: impl Into<String>) -> Self {
         Self { reason, message: message.into(), field: field.into() }
     }

@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use crate::{
     mirror::{Mirror, MirrorReader},
-    object::to_stored,
     registry::Resource,
     request::RequestInfo,
     selector::{Selector, Withheld},
@@ -98,7 +97,7 @@ impl Encoded {
     pub fn new(resource: &Resource, object: &Value) -> Self {
         let text = |name: &str| object["metadata"][name].as_str();
         let key = resource.key(text("namespace"), text("name").unwrap_or_default()).into();
-        let value = to_stored(object, resource.api_version());
+        let value = resource.to_stored(object);
         let revision = text("resourceVersion").and_then(|it| it.parse().ok()).unwrap_or(0);
         Self(Entry { key, value, created: revision, modified: revision })
     }

@@ -7,7 +7,7 @@ use kogge_api::{
     scaling::{CronSpec, GROUP, HPA_KIND, ScaleTarget},
 };
 use kogge_apiserver::{
-    AdmissionRequest, ApiServer, RequestInfo,
+    AdmissionRequest, ApiServer, RequestInfo, Standing,
     schema::validate,
     status::{Cause, Failure},
 };
@@ -18,7 +18,7 @@ use kogge_model::{
     object::{annotation, items},
 };
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{crossed, invalid};
 use crate::controllers::scaling::hpa::{
@@ -39,7 +39,13 @@ pub(super) fn review(
     }
     let causes = if request.resource.kind == HPA_KIND {
         set_defaults(&mut request.object);
-        hpa_faults(&request.object)
+        // An earlier release has accepted it by fewer rules, unless it is inactive.
+        let earlier =
+            if request.standing == Standing::Restoring { &request.object } else { &request.old };
+        hpa_faults(
+            &request.object,
+            Some(earlier).filter(|it| !it.is_null() && annotation(it, INACTIVE).is_none()),
+        )
     } else {
         cron_faults(&request.object["spec"])
     };
@@ -106,11 +112,15 @@ fn fault(field: String, value: &Value, why: &str) -> Cause {
     Cause { reason: "FieldValueInvalid", message: format!("Invalid value: {value}: {why}"), field }
 }
 
-fn hpa_faults(hpa: &Value) -> Vec<Cause> {
+fn hpa_faults(hpa: &Value, earlier: Option<&Value>) -> Vec<Cause> {
     if hpa["spec"]["minReplicas"] == 0 {
         return vec![fault("spec.minReplicas".to_owned(), &0.into(), "must be at least 1")];
     }
-    let mut causes = validate::faults("autoscaling", "HorizontalPodAutoscaler", hpa);
+    let of_kubernetes = |it: &Value| {
+        validate::faults("autoscaling", "HorizontalPodAutoscaler", &json!({"spec": it["spec"]}))
+    };
+    let (mut causes, known) = (of_kubernetes(hpa), earlier.map(of_kubernetes).unwrap_or_default());
+    causes.retain(|it| !known.contains(it));
     for (index, metric) in items(hpa, "/spec/metrics").iter().map(Metric::of).enumerate() {
         let at = format!("spec.metrics[{index}].{}", metric.field);
         let (target, selector) = (&metric.source["target"], &metric.source["metric"]["selector"]);
@@ -134,7 +144,11 @@ fn hpa_faults(hpa: &Value) -> Vec<Cause> {
             causes.push(fault(format!("spec.behavior.{direction}.tolerance"), value, why));
         }
     }
-    causes
+    // The later cause of a field has the advice.
+    let is_last = |(index, it): &(usize, &Cause)| {
+        causes[index + 1..].iter().all(|later| later.field != it.field)
+    };
+    causes.iter().enumerate().filter(is_last).map(|it| it.1.clone()).collect()
 }
 
 fn cron_faults(spec: &Value) -> Vec<Cause> {

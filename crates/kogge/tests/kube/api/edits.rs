@@ -1,6 +1,10 @@
 //! Random edits of published manifests, as dry runs.
 
-use std::{collections::BTreeMap, env, fs, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env, fs,
+    path::Path,
+};
 
 use futures::{StreamExt as _, stream};
 use kogge_model::yaml::{Reading, documents};
@@ -13,8 +17,17 @@ use super::{
 };
 use crate::writes::Random;
 
-/// The number of edits.
-const COUNT: &str = "KOGGE_EDITS";
+/// The number of random requests.
+pub fn count() -> usize {
+    env::var("KOGGE_EDITS").map_or(1000, |it| it.parse().unwrap())
+}
+
+/// Fails for a difference that has none of the `listed` texts.
+#[track_caller]
+pub fn assert_listed(mut differences: Vec<&str>, listed: &BTreeSet<&str>, random: &Random) {
+    differences.retain(|line| !listed.iter().any(|it| line.contains(it)));
+    assert!(differences.is_empty(), "with the seed {}:\n{}", random.seed(), differences.join("\n"));
+}
 
 fn read(folder: &Path, all: &mut Vec<Value>) {
     let mut paths: Vec<_> = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
@@ -95,8 +108,7 @@ async fn edited_manifests_get_the_answers_of_kubernetes() {
         }
         served.extend(paths[&kind].as_ref().map(|path| (format!("{path}?dryRun=All"), it)));
     }
-    let (random, count) =
-        (Random::from_environment(), env::var(COUNT).map_or(1000, |it| it.parse().unwrap()));
+    let (random, count) = (Random::from_environment(), count());
     let play = async |_| {
         let (path, mut object) = random.pick(&served);
         let edit = edit(&mut object, &random);
@@ -118,11 +130,6 @@ async fn edited_manifests_get_the_answers_of_kubernetes() {
         "of {count} edits of {} manifests Kubernetes accepts {accepted}; {verdicts} verdicts and {equal} answers are equal",
         served.len()
     );
-    let listed = listed("Fields that differ");
-    let unlisted: Vec<_> = results
-        .into_iter()
-        .filter_map(|it| it.0)
-        .filter(|line| !listed.iter().any(|it| line.contains(it)))
-        .collect();
-    assert!(unlisted.is_empty(), "with the seed {}:\n{}", random.seed(), unlisted.join("\n"));
+    let differences = results.iter().filter_map(|it| it.0.as_deref()).collect();
+    assert_listed(differences, &listed("Fields that differ"), &random);
 }

@@ -1,8 +1,10 @@
 //! Plays the same requests to a hub and to a real kube-apiserver, and compares the answers.
 //!
-//! Reading order: this file, `server` (one request), `cases` (those in the YAML files), `webhook`, `edits`.
+//! Reading order: this file, `server` (one request), `cases` (those in the YAML files), `webhook`, `edits`,
+//! `additions`.
 //! docs/reference/api.md must list exactly the cases that differ.
 
+mod additions;
 mod cases;
 mod edits;
 mod server;

@@ -20,7 +20,7 @@ pub const GROUP: &str = "admissionregistration.k8s.io";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     Checked,
-    /// A restore. The rules of definitions only warn, since the object may be older than they are.
+    /// A restore. The rules of definitions and of built-in kinds only warn, since the object may be older than they are.
     Restoring,
     /// The server's own work. No webhook, policy or rule of a definition can stop it.
     Own,

@@ -53,7 +53,7 @@ impl Expiry {
 }
 
 pub(super) const JOBS: &str = "/batch/jobs/";
-const EVENTS: [&str; 2] = ["/core/events/", "/events.k8s.io/events/"];
+const EVENTS: &str = "/core/events/";
 
 /// The expiry of an object of this kind. `None` if it has none or is being deleted already.
 pub(super) fn due(
@@ -64,7 +64,7 @@ pub(super) fn due(
 ) -> Option<Timestamp> {
     match kind {
         _ if object::is_terminating(object) => None,
-        _ if EVENTS.contains(&kind) => Some(of_event(object, now, event_ttl)),
+        EVENTS => Some(of_event(object, now, event_ttl)),
         JOBS => of_job(object),
         _ => None,
     }
@@ -72,7 +72,7 @@ pub(super) fn due(
 
 /// Whether objects of a kind can expire.
 pub(super) fn applies_to(kind: &str) -> bool {
-    kind == JOBS || EVENTS.contains(&kind)
+    kind == JOBS || kind == EVENTS
 }
 
 /// The DeleteOptions for an expired object. A Job is deleted after its pods.
@@ -90,7 +90,6 @@ fn of_event(event: &Value, now: Timestamp, ttl: Duration) -> Timestamp {
         &event["lastTimestamp"],
         &event["eventTime"],
         &event["series"]["lastObservedTime"],
-        &event["deprecatedLastTimestamp"],
         &event["metadata"]["creationTimestamp"],
     ];
     let newest = times.into_iter().filter_map(|it| it.as_str()?.parse().ok()).max();

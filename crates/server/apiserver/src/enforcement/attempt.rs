@@ -54,8 +54,7 @@ impl<'a> Attempt<'a> {
         if configured.is_empty() || call.resource.group == GROUP || call.standing == Standing::Own {
             return None;
         }
-        let namespace =
-            call.namespace().and_then(|it| call.state.store.get(&format!("/core/namespaces/{it}")));
+        let namespace = call.stored_namespace();
         let namespace =
             namespace.map_or(Value::Null, |it| object::parse(&it.value, it.modified, "v1"));
         Some(Self { call, configured, operation, old: old(), namespace, notices: Mutex::default() })

@@ -72,9 +72,7 @@ impl Mirror {
     /// Adds or replaces an object of an origin. Returns the bytes of all objects of that origin.
     /// No two origins may use the same name. The object's [`CLUSTER_LABEL`] must be the origin.
     pub fn upsert(&self, origin: &str, object: &Value) -> usize {
-        let encoded = object::to_stored(object, self.resource.api_version());
-        // The copy has no spare capacity.
-        let bytes = bytes::Bytes::copy_from_slice(&encoded);
+        let bytes = self.resource.to_stored(object);
         let version = object::meta(object, "resourceVersion");
         locks::lock(&self.contents).upsert(origin, &self.key_of(object), version, bytes)
     }

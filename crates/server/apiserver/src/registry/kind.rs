@@ -12,7 +12,7 @@ use crate::{
     names::NameRule,
     object,
     request::qualified,
-    schema::{Schema, Type, builtin, builtin_defaults, intake, rules, validate},
+    schema::{Schema, Type, builtin, builtin_defaults, defaults, intake, rules, validate},
     status::{Failure, StatusDetails},
 };
 
@@ -51,6 +51,8 @@ pub struct Resource {
     stored_as: String,
     /// The conversion, if the schema differs from that of the stored version.
     conversion: Option<&'static Conversion>,
+    /// An object from before this revision may lack a default of its definition, and gets it when it is read.
+    pub(crate) defaults_since: u64,
     /// The start of served objects.
     head: String,
     pub(crate) name_rule: NameRule,
@@ -81,17 +83,20 @@ impl Resource {
     }
 
     fn new(row: &KindRow, version: &VersionRow, storage: &str, custom: bool) -> Self {
-        let stored_as = api_version(&row.group, storage);
+        let conversion = convert::of(&row.group, &version.name, &row.kind).filter(|_| !custom);
+        let stored_in = conversion.and_then(|it| it.stored_in).unwrap_or((&row.group, storage));
+        let stored_as = api_version(stored_in.0, stored_in.1);
         let api_version = api_version(&row.group, &version.name);
         let singular =
             if row.singular.is_empty() { row.kind.to_lowercase() } else { row.singular.clone() };
         Self {
-            prefix: storage_prefix(&row.group, &row.plural),
+            prefix: storage_prefix(stored_in.0, &row.plural),
             head: object::head(&api_version, &row.kind),
             name_rule: NameRule::of(&row.group, &row.plural),
             api_version,
             stored_as,
-            conversion: convert::of(&row.group, &version.name, &row.kind).filter(|_| !custom),
+            conversion,
+            defaults_since: 0,
             group: row.group.clone(),
             version: version.name.clone(),
             kind: row.kind.clone(),
@@ -120,7 +125,7 @@ impl Resource {
             deprecation: None,
             is_served: !version.not_served,
             on_definition: version.on_definition,
-            is_storage_version: version.name == storage,
+            is_storage_version: (row.group.as_str(), version.name.as_str()) == stored_in,
         }
     }
 
@@ -181,12 +186,15 @@ impl Resource {
         if let Some(conversion) = self.conversion {
             (conversion.to_served)(&mut object);
         }
+        if let Some(schema) = self.schema.as_ref().filter(|_| revision < self.defaults_since) {
+            defaults::apply(schema.root(), &mut object);
+        }
         object
     }
 
     /// Appends a stored object as it is served in this version, with its resourceVersion.
     pub(crate) fn write_served(&self, out: &mut Vec<u8>, stored: &[u8], revision: u64) {
-        if self.conversion.is_none() {
+        if self.conversion.is_none() && self.defaults_since <= revision {
             return object::write_served(out, &self.head, stored, revision);
         }
         let object = self.read(stored, revision);
@@ -197,6 +205,14 @@ impl Resource {
     pub(crate) fn served(&self, stored: &[u8], revision: u64) -> Bytes {
         let mut out = Vec::new();
         self.write_served(&mut out, stored, revision);
+        out.into()
+    }
+
+    /// [`Resource::served`] for the storage version, without later defaults. So the embedder sees the
+    /// same object before and after a restart.
+    pub(crate) fn as_written(&self, stored: &[u8], revision: u64) -> Bytes {
+        let mut out = Vec::new();
+        object::write_served(&mut out, &self.head, stored, revision);
         out.into()
     }
 
@@ -213,6 +229,12 @@ impl Resource {
     /// Encodes an object of this version for the store.
     pub(crate) fn to_stored(&self, object: &Value) -> Bytes {
         object::to_stored(&self.stored_form(object), &self.stored_as)
+    }
+
+    /// The stored name of a field at the top of an object.
+    pub(crate) fn stored_name<'a>(&self, served: &'a str) -> &'a str {
+        let mut names = self.conversion.iter().flat_map(|it| it.names);
+        names.find(|it| it.0 == served).map_or(served, |it| it.1)
     }
 
     /// The kind of the stored version in the terms of `schema`.

@@ -27,7 +27,7 @@ pub use self::{
     builtin::{Builtin, ResourceRow, Subresource, builtin},
     graph::{Format, Schema},
 };
-pub(crate) use self::{graph::Rules, structural::check as check_structural};
+pub(crate) use self::{definition::servable::check as check_structural, graph::Rules};
 
 /// A node of a type graph.
 #[derive(Clone, Copy, Debug)]

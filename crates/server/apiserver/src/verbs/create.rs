@@ -111,11 +111,8 @@ fn set_server_metadata(call: &Call, object: &mut Value) -> Result<(), Failure> {
 /// The namespace of a new object. It must exist and not be terminating.
 fn open_namespace(call: &Call, object: &Value) -> Result<Option<Entry>, Failure> {
     let Some(namespace) = call.namespace() else { return Ok(None) };
-    let entry = call
-        .state
-        .store
-        .get(&format!("/core/namespaces/{namespace}"))
-        .ok_or_else(|| Failure::not_found("", "namespaces", namespace))?;
+    let entry =
+        call.stored_namespace().ok_or_else(|| Failure::not_found("", "namespaces", namespace))?;
     let parsed: Value = serde_json::from_slice(&entry.value).unwrap_or_default();
     if !is_terminating(&parsed) {
         return Ok(Some(entry));

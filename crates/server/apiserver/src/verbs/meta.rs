@@ -186,7 +186,12 @@ pub(super) fn finish(
     causes.extend(depth::new_fault(&object, live));
     if let Some(ty) = resource.ty() {
         let (new, old) = (resource.stored_form(&object), live.map(|it| resource.stored_form(it)));
-        causes.extend(validate::validate(resource.stored_kind(), ty, &new, old.as_deref()));
+        let faults = validate::validate(resource.stored_kind(), ty, &new, old.as_deref());
+        if live.is_none() && is_restored_template(call, &object) {
+            call.notice(faults.iter().map(Cause::as_warning).collect(), Vec::new());
+        } else {
+            causes.extend(faults);
+        }
     }
     if crd::is_definition(&call.resource) {
         causes.extend(crd::check(&object));
@@ -194,7 +199,7 @@ pub(super) fn finish(
     if call.standing != Standing::Own {
         let (mut broken, mut warnings) = rules_of_definitions(call, &object, live, &causes);
         if call.standing == Standing::Restoring {
-            warnings.extend(broken.drain(..).map(|it| format!("{}: {}", it.field, it.message)));
+            warnings.extend(broken.drain(..).map(|it| it.as_warning()));
         }
         causes.append(&mut broken);
         call.notice(warnings, Vec::new());
@@ -207,6 +212,15 @@ pub(super) fn finish(
     }
     warn(call, &object, live);
     Ok(object)
+}
+
+/// Whether a restore writes a built-in object on which this server does not act itself. An earlier release
+/// may have accepted it by fewer rules.
+fn is_restored_template(call: &Call, object: &Value) -> bool {
+    call.standing == Standing::Restoring
+        && !call.resource.custom
+        && call.resource.group != well_known::RBAC_GROUP
+        && !call.state.enforcer().is_some_and(|it| it.enforces(object))
 }
 
 /// Makes the caller the owner of the fields that it has changed.
@@ -294,6 +308,15 @@ fn check_meta(call: &Call, object: &Value, is_new: bool) -> Vec<Cause> {
     } else if let Some(why) = call.resource.name_rule.check(name) {
         let message = format!("Invalid value: {name:?}: {why}");
         causes.push(Cause::invalid("metadata.name", message));
+    }
+    let prefix = meta(object, "generateName");
+    // A generated name continues its prefix.
+    let whole = prefix.strip_suffix('-').map_or_else(|| prefix.to_owned(), |it| format!("{it}a"));
+    if let Some(why) = call.resource.name_rule.check(&whole).filter(|_| !prefix.is_empty()) {
+        causes.push(Cause::invalid(
+            "metadata.generateName",
+            format!("Invalid value: {prefix:?}: {why}"),
+        ));
     }
     causes.extend(validate::metadata(object));
     causes

@@ -87,5 +87,6 @@ fn selector(call: &Call) -> Result<Selector, Failure> {
             || resource.selectable.iter().any(|it| it == path)
     };
     let (labels, fields) = (&call.options.label_selector, &call.options.field_selector);
-    Ok(Selector::parse(labels, fields, selectable)?.without(call.withheld.clone()))
+    let selector = Selector::parse(labels, fields, selectable)?;
+    Ok(selector.renamed(|it| resource.stored_name(it)).without(call.withheld.clone()))
 }

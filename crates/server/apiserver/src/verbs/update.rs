@@ -161,7 +161,7 @@ fn status_of(resource: &Resource, object: Value, live: &Value) -> Value {
             entries(new).filter(|it| !steers(it.0)).chain(entries(old).filter(|it| steers(it.0)));
         let all: Map<String, Value> = all.map(|it| (it.0.clone(), it.1.clone())).collect();
         if all.is_empty() {
-            drop(result["metadata"].as_object_mut().and_then(|it| it.remove("annotations")));
+            object::remove_meta(&mut result, "annotations");
         } else {
             set_meta(&mut result, "annotations", all);
         }

@@ -59,10 +59,15 @@ async fn object_that_stops_matching_is_deleted_for_the_watcher() {
     let server = TestServer::start().await;
     let mut watch = server.watch(&format!("{MAPS}?watch=1&labelSelector=l%3D1")).await;
     server.post(MAPS, &map("x", "2")).await;
-    for (label, expected) in [("1", "ADDED x"), ("2", "DELETED x"), ("1", "ADDED x")] {
+    for (label, expected) in [("1", "ADDED"), ("2", "DELETED"), ("1", "ADDED")] {
         let patch = json!({"metadata": {"labels": {"l": label}}});
-        server.merge(&format!("{MAPS}/x"), &patch).await;
-        assert_eq!(watch.brief().await, expected);
+        let written = server.merge(&format!("{MAPS}/x"), &patch).await.body;
+        let event = watch.next().await.unwrap();
+        assert_eq!(event["type"], expected);
+        // It leaves as it was, with the version of the change.
+        let metadata = &event["object"]["metadata"];
+        assert_eq!(metadata["labels"]["l"], "1");
+        assert_eq!(metadata["resourceVersion"], written["metadata"]["resourceVersion"]);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{has, inner, items, set, set_text};
+use super::{has, inner, items, set};
 
 pub fn apply(kind: &str, object: &mut Value) {
     match kind {
@@ -30,7 +30,7 @@ fn policy(spec: &mut Value) {
     for direction in ["ingress", "egress"] {
         for rule in items(spec, direction) {
             for port in items(rule, "ports") {
-                set_text(port, "protocol", "TCP");
+                set(port, "protocol", "TCP");
             }
         }
     }

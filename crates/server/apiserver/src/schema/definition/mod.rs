@@ -1,8 +1,11 @@
-//! Checks a CustomResourceDefinition as a cluster does, beyond the checks that this server needs to serve it.
+//! Checks a CustomResourceDefinition as a cluster does.
 //!
-//! This file has the names and versions, `structure` the schema, and `expressions` its rules in CEL.
+//! `servable` has the checks that every definition must pass, also a restored or a learnt one. [`review`]
+//! has the others, and accepts the faults of a stored definition: this file for names and versions,
+//! `structure` for the schema, and `expressions` for its rules in CEL.
 
 mod expressions;
+pub(super) mod servable;
 mod structure;
 
 use std::collections::BTreeSet;
@@ -10,7 +13,10 @@ use std::collections::BTreeSet;
 use kogge_model::json::{items, text};
 use serde_json::Value;
 
-use super::{path::Path, validate::causes::Causes};
+use super::{
+    path::Path,
+    validate::{causes::Causes, texts},
+};
 use crate::{names::NameRule, status::Cause};
 
 const APPROVAL: &str = "api-approved.kubernetes.io";
@@ -91,15 +97,8 @@ fn group(definition: &Value, causes: &mut Causes) {
 /// Checks a name that may be absent.
 fn label(value: &Value, is_kind: bool, path: &Path, causes: &mut Causes) {
     let name = if is_kind { text(value).to_lowercase() } else { text(value).to_owned() };
-    if !name.is_empty()
-        && (NameRule::Label.check(&name).is_some() || !name.starts_with(char::is_alphabetic))
-    {
-        let why = "must be a DNS-1035 label: letters, digits and '-', with a letter first";
-        causes.invalid(
-            path,
-            value,
-            format!("{why}{}", if is_kind { "" } else { ", and in lower case" }),
-        );
+    if let Some(why) = texts::letter_label(&name).filter(|_| !name.is_empty()) {
+        causes.invalid(path, value, why);
     }
 }
 
@@ -112,7 +111,7 @@ fn names(names: &Value, path: &Path, causes: &mut Causes) {
     }
     for list in ["shortNames", "categories"] {
         for (index, it) in items(&names[list]).iter().enumerate() {
-            label(it, false, &path.field(list).index(index), causes);
+            causes.check(text(it), &path.field(list).index(index), texts::letter_label);
         }
     }
     if names["kind"] == names["listKind"] {
@@ -125,10 +124,36 @@ fn names(names: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn version(version: &Value, path: &Path, causes: &mut Causes) {
-    label(&version["name"], false, &path.field("name"), causes);
+    causes.check(text(&version["name"]), &path.field("name"), texts::letter_label);
+    let is_idle = version.get("deprecationWarning").is_some() && version["deprecated"] != true;
+    causes.refuse(
+        is_idle,
+        version,
+        path,
+        "deprecationWarning",
+        "can only be set for deprecated versions",
+    );
+    causes.each(version, path, "selectableFields", |field, path, causes| {
+        let steps = text(&field["jsonPath"]).strip_prefix('.').unwrap_or_default().split('.');
+        let found = steps.fold(&version["schema"]["openAPIV3Schema"], |at, step| {
+            at["properties"].get(step).unwrap_or(&at["additionalProperties"])
+        });
+        let is_odd = !matches!(text(&found["type"]), "boolean" | "integer" | "string")
+            && !text(&field["jsonPath"]).contains('[');
+        causes.refuse(
+            is_odd,
+            field,
+            path,
+            "jsonPath",
+            "must point to a field of type string, boolean or integer",
+        );
+    });
     for (index, column) in items(&version["additionalPrinterColumns"]).iter().enumerate() {
         let list = path.field("additionalPrinterColumns");
         let path = list.index(index);
+        let formats =
+            ["byte", "date", "date-time", "double", "float", "int32", "int64", "password"];
+        causes.one_of(column, &path, "format", &formats);
         for (field, shown) in [("name", "name"), ("type", "type"), ("jsonPath", "JSONPath")] {
             match text(&column[field]) {
                 "" => causes.required(&path.field(shown), ""),

@@ -6,7 +6,10 @@ use kogge_cel::kubernetes::{Fault, Programs};
 use kogge_model::json::{items, text};
 use serde_json::Value;
 
-use super::causes::{Causes, has};
+use super::{
+    causes::{Causes, has},
+    texts,
+};
 use crate::{names::NameRule, schema::path::Path};
 
 const OF_WEBHOOKS: [&str; 4] = ["object", "oldObject", "request", "authorizer"];
@@ -113,11 +116,20 @@ fn rule(rule: &Value, path: &Path, causes: &mut Causes) {
             );
         }
     }
+    for field in ["apiVersions", "resources"] {
+        causes.each(rule, path, field, |it, path, causes| {
+            if it == "" {
+                causes.required(path, "");
+            }
+        });
+    }
     causes.each(rule, path, "operations", |it, path, causes| {
         if !OPERATIONS.contains(&text(it)) {
             causes.unsupported(path, it, &OPERATIONS);
         }
     });
+    causes.text(rule, path, "resourceNames", texts::segment);
+    causes.distinct(rule, path, "resourceNames");
     causes.one_of(rule, path, "scope", &["*", "Cluster", "Namespaced"]);
 }
 
@@ -130,9 +142,11 @@ fn selectors(holder: &Value, path: &Path, causes: &mut Causes) {
 
 fn conditions(holder: &Value, variables: &[&str], path: &Path, causes: &mut Causes) {
     causes.each(holder, path, "matchConditions", |it, path, causes| {
-        causes.present(it, path, &["name", "expression"]);
+        causes.required_text(it, path, "name", texts::label_key);
+        causes.present(it, path, &["expression"]);
         expression(it, ("expression", variables), path, causes);
     });
+    causes.unique(holder, path, "matchConditions", "name");
 }
 
 /// An expression beyond the limits of this server may still be right for a cluster.
@@ -166,11 +180,30 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
     }
     if let Some(kind) = spec.get("paramKind") {
         causes.present(kind, &path.field("paramKind"), &["apiVersion", "kind"]);
+        causes.text(kind, &path.field("paramKind"), "apiVersion", |it| {
+            let (group, version) = it.split_once('/').unwrap_or(("a", it));
+            texts::subdomain(group).or(texts::letter_label(version)).filter(|_| !it.is_empty())
+        });
+        causes.text(kind, &path.field("paramKind"), "kind", |it| {
+            texts::letter_label(&it.to_lowercase()).filter(|_| !it.is_empty())
+        });
     }
     if !has(spec, "validations") && !has(spec, "auditAnnotations") {
         causes.present(spec, path, &["validations", "auditAnnotations"]);
     }
     conditions(spec, variables, path, causes);
+    causes.each(spec, path, "variables", |variable, path, causes| {
+        let name = text(&variable["name"]);
+        let is_odd = name.starts_with(|it: char| it.is_ascii_digit())
+            || name.contains(|it: char| !it.is_ascii_alphanumeric() && it != '_');
+        causes.refuse(is_odd, variable, path, "name", "must be a valid CEL identifier");
+    });
+    causes.unique(spec, path, "auditAnnotations", "key");
+    causes.each(spec, path, "auditAnnotations", |annotation, path, causes| {
+        causes.text(annotation, path, "key", |it| {
+            texts::label_key(&format!("a/{it}")).filter(|_| !it.is_empty())
+        });
+    });
     let lists = [
         ("variables", &["name", "expression"][..]),
         ("validations", &["expression"]),

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use super::{
     causes::{Causes, has},
-    labels,
+    labels, resources, texts,
 };
 use crate::{names::NameRule, schema::path::Path};
 
@@ -61,28 +61,15 @@ fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn scaling_rules(rules: &Value, path: &Path, causes: &mut Causes) {
-    within(rules, path, "stabilizationWindowSeconds", (0, 3600), causes);
+    causes.within(rules, path, "stabilizationWindowSeconds", (0, 3600));
     causes.one_of(rules, path, "selectPolicy", &["Disabled", "Max", "Min"]);
+    let is_negative = text(rules, "tolerance").starts_with('-');
+    causes.refuse(is_negative, rules, path, "tolerance", "must be greater than or equal to 0");
     causes.each(rules, path, "policies", |policy, path, causes| {
         causes.one_of(policy, path, "type", &["Percent", "Pods"]);
-        within(policy, path, "value", (1, i64::MAX), causes);
-        within(policy, path, "periodSeconds", (1, 1800), causes);
+        causes.within(policy, path, "value", (1, i64::MAX));
+        causes.within(policy, path, "periodSeconds", (1, 1800));
     });
-}
-
-fn within(
-    holder: &Value,
-    path: &Path,
-    field: &str,
-    (least, most): (i64, i64),
-    causes: &mut Causes,
-) {
-    let why = match holder[field].as_i64() {
-        Some(it) if it < least => format!("must be greater than or equal to {least}"),
-        Some(it) if most < it => format!("must be less than or equal to {most}"),
-        _ => return,
-    };
-    causes.invalid(&path.field(field), &holder[field], why);
 }
 
 const SOURCES: [(&str, &str); 5] = [
@@ -122,14 +109,21 @@ fn target(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     if by_resource && text(source, "name").is_empty() {
         causes.required(&path.field("name"), "must specify a resource name");
     }
-    if !by_resource && text(&source["metric"], "name").is_empty() {
-        causes.required(&path.field("metric").field("name"), "must specify a metric name");
+    if kind == "containerResource" {
+        causes.required_text(source, path, "container", texts::label);
+        resources::name(text(source, "name"), &path.field("name"), causes);
+    } else if !by_resource {
+        causes.required_text(&source["metric"], &path.field("metric"), "name", texts::segment);
+    }
+    for field in ["kind", "name"].into_iter().filter(|_| kind == "object") {
+        let at = path.field("describedObject");
+        causes.required_text(&source["describedObject"], &at, field, texts::segment);
     }
     let (target, at) = (&source["target"], path.field("target"));
     if text(target, "type").is_empty() {
         causes.required(&at.field("type"), "must specify a metric target type");
     }
-    within(target, &at, "averageUtilization", (1, i64::MAX), causes);
+    causes.within(target, &at, "averageUtilization", (1, i64::MAX));
     for field in ["value", "averageValue"] {
         if target[field] == "0" || text(target, field).starts_with('-') {
             causes.invalid(&at.field(field), &target[field], "must be positive");
@@ -161,6 +155,8 @@ fn target(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     };
     if !fields.iter().any(|it| has(target, it)) {
         causes.required(&at.field(field), why);
+    } else if kind != "object" && has(target, fields[0]) {
+        causes.absent(target, &at, &fields[1..], "may not set two targets");
     }
 }
 

@@ -1,9 +1,10 @@
 //! The types of causes, worded as in Kubernetes.
 
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use serde_json::Value;
 
+use super::texts::{self, Rule};
 use crate::{schema::path::Path, status::Cause};
 
 #[derive(Debug, Default)]
@@ -68,10 +69,91 @@ impl Causes {
     }
 
     pub fn address(&mut self, text: &str, path: &Path) {
-        if text.parse::<IpAddr>().is_err() {
-            let why = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
+        self.check(text, path, texts::address);
+    }
+
+    pub fn check(&mut self, text: &str, path: &Path, rule: Rule) {
+        if let Some(why) = rule(text) {
             self.invalid(path, &text.into(), why);
         }
+    }
+
+    /// A text, or a list of texts. It may be absent.
+    pub fn text(&mut self, holder: &Value, path: &Path, field: &str, rule: Rule) {
+        match holder.get(field) {
+            Some(Value::String(text)) => self.check(text, &path.field(field), rule),
+            _ => self.each(holder, path, field, |it, path, causes| {
+                causes.check(kogge_model::json::text(it), path, rule);
+            }),
+        }
+    }
+
+    /// A text that may not be absent or empty. Returns it.
+    pub fn required_text<'a>(
+        &mut self,
+        holder: &'a Value,
+        path: &Path,
+        field: &str,
+        rule: Rule,
+    ) -> &'a str {
+        let text = kogge_model::json::text(&holder[field]);
+        if text.is_empty() {
+            self.required(&path.field(field), "");
+        } else {
+            self.check(text, &path.field(field), rule);
+        }
+        text
+    }
+
+    /// A text of at most so many bytes, or absent.
+    pub fn at_most(&mut self, holder: &Value, path: &Path, field: &str, most: usize) {
+        if most < kogge_model::json::text(&holder[field]).len() {
+            self.too_long(&path.field(field), most);
+        }
+    }
+
+    /// A number within inclusive bounds, or absent.
+    pub fn within(&mut self, holder: &Value, path: &Path, field: &str, (least, most): (i64, i64)) {
+        let why = match holder[field].as_i64() {
+            Some(it) if it < least => format!("must be greater than or equal to {least}"),
+            Some(it) if most < it => format!("must be less than or equal to {most}"),
+            _ => return,
+        };
+        self.invalid(&path.field(field), &holder[field], why);
+    }
+
+    /// Fields that may not be set.
+    pub fn absent(&mut self, holder: &Value, path: &Path, fields: &[&str], why: &str) {
+        for field in fields.iter().filter(|it| has(holder, it)) {
+            self.forbidden(&path.field(field), why);
+        }
+    }
+
+    /// Refuses a field's value if `is_wrong`.
+    pub fn refuse(&mut self, is_wrong: bool, holder: &Value, path: &Path, field: &str, why: &str) {
+        if is_wrong {
+            self.invalid(&path.field(field), &holder[field], why);
+        }
+    }
+
+    /// A list without repeated items.
+    pub fn distinct(&mut self, holder: &Value, path: &Path, field: &str) {
+        let mut seen = BTreeSet::new();
+        self.each(holder, path, field, |it, path, causes| {
+            if !seen.insert(it.to_string()) {
+                causes.duplicate(path, it);
+            }
+        });
+    }
+
+    /// A list in which no two items have the same `key`.
+    pub fn unique(&mut self, holder: &Value, path: &Path, field: &str, key: &str) {
+        let mut seen = BTreeSet::new();
+        self.each(holder, path, field, |it, path, causes| {
+            if !seen.insert(kogge_model::json::text(&it[key])) {
+                causes.duplicate(&path.field(key), &it[key]);
+            }
+        });
     }
 
     /// An IP address outside the loopback range.
@@ -85,18 +167,18 @@ impl Causes {
 
     /// Fields that may not be absent or empty.
     pub fn present(&mut self, holder: &Value, path: &Path, fields: &[&str]) {
-        for field in fields.iter().filter(|it| !has(holder, it) || holder[it] == "") {
+        for field in fields.iter().filter(|it| is_blank(&holder[it])) {
             self.required(&path.field(field), "");
         }
     }
 
     /// Checks each item of a list.
-    pub fn each(
+    pub fn each<'a>(
         &mut self,
-        holder: &Value,
+        holder: &'a Value,
         path: &Path,
         field: &str,
-        mut check: impl FnMut(&Value, &Path, &mut Self),
+        mut check: impl FnMut(&'a Value, &Path, &mut Self),
     ) {
         for (index, item) in kogge_model::json::items(&holder[field]).iter().enumerate() {
             check(item, &path.field(field).index(index), self);
@@ -109,6 +191,21 @@ impl Causes {
             && !supported.contains(&given.as_str())
         {
             self.unsupported(&path.field(field), value, supported);
+        }
+    }
+
+    /// A text field that must be one of `supported`.
+    pub fn required_one_of(
+        &mut self,
+        holder: &Value,
+        path: &Path,
+        field: &str,
+        supported: &[&str],
+    ) {
+        if kogge_model::json::text(&holder[field]).is_empty() {
+            self.required(&path.field(field), "");
+        } else {
+            self.one_of(holder, path, field, supported);
         }
     }
 
@@ -158,4 +255,8 @@ pub fn entries<'a>(holder: &'a Value, field: &str) -> impl Iterator<Item = (&'a 
 
 pub fn has(holder: &Value, field: &str) -> bool {
     holder.get(field).is_some_and(|it| !it.is_null())
+}
+
+fn is_blank(value: &Value) -> bool {
+    value.is_null() || value == "" || value.as_array().is_some_and(Vec::is_empty)
 }

@@ -7,13 +7,14 @@ use serde_json::Value;
 
 use super::{
     causes::{Causes, has},
-    environment, resources,
-    volumes::{self, Volumes},
+    environment, mounts, resources, security, texts,
+    volumes::Volumes,
 };
-use crate::{names::NameRule, schema::path::Path};
+use crate::schema::path::Path;
 
 pub const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
-const PULL: [&str; 3] = ["Always", "IfNotPresent", "Never"];
+pub const LISTS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
+pub const PULL: [&str; 3] = ["Always", "IfNotPresent", "Never"];
 const HOOKS: [&str; 4] = ["exec", "httpGet", "tcpSocket", "sleep"];
 const PROBES: [&str; 3] = ["livenessProbe", "readinessProbe", "startupProbe"];
 
@@ -24,11 +25,11 @@ pub fn all(spec: &Value, volumes: &Volumes, is_pod: bool, path: &Path, causes: &
     }
     let mut names = BTreeSet::new();
     let mut host_ports = BTreeSet::new();
-    for kind in ["containers", "initContainers", "ephemeralContainers"] {
+    for kind in LISTS {
         let path = path.field(kind);
         for (index, container) in items(spec, kind).iter().enumerate() {
             let path = path.index(index);
-            common(container, volumes, &path, causes);
+            common(container, (spec, volumes), &path, causes);
             let (name, image) = (text(container, "name"), text(container, "image"));
             if !name.is_empty() && !names.insert(name) {
                 causes.duplicate(&path.field("name"), &name.into());
@@ -43,52 +44,62 @@ pub fn all(spec: &Value, volumes: &Volumes, is_pod: bool, path: &Path, causes: &
             }
             self::host_ports(container, &mut host_ports, &path, causes);
             let is_short = kind == "initContainers" && container["restartPolicy"] != "Always";
-            probes(container, is_short, &path, causes);
+            probes(container, spec, is_short, &path, causes);
+            restarts(container, spec, is_short, &path, causes);
         }
     }
 }
 
 /// Validates a required name that is a DNS label. Returns it.
 pub fn name<'a>(holder: &'a Value, path: &Path, causes: &mut Causes) -> &'a str {
-    let name = text(holder, "name");
-    if name.is_empty() {
-        causes.required(&path.field("name"), "");
-    } else if let Some(why) = NameRule::Label.check(name) {
-        causes.invalid(&path.field("name"), &name.into(), why);
-    }
-    name
+    causes.required_text(holder, path, "name", texts::label)
 }
 
-fn common(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Causes) {
+fn common(container: &Value, (pod, volumes): (&Value, &Volumes), path: &Path, causes: &mut Causes) {
     name(container, path, causes);
     if text(container, "image").is_empty() {
         causes.required(&path.field("image"), "");
     }
     causes.one_of(container, path, "terminationMessagePolicy", &["File", "FallbackToLogsOnError"]);
     ports(container, path, causes);
-    environment::variables(container, path, causes);
+    environment::variables(container, pod, path, causes);
     environment::sources(container, path, causes);
-    volumes::mounts(container, volumes, path, causes);
+    mounts::of_container(container, (pod, volumes), path, causes);
     causes.one_of(container, path, "imagePullPolicy", &PULL);
     if let Some(given) = container.get("resources") {
         resources::of_container(given, &path.field("resources"), causes);
+        resources::claims(given, pod, &path.field("resources"), causes);
     }
-    let security = &container["securityContext"];
-    ids(security, &path.field("securityContext"), causes);
-    if security["privileged"] == true && security["allowPrivilegeEscalation"] == false {
-        let why = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true";
-        causes.invalid(&path.field("securityContext"), security, why);
-    }
+    security::of_container(container, pod, path, causes);
 }
 
-/// User and group ids have 31 bits.
-pub fn ids(security: &Value, path: &Path, causes: &mut Causes) {
-    for field in ["runAsUser", "runAsGroup", "fsGroup"] {
-        let id = &security[field];
-        if id.as_i64().is_some_and(|it| !(0..=i64::from(i32::MAX)).contains(&it)) {
-            causes.invalid(&path.field(field), id, "must be between 0 and 2147483647, inclusive");
-        }
+/// The reactions to an exit, and to a change of the resources.
+fn restarts(container: &Value, pod: &Value, is_short: bool, path: &Path, causes: &mut Causes) {
+    causes.one_of(container, path, "restartPolicy", &["Always", "Never", "OnFailure"]);
+    if has(container, "restartPolicyRules") {
+        causes.present(container, path, &["restartPolicy"]);
     }
+    causes.each(container, path, "restartPolicyRules", |rule, path, causes| {
+        causes.required_one_of(rule, path, "action", &["Restart", "RestartAllContainers"]);
+        causes.present(rule, path, &["exitCodes"]);
+        if let Some(codes) = rule.get("exitCodes") {
+            causes.required_one_of(codes, &path.field("exitCodes"), "operator", &["In", "NotIn"]);
+        }
+    });
+    causes.unique(container, path, "resizePolicy", "resourceName");
+    causes.each(container, path, "resizePolicy", |policy, path, causes| {
+        causes.required_one_of(policy, path, "resourceName", &["cpu", "memory"]);
+        causes.required_one_of(policy, path, "restartPolicy", &["NotRequired", "RestartContainer"]);
+        let is_wrong = policy["restartPolicy"] == "RestartContainer"
+            && (is_short || pod["restartPolicy"] == "Never");
+        causes.refuse(
+            is_wrong,
+            policy,
+            path,
+            "restartPolicy",
+            "must be 'NotRequired' for a container that is never restarted",
+        );
+    });
 }
 
 fn ports(container: &Value, path: &Path, causes: &mut Causes) {
@@ -172,22 +183,22 @@ pub fn port(value: &Value, path: &Path, causes: &mut Causes) {
 
 /// `is_short` is true for an init container that ends before the next one starts. It cannot have
 /// probes.
-fn probes(container: &Value, is_short: bool, path: &Path, causes: &mut Causes) {
+fn probes(container: &Value, pod: &Value, is_short: bool, path: &Path, causes: &mut Causes) {
     if is_short {
-        for field in ["lifecycle", PROBES[0], PROBES[1], PROBES[2]] {
-            if has(container, field) {
-                let why = "may not be set for init containers without restartPolicy=Always";
-                causes.forbidden(&path.field(field), why);
-            }
-        }
+        let why = "may not be set for init containers without restartPolicy=Always";
+        causes.absent(container, path, &["lifecycle", PROBES[0], PROBES[1], PROBES[2]], why);
         return;
     }
-    for hook in ["postStart", "preStop"] {
-        let lifecycle = &container["lifecycle"];
-        if has(lifecycle, hook) {
-            let at = path.field("lifecycle");
-            handler(&lifecycle[hook], &HOOKS, &at.field(hook), causes);
-        }
+    let (lifecycle, at) = (&container["lifecycle"], path.field("lifecycle"));
+    for hook in ["postStart", "preStop"].into_iter().filter(|it| has(lifecycle, it)) {
+        handler(&lifecycle[hook], &HOOKS, &at.field(hook), causes);
+        let grace = pod["terminationGracePeriodSeconds"].as_i64().unwrap_or(30);
+        let is_late = lifecycle[hook]["sleep"]["seconds"]
+            .as_i64()
+            .is_some_and(|it| !(0..=grace).contains(&it));
+        let why =
+            format!("must be non-negative and less than terminationGracePeriodSeconds ({grace})");
+        causes.refuse(is_late, &lifecycle[hook], &at.field(hook), "sleep", &why);
     }
     for kind in PROBES {
         if let Some(probe) = container.get(kind) {
@@ -235,6 +246,10 @@ fn probe(kind: &str, probe: &Value, path: &Path, causes: &mut Causes) {
     ] {
         causes.not_negative(probe, path, field);
     }
+    let grace = "terminationGracePeriodSeconds";
+    causes.within(probe, path, grace, (1, i64::MAX));
+    let is_idle = kind == "readinessProbe" && has(probe, grace);
+    causes.refuse(is_idle, probe, path, grace, "must not be set for readinessProbes");
     let needed = &probe["successThreshold"];
     if kind != "readinessProbe" && needed.as_i64().is_some_and(|it| it != 1) {
         causes.invalid(&path.field("successThreshold"), needed, "must be 1");

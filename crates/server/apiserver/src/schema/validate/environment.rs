@@ -3,7 +3,10 @@
 use kogge_model::object::{items, text};
 use serde_json::Value;
 
-use super::causes::{Causes, entries, has};
+use super::{
+    causes::{Causes, entries, has},
+    texts,
+};
 use crate::{names, schema::path::Path};
 
 /// Pod fields that `fieldRef` supports.
@@ -36,32 +39,49 @@ const AMOUNTS: [&str; 6] = [
     "requests.memory",
 ];
 
-pub fn variables(container: &Value, path: &Path, causes: &mut Causes) {
-    let path = path.field("env");
-    for (index, variable) in items(container, "env").iter().enumerate() {
-        let path = path.index(index);
-        let name = text(variable, "name");
-        if name.is_empty() {
-            causes.required(&path.field("name"), "");
-        } else if !name.bytes().all(|it| (b' '..=b'~').contains(&it) && it != b'=') {
-            let why = "a valid environment variable name must consist only of printable ASCII \
-                       characters other than '='";
-            causes.invalid(&path.field("name"), &name.into(), why);
-        }
+/// Pod fields that a file of the downward API supports.
+const FILE_FIELDS: [&str; 5] = [
+    "metadata.annotations",
+    "metadata.labels",
+    "metadata.name",
+    "metadata.namespace",
+    "metadata.uid",
+];
+
+pub fn variables(container: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
+    causes.each(container, path, "env", |variable, path, causes| {
+        causes.required_text(variable, path, "name", texts::variable);
         if has(variable, "valueFrom") {
-            value_from(variable, &path.field("valueFrom"), causes);
+            value_from(variable, pod, &path.field("valueFrom"), causes);
+        }
+    });
+}
+
+/// The source of a file of the downward API.
+pub fn of_file(file: &Value, path: &Path, causes: &mut Causes) {
+    match (file.get("fieldRef"), file.get("resourceFieldRef")) {
+        (Some(reference), None) => field(reference, &FILE_FIELDS, &path.field("fieldRef"), causes),
+        (None, Some(reference)) => {
+            causes.present(reference, &path.field("resourceFieldRef"), &["containerName"]);
+            amount(reference, &path.field("resourceFieldRef"), causes);
+        }
+        (None, None) => causes.required(path, "one of fieldRef and resourceFieldRef is required"),
+        _ => {
+            let why = "fieldRef and resourceFieldRef can not be specified simultaneously";
+            causes.invalid(path, &"resource".into(), why);
         }
     }
 }
 
-fn value_from(variable: &Value, path: &Path, causes: &mut Causes) {
+fn value_from(variable: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
     let from = &variable["valueFrom"];
     for (source, reference) in entries(variable, "valueFrom") {
         let path = path.field(source);
         match source {
-            "fieldRef" => field(text(reference, "fieldPath"), &path, causes),
-            "resourceFieldRef" => amount(text(reference, "resource"), &path, causes),
+            "fieldRef" => field(reference, &FIELDS, &path, causes),
+            "resourceFieldRef" => amount(reference, &path, causes),
             "configMapKeyRef" | "secretKeyRef" => key(reference, &path, causes),
+            "fileKeyRef" => file_key(reference, pod, &path, causes),
             _ => {}
         }
     }
@@ -79,10 +99,17 @@ fn value_from(variable: &Value, path: &Path, causes: &mut Causes) {
     causes.invalid(path, &"".into(), why);
 }
 
-fn field(name: &str, path: &Path, causes: &mut Causes) {
-    let at = path.field("fieldPath");
+fn field(reference: &Value, supported: &[&str], path: &Path, causes: &mut Causes) {
+    let (name, at) = (text(reference, "fieldPath"), path.field("fieldPath"));
     if name.is_empty() {
         return causes.required(&at, "");
+    }
+    if !matches!(text(reference, "apiVersion"), "" | "v1") {
+        return causes.invalid(
+            &at,
+            &name.into(),
+            "error converting fieldPath: unsupported pod version",
+        );
     }
     if let Some((holder, key)) = name.strip_suffix("']").and_then(|it| it.split_once("['")) {
         if !matches!(holder, "metadata.annotations" | "metadata.labels") {
@@ -95,16 +122,34 @@ fn field(name: &str, path: &Path, causes: &mut Causes) {
         }
         return;
     }
-    if KNOWN_FIELDS.contains(&name) {
-        causes.unsupported(&at, &name.into(), &FIELDS);
-    } else if !FIELDS.contains(&name) && name != "spec.host" {
+    let name = if name == "spec.host" { "spec.nodeName" } else { name };
+    if supported.contains(&name) {
+        return;
+    }
+    if KNOWN_FIELDS.contains(&name) || FIELDS.contains(&name) {
+        causes.unsupported(&at, &name.into(), supported);
+    } else {
         let why = format!("error converting fieldPath: field label not supported: {name}");
         causes.invalid(&at, &name.into(), why);
     }
 }
 
-fn amount(name: &str, path: &Path, causes: &mut Causes) {
-    let at = path.field("resource");
+fn amount(reference: &Value, path: &Path, causes: &mut Causes) {
+    let (name, at) = (text(reference, "resource"), path.field("resource"));
+    let units: &[&str] = if matches!(name, "limits.cpu" | "requests.cpu") {
+        &["1m", "1"]
+    } else {
+        &["1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"]
+    };
+    let divisor = text(reference, "divisor");
+    let is_odd = !matches!(divisor, "" | "0") && !units.contains(&divisor);
+    causes.refuse(
+        is_odd,
+        reference,
+        path,
+        "divisor",
+        &format!("must be one of {}", units.join(", ")),
+    );
     let is_pages =
         ["limits.hugepages-", "requests.hugepages-"].iter().any(|it| name.starts_with(it));
     if name.is_empty() {
@@ -116,17 +161,25 @@ fn amount(name: &str, path: &Path, causes: &mut Causes) {
 
 fn key(reference: &Value, path: &Path, causes: &mut Causes) {
     object_name(reference, path, causes);
-    if text(reference, "key").is_empty() {
-        causes.required(&path.field("key"), "");
+    causes.required_text(reference, path, "key", texts::config_key);
+}
+
+fn file_key(reference: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
+    causes.required_text(reference, path, "key", texts::variable);
+    causes.required_text(reference, path, "path", texts::no_parent_steps);
+    let name = causes.required_text(reference, path, "volumeName", texts::label);
+    match items(pod, "volumes").iter().find(|it| it["name"] == name) {
+        Some(volume) => {
+            let why = "referenced volume must be of type emptyDir";
+            causes.refuse(!has(volume, "emptyDir"), reference, path, "volumeName", why);
+        }
+        None => causes.not_found(&path.field("volumeName"), &name.into()),
     }
 }
 
 /// The name of the ConfigMap or Secret.
 fn object_name(reference: &Value, path: &Path, causes: &mut Causes) {
-    let name = text(reference, "name");
-    if let Some(why) = names::NameRule::Subdomain.check(name) {
-        causes.invalid(&path.field("name"), &name.into(), why);
-    }
+    causes.check(text(reference, "name"), &path.field("name"), texts::subdomain);
 }
 
 /// `envFrom`: whole ConfigMaps and Secrets.
@@ -134,6 +187,7 @@ pub fn sources(container: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("envFrom");
     for (index, source) in items(container, "envFrom").iter().enumerate() {
         let here = path.index(index);
+        causes.text(source, &here, "prefix", texts::variable);
         let given: Vec<&str> =
             ["configMapRef", "secretRef"].into_iter().filter(|it| has(source, it)).collect();
         for kind in &given {

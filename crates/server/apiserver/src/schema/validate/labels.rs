@@ -24,6 +24,8 @@ pub fn selector(selector: &Value, path: &Path, causes: &mut Causes) {
     for (index, expression) in items(selector, "matchExpressions").iter().enumerate() {
         let path = expressions.index(index);
         let values = path.field("values");
+        causes.check(text(expression, "key"), &path.field("key"), names::label_key);
+        causes.text(expression, &path, "values", names::label_value);
         match (text(expression, "operator"), items(expression, "values").is_empty()) {
             ("In" | "NotIn", true) => {
                 causes.required(&values, "must be specified when `operator` is 'In' or 'NotIn'");

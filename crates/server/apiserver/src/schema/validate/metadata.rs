@@ -18,6 +18,17 @@ pub fn validate(meta: &Value, path: &Path, causes: &mut Causes) {
     owners(meta, &path.field("ownerReferences"), causes);
 }
 
+/// The metadata of an object that the holder creates later.
+pub fn of_template(meta: &Value, path: &Path, causes: &mut Causes) {
+    labels::labels(meta, "labels", &path.field("labels"), causes);
+    annotations(meta, &path.field("annotations"), causes);
+    let others = kogge_model::json::entries(meta)
+        .filter(|it| !matches!(it.0.as_str(), "labels" | "annotations"));
+    for (field, _) in others.filter(|it| !it.1.is_null()) {
+        causes.forbidden(&path.field(field), "cannot be set");
+    }
+}
+
 /// `path` is the path of the annotations.
 pub fn annotations(meta: &Value, path: &Path, causes: &mut Causes) {
     let mut size = 0;
@@ -37,7 +48,8 @@ fn owners(meta: &Value, path: &Path, causes: &mut Causes) {
     let all = items(meta, "ownerReferences");
     for (index, owner) in all.iter().enumerate() {
         self::owner(owner, &path.index(index), causes);
-        if owner["controller"] != true {
+        // Kubernetes drops a repeated reference.
+        if owner["controller"] != true || all[..index].contains(owner) {
             continue;
         }
         let this = format!("{}/{}", text(owner, "kind"), text(owner, "name"));

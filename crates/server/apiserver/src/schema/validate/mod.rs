@@ -2,7 +2,7 @@
 //! in Kubernetes.
 //!
 //! `custom` checks against the schema. For built-in kinds, `workloads`, `pods`, `objects` and
-//! others check the most common mistakes, and `updates` the immutable fields. Checks that need the
+//! others check the fields, with the helpers in `causes` and `texts`, and `updates` the immutable fields. Checks that need the
 //! state of a cluster are left to the clusters. A fault that the stored object already has is not
 //! reported, so that rules may become stricter.
 
@@ -11,11 +11,13 @@ mod autoscaling;
 pub(super) mod causes;
 mod containers;
 pub(super) mod custom;
+mod endpoints;
 mod environment;
 mod formats;
 mod jobs;
 mod labels;
 mod metadata;
+mod mounts;
 mod networking;
 mod objects;
 mod pods;
@@ -23,10 +25,12 @@ mod rbac;
 mod resources;
 mod schedule;
 mod scheduling;
+mod security;
 mod services;
 mod storage;
 #[cfg(test)]
 mod tests;
+pub(super) mod texts;
 mod updates;
 mod volumes;
 mod workloads;
@@ -37,6 +41,19 @@ use serde_json::Value;
 use self::causes::Causes;
 use super::{Type, intake::Kind, path::Path};
 use crate::status::Cause;
+
+/// In these groups a finalizer needs a domain, unless it is one of Kubernetes.
+const STRICT_FINALIZERS: [&str; 9] = [
+    "",
+    "apps",
+    "autoscaling",
+    "batch",
+    "discovery.k8s.io",
+    "networking.k8s.io",
+    RBAC_GROUP,
+    "scheduling.k8s.io",
+    "storage.k8s.io",
+];
 
 /// Validates the metadata of any object, except its name.
 pub fn metadata(object: &Value) -> Vec<Cause> {
@@ -73,7 +90,10 @@ pub fn validate(kind: Kind, ty: Type, object: &Value, old: Option<&Value>) -> Ve
 
 /// Validates an object of a built-in kind, without regard to the stored one.
 pub fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
-    let mut causes = Causes::default();
+    let (mut causes, spec) = (Causes::default(), Path::Root.field("spec"));
+    let is_strict = STRICT_FINALIZERS.contains(&group);
+    let rule: texts::Rule = if is_strict { texts::finalizer } else { texts::label_key };
+    causes.text(&object["metadata"], &Path::Root.field("metadata"), "finalizers", rule);
     match group {
         "" => objects::validate(kind, object, &mut causes),
         "apps" | "batch" => workloads::validate(kind, object, &mut causes),
@@ -82,6 +102,15 @@ pub fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
         RBAC_GROUP => rbac::validate(kind, object, &mut causes),
         "autoscaling" | "policy" => autoscaling::validate(kind, object, &mut causes),
         "storage.k8s.io" if kind == "StorageClass" => storage::storage_class(object, &mut causes),
+        "storage.k8s.io" if kind == "CSIDriver" => {
+            storage::driver(&object["spec"], &spec, &mut causes);
+        }
+        "discovery.k8s.io" => endpoints::slice(object, &mut causes),
+        "node.k8s.io" => scheduling::runtime_class(object, &mut causes),
+        "coordination.k8s.io" => {
+            causes.within(&object["spec"], &spec, "leaseDurationSeconds", (1, i64::MAX));
+            causes.not_negative(&object["spec"], &spec, "leaseTransitions");
+        }
         "scheduling.k8s.io" if kind == "PriorityClass" => {
             scheduling::priority_class(object, &mut causes);
         }

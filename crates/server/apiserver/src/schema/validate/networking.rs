@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{
     causes::{Causes, has},
-    containers, formats, labels,
+    containers, labels, texts,
 };
 use crate::{names::NameRule, schema::path::Path};
 
@@ -16,6 +16,7 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
     let path = Path::Root.field("spec");
     match kind {
         "Ingress" => ingress(spec, &path, causes),
+        "IngressClass" => class(spec, &path, causes),
         "NetworkPolicy" => policy(spec, &path, causes),
         _ => {}
     }
@@ -29,18 +30,11 @@ fn ingress(spec: &Value, path: &Path, causes: &mut Causes) {
     if let Some(backend) = spec.get("defaultBackend") {
         self::backend(backend, &path.field("defaultBackend"), causes);
     }
-    let class = text(spec, "ingressClassName");
-    if let Some(why) = NameRule::Subdomain.check(class).filter(|_| !class.is_empty()) {
-        causes.invalid(&path.field("ingressClassName"), &class.into(), why);
-    }
-    let secured = path.field("tls");
-    for (index, tls) in items(spec, "tls").iter().enumerate() {
-        let path = secured.index(index);
-        let hosts = path.field("hosts");
-        for (index, it) in items(tls, "hosts").iter().enumerate() {
-            host(it.as_str().unwrap_or_default(), &hosts.index(index), causes);
-        }
-    }
+    causes.text(spec, path, "ingressClassName", texts::subdomain);
+    causes.each(spec, path, "tls", |tls, path, causes| {
+        causes.text(tls, path, "hosts", host);
+        causes.text(tls, path, "secretName", texts::subdomain);
+    });
     let rules = path.field("rules");
     for (index, rule) in items(spec, "rules").iter().enumerate() {
         let path = rules.index(index);
@@ -49,7 +43,7 @@ fn ingress(spec: &Value, path: &Path, causes: &mut Causes) {
             let why = "must be a DNS name, not an IP address";
             causes.invalid(&path.field("host"), &name.into(), why);
         }
-        host(name, &path.field("host"), causes);
+        causes.text(rule, &path, "host", host);
         let http = path.field("http");
         let paths = http.field("paths");
         if has(rule, "http") && items(&rule["http"], "paths").is_empty() {
@@ -61,18 +55,39 @@ fn ingress(spec: &Value, path: &Path, causes: &mut Causes) {
     }
 }
 
-/// A DNS name, optionally after `*.`. Empty for any host.
-fn host(name: &str, path: &Path, causes: &mut Causes) {
-    let plain = name.strip_prefix("*.").unwrap_or(name);
-    if let Some(why) = NameRule::Subdomain.check(plain).filter(|_| !name.is_empty()) {
-        causes.invalid(path, &name.into(), why);
+/// A DNS name, optionally after `*.`.
+fn host(name: &str) -> Option<&'static str> {
+    texts::subdomain(name.strip_prefix("*.").unwrap_or(name))
+}
+
+fn class(spec: &Value, path: &Path, causes: &mut Causes) {
+    causes.required_text(spec, path, "controller", texts::domain_path);
+    causes.at_most(spec, path, "controller", 250);
+    let (Some(parameters), path) = (spec.get("parameters"), path.field("parameters")) else {
+        return;
+    };
+    reference(parameters, &path, causes);
+    causes.one_of(parameters, &path, "scope", &["Cluster", "Namespace"]);
+    if parameters["scope"] == "Namespace" {
+        causes.required_text(parameters, &path, "namespace", texts::label);
+    } else {
+        causes.absent(parameters, &path, &["namespace"], "`parameters.scope` is set to 'Cluster'");
+    }
+}
+
+fn reference(reference: &Value, path: &Path, causes: &mut Causes) {
+    causes.text(reference, path, "apiGroup", texts::subdomain);
+    for field in ["kind", "name"] {
+        causes.required_text(reference, path, field, texts::segment);
     }
 }
 
 fn path(rule: &Value, at: &Path, causes: &mut Causes) {
     let given = text(rule, "path");
     match text(rule, "pathType") {
-        "" => causes.required(&at.field("pathType"), "pathType must be specified"),
+        "" if !has(rule, "pathType") => {
+            return causes.required(&at.field("pathType"), "pathType must be specified");
+        }
         "Exact" | "Prefix" if !given.starts_with('/') => {
             causes.invalid(&at.field("path"), &given.into(), "must be an absolute path");
         }
@@ -82,6 +97,8 @@ fn path(rule: &Value, at: &Path, causes: &mut Causes) {
                 let why = format!("must not contain '{part}'");
                 causes.invalid(&at.field("path"), &given.into(), why);
             }
+            let is_open = given.ends_with("/..") || given.ends_with("/.");
+            causes.refuse(is_open, rule, at, "path", "cannot end with '/..' or '/.'");
         }
         "ImplementationSpecific" if !given.is_empty() && !given.starts_with('/') => {
             causes.invalid(&at.field("path"), &given.into(), "must be an absolute path");
@@ -101,7 +118,7 @@ fn backend(backend: &Value, path: &Path, causes: &mut Causes) {
             causes.invalid(path, &"".into(), why);
         }
         (true, false) => service(&backend["service"], path, causes),
-        (false, true) => {}
+        (false, true) => reference(&backend["resource"], &path.field("resource"), causes),
     }
 }
 
@@ -183,11 +200,29 @@ fn peer(peer: &Value, path: &Path, causes: &mut Causes) {
         (true, true) => causes.forbidden(path, "may not specify both ipBlock and another peer"),
         (true, false) => {
             let (block, at) = (&peer["ipBlock"], path.field("ipBlock"));
-            if !formats::fits("cidr", text(block, "cidr")) {
-                let why = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
-                causes.invalid(&at.field("cidr"), &text(block, "cidr").into(), why);
-            }
+            causes.check(text(block, "cidr"), &at.field("cidr"), texts::cidr);
+            causes.each(block, &at, "except", |it, path, causes| {
+                let except = kogge_model::json::text(it);
+                causes.check(except, path, texts::cidr);
+                if is_outside(except, text(block, "cidr")) == Some(true) {
+                    causes.invalid(path, it, "must be a strict subset of `cidr`");
+                }
+            });
         }
         (false, true) => {}
     }
+}
+
+/// `None` if one of the ranges is invalid.
+fn is_outside(inner: &str, outer: &str) -> Option<bool> {
+    let read = |range: &str| {
+        let (address, bits) = range.split_once('/')?;
+        let (number, is_old) = match address.parse().ok()? {
+            IpAddr::V4(it) => (u128::from(it.to_bits()) << 96, true),
+            IpAddr::V6(it) => (it.to_bits(), false),
+        };
+        Some((number, bits.parse::<u32>().ok()?, is_old))
+    };
+    let (inner, outer) = (read(inner)?, read(outer)?);
+    Some(inner.2 != outer.2 || inner.1 <= outer.1 || (inner.0 ^ outer.0).leading_zeros() < outer.1)
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_model::{
+    Quantity,
     object::{items, text},
     well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE},
 };
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{
     causes::{Causes, entries, has},
-    containers, labels, pods, resources, services, storage,
+    endpoints, labels, pods, resources, services, storage, texts,
 };
 use crate::schema::path::Path;
 
@@ -32,11 +33,20 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
         "Service" => services::validate(spec, &path, causes),
         "ConfigMap" => config_map(object, causes),
         "Secret" => secret(object, causes),
-        "PersistentVolumeClaim" => storage::claim(spec, &path, causes),
+        "PersistentVolumeClaim" => storage::claim(&storage::without_ignored(spec), &path, causes),
         "PersistentVolume" => storage::volume(spec, &path, causes),
-        "ResourceQuota" => resources::quota(&spec["hard"], &path.field("hard"), causes),
+        "ResourceQuota" => {
+            resources::quota(&spec["hard"], &path.field("hard"), causes);
+            for name in
+                ["storage", "limits.storage"].into_iter().filter(|it| has(&spec["hard"], it))
+            {
+                let why = "must be a standard resource for quota";
+                causes.invalid(&path.field("hard").key(name), &name.into(), why);
+            }
+            resources::scopes(spec, &path, causes);
+        }
         "LimitRange" => limit_range(spec, &path, causes),
-        "Endpoints" => endpoints(object, causes),
+        "Endpoints" => endpoints::of_service(object, causes),
         _ => {}
     }
 }
@@ -71,22 +81,9 @@ fn replication_controller(spec: &Value, path: &Path, causes: &mut Causes) {
     pods::kept_running("ReplicationController", &spec["template"], &context, &at, causes);
 }
 
-/// Keys are used as file names and variables.
 fn keys(object: &Value, field: &str, causes: &mut Causes) {
-    let path = Path::Root.field(field);
     for (key, _) in entries(object, field) {
-        let path = path.key(key);
-        let allowed = |it: u8| it.is_ascii_alphanumeric() || b"-_.".contains(&it);
-        if key.is_empty() || !key.bytes().all(allowed) {
-            let why = "a valid config key must consist of alphanumeric characters, '-', '_' or \
-                       '.' (e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for \
-                       validation is '[-._a-zA-Z0-9]+')";
-            causes.invalid(&path, &key.into(), why);
-        } else if key.len() > 253 {
-            causes.invalid(&path, &key.into(), "must be no more than 253 characters");
-        } else if matches!(key, "." | "..") {
-            causes.invalid(&path, &key.into(), format!("must not be '{key}'"));
-        }
+        causes.check(key, &Path::Root.field(field).key(key), texts::config_key);
     }
 }
 
@@ -160,6 +157,7 @@ fn limit_range(spec: &Value, path: &Path, causes: &mut Causes) {
             let why = "must be a standard limit type or fully qualified";
             causes.invalid(&path.field("type"), &kind.into(), why);
         }
+        causes.text(limit, &path, "type", texts::label_key);
         if !kinds.insert(kind) {
             causes.duplicate(&path.field("type"), &kind.into());
         }
@@ -169,34 +167,32 @@ fn limit_range(spec: &Value, path: &Path, causes: &mut Causes) {
                 causes.forbidden(&path.field(field), why);
             }
         }
-        resources::ordered(limit, &path, causes);
-    }
-}
-
-fn endpoints(object: &Value, causes: &mut Causes) {
-    let path = Path::Root.field("subsets");
-    for (index, subset) in items(object, "subsets").iter().enumerate() {
-        let path = path.index(index);
-        let groups = ["addresses", "notReadyAddresses"];
-        if groups.iter().all(|it| items(subset, it).is_empty()) {
-            causes.required(&path, "must specify `addresses` or `notReadyAddresses`");
+        for field in ["min", "max", "default", "defaultRequest", "maxLimitRequestRatio"] {
+            for (name, _) in entries(limit, field).filter(|_| matches!(kind, "Container" | "Pod")) {
+                resources::name(name, &path.field(field).key(name), causes);
+            }
         }
-        causes.each(subset, &path, "ports", |port, path, causes| {
-            containers::port_number(
-                port.get("port").unwrap_or(&0.into()),
-                &path.field("port"),
-                causes,
+        if kind == "PersistentVolumeClaim"
+            && ["min", "max"].iter().all(|it| !has(&limit[it], "storage"))
+        {
+            causes.required(
+                &path.field("limits"),
+                "either minimum or maximum storage value is required",
             );
-            causes.one_of(port, path, "protocol", &containers::PROTOCOLS);
-            if 1 < items(subset, "ports").len() {
-                causes.present(port, path, &["name"]);
-            }
-        });
-        for group in groups {
-            let path = path.field(group);
-            for (index, it) in items(subset, group).iter().enumerate() {
-                causes.non_loopback_address(text(it, "ip"), &path.index(index).field("ip"));
+        }
+        for (name, ratio) in entries(limit, "maxLimitRequestRatio") {
+            if ratio
+                .as_str()
+                .and_then(|it| it.parse::<Quantity>().ok())
+                .is_some_and(|it| it.milli() < 1000)
+            {
+                causes.invalid(
+                    &path.field("maxLimitRequestRatio").key(name),
+                    ratio,
+                    "must be at least 1",
+                );
             }
         }
+        resources::ordered(limit, &path, causes);
     }
 }

@@ -1,6 +1,6 @@
 //! Pods and their templates.
 //!
-//! Reading order: this file, `containers`, `environment`, `volumes`, `scheduling`.
+//! Reading order: this file, `containers`, `environment`, `volumes`, `mounts`, `security`, `scheduling`.
 
 use std::collections::BTreeSet;
 
@@ -9,9 +9,9 @@ use serde_json::Value;
 
 use super::{
     causes::{Causes, has},
-    containers, labels, metadata, scheduling, volumes,
+    containers, labels, metadata, resources, scheduling, security, texts, volumes,
 };
-use crate::{names::NameRule, schema::path::Path};
+use crate::schema::path::Path;
 
 const DNS: [&str; 4] = ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"];
 
@@ -22,6 +22,8 @@ pub struct PodContext<'a> {
     pub is_pod: bool,
     /// Names of the volumes that a StatefulSet adds to each pod for its claims.
     pub claims: BTreeSet<&'a str>,
+    /// Whether the owner replaces the host name and the subdomain, as a StatefulSet does.
+    pub names_hosts: bool,
 }
 
 /// Validates any pod template. In these paths, Kubernetes omits `metadata`.
@@ -61,78 +63,73 @@ pub fn spec(spec: &Value, context: &PodContext, path: &Path, causes: &mut Causes
     if spec["hostNetwork"] == true {
         host_network(spec, context.is_pod, path, causes);
     }
-    containers::ids(&spec["securityContext"], &path.field("securityContext"), causes);
-    sysctls(&spec["securityContext"], &path.field("securityContext"), causes);
+    security::of_pod(spec, path, causes);
+    resources::of_pod(spec, path, causes);
     dns(spec, path, causes);
     labels::labels(spec, "nodeSelector", &path.field("nodeSelector"), causes);
-    scheduling::affinity(&spec["affinity"], &path.field("affinity"), causes);
-    scheduling::spread(spec, path, causes);
-    names(spec, path, causes);
+    scheduling::of_pod(spec, path, causes);
+    names(spec, context, path, causes);
     let deadline = &spec["activeDeadlineSeconds"];
     if deadline.as_i64().is_some_and(|it| !(1..=i64::from(i32::MAX)).contains(&it)) {
         let at = path.field("activeDeadlineSeconds");
         causes.invalid(&at, deadline, "must be between 1 and 2147483647, inclusive");
     }
-    scheduling::tolerations(spec, path, causes);
-    let aliases = path.field("hostAliases");
-    for (index, alias) in items(spec, "hostAliases").iter().enumerate() {
-        causes.address(text(alias, "ip"), &aliases.index(index).field("ip"));
-    }
-}
-
-/// The DNS configuration of the pod.
-fn sysctls(security: &Value, path: &Path, causes: &mut Causes) {
-    let is_end = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
-    let is_segment = |segment: &str| {
-        let is_inner = |it: char| is_end(it) || matches!(it, '-' | '_');
-        segment.starts_with(is_end) && segment.ends_with(is_end) && segment.chars().all(is_inner)
-    };
-    let (path, mut names) = (path.field("sysctls"), BTreeSet::new());
-    for (index, sysctl) in items(security, "sysctls").iter().enumerate() {
-        let (name, item) = (text(sysctl, "name"), path.index(index));
-        let path = item.field("name");
-        if name.is_empty() {
-            causes.required(&path, "");
-        } else if 253 < name.len() || !name.split(['.', '/']).all(is_segment) {
-            let why = "must have at most 253 characters, in lower-case segments between '.' or '/'";
-            causes.invalid(&path, &sysctl["name"], why);
-        } else if !names.insert(name) {
-            causes.duplicate(&path, &sysctl["name"]);
-        }
-    }
 }
 
 fn dns(spec: &Value, path: &Path, causes: &mut Causes) {
     causes.one_of(spec, path, "dnsPolicy", &DNS);
-    let at = path.field("dnsConfig");
+    let (config, at) = (&spec["dnsConfig"], path.field("dnsConfig"));
+    for (field, most) in [("nameservers", 3), ("searches", 32)] {
+        let why = format!("must not have more than {most} items");
+        causes.refuse(most < items(config, field).len(), config, &at, field, &why);
+    }
+    causes.text(config, &at, "nameservers", texts::address);
+    causes.text(config, &at, "searches", |domain| {
+        let name = domain.strip_suffix('.').unwrap_or(domain).replace('_', "a");
+        texts::subdomain(&name).filter(|_| domain != ".")
+    });
+    causes.each(config, &at, "options", |option, path, causes| {
+        if text(option, "name").is_empty() {
+            causes.required(path, "must not be empty");
+        }
+    });
     if text(spec, "dnsPolicy") != "None" {
         return;
     }
-    if !has(spec, "dnsConfig") {
+    if config.is_null() {
         causes.required(&at, "must provide `dnsConfig` when `dnsPolicy` is None");
-    } else if items(&spec["dnsConfig"], "nameservers").is_empty() {
+    } else if items(config, "nameservers").is_empty() {
         let why = "must provide at least one DNS nameserver when `dnsPolicy` is None";
         causes.required(&at.field("nameservers"), why);
     }
 }
 
 /// Host names, and names of other objects.
-fn names(spec: &Value, path: &Path, causes: &mut Causes) {
-    for (field, rule) in [
-        ("serviceAccountName", NameRule::Subdomain),
-        ("nodeName", NameRule::Subdomain),
-        ("hostname", NameRule::Label),
-        ("subdomain", NameRule::Label),
-        ("priorityClassName", NameRule::Subdomain),
-        ("runtimeClassName", NameRule::Subdomain),
+fn names(spec: &Value, context: &PodContext, path: &Path, causes: &mut Causes) {
+    for field in [
+        "serviceAccountName",
+        "nodeName",
+        "priorityClassName",
+        "runtimeClassName",
+        "hostnameOverride",
     ] {
-        let name = text(spec, field);
-        if !name.is_empty()
-            && let Some(why) = rule.check(name)
-        {
-            causes.invalid(&path.field(field), &name.into(), why);
-        }
+        causes.text(spec, path, field, texts::subdomain);
     }
+    for field in ["hostname", "subdomain"].into_iter().filter(|_| !context.names_hosts) {
+        causes.text(spec, path, field, texts::label);
+    }
+    causes.at_most(spec, path, "hostnameOverride", 64);
+    for other in ["hostNetwork", "setHostnameAsFQDN"].into_iter().filter(|it| spec[it] == true) {
+        let why = format!("may not be specified when {other} is true");
+        causes.absent(spec, path, &["hostnameOverride"], &why);
+    }
+    causes.each(spec, path, "hostAliases", |alias, path, causes| {
+        causes.address(text(alias, "ip"), &path.field("ip"));
+        causes.text(alias, path, "hostnames", texts::subdomain);
+    });
+    causes.each(spec, path, "readinessGates", |gate, path, causes| {
+        causes.check(text(gate, "conditionType"), &path.field("conditionType"), texts::label_key);
+    });
 }
 
 /// With `hostNetwork`, a container port is also the host port. Templates may omit the host port.

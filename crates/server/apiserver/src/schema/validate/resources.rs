@@ -1,9 +1,17 @@
 //! Requests, limits and quotas.
 
-use kogge_model::{Quantity, object::text};
-use serde_json::Value;
+use std::collections::BTreeSet;
 
-use super::causes::{Causes, entries, has};
+use kogge_model::{
+    Quantity,
+    object::{items, text},
+};
+use serde_json::{Value, json};
+
+use super::{
+    causes::{Causes, entries, has},
+    containers, texts,
+};
 use crate::schema::path::Path;
 
 fn quantity(value: &Value) -> Quantity {
@@ -48,7 +56,67 @@ pub fn of_container(resources: &Value, path: &Path, causes: &mut Causes) {
     }
 }
 
-fn name(name: &str, path: &Path, causes: &mut Causes) {
+/// The devices of the pod that a container uses.
+pub fn claims(resources: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
+    let mut seen = BTreeSet::new();
+    causes.each(resources, path, "claims", |claim, path, causes| {
+        causes.text(claim, path, "request", texts::label);
+        if !seen.insert((text(claim, "name"), text(claim, "request"))) {
+            causes.duplicate(path, &claim["name"]);
+        }
+        if items(pod, "resourceClaims").iter().all(|it| it["name"] != claim["name"]) {
+            causes.not_found(path, &claim["name"]);
+        }
+    });
+}
+
+/// The resources and the devices of a pod as a whole.
+pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
+    overhead(&spec["overhead"], &path.field("overhead"), causes);
+    causes.unique(spec, path, "resourceClaims", "name");
+    causes.each(spec, path, "resourceClaims", |claim, path, causes| {
+        let sources = ["resourceClaimName", "resourceClaimTemplateName"];
+        containers::name(claim, path, causes);
+        if has(claim, sources[0]) == has(claim, sources[1]) {
+            let why = "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`";
+            causes.invalid(path, claim, why);
+        }
+        for field in sources {
+            causes.text(claim, path, field, texts::subdomain);
+        }
+    });
+    let (Some(own), at) = (spec.get("resources"), path.field("resources")) else { return };
+    causes.absent(own, &at, &["claims"], "claims may not be set for Resources at pod-level");
+    of_container(own, &at, causes);
+    for field in ["limits", "requests"] {
+        for (name, amount) in entries(own, field) {
+            let list = at.field(field);
+            if !matches!(name, "cpu" | "memory") && !name.starts_with("hugepages-") {
+                causes.unsupported(&list.key(name), &name.into(), &["cpu", "hugepages-", "memory"]);
+            }
+            let all =
+                items(spec, "containers").iter().map(|it| quantity(&it["resources"][field][name]));
+            let needed = if field == "limits" { all.max() } else { all.reduce(Quantity::plus) };
+            if needed.is_some_and(|it| quantity(amount) < it && !it.is_zero()) {
+                causes.invalid(
+                    &list.key(name),
+                    amount,
+                    "must not be less than that of the containers",
+                );
+            }
+        }
+    }
+}
+
+pub fn overhead(amounts: &Value, path: &Path, causes: &mut Causes) {
+    if !amounts.is_null() {
+        of_container(&json!({"limits": amounts}), path, causes);
+    }
+}
+
+/// The name of a resource of containers.
+pub fn name(name: &str, path: &Path, causes: &mut Causes) {
+    causes.check(name, path, texts::label_key);
     let is_standard = matches!(name, "cpu" | "memory" | "ephemeral-storage");
     if is_standard || name.contains('/') || name.starts_with("hugepages-") {
         return;
@@ -80,11 +148,25 @@ const OBJECT_COUNTS: [&str; 9] = [
     "services.nodeports",
 ];
 
+const OF_PODS: &[&str] = &["pods", "cpu", "memory"];
+
+/// The scopes of quotas, each with the standard resources that it may limit.
+const SCOPES: [(&str, &[&str]); 7] = [
+    ("BestEffort", &["pods"]),
+    ("CrossNamespacePodAffinity", OF_PODS),
+    ("NotBestEffort", OF_PODS),
+    ("NotTerminating", OF_PODS),
+    ("PriorityClass", OF_PODS),
+    ("Terminating", OF_PODS),
+    ("VolumeAttributesClass", &["persistentvolumeclaims", "storage"]),
+];
+
 /// The limits of a ResourceQuota.
 pub fn quota(limits: &Value, path: &Path, causes: &mut Causes) {
     for (name, value) in limits.as_object().into_iter().flatten() {
         let name = name.as_str();
         let at = path.key(name);
+        causes.check(name, &at, texts::label_key);
         let plain = ["requests.", "limits."].iter().find_map(|it| name.strip_prefix(it));
         let plain = plain.unwrap_or(name);
         let is_amount = matches!(plain, "cpu" | "memory" | "ephemeral-storage" | "storage");
@@ -98,10 +180,58 @@ pub fn quota(limits: &Value, path: &Path, causes: &mut Causes) {
             }
         }
         amount(value, &at, causes);
-        if OBJECT_COUNTS.contains(&name) && quantity(value).milli() % 1000 != 0 {
+        let is_device =
+            name.contains('/') && is_not_overcommittable(name) && !name.starts_with("requests.");
+        if (OBJECT_COUNTS.contains(&name) || is_device) && quantity(value).milli() % 1000 != 0 {
             causes.invalid(&at, value, "must be an integer");
         }
     }
+}
+
+/// The scopes of a ResourceQuota.
+pub fn scopes(spec: &Value, path: &Path, causes: &mut Causes) {
+    let (selector, at) = (&spec["scopeSelector"], path.field("scopeSelector"));
+    let mut all: Vec<&str> = Vec::new();
+    let mut check = |scope: &Value, path: &Path, causes: &mut Causes| {
+        let Some((name, counts)) = SCOPES.into_iter().find(|it| scope == it.0) else {
+            return causes.invalid(path, scope, "unsupported scope");
+        };
+        let is_counted = |it: &str| {
+            let plain = it.trim_start_matches("requests.").trim_start_matches("limits.");
+            it.contains('/') || counts.contains(&plain)
+        };
+        if !entries(spec, "hard").all(|it| is_counted(it.0)) {
+            causes.invalid(path, scope, "unsupported scope applied to resource");
+        }
+        if all
+            .iter()
+            .any(|it| *it != name && it.trim_start_matches("Not") == name.trim_start_matches("Not"))
+        {
+            causes.invalid(path, scope, "conflicting scopes");
+        }
+        all.push(name);
+    };
+    causes.each(spec, path, "scopes", &mut check);
+    causes.each(selector, &at, "matchExpressions", |term, path, causes| {
+        check(&term["scopeName"], &path.field("scopeName"), causes);
+        let has_values =
+            matches!(text(term, "scopeName"), "PriorityClass" | "VolumeAttributesClass");
+        let operators = ["Exists", "DoesNotExist", "In", "NotIn"];
+        causes.required_one_of(
+            term,
+            path,
+            "operator",
+            &operators[..if has_values { 4 } else { 1 }],
+        );
+        let is_wrong = text(term, "operator").ends_with("In") != has(term, "values");
+        causes.refuse(
+            is_wrong,
+            term,
+            path,
+            "values",
+            "must be set if, and only if, `operator` is 'In' or 'NotIn'",
+        );
+    });
 }
 
 fn amount(value: &Value, path: &Path, causes: &mut Causes) {

@@ -1,19 +1,34 @@
-//! The scheduling fields of pods (affinity, topology spread, tolerations), and PriorityClasses.
+//! The scheduling fields of pods (affinity, topology spread, tolerations), and the classes that set them.
+
+use std::collections::BTreeSet;
 
 use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
     causes::{Causes, has},
-    labels,
+    labels, resources, texts,
 };
 use crate::{names, schema::path::Path};
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+const PREEMPTION: [&str; 2] = ["PreemptLowerPriority", "Never"];
 const HIGHEST_PRIORITY: i64 = 1_000_000_000;
 
-pub fn affinity(affinity: &Value, path: &Path, causes: &mut Causes) {
+/// The pod spec is at `path`.
+pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
+    affinity(&spec["affinity"], &path.field("affinity"), causes);
+    spread(spec, path, causes);
+    tolerations(spec, path, causes);
+    causes.one_of(spec, path, "preemptionPolicy", &PREEMPTION);
+    causes.unique(spec, path, "schedulingGates", "name");
+    causes.each(spec, path, "schedulingGates", |gate, path, causes| {
+        causes.check(text(gate, "name"), path, texts::label_key);
+    });
+}
+
+fn affinity(affinity: &Value, path: &Path, causes: &mut Causes) {
     let (nodes, at) = (&affinity["nodeAffinity"], path.field("nodeAffinity"));
     if has(nodes, REQUIRED) {
         node_selector(&nodes[REQUIRED], &at.field(REQUIRED), causes);
@@ -45,7 +60,7 @@ fn weight(term: &Value, path: &Path, causes: &mut Causes) {
     }
 }
 
-fn node_selector(selector: &Value, path: &Path, causes: &mut Causes) {
+pub fn node_selector(selector: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("nodeSelectorTerms");
     let terms = items(selector, "nodeSelectorTerms");
     if terms.is_empty() {
@@ -53,10 +68,31 @@ fn node_selector(selector: &Value, path: &Path, causes: &mut Causes) {
     }
     for (index, term) in terms.iter().enumerate() {
         node_term(term, &path.index(index), causes);
+        // A preference with another value has no effect, and Kubernetes accepts it.
+        causes.each(term, &path.index(index), "matchExpressions", |it, path, causes| {
+            causes.text(it, path, "values", texts::label_value);
+        });
     }
 }
 
 fn node_term(term: &Value, path: &Path, causes: &mut Causes) {
+    causes.each(term, path, "matchFields", |it, path, causes| {
+        let is_odd = !matches!(text(it, "operator"), "In" | "NotIn");
+        causes.refuse(is_odd, it, path, "operator", "not a valid selector operator");
+        if !is_odd && items(it, "values").len() != 1 {
+            let why =
+                "must be only one value when `operator` is 'In' or 'NotIn' for node field selector";
+            causes.required(&path.field("values"), why);
+        }
+        causes.refuse(
+            it["key"] != "metadata.name",
+            it,
+            path,
+            "key",
+            "not a valid field selector key",
+        );
+        causes.text(it, path, "values", texts::subdomain);
+    });
     let path = path.field("matchExpressions");
     for (index, expression) in items(term, "matchExpressions").iter().enumerate() {
         let path = path.index(index);
@@ -87,7 +123,11 @@ fn node_term(term: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn pod_term(term: &Value, path: &Path, causes: &mut Causes) {
-    labels::selector(&term["labelSelector"], &path.field("labelSelector"), causes);
+    for field in ["labelSelector", "namespaceSelector"] {
+        labels::selector(&term[field], &path.field(field), causes);
+    }
+    causes.text(term, path, "namespaces", texts::label);
+    label_keys(term, path, causes);
     let (key, at) = (text(term, "topologyKey"), path.field("topologyKey"));
     if key.is_empty() {
         causes.required(&at, "can not be empty");
@@ -97,9 +137,30 @@ fn pod_term(term: &Value, path: &Path, causes: &mut Causes) {
     }
 }
 
-/// The pod spec is at `path`.
-pub fn spread(spec: &Value, path: &Path, causes: &mut Causes) {
-    let path = path.field("topologySpreadConstraints");
+/// The labels whose values the scheduler takes from the pod, and adds to `labelSelector`.
+fn label_keys(holder: &Value, path: &Path, causes: &mut Causes) {
+    let fields = ["matchLabelKeys", "mismatchLabelKeys"];
+    if !has(holder, "labelSelector") {
+        causes.absent(holder, path, &fields, "must not be specified when labelSelector is not set");
+    }
+    for field in fields {
+        causes.text(holder, path, field, texts::label_key);
+    }
+    let selected = items(holder, "/labelSelector/matchExpressions");
+    causes.each(holder, path, fields[0], |key, path, causes| {
+        if items(holder, fields[1]).contains(key) {
+            causes.invalid(path, key, "exists in both matchLabelKeys and mismatchLabelKeys");
+        }
+        // A pod has each key once in its selector, after the server has added it.
+        let is_label = has(&holder["labelSelector"]["matchLabels"], kogge_model::json::text(key));
+        if 1 < usize::from(is_label) + selected.iter().filter(|it| it["key"] == *key).count() {
+            causes.invalid(path, key, "exists in both matchLabelKeys and labelSelector");
+        }
+    });
+}
+
+fn spread(spec: &Value, path: &Path, causes: &mut Causes) {
+    let (path, mut seen) = (path.field("topologySpreadConstraints"), BTreeSet::new());
     for (index, constraint) in items(spec, "topologySpreadConstraints").iter().enumerate() {
         let path = path.index(index);
         let skew = &constraint["maxSkew"];
@@ -114,12 +175,25 @@ pub fn spread(spec: &Value, path: &Path, causes: &mut Causes) {
         if !allowed.contains(&otherwise) {
             causes.unsupported(&path.field("whenUnsatisfiable"), &otherwise.into(), &allowed);
         }
+        if !seen.insert((text(constraint, "topologyKey"), otherwise)) {
+            causes.duplicate(
+                &path.field("{topologyKey, whenUnsatisfiable}"),
+                &constraint["topologyKey"],
+            );
+        }
+        causes.within(constraint, &path, "minDomains", (1, i64::MAX));
+        let is_idle = has(constraint, "minDomains") && otherwise != "DoNotSchedule";
+        let why = "can only use minDomains if whenUnsatisfiable=DoNotSchedule";
+        causes.refuse(is_idle, constraint, &path, "minDomains", why);
+        for field in ["nodeAffinityPolicy", "nodeTaintsPolicy"] {
+            causes.one_of(constraint, &path, field, &["Honor", "Ignore"]);
+        }
+        label_keys(constraint, &path, causes);
         labels::selector(&constraint["labelSelector"], &path.field("labelSelector"), causes);
     }
 }
 
-/// The pod spec is at `path`.
-pub fn tolerations(spec: &Value, path: &Path, causes: &mut Causes) {
+fn tolerations(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("tolerations");
     for (index, toleration) in items(spec, "tolerations").iter().enumerate() {
         let path = path.index(index);
@@ -170,5 +244,14 @@ pub fn priority_class(object: &Value, causes: &mut Causes) {
         let why = format!("maximum allowed value of a user defined priority is {HIGHEST_PRIORITY}");
         causes.forbidden(&Path::Root.field("value"), &why);
     }
-    causes.one_of(object, &Path::Root, "preemptionPolicy", &["PreemptLowerPriority", "Never"]);
+    causes.one_of(object, &Path::Root, "preemptionPolicy", &PREEMPTION);
+}
+
+pub fn runtime_class(object: &Value, causes: &mut Causes) {
+    causes.required_text(object, &Path::Root, "handler", texts::label);
+    let (scheduling, path) = (&object["scheduling"], Path::Root.field("scheduling"));
+    labels::labels(scheduling, "nodeSelector", &path.field("nodeSelector"), causes);
+    tolerations(scheduling, &path, causes);
+    causes.distinct(scheduling, &path, "tolerations");
+    resources::overhead(&object["overhead"]["podFixed"], &Path::Root.field("overhead"), causes);
 }

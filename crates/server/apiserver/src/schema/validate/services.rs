@@ -7,12 +7,9 @@ use serde_json::{Value, json};
 
 use super::{
     causes::{Causes, has},
-    containers, labels,
+    containers, labels, texts,
 };
-use crate::{
-    names::{self, NameRule},
-    schema::path::Path,
-};
+use crate::{names::NameRule, schema::path::Path};
 
 const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
 
@@ -32,6 +29,9 @@ pub fn validate(spec: &Value, path: &Path, causes: &mut Causes) {
     ports(spec, path, causes);
     labels::labels(spec, "selector", &path.field("selector"), causes);
     causes.one_of(spec, path, "sessionAffinity", &["ClientIP", "None"]);
+    let (affinity, at) =
+        (&spec["sessionAffinityConfig"]["clientIP"], path.field("sessionAffinityConfig"));
+    causes.within(affinity, &at.field("clientIP"), "timeoutSeconds", (1, 86_400));
     addresses(spec, path, causes);
     if !TYPES.contains(&kind) {
         causes.unsupported(&path.field("type"), &kind.into(), &TYPES);
@@ -44,6 +44,12 @@ fn external_name(spec: &Value, path: &Path, causes: &mut Causes) {
     if has(spec, "clusterIP") {
         causes.forbidden(&path.field("clusterIPs"), "may not be set for ExternalName services");
     }
+    causes.absent(
+        spec,
+        path,
+        &["ipFamilies", "ipFamilyPolicy"],
+        "may not be set for ExternalName services",
+    );
     let at = path.field("externalName");
     let name = text(spec, "externalName").trim_end_matches('.');
     if name.is_empty() {
@@ -76,10 +82,7 @@ fn ports(spec: &Value, path: &Path, causes: &mut Causes) {
         if has(port, "targetPort") {
             containers::port(&port["targetPort"], &path.field("targetPort"), causes);
         }
-        let spoken = text(port, "appProtocol");
-        if let Some(why) = names::label_key(spoken).filter(|_| !spoken.is_empty()) {
-            causes.invalid(&path.field("appProtocol"), &spoken.into(), why);
-        }
+        causes.text(port, &path, "appProtocol", texts::label_key);
     }
 }
 
@@ -119,6 +122,7 @@ fn addresses(spec: &Value, path: &Path, causes: &mut Causes) {
             causes.unsupported(&families.index(index), it, &["IPv4", "IPv6"]);
         }
     }
+    causes.distinct(spec, path, "ipFamilies");
     let policies = ["PreferDualStack", "RequireDualStack", "SingleStack"];
     causes.one_of(spec, path, "ipFamilyPolicy", &policies);
 }
@@ -136,6 +140,13 @@ fn only_for_some_types(spec: &Value, path: &Path, kind: &str, causes: &mut Cause
             }
         }
     }
+    causes.text(spec, path, "loadBalancerSourceRanges", |it| texts::cidr(it.trim()));
+    causes.text(spec, path, "loadBalancerClass", texts::label_key);
+    let is_idle = has(spec, "healthCheckNodePort")
+        && !(is_balancer && spec["externalTrafficPolicy"] == "Local");
+    let why =
+        "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'";
+    causes.refuse(is_idle, spec, path, "healthCheckNodePort", why);
     let is_reached_from_outside =
         is_balancer || kind == "NodePort" || !items(spec, "externalIPs").is_empty();
     if is_reached_from_outside {

@@ -15,16 +15,25 @@ pub fn validate(group: &str, kind: &str, object: &Value, old: &Value, causes: &m
             fixed(object, old, &spec, &["selector"], causes);
         }
         ("apps", "StatefulSet") => stateful_set(object, old, &spec, causes),
-        ("batch", "Job") => {
-            fixed(object, old, &spec, &["completionMode", "selector"], causes);
-            let suspended = old["spec"]["suspend"] == true;
-            if !suspended {
-                fixed(object, old, &spec, &["template"], causes);
-            }
+        ("batch", "Job") => job(object, old, &spec, causes),
+        ("", "Service") if [object, old].iter().all(|it| it["spec"]["type"] == "LoadBalancer") => {
+            fixed(object, old, &spec, &["loadBalancerClass"], causes);
+        }
+        ("networking.k8s.io", "IngressClass") => fixed(object, old, &spec, &["controller"], causes),
+        ("storage.k8s.io", "CSIDriver") => {
+            fixed(object, old, &spec, &["attachRequired", "volumeLifecycleModes"], causes);
+        }
+        ("scheduling.k8s.io", "PriorityClass") => {
+            fixed_in(object, old, &Path::Root, &["value", "preemptionPolicy"], causes);
+        }
+        ("node.k8s.io", "RuntimeClass") => fixed_in(object, old, &Path::Root, &["handler"], causes),
+        ("discovery.k8s.io", "EndpointSlice") => {
+            fixed_in(object, old, &Path::Root, &["addressType"], causes);
         }
         ("", "ConfigMap" | "Secret") => data(kind, object, old, causes),
         ("", "PersistentVolumeClaim") => claim(object, old, &spec, causes),
         ("", "PersistentVolume") => volume(object, old, &spec, causes),
+        ("", "ResourceQuota") => fixed(object, old, &spec, &["scopes"], causes),
         ("", "Pod") => pod(object, old, &spec, causes),
         (RBAC_GROUP, "RoleBinding" | "ClusterRoleBinding")
             if object["roleRef"] != old["roleRef"] =>
@@ -42,23 +51,62 @@ pub fn validate(group: &str, kind: &str, object: &Value, old: &Value, causes: &m
         }
         (DEFINITION_GROUP, "CustomResourceDefinition") => {
             fixed(object, old, &spec, &["group", "scope"], causes);
-            let path = spec.field("names");
-            for field in ["kind", "plural"] {
-                let (new, was) = (&object["spec"]["names"][field], &old["spec"]["names"][field]);
-                if new != was {
-                    causes.invalid(&path.field(field), new, IMMUTABLE);
-                }
-            }
+            let [new, was] = [object, old].map(|it| &it["spec"]["names"]);
+            fixed_in(new, was, &spec.field("names"), &["kind", "plural"], causes);
         }
         _ => {}
     }
 }
 
 fn fixed(object: &Value, old: &Value, spec: &Path, fields: &[&str], causes: &mut Causes) {
+    fixed_in(&object["spec"], &old["spec"], spec, fields, causes);
+}
+
+fn fixed_in(new: &Value, old: &Value, path: &Path, fields: &[&str], causes: &mut Causes) {
     for field in fields {
-        let new = &object["spec"][field];
-        if *new != old["spec"][field] {
-            causes.invalid(&spec.field(field), new, IMMUTABLE);
+        causes.refuse(new[field] != old[field], new, path, field, IMMUTABLE);
+    }
+}
+
+fn job(object: &Value, old: &Value, spec: &Path, causes: &mut Causes) {
+    const FIXED: [&str; 6] = [
+        "backoffLimitPerIndex",
+        "completionMode",
+        "managedBy",
+        "podFailurePolicy",
+        "selector",
+        "successPolicy",
+    ];
+    fixed(object, old, spec, &FIXED, causes);
+    let new = &object["spec"];
+    if new["completionMode"] != "Indexed" || new["completions"] != new["parallelism"] {
+        fixed(object, old, spec, &["completions"], causes);
+    }
+    if old["spec"]["suspend"] != true {
+        return fixed(object, old, spec, &["template"], causes);
+    }
+    // The place and the size of the pods may change until they run.
+    let shape = |job: &Value| {
+        let template = &job["spec"]["template"];
+        let mut pod =
+            without(template, &["affinity", "nodeSelector", "schedulingGates", "tolerations"]);
+        remove_from_containers(&mut pod, &["resources"]);
+        (pod, ["podAffinity", "podAntiAffinity"].map(|it| template["spec"]["affinity"][it].clone()))
+    };
+    causes.refuse(
+        shape(object) != shape(old),
+        &new["template"],
+        &spec.field("template"),
+        "spec",
+        IMMUTABLE,
+    );
+}
+
+fn remove_from_containers(pod: &mut Value, fields: &[&str]) {
+    for list in ["containers", "initContainers"] {
+        let containers = pod.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        for container in containers.filter_map(Value::as_object_mut) {
+            container.retain(|key, _| !fields.contains(&key.as_str()));
         }
     }
 }
@@ -123,7 +171,7 @@ fn claim(object: &Value, old: &Value, spec: &Path, causes: &mut Causes) {
 /// The source of a volume is immutable, except that references to Secrets may be added to a CSI
 /// volume.
 fn volume(object: &Value, old: &Value, spec: &Path, causes: &mut Causes) {
-    const MUTABLE: [&str; 10] = [
+    const MUTABLE: [&str; 9] = [
         "accessModes",
         "capacity",
         "claimRef",
@@ -133,7 +181,6 @@ fn volume(object: &Value, old: &Value, spec: &Path, causes: &mut Causes) {
         "persistentVolumeReclaimPolicy",
         "storageClassName",
         "volumeAttributesClassName",
-        "volumeMode",
     ];
     let csi = |it: &Value, field: &str| it["spec"]["csi"][field].clone();
     let moves = ["driver", "volumeHandle"].iter().any(|it| csi(object, it) != csi(old, it));
@@ -156,16 +203,9 @@ fn pod(object: &Value, old: &Value, spec: &Path, causes: &mut Causes) {
     ];
     let shape = |object: &Value| {
         let mut spec = without(object, &MUTABLE);
-        for list in ["containers", "initContainers"] {
-            for container in spec[list].as_array_mut().into_iter().flatten() {
-                if let Some(container) = container.as_object_mut() {
-                    container.retain(|key, _| key != "image" && key != "resources");
-                }
-            }
-        }
+        remove_from_containers(&mut spec, &["image", "resources"]);
         spec
     };
-    // Mutable indexing inserts nulls for missing fields, on both sides alike.
     if shape(object) != shape(old) {
         let why = "pod updates may not change fields other than `spec.containers[*].image`,\
                    `spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,\

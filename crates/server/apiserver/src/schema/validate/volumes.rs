@@ -1,4 +1,4 @@
-//! Volumes of pods, PersistentVolumes, and volume mounts.
+//! The sources of volumes, in pods and in PersistentVolumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,8 +6,8 @@ use kogge_model::object::{items, text};
 use serde_json::Value;
 
 use super::{
-    causes::{Causes, has},
-    containers, storage,
+    causes::{Causes, entries, has},
+    containers, environment, labels, metadata, storage, texts,
 };
 use crate::{
     names::NameRule,
@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The required fields of each volume source that are texts or lists.
-const REQUIRED_FIELDS: [(&str, &[&str]); 23] = [
+const REQUIRED_FIELDS: [(&str, &[&str]); 24] = [
     ("awsElasticBlockStore", &["volumeID"]),
     ("azureDisk", &["diskName", "diskURI"]),
     ("azureFile", &["secretName", "shareName"]),
@@ -28,6 +28,7 @@ const REQUIRED_FIELDS: [(&str, &[&str]); 23] = [
     ("gitRepo", &["repository"]),
     ("glusterfs", &["endpoints", "path"]),
     ("hostPath", &["path"]),
+    ("image", &["reference"]),
     ("iscsi", &["targetPortal", "iqn"]),
     ("local", &["path"]),
     ("nfs", &["server", "path"]),
@@ -50,14 +51,16 @@ const HOST_PATHS: [&str; 8] = [
     "FileOrCreate",
     "Socket",
 ];
+/// The fields in which a source of a projected volume names its own files.
+const PLACES: [&str; 4] = ["path", "credentialBundlePath", "keyPath", "certificateChainPath"];
 /// `0777`.
 const LARGEST_MODE: i64 = 511;
 
 /// The volumes that containers may mount. The value is true for a claim.
 pub type Volumes<'a> = BTreeMap<&'a str, bool>;
 
-/// Validates the volumes of the pod spec at `path`. `claims` are the volumes that the pod's owner
-/// adds; they replace volumes of the same name.
+/// Validates the volumes of the pod spec at `path`. The `claims` of its owner replace volumes of the same
+/// name.
 pub fn of_pod<'a>(
     spec: &'a Value,
     claims: &BTreeSet<&'a str>,
@@ -114,20 +117,30 @@ fn source(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     mode(source, "defaultMode", path, causes);
     match kind {
         "hostPath" => {
-            no_parent_steps(text(source, "path"), &path.field("path"), causes);
+            causes.text(source, path, "path", texts::no_parent_steps);
             causes.one_of(source, path, "type", &HOST_PATHS);
         }
         "nfs" if !text(source, "path").starts_with('/') => {
             let given = &source["path"];
             causes.invalid(&path.field("path"), given, "must be an absolute path");
         }
-        "configMap" | "secret" => files(source, path, causes),
+        "local" => causes.text(source, path, "path", texts::no_parent_steps),
+        "configMap" | "secret" | "downwardAPI" => files(kind, source, path, causes),
+        "emptyDir" if text(source, "sizeLimit").starts_with('-') => {
+            causes.forbidden(
+                &path.field("sizeLimit"),
+                "SizeLimit field must be a valid resource quantity",
+            );
+        }
+        "image" => causes.one_of(source, path, "pullPolicy", &containers::PULL),
+        "csi" => csi(source, path, causes),
         "projected" => projected(source, path, causes),
         "ephemeral" => {
             let path = path.field("volumeClaimTemplate");
             if has(source, "volumeClaimTemplate") {
-                let spec = &source["volumeClaimTemplate"]["spec"];
-                storage::claim(spec, &path.field("spec"), causes);
+                let claim = &source["volumeClaimTemplate"];
+                metadata::of_template(&claim["metadata"], &path.field("metadata"), causes);
+                storage::claim(&claim["spec"], &path.field("spec"), causes);
             } else {
                 causes.required(&path, "");
             }
@@ -136,36 +149,100 @@ fn source(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     }
 }
 
-fn projected(source: &Value, path: &Path, causes: &mut Causes) {
-    let path = path.field("sources");
-    for (index, source) in items(source, "sources").iter().enumerate() {
-        let path = path.index(index);
-        for kind in ["secret", "configMap"].into_iter().filter(|it| has(source, it)) {
-            let path = path.field(kind);
-            if text(&source[kind], "name").is_empty() {
-                causes.required(&path.field("name"), "");
-            }
-            files(&source[kind], &path, causes);
-        }
-        if source.as_object().is_some_and(|it| 1 < it.len()) {
-            causes.forbidden(&path, "may not specify more than 1 volume type per source");
+fn csi(source: &Value, path: &Path, causes: &mut Causes) {
+    causes.at_most(source, path, "driver", 63);
+    causes.text(source, path, "driver", |it| {
+        texts::subdomain(&it.to_lowercase()).filter(|_| !it.is_empty())
+    });
+    let secrets = kogge_model::json::entries(source).filter(|it| it.0.ends_with("SecretRef"));
+    for (field, secret) in secrets {
+        causes.required_text(secret, &path.field(field), "name", texts::subdomain);
+        // Only a PersistentVolume has a handle, and its Secrets have a namespace.
+        if has(source, "volumeHandle") {
+            causes.required_text(secret, &path.field(field), "namespace", texts::label);
         }
     }
 }
 
-/// The mapping of keys to files.
-fn files(source: &Value, path: &Path, causes: &mut Causes) {
-    let path = path.field("items");
-    for (index, item) in items(source, "items").iter().enumerate() {
-        let here = path.index(index);
-        for field in ["key", "path"] {
-            if text(item, field).is_empty() {
-                causes.required(&here.field(field), "");
+fn projected(volume: &Value, path: &Path, causes: &mut Causes) {
+    let mut places = BTreeSet::new();
+    causes.each(volume, path, "sources", |sources, at, causes| {
+        for (kind, source) in kogge_model::json::entries(sources) {
+            projection(kind, source, &at.field(kind), causes);
+            let files = items(source, "items").iter().map(|it| text(it, "path"));
+            let own =
+                PLACES.iter().filter(|_| kind != "serviceAccountToken").map(|it| text(source, it));
+            for place in files.chain(own).filter(|it| !it.is_empty()) {
+                if !places.insert(place) {
+                    causes.invalid(path, &place.into(), "conflicting duplicate paths");
+                }
             }
         }
-        relative_path(text(item, "path"), &here.field("path"), causes);
-        mode(item, "mode", &here, causes);
+        if sources.as_object().is_some_and(|it| 1 < it.len()) {
+            causes.forbidden(at, "may not specify more than 1 volume type per source");
+        }
+    });
+}
+
+fn projection(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
+    files(kind, source, path, causes);
+    for field in PLACES {
+        causes.text(source, path, field, texts::file);
     }
+    match kind {
+        "secret" | "configMap" => causes.present(source, path, &["name"]),
+        "serviceAccountToken" => {
+            causes.present(source, path, &["path"]);
+            causes.within(source, path, "expirationSeconds", (600, 1 << 32));
+        }
+        "clusterTrustBundle" => {
+            causes.present(source, path, &["path"]);
+            if has(source, "name") == has(source, "signerName") {
+                causes.required(path, "exactly one of name and signerName must be specified");
+            }
+            causes.text(source, path, "name", |it| {
+                texts::subdomain(it.rsplit(':').next().unwrap_or(it))
+            });
+            causes.text(source, path, "signerName", texts::signer);
+            let is_idle = has(source, "name") && has(source, "labelSelector");
+            causes.refuse(
+                is_idle,
+                source,
+                path,
+                "labelSelector",
+                "must be unset if name is specified",
+            );
+            labels::selector(&source["labelSelector"], &path.field("labelSelector"), causes);
+        }
+        "podCertificate" => {
+            causes.required_text(source, path, "signerName", texts::signer);
+            let keys = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
+            causes.required_one_of(source, path, "keyType", &keys);
+            causes.within(source, path, "maxExpirationSeconds", (3600, 91 * 86_400));
+            for (key, _) in entries(source, "userAnnotations") {
+                causes.check(key, &path.field("userAnnotations"), |it| {
+                    texts::domain_path(it).or(texts::label_key(it))
+                });
+            }
+            if !PLACES.iter().any(|it| has(source, it)) {
+                causes.required(path, "specify at least one of credentialBundlePath, keyPath, and certificateChainPath");
+            }
+        }
+        _ => {}
+    }
+}
+
+/// The mapping of keys, or of the pod's fields, to files.
+fn files(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
+    causes.each(source, path, "items", |item, path, causes| {
+        if kind == "downwardAPI" {
+            environment::of_file(item, path, causes);
+        } else {
+            causes.present(item, path, &["key"]);
+        }
+        causes.required_text(item, path, "path", texts::file);
+        mode(item, "mode", path, causes);
+    });
 }
 
 fn mode(holder: &Value, field: &str, path: &Path, causes: &mut Causes) {
@@ -173,68 +250,5 @@ fn mode(holder: &Value, field: &str, path: &Path, causes: &mut Causes) {
     if mode.as_i64().is_some_and(|it| !(0..=LARGEST_MODE).contains(&it)) {
         let why = "must be a number between 0 and 0777 (octal), both inclusive";
         causes.invalid(&path.field(field), mode, why);
-    }
-}
-
-fn relative_path(place: &str, path: &Path, causes: &mut Causes) {
-    if place.starts_with('/') {
-        causes.invalid(path, &place.into(), "must be a relative path");
-    }
-    no_parent_steps(place, path, causes);
-}
-
-fn no_parent_steps(place: &str, path: &Path, causes: &mut Causes) {
-    if place.split('/').any(|it| it == "..") {
-        causes.invalid(path, &place.into(), "must not contain '..'");
-    }
-}
-
-/// Validates the volume mounts and devices of the container at `path`.
-pub fn mounts(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Causes) {
-    let at = path.field("volumeMounts");
-    let mut places = BTreeSet::new();
-    for (index, mount) in items(container, "volumeMounts").iter().enumerate() {
-        let path = at.index(index);
-        let (name, place) = (text(mount, "name"), text(mount, "mountPath"));
-        if name.is_empty() {
-            causes.required(&path.field("name"), "");
-        }
-        if !volumes.contains_key(name) {
-            causes.not_found(&path.field("name"), &name.into());
-        }
-        if place.is_empty() {
-            causes.required(&path.field("mountPath"), "");
-        }
-        if !places.insert(place) {
-            causes.invalid(&path.field("mountPath"), &place.into(), "must be unique");
-        }
-        // Kubernetes reports the path of the list here, not of the mount.
-        for field in ["subPath", "subPathExpr"] {
-            relative_path(text(mount, field), &at.field(field), causes);
-        }
-        if has(mount, "subPath") && has(mount, "subPathExpr") {
-            let why = "subPathExpr and subPath are mutually exclusive";
-            causes.invalid(&path.field("subPathExpr"), &mount["subPathExpr"], why);
-        }
-    }
-    devices(container, volumes, &path.field("volumeDevices"), causes);
-}
-
-fn devices(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Causes) {
-    for (index, device) in items(container, "volumeDevices").iter().enumerate() {
-        let path = path.index(index);
-        let name = text(device, "name");
-        match volumes.get(name) {
-            Some(true) => {}
-            Some(false) => {
-                let why = "can only use volume source type of PersistentVolumeClaim or Ephemeral \
-                           for block mode";
-                causes.invalid(&path.field("name"), &name.into(), why);
-            }
-            None => causes.not_found(&path.field("name"), &name.into()),
-        }
-        if text(device, "devicePath").is_empty() {
-            causes.required(&path.field("devicePath"), "");
-        }
     }
 }

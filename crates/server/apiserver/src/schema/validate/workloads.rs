@@ -27,7 +27,13 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
         }
         "StatefulSet" => stateful_set(spec, &path, causes),
         "Job" => jobs::job(object, causes),
-        "CronJob" => jobs::cron_job(spec, &path, causes),
+        "CronJob" => {
+            // The name of each Job has eleven more characters.
+            let is_long = 52 < text(object, "/metadata/name").len();
+            let (metadata, at) = (&object["metadata"], Path::Root.field("metadata"));
+            causes.refuse(is_long, metadata, &at, "name", "must be no more than 52 characters");
+            jobs::cron_job(spec, &path, causes);
+        }
         _ => {}
     }
 }
@@ -59,7 +65,8 @@ fn selected(kind: &str, pod_owner: &str, spec: &Value, path: &Path, causes: &mut
     // An empty selector has been reported above.
     let is_comparable = !has(spec, "selector") || !labels::is_empty(selector);
     if before < causes.len() {
-        causes.invalid(&at, selector, "invalid label selector");
+        // Kubernetes names no second cause for a DaemonSet.
+        causes.refuse(kind != "DaemonSet", spec, path, "selector", "invalid label selector");
     } else if is_comparable && (!has(spec, "selector") || !labels::matches(selector, picked)) {
         let none = json!({});
         let shown = if picked.is_null() { &none } else { picked };
@@ -67,7 +74,8 @@ fn selected(kind: &str, pod_owner: &str, spec: &Value, path: &Path, causes: &mut
         causes.invalid(&template.field("metadata").field("labels"), shown, why);
     }
     let claims = items(spec, "volumeClaimTemplates").iter().map(|it| text(&it["metadata"], "name"));
-    let around = PodContext { is_pod: false, claims: claims.collect() };
+    let around =
+        PodContext { is_pod: false, claims: claims.collect(), names_hosts: kind == "StatefulSet" };
     pods::kept_running(pod_owner, &spec["template"], &around, &template, causes);
 }
 
@@ -100,7 +108,7 @@ fn deployment(spec: &Value, path: &Path, causes: &mut Causes) {
     }
     let (deadline, ready) =
         (&spec["progressDeadlineSeconds"], spec["minReadySeconds"].as_i64().unwrap_or(0));
-    if deadline.as_i64().is_some_and(|it| it >= 0 && it <= ready) {
+    if deadline.as_i64().is_some_and(|it| it <= ready) {
         let at = path.field("progressDeadlineSeconds");
         causes.invalid(&at, deadline, "must be greater than minReadySeconds");
     }
@@ -170,6 +178,7 @@ fn stateful_set(spec: &Value, path: &Path, causes: &mut Causes) {
     for (index, claim) in items(spec, "volumeClaimTemplates").iter().enumerate() {
         storage::claim(&claim["spec"], &claims.index(index).field("spec"), causes);
     }
+    causes.not_negative(&spec["ordinals"], &path.field("ordinals"), "start");
     let service = text(spec, "serviceName");
     if !service.is_empty()
         && let Some(why) = NameRule::Label.check(service)

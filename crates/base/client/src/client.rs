@@ -1,23 +1,20 @@
 //! The client, and the verbs of the Kubernetes API on plain JSON objects.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::{FutureExt as _, future::BoxFuture};
+use futures::FutureExt as _;
 use http::{Method, Request, Response, header};
 use kogge_model::Resource;
 use serde_json::{Value, json};
 
 use crate::{
-    error::{Error, Fault},
+    error::Error,
     forward::{self, ResponseBody, Transports},
     kinds::Kinds,
+    send::{JSON, request},
 };
 
-/// The default time limit of an API server for a request.
-const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
-
-pub(crate) const JSON: &str = "application/json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
 const METADATA_ONLY: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 
@@ -29,10 +26,11 @@ pub struct Client {
     reconnects: tokio::sync::watch::Sender<()>,
     /// `None` if `kube` has no timeouts, and so can forward requests itself.
     transports: Option<Arc<Transports>>,
-    request_id: Option<header::HeaderValue>,
-    user: Option<header::HeaderValue>,
-    write_check: Option<WriteCheck>,
-    on_warning: Option<OnWarning>,
+    pub(crate) request_id: Option<header::HeaderValue>,
+    pub(crate) user: Option<header::HeaderValue>,
+    pub(crate) program: Option<&'static str>,
+    pub(crate) write_check: Option<WriteCheck>,
+    pub(crate) on_warning: Option<OnWarning>,
 }
 
 /// Returns the reason why a client may not write now, if there is one.
@@ -70,6 +68,7 @@ impl Client {
             request_id,
             user,
             write_check,
+            program: None,
             on_warning: None,
         }
     }
@@ -94,19 +93,15 @@ impl Client {
         Self { request_id: id.and_then(|it| it.parse().ok()), ..self.clone() }
     }
 
+    /// Returns a client with this user agent. A server takes it for the field manager of patches.
+    #[must_use]
+    pub fn named(&self, program: &'static str) -> Self {
+        Self { program: Some(program), ..self.clone() }
+    }
+
     /// Returns a client whose verbs impersonate a user. `None` if no header can have that name.
     pub fn impersonating(&self, user: &str) -> Option<Self> {
         Some(Self { user: Some(user.parse().ok()?), ..self.clone() })
-    }
-
-    fn with_headers<B>(&self, mut request: Request<B>) -> Request<B> {
-        if let Some(user) = &self.user {
-            request.headers_mut().insert(forward::IMPERSONATE_USER, user.clone());
-        }
-        if let Some(id) = &self.request_id {
-            request.headers_mut().insert("audit-id", id.clone());
-        }
-        request
     }
 
     pub(crate) fn with_transports(self, transports: Arc<Transports>) -> Self {
@@ -327,66 +322,10 @@ impl Client {
     ) -> Result<Value, Error> {
         self.send(verb, path, request(Method::PATCH, path, content_type, Some(body))).await
     }
-
-    async fn exchange(&self, request: Request<Vec<u8>>) -> Result<Value, kube::Error> {
-        let Some(show) = &self.on_warning else { return self.kube.request(request).await };
-        let (head, body) = self.kube.send(request.map(ResponseBody::from)).await?.into_parts();
-        let body = body.collect_bytes().await?;
-        if head.status.is_success() {
-            for it in forward::warnings(&head.headers) {
-                show(&it);
-            }
-            return serde_json::from_slice(&body).map_err(kube::Error::SerdeError);
-        }
-        let plain = || kube::core::Status::failure(&String::from_utf8_lossy(&body), "");
-        let status: kube::core::Status = serde_json::from_slice(&body).unwrap_or_else(|_| plain());
-        Err(kube::Error::Api(Box::new(status.with_code(head.status.as_u16()))))
-    }
-
-    /// The future is boxed. Every caller's future would otherwise contain it, and be slow to
-    /// compile.
-    fn send<'a>(
-        &'a self,
-        verb: &'static str,
-        path: &'a str,
-        request: Request<Vec<u8>>,
-    ) -> BoxFuture<'a, Result<Value, Error>> {
-        Box::pin(async move {
-            let target = path.split('?').next().unwrap_or(path);
-            let check = self.write_check.as_ref().filter(|_| !request.method().is_safe());
-            if let Some(why) = check.and_then(|it| it()) {
-                return Err(Error::new(verb, target, Fault::Unreachable(why.to_owned())));
-            }
-            let timed_out = || Fault::Unreachable("no answer within a minute".to_owned());
-            let response = tokio::select! {
-                response = self.exchange(self.with_headers(request)) => response.map_err(Fault::from),
-                () = self.aborted() => Err(Fault::Aborted),
-                () = tokio::time::sleep(REQUEST_TIMEOUT) => Err(timed_out()),
-            };
-            response.map_err(|fault| Error::new(verb, target, fault))
-        })
-    }
 }
 
 fn object_path(resource: &Resource, object: &Value) -> String {
     resource.path(kogge_model::object::namespace(object), Some(kogge_model::object::name(object)))
-}
-
-pub(crate) fn request(
-    method: Method,
-    path: &str,
-    content_type: &str,
-    body: Option<&Value>,
-) -> Request<Vec<u8>> {
-    let body = body.map(|it| serde_json::to_vec(it).expect("JSON values always serialise"));
-    let mut request = Request::new(body.unwrap_or_default());
-    *request.method_mut() = method;
-    *request.uri_mut() = path.parse().unwrap_or_else(|_| http::Uri::from_static("/invalid-path"));
-    let content_type = header::HeaderValue::from_str(content_type)
-        .expect("content types here are constants of visible ASCII");
-    request.headers_mut().insert(header::CONTENT_TYPE, content_type);
-    request.headers_mut().insert(header::ACCEPT, header::HeaderValue::from_static(JSON));
-    request
 }
 
 /// Percent-encodes a query value.
@@ -424,6 +363,6 @@ mod tests {
             client.reconnect();
         };
         let (response, ()) = tokio::join!(client.get(&pods, "n", "a"), reconnect);
-        assert!(matches!(response, Err(Error { fault: Fault::Aborted, .. })));
+        assert!(matches!(response, Err(Error { fault: crate::Fault::Aborted, .. })));
     }
 }

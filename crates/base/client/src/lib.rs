@@ -27,6 +27,7 @@ mod polite;
 mod proxy;
 mod raw;
 mod rights;
+mod send;
 mod stream;
 mod tls;
 mod transport;

@@ -5,8 +5,9 @@ use http::Method;
 use kogge_model::describe;
 
 use crate::{
-    client::{Client, JSON, request},
+    client::Client,
     error::{Error, Fault},
+    send::{JSON, request},
 };
 
 impl Client {

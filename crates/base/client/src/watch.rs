@@ -15,8 +15,9 @@ use serde_json::{Value, json};
 use tokio::{sync::mpsc, task::JoinHandle, time::Instant};
 
 use crate::{
-    client::{Client, JSON, encode, request},
+    client::{Client, encode},
     error::{Error, Fault},
+    send::{JSON, request},
 };
 
 /// Selects the objects of a resource to watch, and their parts.

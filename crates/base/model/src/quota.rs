@@ -34,10 +34,10 @@ pub struct Scope {
 }
 
 /// The properties of a pod that quotas read.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Demand {
     /// With the number of pods.
-    requests: Resources,
+    pub requests: Resources,
     limits: Resources,
     priority_class: String,
     has_deadline: bool,
@@ -124,15 +124,17 @@ impl Quota {
         self.scopes.iter().all(|it| pod.is_in(it))
     }
 
-    /// The number of such pods that the quota admits after others with the requests `coming`.
-    /// `None` if it does not limit them.
-    pub fn admits(&self, pod: &Demand, coming: &Resources) -> Option<u32> {
-        // A limit is at least the request.
-        let coming =
-            Demand { requests: coming.clone(), limits: coming.clone(), ..Demand::default() };
+    /// The number of such pods that the quota admits after those that are `coming`, each with its
+    /// number. `None` if it does not limit them.
+    pub fn admits(&self, pod: &Demand, coming: &[(&Demand, u32)]) -> Option<u32> {
+        let mut all = Demand::default();
+        for (other, pods) in coming.iter().filter(|it| self.counts(it.0)) {
+            all.requests.add(&other.requests.times((*pods).into()));
+            all.limits.add(&other.limits.times((*pods).into()));
+        }
         let times = |(key, left): (&String, &String)| {
             let each = pod.amount(key).filter(|it| !it.is_zero())?;
-            let left = left.parse::<Quantity>().ok()?.minus(coming.amount(key)?);
+            let left = left.parse::<Quantity>().ok()?.minus(all.amount(key)?);
             let unit = if key.ends_with("cpu") { Quantity::milli } else { Quantity::units };
             let times = unit(left).max(0).checked_div(unit(each))?;
             Some(u32::try_from(times).unwrap_or(u32::MAX))
@@ -150,7 +152,7 @@ mod tests {
         let resources = json!({"requests": {"cpu": "100m"}, "limits": {"cpu": 1, "memory": "1Gi"}});
         let pod = json!({"priorityClassName": "high", "containers": [{"resources": resources}]});
         let quota = Quota::read(&json!({"spec": spec, "status": {"used": used}}));
-        assert_eq!(quota.admits(&Demand::of(&pod), &Resources::default()), want);
+        assert_eq!(quota.admits(&Demand::of(&pod), &[]), want);
     }
 
     #[test]
@@ -178,8 +180,16 @@ mod tests {
 
     #[test]
     fn pods_on_their_way_count() {
-        let quota = Quota::read(&json!({"spec": {"hard": {"cpu": 1}}}));
-        let pod = Demand::of_requests(Resources::new(100, 0));
-        assert_eq!(quota.admits(&pod, &Resources::new(600, 0)), Some(4));
+        let resources = json!({"requests": {"cpu": "100m"}, "limits": {"cpu": 1}});
+        let pod = Demand::of(&json!({"containers": [{"resources": resources}]}));
+        let without_requests = Demand::of(&json!({"containers": [{}]}));
+        let admits = |spec: Value| {
+            let coming = [(&pod, 6), (&without_requests, 2)];
+            Quota::read(&json!({"spec": spec})).admits(&pod, &coming)
+        };
+        assert_eq!(admits(json!({"hard": {"cpu": 1}})), Some(4));
+        assert_eq!(admits(json!({"hard": {"limits.cpu": 7}})), Some(1));
+        assert_eq!(admits(json!({"hard": {"pods": 10}})), Some(2));
+        assert_eq!(admits(json!({"hard": {"pods": 10}, "scopes": ["NotBestEffort"]})), Some(4));
     }
 }

@@ -3,9 +3,9 @@
 //! One task owns all state. Effects run in tasks of their own, at most one per object and
 //! [`CONCURRENCY`] in all. They return their results as messages, so the loop never waits for one.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
-use futures::StreamExt as _;
+use futures::{FutureExt as _, StreamExt as _};
 use kogge_client::watch::WatchEvent;
 use kogge_model::{backoff::Backoff, well_known::DEFINITION_GROUP};
 use tokio::{
@@ -299,12 +299,12 @@ fn start_effects(
                     let (hash, fault) = (work.hash.clone(), FailureKind::Other);
                     (work.key.clone(), EffectResult::Failed { hash, message, fault })
                 }
-                Step::Apply { work, live, scaler, is_repair } => (
-                    work.key.clone(),
-                    effects::apply(&client, &work, &live, scaler, is_repair).await,
-                ),
+                Step::Apply { work, live, scaler, is_repair } => {
+                    let apply = effects::apply(&client, &work, &live, scaler, is_repair);
+                    (work.key.clone(), guarded(apply, &work.hash).await)
+                }
                 Step::Delete { key, meta, removal } => {
-                    let done = effects::remove(&client, &key, &meta, removal).await;
+                    let done = guarded(effects::remove(&client, &key, &meta, removal), "").await;
                     (key, done)
                 }
             };
@@ -312,5 +312,25 @@ fn start_effects(
             log.write(&cluster, &key, &done);
             (key, done)
         });
+    }
+}
+
+/// Turns a panic into a failure. Without a result, the object would never get another effect.
+async fn guarded(effect: impl Future<Output = EffectResult>, hash: &str) -> EffectResult {
+    AssertUnwindSafe(effect).catch_unwind().await.unwrap_or_else(|_| EffectResult::Failed {
+        hash: hash.to_owned(),
+        message: "the agent had an internal error; its log has the details".to_owned(),
+        fault: FailureKind::Other,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn panic_of_an_effect_is_a_failure_of_its_version() {
+        let done = guarded(async { panic!("a fault") }, "one").await;
+        assert!(matches!(done, EffectResult::Failed { hash, .. } if hash == "one"));
     }
 }

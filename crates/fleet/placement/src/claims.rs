@@ -7,13 +7,13 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::nodes::{FreeCapacity, WorkloadPods};
-use kogge_model::{ObjectKey, Resources};
+use kogge_model::{ObjectKey, Resources, quota::Demand};
 
 /// A claim ends after this time, since its pods may never be created, or never be reported.
 const CLAIM_TIME: SignedDuration = SignedDuration::from_secs(30);
 
-/// A workload, and the requests of each of its replicas.
-pub type Claimant = Arc<(ObjectKey, Resources)>;
+/// A workload, and the demand of each of its replicas.
+pub type Claimant = Arc<(ObjectKey, Demand)>;
 
 #[derive(Clone, Debug, Default)]
 pub struct Capacity {
@@ -59,7 +59,7 @@ impl Capacity {
             self.claims.insert(claimant.clone(), Claim { present, wanted, end });
             self.next_end.get_or_insert(end);
             if let Some(free) = &mut self.free {
-                FreeCapacity::occupy(Arc::make_mut(free), &claimant.1, wanted - present);
+                FreeCapacity::occupy(Arc::make_mut(free), &claimant.1.requests, wanted - present);
             }
         }
     }
@@ -71,7 +71,7 @@ impl Capacity {
             let mut free = self.reported.clone()?;
             let mut claimed: BTreeMap<&Resources, u32> = BTreeMap::new();
             for (claimant, claim) in &self.claims {
-                let pods = claimed.entry(&claimant.1).or_default();
+                let pods = claimed.entry(&claimant.1.requests).or_default();
                 *pods = pods.saturating_add(claim.wanted - claim.present);
             }
             for (requests, pods) in claimed.into_iter().rev() {
@@ -82,15 +82,10 @@ impl Capacity {
         self.free.clone()
     }
 
-    /// The requests of the pods that are on their way into a namespace.
-    pub fn claimed_in(&self, namespace: &str, now: Timestamp) -> Resources {
-        let mut all = Resources::default();
-        for (claimant, claim) in &self.claims {
-            if claimant.0.namespace == namespace && now < claim.end {
-                all.add(&claimant.1.times((claim.wanted - claim.present).into()));
-            }
-        }
-        all
+    /// The pods that are on their way into a namespace, each with its number.
+    pub fn claimed_in(&self, namespace: &str, now: Timestamp) -> Vec<(&Demand, u32)> {
+        let all = self.claims.iter().filter(|it| it.0.0.namespace == namespace && now < it.1.end);
+        all.map(|(claimant, claim)| (&claimant.1, claim.wanted - claim.present)).collect()
     }
 
     pub fn has_claims(&self) -> bool {
@@ -115,7 +110,8 @@ mod tests {
     use super::*;
 
     fn claimant(name: &str) -> Claimant {
-        Arc::new((ObjectKey::new("apps", "Deployment", "shop", name), Resources::new(1_000, 0)))
+        let one = Demand::of_requests(Resources::new(1_000, 0));
+        Arc::new((ObjectKey::new("apps", "Deployment", "shop", name), one))
     }
 
     /// Reports a node with so many free CPUs, and the pods of `web`.
@@ -136,7 +132,7 @@ mod tests {
 
     fn places(capacity: &mut Capacity, second: i64) -> u32 {
         let free = capacity.free(Timestamp::from_second(second).unwrap()).unwrap();
-        FreeCapacity::count(free.iter(), &claimant("").1)
+        FreeCapacity::count(free.iter(), &claimant("").1.requests)
     }
 
     #[test]

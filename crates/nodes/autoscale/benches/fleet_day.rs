@@ -84,7 +84,10 @@ fn workloads(rules: &Value, nodes: u32) -> Vec<Workload> {
         Workload {
             home,
             peak: peak * f64::from(nodes) / 10.0,
-            claimant: Arc::new((key, Pod::read(&pod).spec.requests.clone())),
+            claimant: Arc::new((
+                key,
+                kogge_model::quota::Demand::of_requests(Pod::read(&pod).spec.requests.clone()),
+            )),
             pod,
             placement: serde_json::from_value(placement).unwrap(),
             replicas: 0,
@@ -157,7 +160,7 @@ impl Fleet {
             },
             placement: &workload.placement,
             clusters: &self.clusters,
-            free: &|it| FreeCapacity::count(free[number(&it.name)].iter(), one),
+            free: &|it| FreeCapacity::count(free[number(&it.name)].iter(), &one.requests),
             previous: &before_return(workload.shares.clone(), workload.last.as_ref()),
             previous_group: None,
             mode: Mode::SameRules,
@@ -170,7 +173,7 @@ impl Fleet {
             returns: true,
             may_run_twice: true,
             return_time: RETURN_TIME,
-            paid: &|it| FreeCapacity::count_paid(&free[number(&it.name)], one),
+            paid: &|it| FreeCapacity::count_paid(&free[number(&it.name)], &one.requests),
             pods: &self.pods(workload),
             last: workload.last.as_ref(),
         };
@@ -223,7 +226,8 @@ fn play(title: &str, rules: &Value, nodes: u32) {
             fleet.deploy(workload, shares);
             if hour.is_some() {
                 let placed: u32 = workload.shares.values().sum();
-                milli_cpu += workload.claimant.1.milli_cpu() * i64::from(workload.replicas);
+                milli_cpu +=
+                    workload.claimant.1.requests.milli_cpu() * i64::from(workload.replicas);
                 waiting += workload.replicas.saturating_sub(placed) as usize;
                 (pods, away) =
                     (pods + placed, away + placed - workload.shares.get(&home).unwrap_or(&0));

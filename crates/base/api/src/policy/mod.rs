@@ -38,6 +38,12 @@ use crate::{
     schema::{Schema, list, object, root, text},
 };
 
+/// The key of a PropagationPolicy, or without a namespace that of a ClusterPropagationPolicy.
+pub fn key(namespace: Option<&str>, name: &str) -> kogge_model::ObjectKey {
+    let kind = if namespace.is_some() { kind::POLICY } else { kind::CLUSTER_POLICY };
+    kind.key(namespace.unwrap_or_default(), name)
+}
+
 pub(crate) fn rows() -> Vec<Row> {
     let namespaced = |name, plural| Kind::namespaced(kind::POLICIES, "v1alpha1", name, plural);
     let global = |name, plural| Kind::global(kind::POLICIES, "v1alpha1", name, plural);

@@ -3,13 +3,17 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use kogge_model::{ObjectKey, ResourceName, Resources, object::group_of};
+use kogge_model::{
+    ObjectKey, ResourceName, Resources,
+    object::group_of,
+    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
     Condition, Kind,
-    meta::{Object, is_zero},
+    meta::{Object, ObjectMeta, is_zero},
     policy::placement,
     row::{Column, Row},
     schema::{HasSchema, anything, list, quantities, text},
@@ -17,6 +21,21 @@ use crate::{
 
 /// Also the type of `ClusterResourceBinding`, for templates without a namespace.
 pub type ResourceBinding = Object<BindingSpec, BindingStatus>;
+
+/// The namespace and the name of the policy that a binding records. A ClusterPropagationPolicy has no
+/// namespace.
+pub fn policy_name(binding: &ObjectMeta) -> Option<(Option<&str>, &str)> {
+    let recorded = |name: &str| binding.annotations.get(name).map(String::as_str);
+    match recorded(POLICY_NAME) {
+        Some(name) => Some((recorded(POLICY_NAMESPACE).or(Some(&binding.namespace)), name)),
+        None => Some((None, recorded(CLUSTER_POLICY_NAME)?)),
+    }
+}
+
+/// The key of that policy.
+pub fn policy_key(binding: &ObjectMeta) -> Option<ObjectKey> {
+    policy_name(binding).map(|(namespace, name)| crate::policy::key(namespace, name))
+}
 
 /// Placement of the object.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, HasSchema)]

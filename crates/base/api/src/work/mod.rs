@@ -7,7 +7,7 @@ mod manifest;
 pub use binding::{
     APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, Component,
     DRAIN, DRAIN_ENDED, EvictionTask, KeptObject, ObjectReference, ReplicaRequirements,
-    ResourceBinding, SuspendedClusters, Suspension, TargetCluster,
+    ResourceBinding, SuspendedClusters, Suspension, TargetCluster, policy_key, policy_name,
 };
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 

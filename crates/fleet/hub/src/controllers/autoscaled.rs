@@ -11,6 +11,9 @@ use kogge_sync::health::own_replicas;
 
 use crate::{context::Context, reports::Reports, state::quotas::HELD};
 
+/// The field manager of the replicas that the hub sets for an autoscaler.
+pub(crate) const MANAGER: &str = "kogge-autoscaler";
+
 /// Returns the replicas by cluster. `None` unless each cluster sets them, and nothing is under way:
 /// a move or a rollout runs some replicas twice.
 pub(crate) fn running(

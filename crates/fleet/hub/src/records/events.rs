@@ -21,7 +21,7 @@ use kogge_model::{
 use serde_json::Value;
 
 use super::Records;
-use crate::state::{interpreters, marks, quotas::is_quota, templates};
+use crate::state::{interpreters, quotas::is_quota, templates};
 
 const SYNCED: &str = "SyncWorkSucceed";
 const AGGREGATED: &str = "AggregateStatusSucceed";
@@ -102,7 +102,7 @@ fn of_binding(binding: &ResourceBinding) -> Vec<Fact> {
     let holds = |kind: &str| find_condition(&status.conditions, kind).filter(|it| it.is_true());
     let is_selected =
         status.conditions.iter().all(|it| it.reason != kogge_api::reason::POLICY_GONE);
-    let policy = marks::policy_key(&metadata.annotations).filter(|_| is_selected);
+    let policy = kogge_api::work::policy_key(metadata).filter(|_| is_selected);
     let evicted = spec.graceful_eviction_tasks.iter().map(|it| &it.from_cluster);
     let evicted: Vec<_> =
         evicted.filter(|name| spec.clusters.iter().all(|it| it.name != **name)).collect();

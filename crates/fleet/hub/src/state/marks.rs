@@ -3,19 +3,13 @@
 //! None of them costs a write of its own. An id is a hash of the object's key, so it also survives a
 //! restore.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use kogge_agent::link::Marks;
-use kogge_api::{
-    ObjectMeta,
-    kind::{CLUSTER_POLICY, POLICY},
-};
+use kogge_api::ObjectMeta;
 use kogge_model::{
     ObjectKey,
-    well_known::{
-        BINDING_ID, CLUSTER_BINDING_ID, CLUSTER_POLICY_ID, CLUSTER_POLICY_NAME, POLICY_ID,
-        POLICY_NAME, POLICY_NAMESPACE,
-    },
+    well_known::{BINDING_ID, CLUSTER_BINDING_ID, CLUSTER_POLICY_ID, POLICY_ID},
 };
 
 use super::templates::YIELDS;
@@ -37,23 +31,15 @@ pub(crate) fn of_binding(template: &ObjectKey) -> (&'static str, String) {
     (if template.namespace.is_empty() { CLUSTER_BINDING_ID } else { BINDING_ID }, id(template))
 }
 
-/// The policy that the annotations of a binding name.
-pub(crate) fn policy_key(annotations: &BTreeMap<String, String>) -> Option<ObjectKey> {
-    let recorded = |name: &str| annotations.get(name).map(String::as_str);
-    match recorded(POLICY_NAME) {
-        Some(name) => Some(POLICY.key(recorded(POLICY_NAMESPACE)?, name)),
-        None => Some(CLUSTER_POLICY.key("", recorded(CLUSTER_POLICY_NAME)?)),
-    }
-}
-
 /// The marks for a template's copies. The binding of an earlier release has no id, so an upgrade
 /// writes to no cluster. Karmada has no policy for `*`, so its objects need no marks.
-pub(crate) fn of_copies(binding: ObjectMeta) -> Option<Arc<Marks>> {
-    let ObjectMeta { mut labels, mut annotations, .. } = binding;
+pub(crate) fn of_copies(binding: &ObjectMeta) -> Option<Arc<Marks>> {
+    let ObjectMeta { labels, annotations, .. } = binding;
     let has_id = [BINDING_ID, CLUSTER_BINDING_ID].iter().any(|it| labels.contains_key(*it));
     if !has_id || annotations.contains_key(YIELDS) {
         return None;
     }
+    let [mut labels, mut annotations] = [labels, annotations].map(Clone::clone);
     labels.retain(|key, _| Marks::LABELS.contains(&key.as_str()));
     annotations.retain(|key, _| Marks::ANNOTATIONS.contains(&key.as_str()));
     Some(Arc::new(Marks { labels, annotations }))

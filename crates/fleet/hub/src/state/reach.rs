@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kogge_engine::cache::{Cache, Changed};
-use kogge_model::{ObjectKey, labels_of, well_known::WRITTEN_AS};
+use kogge_model::{ObjectKey, labels_of, object, well_known::WRITTEN_AS};
 use kogge_placement::{Policy, PolicyIndex, Template};
 use serde::Deserialize;
 use serde_json::Value;
@@ -22,8 +22,6 @@ struct Head {
 struct Metadata {
     #[serde(default)]
     labels: Value,
-    #[serde(default)]
-    annotations: Value,
 }
 
 /// A policy without its rivals.
@@ -39,10 +37,11 @@ impl Reach {
         let ObjectKey { kind, namespace, name, .. } = key;
         let may_fit = self.0.policies().iter().any(|it| it.may_select(kind, namespace, name));
         let stored = may_fit.then(|| cache.get(key)).flatten();
-        let head = stored.and_then(|it| serde_json::from_slice::<Head>(&it.bytes).ok());
+        let head = stored.as_ref().and_then(|it| serde_json::from_slice::<Head>(&it.bytes).ok());
+        let whole = stored.filter(|it| it.mentions(WRITTEN_AS)).map(|it| it.value());
         head.is_some_and(|head| {
             let (api_version, labels) = (&head.api_version, &labels_of(&head.metadata.labels));
-            let written_as = head.metadata.annotations[WRITTEN_AS].as_str();
+            let written_as = whole.as_ref().and_then(|it| object::annotation(it, WRITTEN_AS));
             let template = Template {
                 api_version,
                 written_as,

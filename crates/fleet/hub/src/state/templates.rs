@@ -2,14 +2,11 @@
 
 use kogge_api::{
     policy::Placement,
-    work::{BindingSpec, ResourceBinding},
+    work::{BindingSpec, ResourceBinding, policy_name},
 };
 use kogge_engine::{bindings, cache::Cache};
 use kogge_flux::kinds;
-use kogge_model::{
-    ObjectKey, object,
-    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE, WRITTEN_AS},
-};
+use kogge_model::{ObjectKey, object, well_known::WRITTEN_AS};
 use kogge_placement::LastPolicy;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -48,13 +45,10 @@ pub(crate) fn recorded_policy<'a>(
     if !uid.is_empty() && uid != object::uid(template) {
         return None;
     }
-    let recorded = |name: &str| binding.metadata.annotations.get(name).map(String::as_str);
-    let (namespace, name) = match recorded(POLICY_NAME) {
-        Some(name) => (recorded(POLICY_NAMESPACE), name),
-        None => (None, recorded(CLUSTER_POLICY_NAME)?),
-    };
+    let (namespace, name) = policy_name(&binding.metadata)?;
+    let yields = binding.metadata.annotations.contains_key(YIELDS);
     let runs = !binding.spec.clusters.is_empty();
-    Some(LastPolicy { namespace, name, is_of_earlier_release: runs && recorded(YIELDS).is_none() })
+    Some(LastPolicy { namespace, name, is_of_earlier_release: runs && !yields })
 }
 
 /// The names of a binding's clusters.

@@ -26,6 +26,8 @@ pub(crate) type Rendered = (DesiredObjects, OverriddenWorks);
 pub(crate) struct Content<'a> {
     pub template: Value,
     pub dependencies: Vec<Value>,
+    /// The failure of the script that names the dependencies.
+    pub unresolved: Option<String>,
     /// The uids of these objects on the hub.
     pub uids: BTreeMap<ObjectKey, String>,
     pub overrides: &'a Overrides,
@@ -40,7 +42,7 @@ pub(crate) struct StagingInput<'a> {
     /// Sorted by name.
     pub clusters: &'a [Cluster],
     pub has_binding: &'a dyn Fn(&ObjectKey) -> bool,
-    pub dependencies: &'a dyn Fn(&Value) -> Vec<ObjectKey>,
+    pub dependencies: &'a dyn Fn(&Value) -> Result<Vec<ObjectKey>, String>,
     /// The `dependentOverrides` of the template's policy.
     pub dependent_overrides: &'a [ObjectKey],
     /// Whether a cluster has reported a copy of the template.
@@ -184,11 +186,13 @@ impl StagingInput<'_> {
             let is_pruned = found.has_binding && !(self.has_binding)(key);
             (self.binding.propagate_deps || is_pruned).then(|| found.object())
         };
-        let keys = (self.dependencies)(&template);
+        let needed = (self.dependencies)(&template);
+        let unresolved = needed.as_ref().err().filter(|_| self.binding.propagate_deps).cloned();
+        let keys = needed.unwrap_or_default();
         let dependencies = keys.iter().filter_map(dependency).collect();
         let uid = |key: &ObjectKey| Some((key.clone(), revision.objects.get(key)?.uid.clone()));
         let uids = keys.iter().chain([self.key]).filter_map(uid).collect();
-        Some(Content { template, dependencies, uids, overrides: &revision.overrides })
+        Some(Content { template, dependencies, unresolved, uids, overrides: &revision.overrides })
     }
 
     /// Changes the works on a cluster whose revision lacks the template. The cluster keeps a copy

@@ -48,7 +48,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{
-    ObjectKey, locks, object,
+    ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
 };
 use serde_json::{Value, json};
@@ -300,22 +300,6 @@ impl KustomizationController {
         let gone = json!({"metadata": {"annotations": {well_known::APPROVE_DELETIONS: null}}});
         let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone);
         merged.await.map(|_| ())
-    }
-
-    async fn set_finalizers(
-        &self,
-        key: &ObjectKey,
-        owner: &Value,
-        change: impl FnOnce(&mut Vec<String>),
-    ) -> Result<(), Error> {
-        let all = owner.pointer("/metadata/finalizers").cloned().unwrap_or(json!([]));
-        let mut all: Vec<String> = serde_json::from_value(all).unwrap_or_default();
-        change(&mut all);
-        let version = object::resource_version(owner);
-        let patch = json!({"metadata": {"finalizers": all, "resourceVersion": version}});
-        let resource = KUSTOMIZATION.resource();
-        let patched = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch);
-        patched.await.map(|_| ())
     }
 }
 

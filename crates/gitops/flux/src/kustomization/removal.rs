@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kogge_api::flux::{InventoryEntry, Kustomization};
+use kogge_api::{
+    flux::{InventoryEntry, Kustomization},
+    kind::KUSTOMIZATION,
+};
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::runner::Requeue;
 use kogge_model::{
@@ -33,6 +36,22 @@ const DELETION_CHECK: Duration = Duration::from_secs(1);
 const RIGHTS_CHECK: Duration = Duration::from_secs(15);
 
 impl KustomizationController {
+    pub(super) async fn set_finalizers(
+        &self,
+        key: &ObjectKey,
+        owner: &Value,
+        change: impl FnOnce(&mut Vec<String>),
+    ) -> Result<(), Error> {
+        let all = owner.pointer("/metadata/finalizers").cloned().unwrap_or(json!([]));
+        let mut all: Vec<String> = serde_json::from_value(all).unwrap_or_default();
+        change(&mut all);
+        let version = object::resource_version(owner);
+        let patch = json!({"metadata": {"finalizers": all, "resourceVersion": version}});
+        let resource = KUSTOMIZATION.resource();
+        let patched = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch);
+        patched.await.map(|_| ())
+    }
+
     /// Decides about the objects that left Git.
     pub(super) async fn plan_prune(
         &self,

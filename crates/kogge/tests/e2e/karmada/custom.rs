@@ -85,6 +85,14 @@ fn scale_subresource_divides_only_for_a_policy_that_names_the_kind() {
     has(hub, ".status", r#"{"readyReplicas":2,"workers":4}"#);
     hub.line("-n shop scale pool work --replicas=6").ok();
     has(&members[0], ".spec", r#"{"workers":3}"#);
+
+    hub.line("-n shop delete pool work").ok();
+    hub.send("apply", &pool("v1", &json!({"cpu": 1})));
+    has(&members[1], ".spec", r#"{"cpu":1}"#);
+    hub.send("apply", &pool("v1", &json!({"workers": 10})));
+    for member in &members {
+        has(member, ".spec", r#"{"workers":5}"#);
+    }
 }
 
 #[test]

@@ -30,6 +30,30 @@ fn replicas_go_where_a_resource_quota_admits_them() {
 }
 
 #[test]
+fn workloads_that_arrive_together_share_a_quota_of_pods() {
+    let Some(shop) = Shop::or_skip() else { return };
+    let hub = &shop.hub;
+    for name in ["member1", "member2"] {
+        hub.member(name).shows("get namespaces", "shop");
+        hub.member(name).line("-n shop create quota team --hard=pods=3").ok();
+    }
+    let aggregated = |name: &str, replicas: u32| {
+        let policy = policy(name).on(&["member1", "member2"]).divided().to_string();
+        policy.replace("Divided}", "Divided, replicaDivisionPreference: Aggregated}")
+            + &deployment(name, replicas)
+    };
+    hub.send("apply", &aggregated("web", 100_000));
+    for name in ["member1", "member2"] {
+        shop.reports(&format!("ResourceQuota team on {name} admits 3 more replicas"));
+    }
+    hub.send("apply", &(aggregated("a", 3) + &aggregated("b", 3)));
+    hub.line("-n shop wait deploy/a deploy/b --for=condition=Available --timeout=60s").ok();
+    for name in ["member1", "member2"] {
+        hub.member(name).shows("-n shop get quota team", "pods: 3/3");
+    }
+}
+
+#[test]
 fn divided_replicas_follow_the_autoscalers_of_the_clusters() {
     let Some(shop) = Shop::or_skip() else { return };
     let hub = &shop.hub;
@@ -41,6 +65,7 @@ fn divided_replicas_follow_the_autoscalers_of_the_clusters() {
         hub.member(name).line(&format!("-n shop autoscale deploy/web {bounds}")).ok();
     }
     hub.shows(REPLICAS, "<6>");
+    hub.shows("-n shop get deploy web -o yaml --show-managed-fields", "manager: kogge-autoscaler");
     hub.line("-n shop scale deploy/web --replicas=10").ok();
     hub.shows(REPLICAS, "<6>");
     shop.runs("member1", 2);

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     problem::{Optional as _, Result},
-    rows::{Cluster, omission, policy_of, workload},
+    rows::{Cluster, omission, workload},
     text::natural,
 };
 
@@ -98,7 +98,7 @@ fn reasons(binding: &ResourceBinding) -> &str {
 ///
 /// The result is JSON, since a write through the type would add defaults and lose other fields.
 async fn own_policy(request: &Request<'_>, binding: &ResourceBinding) -> Result<Value> {
-    let present = match policy_of(binding) {
+    let present = match kogge_api::work::policy_key(&binding.metadata) {
         Some(key) => request.visit.get(&key).await.optional()?,
         None => None,
     };

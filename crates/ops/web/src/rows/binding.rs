@@ -11,7 +11,6 @@ pub use kogge_model::omissions::read as omission;
 use kogge_model::{
     ObjectKey,
     object::{group, text},
-    well_known::{CLUSTER_POLICY_NAME, POLICY_NAME},
 };
 use kogge_why::{OnCluster, State};
 use serde::Deserialize as _;
@@ -127,7 +126,7 @@ impl Row for Binding {
             key: ObjectKey::of(object),
             // Not from the type, so that the template of an unreadable binding shows its status.
             template: reference(&object["spec"]["resource"]),
-            policy: policy_of(&binding),
+            policy: kogge_api::work::policy_key(&binding.metadata),
             is_scheduled: scheduled.is_none_or(Condition::is_true),
             division: division(&binding.spec),
             shares: shares(&binding),
@@ -174,14 +173,6 @@ fn division(spec: &BindingSpec) -> &'static str {
 pub fn reference(reference: &Value) -> ObjectKey {
     let [kind, namespace, name] = ["kind", "namespace", "name"].map(|it| text(reference, it));
     ObjectKey::new(group(reference), kind, namespace, name)
-}
-
-/// Returns the policy that has placed the template of a binding.
-pub fn policy_of(ResourceBinding { metadata, .. }: &ResourceBinding) -> Option<ObjectKey> {
-    match metadata.annotations.get(POLICY_NAME) {
-        Some(name) => Some(kind::POLICY.key(&metadata.namespace, name)),
-        None => Some(kind::CLUSTER_POLICY.key("", metadata.annotations.get(CLUSTER_POLICY_NAME)?)),
-    }
 }
 
 #[cfg(test)]

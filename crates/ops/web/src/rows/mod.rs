@@ -15,7 +15,7 @@ pub use kogge_plan::Hold;
 
 pub use self::{
     add_on::AddOn,
-    binding::{Binding, Share, omission, policy_of, reference},
+    binding::{Binding, Share, omission, reference},
     cluster::{Cluster, Usage},
     event::Event,
     git::{Commit, GitObject, short_revision},

@@ -6,7 +6,7 @@ use kogge_api::{
     policy::{ConflictResolution, Failover, Placement, PolicySpec},
     work::{
         BindingSpec, DRAIN_ENDED, EvictionTask, ObjectReference, ReplicaRequirements,
-        ResourceBinding, TargetCluster,
+        ResourceBinding, TargetCluster, policy_name,
     },
 };
 use kogge_engine::cache::Cache;
@@ -35,9 +35,13 @@ pub(super) const PLACEMENT_RULES: &str = "kogge.dev/placement-rules";
 /// The annotation with the hash of a template that was there before its lazy policy.
 pub(super) const AWAITS_CHANGE: &str = "kogge.dev/awaits-change";
 
+/// The annotation for a custom resource that is divided as soon as it has a number of replicas.
+pub(super) const AWAITS_REPLICAS: &str = "kogge.dev/awaits-replicas";
+
 /// Every annotation that a decision writes or removes.
-const OWN_ANNOTATIONS: [&str; 11] = [
+const OWN_ANNOTATIONS: [&str; 12] = [
     AWAITS_CHANGE,
+    AWAITS_REPLICAS,
     templates::YIELDS,
     overrides::FROZEN,
     quotas::HELD,
@@ -68,11 +72,7 @@ pub(super) fn annotation<'a>(binding: &'a ResourceBinding, key: &str) -> Option<
 
 /// The policy of the last decision, as far as the binding has a copy of it.
 pub(super) fn last_policy(binding: &ResourceBinding) -> Option<Policy> {
-    let recorded = |name: &str| annotation(binding, name).map(str::to_owned);
-    let (namespace, name) = match recorded(POLICY_NAME) {
-        Some(name) => (recorded(POLICY_NAMESPACE), name),
-        None => (None, recorded(CLUSTER_POLICY_NAME)?),
-    };
+    let (namespace, name) = policy_name(&binding.metadata)?;
     let stored = &binding.spec;
     let overwrites = stored.conflict_resolution == "Overwrite";
     let spec = PolicySpec {
@@ -88,7 +88,7 @@ pub(super) fn last_policy(binding: &ResourceBinding) -> Option<Policy> {
         },
         ..PolicySpec::default()
     };
-    Some(Policy { namespace, name, spec })
+    Some(Policy { namespace: namespace.map(str::to_owned), name: name.to_owned(), spec })
 }
 
 /// Whether the binding was decided by the same placement.

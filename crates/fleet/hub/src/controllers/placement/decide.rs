@@ -13,8 +13,8 @@ use serde_json::Value;
 
 use super::{
     binding::{
-        AWAITS_CHANGE, annotations, group, has_annotations, has_placement, last_policy, previous,
-        spec, tasks,
+        AWAITS_CHANGE, AWAITS_REPLICAS, annotations, group, has_annotations, has_placement,
+        last_policy, previous, spec, tasks,
     },
     explain::{
         awaited_overrides, explain, how_to_take_over, is_kept_by_wildcard, name_of, unsupported,
@@ -259,6 +259,10 @@ fn write(
     spec.capacity_move.clone_from(&decided.capacity_move);
     let mut annotations = annotations(policy, in_use, placed_template);
     annotations.extend(rebalance::annotations(binding, &applied.spec.placement, is_placed));
+    let is_whole = spec.replicas.is_none() && spec.components.is_empty();
+    if is_whole && size::may_divide(seen, template, &applied) {
+        annotations.insert(AWAITS_REPLICAS, "true".to_owned());
+    }
     if !names_kind_of(policy, template) && seen.kept_from(template, policy).is_none() {
         annotations.insert(templates::YIELDS, "true".to_owned());
     }

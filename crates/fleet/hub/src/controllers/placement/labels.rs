@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::work::ResourceBinding;
+use kogge_api::work::{ResourceBinding, policy_key};
 use kogge_model::well_known::FOLLOWS_AUTOSCALERS;
 
 use super::binding::{PLACED_TEMPLATE, REBALANCED, annotation};
@@ -24,7 +24,7 @@ pub(super) fn of(
     let follows =
         templates::is_divided(&new.spec) && !is_lazy && (is_asked || had(FOLLOWS_AUTOSCALERS));
     let labels = [
-        marks::policy_key(&new.metadata.annotations).as_ref().map(marks::of_policy),
+        policy_key(&new.metadata).as_ref().map(marks::of_policy),
         Some(marks::of_binding(&new.spec.resource.key())).filter(|it| had(it.0)),
         follows.then(|| (FOLLOWS_AUTOSCALERS, "true".to_owned())),
     ];

@@ -42,7 +42,7 @@ use kogge_engine::{
     events::Event,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, locks, object};
+use kogge_model::{ObjectKey, locks, object, quota::Demand};
 use kogge_placement::Reason;
 use kogge_sync::{fields::entries, ownership::may_hold_data};
 use serde_json::json;
@@ -65,7 +65,6 @@ use crate::{
     state::{
         interpreters,
         kinds::cluster_key,
-        marks,
         policies::{self, Policies},
         quotas::{QUOTA_EXCEEDED, Reservation, usage},
         templates,
@@ -138,8 +137,8 @@ impl PlacementController {
     /// A binding that was handed over waits for its template.
     fn holds_deletion(&self, binding: Option<&ResourceBinding>) -> bool {
         let Some(binding) = binding else { return false };
-        let policy = marks::policy_key(&binding.metadata.annotations)
-            .and_then(|it| self.hub.cache.value(&it));
+        let policy =
+            kogge_api::work::policy_key(&binding.metadata).and_then(|it| self.hub.cache.value(&it));
         policy.is_some_and(|it| suspended::holds_deletion(binding, &it))
             || handover::awaits_template(binding, (self.hub.now)())
     }
@@ -182,11 +181,12 @@ impl PlacementController {
 
     /// Claims the capacity for the write of a plan, or gives it back.
     fn claim(&self, key: &ObjectKey, seen: &Observed, plan: &Plan, is_undone: bool) {
-        let Some(spec) = plan.spec().filter(|_| seen.template.is_some()) else { return };
+        let Some((spec, template)) = plan.spec().zip(seen.template.as_ref()) else { return };
+        let has_quotas = !seen.replicas.admitted.is_empty();
         let has_components = !spec.components.is_empty();
         let requirements = spec.replica_requirements.as_ref();
         let has_requests = requirements.is_some_and(|it| !it.resource_request.is_empty());
-        if !has_components && !has_requests && seen.replicas.admitted.is_empty() {
+        if !has_components && !has_requests && !has_quotas {
             return;
         }
         let mut shares =
@@ -197,11 +197,13 @@ impl PlacementController {
         if is_undone {
             shares.reverse();
         }
-        self.reports.claim(
-            &Arc::new((key.clone(), requests(seen))),
-            shares.each_ref(),
-            (self.hub.now)(),
-        );
+        // Only quotas read more than the requests.
+        let one = if has_quotas {
+            size::demand(seen, template)
+        } else {
+            Demand::of_requests(requests(seen))
+        };
+        self.reports.claim(&Arc::new((key.clone(), one)), shares.each_ref(), (self.hub.now)());
     }
 
     /// The templates that may fit into their quota after this change of a binding.

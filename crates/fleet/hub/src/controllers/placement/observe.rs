@@ -6,7 +6,6 @@ use std::{
 };
 
 use kogge_api::{
-    kind::{CLUSTER_POLICY, POLICY},
     nodes::FreeCapacity,
     work::{Component, ResourceBinding},
 };
@@ -123,6 +122,7 @@ fn custom(hub: &Shared, template: &Value) -> Custom {
         (interpreters::scripts(hub, template), interpreters::scale(hub, template));
     Custom {
         scripted: scripts.and_then(|it| Size::by_scripts(&it, template)),
+        has_scale: scale.is_some(),
         scale: scale.and_then(|it| interpreters::number_at(template, &it.spec_replicas)),
         most: None,
     }
@@ -130,10 +130,7 @@ fn custom(hub: &Shared, template: &Value) -> Custom {
 
 fn is_older_than_policy(hub: &Shared, seen: &Observed, template: &Value) -> bool {
     let policy = seen.policy.as_ref().filter(|it| seen.binding.is_none() && place::is_lazy(it));
-    let key = policy.map(|policy| match &policy.namespace {
-        Some(namespace) => POLICY.key(namespace, &policy.name),
-        None => CLUSTER_POLICY.key("", &policy.name),
-    });
+    let key = policy.map(|it| kogge_api::policy::key(it.namespace.as_deref(), &it.name));
     key.and_then(|it| hub.cache.value(&it)).is_some_and(|it| lazy::is_older(template, &it))
 }
 

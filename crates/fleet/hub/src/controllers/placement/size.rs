@@ -10,7 +10,7 @@ use kogge_placement::Policy;
 use serde_json::Value;
 
 use super::{
-    binding::{annotation, has_placement, previous},
+    binding::{AWAITS_REPLICAS, annotation, has_placement, previous},
     decide::Observed,
     rebalance,
 };
@@ -31,6 +31,7 @@ pub(crate) struct Size {
 pub(crate) struct Custom {
     /// The result of the scripts for its kind.
     pub scripted: Option<Result<Size, String>>,
+    pub has_scale: bool,
     /// The replicas of its scale subresource.
     pub scale: Option<u32>,
     /// A quota admits no more replicas.
@@ -112,8 +113,6 @@ pub(super) fn of(seen: &Observed, template: &Value, policy: &Policy) -> Size {
     size
 }
 
-/// The replicas of a custom resource may be the members of one quorum. So only a policy that names
-/// the kind divides them. Whole copies stay until the placement changes, or until a rebalance.
 fn by_scale(seen: &Observed, template: &Value, policy: &Policy) -> Option<u32> {
     let (binding, placement) = (seen.binding.as_ref(), &policy.spec.placement);
     let scale = seen.replicas.custom.scale;
@@ -124,13 +123,26 @@ fn by_scale(seen: &Observed, template: &Value, policy: &Policy) -> Option<u32> {
         Some(it) => {
             scale.or(it.spec.replicas.filter(|_| kogge_health::is_custom(&it.spec.resource.key())))
         }
-        None => {
-            let is_asked = previous(binding).is_empty()
-                || !has_placement(binding, placement)
-                || rebalance::is_due(binding);
-            scale.filter(|_| is_asked && names_kind_of(policy, template))
-        }
+        None => scale.filter(|_| may_divide(seen, template, policy)),
     }
+}
+
+/// Whether a template is divided by its scale subresource from now on.
+///
+/// The replicas of a custom resource may be the members of one quorum. So only a policy that names
+/// the kind divides them. Whole copies stay until the placement changes, or until a rebalance.
+pub(super) fn may_divide(seen: &Observed, template: &Value, policy: &Policy) -> bool {
+    let (binding, placement) = (seen.binding.as_ref(), &policy.spec.placement);
+    let is_asked = || {
+        previous(binding).is_empty()
+            || binding.is_some_and(|it| annotation(it, AWAITS_REPLICAS).is_some())
+            || !has_placement(binding, placement)
+            || rebalance::is_due(binding)
+    };
+    seen.replicas.custom.has_scale
+        && placement.is_divided()
+        && names_kind_of(policy, template)
+        && is_asked()
 }
 
 /// The requests of one replica of the observed template, or of all its components.

@@ -61,7 +61,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::state::marks::policy_key;
 
     fn binding() -> Value {
         json!({"metadata": {"annotations": {CLUSTER_POLICY_NAME: "all"}},
@@ -93,7 +92,7 @@ mod tests {
     #[test]
     fn deletion_waits_for_the_policy_that_placed_the_template() {
         let binding: ResourceBinding = kogge_api::read(&binding()).unwrap();
-        let key = policy_key(&binding.metadata.annotations).expect("a policy");
+        let key = kogge_api::work::policy_key(&binding.metadata).expect("a policy");
         assert_eq!((key.kind.as_str(), key.name.as_str()), ("ClusterPropagationPolicy", "all"));
         let holds = |suspension: Value| {
             holds_deletion(&binding, &json!({"spec": {"suspension": suspension}}))

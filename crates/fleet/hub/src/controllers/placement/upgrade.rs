@@ -20,10 +20,7 @@ use kogge_model::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::{
-    controllers::ignore_not_found,
-    state::{marks, policies},
-};
+use crate::{controllers::ignore_not_found, state::policies};
 
 const DONE: &str = "kogge.dev/spread-recorded";
 
@@ -45,7 +42,7 @@ pub(crate) async fn record_spread(client: &Client) -> Result<(), Error> {
         for it in list(client, &resource).await? {
             let policy = ObjectMeta::deserialize(&it["metadata"])
                 .ok()
-                .and_then(|it| marks::policy_key(&it.annotations));
+                .and_then(|it| kogge_api::work::policy_key(&it));
             let Some(patch) = policy.and_then(|key| patches.get(&key)) else { continue };
             ignore_not_found(
                 client.merge(&resource, namespace(&it), name(&it), None, patch).await,

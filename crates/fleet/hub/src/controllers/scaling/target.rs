@@ -6,7 +6,7 @@ use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, Resource};
 use serde_json::Value;
 
-use crate::context::Context;
+use crate::{context::Context, controllers::autoscaled};
 
 pub(super) struct Target<'a> {
     hub: &'a Context,
@@ -39,7 +39,8 @@ impl<'a> Target<'a> {
     /// may pass, so the caller retries.
     pub async fn patch(&self, patch: &Value) -> Result<Result<(), String>, Error> {
         let ObjectKey { namespace, name, .. } = &self.key;
-        let merge = self.hub.client.merge(&self.resource, namespace, name, self.subresource, patch);
+        let client = self.hub.client.named(autoscaled::MANAGER);
+        let merge = client.merge(&self.resource, namespace, name, self.subresource, patch);
         let Err(error) = merge.await else { return Ok(Ok(())) };
         match error.fault {
             Fault::Invalid(_) | Fault::Forbidden(_) | Fault::NotFound(_) => {

@@ -116,3 +116,19 @@ pub(super) fn sum_replicas(status: &mut Value, targets: &[Target], scale_path: O
         set_number(status, &path, sum);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_script_runs_after_their_common_time() {
+        let interpreter = Interpreter::new(|| jiff::Timestamp::UNIX_EPOCH);
+        let after = |spent| Scripts { interpreter: Some(&interpreter), spent, failure: None };
+        assert_eq!(after(Duration::ZERO).run("Failed", |_| Some(Ok(1))), Some(1));
+        let mut late = after(MAX_TIME + Duration::from_millis(1));
+        assert_eq!(late.run("Failed", |_| Some(Ok(1))), None);
+        assert_eq!(late.run::<u8>("Failed", |_| unreachable!("it has failed")), None);
+        assert!(late.failure.is_some_and(|it| it.message.contains("longer than 10 s")));
+    }
+}

@@ -147,11 +147,9 @@ impl StatusController {
         let resource = self.hub.resource(&binding.spec.resource.api_version, &key.kind).await?;
         let metadata = json!({"resourceVersion": object::resource_version(&template)});
         let patch = json!({"metadata": metadata, "spec": {"replicas": sum}});
+        let client = self.hub.client.named(autoscaled::MANAGER);
         ignore_not_found(
-            self.hub
-                .client
-                .merge(&resource, &key.namespace, &key.name, Some("scale"), &patch)
-                .await,
+            client.merge(&resource, &key.namespace, &key.name, Some("scale"), &patch).await,
         )
     }
 

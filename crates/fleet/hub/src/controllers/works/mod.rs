@@ -232,8 +232,9 @@ impl Controller for WorksController {
         if is_doomed && self.hub.works.has_desired_objects(key) {
             return Ok(None);
         }
-        let (mut binding, status) =
-            self.hub.cache.binding(key).map(|it| (it.spec, it.status)).unzip();
+        let stored = self.hub.cache.binding(key);
+        let terms = stored.as_ref().map(|it| self.terms(template.as_ref(), it)).unwrap_or_default();
+        let (mut binding, status) = stored.map(|it| (it.spec, it.status)).unzip();
         let placed = template.as_ref().zip(binding.as_mut());
         if let Some(wait) = self.freezer.check((&self.hub, &self.policies), key, placed).await? {
             return Ok(Some(wait));
@@ -244,23 +245,21 @@ impl Controller for WorksController {
             admitted::reduce(&self.hub, template, binding);
         }
         let places_dependencies = binding.as_ref().is_some_and(|it| it.propagate_deps);
-        let dependencies = template
-            .as_ref()
-            .filter(|_| places_dependencies)
-            .and_then(|it| interpreters::dependencies(&self.hub, it).ok());
-        let dependencies = dependencies.unwrap_or_default();
+        let needy = template.as_ref().filter(|_| places_dependencies);
+        let needed = needy.map_or(Ok(Vec::new()), |it| interpreters::dependencies(&self.hub, it));
         let leaves_pods = self.hub.works.leaves_pods(key, template.as_ref());
-        let kept = self.record_dependencies(key, &dependencies, leaves_pods);
+        let kept =
+            self.record_dependencies(key, needed.as_deref().unwrap_or_default(), leaves_pods);
         let mut rendered = match (&template, &binding) {
             (Some(template), Some(binding)) => {
-                self.desired_objects(template, binding, &dependencies)
+                self.desired_objects(template, (binding, &terms), needed)
             }
             (None, Some(binding)) => (desired_after_deletion(key, binding), OverriddenWorks::new()),
             (_, None) => (DesiredObjects::default(), OverriddenWorks::new()),
         };
         rendered.0.kept = kept;
         if let Some(binding) = &binding {
-            self.stage(key, template.as_ref(), binding, &mut rendered);
+            self.stage(key, template.as_ref(), (binding, &terms), &mut rendered);
         }
         let (wanted, overridden) = rendered;
         let is_restaged = wanted.staging != self.hub.works.staging(key);

@@ -1,14 +1,14 @@
 //! Renders a template for its clusters, from the hub's present objects or from the revisions of its
 //! staged rollout.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
+use kogge_agent::link::Marks;
 use kogge_api::work::{BindingSpec, ResourceBinding};
 use kogge_interpreter::Operation;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::reserved::allows_overwrite;
 use kogge_sync::{node_ports, ownership::is_custom, strip::strip};
-use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::{WorksController, admitted, grown::Grown, ignored, namespace_of};
@@ -28,23 +28,44 @@ use crate::{
 const UNDIVIDABLE: &str = "its replicas are divided, but its kind has lost its scale subresource or its \
                            ResourceInterpreterCustomization; restore that, or duplicate the replicas";
 
+/// The parts of a binding's metadata that apply to each revision.
+#[derive(Default)]
+pub(super) struct Terms {
+    /// Whether copies may take over objects of other owners on a cluster.
+    takes_over: bool,
+    marks: Option<Arc<Marks>>,
+}
+
 impl WorksController {
+    pub(super) fn terms(&self, template: Option<&Value>, binding: &ResourceBinding) -> Terms {
+        let takes_over = template.is_some_and(|template| {
+            let policy = recorded_policy(binding, template);
+            let namespace = ObjectKey::new("", "Namespace", "", object::namespace(template));
+            policy.is_some_and(|it| it.namespace.is_none())
+                || self.policies.all_overwrite()
+                || allows_overwrite(self.hub.cache.value(&namespace).as_ref())
+        });
+        Terms { takes_over, marks: marks::of_copies(&binding.metadata) }
+    }
+
     /// Renders the hub's present objects.
     pub(super) fn desired_objects(
         &self,
         template: &Value,
-        binding: &BindingSpec,
-        dependencies: &[ObjectKey],
+        (binding, terms): (&BindingSpec, &Terms),
+        needed: Result<Vec<ObjectKey>, String>,
     ) -> Rendered {
-        let found: Vec<_> = dependencies.iter().filter_map(|it| self.hub.cache.value(it)).collect();
+        let found = needed.iter().flatten().filter_map(|it| self.hub.cache.value(it));
+        let found: Vec<_> = found.collect();
         let uid = |it: &Value| (ObjectKey::of(it), object::uid(it).to_owned());
         let content = Content {
             template: self.hub.written.of(template),
             dependencies: found.iter().map(|it| self.hub.written.of(it)).collect(),
             uids: found.iter().chain([template]).map(uid).collect(),
+            unresolved: needed.err(),
             overrides: &self.policies.overrides(),
         };
-        self.render(&content, binding, self.takes_over(template))
+        self.render(&content, binding, terms)
     }
 
     /// Gives each cluster the revision of its stage, if the template is in a staged rollout.
@@ -52,7 +73,7 @@ impl WorksController {
         &self,
         key: &ObjectKey,
         template: Option<&Value>,
-        binding: &BindingSpec,
+        (binding, terms): (&BindingSpec, &Terms),
         rendered: &mut Rendered,
     ) {
         let rollouts = &self.hub.rollouts;
@@ -62,7 +83,6 @@ impl WorksController {
             return;
         }
         let written = template.map(|it| self.hub.written.of(it));
-        let takes_over = template.is_some_and(|it| self.takes_over(it));
         let capacity = self.policies.quotas().capacity(&self.hub.cache, key);
         let stored = self.hub.cache.binding(key).unwrap_or_default();
         let dependent_overrides = template.map(|it| self.dependent_overrides(it, &stored));
@@ -73,11 +93,11 @@ impl WorksController {
             rollout: &rollout,
             clusters: &self.policies.clusters(),
             has_binding: &|it| self.hub.cache.stored_binding(it).is_some(),
-            dependencies: &|it| self.dependencies_of_written(it).unwrap_or_default(),
+            dependencies: &|it| self.dependencies_of_written(it),
             dependent_overrides: &dependent_overrides.unwrap_or_default(),
             has_copy: &|cluster| has_copy(&stored, cluster),
             quota_refusal: &|it| admitted::refusal(capacity.as_ref()?, it, binding),
-            render: &|content, spec| self.render(content, spec, takes_over),
+            render: &|content, spec| self.render(content, spec, terms),
         };
         staged::apply(&input, rendered);
     }
@@ -91,7 +111,7 @@ impl WorksController {
         names.map(|it| overrides::key(policy.namespace.as_deref(), it)).collect()
     }
 
-    fn render(&self, content: &Content<'_>, binding: &BindingSpec, takes_over: bool) -> Rendered {
+    fn render(&self, content: &Content<'_>, binding: &BindingSpec, terms: &Terms) -> Rendered {
         let key = ObjectKey::of(&content.template);
         let namespace = namespace_of(&key);
         let on_hub = namespace.as_ref().and_then(|it| self.hub.cache.get(it));
@@ -115,7 +135,7 @@ impl WorksController {
             },
             autoscaled: &autoscaled,
             awaits_old_copy: self.awaits_old_copy(&key, binding),
-            takes_over,
+            takes_over: terms.takes_over,
         };
         let input = OverrideInput {
             placed: &placed,
@@ -131,23 +151,23 @@ impl WorksController {
                 .entry(cluster.to_owned())
                 .and_modify(|all| all.retain(|it| it.key != key));
         }
-        let overridden = match self.interpret(&placed, &mut wanted) {
+        let interpreted = match content.unresolved.clone() {
+            Some(message) => Err(Failure { reason: "GetDependenciesFailed", message }),
+            None => self.divide(&placed, &mut wanted),
+        };
+        let overridden = match interpreted {
             Ok(()) => overridden::apply(&input, &mut wanted),
             Err(failure) => revised::hold(&key, &failure, &mut wanted),
         };
-        self.complete_handling(content, &mut wanted);
+        self.complete_handling(content, terms, &mut wanted);
         (wanted, overridden)
     }
 
-    /// Runs the scripts of a template's kind, or else uses its scale subresource.
-    fn interpret(&self, placed: &Placed<'_>, wanted: &mut DesiredObjects) -> Result<(), Failure> {
+    /// Sets the shares by the script of a template's kind, or else by its scale subresource.
+    fn divide(&self, placed: &Placed<'_>, wanted: &mut DesiredObjects) -> Result<(), Failure> {
         let Placed { template, binding, .. } = *placed;
         let scripts = interpreters::scripts(&self.hub, template);
         let has = |operation| scripts.as_ref().is_some_and(|it| it.has(operation));
-        if binding.propagate_deps && has(Operation::Dependencies) {
-            let found = self.dependencies_of_written(template);
-            found.map_err(|message| Failure { reason: "GetDependenciesFailed", message })?;
-        }
         let is_built_in = !is_custom(object::group(template));
         if is_built_in && !has(Operation::Revise) || !templates::is_divided(binding) {
             return Ok(());
@@ -176,11 +196,8 @@ impl WorksController {
         interpreters::dependencies(&self.hub, whole.as_ref().unwrap_or(template))
     }
 
-    fn complete_handling(&self, content: &Content<'_>, wanted: &mut DesiredObjects) {
+    fn complete_handling(&self, content: &Content<'_>, terms: &Terms, wanted: &mut DesiredObjects) {
         let own = ObjectKey::of(&content.template);
-        let binding = self.hub.cache.stored_binding(&own);
-        let head = binding.and_then(|it| it.read::<kogge_api::Object<IgnoredAny, IgnoredAny>>());
-        let marks = head.and_then(|it| marks::of_copies(it.metadata));
         let service = (own.kind == "Service").then(|| self.hub.cache.value(&own)).flatten();
         let ports = service.as_ref().map(node_ports::assigned).unwrap_or_default();
         let objects = content.dependencies.iter().chain([&content.template]);
@@ -190,28 +207,10 @@ impl WorksController {
             handling.uid = content.uids.get(key).cloned().unwrap_or_default();
             handling.ignored = ignored.get(key).cloned().unwrap_or_default();
             if *key == own {
-                handling.marks.clone_from(&marks);
+                handling.marks.clone_from(&terms.marks);
                 handling.node_ports.clone_from(&ports);
             }
         });
-    }
-
-    /// Whether copies may take over objects of other owners on a cluster.
-    fn takes_over(&self, template: &Value) -> bool {
-        let key = ObjectKey::of(template);
-        let stored = self.hub.cache.stored_binding(&key);
-        let head: kogge_api::Object<BindingSpec, IgnoredAny> =
-            stored.and_then(|it| it.read()).unwrap_or_default();
-        let binding = ResourceBinding {
-            metadata: head.metadata,
-            spec: head.spec,
-            ..ResourceBinding::default()
-        };
-        let is_by_cluster_policy =
-            recorded_policy(&binding, template).is_some_and(|it| it.namespace.is_none());
-        let namespace = ObjectKey::new("", "Namespace", "", &key.namespace);
-        let is_allowed = || allows_overwrite(self.hub.cache.value(&namespace).as_ref());
-        is_by_cluster_policy || self.policies.all_overwrite() || is_allowed()
     }
 }
 

@@ -122,12 +122,16 @@ impl<'a> Workloads<'a> {
                 );
             }
         }
-        self.parted.extend(
-            by_id
-                .values()
-                .filter(|it| it.is_visible)
-                .filter_map(|it| it.parted_from(&by_id, &moving.after)),
-        );
+        let mut together: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for it in by_id.values().filter(|it| it.placed.is_workload) {
+            if let Some(after) = moving.after.get(&it.key) {
+                together.entry(it.neighbourhood()).or_default().push((&it.key, after));
+            }
+        }
+        for it in by_id.values().filter(|it| it.is_visible) {
+            let beside = together.get(&it.neighbourhood()).map_or(&[][..], Vec::as_slice);
+            self.parted.extend(it.parted_from(beside, &moving.after));
+        }
         self.hides_any |= self.instances.describe(self.reader, lost, &mut loss);
         self.unmeasured.append(&mut moving.unmeasured);
         loss.stranded.sort_by_key(|it| it.impact);
@@ -210,25 +214,20 @@ impl Workload {
         Ok(())
     }
 
+    /// The namespace, and the clusters before the loss.
+    fn neighbourhood(&self) -> (&str, Vec<&String>) {
+        (&self.key.namespace, self.before.keys().collect())
+    }
+
     /// Returns this object and a workload, if it would be left without any of those that ran beside it.
     fn parted_from(
         &self,
-        all: &BTreeMap<&str, &Self>,
+        moved: &[(&ObjectKey, &Targets)],
         after: &BTreeMap<ObjectKey, Targets>,
     ) -> Option<(ObjectKey, ObjectKey)> {
         let own = after
             .get(&self.key)
             .filter(|_| !self.placed.is_workload && !self.key.namespace.is_empty())?;
-        let was_beside = |other: &&&Self| {
-            other.placed.is_workload
-                && other.key.namespace == self.key.namespace
-                && other.before.keys().eq(self.before.keys())
-        };
-        let moved: Vec<_> = all
-            .values()
-            .filter(was_beside)
-            .filter_map(|it| Some((&it.key, after.get(&it.key)?)))
-            .collect();
         let is_parted = moved.iter().all(|it| it.1.keys().any(|name| !own.contains_key(name)));
         moved.first().filter(|_| is_parted).map(|it| (self.key.clone(), it.0.clone()))
     }

@@ -55,7 +55,7 @@ impl FromArgs {
     pub async fn catalog(&self, target: &Target) -> anyhow::Result<Catalog> {
         Ok(match self.location()? {
             Some(location) => Catalog::Store(location),
-            None => Catalog::Hub(Hub::connect(target).await?),
+            None => Catalog::Hub(Box::new(Hub::connect(target).await?)),
         })
     }
 }
@@ -73,7 +73,7 @@ impl KeyArgs {
 
 /// The backups of a hub, or of a store.
 pub enum Catalog {
-    Hub(Hub),
+    Hub(Box<Hub>),
     Store(Location),
 }
 

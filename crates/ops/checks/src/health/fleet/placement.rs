@@ -11,7 +11,7 @@ use kogge_api::{
 };
 use kogge_model::{
     ObjectKey, command,
-    well_known::{CLUSTER_POLICY_NAME, HELM_RELEASE_NAME, KUSTOMIZATION_NAME, POLICY_NAME},
+    well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
 
 use super::{explanation, has_passed, having};
@@ -160,11 +160,9 @@ fn kept(binding: &ResourceBinding, key: ObjectKey) -> Option<Finding> {
 
 /// Returns no command for a policy from Git or a chart, since the hub would revert the change.
 fn edit_policy(hub: &Cluster, binding: &ResourceBinding) -> Option<Command> {
-    let metadata = &binding.metadata;
-    let policy = match metadata.annotations.get(POLICY_NAME) {
-        Some(name) => hub.get(POLICY, &metadata.namespace, name)?,
-        None => hub.get(CLUSTER_POLICY, "", metadata.annotations.get(CLUSTER_POLICY_NAME)?)?,
-    };
+    let (namespace, name) = kogge_api::work::policy_name(&binding.metadata)?;
+    let kind = if namespace.is_some() { POLICY } else { CLUSTER_POLICY };
+    let policy = hub.get(kind, namespace.unwrap_or_default(), name)?;
     (policy.label(KUSTOMIZATION_NAME).is_none() && policy.label(HELM_RELEASE_NAME).is_none())
         .then(|| Command::on("edit", &policy.key(), &[]))
 }

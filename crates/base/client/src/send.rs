@@ -1,0 +1,90 @@
+//! One request of a verb: its headers, its time limit, and the warnings of its answer.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use http::{Method, Request, header};
+use serde_json::Value;
+
+use crate::{
+    client::Client,
+    error::{Error, Fault},
+    forward::{self, ResponseBody},
+};
+
+/// The default time limit of an API server for a request.
+const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
+
+pub(crate) const JSON: &str = "application/json";
+
+impl Client {
+    pub(crate) fn with_headers<B>(&self, mut request: Request<B>) -> Request<B> {
+        if let Some(user) = &self.user {
+            request.headers_mut().insert(forward::IMPERSONATE_USER, user.clone());
+        }
+        if let Some(id) = &self.request_id {
+            request.headers_mut().insert("audit-id", id.clone());
+        }
+        if let Some(program) = self.program {
+            let program = header::HeaderValue::from_static(program);
+            request.headers_mut().insert(header::USER_AGENT, program);
+        }
+        request
+    }
+
+    async fn exchange(&self, request: Request<Vec<u8>>) -> Result<Value, kube::Error> {
+        let Some(show) = &self.on_warning else { return self.kube.request(request).await };
+        let (head, body) = self.kube.send(request.map(ResponseBody::from)).await?.into_parts();
+        let body = body.collect_bytes().await?;
+        if head.status.is_success() {
+            for it in forward::warnings(&head.headers) {
+                show(&it);
+            }
+            return serde_json::from_slice(&body).map_err(kube::Error::SerdeError);
+        }
+        let plain = || kube::core::Status::failure(&String::from_utf8_lossy(&body), "");
+        let status: kube::core::Status = serde_json::from_slice(&body).unwrap_or_else(|_| plain());
+        Err(kube::Error::Api(Box::new(status.with_code(head.status.as_u16()))))
+    }
+
+    /// The future is boxed. Every caller's future would otherwise contain it, and be slow to
+    /// compile.
+    pub(crate) fn send<'a>(
+        &'a self,
+        verb: &'static str,
+        path: &'a str,
+        request: Request<Vec<u8>>,
+    ) -> BoxFuture<'a, Result<Value, Error>> {
+        Box::pin(async move {
+            let target = path.split('?').next().unwrap_or(path);
+            let check = self.write_check.as_ref().filter(|_| !request.method().is_safe());
+            if let Some(why) = check.and_then(|it| it()) {
+                return Err(Error::new(verb, target, Fault::Unreachable(why.to_owned())));
+            }
+            let timed_out = || Fault::Unreachable("no answer within a minute".to_owned());
+            let response = tokio::select! {
+                response = self.exchange(self.with_headers(request)) => response.map_err(Fault::from),
+                () = self.aborted() => Err(Fault::Aborted),
+                () = tokio::time::sleep(REQUEST_TIMEOUT) => Err(timed_out()),
+            };
+            response.map_err(|fault| Error::new(verb, target, fault))
+        })
+    }
+}
+
+pub(crate) fn request(
+    method: Method,
+    path: &str,
+    content_type: &str,
+    body: Option<&Value>,
+) -> Request<Vec<u8>> {
+    let body = body.map(|it| serde_json::to_vec(it).expect("JSON values always serialise"));
+    let mut request = Request::new(body.unwrap_or_default());
+    *request.method_mut() = method;
+    *request.uri_mut() = path.parse().unwrap_or_else(|_| http::Uri::from_static("/invalid-path"));
+    let content_type = header::HeaderValue::from_str(content_type)
+        .expect("content types here are constants of visible ASCII");
+    request.headers_mut().insert(header::CONTENT_TYPE, content_type);
+    request.headers_mut().insert(header::ACCEPT, header::HeaderValue::from_static(JSON));
+    request
+}

@@ -145,10 +145,11 @@ fn hpa_faults(hpa: &Value, earlier: Option<&Value>) -> Vec<Cause> {
         }
     }
     // The later cause of a field has the advice.
-    let is_last = |(index, it): &(usize, &Cause)| {
-        causes[index + 1..].iter().all(|later| later.field != it.field)
-    };
-    causes.iter().enumerate().filter(is_last).map(|it| it.1.clone()).collect()
+    let mut fields = BTreeSet::new();
+    causes.reverse();
+    causes.retain(|it| fields.insert(it.field.clone()));
+    causes.reverse();
+    causes
 }
 
 fn cron_faults(spec: &Value) -> Vec<Cause> {

@@ -54,6 +54,11 @@ pub(crate) fn render(template: &Value, mode: Mode, variant: &Variant) -> Arc<Wor
         object["spec"]["completions"] = completions.into();
         // Completions are immutable, and another division may give another number.
         initial.push("completions".to_owned());
+        // A cluster refuses more failed indexes than the copy has.
+        if Some(u64::from(completions)) < object["spec"]["maxFailedIndexes"].as_u64() {
+            object["spec"]["maxFailedIndexes"] = completions.into();
+            initial.push("maxFailedIndexes".to_owned());
+        }
     }
     initial.extend(initial_replicas(&object, variant.autoscaled));
     let Variant { suspended, holds_data, .. } = *variant;

@@ -89,6 +89,18 @@ fn scale_subresource_divides_only_for_a_policy_that_names_the_kind() {
     hub.line("-n shop delete pool work").ok();
     hub.send("apply", &pool("v1", &json!({"cpu": 1})));
     has(&members[1], ".spec", r#"{"cpu":1}"#);
+    let mut newer = version("v1", &scale);
+    let workers = json!({"workers": {"type": "integer", "default": 3}});
+    newer["schema"]["openAPIV3Schema"]["properties"]["spec"] = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true, "properties": workers});
+    hub.send("apply", &definition(&[newer], &Value::Null));
+    has(hub, ".spec.workers", "3");
+    // This write stores the default.
+    hub.line("-n shop label pool work tier=gold").ok();
+    for member in &members {
+        has(member, ".metadata.labels.tier", "gold");
+        has(member, ".spec.workers", "3");
+    }
+    hub.shows(BINDING, "kogge.dev/awaits-replicas");
     hub.send("apply", &pool("v1", &json!({"workers": 10})));
     for member in &members {
         has(member, ".spec", r#"{"workers":5}"#);

@@ -186,12 +186,16 @@ pub(super) fn finish(
     causes.extend(depth::new_fault(&object, live));
     if let Some(ty) = resource.ty() {
         let (new, old) = (resource.stored_form(&object), live.map(|it| resource.stored_form(it)));
-        let faults = validate::validate(resource.stored_kind(), ty, &new, old.as_deref());
-        if live.is_none() && is_restored_template(call, &object) {
-            call.notice(faults.iter().map(Cause::as_warning).collect(), Vec::new());
-        } else {
-            causes.extend(faults);
+        let check = |old| validate::validate(resource.stored_kind(), ty, &new, old);
+        let mut faults = check(old.as_deref());
+        // An earlier release may have accepted the object by fewer rules.
+        if call.standing == Standing::Restoring && !resource.custom && !faults.is_empty() {
+            let mut spared = check(None);
+            spared.retain(|it| it.field.starts_with("metadata.") || !is_acted_on(call, &object));
+            faults.retain(|it| !spared.contains(it));
+            call.notice(spared.iter().map(Cause::as_warning).collect(), Vec::new());
         }
+        causes.extend(faults);
     }
     if crd::is_definition(&call.resource) {
         causes.extend(crd::check(&object));
@@ -214,13 +218,10 @@ pub(super) fn finish(
     Ok(object)
 }
 
-/// Whether a restore writes a built-in object on which this server does not act itself. An earlier release
-/// may have accepted it by fewer rules.
-fn is_restored_template(call: &Call, object: &Value) -> bool {
-    call.standing == Standing::Restoring
-        && !call.resource.custom
-        && call.resource.group != well_known::RBAC_GROUP
-        && !call.state.enforcer().is_some_and(|it| it.enforces(object))
+/// Whether this server relies on the validity of an object itself.
+fn is_acted_on(call: &Call, object: &Value) -> bool {
+    call.resource.group == well_known::RBAC_GROUP
+        || call.state.enforcer().is_some_and(|it| it.enforces(object))
 }
 
 /// Makes the caller the owner of the fields that it has changed.
@@ -312,7 +313,8 @@ fn check_meta(call: &Call, object: &Value, is_new: bool) -> Vec<Cause> {
     let prefix = meta(object, "generateName");
     // A generated name continues its prefix.
     let whole = prefix.strip_suffix('-').map_or_else(|| prefix.to_owned(), |it| format!("{it}a"));
-    if let Some(why) = call.resource.name_rule.check(&whole).filter(|_| !prefix.is_empty()) {
+    let is_checked = !prefix.is_empty() && call.standing != Standing::Restoring;
+    if let Some(why) = call.resource.name_rule.check(&whole).filter(|_| is_checked) {
         causes.push(Cause::invalid(
             "metadata.generateName",
             format!("Invalid value: {prefix:?}: {why}"),

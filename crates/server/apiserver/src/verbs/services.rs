@@ -30,8 +30,10 @@ pub(super) fn on_update(service: &mut Value, live: &Value) {
         _ => {}
     }
     if old.balancer && !new.balancer {
-        let fields = ["allocateLoadBalancerNodePorts", "loadBalancerClass", "healthCheckNodePort"];
-        drop_unchanged(spec, was, &fields);
+        drop_unchanged(spec, was, &["allocateLoadBalancerNodePorts", "loadBalancerClass"]);
+    }
+    if old.balancer && (!new.balancer || spec["externalTrafficPolicy"] != "Local") {
+        drop_unchanged(spec, was, &["healthCheckNodePort"]);
     }
     if old.external_traffic && !new.external_traffic {
         drop_unchanged(spec, was, &["externalTrafficPolicy"]);

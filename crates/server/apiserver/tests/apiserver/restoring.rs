@@ -44,13 +44,23 @@ async fn faulty_template_is_restored_and_stays_writable() {
     let admin = TestServer::with(Config { admission: vec![Arc::new(Hub)], ..config() }).await;
     let restorer = admin.as_user(User::system("restorer"));
     let pod = json!({"containers": [{"name": "a", "image": "a"}], "dnsConfig": {"nameservers": ["none"]}});
-    let template = json!({"metadata": {"name": "old"}, "template": {"spec": pod}});
+    let template =
+        json!({"metadata": {"name": "old", "generateName": "old."}, "template": {"spec": pod}});
     assert_eq!(admin.post(TEMPLATES, &template).await.code, 422);
     assert_eq!(restorer.post(TEMPLATES, &template).await.code, 201);
     for (hostname, code) in [("web", 200), ("No Name", 422)] {
         let patch = json!({"template": {"spec": {"hostname": hostname}}});
         assert_eq!(admin.merge(&format!("{TEMPLATES}/old"), &patch).await.code, code);
     }
+
+    let corrected = json!({"template": {"spec": {"dnsConfig": null}}});
+    assert_eq!(admin.merge(&format!("{TEMPLATES}/old"), &corrected).await.code, 200);
+    assert_eq!(restorer.put(&format!("{TEMPLATES}/old"), &template).await.code, 200);
+    let role = json!({"metadata": {"name": "held", "finalizers": ["hold"]}});
+    assert_eq!(
+        restorer.post("/apis/rbac.authorization.k8s.io/v1/clusterroles", &role).await.code,
+        201
+    );
 
     // The server itself acts on these.
     let policies = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";

@@ -263,3 +263,14 @@ async fn concurrent_applies_of_a_new_object_all_succeed() {
     let answers = futures::future::join_all((0..4).map(apply)).await;
     assert_eq!(answers.iter().map(|it| it.code).collect::<Vec<_>>(), [201, 200, 200, 200]);
 }
+
+#[tokio::test]
+async fn balancer_loses_its_health_port_with_its_local_traffic() {
+    let (server, services) = (TestServer::start().await, "/api/v1/namespaces/default/services");
+    let spec = json!({"type": "LoadBalancer", "ports": [{"port": 80}], "externalTrafficPolicy": "Local",
+        "healthCheckNodePort": 31000});
+    server.post(services, &json!({"metadata": {"name": "web"}, "spec": spec})).await;
+    let patch = json!({"spec": {"externalTrafficPolicy": "Cluster"}});
+    let patched = server.merge(&format!("{services}/web"), &patch).await;
+    assert_eq!((patched.code, patched.body["spec"].get("healthCheckNodePort")), (200, None));
+}

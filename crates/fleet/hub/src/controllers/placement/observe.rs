@@ -103,7 +103,7 @@ fn read(
     if let Some(template) =
         seen.template.as_ref().filter(|_| seen.policy.is_some() || seen.binding.is_some())
     {
-        seen.replicas.custom = custom(hub, template);
+        seen.replicas.custom = custom(hub, template, seen.binding.as_ref());
         seen.replicas.is_older_than_policy = is_older_than_policy(hub, &seen, template);
         if needs_capacity {
             count_capacity(reports, &mut seen);
@@ -117,13 +117,19 @@ fn read(
     seen
 }
 
-fn custom(hub: &Shared, template: &Value) -> Custom {
+fn custom(hub: &Shared, template: &Value, binding: Option<&ResourceBinding>) -> Custom {
     let (scripts, scale) =
         (interpreters::scripts(hub, template), interpreters::scale(hub, template));
+    // Only its author can end the wait of a running object, and not a new default of its definition.
+    let waits =
+        binding.is_some_and(|it| binding::annotation(it, binding::AWAITS_REPLICAS).is_some());
+    let written = waits.then(|| hub.written.of(template));
     Custom {
         scripted: scripts.and_then(|it| Size::by_scripts(&it, template)),
         has_scale: scale.is_some(),
-        scale: scale.and_then(|it| interpreters::number_at(template, &it.spec_replicas)),
+        scale: scale.and_then(|it| {
+            interpreters::number_at(written.as_ref().unwrap_or(template), &it.spec_replicas)
+        }),
         most: None,
     }
 }

@@ -135,6 +135,13 @@ fn divided_job_also_divides_its_completions() {
     let once = ["completions"].as_slice();
     check_job(&all, true, &[("eu", share(6, 2), once), ("us", share(3, 1), once)]);
     check_job(&all, false, &[("eu", all.clone(), &[]), ("us", all.clone(), &[])]);
+    let indexed = |completions, parallelism, failed| json!({"completions": completions, "parallelism": parallelism, "maxFailedIndexes": failed});
+    let both = ["completions", "maxFailedIndexes"].as_slice();
+    check_job(
+        &indexed(9, 3, 4),
+        true,
+        &[("eu", indexed(6, 2, 4), once), ("us", indexed(3, 1, 3), both)],
+    );
     // Workers that share a queue finish on their own.
     let queue = json!({"parallelism": 3});
     check_job(&queue, true, &[("eu", json!({"parallelism": 2}), &[])]);

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{has, inner, items, set};
+use super::{has, inner, items, set, set_text};
 
 pub fn apply(kind: &str, object: &mut Value) {
     match kind {
@@ -30,7 +30,7 @@ fn policy(spec: &mut Value) {
     for direction in ["ingress", "egress"] {
         for rule in items(spec, direction) {
             for port in items(rule, "ports") {
-                set(port, "protocol", "TCP");
+                set_text(port, "protocol", "TCP");
             }
         }
     }

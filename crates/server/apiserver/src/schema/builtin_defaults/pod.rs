@@ -3,7 +3,7 @@
 use kogge_model::object::text;
 use serde_json::Value;
 
-use super::{empty, inner, items, set, set_text, volumes};
+use super::{empty, has, inner, items, set, set_text, volumes};
 
 /// Sets the defaults of the spec of a pod.
 pub fn pod(spec: &mut Value) {
@@ -72,6 +72,12 @@ fn container(container: &mut Value) {
         if let Some(get) = inner(container, &["lifecycle", hook, "httpGet"]) {
             http_get(get);
         }
+    }
+    if let Some(context) = inner(container, &["securityContext"])
+        && text(context, "procMount").is_empty()
+        && has(context, "procMount")
+    {
+        set_text(context, "procMount", "Default");
     }
 }
 

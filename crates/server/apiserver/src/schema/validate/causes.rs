@@ -7,6 +7,9 @@ use serde_json::Value;
 use super::texts::{self, Rule};
 use crate::{schema::path::Path, status::Cause};
 
+/// An answer has no more causes, so that their number does not grow with the object.
+const MAX_CAUSES: usize = 1_000;
+
 #[derive(Debug, Default)]
 pub struct Causes(Vec<Cause>);
 
@@ -24,7 +27,9 @@ impl Causes {
     }
 
     fn push(&mut self, reason: &'static str, path: &Path, message: String) {
-        self.0.push(Cause { reason, message, field: path.to_string() });
+        if self.0.len() < MAX_CAUSES {
+            self.0.push(Cause { reason, message, field: path.to_string() });
+        }
     }
 
     /// The object as a whole is too long.

@@ -18,18 +18,33 @@ pub const PULL: [&str; 3] = ["Always", "IfNotPresent", "Never"];
 const HOOKS: [&str; 4] = ["exec", "httpGet", "tcpSocket", "sleep"];
 const PROBES: [&str; 3] = ["livenessProbe", "readinessProbe", "startupProbe"];
 
+/// A pod, with the names to which its containers may refer.
+pub struct Pod<'a> {
+    pub spec: &'a Value,
+    pub volumes: &'a Volumes<'a>,
+    pub empty_dirs: BTreeSet<&'a str>,
+    pub devices: BTreeSet<&'a str>,
+}
+
 /// Validates all containers of the pod spec at `path`.
 pub fn all(spec: &Value, volumes: &Volumes, is_pod: bool, path: &Path, causes: &mut Causes) {
     if items(spec, "containers").is_empty() {
         causes.required(&path.field("containers"), "");
     }
+    let empty_dirs = items(spec, "volumes").iter().filter(|it| has(it, "emptyDir"));
+    let pod = Pod {
+        spec,
+        volumes,
+        empty_dirs: empty_dirs.map(|it| text(it, "name")).collect(),
+        devices: items(spec, "resourceClaims").iter().map(|it| text(it, "name")).collect(),
+    };
     let mut names = BTreeSet::new();
     let mut host_ports = BTreeSet::new();
     for kind in LISTS {
         let path = path.field(kind);
         for (index, container) in items(spec, kind).iter().enumerate() {
             let path = path.index(index);
-            common(container, (spec, volumes), &path, causes);
+            common(container, &pod, &path, causes);
             let (name, image) = (text(container, "name"), text(container, "image"));
             if !name.is_empty() && !names.insert(name) {
                 causes.duplicate(&path.field("name"), &name.into());
@@ -55,7 +70,7 @@ pub fn name<'a>(holder: &'a Value, path: &Path, causes: &mut Causes) -> &'a str 
     causes.required_text(holder, path, "name", texts::label)
 }
 
-fn common(container: &Value, (pod, volumes): (&Value, &Volumes), path: &Path, causes: &mut Causes) {
+fn common(container: &Value, pod: &Pod, path: &Path, causes: &mut Causes) {
     name(container, path, causes);
     if text(container, "image").is_empty() {
         causes.required(&path.field("image"), "");
@@ -64,13 +79,13 @@ fn common(container: &Value, (pod, volumes): (&Value, &Volumes), path: &Path, ca
     ports(container, path, causes);
     environment::variables(container, pod, path, causes);
     environment::sources(container, path, causes);
-    mounts::of_container(container, (pod, volumes), path, causes);
+    mounts::of_container(container, pod, path, causes);
     causes.one_of(container, path, "imagePullPolicy", &PULL);
     if let Some(given) = container.get("resources") {
         resources::of_container(given, &path.field("resources"), causes);
         resources::claims(given, pod, &path.field("resources"), causes);
     }
-    security::of_container(container, pod, path, causes);
+    security::of_container(container, pod.spec, path, causes);
 }
 
 /// The reactions to an exit, and to a change of the resources.

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::{
     causes::{Causes, entries, has},
+    containers::Pod,
     texts,
 };
 use crate::{names, schema::path::Path};
@@ -48,7 +49,7 @@ const FILE_FIELDS: [&str; 5] = [
     "metadata.uid",
 ];
 
-pub fn variables(container: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
+pub fn variables(container: &Value, pod: &Pod, path: &Path, causes: &mut Causes) {
     causes.each(container, path, "env", |variable, path, causes| {
         causes.required_text(variable, path, "name", texts::variable);
         if has(variable, "valueFrom") {
@@ -73,7 +74,7 @@ pub fn of_file(file: &Value, path: &Path, causes: &mut Causes) {
     }
 }
 
-fn value_from(variable: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
+fn value_from(variable: &Value, pod: &Pod, path: &Path, causes: &mut Causes) {
     let from = &variable["valueFrom"];
     for (source, reference) in entries(variable, "valueFrom") {
         let path = path.field(source);
@@ -164,16 +165,18 @@ fn key(reference: &Value, path: &Path, causes: &mut Causes) {
     causes.required_text(reference, path, "key", texts::config_key);
 }
 
-fn file_key(reference: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
+fn file_key(reference: &Value, pod: &Pod, path: &Path, causes: &mut Causes) {
     causes.required_text(reference, path, "key", texts::variable);
     causes.required_text(reference, path, "path", texts::no_parent_steps);
     let name = causes.required_text(reference, path, "volumeName", texts::label);
-    match items(pod, "volumes").iter().find(|it| it["name"] == name) {
-        Some(volume) => {
-            let why = "referenced volume must be of type emptyDir";
-            causes.refuse(!has(volume, "emptyDir"), reference, path, "volumeName", why);
-        }
-        None => causes.not_found(&path.field("volumeName"), &name.into()),
+    if !pod.volumes.contains_key(name) {
+        causes.not_found(&path.field("volumeName"), &name.into());
+    } else if !pod.empty_dirs.contains(name) {
+        causes.invalid(
+            &path.field("volumeName"),
+            &name.into(),
+            "referenced volume must be of type emptyDir",
+        );
     }
 }
 

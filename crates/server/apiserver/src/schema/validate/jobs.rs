@@ -16,6 +16,7 @@ use crate::schema::path::Path;
 
 /// The limit for the parallel and the failed indexes of a Job.
 const MOST_INDEXES: i64 = 100_000;
+const MOST_RULES: usize = 20;
 
 pub fn job(object: &Value, causes: &mut Causes) {
     let (given, path) = (&object["spec"], Path::Root.field("spec"));
@@ -44,7 +45,8 @@ pub fn job(object: &Value, causes: &mut Causes) {
 /// Whether a server has made the selector from the Job's uid or name.
 fn is_generated(job: &Value) -> bool {
     let [uid, name] = ["uid", "name"].map(|it| &job["metadata"][it]);
-    let labels = [(JOB_UID_LABEL, uid), ("controller-uid", uid), (JOB_NAME_LABEL, name)];
+    let labels =
+        [(JOB_UID_LABEL, uid), ("controller-uid", uid), (JOB_NAME_LABEL, name), ("job-name", name)];
     labels
         .iter()
         .any(|(key, value)| job["spec"]["selector"] == json!({"matchLabels": {*key: value}}))
@@ -168,7 +170,17 @@ fn failure_rule(rule: &Value, job: &Value, path: &Path, causes: &mut Causes) {
 /// The replacement policy and the failure policy of pods.
 fn replacement(spec: &Value, path: &Path, causes: &mut Causes) {
     let (policy, at) = (&spec["podFailurePolicy"], path.field("podFailurePolicy"));
-    causes.each(policy, &at, "rules", |rule, path, causes| failure_rule(rule, spec, path, causes));
+    if MOST_RULES < items(policy, "rules").len() {
+        causes.invalid(
+            &at.field("rules"),
+            &"".into(),
+            format!("must have at most {MOST_RULES} items"),
+        );
+    } else {
+        causes.each(policy, &at, "rules", |rule, path, causes| {
+            failure_rule(rule, spec, path, causes);
+        });
+    }
     let allowed = ["Failed", "TerminatingOrFailed"];
     let count = if has(spec, "podFailurePolicy") { 1 } else { allowed.len() };
     causes.one_of(spec, path, "podReplacementPolicy", &allowed[..count]);

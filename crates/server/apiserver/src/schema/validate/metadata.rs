@@ -44,25 +44,21 @@ pub fn annotations(meta: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn owners(meta: &Value, path: &Path, causes: &mut Causes) {
-    let mut controller: Option<String> = None;
     let all = items(meta, "ownerReferences");
     for (index, owner) in all.iter().enumerate() {
         self::owner(owner, &path.index(index), causes);
-        // Kubernetes drops a repeated reference.
-        if owner["controller"] != true || all[..index].contains(owner) {
-            continue;
-        }
-        let this = format!("{}/{}", text(owner, "kind"), text(owner, "name"));
-        match &controller {
-            None => controller = Some(this),
-            Some(first) => {
-                let why = format!(
-                    "Only one reference can have Controller set to true. Found \"true\" in \
-                     references for {first} and {this}"
-                );
-                causes.invalid(path, &all.into(), why);
-            }
-        }
+    }
+    let mut controllers = all.iter().filter(|it| it["controller"] == true);
+    let Some(first) = controllers.next() else { return };
+    // Kubernetes drops a repeated reference.
+    if let Some(second) = controllers.find(|it| *it != first) {
+        let [first, second] =
+            [first, second].map(|it| format!("{}/{}", text(it, "kind"), text(it, "name")));
+        let why = format!(
+            "Only one reference can have Controller set to true. Found \"true\" in references for \
+             {first} and {second}"
+        );
+        causes.invalid(path, &all.into(), why);
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::{
     causes::{Causes, has},
+    containers::Pod,
     texts,
     volumes::Volumes,
 };
@@ -15,7 +16,7 @@ use crate::schema::path::Path;
 /// Validates the volume mounts and devices of the container at `path`.
 pub fn of_container(
     container: &Value,
-    (pod, volumes): (&Value, &Volumes),
+    Pod { spec: pod, volumes, .. }: &Pod,
     path: &Path,
     causes: &mut Causes,
 ) {
@@ -72,6 +73,9 @@ fn options(mount: &Value, container: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn devices(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Causes) {
+    let mounted =
+        |field| items(container, "volumeMounts").iter().map(|it| text(it, field)).collect();
+    let [names, places]: [BTreeSet<&str>; 2] = ["name", "mountPath"].map(mounted);
     for (index, device) in items(container, "volumeDevices").iter().enumerate() {
         let path = path.index(index);
         let name = text(device, "name");
@@ -85,8 +89,7 @@ fn devices(container: &Value, volumes: &Volumes, path: &Path, causes: &mut Cause
             None => causes.not_found(&path.field("name"), &name.into()),
         }
         let place = causes.required_text(device, &path, "devicePath", texts::no_parent_steps);
-        let is_same = |it: &Value| it["name"] == name || it["mountPath"] == place;
-        let is_mounted = items(container, "volumeMounts").iter().any(is_same);
+        let is_mounted = names.contains(name) || places.contains(place);
         causes.refuse(is_mounted, device, &path, "name", "must not already exist in volumeMounts");
     }
 }

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use super::{
     causes::{Causes, entries, has},
-    containers, texts,
+    containers::{self, Pod},
+    texts,
 };
 use crate::schema::path::Path;
 
@@ -57,14 +58,14 @@ pub fn of_container(resources: &Value, path: &Path, causes: &mut Causes) {
 }
 
 /// The devices of the pod that a container uses.
-pub fn claims(resources: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
+pub fn claims(resources: &Value, pod: &Pod, path: &Path, causes: &mut Causes) {
     let mut seen = BTreeSet::new();
     causes.each(resources, path, "claims", |claim, path, causes| {
         causes.text(claim, path, "request", texts::label);
         if !seen.insert((text(claim, "name"), text(claim, "request"))) {
             causes.duplicate(path, &claim["name"]);
         }
-        if items(pod, "resourceClaims").iter().all(|it| it["name"] != claim["name"]) {
+        if !pod.devices.contains(text(claim, "name")) {
             causes.not_found(path, &claim["name"]);
         }
     });
@@ -91,8 +92,15 @@ pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
     for field in ["limits", "requests"] {
         for (name, amount) in entries(own, field) {
             let list = at.field(field);
-            if !matches!(name, "cpu" | "memory") && !name.starts_with("hugepages-") {
-                causes.unsupported(&list.key(name), &name.into(), &["cpu", "hugepages-", "memory"]);
+            if !matches!(name, "cpu" | "memory") {
+                if !name.starts_with("hugepages-") {
+                    causes.unsupported(
+                        &list.key(name),
+                        &name.into(),
+                        &["cpu", "hugepages-", "memory"],
+                    );
+                }
+                continue;
             }
             let all =
                 items(spec, "containers").iter().map(|it| quantity(&it["resources"][field][name]));
@@ -196,6 +204,9 @@ pub fn scopes(spec: &Value, path: &Path, causes: &mut Causes) {
         let Some((name, counts)) = SCOPES.into_iter().find(|it| scope == it.0) else {
             return causes.invalid(path, scope, "unsupported scope");
         };
+        if all.contains(&name) {
+            return;
+        }
         let is_counted = |it: &str| {
             let plain = it.trim_start_matches("requests.").trim_start_matches("limits.");
             it.contains('/') || counts.contains(&plain)
@@ -203,10 +214,7 @@ pub fn scopes(spec: &Value, path: &Path, causes: &mut Causes) {
         if !entries(spec, "hard").all(|it| is_counted(it.0)) {
             causes.invalid(path, scope, "unsupported scope applied to resource");
         }
-        if all
-            .iter()
-            .any(|it| *it != name && it.trim_start_matches("Not") == name.trim_start_matches("Not"))
-        {
+        if all.iter().any(|it| it.trim_start_matches("Not") == name.trim_start_matches("Not")) {
             causes.invalid(path, scope, "conflicting scopes");
         }
         all.push(name);

@@ -1,6 +1,6 @@
 //! The scheduling fields of pods (affinity, topology spread, tolerations), and the classes that set them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::object::{items, text};
 use serde_json::Value;
@@ -146,14 +146,18 @@ fn label_keys(holder: &Value, path: &Path, causes: &mut Causes) {
     for field in fields {
         causes.text(holder, path, field, texts::label_key);
     }
-    let selected = items(holder, "/labelSelector/matchExpressions");
+    let mismatched: BTreeSet<_> = items(holder, fields[1]).iter().map(Value::as_str).collect();
+    let mut selected: BTreeMap<_, usize> = BTreeMap::new();
+    for it in items(holder, "/labelSelector/matchExpressions") {
+        *selected.entry(it["key"].as_str()).or_default() += 1;
+    }
     causes.each(holder, path, fields[0], |key, path, causes| {
-        if items(holder, fields[1]).contains(key) {
+        if mismatched.contains(&key.as_str()) {
             causes.invalid(path, key, "exists in both matchLabelKeys and mismatchLabelKeys");
         }
         // A pod has each key once in its selector, after the server has added it.
         let is_label = has(&holder["labelSelector"]["matchLabels"], kogge_model::json::text(key));
-        if 1 < usize::from(is_label) + selected.iter().filter(|it| it["key"] == *key).count() {
+        if 1 < usize::from(is_label) + selected.get(&key.as_str()).unwrap_or(&0) {
             causes.invalid(path, key, "exists in both matchLabelKeys and labelSelector");
         }
     });

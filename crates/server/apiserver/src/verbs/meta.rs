@@ -312,9 +312,11 @@ fn check_meta(call: &Call, object: &Value, is_new: bool) -> Vec<Cause> {
     }
     let prefix = meta(object, "generateName");
     // A generated name continues its prefix.
-    let whole = prefix.strip_suffix('-').map_or_else(|| prefix.to_owned(), |it| format!("{it}a"));
-    let is_checked = !prefix.is_empty() && call.standing != Standing::Restoring;
-    if let Some(why) = call.resource.name_rule.check(&whole).filter(|_| is_checked) {
+    let whole = prefix.trim_end_matches('-');
+    // As in Kubernetes, the prefix of an Event may end with a dot.
+    let is_checked =
+        !prefix.is_empty() && call.resource.kind != "Event" && call.standing != Standing::Restoring;
+    if let Some(why) = call.resource.name_rule.check(whole).filter(|_| is_checked) {
         causes.push(Cause::invalid(
             "metadata.generateName",
             format!("Invalid value: {prefix:?}: {why}"),

@@ -29,6 +29,7 @@ async fn each_group_reads_selects_and_watches_the_events_of_the_other() {
     let found = server.get(&format!("{CORE}?fieldSelector=source=operator")).await.body;
     assert_eq!(found["items"].as_array().unwrap().len(), 1);
     assert_eq!(found["items"][0]["message"], "again");
+    assert_eq!(server.post(CORE, &json!({"metadata": {"generateName": "web."}})).await.code, 201);
     server.delete(&format!("{CORE}/b")).await;
     assert_eq!(watch.brief().await, "DELETED b");
 }

@@ -12,9 +12,9 @@ use crate::{
     error::Error,
     forward::{self, ResponseBody, Transports},
     kinds::Kinds,
-    send::{JSON, request},
 };
 
+pub(crate) const JSON: &str = "application/json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
 const METADATA_ONLY: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 
@@ -326,6 +326,23 @@ impl Client {
 
 fn object_path(resource: &Resource, object: &Value) -> String {
     resource.path(kogge_model::object::namespace(object), Some(kogge_model::object::name(object)))
+}
+
+pub(crate) fn request(
+    method: Method,
+    path: &str,
+    content_type: &str,
+    body: Option<&Value>,
+) -> Request<Vec<u8>> {
+    let body = body.map(|it| serde_json::to_vec(it).expect("JSON values always serialise"));
+    let mut request = Request::new(body.unwrap_or_default());
+    *request.method_mut() = method;
+    *request.uri_mut() = path.parse().unwrap_or_else(|_| http::Uri::from_static("/invalid-path"));
+    let content_type = header::HeaderValue::from_str(content_type)
+        .expect("content types here are constants of visible ASCII");
+    request.headers_mut().insert(header::CONTENT_TYPE, content_type);
+    request.headers_mut().insert(header::ACCEPT, header::HeaderValue::from_static(JSON));
+    request
 }
 
 /// Percent-encodes a query value.

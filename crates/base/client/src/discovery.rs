@@ -9,9 +9,8 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::{
-    client::Client,
+    client::{Client, JSON, request},
     error::{Error, Fault},
-    send::{JSON, request},
 };
 
 /// The formats of discovery that have all resources in one response. Kubernetes 1.29 has only the

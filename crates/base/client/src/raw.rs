@@ -5,9 +5,8 @@ use http::Method;
 use kogge_model::describe;
 
 use crate::{
-    client::Client,
+    client::{Client, JSON, request},
     error::{Error, Fault},
-    send::{JSON, request},
 };
 
 impl Client {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use http::{Method, Request, header};
+use http::{Request, header};
 use serde_json::Value;
 
 use crate::{
@@ -14,8 +14,6 @@ use crate::{
 
 /// The default time limit of an API server for a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
-
-pub(crate) const JSON: &str = "application/json";
 
 impl Client {
     pub(crate) fn with_headers<B>(&self, mut request: Request<B>) -> Request<B> {
@@ -70,21 +68,4 @@ impl Client {
             response.map_err(|fault| Error::new(verb, target, fault))
         })
     }
-}
-
-pub(crate) fn request(
-    method: Method,
-    path: &str,
-    content_type: &str,
-    body: Option<&Value>,
-) -> Request<Vec<u8>> {
-    let body = body.map(|it| serde_json::to_vec(it).expect("JSON values always serialise"));
-    let mut request = Request::new(body.unwrap_or_default());
-    *request.method_mut() = method;
-    *request.uri_mut() = path.parse().unwrap_or_else(|_| http::Uri::from_static("/invalid-path"));
-    let content_type = header::HeaderValue::from_str(content_type)
-        .expect("content types here are constants of visible ASCII");
-    request.headers_mut().insert(header::CONTENT_TYPE, content_type);
-    request.headers_mut().insert(header::ACCEPT, header::HeaderValue::from_static(JSON));
-    request
 }

@@ -20,11 +20,10 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use serde_json::json;
 
 use crate::{
-    client::Client,
+    client::{Client, JSON},
     dial::{self, Dial, Stream},
     error::{Error, Fault},
     forward::{ResponseBody, splice},
-    send::JSON,
 };
 
 /// The value of the header `Upgrade` that opens a tunnel.

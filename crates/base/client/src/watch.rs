@@ -15,9 +15,8 @@ use serde_json::{Value, json};
 use tokio::{sync::mpsc, task::JoinHandle, time::Instant};
 
 use crate::{
-    client::{Client, encode},
+    client::{Client, JSON, encode, request},
     error::{Error, Fault},
-    send::{JSON, request},
 };
 
 /// Selects the objects of a resource to watch, and their parts.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kogge_store::{Change, Expect, Op, RangeQuery, Store, TxnError};
 use serde_json::Value;
 
-use crate::{object, registry::storage_prefix};
+use crate::object;
 
 pub(super) const GROUP: &str = "events.k8s.io";
 
@@ -44,7 +44,7 @@ fn rename(event: &mut Value, names: [(&str, &str); 7]) {
 /// Moves the Events that earlier releases stored for this group. One whose name is taken gets its uid
 /// appended.
 pub(crate) async fn move_stored(store: &Arc<dyn Store>) -> Result<(), TxnError> {
-    let [from, to] = [GROUP, ""].map(|it| storage_prefix(it, "events"));
+    let [from, to] = [GROUP, "core"].map(|it| format!("/{it}/events/"));
     let all = store.range(&RangeQuery { prefix: from, ..RangeQuery::default() });
     for entries in all.expect("the newest revision is never compacted").entries.chunks(32) {
         let mut ops = Vec::new();

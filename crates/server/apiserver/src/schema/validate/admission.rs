@@ -180,9 +180,9 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
     }
     if let Some(kind) = spec.get("paramKind") {
         causes.present(kind, &path.field("paramKind"), &["apiVersion", "kind"]);
-        causes.text(kind, &path.field("paramKind"), "apiVersion", |it| {
-            let (group, version) = it.split_once('/').unwrap_or(("a", it));
-            texts::subdomain(group).or(texts::letter_label(version)).filter(|_| !it.is_empty())
+        causes.text(kind, &path.field("paramKind"), "apiVersion", |whole| {
+            let (group, version) = whole.split_once('/').unwrap_or(("a", whole));
+            texts::subdomain(group).or(texts::letter_label(version)).filter(|_| !whole.is_empty())
         });
         causes.text(kind, &path.field("paramKind"), "kind", |it| {
             texts::letter_label(&it.to_lowercase()).filter(|_| !it.is_empty())

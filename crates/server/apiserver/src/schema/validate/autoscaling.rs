@@ -112,8 +112,10 @@ fn target(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     if kind == "containerResource" {
         causes.required_text(source, path, "container", texts::label);
         resources::name(text(source, "name"), &path.field("name"), causes);
+    } else if !by_resource && text(&source["metric"], "name").is_empty() {
+        causes.required(&path.field("metric").field("name"), "must specify a metric name");
     } else if !by_resource {
-        causes.required_text(&source["metric"], &path.field("metric"), "name", texts::segment);
+        causes.text(&source["metric"], &path.field("metric"), "name", texts::segment);
     }
     for field in ["kind", "name"].into_iter().filter(|_| kind == "object") {
         let at = path.field("describedObject");

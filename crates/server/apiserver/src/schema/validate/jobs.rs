@@ -65,6 +65,9 @@ fn spec(spec: &Value, path: &Path, causes: &mut Causes) {
         causes.not_negative(spec, path, field);
     }
     causes.one_of(spec, path, "completionMode", &["NonIndexed", "Indexed"]);
+    if has(spec, "maxFailedIndexes") && !has(spec, "backoffLimitPerIndex") {
+        causes.required(&path.field("backoffLimitPerIndex"), "when maxFailedIndexes is specified");
+    }
     if spec["completionMode"] == "Indexed" {
         if !has(spec, "completions") {
             causes.required(&path.field("completions"), "when completion mode is Indexed");
@@ -77,9 +80,6 @@ fn spec(spec: &Value, path: &Path, causes: &mut Causes) {
                 causes.invalid(&path.field(field), &spec[field], why);
             }
         }
-    }
-    if has(spec, "maxFailedIndexes") && !has(spec, "backoffLimitPerIndex") {
-        causes.required(&path.field("backoffLimitPerIndex"), "when maxFailedIndexes is specified");
     }
     causes.text(spec, path, "managedBy", texts::domain_path);
     causes.at_most(spec, path, "managedBy", 63);

@@ -207,9 +207,9 @@ pub fn scopes(spec: &Value, path: &Path, causes: &mut Causes) {
         if all.contains(&name) {
             return;
         }
-        let is_counted = |it: &str| {
-            let plain = it.trim_start_matches("requests.").trim_start_matches("limits.");
-            it.contains('/') || counts.contains(&plain)
+        let is_counted = |resource: &str| {
+            let plain = resource.trim_start_matches("requests.").trim_start_matches("limits.");
+            resource.contains('/') || counts.contains(&plain)
         };
         if !entries(spec, "hard").all(|it| is_counted(it.0)) {
             causes.invalid(path, scope, "unsupported scope applied to resource");

@@ -1,12 +1,12 @@
 //! Columns of custom kinds, from `additionalPrinterColumns`.
 
 use jiff::Timestamp;
+use kogge_model::JsonPath;
 use serde_json::Value;
 
 use super::{
     age::since,
     cells::{name, plain},
-    jsonpath::JsonPath,
 };
 use crate::registry;
 

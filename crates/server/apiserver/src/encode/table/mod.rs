@@ -14,7 +14,6 @@ mod cluster;
 mod core;
 mod custom;
 mod events;
-mod jsonpath;
 mod networking;
 mod pods;
 mod storage;

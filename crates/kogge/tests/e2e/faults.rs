@@ -314,6 +314,8 @@ fn large_pruning_waits_for_approval() {
     };
     let (taken, output) = warn("[]");
     assert!(!taken && output.contains("spec.resourceSelectors"), "{output}");
+    let (taken, output) = warn("[{apiVersion: apps/v1, kind: Deployment, name: later}]");
+    assert!(taken && output.is_empty(), "{output}");
     let (taken, output) = warn("[{apiVersion: apps/v1, kind: Deployment, name: nope}]");
     assert!(taken && output.contains("selects no object that is on the hub yet"), "{output}");
     let (taken, output) = warn("[{apiVersion: v1, kind: ConfigMap, name: kept}]");

@@ -62,7 +62,9 @@ pub(super) fn review(
     let unknown = server.map(|it| unknown_kinds(&spec, it)).unwrap_or_default();
     let policy = Policy { namespace, name, spec };
     warnings.extend(unknown);
-    warnings.extend(selection(&policy, policies, cache));
+    // The objects of a new policy usually follow it in the same file.
+    let expects_objects = request.old.is_null() && !request.dry_run;
+    warnings.extend(selection(&policy, policies, cache, expects_objects));
     Ok(warnings)
 }
 
@@ -236,7 +238,13 @@ fn foreign_namespaces(spec: &PolicySpec, own: Option<&str>) -> Vec<String> {
 }
 
 /// Warns if the policy selects nothing yet, or if another policy keeps the objects that it selects.
-fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<String> {
+/// A policy that `expects_objects` may select nothing, unless it misses an object that waits for one.
+fn selection(
+    policy: &Policy,
+    policies: &Policies,
+    cache: &Cache,
+    expects_objects: bool,
+) -> Option<String> {
     let selectors = &policy.spec.resource_selectors;
     let kinds: BTreeSet<String> = selectors.iter().map(|it| it.kind.clone()).collect();
     let alone = Reach::of(policy);
@@ -264,7 +272,13 @@ fn selection(policy: &Policy, policies: &Policies, cache: &Cache) -> Option<Stri
     let mut parents = keys.iter().filter(is_parent);
     let is_used = selects_something
         || policies::names_parents(&policy.spec) && parents.any(|it| alone.has(cache, it));
-    (!is_used).then(|| nothing.to_owned())
+    let waits_for_policy = |key: &ObjectKey| {
+        policy.namespace.as_ref().is_none_or(|it| *it == key.namespace)
+            && templates::is_template(cache, key)
+            && cache.binding(key).is_none()
+    };
+    let is_doubtful = !is_used && (!expects_objects || keys.iter().any(waits_for_policy));
+    is_doubtful.then(|| nothing.to_owned())
 }
 
 /// The other policy that has placed an object and keeps it.

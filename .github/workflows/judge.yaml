@@ -26,7 +26,10 @@ jobs:
       - name: Install the programs that fetch the others
         run: |
           apt-get update -qq
-          apt-get install -qq --no-install-recommends iproute2 kmod npm python3-pip
+          apt-get install -qq --no-install-recommends iproute2 kmod
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

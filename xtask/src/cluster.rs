@@ -8,19 +8,13 @@ use crate::tools;
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     if args.needs_helm() {
-        fetch_helm();
+        tools::fetch_helm()?;
     }
     kogge_testbed::cli::run(args)
 }
 
 /// Downloads and builds all that clusters of this version of Kubernetes need, unless it is cached.
 pub fn prepare(version: &str) -> anyhow::Result<()> {
-    fetch_helm();
+    tools::fetch_helm()?;
     kogge_testbed::tools::fetch(version)
-}
-
-fn fetch_helm() {
-    if kogge_testkit::kubectl::helm().is_none() {
-        tools::fetch();
-    }
 }

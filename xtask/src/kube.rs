@@ -57,7 +57,7 @@ pub fn build() -> anyhow::Result<Option<PathBuf>> {
     let lock = File::create(dir.join("lock"))?;
     lock.lock()?;
     if !binary.is_file() {
-        compile(&binary)?;
+        compile(".", &binary)?;
     }
     Ok(Some(binary))
 }
@@ -73,12 +73,13 @@ pub fn link_flags() -> String {
     )
 }
 
-fn compile(binary: &std::path::Path) -> anyhow::Result<()> {
+/// Builds a package of the Go module in `tests/kube`.
+pub fn compile(package: &str, binary: &std::path::Path) -> anyhow::Result<()> {
     // The binary gets its name only when it is complete.
     let partial = binary.with_extension("partial");
     let output = partial.display().to_string();
     let flags = link_flags();
-    let arguments = ["build", "-trimpath", "-ldflags", &flags, "-o", &output, "."];
+    let arguments = ["build", "-trimpath", "-ldflags", &flags, "-o", &output, package];
     let mut go = run::command("go", &arguments);
     go.current_dir(run::root().join("tests/kube")).env("CGO_ENABLED", "0");
     run::checked(&mut go)?;

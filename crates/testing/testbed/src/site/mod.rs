@@ -158,7 +158,8 @@ pub(crate) fn enter(init: Pid, directory: &Path) -> Command {
     command.arg(format!("--target={}", init.number)).args(["--net", "--mount", "--pid"]);
     command.args(["env", "--chdir"]).arg(directory);
     let addons = tools::addons().join("bin");
-    let (helm, inherited) = (kubectl::tools().join("helm"), env::var("PATH").unwrap_or_default());
+    let helm = kubectl::helm_folder();
+    let inherited = env::var("PATH").unwrap_or_default();
     command.env("PATH", format!("{}:{}:{inherited}", addons.display(), helm.display()));
     for name in ["http_proxy", "https_proxy", "all_proxy"] {
         command.env_remove(name).env_remove(name.to_uppercase());

@@ -4,7 +4,6 @@
 
 pub mod images;
 
-use std::env;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -131,8 +130,8 @@ pub fn services() -> anyhow::Result<PathBuf> {
     Ok(dir.join("bin"))
 }
 
-/// Unpacks packages of conda-forge, and keeps only their programs, which need no library of conda.
-fn conda(dir: &Path, packages: &str) -> anyhow::Result<()> {
+/// Unpacks packages of conda-forge, and keeps their programs in `bin`. They need no library of conda.
+pub fn conda(dir: &Path, packages: &str) -> anyhow::Result<()> {
     check_program("micromamba")?;
     let scratch = tempfile::tempdir_in(dir)?;
     let prefix = scratch.path().join("prefix");
@@ -144,8 +143,6 @@ fn conda(dir: &Path, packages: &str) -> anyhow::Result<()> {
 }
 
 fn check_program(name: &str) -> anyhow::Result<()> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let is_there = env::split_paths(&path).any(|it| it.join(name).is_file());
-    ensure!(is_there, "real nodes need the program {name}");
+    ensure!(kubectl::on_path(name).is_some(), "the program {name} is missing");
     Ok(())
 }

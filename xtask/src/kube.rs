@@ -96,6 +96,7 @@ fn up(name: &str, args: &Args, binary: &std::path::Path) -> anyhow::Result<()> {
     let options = Options {
         fsync: args.fsync,
         controllers: args.controllers.clone(),
+        runs_scheduler: true,
         dir: Some(dir.clone()),
         ..Options::named(name)
     };

@@ -68,8 +68,8 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         test::run_tests(test("e2e", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
     }
     if runs(Check::Histories) {
-        let mut histories = run::cargo(&["test", "--release", "--package", "kogge-hub", "--lib"]);
-        histories.args(["histories_keep", "--", "--nocapture"]);
+        let mut histories = run::cargo(&["test", "--release", "--package", "kogge-rig"]);
+        histories.args(["histories::many", "--", "--nocapture"]);
         test::run_tests(histories.env("KOGGE_HISTORIES", &args.seeds))?;
     }
     Ok(ExitCode::SUCCESS)

@@ -8,14 +8,9 @@
 #[path = "../tests/support/scenarios/helm/charts.rs"]
 #[expect(dead_code, reason = "the tests use the other parts")]
 mod charts;
-#[path = "../tests/support/common/mod.rs"]
-mod common;
 #[path = "../tests/support/scenarios/helm/instances.rs"]
 #[expect(dead_code, reason = "the tests use the other parts")]
 mod instances;
-#[path = "../tests/support/lines/mod.rs"]
-#[allow(dead_code, reason = "the tests use the other parts")]
-mod lines;
 #[path = "../tests/support/pulled/mod.rs"]
 mod pulled;
 
@@ -27,12 +22,12 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use kogge_testkit::usage;
+use kogge_testkit::{Hub, usage};
 
 use crate::{
     charts::{Charts, apply},
     instances::{policy, release},
-    pulled::{Hub, Member},
+    pulled::Member,
 };
 
 const TIMEOUT: Duration = Duration::from_mins(30);
@@ -45,8 +40,8 @@ fn main() -> anyhow::Result<()> {
     let mut sizes = std::env::args().filter_map(|it| it.parse::<usize>().ok());
     let (add_ons, clusters) = (sizes.next().unwrap_or(20), sizes.next().unwrap_or(50));
     let dir = tempfile::tempdir()?;
-    let hub = Hub::or_skip(dir.path(), "24h").context("kubectl is missing")?;
-    let _charts = Charts::or_skip(&hub.kubectl, "shop").context("helm is missing")?;
+    let hub = Hub::or_skip(&[]).context("kubectl is missing")?;
+    let _charts = Charts::or_skip(&hub.api, "shop").context("helm is missing")?;
     let mut members: Vec<Member> = (0..clusters).map(|it| join(&hub, dir.path(), it)).collect();
     let add_on = |number: usize| {
         let name = format!("add-on-{number}");
@@ -57,7 +52,7 @@ fn main() -> anyhow::Result<()> {
         policy("HelmRelease", &name, "") + &release(("kogge-system", &name), "shop", &spec)
     };
     let before = Usage::of(&hub)?;
-    apply(&hub.kubectl, &(0..add_ons).map(add_on).collect::<String>());
+    apply(&hub.api, &(0..add_ons).map(add_on).collect::<String>());
     let peak = await_ready(&hub, add_ons, clusters)?;
     before.print(&hub, &format!("{add_ons} add-ons are ready on {clusters} clusters"))?;
     println!("    peak memory of the hub with its processes {peak} MiB");
@@ -69,16 +64,16 @@ fn main() -> anyhow::Result<()> {
 
     let before = Usage::of(&hub)?;
     let request = "reconcile.fluxcd.io/requestedAt=now";
-    hub.kubectl.line(&format!("-n kogge-system annotate hr -l !kogge.dev/cluster {request}")).ok();
+    hub.api.kubectl(format!("-n kogge-system annotate hr -l !kogge.dev/cluster {request}")).ok();
     thread::sleep(REST);
     before.print(&hub, "at rest, with one check of each instance")
 }
 
 fn join(hub: &Hub, dir: &Path, number: usize) -> Member {
     let name = format!("cluster-{number}");
-    let member = Member::start(dir, &name, &hub.kubectl);
-    let kubeconfig = member.kubectl.kubeconfig.to_string_lossy().into_owned();
-    hub.ok(&["join", &name, "--cluster-kubeconfig", &kubeconfig]);
+    let member = Member::start(dir, &name);
+    let kubeconfig = member.api.kubeconfig.to_string_lossy().into_owned();
+    hub.api.kogge(["join", &name, "--cluster-kubeconfig", &kubeconfig]).ok();
     member
 }
 
@@ -86,12 +81,7 @@ fn join(hub: &Hub, dir: &Path, number: usize) -> Member {
 fn await_ready(hub: &Hub, add_ons: usize, clusters: usize) -> anyhow::Result<u64> {
     let (start, mut peak) = (Instant::now(), 0);
     let all = format!(" {clusters} of {clusters} clusters");
-    while hub
-        .kubectl
-        .line("-n kogge-system get hr -l !kogge.dev/cluster")
-        .ok()
-        .matches(&all)
-        .count()
+    while hub.api.kubectl("-n kogge-system get hr -l !kogge.dev/cluster").ok().matches(&all).count()
         < add_ons
     {
         ensure!(start.elapsed() < TIMEOUT, "the add-ons are not ready");

@@ -5,11 +5,6 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-#[path = "../tests/support/common/mod.rs"]
-mod common;
-#[path = "../tests/support/pulled/mod.rs"]
-mod pulled;
-
 use std::{
     fs,
     path::Path,
@@ -24,7 +19,10 @@ use anyhow::Context as _;
 use futures::StreamExt as _;
 use kogge_client::Client;
 use kogge_model::object::resource_version;
-use kogge_testkit::kube::{self, Cluster, Options};
+use kogge_testkit::{
+    Hub, SOON,
+    kube::{self, Cluster, Options},
+};
 use tokio::{runtime::Runtime, task::JoinSet, time::sleep};
 
 #[global_allocator]
@@ -39,10 +37,10 @@ type Counter = Arc<AtomicU32>;
 type Tasks = JoinSet<anyhow::Result<()>>;
 
 fn main() -> anyhow::Result<()> {
-    let (dir, runtime) = (tempfile::tempdir()?, Runtime::new()?);
-    let hub = pulled::Hub::or_skip(dir.path(), "24h").context("kubectl is missing")?;
-    let own = runtime.block_on(measure(&hub.kubectl.kubeconfig))?;
-    drop(hub);
+    let runtime = Runtime::new()?;
+    let mut hub = Hub::start(&[]);
+    let own = runtime.block_on(measure(&hub.api.kubeconfig))?;
+    hub.process.kill()?;
     let binary = kube::or_skip().context("cargo xtask kube builds kube-apiserver")?;
     let options = Options { fsync: true, runs_controllers: false, ..Options::default() };
     let mut cluster = Cluster::start(&binary, &options)?;
@@ -54,29 +52,17 @@ fn main() -> anyhow::Result<()> {
     print("the embedded store", own, theirs);
     // The API server would otherwise share the cores, with its own upkeep.
     cluster.processes()[1].kill()?;
-    let keys = dir.path().join("hub-data/hub/encryption.yaml");
+    let keys = hub.data().join("hub/encryption.yaml");
     let flags = [
         format!("--etcd-servers={}", cluster.etcd_url()),
         format!("--encryption-provider-config={}", keys.display()),
     ];
-    let replica = |name: &str| {
-        fs::create_dir(dir.path().join(name))?;
-        pulled::Hub::or_skip_with(&dir.path().join(name), "24h", &[&flags[0], &flags[1]])
-            .context("kubectl is missing")
-    };
-    let mut leader = replica("leader")?;
-    leader.process.wait_log("the leader serves", common::SOON);
-    let follower = replica("follower")?;
-    print(
-        "over etcd, at the leader",
-        runtime.block_on(measure(&leader.kubectl.kubeconfig))?,
-        theirs,
-    );
-    print(
-        "over etcd, at a follower",
-        runtime.block_on(measure(&follower.kubectl.kubeconfig))?,
-        theirs,
-    );
+    let replica = || Hub::start(&[&flags[0], &flags[1]]);
+    let mut leader = replica();
+    leader.process.wait_log("the leader serves", SOON);
+    let follower = replica();
+    print("over etcd, at the leader", runtime.block_on(measure(&leader.api.kubeconfig))?, theirs);
+    print("over etcd, at a follower", runtime.block_on(measure(&follower.api.kubeconfig))?, theirs);
     Ok(())
 }
 

@@ -1,13 +1,8 @@
 //! The console with 200 simulated clusters and 20,000 pods. `tests/console/bench.mjs` measures it.
 
-#[path = "../tests/support/common/mod.rs"]
-mod common;
-
-use std::path::Path;
-
-use kogge_testkit::browser;
+use kogge_testkit::{browser, programs::kogge_path};
 
 fn main() {
-    let script = browser::script("bench.mjs", Path::new(common::kogge().get_program()));
+    let script = browser::script("bench.mjs", &kogge_path());
     assert!(script.expect(browser::MISSING).status().expect("node was found").success());
 }

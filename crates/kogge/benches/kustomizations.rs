@@ -6,9 +6,6 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-#[path = "../tests/support/common/mod.rs"]
-mod common;
-
 use std::{
     collections::BTreeSet,
     fs,
@@ -18,7 +15,10 @@ use std::{
 };
 
 use anyhow::Context as _;
-use futures::{StreamExt as _, TryStreamExt as _, stream, stream::BoxStream};
+use futures::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
 use kogge_client::{
     Client,
     watch::{Scope, WatchEvent, watch},
@@ -28,7 +28,7 @@ use kogge_model::{
     Resource,
     object::{name, text},
 };
-use kogge_testkit::{Process, manifests, process::Leash, usage};
+use kogge_testkit::{Process, kogge, manifests, process::Leash, usage};
 use serde_json::{Value, json};
 
 const NAMESPACE: &str = "kogge-system";
@@ -77,7 +77,7 @@ impl Bench {
         let files: Vec<_> = (0..applications).flat_map(|it| files(it, has_overlays)).collect();
         let files: Vec<(&str, &str)> = files.iter().map(|it| (&*it.0, &*it.1)).collect();
         init_with(&repository, &files, "first", &author(), jiff::Timestamp::now())?;
-        let mut command = common::kogge();
+        let mut command = kogge();
         command.args(["hub", "--port", "0", "--data-dir"]).arg(dir.join("data"));
         command.env("RUST_LOG", "info,kogge_git::render=debug");
         let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog)?;

@@ -43,7 +43,7 @@ fn main() -> anyhow::Result<()> {
 
 async fn measure(binary: &Path) -> anyhow::Result<()> {
     let dir = tempfile::tempdir()?;
-    let cluster = Cluster::start(binary, &Options::named("bench"))?;
+    let cluster = Cluster::start(binary, &Options::named("bench").with_scheduler())?;
     let client =
         kogge_client::from_kubeconfig(&fs::read_to_string(cluster.kubeconfig())?, None).await?;
     let mut command = Command::new(env!("CARGO_BIN_EXE_kogge"));

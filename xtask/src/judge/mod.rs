@@ -122,8 +122,7 @@ fn scheduler(clusters: u64, first_seed: u64) -> anyhow::Result<ExitCode> {
     let end = first_seed.checked_add(clusters).context("the last seed is too large")?;
     let mut tests = run::cargo(&["test", "--workspace", "--test", "scheduler", "--"]);
     tests.args(["kube_scheduler_places_pods_as_planned", "--nocapture"]);
-    // With fewer garbage collections the control plane needs less CPU.
-    tests.env("KOGGE_SEEDS", format!("{first_seed}..{end}")).env("GOGC", "400");
+    tests.env("KOGGE_SEEDS", format!("{first_seed}..{end}"));
     test::run_tests(tests.env(skip::REQUIRE, "1"))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -35,7 +35,7 @@ pub use controllers::{
     placement::replay::{InvalidCase, replay},
 };
 pub use gossip::{Admission, FleetGossip, GossipError, GossipOptions, uid_of};
-pub use hub::{Follower, Hub, Options, SourceCopies, StartError};
+pub use hub::{Follower, Hub, InProcess, Options, SourceCopies, StartError, Tunnel};
 pub use metrics::SERIES_LIMIT;
 pub use reports::peer_health::{FleetHealth, PeerHealth};
 pub use routes::table::all as routes;

@@ -7,8 +7,6 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-#[path = "../../tests/support/common/mod.rs"]
-mod common;
 #[path = "../../tests/support/hosts/mod.rs"]
 mod hosts;
 #[path = "../../tests/support/pulled/mod.rs"]
@@ -21,13 +19,10 @@ use std::{
 };
 
 use anyhow::Context as _;
-use kogge_testkit::wait_until;
+use kogge_testkit::{SOON, wait_until};
 use serde_json::Value;
 
-use self::{
-    common::SOON,
-    hosts::{Fleet, Member, count, find_member, until},
-};
+use self::hosts::{Hosts, Member, count, find_member, until};
 
 const EVENTS: usize = 20;
 const WORKS: usize = 100;
@@ -45,7 +40,7 @@ fn main() -> anyhow::Result<()> {
     // Cargo adds an argument of its own, which is not a number.
     let count = std::env::args().skip(1).find_map(|it| it.parse().ok());
     let agents = count.unwrap_or(if only_memory { 3 } else { 50 });
-    let Some((mut fleet, hosts)) = Fleet::or_skip(agents) else { return Ok(()) };
+    let Some((mut fleet, hosts)) = Hosts::or_skip(agents) else { return Ok(()) };
     for host in &hosts {
         fleet.network.meter(host)?;
     }
@@ -53,7 +48,7 @@ fn main() -> anyhow::Result<()> {
     fleet.join(hosts, &[]);
     fleet.wait_all_alive();
     println!("{agents} agents joined one after the other, all see all: {:.1?}", started.elapsed());
-    fleet.hub.apply("policy.json", POLICY);
+    fleet.hub.api.apply(POLICY);
     until(Instant::now() + WARM);
     if only_memory {
         return memory(&fleet);
@@ -65,7 +60,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-fn idle(fleet: &Fleet) -> anyhow::Result<()> {
+fn idle(fleet: &Hosts) -> anyhow::Result<()> {
     let before = spent(fleet)?;
     until(Instant::now() + IDLE);
     let after = spent(fleet)?;
@@ -94,7 +89,7 @@ struct Spent {
     cpu_ms: u64,
 }
 
-fn spent(fleet: &Fleet) -> anyhow::Result<Spent> {
+fn spent(fleet: &Hosts) -> anyhow::Result<Spent> {
     let mut all = Spent::default();
     for member in &fleet.members {
         let meter = member.host.metered()?;
@@ -118,14 +113,14 @@ fn cpu_ms(pid: u32) -> anyhow::Result<u64> {
 
 /// Sends works to one cluster, whose agent then announces its new state. Afterwards each agent
 /// reports how long ago it received the announcement, so that only the gossip is measured.
-fn events(fleet: &Fleet) -> anyhow::Result<()> {
+fn events(fleet: &Hosts) -> anyhow::Result<()> {
     let (first, others) = fleet.members.split_first().context("there are agents")?;
     let mut times = Vec::new();
     for event in 0..EVENTS {
         until(Instant::now() + Duration::from_secs(3));
         let old = learned(first)?.version;
         let map = ["create", "configmap", &format!("event-{event}"), "-n", "default"];
-        fleet.hub.kubectl.ok(&map);
+        fleet.hub.api.kubectl(map).ok();
         wait_until(SOON, "the first agent announces its state", || {
             learned(first).is_ok_and(|it| old < it.version).then_some(())
         });
@@ -166,7 +161,7 @@ fn learned(by: &Member) -> anyhow::Result<Learned> {
     Ok(Learned { version, at })
 }
 
-fn memory(fleet: &Fleet) -> anyhow::Result<()> {
+fn memory(fleet: &Hosts) -> anyhow::Result<()> {
     let first = &fleet.members[0];
     let (before, _) = memory_mib(first.agent.pid())?;
     let mut works = String::new();
@@ -180,10 +175,10 @@ fn memory(fleet: &Fleet) -> anyhow::Result<()> {
              spec: {{containers: [{{name: web, image: nginx}}]}}\n"
         )?;
     }
-    fleet.hub.apply("works.yaml", &works);
+    fleet.hub.api.apply(&works);
     let ready = ["get", "deployments", "-o", "jsonpath={.items[*].status.readyReplicas}"];
     let all = vec!["1"; WORKS].join(" ");
-    first.kubectl.wait(&ready, &all);
+    first.api.shows(ready, &all);
     until(Instant::now() + Duration::from_secs(5));
     let (now, own) = memory_mib(first.agent.pid())?;
     println!(
@@ -203,14 +198,14 @@ fn memory_mib(pid: u32) -> anyhow::Result<(f64, f64)> {
     Ok((field("VmRSS:")?, field("RssAnon:")?))
 }
 
-fn hub_returns(fleet: &mut Fleet) {
+fn hub_returns(fleet: &mut Hosts) {
     fleet.hub.process.kill().expect("killed");
     until(Instant::now() + Duration::from_secs(20));
     let started = Instant::now();
     fleet.hub.restart();
     let all = fleet.members.len() + 1;
     wait_until(SOON, "the hub sees all", || {
-        (count(&fleet.hub.view(), "Alive") == all).then_some(())
+        (count(&hosts::view_of(&fleet.hub), "Alive") == all).then_some(())
     });
     println!("the hub is back and sees all alive: {:.1?} from its start", started.elapsed());
 }

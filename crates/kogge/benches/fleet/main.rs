@@ -12,8 +12,6 @@
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
 mod agents;
-#[path = "../../tests/support/common/mod.rs"]
-mod common;
 #[path = "../../tests/support/etcd.rs"]
 mod etcd;
 #[path = "../../tests/support/pulled/mod.rs"]
@@ -21,10 +19,7 @@ mod pulled;
 mod reads;
 mod rig;
 
-use std::{
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use kogge_api::{
@@ -32,6 +27,7 @@ use kogge_api::{
     kind::{CLUSTER, CLUSTER_POLICY},
 };
 use kogge_model::object;
+use kogge_testkit::Hub;
 use serde_json::{Value, json};
 use tokio::{runtime::Runtime, time::sleep};
 
@@ -69,7 +65,7 @@ fn main() -> anyhow::Result<()> {
             etcd.flags.clear();
             etcd.start();
         }
-        let mut rig = runtime.block_on(Rig::start(dir.path(), etcd))?;
+        let mut rig = runtime.block_on(Rig::start(etcd))?;
         let before = runtime.block_on(rig.mark())?;
         runtime.block_on(rig.join(0..clusters - dialled))?;
         (clusters - dialled..clusters).try_for_each(|it| rig.dial(dir.path(), it))?;
@@ -82,7 +78,7 @@ fn main() -> anyhow::Result<()> {
             }
             many(&mut rig, clusters).await?;
             reads::measure(&mut rig, dir.path()).await?;
-            if rig.hub.args.is_empty() { Ok(()) } else { takeover(&mut rig, dir.path()).await }
+            if rig.hub.setup.args.is_empty() { Ok(()) } else { takeover(&mut rig).await }
         })?;
     }
     Ok(())
@@ -189,13 +185,12 @@ async fn restart(rig: &mut Rig, clusters: usize) -> anyhow::Result<()> {
 }
 
 /// Starts a second replica, and kills the first one.
-async fn takeover(rig: &mut Rig, dir: &Path) -> anyhow::Result<()> {
-    let (own, keys) = (dir.join("second"), dir.join("hub-data/hub/encryption.yaml"));
-    std::fs::create_dir(&own)?;
+async fn takeover(rig: &mut Rig) -> anyhow::Result<()> {
+    let keys = rig.hub.data().join("hub/encryption.yaml");
     let keys = format!("--encryption-provider-config={}", keys.display());
-    let second = pulled::Hub::or_skip_with(&own, "24h", &[&rig.hub.args[0], &keys]);
+    let second = Hub::or_skip(&[&rig.hub.setup.args[0], &keys]);
     let mut first = std::mem::replace(&mut rig.hub, second.context("kubectl is missing")?);
-    let kubeconfig = std::fs::read_to_string(&rig.hub.kubectl.kubeconfig)?;
+    let kubeconfig = std::fs::read_to_string(&rig.hub.api.kubeconfig)?;
     rig.admin = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
     rig.settle().await?;
     first.process.kill()?;

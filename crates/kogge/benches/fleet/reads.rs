@@ -7,12 +7,11 @@ use kogge_apiserver::{Authorization, User};
 use kogge_model::Resource;
 use kogge_sim::{Faults, SimMember, SimOptions};
 use kogge_store::Embedded;
-use kogge_testkit::{Process, process::Leash};
+use kogge_testkit::{Process, SOON, kogge, process::Leash};
 use serde_json::json;
 use tokio::task::block_in_place;
 
 use crate::{
-    common::{SOON, kogge},
     pulled::now,
     rig::{self, NAMESPACE, Rig},
 };
@@ -56,13 +55,13 @@ pub async fn measure(rig: &mut Rig, dir: &Path) -> anyhow::Result<()> {
 }
 
 fn commands(rig: &Rig, dir: &Path) -> anyhow::Result<()> {
-    let kubectl = &rig.hub.kubectl;
+    let api = &rig.hub.api;
     let to_hub = |mut command: Command, line: &str| {
-        command.args(line.split(' ')).arg("--kubeconfig").arg(&kubectl.kubeconfig);
+        command.args(line.split(' ')).arg("--kubeconfig").arg(&api.kubeconfig);
         command
     };
     for line in KUBECTL {
-        twice(&format!("kubectl {line}"), to_hub(Command::new(&kubectl.binary), line))?;
+        twice(&format!("kubectl {line}"), to_hub(Command::new(&api.kubectl_binary), line))?;
     }
     let console = to_hub(kogge(), "console --port 0 --no-browser");
     let mut console =

@@ -14,15 +14,11 @@ use kogge_api::{
 };
 use kogge_client::Client;
 use kogge_model::{Resource, locks, object};
-use kogge_testkit::usage;
+use kogge_testkit::{Hub, usage};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::{
-    agents::Agents,
-    etcd::Etcd,
-    pulled::{Hub, Member},
-};
+use crate::{agents::Agents, etcd::Etcd, pulled::Member};
 
 pub const NAMESPACE: &str = "shop";
 /// The clusters with the same label `group`.
@@ -63,14 +59,13 @@ pub fn deployment(name: &str, policy: &str, replicas: usize) -> Value {
 }
 
 impl Rig {
-    pub async fn start(dir: &Path, etcd: Option<Etcd>) -> anyhow::Result<Self> {
+    pub async fn start(etcd: Option<Etcd>) -> anyhow::Result<Self> {
         let flag = etcd.as_ref().map(Etcd::flag);
-        let hub = Hub::or_skip_with(dir, "24h", flag.as_deref().as_slice())
-            .context("kubectl is missing")?;
-        let kubeconfig = fs::read_to_string(&hub.kubectl.kubeconfig)?;
+        let hub = Hub::start(flag.as_deref().as_slice());
+        let kubeconfig = fs::read_to_string(&hub.api.kubeconfig)?;
         let admin = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
         let url = format!("https://127.0.0.1:{}", hub.port());
-        let agents = Agents::new(&dir.join("hub-data"), url, &admin).await?;
+        let agents = Agents::new(&hub.data(), url, &admin).await?;
         let namespace =
             json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}});
         admin.create(&Resource::namespaces(), &namespace).await?;
@@ -95,11 +90,11 @@ impl Rig {
     /// Adds a simulated cluster, whose agent runs in the hub.
     pub fn dial(&mut self, dir: &Path, number: usize) -> anyhow::Result<()> {
         let (hub, name) = (&self.hub, name(number));
-        let start = || Member::start(dir, &name, &hub.kubectl);
+        let start = || Member::start(dir, &name);
         let member = std::thread::scope(|it| it.spawn(start).join()).ok().context("no cluster")?;
-        let kubeconfig = member.kubectl.kubeconfig.to_string_lossy().into_owned();
-        hub.ok(&["join", &name, "--cluster-kubeconfig", &kubeconfig]);
-        hub.kubectl.ok(&["label", "cluster", &name, &format!("group={}", number / GROUP_SIZE)]);
+        let kubeconfig = member.api.kubeconfig.to_string_lossy().into_owned();
+        hub.api.kogge(["join", &name, "--cluster-kubeconfig", &kubeconfig]).ok();
+        hub.api.label(["cluster", &name], format!("group={}", number / GROUP_SIZE));
         self.dialled.push(member);
         Ok(())
     }

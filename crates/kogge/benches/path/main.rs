@@ -5,8 +5,6 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-#[path = "../../tests/support/common/mod.rs"]
-mod common;
 mod direct;
 mod members;
 
@@ -22,7 +20,7 @@ use kogge_client::Client;
 use kogge_git::{Author, commit_all, init_with};
 use kogge_model::Resource;
 use kogge_testkit::{
-    Process,
+    Process, kogge,
     kube::{self, Cluster, Options},
     process::Leash,
     usage::{cpu_ms, memory_mib},
@@ -57,15 +55,16 @@ fn main() -> anyhow::Result<()> {
 
 async fn measure(binary: &Path) -> anyhow::Result<()> {
     let dir = tempfile::tempdir()?;
-    let clusters = ["cluster1", "cluster2"]
-        .map(|name| Cluster::start(binary, &Options::named(name)).expect("a cluster starts"));
+    let clusters = ["cluster1", "cluster2"].map(|name| {
+        Cluster::start(binary, &Options::named(name).with_scheduler()).expect("a cluster starts")
+    });
     let mut process = start_hub(dir.path())?;
     let kubeconfig = dir.path().join("data/kubeconfig");
     let deployments = Resource::deployments();
     let config_maps = Resource::config_maps();
     let mut members = Vec::new();
     for (number, cluster) in clusters.iter().enumerate() {
-        let joined = common::kogge()
+        let joined = kogge()
             .args(["join", &format!("cluster{}", number + 1), "--kubeconfig"])
             .arg(&kubeconfig)
             .arg("--cluster-kubeconfig")
@@ -108,7 +107,7 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
 }
 
 fn start_hub(dir: &Path) -> anyhow::Result<Process> {
-    let mut command = common::kogge();
+    let mut command = kogge();
     command.args(["hub", "--port", "17643", "--data-dir"]).arg(dir.join("data"));
     // The repositories are local, so Kustomizations need the hub's own rights.
     command.arg("--default-service-account=");

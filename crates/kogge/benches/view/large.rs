@@ -17,15 +17,11 @@ use kogge_apiserver::{
 use kogge_client::Client;
 use kogge_model::Resource;
 use kogge_store::Embedded;
-use kogge_testkit::usage::memory_mib;
+use kogge_testkit::{Hub, usage::memory_mib};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, time::sleep};
 
-use crate::{
-    PODS, client, delays, print,
-    pulled::{Hub, now},
-    time_kubectl, watch,
-};
+use crate::{PODS, client, delays, print, pulled::now, time_kubectl, watch};
 
 const CLUSTERS: usize = 50;
 const PODS_EACH: usize = 400;
@@ -35,18 +31,17 @@ const TOKEN: &str = "bench";
 const SETTLE: Duration = Duration::from_secs(15);
 
 pub async fn measure(pod: &Value) -> anyhow::Result<()> {
-    let dir = tempfile::tempdir()?;
-    let hub = Hub::or_skip(dir.path(), "1h").context("kubectl is missing")?;
+    let hub = Hub::or_skip(&[]).context("kubectl is missing")?;
     let namespace =
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kogge-system"}});
-    hub.apply("namespace.json", &namespace.to_string());
+    hub.api.apply(namespace.to_string());
     let mut clusters = Vec::new();
     for number in 0..CLUSTERS {
         clusters.push(join(&hub, &format!("c{number}"), pod).await?);
     }
-    hub.kubectl.ok(&["wait", "clusters", "--all", "--for=condition=Ready"]);
+    hub.api.kubectl("wait clusters --all --for=condition=Ready").ok();
     println!("{CLUSTERS} clusters with {PODS_EACH} pods of {} bytes", pod.to_string().len());
-    let fleet = client(&hub.kubectl.kubeconfig).await?;
+    let fleet = client(&hub.api.kubeconfig).await?;
     print_memory(&hub, "before the first list").await?;
     let (started, complete) =
         (Instant::now(), format!(r#""remainingItemCount":{}"#, CLUSTERS * PODS_EACH - 1));
@@ -65,7 +60,7 @@ pub async fn measure(pod: &Value) -> anyhow::Result<()> {
         print(&format!("list ?{query}"), times);
     }
     for line in ["get pods -A", "get pods -A --chunk-size=0"] {
-        print(&format!("kubectl {line}"), time_kubectl(&hub.kubectl, line)?);
+        print(&format!("kubectl {line}"), time_kubectl(&hub.api, line)?);
     }
     for count in [1, 1000] {
         let opening = futures::stream::iter(0..count).map(|_| watch(&fleet)).buffered(20);
@@ -103,7 +98,7 @@ async fn join(hub: &Hub, name: &str, pod: &Value) -> anyhow::Result<(Client, Ser
             "spec": {"syncMode": "Push", "secretRef": secret,
                 "apiEndpoint": format!("https://{}", serving.address())}},
     ]});
-    hub.apply("cluster.json", &objects.to_string());
+    hub.api.apply(objects.to_string());
     Ok((client, serving))
 }
 

@@ -5,10 +5,6 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-#[path = "../../tests/support/clusters/mod.rs"]
-mod clusters;
-#[path = "../../tests/support/common/mod.rs"]
-mod common;
 mod large;
 #[path = "../../tests/support/pulled/mod.rs"]
 mod pulled;
@@ -25,10 +21,8 @@ use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream::BoxStream};
 use kogge_client::{Client, Error};
 use kogge_model::{Resource, object};
-use kogge_testkit::{kube, kubectl};
+use kogge_testkit::{Api, kube};
 use serde_json::json;
-
-use self::common::Kubectl;
 
 const PODS: &str = "/api/v1/pods";
 
@@ -81,9 +75,9 @@ async fn delays(
 }
 
 /// Runs kubectl five times, and discards its output.
-fn time_kubectl(it: &Kubectl, line: &str) -> anyhow::Result<Vec<Duration>> {
+fn time_kubectl(it: &Api, line: &str) -> anyhow::Result<Vec<Duration>> {
     let run = |_| {
-        let (mut command, started) = (kubectl::command(&it.binary, &it.kubeconfig), Instant::now());
+        let (mut command, started) = (it.kubectl_command(), Instant::now());
         let status = command.args(line.split(' ')).stdout(Stdio::null()).status()?;
         ensure!(status.success(), "kubectl {line} has failed");
         Ok(started.elapsed())

@@ -7,47 +7,27 @@ use std::{
     process::{Output, Stdio},
 };
 
-use kogge_testkit::{Process, process::Leash};
-use tempfile::TempDir;
+use kogge_testkit::{Hub, kogge};
 
-use crate::common::{SOON, kogge};
-
-struct Hub {
-    dir: TempDir,
-    _process: Process,
+fn write(hub: &Hub, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
+    let path = hub.dir().join(name);
+    fs::create_dir_all(path.parent().expect("a folder")).expect("mkdir");
+    fs::write(&path, content).expect("written");
+    path
 }
 
-impl Hub {
-    fn start() -> Self {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let mut command = kogge();
-        command.args(["hub", "--port", "0", "--data-dir"]).arg(dir.path().join("data"));
-        let log = dir.path().join("hub.log");
-        let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("started");
-        process.wait_log("kogge join", SOON);
-        Self { dir, _process: process }
-    }
+/// Returns the exit code, standard output and standard error, without the temporary directory.
+fn apply(hub: &Hub, args: &[&str], path: &Path) -> (Option<i32>, String, String) {
+    let mut command = kogge();
+    command.arg("apply").args(args).arg("-f").arg(path);
+    command.arg("--kubeconfig").arg(&hub.api.kubeconfig);
+    read(hub, &command.output().expect("kogge runs"))
+}
 
-    fn write(&self, name: &str, content: impl AsRef<[u8]>) -> PathBuf {
-        let path = self.dir.path().join(name);
-        fs::create_dir_all(path.parent().expect("a folder")).expect("mkdir");
-        fs::write(&path, content).expect("written");
-        path
-    }
-
-    /// Returns the exit code, standard output and standard error, without the temporary directory.
-    fn apply(&self, args: &[&str], path: &Path) -> (Option<i32>, String, String) {
-        let mut command = kogge();
-        command.arg("apply").args(args).arg("-f").arg(path);
-        command.arg("--kubeconfig").arg(self.dir.path().join("data/kubeconfig"));
-        self.read(&command.output().expect("kogge runs"))
-    }
-
-    fn read(&self, output: &Output) -> (Option<i32>, String, String) {
-        let place = format!("{}/", self.dir.path().display());
-        let text = |it: &[u8]| String::from_utf8_lossy(it).replace(&place, "");
-        (output.status.code(), text(&output.stdout), text(&output.stderr))
-    }
+fn read(hub: &Hub, output: &Output) -> (Option<i32>, String, String) {
+    let place = format!("{}/", hub.dir().display());
+    let text = |it: &[u8]| String::from_utf8_lossy(it).replace(&place, "");
+    (output.status.code(), text(&output.stdout), text(&output.stderr))
 }
 
 fn config_map(name: &str) -> String {
@@ -56,19 +36,19 @@ fn config_map(name: &str) -> String {
 
 #[test]
 fn manifests_of_init_can_be_applied() {
-    let hub = Hub::start();
-    let project = hub.dir.path().join("project");
+    let hub = Hub::start(&[]);
+    let project = hub.dir().join("project");
     let made = kogge().arg("init").arg(&project).output().expect("kogge runs");
     assert!(made.status.success());
     let manifests = project.join("manifests");
-    let (code, out, err) = hub.apply(&["--dry-run"], &manifests);
+    let (code, out, err) = apply(&hub, &["--dry-run"], &manifests);
     assert_eq!((code, err.as_str()), (Some(0), ""));
     insta::assert_snapshot!(out, @"
     namespace/my-project applied (dry run)
     service/web -n my-project not checked (dry run): namespace my-project does not exist yet
     deployment.apps/web -n my-project not checked (dry run): namespace my-project does not exist yet
     ");
-    let (code, out, err) = hub.apply(&[], &manifests);
+    let (code, out, err) = apply(&hub, &[], &manifests);
     assert_eq!((code, err), (Some(0), unplaced("Service", "web") + &unplaced("Deployment", "web")));
     insta::assert_snapshot!(out, @"
     namespace/my-project applied
@@ -106,12 +86,12 @@ spec:
 
 #[test]
 fn definitions_are_served_before_their_objects_are_applied() {
-    let hub = Hub::start();
-    let file = hub.write("widgets.yaml", WIDGETS);
-    let (code, out, err) = hub.apply(&["--dry-run"], &file);
+    let hub = Hub::start(&[]);
+    let file = write(&hub, "widgets.yaml", WIDGETS);
+    let (code, out, err) = apply(&hub, &["--dry-run"], &file);
     assert_eq!((code, err), (Some(0), unplaced("CustomResourceDefinition", "widgets.example.com")));
     assert!(out.contains("widget.example.com/first not checked (dry run): kind Widget"), "{out}");
-    let (code, out, err) = hub.apply(&[], &file);
+    let (code, out, err) = apply(&hub, &[], &file);
     assert_eq!(
         (code, err),
         (
@@ -128,12 +108,12 @@ fn definitions_are_served_before_their_objects_are_applied() {
 
 #[test]
 fn failures_are_listed_and_do_not_stop_the_others() {
-    let hub = Hub::start();
-    hub.write("all/a.yaml", format!("{}---\nkind: ConfigMap\n", config_map("unread")));
-    hub.write("all/b.yaml", config_map("Not_A_Name"));
-    hub.write("all/c.yaml", "apiVersion: v1\nkind: Secret\nmetadata: {generateName: x-}\n");
-    hub.write("all/d.yaml", config_map("good"));
-    let (code, out, err) = hub.apply(&[], &hub.dir.path().join("all"));
+    let hub = Hub::start(&[]);
+    write(&hub, "all/a.yaml", format!("{}---\nkind: ConfigMap\n", config_map("unread")));
+    write(&hub, "all/b.yaml", config_map("Not_A_Name"));
+    write(&hub, "all/c.yaml", "apiVersion: v1\nkind: Secret\nmetadata: {generateName: x-}\n");
+    write(&hub, "all/d.yaml", config_map("good"));
+    let (code, out, err) = apply(&hub, &[], &hub.dir().join("all"));
     assert_eq!((code, out.as_str()), (Some(1), "configmap/good -n default applied\n"));
     insta::assert_snapshot!(err, @r#"
     warning: configmap/good: no PropagationPolicy selects this ConfigMap, so it stays on the hub and runs nowhere, unless a workload that names it is placed with its dependencies (propagateDeps)
@@ -146,23 +126,23 @@ fn failures_are_listed_and_do_not_stop_the_others() {
 
 #[test]
 fn utf_16_is_read_from_files_and_standard_input() {
-    let hub = Hub::start();
+    let hub = Hub::start(&[]);
     let wide = |name: &str, order: fn(u16) -> [u8; 2]| -> Vec<u8> {
         let text = format!("\u{feff}{}", config_map(name)).replace('\n', "\r\n");
         text.encode_utf16().flat_map(order).collect()
     };
-    let file = hub.write("wide.yaml", wide("little", u16::to_le_bytes));
-    let (code, out, err) = hub.apply(&[], &file);
+    let file = write(&hub, "wide.yaml", wide("little", u16::to_le_bytes));
+    let (code, out, err) = apply(&hub, &[], &file);
     assert_eq!((code, out.as_str()), (Some(0), "configmap/little -n default applied\n"), "{err}");
 
     let mut command = kogge();
     command.args(["apply", "-f", "-", "-n", "kube-system", "--kubeconfig"]);
-    command.arg(hub.dir.path().join("data/kubeconfig"));
+    command.arg(&hub.api.kubeconfig);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("kogge runs");
     let mut input = child.stdin.take().expect("piped");
     input.write_all(&wide("big", u16::to_be_bytes)).expect("read");
     drop(input);
-    let (code, out, err) = hub.read(&child.wait_with_output().expect("it ends"));
+    let (code, out, err) = read(&hub, &child.wait_with_output().expect("it ends"));
     assert_eq!((code, out.as_str()), (Some(0), "configmap/big -n kube-system applied\n"), "{err}");
 }

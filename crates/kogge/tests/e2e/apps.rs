@@ -1,25 +1,17 @@
 //! Two public applications on simulated clusters.
 
-use crate::{
-    applications::{self, Fleet, Member, git::Repository},
-    common::{Kubectl, up_with},
-};
+use kogge_testkit::Fleet;
+
+use crate::applications::{self, Member, Stage, git::Repository};
 
 #[test]
 fn simulated_members_run_both_applications() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let kubeconfig = data.join("kubeconfig");
-    let Some((hub, apps)) = applications::or_skip(kubeconfig.clone()) else { return };
-    let path = applications::path_with(&hub.binary);
-    let running = up_with(&data, &[], &[("PATH", &path)]);
-    let member = |name: &str| Member {
-        name: name.to_owned(),
-        kubectl: Kubectl { binary: hub.binary.clone(), kubeconfig: kubeconfig.clone() },
-        context: name.to_owned(),
-    };
+    let Some(apps) = kogge_testkit::apps::or_skip() else { return };
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = fleet.hub.clone();
+    let member =
+        |name: &str| Member { name: name.to_owned(), api: hub.clone(), context: name.to_owned() };
     let members = ["member1", "member2", "member3"].map(member).into();
-    let repository = Repository(data.join("my-project"));
-    applications::run(&Fleet { hub, members, repository, makes_volumes: true }, &apps);
-    drop(running);
+    let repository = Repository(fleet.data().join("my-project"));
+    applications::run(&Stage { hub, members, repository, makes_volumes: true }, &apps);
 }

@@ -1,8 +1,6 @@
 //! The autoscaler on simulated members: it adds nodes for pending pods, and removes unneeded nodes.
 
-use kogge_testkit::wait_until;
-
-use crate::common::{Kubectl, SOON, up};
+use kogge_testkit::{Api, Fleet, SOON, wait_until};
 
 const WEB: &str = r#"{"apiVersion": "apps/v1", "kind": "Deployment",
 "metadata": {"name": "web", "namespace": "shop"},
@@ -21,8 +19,8 @@ const COUNTS: [&str; 4] = [
 ];
 
 /// Returns the number of nodes of each cluster. Checks the invariants of the counts.
-fn nodes(fleet: &Kubectl) -> Vec<usize> {
-    let output = fleet.ok(&COUNTS);
+fn nodes(fleet: &Api) -> Vec<usize> {
+    let output = fleet.get(COUNTS);
     let read = |line: &str| -> Vec<usize> {
         line.split(' ').skip(1).map(|it| it.parse().expect("a number")).collect()
     };
@@ -37,32 +35,27 @@ fn nodes(fleet: &Kubectl) -> Vec<usize> {
 
 #[test]
 fn nodes_follow_the_demand_of_pods() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("data");
-    let Some(fleet) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let process = up(&data);
-    let web = dir.path().join("web.json");
-    std::fs::write(&web, WEB).expect("written");
-    fleet.ok(&["create", "namespace", "shop"]);
-    fleet.ok(&["apply", "-f", web.to_str().expect("text")]);
+    let fleet = Fleet::start(&[]);
+    let hub = &fleet.hub;
+    hub.create("namespace shop");
+    hub.apply(WEB);
     // Seven pods of 500m fit a node of 4 CPU beside the sample's.
     let grown = |it: &Vec<usize>| it.len() == 3 && it.iter().all(|size| 5 < *size);
-    wait_until(SOON, "every cluster has grown", || Some(nodes(&fleet)).filter(grown));
-    fleet.ok(&["rollout", "status", "deploy/web", "-n", "shop", "--timeout=60s"]);
-    fleet.wait(&["get", "deploy", "web", "-n", "shop"], "40/40");
-    fleet.wait(&["get", "events"], "TriggeredScaleUp");
+    wait_until(SOON, "every cluster has grown", || Some(nodes(hub)).filter(grown));
+    hub.shows("get deploy web -n shop", "40/40");
+    hub.shows("get events", "TriggeredScaleUp");
 
-    fleet.ok(&["scale", "deploy", "web", "-n", "shop", "--replicas=2"]);
+    hub.scale("deploy web -n shop", 2);
     wait_until(SOON, "every cluster has one node again", || {
-        Some(nodes(&fleet)).filter(|it| *it == [1, 1, 1])
+        Some(nodes(hub)).filter(|it| *it == [1, 1, 1])
     });
-    fleet.wait(&["get", "deploy", "web", "-n", "shop"], "2/2");
-    fleet.wait(&["get", "events"], "NodeRemoved");
+    hub.shows("get deploy web -n shop", "2/2");
+    hub.shows("get events", "NodeRemoved");
 
     // The pods up to maxPods (50) get nodes, and an event reports the others. All would need eight.
-    fleet.ok(&["scale", "deploy", "web", "-n", "shop", "--replicas=60"]);
-    fleet.wait(&["get", "events"], "MaxPodsReached");
+    hub.scale("deploy web -n shop", 60);
+    hub.shows("get events", "MaxPodsReached");
     let grown =
-        wait_until(SOON, "every cluster has grown again", || Some(nodes(&fleet)).filter(grown));
-    assert!(grown.iter().all(|it| *it <= 7), "{}", process.log_tail(20));
+        wait_until(SOON, "every cluster has grown again", || Some(nodes(hub)).filter(grown));
+    assert!(grown.iter().all(|it| *it <= 7), "{}", fleet.process.log_tail(20));
 }

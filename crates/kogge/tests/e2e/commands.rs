@@ -7,13 +7,12 @@ use std::{
 };
 
 use kogge_testkit::{
-    Process,
+    Api, Fleet, Process, SOON, kogge,
     kubectl::{self, Version},
     process::Leash,
+    programs::kogge_path,
 };
 use serde_json::Value;
-
-use crate::common::{Kubectl, SOON, kogge, up, up_with};
 
 /// Four objects. The second has an invalid name, and the hub does not serve the kind of the third.
 const OBJECTS: &str = "\
@@ -38,7 +37,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-fn run(fleet: &Kubectl, args: &[&str]) -> Output {
+fn run(fleet: &Api, args: &[&str]) -> Output {
     let mut command = kogge();
     command.args(args).arg("--kubeconfig").arg(&fleet.kubeconfig);
     command.output().expect("kogge runs")
@@ -46,14 +45,12 @@ fn run(fleet: &Kubectl, args: &[&str]) -> Output {
 
 #[test]
 fn apply_and_why_behave_like_kubectl() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("data");
-    let Some(fleet) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let process = up(&data);
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
 
-    let file = dir.path().join("objects.yaml");
+    let file = fleet.dir().join("objects.yaml");
     fs::write(&file, OBJECTS).expect("written");
-    let output = run(&fleet, &["apply", "-f", file.to_str().expect("text")]);
+    let output = run(hub, &["apply", "-f", file.to_str().expect("text")]);
     let (out, err) = (text(&output.stdout), text(&output.stderr));
     assert!(!output.status.success(), "{out}{err}");
     let applied = "configmap/first -n default applied\nconfigmap/fourth -n default applied\n";
@@ -61,18 +58,17 @@ fn apply_and_why_behave_like_kubectl() {
     for refused in ["Second_One", "unheard.example.com/third", "2 objects were not applied"] {
         assert!(err.contains(refused), "{refused}: {err}");
     }
-    fleet.ok(&["get", "configmap", "first", "fourth"]);
+    hub.kubectl("get configmap first fourth").ok();
 
-    let long = fleet.why("deploy/web", "my-project");
+    let long = hub.why("deploy/web", "my-project");
     let verdict = |stderr: &str| stderr.lines().next().map(str::to_owned);
     for object in ["deploy.apps/web", "deploy.v1.apps/web", "deployments.v1.apps/web"] {
-        assert_eq!(verdict(&fleet.why(object, "my-project")), verdict(&long), "{object}");
+        assert_eq!(verdict(&hub.why(object, "my-project")), verdict(&long), "{object}");
     }
-    fleet.why("cm.v1./first", "default");
-    let output = run(&fleet, &["why", "deploy.v9.apps/web", "-n", "my-project"]);
+    hub.why("cm.v1./first", "default");
+    let output = run(hub, &["why", "deploy.v9.apps/web", "-n", "my-project"]);
     let stderr = text(&output.stderr);
     assert!(stderr.contains("serves no kind named deploy.v9.apps"), "{stderr}");
-    drop(process);
 }
 
 #[test]
@@ -93,11 +89,10 @@ fn invalid_node_options_are_refused() {
 #[test]
 fn existing_node_group_keeps_its_settings() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("data");
-    let running = up_with(&data, &["--members", "1"], &[]);
+    let running = Fleet::start(&["--members=1"]);
     let mut command = kogge();
     command.args(["sim", "nodes", "--context", "member1", "--group", "default", "--nodes", "7"]);
-    command.arg("--kubeconfig").arg(data.join("kubeconfig"));
+    command.arg("--kubeconfig").arg(&running.hub.kubeconfig);
     let log = dir.path().join("nodes.log");
     let mut nodes = Process::spawn("nodes", command, &log, Leash::Watchdog).expect("it starts");
     nodes.wait_log("keeps its settings: 1 node, at most 10, each with cpu 4 and memory 16Gi", SOON);
@@ -165,7 +160,7 @@ fn the_plugin_reads_the_kubeconfig_of_kubectl() {
         fs::create_dir_all(home.join(file).with_file_name("")).expect("created");
         fs::write(home.join(file), "kind: Config").expect("written");
     }
-    symlink(kogge().get_program(), home.join("kubectl-kogge")).expect("linked");
+    symlink(kogge_path(), home.join("kubectl-kogge")).expect("linked");
     let error = |mut command: Command, arguments: &[&str]| {
         command.args(arguments).env_clear().env("HOME", home).env("PATH", home);
         text(&command.output().expect("it runs").stderr)

@@ -1,19 +1,17 @@
 //! Workloads whose pods fail, on a cluster with an agent (`eu`) and on one that the hub dials (`us`).
 
-use kogge_testkit::{Process, TempDir, wait_until};
+use kogge_testkit::{Hub, Process, SOON, TempDir, agent, wait_until};
 use serde_json::{Value, json};
 
-use crate::{
-    common::SOON,
-    pulled::{Hub, Member, POLICY, agent},
-};
+use crate::pulled::{Member, POLICY};
 
 const CRASH: &str = "container app keeps crashing with exit code 1 (CrashLoopBackOff)";
 const MEMORY: &str = "container app keeps running out of memory (OOMKilled)";
 const PULL: &str = "container app cannot pull image web:sim-missing-image: the image does not exist \
     (ImagePullBackOff)";
 
-struct Fleet {
+/// A hub with the clusters `eu` and `us`.
+struct Pair {
     hub: Hub,
     eu: Member,
     us: Member,
@@ -21,23 +19,22 @@ struct Fleet {
     _dir: TempDir,
 }
 
-impl Fleet {
+impl Pair {
     /// `us` has not joined yet.
-    fn or_skip() -> Option<Self> {
+    fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let hub = Hub::or_skip(dir.path(), "24h")?;
-        let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
-        let agent =
-            agent(&dir.path().join("agent"), &eu.kubectl.kubeconfig, &hub.local_token("eu"));
-        hub.kubectl.wait(&["get", "cluster", "eu"], "True");
-        hub.kubectl.ok(&["create", "namespace", "shop"]);
-        Some(Self { hub, eu, us, _agent: agent, _dir: dir })
+        let hub = Hub::start(&[]);
+        let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it));
+        let agent = agent(&dir.path().join("agent"), &eu.api.kubeconfig, &hub.local_token("eu"));
+        hub.api.shows("get cluster eu", "True");
+        hub.api.create("namespace shop");
+        Self { hub, eu, us, _agent: agent, _dir: dir }
     }
 
     fn join_us(&self) {
-        let kubeconfig = self.us.kubectl.kubeconfig.to_str().unwrap();
-        self.hub.ok(&["join", "us", "--cluster-kubeconfig", kubeconfig]);
-        self.hub.kubectl.wait(&["get", "cluster", "us"], "True");
+        let kubeconfig = self.us.api.kubeconfig.to_str().unwrap();
+        self.hub.api.kogge(["join", "us", "--cluster-kubeconfig", kubeconfig]).ok();
+        self.hub.api.shows("get cluster us", "True");
     }
 
     /// Applies a workload. `pod` has more fields of its pods' spec.
@@ -58,26 +55,26 @@ impl Fleet {
         }
         it["kind"] = kind.into();
         (it["metadata"]["name"], it["metadata"]["namespace"]) = (name.into(), "shop".into());
-        self.hub.apply("workload.json", &it.to_string());
+        self.hub.api.apply(it.to_string());
     }
 
     /// Waits until `kogge why` has a summary, and the cause for each of `clusters`.
     #[track_caller]
     fn check(&self, workload: &str, summary: &str, cause: &str, clusters: usize) {
         wait_until(SOON, &format!("{workload} {summary}: {cause}"), || {
-            let why = self.hub.kubectl.why(&workload.to_lowercase(), "shop");
+            let why = self.hub.api.why(&workload.to_lowercase(), "shop");
             (why.contains(summary) && why.matches(cause).count() == clusters).then_some(())
         });
     }
 
     fn get(&self, object: &str, path: &str) -> String {
-        self.hub.kubectl.ok(&["get", object, "-n=shop", &format!("-o=jsonpath={{{path}}}")])
+        self.hub.api.get([object, "-n=shop", &format!("-o=jsonpath={{{path}}}")])
     }
 
     /// Waits until the pod of a workload on `eu` has restarted so many more times.
     fn await_restarts(&self, app: &str, more: u32) {
         let (app, path) = (format!("-l=app={app}"), "-o=jsonpath={..restartCount}");
-        let count = || self.eu.kubectl.ok(&["get", "pods", "-n=shop", &app, path]).parse::<u32>();
+        let count = || self.eu.api.get(["pods", "-n=shop", &app, path]).parse::<u32>();
         let first = count().unwrap();
         wait_until(SOON, "more restarts", || count().ok().filter(|it| first + more <= *it));
     }
@@ -85,9 +82,9 @@ impl Fleet {
 
 #[test]
 fn each_kind_of_workload_is_unhealthy_with_the_cause_of_its_pods() {
-    let Some(fleet) = Fleet::or_skip() else { return };
+    let fleet = Pair::start();
     fleet.join_us();
-    fleet.hub.apply("policy.json", POLICY);
+    fleet.hub.api.apply(POLICY);
     let init = json!({"initContainers": [{"name": "app-setup", "image": "web:sim-crash"}]});
     // No scheduler has this name, so the pod waits as it would for its volume.
     let mount =
@@ -109,7 +106,7 @@ fn each_kind_of_workload_is_unhealthy_with_the_cause_of_its_pods() {
     for (workload, _, _, cause) in cases {
         fleet.check(workload, "is unhealthy on 2 of 2 clusters", cause, 2);
         let message = r#"-o=jsonpath={.status.conditions[?(@.type=="PodFailure")].message}"#;
-        let message = fleet.hub.kubectl.wait(&["get", workload, "-n=shop", message], "on eu, us: ");
+        let message = fleet.hub.api.shows(["get", workload, "-n=shop", message], "on eu, us: ");
         assert!(message.contains(cause), "{message}");
     }
     fleet.check("Deployment/large", "is rolling out", "a pod fits on no node: 0/", 2);
@@ -119,7 +116,7 @@ fn each_kind_of_workload_is_unhealthy_with_the_cause_of_its_pods() {
     assert!(!fleet.get("deployment/crash", ".status.conditions").contains("PodFailure"));
 }
 
-fn restarts_cause_no_write(fleet: &Fleet) {
+fn restarts_cause_no_write(fleet: &Pair) {
     let objects = ["deployment/crash", "resourcebinding/crash-deployment"];
     let versions = || objects.map(|it| fleet.get(it, ".metadata.resourceVersion"));
     let before = versions();
@@ -130,14 +127,14 @@ fn restarts_cause_no_write(fleet: &Fleet) {
 /// Before an upgrade of its agent, this workload counted as rolling out.
 #[test]
 fn fault_of_pods_moves_no_workload_that_still_serves() {
-    let Some(fleet) = Fleet::or_skip() else { return };
+    let fleet = Pair::start();
     fleet.join_us();
     let mut policy: Value = serde_json::from_str(POLICY).unwrap();
     let spread = json!([{"spreadByField": "cluster", "minGroups": 1, "maxGroups": 1}]);
     policy["spec"]["placement"]["spreadConstraints"] = spread;
     policy["spec"]["failover"] =
         json!({"application": {"decisionConditions": {"tolerationSeconds": 5}}});
-    fleet.hub.apply("policy.json", &policy.to_string());
+    fleet.hub.api.apply(policy.to_string());
     fleet.apply("Deployment/web", "web", &json!({}));
     fleet.check("Deployment/web", "is healthy on 1 of 1", CRASH, 0);
     let placed = || fleet.get("resourcebinding/web-deployment", ".spec");
@@ -147,14 +144,14 @@ fn fault_of_pods_moves_no_workload_that_still_serves() {
     fleet.apply("Deployment/web", "web:sim-crash", &json!({}));
     fleet.check("Deployment/web", "is unhealthy on 1 of 1", CRASH, 1);
     // The back-offs up to the eighth restart take 12 seconds, which is longer than the toleration.
-    fleet.eu.kubectl.wait(&["get", "pods", "-n=shop", "-o=jsonpath={..restartCount}"], "8");
+    fleet.eu.api.shows("get pods -n=shop -o=jsonpath={..restartCount}", "8");
     assert_eq!(placed(), before);
 }
 
 #[test]
 fn job_that_has_ended_does_not_run_on_a_new_cluster() {
-    let Some(fleet) = Fleet::or_skip() else { return };
-    fleet.hub.apply("policy.json", POLICY);
+    let fleet = Pair::start();
+    fleet.hub.api.apply(POLICY);
     let once = json!({"restartPolicy": "Never"});
     fleet.apply("Job/good", "web", &once);
     fleet.apply("Job/bad", "web:sim-oom", &once);
@@ -169,19 +166,19 @@ fn job_that_has_ended_does_not_run_on_a_new_cluster() {
     {
         fleet.check(job, summary, "not on us: the object has ended", 1);
     }
-    assert_eq!(fleet.us.kubectl.ok(&["get", "jobs", "-n=shop", "-o=name"]), "");
+    assert_eq!(fleet.us.api.get("jobs -n=shop -o=name"), "");
 }
 
 #[test]
 fn volume_claim_on_the_hub_shows_its_capacity_and_access_modes() {
-    let Some(fleet) = Fleet::or_skip() else { return };
-    fleet.hub.apply("policy.json", POLICY);
+    let fleet = Pair::start();
+    fleet.hub.api.apply(POLICY);
     let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
         "metadata": {"name": "data", "namespace": "shop"},
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "3Gi"}}}});
-    fleet.hub.apply("claim.json", &claim.to_string());
+    fleet.hub.api.apply(claim.to_string());
     let volumes = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
     fleet.apply("Deployment/db", "db", &json!({"volumes": volumes}));
-    let table = fleet.hub.kubectl.wait(&["get", "pvc", "-n=shop"], "Bound");
+    let table = fleet.hub.api.shows("get pvc -n=shop", "Bound");
     assert!(table.contains("3Gi") && table.contains("RWO"), "{table}");
 }

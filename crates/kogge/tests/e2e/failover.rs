@@ -2,22 +2,15 @@
 //! workload runs twice afterwards.
 #![expect(clippy::disallowed_methods, reason = "real clusters die in real time")]
 
-use std::{
-    fs,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use kogge_testkit::{
-    Process,
+    Api, Fleet, SOON,
     manifests::{NAMESPACE, deployment, policy},
     wait_until,
 };
 
-use crate::{
-    common::{Kubectl, SOON, kogge, up},
-    wire::Wire,
-};
+use crate::wire::Wire;
 
 /// The time limit from the death of a cluster until its workloads run elsewhere.
 const FAILOVER_TIME: Duration = Duration::from_secs(30);
@@ -56,45 +49,34 @@ fn objects() -> String {
 }
 
 /// A fleet of three simulated clusters. The connections to some of them can be cut.
-struct Fleet {
-    hub: Kubectl,
+struct Wired {
+    hub: Api,
     wires: Vec<Wire>,
-    process: Process,
-    dir: tempfile::TempDir,
+    running: Fleet,
 }
 
-impl Fleet {
-    fn or_skip(wired: &[&str]) -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let data = dir.path().join("fleet");
-        let hub = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let process = up(&data);
-        let wires = wired.iter().map(|name| wire_to(&hub, name)).collect();
-        let it = Self { hub, wires, process, dir };
-        it.apply(&objects());
-        it.hub.wait(&BINDING_OF_ONE, "member2");
+impl Wired {
+    fn start(wired: &[&str]) -> Self {
+        let running = Fleet::start(&[]);
+        let wires = wired.iter().map(|name| wire_to(&running, name)).collect();
+        let it = Self { hub: running.hub.clone(), wires, running };
+        it.hub.apply(objects());
+        it.hub.shows(BINDING_OF_ONE, "member2");
         // The workload stays on its cluster, and is now allowed on another one.
         let wider =
             r#"{"spec":{"placement":{"clusterAffinity":{"clusterNames":["member2","member3"]}}}}"#;
-        let args = ["patch", "propagationpolicy", "one", "-n", "shop", "--type=merge", "-p", wider];
-        it.hub.ok(&args);
+        it.hub.patch("propagationpolicy one -n shop", wider);
         for (name, ready) in [("web", "6/6"), ("one", "1/1"), ("all", "1/1")] {
-            it.hub.wait(&["get", "deploy", name, "-n", "shop"], ready);
+            it.hub.shows(["get", "deploy", name, "-n", "shop"], ready);
         }
-        it.hub.member("member2").wait(&["get", "statefulset", "db", "-n", "shop"], "db");
-        Some(it)
-    }
-
-    fn apply(&self, text: &str) {
-        let path = self.dir.path().join("objects.yaml");
-        fs::write(&path, text).expect("written");
-        self.hub.ok(&["apply", "-f", path.to_str().expect("text")]);
+        it.hub.member("member2").shows("get statefulset db -n shop", "db");
+        it
     }
 
     /// Returns the output of a kogge command.
     #[track_caller]
     fn kogge(&self, args: &[&str]) -> String {
-        run(&self.hub.kubeconfig, args)
+        self.hub.kogge(args).ok()
     }
 
     /// Waits until a binding has these clusters and replicas.
@@ -102,33 +84,25 @@ impl Fleet {
     fn wait_places(&self, workload: &str, want: &str) {
         let args = ["get", "rb", workload, "-n", "shop", "-o", PLACES];
         wait_until(SOON, &format!("{workload} runs on {want}"), || {
-            self.hub.run(&args).ok().filter(|it| it.trim() == want)
+            self.hub.try_get(args).ok().filter(|it| it.trim() == want)
         });
     }
 
     #[track_caller]
     fn places(&self, workload: &str) -> String {
-        self.hub.ok(&["get", "rb", workload, "-n", "shop", "-o", PLACES]).trim().to_owned()
+        self.hub.get(["rb", workload, "-n", "shop", "-o", PLACES]).trim().to_owned()
     }
-}
-
-#[track_caller]
-fn run(kubeconfig: &Path, args: &[&str]) -> String {
-    let output = kogge().args(args).arg("--kubeconfig").arg(kubeconfig).output();
-    let output = output.expect("kogge runs");
-    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "kogge {args:?}: {stderr}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// Routes the hub's connections to a cluster through a wire. The hub declares the cluster dead
 /// after two seconds of silence.
-fn wire_to(hub: &Kubectl, name: &str) -> Wire {
-    let server = hub.ok(&["get", "cluster", name, "-o", "jsonpath={.spec.apiEndpoint}"]);
+fn wire_to(fleet: &Fleet, name: &str) -> Wire {
+    let hub = &fleet.hub;
+    let server = hub.get(["cluster", name, "-o", "jsonpath={.spec.apiEndpoint}"]);
     let wire = Wire::to(server.trim_start_matches("https://"));
-    hub.ok(&["annotate", "cluster", name, "kogge.dev/dead-after=2s", "--overwrite"]);
-    hub.move_cluster(name, &wire.address);
-    hub.wait(&condition(name, "Ready"), "ClusterReady");
+    hub.annotate(["cluster", name], "kogge.dev/dead-after=2s");
+    fleet.move_cluster(name, &wire.address);
+    hub.shows(condition(name, "Ready"), "ClusterReady");
     wire
 }
 
@@ -139,7 +113,7 @@ const BINDING_OF_ONE: [&str; 7] = ["get", "rb", "one-deployment", "-n", "shop", 
 /// A line for each Event, such as `FailedOver Deployment/web: moved from ...`.
 const MOVES: &str = concat!(
     "jsonpath={range .items[*]}{.reason} {.involvedObject.kind}/{.involvedObject.name}: ",
-    "{.message}{'\\n'}{end}"
+    r#"{.message}{"\n"}{end}"#
 );
 
 fn condition<'a>(cluster: &'a str, kind: &str) -> [&'a str; 5] {
@@ -153,32 +127,32 @@ fn condition<'a>(cluster: &'a str, kind: &str) -> [&'a str; 5] {
 
 #[test]
 fn workloads_leave_a_dead_cluster_and_never_run_twice() {
-    let Some(fleet) = Fleet::or_skip(&["member2"]) else { return };
+    let fleet = Wired::start(&["member2"]);
     let hub = &fleet.hub;
     fleet.wait_places("web-deployment", "member1=2 member2=2 member3=2");
     let db = ["get", "statefulset", "db", "-n", "shop", "-o", "jsonpath={.metadata.uid}"];
-    let (here, there) = (fleet.places("db-statefulset"), hub.member("member2").ok(&db));
+    let (here, there) = (fleet.places("db-statefulset"), hub.member("member2").get(db));
 
     fleet.wires[0].cut();
-    hub.wait(&condition("member2", "Dead"), "True");
+    hub.shows(condition("member2", "Dead"), "True");
     let dead = Instant::now();
     fleet.wait_places("web-deployment", "member1=3 member3=3");
     fleet.wait_places("one-deployment", "member3=1");
     for (cluster, name, ready) in
         [("member1", "web", "3/3"), ("member3", "web", "3/3"), ("member3", "one", "1/1")]
     {
-        hub.member(cluster).wait(&["get", "deploy", name, "-n", "shop"], ready);
+        hub.member(cluster).shows(["get", "deploy", name, "-n", "shop"], ready);
     }
     assert!(dead.elapsed() < FAILOVER_TIME, "it took {:?}", dead.elapsed());
     // The new copy has the preserved state of the old one.
     let label = ["get", "deploy", "one", "-n", "shop", "-o", "jsonpath={.metadata.labels}"];
-    assert!(hub.member("member3").ok(&label).contains(r#""was-ready":"1""#));
+    assert!(hub.member("member3").get(label).contains(r#""was-ready":"1""#));
     // Only the hub is cut off from the cluster, which still runs its copies.
-    hub.member("member2").ok(&["get", "deploy", "web", "-n", "shop"]);
+    hub.member("member2").get("deploy web -n shop");
 
     let moved = "moved from member2 to member1 (+1), member3 (+1)";
     for (namespace, about) in [("shop", "Deployment/web"), ("default", "Cluster/member2")] {
-        let events = hub.wait(&["get", "events", "-n", namespace, "-o", MOVES], moved);
+        let events = hub.shows(["get", "events", "-n", namespace, "-o", MOVES], moved);
         let line = events.lines().find(|it| it.contains(moved)).unwrap_or_default();
         assert!(line.starts_with(&format!("FailedOver {about}: ")), "{events}");
     }
@@ -196,31 +170,35 @@ fn workloads_leave_a_dead_cluster_and_never_run_twice() {
     }
 
     fleet.wires[0].repair();
-    hub.wait(&condition("member2", "Ready"), "ClusterReady");
+    hub.shows(condition("member2", "Ready"), "ClusterReady");
     for name in ["web", "one"] {
-        hub.member("member2").wait_gone(&["get", "deploy", name, "-n", "shop"]);
+        hub.member("member2").wait_gone(["get", "deploy", name, "-n", "shop"]);
     }
-    hub.wait(&condition("member2", "Dead"), "False");
+    hub.shows(condition("member2", "Dead"), "False");
     // Workloads that stayed were not restarted, and those that moved do not move back at once.
-    assert_eq!(hub.member("member2").ok(&db), there);
+    assert_eq!(hub.member("member2").get(db), there);
     assert_eq!(fleet.places("db-statefulset"), here);
-    hub.member("member2").ok(&["get", "deploy", "all", "-n", "shop"]);
+    hub.member("member2").get("deploy all -n shop");
     assert_eq!(fleet.places("web-deployment"), "member1=3 member3=3");
     let taints = ["get", "cluster", "member2", "-o", "jsonpath={.spec.taints}"];
-    assert_eq!(hub.ok(&taints), "");
-    assert!(!fleet.process.log().contains("panicked"), "{}", fleet.process.log_tail(20));
+    hub.wait_for(taints, "has no taints", str::is_empty);
+    assert!(
+        !fleet.running.process.log().contains("panicked"),
+        "{}",
+        fleet.running.process.log_tail(20)
+    );
 }
 
 #[test]
 fn loss_of_most_clusters_moves_nothing_without_approval() {
-    let Some(fleet) = Fleet::or_skip(&["member2", "member3"]) else { return };
+    let fleet = Wired::start(&["member2", "member3"]);
     let hub = &fleet.hub;
     let before = fleet.places("web-deployment");
     for wire in &fleet.wires {
         wire.cut();
     }
     for name in ["member2", "member3"] {
-        hub.wait(&condition(name, "Held"), "True");
+        hub.shows(condition(name, "Held"), "True");
     }
     let why = wait_until(SOON, "kogge why shows the approval command", || {
         Some(hub.why("deploy/web", "shop")).filter(|it| it.contains("kogge failover approve"))
@@ -256,28 +234,28 @@ fn loss_of_most_clusters_moves_nothing_without_approval() {
         wire.repair();
     }
     for name in ["member2", "member3"] {
-        hub.wait(&condition(name, "Ready"), "ClusterReady");
-        hub.member(name).wait_gone(&["get", "deploy", "web", "-n", "shop"]);
+        hub.shows(condition(name, "Ready"), "ClusterReady");
+        hub.member(name).wait_gone(["get", "deploy", "web", "-n", "shop"]);
         // An approval is valid once.
         let annotations = ["get", "cluster", name, "-o", "jsonpath={.metadata.annotations}"];
         wait_until(SOON, "the approval is removed", || {
-            hub.run(&annotations).ok().filter(|it| !it.contains("approve-failover"))
+            hub.try_get(annotations).ok().filter(|it| !it.contains("approve-failover"))
         });
     }
-    hub.member("member1").wait(&["get", "deploy", "web", "-n", "shop"], "6/6");
+    hub.member("member1").shows("get deploy web -n shop", "6/6");
     assert_eq!(fleet.places("web-deployment"), "member1=6");
 }
 
 #[test]
 fn isolated_hub_moves_nothing() {
     let all = ["member1", "member2", "member3"];
-    let Some(fleet) = Fleet::or_skip(&all) else { return };
+    let fleet = Wired::start(&all);
     let before = fleet.places("web-deployment");
     for wire in &fleet.wires {
         wire.cut();
     }
     for name in all {
-        fleet.hub.wait(&condition(name, "Held"), "True");
+        fleet.hub.shows(condition(name, "Held"), "True");
     }
     let status = || fleet.kogge(&["failover", "status"]);
     let cut_off = "the hub itself is cut off from the clusters";
@@ -302,34 +280,32 @@ fn isolated_hub_moves_nothing() {
 
 #[test]
 fn unhealthy_workload_leaves_a_healthy_cluster() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let fleet = Wired::start(&[]);
     let hub = &fleet.hub;
     let rule = r#"{"spec":{"failover":{"application":{
         "decisionConditions":{"tolerationSeconds":3},"purgeMode":"Directly"}}}}"#;
-    hub.ok(&["patch", "propagationpolicy", "one", "-n", "shop", "--type=merge", "-p", rule]);
+    hub.patch("propagationpolicy one -n shop", rule);
     // No node accepts the pod any more, and no node is added.
-    hub.ok(&["delete", "clusterautoscalers", "--all"]);
-    let nodes = hub.member("member2").ok(&["get", "nodes", "-o", "name"]);
+    hub.delete("clusterautoscalers --all");
+    let nodes = hub.member("member2").get("nodes -o name");
     for node in nodes.lines() {
-        hub.member("member2").ok(&["cordon", node]);
+        hub.member("member2").patch(node, r#"{"spec":{"unschedulable":true}}"#);
     }
     assert_eq!(fleet.places("one-deployment"), "member2=1");
     let hold = |finalizers: &str| {
         let patch = format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#);
-        let args = ["patch", "deploy", "one", "-n", "shop", "--type=merge", "-p", &patch];
-        hub.member("member2").ok(&args);
+        hub.member("member2").patch("deploy one -n shop", patch);
     };
     hold(r#"["example.com/still-writing"]"#);
-    hub.member("member2").ok(&["delete", "pods", "-n", "shop", "-l", "app=one"]);
+    hub.member("member2").delete("pods -n shop -l app=one");
     fleet.wait_places("one-deployment", "member3=1");
     // There are never two copies: the new one starts after the end of the old one.
-    hub.wait(&["get", "works", "-n", "karmada-es-member3", "-o", "yaml"], "SuspendDispatching");
-    hub.member("member2")
-        .wait(&["get", "deploy", "one", "-n", "shop", "-o", "yaml"], "deletionTime");
-    hub.member("member3").wait_gone(&["get", "deploy", "one", "-n", "shop"]);
+    hub.shows("get works -n karmada-es-member3 -o yaml", "SuspendDispatching");
+    hub.member("member2").shows("get deploy one -n shop -o yaml", "deletionTime");
+    hub.member("member3").wait_gone(["get", "deploy", "one", "-n", "shop"]);
     hold("null");
-    hub.member("member3").wait(&["get", "deploy", "one", "-n", "shop"], "1/1");
-    hub.member("member2").wait_gone(&["get", "deploy", "one", "-n", "shop"]);
+    hub.member("member3").shows("get deploy one -n shop", "1/1");
+    hub.member("member2").wait_gone(["get", "deploy", "one", "-n", "shop"]);
     let why = wait_until(SOON, "kogge why shows the move", || {
         Some(hub.why("deploy/one", "shop")).filter(|it| it.contains("was moved away"))
     });

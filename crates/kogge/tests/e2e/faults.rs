@@ -7,11 +7,10 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_git::{Author, commit_all, init_with};
+use kogge_rig::Rig;
+use kogge_testkit::{Api, Fleet, Hub, SOON, wait_until};
 
-use crate::{
-    common::{self, Kubectl, kogge, up},
-    wire::Wire,
-};
+use crate::wire::Wire;
 
 /// The reason and message of the condition Ready.
 const READY: &str = "jsonpath={.status.conditions[?(@.type=='Ready')].reason}: \
@@ -21,76 +20,73 @@ const WEB: [&str; 5] = ["get", "deploy", "web", "-n", "my-project"];
 
 #[test]
 fn unreachable_member_keeps_its_workloads_and_catches_up() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(fleet) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let process = up(&data);
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
     let ready = |name: &'static str| ["get", "cluster", name, "-o", READY];
     let endpoint = ["get", "cluster", "member2", "-o", "jsonpath={.spec.apiEndpoint}"];
-    let server = fleet.ok(&endpoint);
+    let server = hub.kubectl(endpoint).ok();
     let wire = Wire::to(server.trim_start_matches("https://"));
     fleet.move_cluster("member2", &wire.address);
-    fleet.wait(&ready("member2"), "ClusterReady");
-    fleet.member("member2").wait(&WEB, "1/1");
+    hub.shows(ready("member2"), "ClusterReady");
+    hub.member("member2").shows(WEB, "1/1");
 
     wire.cut();
-    let output = fleet.wait(&ready("member2"), "ClusterNotReachable");
+    let output = hub.shows(ready("member2"), "ClusterNotReachable");
     assert!(output.contains("cannot be reached") || output.contains("did not answer"), "{output}");
     // Meanwhile objects change on the member, and the rest of the fleet works.
     let patch = r#"{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"evil"}]}}}}"#;
-    fleet.member("member2").ok(&["patch", "deploy", "web", "-n", "my-project", "-p", patch]);
-    fleet.member("member2").ok(&["delete", "service", "web", "-n", "my-project"]);
-    fleet.ok(&["create", "configmap", "new", "-n", "my-project", "--from-literal=a=b"]);
-    fleet.member("member1").wait(&["get", "configmap", "new", "-n", "my-project"], "new");
+    hub.member("member2").kubectl(["patch", "deploy", "web", "-n", "my-project", "-p", patch]).ok();
+    hub.member("member2").delete("service web -n my-project");
+    hub.kubectl("create configmap new -n my-project --from-literal=a=b").ok();
+    hub.member("member1").shows("get configmap new -n my-project", "new");
 
     wire.repair();
-    fleet.wait(&ready("member2"), "ClusterReady");
+    hub.shows(ready("member2"), "ClusterReady");
     let image = ["-o", "jsonpath={.spec.template.spec.containers[0].image}"];
-    fleet.member("member2").wait(&[&WEB[..], &image].concat(), "nginx:1.29");
-    fleet.member("member2").wait(&["get", "service", "web", "-n", "my-project"], "web");
-    fleet.member("member2").wait(&["get", "configmap", "new", "-n", "my-project"], "new");
-    fleet.wait(&["get", "events", "-n", "my-project"], "on member2: ");
+    hub.member("member2").shows([&WEB[..], &image].concat(), "nginx:1.29");
+    hub.member("member2").shows("get service web -n my-project", "web");
+    hub.member("member2").shows("get configmap new -n my-project", "new");
+    hub.shows("get events -n my-project", "on member2: ");
 
     // Connections that fall silent delay nothing once the member answers again.
     wire.fall_silent();
-    fleet.wait(&ready("member2"), "did not answer within");
-    fleet.member("member2").ok(&["delete", "service", "web", "-n", "my-project"]);
+    hub.shows(ready("member2"), "did not answer within");
+    hub.member("member2").delete("service web -n my-project");
     wire.repair();
-    fleet.wait(&ready("member2"), "ClusterReady");
-    fleet.member("member2").wait(&["get", "service", "web", "-n", "my-project"], "web");
+    hub.shows(ready("member2"), "ClusterReady");
+    hub.member("member2").shows("get service web -n my-project", "web");
 
     // The credentials are refused, then empty, invalid, and missing.
     let secret = ["get", "secret", "cluster-member3", "-n", "kogge-system", "-o"];
-    let good = fleet.ok(&[&secret[..], &["jsonpath={.data.token}"]].concat());
+    let good = hub.kubectl([&secret[..], &["jsonpath={.data.token}"]].concat()).ok();
     let patch_secret = |data: &str| {
         let patch = format!(r#"{{"data":{data}}}"#);
         let args = ["patch", "secret", "cluster-member3", "-n", "kogge-system", "--type=merge"];
-        fleet.ok(&[&args[..], &["-p", &patch]].concat());
+        hub.kubectl([&args[..], &["-p", &patch]].concat()).ok();
     };
     patch_secret(r#"{"token":"YmFk"}"#);
-    let output = fleet.wait(&ready("member3"), "CredentialsRefused");
+    let output = hub.shows(ready("member3"), "CredentialsRefused");
     assert!(output.contains("kogge join member3 --cluster-kubeconfig FILE"), "{output}");
     patch_secret(r#"{"token":null}"#);
-    let output = fleet.wait(&ready("member3"), "NoCredentials");
+    let output = hub.shows(ready("member3"), "NoCredentials");
     assert!(output.contains("holds neither token nor kubeconfig"), "{output}");
     patch_secret(r#"{"token":null,"kubeconfig":"YTogWzE="}"#);
-    let output = fleet.wait(&ready("member3"), "BadCredentials");
+    let output = hub.shows(ready("member3"), "BadCredentials");
     assert!(output.contains("Secret kogge-system/cluster-member3: line 1"), "{output}");
     patch_secret(&format!(r#"{{"token":"{good}","kubeconfig":null}}"#));
-    fleet.wait(&ready("member3"), "ClusterReady");
-    fleet.ok(&["delete", "secret", "cluster-member3", "-n", "kogge-system"]);
-    let output = fleet.wait(&ready("member3"), "NoCredentials");
+    hub.shows(ready("member3"), "ClusterReady");
+    hub.delete("secret cluster-member3 -n kogge-system");
+    let output = hub.shows(ready("member3"), "NoCredentials");
     assert!(output.contains("Secret kogge-system/cluster-member3 does not exist"), "{output}");
-    fleet.member("member3").wait(&WEB, "1/1");
-    assert!(!process.log().contains("panicked"), "{}", process.log_tail(20));
+    hub.member("member3").shows(WEB, "1/1");
+    assert!(!fleet.process.log().contains("panicked"), "{}", fleet.process.log_tail(20));
 }
 
 /// A hub that follows a repository.
 struct Followed {
-    hub: Kubectl,
+    hub: Api,
     repository: PathBuf,
-    _process: kogge_testkit::Process,
-    dir: tempfile::TempDir,
+    running: Hub,
 }
 
 const SOURCE: [&str; 6] = ["get", "gitrepository", "app", "-n", "kogge-system", "-o"];
@@ -101,22 +97,14 @@ const KEPT_YAML: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: kept, namespace: default}\n";
 
 impl Followed {
-    fn or_skip() -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let data = dir.path().join("data");
-        let hub = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let mut command = kogge();
-        command.args(["hub", "--port", "0", "--data-dir"]).arg(&data);
-        let leash = kogge_testkit::process::Leash::Watchdog;
-        let log = dir.path().join("hub.log");
-        let mut process =
-            kogge_testkit::Process::spawn("hub", command, &log, leash).expect("started");
-        process.wait_log("kogge join", common::SOON);
-        let repository = dir.path().join("repository");
+    fn start() -> Self {
+        let running = Hub::start(&[]);
+        let hub = running.api.clone();
+        let repository = running.dir().join("repository");
         let files = [("manifests/kept.yaml", KEPT_YAML)];
         init_with(&repository, &files, "first", &author(), time()).expect("made");
-        let it = Self { hub, repository, _process: process, dir };
-        it.apply(&format!(
+        let it = Self { hub, repository, running };
+        it.hub.apply(format!(
             "apiVersion: v1\nkind: Namespace\nmetadata: {{name: kogge-system}}\n---\n\
              apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
              metadata: {{name: app, namespace: kogge-system}}\n\
@@ -129,33 +117,26 @@ impl Followed {
         ));
         it.wait(&SOURCE, "Succeeded: ");
         it.wait(&APP, "ReconciliationSucceeded: ");
-        it.hub.ok(&KEPT);
-        Some(it)
-    }
-
-    fn apply(&self, text: &str) -> String {
-        let path = self.dir.path().join("object.yaml");
-        fs::write(&path, text).expect("written");
-        self.hub.ok(&["apply", "-f", path.to_str().expect("text")])
+        it.hub.get(KEPT);
+        it
     }
 
     /// Waits until the condition Ready contains `text`. Checks that the applied object still
     /// exists.
     #[track_caller]
     fn wait(&self, args: &[&str], text: &str) -> String {
-        let output = self.hub.wait(&[args, &[READY]].concat(), text);
-        self.hub.wait(&KEPT, "kept");
+        let output = self.hub.shows([args, &[READY]].concat(), text);
+        self.hub.shows(KEPT, "kept");
         output
     }
 
     fn uid(&self) -> String {
-        self.hub.ok(&[&KEPT[..], &["-o", "jsonpath={.metadata.uid}"]].concat())
+        self.hub.get([&KEPT[..], &["-o", "jsonpath={.metadata.uid}"]].concat())
     }
 
     #[track_caller]
     fn patch(&self, kind: &str, patch: &str) {
-        let args = ["patch", kind, "app", "-n", "kogge-system", "--type=merge", "-p", patch];
-        self.hub.ok(&args);
+        self.hub.patch([kind, "app", "-n", "kogge-system"], patch);
     }
 
     fn write(&self, file: &str, content: &str) {
@@ -199,12 +180,12 @@ fn swap(from: &Path, to: &Path) {
 
 #[test]
 fn broken_repository_is_reported_and_changes_nothing() {
-    let Some(it) = Followed::or_skip() else { return };
+    let it = Followed::start();
     let uid = it.uid();
-    let digest = it.hub.ok(&[&SOURCE[..], &["jsonpath={.status.artifact.digest}"]].concat());
+    let digest = it.hub.get([&SOURCE[..], &["jsonpath={.status.artifact.digest}"]].concat());
     assert!(digest.starts_with("sha1:") && digest.len() == 45, "{digest}");
 
-    let away = it.dir.path().join("away");
+    let away = it.running.dir().join("away");
     swap(&it.repository, &away);
     let output = it.wait(&SOURCE, "GitOperationFailed: ");
     assert!(output.contains("is not a Git repository or no longer exists"), "{output}");
@@ -270,54 +251,63 @@ spec: many
 
 #[test]
 fn large_pruning_waits_for_approval() {
-    let Some(it) = Followed::or_skip() else { return };
+    let it = Followed::start();
     it.write("half.yaml", HALF);
     let output = it.wait(&APP, "ReconciliationFailed: ");
     assert!(output.contains("Thing default/bad") && output.contains("spec"), "{output}");
     let crd = ["get", "crd", "things.example.com"];
-    it.hub.ok(&crd);
+    it.hub.get(crd);
     it.remove("half.yaml");
     it.wait(&APP, "ReconciliationSucceeded: ");
-    it.hub.wait_gone(&crd);
+    it.hub.wait_gone(crd);
 
     let many: String = (0..20).fold(String::new(), |text, n| {
         text + "---\n" + &KEPT_YAML.replace("name: kept", &format!("name: many-{n:02}"))
     });
     it.write("many.yaml", &many);
-    it.hub.wait(&["get", "configmaps"], "many-19");
+    it.hub.shows("get configmaps", "many-19");
     it.wait(&APP, "ReconciliationSucceeded: ");
     it.remove("many.yaml");
     let output = it.wait(&APP, "PruneHeld: ");
     let command =
         "kubectl annotate kustomization -n kogge-system app kogge.dev/approve-deletions=true";
     assert!(output.contains(command), "{output}");
-    it.hub.ok(&["get", "configmap", "many-19"]);
-    let args: Vec<&str> = command.split(' ').skip(1).collect();
-    it.hub.ok(&args);
+    it.hub.get("configmap many-19");
+    let (object, annotation) =
+        command.trim_start_matches("kubectl annotate ").rsplit_once(' ').expect("a space");
+    it.hub.annotate(object, annotation);
     it.wait(&APP, "ReconciliationSucceeded: ");
-    it.hub.wait_gone(&["get", "configmap", "many-19"]);
+    it.hub.wait_gone(["get", "configmap", "many-19"]);
     // An approval is valid once.
     let annotations = [&APP[..], &["jsonpath={.metadata.annotations}"]].concat();
-    assert!(!it.hub.ok(&annotations).contains("approve-deletions"));
+    it.hub.wait_for(annotations, "has no approval", |found| !found.contains("approve-deletions"));
+}
 
-    // A policy that selects no object is accepted with a warning.
-    let policy = "apiVersion: policy.karmada.io/v1alpha1\nkind: PropagationPolicy\n\
-                  metadata: {name: none, namespace: default}\n\
-                  spec: {placement: {}, resourceSelectors: SELECTORS}\n";
-    let path = it.dir.path().join("policy.yaml");
-    let warn = |selectors: &str| {
-        fs::write(&path, policy.replace("SELECTORS", selectors)).expect("written");
-        let mut command = kogge_testkit::kubectl::command(&it.hub.binary, &it.hub.kubeconfig);
-        let path = path.to_str().expect("text");
-        let output = command.args(["apply", "-f", path]).output().expect("kubectl runs");
-        (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+#[test]
+fn policy_that_selects_nothing_gets_a_warning_unless_its_objects_may_follow() {
+    let Some(rig) = Rig::up_or_skip(1) else { return };
+    let hub = rig.hub();
+    hub.delete("clusterpropagationpolicy everywhere");
+    let apply = |name: &str, selectors: &str| {
+        let policy = format!(
+            "apiVersion: policy.karmada.io/v1alpha1\nkind: PropagationPolicy\n\
+             metadata: {{name: {name}}}\nspec: {{placement: {{}}, resourceSelectors: {selectors}}}"
+        );
+        hub.kubectl_with("apply", policy)
     };
-    let (taken, output) = warn("[]");
-    assert!(!taken && output.contains("spec.resourceSelectors"), "{output}");
-    let (taken, output) = warn("[{apiVersion: apps/v1, kind: Deployment, name: later}]");
-    assert!(taken && output.is_empty(), "{output}");
-    let (taken, output) = warn("[{apiVersion: apps/v1, kind: Deployment, name: nope}]");
-    assert!(taken && output.contains("selects no object that is on the hub yet"), "{output}");
-    let (taken, output) = warn("[{apiVersion: v1, kind: ConfigMap, name: kept}]");
-    assert!(taken && !output.contains("selects nothing"), "{output}");
+    let secret = |name: &str| format!("[{{apiVersion: v1, kind: Secret, name: {name}}}]");
+    let warning = "selects no object that is on the hub yet";
+    apply("empty", "[]").fails("spec.resourceSelectors");
+    let new = apply("first", &secret("later"));
+    assert!(new.is_success && new.err.is_empty(), "{new:?}");
+    apply("first", &secret("changed")).warns(warning);
+
+    hub.apply("{apiVersion: v1, kind: Secret, metadata: {name: waits}}");
+    wait_until(SOON, "the hub has noticed the Secret", || {
+        let typo = apply("typo", &secret("wiats"));
+        hub.delete("propagationpolicy typo");
+        typo.err.contains(warning).then_some(())
+    });
+    let right = apply("right", &secret("waits"));
+    assert!(right.is_success && right.err.is_empty(), "{right:?}");
 }

@@ -1,15 +1,10 @@
 //! Federations: members become Clusters, join, and leave without losing workloads.
 
-use std::{fs, path::Path};
-
 use kogge_testkit::{
-    Process,
+    Fleet, Hub, SOON,
     kube::{self, Cluster, Options},
-    process::Leash,
     wait_until,
 };
-
-use crate::common::{Kubectl, SOON, kogge, up};
 
 /// The first version of a user's manifest.
 const FEDERATION: &str = "\
@@ -53,108 +48,80 @@ fn without(manifest: &str, member: &str) -> String {
     lines.fold(String::new(), |text, line| text + line + "\n")
 }
 
-fn apply(kubectl: &Kubectl, dir: &Path, text: &str) -> Result<String, String> {
-    let path = dir.join("object.yaml");
-    fs::write(&path, text).expect("written");
-    kubectl.run(&["apply", "-f", path.to_str().expect("text")])
-}
-
-#[track_caller]
-fn applied(kubectl: &Kubectl, dir: &Path, text: &str) {
-    apply(kubectl, dir, text).expect("it is applied");
-}
-
-#[track_caller]
-fn run(kubectl: &Kubectl, args: &[&str]) {
-    let output = kogge().args(args).arg("--kubeconfig").arg(&kubectl.kubeconfig).output();
-    let output = output.expect("kogge runs");
-    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "kogge {args:?}: {stderr}");
-}
-
 #[test]
 fn real_clusters_join_and_leave_a_federation() {
     let Some(binary) = kube::or_skip() else { return };
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("hub-data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let mut command = kogge();
-    command.args(["hub", "--port", "0", "--data-dir"]).arg(&data);
-    let log = dir.path().join("hub.log");
-    let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("started");
-    process.wait_log("kogge join", SOON);
-
+    let Some(running) = Hub::or_skip(&[]) else { return };
+    let hub = running.api.clone();
     // The error for a duplicate name contains the field.
     let twice = FEDERATION.replace("cluster2", "cluster1");
-    let refused = apply(&hub, dir.path(), &twice).expect_err("a name is listed twice");
+    let refused = hub.kubectl_with("apply", &twice).result().expect_err("a name is listed twice");
     assert!(refused.contains("members[1]") && refused.contains("Duplicate"), "{refused}");
     let named = FEDERATION.replace("cluster2", "Cluster_2");
-    let refused = apply(&hub, dir.path(), &named).expect_err("a name that is not allowed");
+    let refused =
+        hub.kubectl_with("apply", &named).result().expect_err("a name that is not allowed");
     assert!(refused.contains("members[1].name"), "{refused}");
 
-    applied(&hub, dir.path(), FEDERATION);
-    let output = hub.wait(&CONDITIONS, "NoCredentials");
+    hub.kubectl_with("apply", FEDERATION).ok();
+    let output = hub.shows(CONDITIONS, "NoCredentials");
     for name in ["cluster1", "cluster2"] {
         assert!(
             output.contains(&format!("kogge join {name} --cluster-kubeconfig FILE")),
             "{output}"
         );
-        hub.ok(&["get", "cluster", name]);
+        hub.kubectl(["get", "cluster", name]).ok();
     }
 
     let clusters = ["cluster1", "cluster2"].map(|name| {
         let cluster = Cluster::start(&binary, &Options::named(name)).expect("a cluster");
         let kubeconfig = cluster.kubeconfig().to_str().expect("text").to_owned();
-        run(&hub, &["join", name, "--cluster-kubeconfig", &kubeconfig]);
+        hub.kogge(["join", name, "--cluster-kubeconfig", &kubeconfig]).ok();
         cluster
     });
-    hub.wait(&READY, "2/2");
-    hub.ok(&["wait", "--for=condition=Ready", "federation/my-federation", "--timeout=60s"]);
+    hub.shows(READY, "2/2");
+    hub.kubectl("wait --for=condition=Ready federation/my-federation --timeout=60s").ok();
 
     let seen_by = "jsonpath={.status.members[0].seenBy[0]} at {.status.members[0].lastSeen}";
-    hub.wait(&["get", "federation", "my-federation", "-o", seen_by], "hub at 20");
+    hub.shows(["get", "federation", "my-federation", "-o", seen_by], "hub at 20");
 
-    let member = |index: usize| Kubectl {
-        binary: hub.binary.clone(),
-        kubeconfig: clusters[index].kubeconfig().to_owned(),
-    };
-    applied(&hub, dir.path(), POLICY);
-    hub.ok(&["create", "namespace", "shop"]);
-    hub.ok(&["create", "deployment", "web", "-n", "shop", "--image=nginx", "--replicas=2"]);
+    let member = |index: usize| clusters[index].api();
+    hub.kubectl_with("apply", POLICY).ok();
+    hub.create("namespace shop");
+    hub.kubectl("create deployment web -n shop --image=nginx --replicas=2").ok();
     for index in [0, 1] {
-        member(index).wait(&WEB, "web");
+        member(index).shows(WEB, "web");
     }
 
     // The hub loses its rights on a member. It reports this, and a second join restores them.
-    member(0).ok(&["delete", "clusterrolebinding", "kogge"]);
+    member(0).delete("clusterrolebinding kogge");
     let ready = "jsonpath={.status.conditions[?(@.type=='Ready')].reason}: \
                  {.status.conditions[?(@.type=='Ready')].message}";
-    let output = hub.wait(&["get", "cluster", "cluster1", "-o", ready], "CredentialsRefused");
+    let output = hub.shows(["get", "cluster", "cluster1", "-o", ready], "CredentialsRefused");
     assert!(output.contains("kogge join cluster1 --cluster-kubeconfig FILE"), "{output}");
-    hub.wait(&CONDITIONS, "MembersNotReady: cluster1: ");
+    hub.shows(CONDITIONS, "MembersNotReady: cluster1: ");
     let kubeconfig = clusters[0].kubeconfig().to_str().expect("text");
-    run(&hub, &["join", "cluster1", "--cluster-kubeconfig", kubeconfig]);
-    hub.wait(&READY, "2/2");
+    hub.kogge(["join", "cluster1", "--cluster-kubeconfig", kubeconfig]).ok();
+    hub.shows(READY, "2/2");
 
     let one = without(FEDERATION, "cluster2");
-    applied(&hub, dir.path(), &one);
-    hub.wait_gone(&["get", "cluster", "cluster2"]);
-    member(1).wait_gone(&WEB);
-    member(1).wait_gone(&["get", "clusterrolebinding", "kogge"]);
-    hub.wait(&READY, "1/1");
-    let events = hub.wait(&["get", "events"], "MemberLeft");
+    hub.kubectl_with("apply", &one).ok();
+    hub.wait_gone(["get", "cluster", "cluster2"]);
+    member(1).wait_gone(WEB);
+    member(1).wait_gone(["get", "clusterrolebinding", "kogge"]);
+    hub.shows(READY, "1/1");
+    let events = hub.shows("get events", "MemberLeft");
     assert!(events.contains("MemberLeaving"), "{events}");
-    member(0).ok(&WEB);
+    member(0).kubectl(WEB).ok();
 
     // Deleting the Federation keeps its clusters in the fleet.
-    hub.ok(&["delete", "federation", "my-federation"]);
-    hub.wait(&["get", "events"], "FederationDeleted");
+    hub.delete("federation my-federation");
+    hub.shows("get events", "FederationDeleted");
     let labels = ["get", "cluster", "cluster1", "-o", "jsonpath={.metadata.labels}"];
     wait_until(SOON, "the label is gone", || {
-        hub.run(&labels).ok().filter(|it| !it.contains("kogge.dev/federation"))
+        hub.kubectl(labels).result().ok().filter(|it| !it.contains("kogge.dev/federation"))
     });
-    hub.ok(&["wait", "--for=condition=Ready", "cluster/cluster1"]);
-    member(0).ok(&WEB);
+    hub.kubectl("wait --for=condition=Ready cluster/cluster1").ok();
+    member(0).kubectl(WEB).ok();
 }
 
 const PINNED: &str = "\
@@ -178,46 +145,48 @@ fn three(server: &str) -> String {
 
 #[test]
 fn cluster_stays_until_its_workloads_can_leave() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let process = up(&data);
-    run(&hub, &["unjoin", "member3"]);
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
+    hub.kogge(["unjoin", "member3"]).ok();
     let config =
         ["config", "view", "-o", "jsonpath={.clusters[?(@.name=='member3')].cluster.server}"];
-    let server = hub.member("member3").ok(&config);
+    let server = hub.member("member3").kubectl(config).ok();
     let from = format!("--from-file=kubeconfig={}", hub.member("member3").kubeconfig.display());
-    hub.ok(&["create", "secret", "generic", "mine", "-n", "kogge-system", &from]);
-    applied(&hub, dir.path(), &three(&server));
-    hub.wait(&READY, "3/3");
+    hub.kubectl(["create", "secret", "generic", "mine", "-n", "kogge-system", &from]).ok();
+    hub.kubectl_with("apply", three(&server)).ok();
+    hub.shows(READY, "3/3");
 
-    hub.ok(&["create", "namespace", "shop"]);
-    applied(&hub, dir.path(), PINNED);
-    hub.ok(&["create", "configmap", "pinned", "-n", "shop"]);
+    hub.create("namespace shop");
+    hub.kubectl_with("apply", PINNED).ok();
+    hub.create("configmap pinned -n shop");
     let pinned = ["get", "configmap", "pinned", "-n", "shop"];
-    hub.member("member3").wait(&pinned, "pinned");
-    hub.member("member3").wait(&["get", "deploy", "-n", "my-project"], "web");
+    hub.member("member3").shows(pinned, "pinned");
+    hub.member("member3").shows("get deploy -n my-project", "web");
 
     // The cluster is removed from the list. Workloads that also run elsewhere leave it. A workload
     // that can run only here stays and is reported.
     let two = without(&three(&server), "cluster3");
-    applied(&hub, dir.path(), &two);
-    hub.member("member3").wait_gone(&["get", "deploy", "web", "-n", "my-project"]);
-    let output = hub.wait(&MEMBERS, "configmap/pinned -n shop");
+    hub.kubectl_with("apply", &two).ok();
+    hub.member("member3").wait_gone(["get", "deploy", "web", "-n", "my-project"]);
+    let output = hub.shows(MEMBERS, "configmap/pinned -n shop");
     assert!(output.contains("cluster3 Leaving Draining: still placed there: "), "{output}");
     assert!(output.contains("kogge unjoin cluster3"), "{output}");
-    hub.member("member3").ok(&pinned);
-    hub.wait(&READY, "2/2");
+    hub.member("member3").kubectl(pinned).ok();
+    hub.shows(READY, "2/2");
 
-    hub.ok(&["delete", "configmap", "pinned", "-n", "shop"]);
-    hub.wait_gone(&["get", "cluster", "cluster3"]);
-    hub.member("member3").wait_gone(&pinned);
+    hub.delete("configmap pinned -n shop");
+    hub.wait_gone(["get", "cluster", "cluster3"]);
+    hub.member("member3").wait_gone(pinned);
     // The user's Secret stays. Only Secrets of `kogge join` are deleted.
-    hub.ok(&["get", "secret", "mine", "-n", "kogge-system"]);
+    hub.kubectl("get secret mine -n kogge-system").ok();
 
     // A cluster that joined by hand stays in the fleet, and an event reports it.
-    applied(&hub, dir.path(), &without(&two, "member2"));
-    hub.wait(&["get", "events"], "kogge unjoin member2");
-    hub.ok(&["wait", "--for=condition=Ready", "cluster/member2"]);
-    assert!(hub.run(&READY).is_ok_and(|it| it == "1/1"), "{}", process.log_tail(20));
+    hub.kubectl_with("apply", without(&two, "member2")).ok();
+    hub.shows("get events", "kogge unjoin member2");
+    hub.kubectl("wait --for=condition=Ready cluster/member2").ok();
+    assert!(
+        hub.kubectl(READY).result().is_ok_and(|it| it == "1/1"),
+        "{}",
+        fleet.process.log_tail(20)
+    );
 }

@@ -7,15 +7,13 @@ use std::{
 };
 
 use kogge_testkit::{
+    SOON,
     manifests::{NAMESPACE, deployment, policy},
     network::{Fault, LinkConditions},
     wait_until,
 };
 
-use crate::{
-    common::SOON,
-    hosts::{Fleet, count, find_member, now, until, wait_state},
-};
+use crate::hosts::{Hosts, count, find_member, now, until, view_of, wait_state};
 
 const MEMBERS: usize = 20;
 
@@ -28,7 +26,7 @@ fn run_alone() -> MutexGuard<'static, ()> {
 #[test]
 fn delay_and_loss_cause_no_false_deaths() {
     let _alone = run_alone();
-    let Some((mut fleet, hosts)) = Fleet::or_skip(MEMBERS) else { return };
+    let Some((mut fleet, hosts)) = Hosts::or_skip(MEMBERS) else { return };
     let targets: Vec<_> = hosts.iter().map(|it| (it.address(), 7946).into()).collect();
     let (relay, addresses) = fleet.network.relay(&targets, 7).expect("a relay");
     fleet.join(hosts, &addresses);
@@ -81,7 +79,7 @@ struct Cast {
 }
 
 impl Cast {
-    fn choose(fleet: &Fleet) -> Self {
+    fn choose(fleet: &Hosts) -> Self {
         let view = fleet.members[0].view();
         let unheard = "c01".to_owned();
         let observers =
@@ -100,9 +98,9 @@ const WEB: [&str; 5] = ["get", "deployment", "web", "-n", "shop"];
 const ONE: [&str; 5] = ["get", "deployment", "one", "-n", "shop"];
 
 /// Returns the uid and generation of `web`, which a restart or a rollback would change.
-fn fingerprint(fleet: &Fleet, name: &str) -> String {
+fn fingerprint(fleet: &Hosts, name: &str) -> String {
     let fields = "jsonpath={.metadata.uid} {.metadata.generation}";
-    fleet.member(name).kubectl.ok(&[&WEB[..], &["-o", fields]].concat())
+    fleet.member(name).api.kubectl([&WEB[..], &["-o", fields]].concat()).ok()
 }
 
 fn dead(name: &str) -> [String; 5] {
@@ -111,22 +109,22 @@ fn dead(name: &str) -> [String; 5] {
 }
 
 #[track_caller]
-fn wait_dead(fleet: &Fleet, name: &str, is: &str) {
+fn wait_dead(fleet: &Hosts, name: &str, is: &str) {
     let args = dead(name);
-    fleet.hub.kubectl.wait(&args.each_ref().map(String::as_str), is);
+    fleet.hub.api.shows(args.each_ref().map(String::as_str), is);
 }
 
 #[track_caller]
-fn assert_not_dead(fleet: &Fleet, name: &str) {
+fn assert_not_dead(fleet: &Hosts, name: &str) {
     let args = dead(name);
-    let output = fleet.hub.kubectl.ok(&args.each_ref().map(String::as_str));
+    let output = fleet.hub.api.kubectl(args.each_ref().map(String::as_str)).ok();
     assert_ne!(output, "True", "{name} is not reached by the hub alone");
 }
 
 /// The names of moved workloads, from Events.
 const MOVED: &str = "jsonpath={.items[?(@.reason=='FailedOver')].involvedObject.name}";
 
-fn incarnation(fleet: &Fleet, by: &str, of: &str) -> u64 {
+fn incarnation(fleet: &Hosts, by: &str, of: &str) -> u64 {
     find_member(&fleet.member(by).view(), of)["incarnation"].as_u64().expect("it has one")
 }
 
@@ -139,31 +137,31 @@ fn downtime() -> Duration {
 #[test]
 fn fleet_survives_faults_of_links_processes_and_the_hub() {
     let _alone = run_alone();
-    let Some((mut fleet, hosts)) = Fleet::or_skip(MEMBERS) else { return };
+    let Some((mut fleet, hosts)) = Hosts::or_skip(MEMBERS) else { return };
     fleet.join(hosts, &[]);
     fleet.wait_all_alive();
     let cast = Cast::choose(&fleet);
-    fleet.hub.apply("objects.yaml", &objects(&cast.stopped));
+    fleet.hub.api.apply(objects(&cast.stopped));
     for member in &fleet.members {
-        member.kubectl.wait(&WEB, "1/1");
+        member.api.shows(WEB, "1/1");
     }
-    fleet.member(&cast.stopped).kubectl.wait(&ONE, "1/1");
+    fleet.member(&cast.stopped).api.shows(ONE, "1/1");
     // Twenty agents open their autoscaler's watches at once. On two cores that would starve a hub
     // that is still placing the objects.
-    fleet.hub.apply("autoscaler.yaml", AUTOSCALER);
-    fleet.hub.kubectl.wait(&["get", "clusterautoscaler", "nodes"], "True");
+    fleet.hub.api.apply(AUTOSCALER);
+    fleet.hub.api.shows("get clusterautoscaler nodes", "True");
     links_and_processes(&mut fleet, &cast);
     without_hub(&mut fleet, &cast);
 }
 
-fn links_and_processes(fleet: &mut Fleet, cast: &Cast) {
+fn links_and_processes(fleet: &mut Hosts, cast: &Cast) {
     // Allows a second cluster for the workload, which it needs after a failure.
     let wider = format!(
         r#"{{"spec":{{"placement":{{"clusterAffinity":{{"clusterNames":["{}","{}"]}}}}}}}}"#,
         cast.stopped, cast.spare
     );
     let args = ["patch", "propagationpolicy", "one", "-n", "shop", "--type=merge", "-p", &wider];
-    fleet.hub.kubectl.ok(&args);
+    fleet.hub.api.kubectl(args).ok();
     let watching = &fleet.member(&cast.rest[0]).name.clone();
     let life = incarnation(fleet, watching, &cast.killed);
 
@@ -172,7 +170,7 @@ fn links_and_processes(fleet: &mut Fleet, cast: &Cast) {
     let no_udp = Fault::Udp(address(&cast.without_udp));
     fleet.network.block(one_way).expect("a rule");
     fleet.network.block(no_udp).expect("a rule");
-    fleet.cut(&fleet.hub.host, &fleet.member(&cast.cut_off).host);
+    fleet.cut(&fleet.hub_host, &fleet.member(&cast.cut_off).host);
     fleet.member(&cast.stopped).agent.signal("STOP").expect("stopped");
     let goes_on = now() + Duration::from_mins(1);
     fleet.member_mut(&cast.killed).agent.kill().expect("killed");
@@ -197,8 +195,8 @@ fn links_and_processes(fleet: &mut Fleet, cast: &Cast) {
         wait_state(fleet.member(by), &cast.killed, "Alive");
     }
     assert!(life < incarnation(fleet, watching, &cast.killed), "{life}");
-    fleet.member(&cast.spare).kubectl.wait(&ONE, "1/1");
-    fleet.hub.kubectl.wait(&["get", "events", "-n", "shop", "-o", MOVED], "one");
+    fleet.member(&cast.spare).api.shows(ONE, "1/1");
+    fleet.hub.api.shows(["get", "events", "-n", "shop", "-o", MOVED], "one");
     until(goes_on);
     assert_not_dead(fleet, &cast.cut_off);
     // The member without UDP also sees only the stopped agent as dead.
@@ -211,8 +209,8 @@ fn links_and_processes(fleet: &mut Fleet, cast: &Cast) {
         wait_state(fleet.member(by), &cast.stopped, "Alive");
     }
     wait_dead(fleet, &cast.stopped, "False");
-    fleet.member(&cast.stopped).kubectl.wait_gone(&ONE);
-    fleet.member(&cast.spare).kubectl.wait(&ONE, "1/1");
+    fleet.member(&cast.stopped).api.wait_gone(ONE);
+    fleet.member(&cast.spare).api.shows(ONE, "1/1");
     let mut called = fleet.declared_dead();
     called.dedup();
     let mut died = [cast.killed.clone(), cast.stopped.clone()];
@@ -220,40 +218,40 @@ fn links_and_processes(fleet: &mut Fleet, cast: &Cast) {
     assert_eq!(called, died, "{:#?}", fleet.news());
     fleet.network.repair(one_way).expect("a rule");
     fleet.network.repair(no_udp).expect("a rule");
-    fleet.reconnect(&fleet.hub.host, &fleet.member(&cast.cut_off).host);
+    fleet.reconnect(&fleet.hub_host, &fleet.member(&cast.cut_off).host);
     fleet.wait_all_alive();
 }
 
 /// While the hub is down, agents revert changes and scale nodes. Gossip reports a lost cluster.
-fn check_clusters_without_hub(fleet: &mut Fleet, rest: &[String]) {
+fn check_clusters_without_hub(fleet: &mut Hosts, rest: &[String]) {
     let [drifts, grows, breaks, is_lost, watching] = [0, 1, 2, 3, 4].map(|it| rest[it].clone());
-    let cluster = &fleet.member(&drifts).kubectl;
-    cluster.ok(&["delete", "deployment", "web", "-n", "shop", "--wait=true"]);
-    cluster.wait(&WEB, "1/1");
-    let cluster = &fleet.member(&grows).kubectl;
-    cluster.ok(&["create", "deployment", "local", "--image=nginx", "--replicas=3"]);
-    cluster.ok(&["set", "resources", "deployment", "local", "--requests=cpu=3"]);
-    cluster.wait(&["get", "deployment", "local"], "3/3");
+    let cluster = &fleet.member(&drifts).api;
+    cluster.kubectl("delete deployment web -n shop --wait=true").ok();
+    cluster.shows(WEB, "1/1");
+    let cluster = &fleet.member(&grows).api;
+    cluster.kubectl("create deployment local --image=nginx --replicas=3").ok();
+    cluster.kubectl("set resources deployment local --requests=cpu=3").ok();
+    cluster.shows("get deployment local", "3/3");
     // The first pods had no requests, and fitted on one node.
     wait_until(SOON, "a node is added", || {
-        (1 < cluster.ok(&["get", "nodes", "-o", "name"]).lines().count()).then_some(())
+        (1 < cluster.get("nodes -o name").lines().count()).then_some(())
     });
-    cluster.wait(&["get", "deployment", "local"], "3/3");
+    cluster.shows("get deployment local", "3/3");
     wait_until(SOON, "gossip reports the new capacity", || {
-        let nodes = cluster.ok(&["get", "nodes", "-o", "name"]).lines().count();
+        let nodes = cluster.get("nodes -o name").lines().count();
         let known =
             find_member(&fleet.member(&watching).view(), &grows)["capacity"]["nodes"].clone();
         (known == nodes).then_some(())
     });
-    cluster.ok(&["delete", "deployment", "local"]);
+    cluster.delete("deployment local");
     wait_until(SOON, "unneeded nodes are removed", || {
-        (cluster.ok(&["get", "nodes", "-o", "name"]).lines().count() == 1).then_some(())
+        (cluster.get("nodes -o name").lines().count() == 1).then_some(())
     });
     let broken = fleet.member(&breaks);
-    let node = broken.kubectl.ok(&["get", "nodes", "-o", "jsonpath={.items[0].metadata.name}"]);
+    let node = broken.api.kubectl("get nodes -o jsonpath={.items[0].metadata.name}").ok();
     let faults = broken.cluster.as_ref().expect("it runs").faults();
     faults.set_node_dead(&node, true);
-    broken.kubectl.wait(&["get", "node", &node], "NotReady");
+    broken.api.shows(["get", "node", &node], "NotReady");
     drop(fleet.member_mut(&is_lost).cluster.take());
     wait_until(SOON, "gossip reports the lost cluster", || {
         let view = fleet.member(&watching).view();
@@ -261,7 +259,7 @@ fn check_clusters_without_hub(fleet: &mut Fleet, rest: &[String]) {
     });
 }
 
-fn without_hub(fleet: &mut Fleet, cast: &Cast) {
+fn without_hub(fleet: &mut Hosts, cast: &Cast) {
     let [_, grows, breaks, is_lost] = [0, 1, 2, 3].map(|it| cast.rest[it].clone());
     let watching = cast.rest[4].clone();
     let before = fleet.declared_dead();
@@ -278,7 +276,7 @@ fn without_hub(fleet: &mut Fleet, cast: &Cast) {
     fleet.hub.restart();
     let up = started.elapsed();
     wait_until(SOON, "the hub sees all alive", || {
-        (count(&fleet.hub.view(), "Alive") == MEMBERS + 1).then_some(())
+        (count(&view_of(&fleet.hub), "Alive") == MEMBERS + 1).then_some(())
     });
     let members = started.elapsed();
     let ready = [
@@ -288,7 +286,7 @@ fn without_hub(fleet: &mut Fleet, cast: &Cast) {
         "jsonpath={.items[*].status.conditions[?(@.type==\"Ready\")].status}",
     ];
     wait_until(SOON, "the hub has contact with all agents", || {
-        let output = fleet.hub.kubectl.run(&ready).ok()?;
+        let output = fleet.hub.api.kubectl(ready).result().ok()?;
         (output.matches("True").count() == MEMBERS - 1 && output.contains("False")).then_some(())
     });
     let whole = started.elapsed();
@@ -298,9 +296,9 @@ fn without_hub(fleet: &mut Fleet, cast: &Cast) {
     assert!(members < Duration::from_secs(5), "{up:?} {members:?} {whole:?}");
     let counted = |of: &str, what: &str| {
         let path = format!("jsonpath={{.status.nodeSummary.{what}}}");
-        fleet.hub.kubectl.ok(&["get", "cluster", of, "-o", &path])
+        fleet.hub.api.kubectl(["get", "cluster", of, "-o", &path]).ok()
     };
-    let nodes = fleet.member(&grows).kubectl.ok(&["get", "nodes", "-o", "name"]).lines().count();
+    let nodes = fleet.member(&grows).api.kubectl("get nodes -o name").ok().lines().count();
     // Until the first report, a Cluster shows its state from before the hub was killed.
     wait_until(SOON, "the hub counts the new nodes", || {
         (counted(&grows, "totalNum") == nodes.to_string()).then_some(())

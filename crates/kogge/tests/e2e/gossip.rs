@@ -3,13 +3,10 @@
 use std::path::Path;
 
 use kogge_model::yaml::{self, Reading};
-use kogge_testkit::{Process, process::Leash, wait_until};
+use kogge_testkit::{Hub, Process, SOON, kogge, process::Leash, wait_until};
 use serde_json::Value;
 
-use crate::{
-    common::{SOON, kogge},
-    pulled::{self, Hub, Member},
-};
+use crate::pulled::Member;
 
 /// An agent with a status address of its own.
 struct Agent {
@@ -23,7 +20,7 @@ impl Agent {
         let status = format!("127.0.0.1:{port}");
         let mut args = hub.token(&[name]);
         args.extend(["--status-address", &status].map(str::to_owned));
-        let process = pulled::agent(&dir.join(name), &member.kubectl.kubeconfig, &args);
+        let process = kogge_testkit::agent(&dir.join(name), &member.api.kubeconfig, &args);
         Self { process, status }
     }
 
@@ -60,26 +57,26 @@ fn wait_all_dialable(view: impl Fn() -> Value) {
 }
 
 fn view_of(hub: &Hub) -> Value {
-    serde_json::from_str(&hub.ok(&["gossip", "-o", "json"])).expect("JSON")
+    serde_json::from_str(&hub.api.kogge("gossip -o json").ok()).expect("JSON")
 }
 
 #[test]
 fn members_gossip_without_their_hub() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let mut hub = Hub::start(&[]);
     let names = ["eu", "us", "asia"];
-    let members = names.map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let members = names.map(|it| Member::start(dir.path(), it));
     let agent = |at: usize| Agent::start(dir.path(), &hub, &members[at], names[at]);
     let (mut eu, us, asia) = (agent(0), agent(1), agent(2));
     let all = [("hub", "Alive"), ("eu", "Alive"), ("us", "Alive"), ("asia", "Alive")];
     wait_states(|| view_of(&hub), &all);
     wait_states(|| us.view(), &all);
     wait_all_dialable(|| us.view());
-    let as_asia = hub.ok(&["gossip", "--from", "asia", "-o", "json"]);
+    let as_asia = hub.api.kogge("gossip --from asia -o json").ok();
     let as_asia: Value = serde_json::from_str(&as_asia).expect("JSON");
     assert_eq!(as_asia["from"], "asia");
-    let nobody = hub.run(&["gossip", "--from", "nobody"]);
-    assert!(!nobody.status.success());
+    let nobody = hub.api.kogge("gossip --from nobody");
+    assert!(!nobody.is_success);
 
     // Without the hub, the members still detect the death of another one.
     hub.process.kill().expect("killed");
@@ -92,12 +89,12 @@ fn members_gossip_without_their_hub() {
     hub.restart();
     wait_states(|| view_of(&hub), &[("eu", "Dead"), ("us", "Alive"), ("asia", "Alive")]);
     let dead = "jsonpath={.status.conditions[?(@.type==\"Dead\")].status}";
-    hub.kubectl.wait(&["get", "cluster", "eu", "-o", dead], "True");
+    hub.api.shows(["get", "cluster", "eu", "-o", dead], "True");
     let path = "jsonpath={range .items[*]}{.reason} {.involvedObject.name},{end}";
-    hub.kubectl.wait(&["get", "events", "-A", "-o", path], "ClusterDead eu,");
+    hub.api.shows(["get", "events", "-A", "-o", path], "ClusterDead eu,");
 
     // A cluster that leaves the fleet is removed from gossip.
-    hub.ok(&["unjoin", "asia"]);
+    hub.api.kogge("unjoin asia").ok();
     wait_states(|| us.view(), &[("asia", "Removed"), ("hub", "Alive")]);
 }
 
@@ -115,13 +112,13 @@ const EXPORT: &str = r#"{"apiVersion": "multicluster.x-k8s.io/v1alpha1", "kind":
 #[test]
 fn gossip_reports_exports_and_stopped_agents() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let members = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let members = ["eu", "us"].map(|it| Member::start(dir.path(), it));
     let apply = |file: &str, text: &str| {
         let path = dir.path().join(file);
         std::fs::write(&path, text).expect("written");
         // The server needs a moment to serve a new kind.
-        members[0].kubectl.wait(&["apply", "-f", path.to_str().expect("UTF-8")], "serviceexport");
+        members[0].api.shows(["apply", "-f", path.to_str().expect("UTF-8")], "serviceexport");
     };
     apply("exports.json", EXPORTS);
     apply("web.json", EXPORT);
@@ -133,15 +130,17 @@ fn gossip_reports_exports_and_stopped_agents() {
             view["members"].as_array()?.iter().map(|it| &it["exportedServices"]["names"]);
         exported.into_iter().find(|it| it[0] == "default/web").map(drop)
     });
-    let wide = hub.ok(&["gossip", "-o", "wide"]);
+    let wide = hub.api.kogge("gossip -o wide").ok();
     assert!(line(&wide, "eu ").contains(" default/web "), "{wide}");
 
     eu.process.signal("TERM").expect("signalled");
     wait_states(|| us.view(), &[("eu", "Left"), ("hub", "Alive")]);
     assert!(eu.process.wait_exit(SOON).expect("waited").expect("it ends").success());
     let silent = ["get", "cluster", "eu", "-o", "yaml"];
-    hub.kubectl.wait(&silent, "AgentSilent");
-    assert!(!hub.kubectl.ok(&silent).contains("NoExecute"), "nothing has to leave it");
+    hub.api.shows(silent, "AgentSilent");
+    // The taint follows the condition.
+    let tainted = hub.api.shows(silent, "effect: NoSchedule");
+    assert!(!tainted.contains("NoExecute"), "nothing has to leave it");
 }
 
 /// Returns the first line that starts with `begin`.
@@ -154,23 +153,23 @@ fn line<'a>(text: &'a str, begin: &str) -> &'a str {
 #[test]
 fn watch_continues_after_a_restart_of_the_hub() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    let mut hub = Hub::start(&[]);
+    let member = Member::start(dir.path(), "eu");
     let _eu = Agent::start(dir.path(), &hub, &member, "eu");
     wait_states(|| view_of(&hub), &[("hub", "Alive"), ("eu", "Alive")]);
     wait_all_dialable(|| view_of(&hub));
     check_formats(&hub);
 
     let mut command = kogge();
-    command.args(["gossip", "--watch", "--kubeconfig"]).arg(&hub.kubectl.kubeconfig);
+    command.args(["gossip", "--watch", "--kubeconfig"]).arg(&hub.api.kubeconfig);
     let log = dir.path().join("watch.log");
     let mut watch = Process::spawn("watch", command, &log, Leash::Watchdog).expect("it starts");
     let rounds = |watch: &Process| watch.log().matches("NAME ").count();
     wait_until(SOON, "two rounds", || (2 <= rounds(&watch)).then_some(()));
     hub.process.kill().expect("killed");
     watch.wait_log("error: could not get the fleet", SOON);
-    let once = hub.run(&["gossip"]);
-    assert_eq!((once.status.code(), once.stdout.len()), (Some(1), 0));
+    let once = hub.api.kogge("gossip");
+    assert_eq!((once.code, once.out.len()), (Some(1), 0));
 
     let before = rounds(&watch);
     hub.restart();
@@ -188,17 +187,17 @@ fn watch_continues_after_a_restart_of_the_hub() {
 
 #[track_caller]
 fn check_formats(hub: &Hub) {
-    let view = yaml::documents(&hub.ok(&["gossip", "-o", "yaml"]), Reading::Kubectl);
+    let view = yaml::documents(&hub.api.kogge("gossip -o yaml").ok(), Reading::Kubectl);
     let view = view.expect("YAML").remove(0).value;
     assert_eq!([state(&view, "hub"), state(&view, "eu")], ["Alive", "Alive"]);
     assert!(view["members"][0]["vouchers"].is_array(), "{view:#}");
 
     let table = wait_until(SOON, "eu is healthy", || {
-        let table = hub.ok(&["gossip"]);
+        let table = hub.api.kogge("gossip").ok();
         let cells: Vec<&str> = line(&table, "eu ").split_whitespace().collect();
         cells.starts_with(&["eu", "Alive", "Serving", "1"]).then_some(table)
     });
-    let wide = hub.ok(&["gossip", "-o", "wide"]);
+    let wide = hub.api.kogge("gossip -o wide").ok();
     assert!(line(&wide, "eu ").contains("Alive"), "{wide}");
     for column in ["VERSION", "CHANGED", "OBSERVED BY"] {
         assert!(line(&wide, "NAME ").contains(column), "{wide}");

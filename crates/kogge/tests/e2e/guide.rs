@@ -8,12 +8,10 @@ use std::{
 };
 
 use kogge_testkit::{
-    Process,
+    Api, Process, SOON, Setup, kogge,
     kubectl::{self, Version},
     wait_until,
 };
-
-use crate::common::{Kubectl, SOON, kogge, up_with};
 
 /// Creates a directory with only these programs, for `PATH`.
 fn folder(dir: &Path, programs: &[&Path]) -> PathBuf {
@@ -62,16 +60,16 @@ fn printed_commands_work_when_pasted() {
     // A path that needs quotes in a shell.
     let data = dir.path().join("a fleet's data");
     let with = folder(&dir.path().join("with"), &[&binary]);
-    let mut fleet = up_with(&data, &[], &[("PATH", with.as_os_str())]);
-    let lines = printed(&fleet);
+    let mut fleet = Setup::new(&[]).with_data(&data).env("PATH", &with).fleet();
+    let lines = printed(&fleet.process);
     assert!(lines[0].starts_with("kubectl "), "{lines:?}");
     check_commands(&lines, &elsewhere, &with);
-    fleet.terminate().expect("signalled");
-    wait_until(SOON, "up stops", || fleet.status().expect("a status"));
+    fleet.process.terminate().expect("signalled");
+    wait_until(SOON, "up stops", || fleet.process.status().expect("a status"));
 
     let without = folder(&dir.path().join("without"), &[]);
-    let fleet = up_with(&data, &[], &[("PATH", without.as_os_str())]);
-    let lines = printed(&fleet);
+    let fleet = Setup::new(&[]).with_data(&data).env("PATH", &without).fleet();
+    let lines = printed(&fleet.process);
     assert!(lines.iter().all(|it| it.contains("kogge")), "{lines:?}");
     check_commands(&lines, &elsewhere, &without);
 }
@@ -82,8 +80,8 @@ fn printed_commands_work_with_one_member() {
     let dir = tempfile::tempdir().expect("temp dir");
     let path = folder(&dir.path().join("path"), &[&binary]);
     let args = ["--members", "1"];
-    let fleet = up_with(&dir.path().join("data"), &args, &[("PATH", path.as_os_str())]);
-    check_commands(&printed(&fleet), dir.path(), &path);
+    let fleet = Setup::new(&args).with_data(&dir.path().join("data")).env("PATH", &path).fleet();
+    check_commands(&printed(&fleet.process), dir.path(), &path);
 }
 
 /// Creates a project with `kogge init`, and renames its objects.
@@ -108,14 +106,14 @@ fn project(dir: &Path, name: &str) -> PathBuf {
 
 /// Runs `./scripts/apply.sh`, and waits for the objects on every member.
 #[track_caller]
-fn applied(project: &Path, path: &Path, more: &[(&str, &Path)], fleet: &Kubectl) {
+fn applied(project: &Path, path: &Path, more: &[(&str, &Path)], fleet: &Api) {
     let name = project.file_name().and_then(|it| it.to_str()).expect("a name");
     let output = run("./scripts/apply.sh", &[], project, path, more);
     assert!(output.status.success(), "{}", text(&output));
     for member in ["member1", "member2", "member3"] {
         let args = ["get", "deploy,svc", "-n", name, "--context", member];
-        fleet.wait(&args, "service/web");
-        fleet.wait(&args, "deployment.apps/web");
+        fleet.shows(args, "service/web");
+        fleet.shows(args, "deployment.apps/web");
     }
 }
 
@@ -126,7 +124,7 @@ fn script_of_init_applies_manifests_to_every_cluster() {
     let data = xdg.join("kogge");
     fs::create_dir_all(&data).expect("made");
     let kubeconfig = data.join("kubeconfig");
-    let Some(fleet) = Kubectl::or_skip(kubeconfig.clone()) else { return };
+    let Some(fleet) = Api::or_skip(kubeconfig.clone()) else { return };
     let tools: Vec<PathBuf> = ["sh", "dirname"]
         .iter()
         .map(|it| ["/bin", "/usr/bin"].map(|bin| Path::new(bin).join(it)))
@@ -136,9 +134,9 @@ fn script_of_init_applies_manifests_to_every_cluster() {
         let programs: Vec<&Path> = tools.iter().map(PathBuf::as_path).chain([program]).collect();
         folder(&dir.path().join(name), &programs)
     };
-    let kubectl = with("kubectl-bin", &fleet.binary);
+    let kubectl = with("kubectl-bin", &fleet.kubectl_binary);
     let own = with("kogge-bin", Path::new(env!("CARGO_BIN_EXE_kogge")));
-    let running = up_with(&data, &[], &[]);
+    let running = Setup::new(&[]).with_data(&data).fleet();
 
     let named = [("KUBECONFIG", kubeconfig.as_path())];
     applied(&project(dir.path(), "shop"), &kubectl, &named, &fleet);
@@ -155,7 +153,7 @@ fn script_of_init_applies_manifests_to_every_cluster() {
     fs::write(&file, content.replace("nginx:1.29", "nginx:1.30")).expect("written");
     applied(&third, &own, &unnamed, &fleet);
     let image = ["get", "deploy", "web", "-n", "third", "--context", "member3", "-o", "yaml"];
-    fleet.wait(&image, "image: nginx:1.30");
+    fleet.shows(image, "image: nginx:1.30");
     drop(running);
 }
 
@@ -164,35 +162,35 @@ fn edits_reach_watchers_and_members() {
     let dir = tempfile::tempdir().expect("temp dir");
     let data = dir.path().join("fleet");
     let kubeconfig = data.join("kubeconfig");
-    if Kubectl::or_skip(kubeconfig.clone()).is_none() {
+    if Api::or_skip(kubeconfig.clone()).is_none() {
         return;
     }
-    let running = up_with(&data, &[], &[]);
+    let running = Setup::new(&[]).with_data(&data).fleet();
     for version in Version::ALL {
         let Some(binary) = kubectl::or_skip(version) else { return };
-        let fleet = Kubectl { binary, kubeconfig: kubeconfig.clone() };
+        let fleet = Api::at(kubeconfig.clone()).with_kubectl(&binary);
         check_edit_and_watch(&fleet, version.name(), dir.path());
     }
     drop(running);
 }
 
 /// Uses an object that is not in Git, so that the hub does not revert the change.
-fn check_edit_and_watch(fleet: &Kubectl, name: &str, dir: &Path) {
+fn check_edit_and_watch(fleet: &Api, name: &str, dir: &Path) {
     let namespace = format!("v{}", name.replace('.', "-"));
     let of = |args: &str| -> Vec<String> {
         args.split(' ').chain(["-n", &namespace]).map(str::to_owned).collect()
     };
     let ok = |args: &str| {
         let args = of(args);
-        fleet.ok(&args.iter().map(String::as_str).collect::<Vec<_>>())
+        fleet.kubectl(args.iter().map(String::as_str).collect::<Vec<_>>()).ok()
     };
-    fleet.ok(&["create", "namespace", &namespace]);
+    fleet.kubectl(["create", "namespace", &namespace]).ok();
     ok("create deployment web --image=nginx:1");
     ok("rollout status deploy/web --timeout=60s");
     ok("wait --for=condition=Available deploy/web --timeout=60s");
 
     let command = |args: &str| {
-        let mut command = kubectl::command(&fleet.binary, &fleet.kubeconfig);
+        let mut command = fleet.kubectl_command();
         command.args(of(args));
         command
     };
@@ -212,5 +210,5 @@ fn check_edit_and_watch(fleet: &Kubectl, name: &str, dir: &Path) {
     watch.wait_log("nginx:2", SOON);
     ok("rollout status deploy/web --timeout=60s");
     let image = ["get", "deploy", "web", "-n", &namespace, "--context", "member2", "-o", "yaml"];
-    fleet.wait(&image, "image: nginx:2");
+    fleet.shows(image, "image: nginx:2");
 }

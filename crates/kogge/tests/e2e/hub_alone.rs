@@ -3,10 +3,8 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_testkit::{Process, process::Leash};
+use kogge_testkit::{Api, Hub, Setup, kogge};
 use serde_json::{Value, json};
-
-use crate::common::{Kubectl, SOON, kogge};
 
 /// The value of a Secret; its base64 has no padding.
 const MARK: &str = "hunter2-in-the-store-abcdef";
@@ -25,31 +23,8 @@ fn text(it: &Path) -> &str {
     it.to_str().expect("temporary paths are text")
 }
 
-fn start(data: &Path, args: &[&str]) -> Process {
-    let mut command = kogge();
-    command.args(["hub", "--port", "0", "--data-dir"]).arg(data).args(args);
-    Process::spawn("hub", command, &data.with_extension("log"), Leash::Watchdog).expect("starts")
-}
-
-fn serve(data: &Path, args: &[&str]) -> Process {
-    let mut hub = start(data, args);
-    hub.wait_log("kogge join", SOON);
-    hub
-}
-
-#[track_caller]
-fn stop(mut hub: Process) {
-    hub.terminate().expect("it runs");
-    assert!(hub.wait_exit(SOON).expect("a child").is_some_and(|it| it.success()));
-}
-
-/// Starts a hub that must fail. Returns its output.
-#[track_caller]
-fn failure(data: &Path, args: &[&str]) -> String {
-    let mut hub = start(data, args);
-    let status = hub.wait_exit(SOON).expect("a child").expect("it ends");
-    assert!(!status.success(), "{}", hub.log());
-    hub.log()
+fn serve(data: &Path, args: &[&str]) -> Hub {
+    Setup::new(args).with_data(data).hub()
 }
 
 #[track_caller]
@@ -66,10 +41,12 @@ fn shows_no_secret(directory: &Path) {
 fn store_is_encrypted_and_opens_with_an_exported_identity() {
     let dir = tempfile::tempdir().expect("temp dir");
     let data = dir.path().join("data");
-    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let hub = serve(&data, &[]);
-    kubectl.ok(&["create", "secret", "generic", "db", &format!("--from-literal=password={MARK}")]);
-    stop(hub);
+    let api = Api::at(data.join("kubeconfig"));
+    let mut hub = serve(&data, &[]);
+    api.apply(format!(
+        "{{apiVersion: v1, kind: Secret, metadata: {{name: db}}, stringData: {{password: {MARK}}}}}"
+    ));
+    hub.stop();
     shows_no_secret(&data.join("hub/store"));
     let keys = data.join("hub/encryption.yaml");
     let mode = keys.metadata().expect("there").permissions().mode();
@@ -81,33 +58,34 @@ fn store_is_encrypted_and_opens_with_an_exported_identity() {
     assert!(export.status().expect("kogge runs").success());
     let old = dir.path().join("old.yaml");
     fs::rename(&keys, &old).expect("moved");
-    let output = failure(&data, &[]);
+    let output = Setup::new(&[]).with_data(&data).failing_hub();
     assert!(output.contains("hub/encryption.yaml is missing"), "{output}");
     assert!(!keys.exists(), "new keys are of no use");
 
     let newer = fs::read_to_string(&old).expect("read").replace("name: key1", "name: key2");
     let given = dir.path().join("given.yaml");
     fs::write(&given, newer).expect("written");
-    let output = failure(&data, &["--encryption-provider-config", text(&given)]);
+    let output =
+        Setup::new(&["--encryption-provider-config", text(&given)]).with_data(&data).failing_hub();
     assert!(
         output.contains("/core/secrets/") && output.contains(r#"the key "key1" of aesgcm"#),
         "{output}"
     );
 
-    let hub = serve(&data, &["--identity", text(&exported)]);
-    let value = kubectl.ok(&["get", "secret", "db", "-o", "jsonpath={.data.password}"]);
+    let mut hub = serve(&data, &["--identity", text(&exported)]);
+    let value = api.get("secret db -o jsonpath={.data.password}");
     assert_eq!(value, STANDARD.encode(MARK));
-    stop(hub);
+    hub.stop();
 }
 
 /// Returns kubectl for the same server, with an invalid token.
-fn invalid_user(kubectl: &Kubectl, dir: &Path) -> Kubectl {
-    let server = kubectl.ok(&["config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"]);
+fn invalid_user(api: &Api, dir: &Path) -> Api {
+    let server = api.url();
     let cluster = json!({"server": server, "insecure-skip-tls-verify": true});
     let config = kogge_client::kubeconfig::single("a", &cluster, &json!({"token": "unknown"}));
     let kubeconfig = dir.join("stranger");
     fs::write(&kubeconfig, config.to_string()).expect("written");
-    Kubectl { binary: kubectl.binary.clone(), kubeconfig }
+    api.with_kubeconfig(kubeconfig)
 }
 
 #[track_caller]
@@ -135,17 +113,18 @@ fn audit_log_has_every_request_and_no_secret() {
     let dir = tempfile::tempdir().expect("temp dir");
     let (data, policy, log) =
         (dir.path().join("data"), dir.path().join("policy.yaml"), dir.path().join("audit.log"));
-    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let Some(api) = Api::or_skip(data.join("kubeconfig")) else { return };
     fs::write(&policy, POLICY).expect("written");
     let args = ["--audit-policy-file", text(&policy), "--audit-log-path", text(&log)];
-    let hub = serve(&data, &args);
-    kubectl.send("apply", AUDITING_RULE);
-    kubectl.ok(&["create", "secret", "generic", "db", &format!("--from-literal=password={MARK}")]);
-    kubectl.ok(&["get", "secret", "db", "-o", "yaml"]);
-    kubectl.run(&["get", "pods", "--as", "ada"]).expect_err("ada may not");
-    kubectl.ok(&["get", "--raw", "/kogge/v1/recovery"]);
-    invalid_user(&kubectl, dir.path()).run(&["get", "pods"]).expect_err("nobody knows it");
-    stop(hub);
+    let mut hub = serve(&data, &args);
+    api.apply(AUDITING_RULE);
+    api.kubectl(["create", "secret", "generic", "db", &format!("--from-literal=password={MARK}")])
+        .ok();
+    api.kubectl("get secret db -o yaml").ok();
+    api.kubectl("get pods --as ada").result().expect_err("ada may not");
+    api.kubectl("get --raw /kogge/v1/recovery").ok();
+    invalid_user(&api, dir.path()).kubectl("get pods").result().expect_err("nobody knows it");
+    hub.stop();
 
     let written = fs::read_to_string(&log).expect("read");
     assert!(!written.contains(MARK) && !written.contains(&STANDARD.encode(MARK)));

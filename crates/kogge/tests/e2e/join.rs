@@ -17,17 +17,16 @@ use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use kogge_apiserver::pki::Authority;
 use kogge_client::{Client, forward::ResponseBody};
-use kogge_testkit::{Process, process::Leash};
+use kogge_testkit::{Api, Fleet, Hub, Process, SOON, agent, kogge, process::Leash};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, runtime::Runtime};
 
 use crate::{
-    common::{Kubectl, SOON, kogge, up_with},
     proxy::{Proxy, acceptor, behind},
-    pulled::{Hub, Member, agent, now},
+    pulled::{Member, now},
 };
 
-fn join(fleet: &Kubectl, other: &Kubectl, args: &[&str]) -> Output {
+fn join(fleet: &Api, other: &Api, args: &[&str]) -> Output {
     let mut command = kogge();
     command.arg("join").args(args).args(["--cluster-context", "member1", "--cluster-kubeconfig"]);
     command.arg(&other.kubeconfig).arg("--kubeconfig").arg(&fleet.kubeconfig);
@@ -36,28 +35,28 @@ fn join(fleet: &Kubectl, other: &Kubectl, args: &[&str]) -> Output {
 
 /// Checks that a join of another fleet's member fails and leaves no objects behind.
 #[track_caller]
-fn fails(fleet: &Kubectl, other: &Kubectl, args: &[&str], because: &str) {
+fn fails(fleet: &Api, other: &Api, args: &[&str], because: &str) {
     let output = join(fleet, other, args);
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(!output.status.success(), "kogge join {args:?} succeeded");
     assert!(stderr.contains(because), "kogge join {args:?}: {stderr}");
     let remaining = ["get", "serviceaccounts,clusterrolebindings", "-n", "kogge-system"];
-    let remaining = other.ok(&[&remaining[..], &["-o", "name", "--context", "member1"]].concat());
+    let remaining =
+        other.kubectl([&remaining[..], &["-o", "name", "--context", "member1"]].concat()).ok();
     assert!(
         !remaining.lines().any(|it| it.ends_with("/kogge")),
         "kogge join {args:?} left {remaining}"
     );
-    let remaining = fleet.ok(&["get", "clusters,secrets", "-n", "kogge-system", "-o", "name"]);
+    let remaining = fleet.kubectl("get clusters,secrets -n kogge-system -o name").ok();
     assert!(!remaining.contains(args[0]), "kogge join {args:?} left {remaining}");
 }
 
 #[test]
 fn failed_join_leaves_nothing_behind() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = ["fleet", "other"].map(|it| dir.path().join(it));
-    let Some(fleet) = Kubectl::or_skip(data[0].join("kubeconfig")) else { return };
-    let other = Kubectl { kubeconfig: data[1].join("kubeconfig"), binary: fleet.binary.clone() };
-    let running = data.map(|it| up_with(&it, &["--members", "1"], &[]));
+    let Some(first) = Fleet::or_skip(&["--members=1"]) else { return };
+    let second = Fleet::start(&["--members=1"]);
+    let fleet = first.hub.clone();
+    let other = second.hub.clone();
     fails(&fleet, &other, &["Bad_Name"], "RFC 1123");
     // The hub validates the Cluster before anything is written to the cluster.
     let labels = ["odd", "--labels", "tier=not a value"];
@@ -70,10 +69,10 @@ fn failed_join_leaves_nothing_behind() {
         "create serviceaccount joins",
         "config set-context joins --cluster=fleet --user=joins",
     ] {
-        fleet.ok(&line.split(' ').collect::<Vec<_>>());
+        fleet.kubectl(line.split(' ').collect::<Vec<_>>()).ok();
     }
-    let token = fleet.ok(&["create", "token", "joins"]);
-    fleet.ok(&["config", "set-credentials", "joins", "--token", token.trim()]);
+    let token = fleet.kubectl("create token joins").ok();
+    fleet.kubectl(["config", "set-credentials", "joins", "--token", token.trim()]).ok();
     let late = ["late", "--take-over", "--context=joins"];
     fails(&fleet, &other, &late, "could not write the cluster to the hub");
 
@@ -81,11 +80,16 @@ fn failed_join_leaves_nothing_behind() {
     let joined = join(&fleet, &other, &late[..2]);
     assert!(joined.status.success(), "{}", String::from_utf8_lossy(&joined.stderr));
     assert_eq!(ready(&fleet, "late"), "True");
-    drop(running);
 }
 
-fn ready(hub: &Kubectl, name: &str) -> String {
-    hub.ok(&["get", "cluster", name, "-ojsonpath={.status.conditions[?(@.type=='Ready')].status}"])
+fn ready(hub: &Api, name: &str) -> String {
+    hub.kubectl([
+        "get",
+        "cluster",
+        name,
+        "-ojsonpath={.status.conditions[?(@.type=='Ready')].status}",
+    ])
+    .ok()
 }
 
 /// Returns a command that joins a cluster as `eu`, by a kubeconfig with these entries.
@@ -94,7 +98,7 @@ fn join_with(hub: &Hub, dir: &Path, (cluster, user): &(Value, Value)) -> Command
     fs::write(dir.join("given"), config.to_string()).unwrap();
     let mut command = kogge();
     command.args(["join", "eu", "--cluster-kubeconfig"]).arg(dir.join("given"));
-    command.arg("--kubeconfig").arg(&hub.kubectl.kubeconfig);
+    command.arg("--kubeconfig").arg(&hub.api.kubeconfig);
     command
 }
 
@@ -108,19 +112,19 @@ fn check(join: &mut Command, fault: Option<&str>) {
 
 #[track_caller]
 fn check_undone(hub: &Hub, member: &Member) {
-    assert_eq!(hub.kubectl.ok(&["get", "clusters", "-o", "name"]), "");
-    assert!(hub.kubectl.run(&["get", "secret", "cluster-eu", "-n", "kogge-system"]).is_err());
-    assert!(member.kubectl.run(&["get", "clusterrolebinding", "kogge"]).is_err());
-    assert!(member.kubectl.run(&["get", "namespace", "kogge-system"]).is_err());
+    assert_eq!(hub.api.kubectl("get clusters -o name").ok(), "");
+    assert!(hub.api.kubectl("get secret cluster-eu -n kogge-system").result().is_err());
+    assert!(member.api.kubectl("get clusterrolebinding kogge").result().is_err());
+    assert!(member.api.kubectl("get namespace kogge-system").result().is_err());
 }
 
 #[test]
 fn a_join_that_the_hub_cannot_use_is_undone() {
     let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
     let dir = dir.path();
-    let Some(hub) = Hub::or_skip(dir, "24h") else { return };
-    let member = Member::start(dir, "eu", &hub.kubectl);
-    let hidden = proxy.entries(&member.kubectl);
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let member = Member::start(dir, "eu");
+    let hidden = proxy.entries(&member.api);
     // Only the command has the proxy.
     let unreachable = || {
         let mut join = behind(join_with(&hub, dir, &hidden), &proxy.url());
@@ -133,23 +137,25 @@ fn a_join_that_the_hub_cannot_use_is_undone() {
     check_undone(&hub, &member);
 
     // A cluster that is in the fleet keeps its address and its credentials.
-    hub.ok(&["join", "eu", "--cluster-kubeconfig", member.kubectl.kubeconfig.to_str().unwrap()]);
+    hub.api
+        .kogge(["join", "eu", "--cluster-kubeconfig", member.api.kubeconfig.to_str().unwrap()])
+        .ok();
     let stored = ["get", "cluster/eu", "secret/cluster-eu", "-n", "kogge-system"];
     let stored =
-        || hub.kubectl.ok(&[&stored[..], &["-ojsonpath={.items[*]['spec','data']}"]].concat());
+        || hub.api.kubectl([&stored[..], &["-ojsonpath={.items[*]['spec','data']}"]].concat()).ok();
     let before = stored();
     unreachable();
     assert_eq!(stored(), before);
-    hub.kubectl.ok(&["wait", "cluster/eu", "--for=condition=Ready", "--timeout=60s"]);
+    hub.api.kubectl("wait cluster/eu --for=condition=Ready --timeout=60s").ok();
 }
 
 #[test]
 fn an_interrupted_join_is_undone() {
     let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
     let dir = dir.path();
-    let Some(hub) = Hub::or_skip(dir, "24h") else { return };
-    let member = Member::start(dir, "eu", &hub.kubectl);
-    let join = behind(join_with(&hub, dir, &proxy.entries(&member.kubectl)), &proxy.url());
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let member = Member::start(dir, "eu");
+    let join = behind(join_with(&hub, dir, &proxy.entries(&member.api)), &proxy.url());
     let mut join = Process::spawn("join", join, &dir.join("join.log"), Leash::Watchdog).unwrap();
     join.wait_log("Waiting until eu is Ready", SOON);
     join.terminate().unwrap();
@@ -162,15 +168,15 @@ fn an_interrupted_join_is_undone() {
 fn the_last_report_of_an_agent_does_not_end_a_join() {
     let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
     let dir = dir.path();
-    let Some(hub) = Hub::or_skip(dir, "24h") else { return };
-    let member = Member::start(dir, "eu", &hub.kubectl);
-    let mut first = agent(&dir.join("agent"), &member.kubectl.kubeconfig, &hub.local_token("eu"));
-    hub.kubectl.wait(&["get", "cluster", "eu"], "True");
-    let mut join = behind(join_with(&hub, dir, &proxy.entries(&member.kubectl)), &proxy.url());
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let member = Member::start(dir, "eu");
+    let mut first = agent(&dir.join("agent"), &member.api.kubeconfig, &hub.local_token("eu"));
+    hub.api.shows("get cluster eu", "True");
+    let mut join = behind(join_with(&hub, dir, &proxy.entries(&member.api)), &proxy.url());
     check(join.arg("--timeout=8s"), Some("its agent has ended meanwhile"));
     first.wait_exit(SOON).unwrap().unwrap();
-    let _again = agent(&dir.join("agent"), &member.kubectl.kubeconfig, &["agent".to_owned()]);
-    hub.kubectl.shows("get cluster eu", "Pull True");
+    let _again = agent(&dir.join("agent"), &member.api.kubeconfig, &["agent".to_owned()]);
+    hub.api.shows("get cluster eu", "Pull True");
 }
 
 #[test]
@@ -178,19 +184,19 @@ fn the_hub_gets_the_server_name_and_the_proxy_of_a_kubeconfig() {
     let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::create("p", now()).unwrap());
     let identity = authority.server(&["127.0.0.1".into()], now()).unwrap();
     let proxy = Proxy::start_with(Some(acceptor(&identity)));
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let member = Member::start(dir.path(), "eu", &hub.kubectl);
-    let mut hidden = proxy.entries(&member.kubectl);
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let member = Member::start(dir.path(), "eu");
+    let mut hidden = proxy.entries(&member.api);
     hidden.0["proxy-url"] = proxy.url().replace("http", "https").into();
     check(&mut join_with(&hub, dir.path(), &hidden), Some("invalid peer certificate"));
     let trusted = &mut hidden.0["certificate-authority-data"];
     let own = STANDARD.decode(trusted.as_str().unwrap()).unwrap();
     *trusted = STANDARD.encode([&own, authority.certificate_pem().as_bytes()].concat()).into();
     let mut join = join_with(&hub, dir.path(), &hidden);
-    let binary = hub.kubectl.binary.clone();
-    Kubectl { binary, kubeconfig: dir.path().join("given") }.ok(&["get", "namespaces"]);
+    let binary = hub.api.kubectl_binary.clone();
+    Api::at(dir.path().join("given")).with_kubectl(&binary).kubectl("get namespaces").ok();
     check(&mut join, None);
-    assert_eq!(ready(&hub.kubectl, "eu"), "True");
+    assert_eq!(ready(&hub.api, "eu"), "True");
 }
 
 /// A server in front of a cluster, as Rancher has it: under a path, and with its own tokens.
@@ -204,7 +210,7 @@ struct Front {
 impl Front {
     /// Returns the entries of its kubeconfig.
     fn serve(runtime: &Runtime, member: &Member, is_busy: bool) -> (Value, Value) {
-        let kubeconfig = fs::read_to_string(&member.kubectl.kubeconfig).unwrap();
+        let kubeconfig = fs::read_to_string(&member.api.kubeconfig).unwrap();
         let cluster = runtime.block_on(kogge_client::from_kubeconfig(&kubeconfig, None)).unwrap();
         let front = Arc::new(Self { cluster, is_busy, requests: AtomicUsize::new(0) });
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
@@ -242,8 +248,8 @@ impl Front {
 #[test]
 fn a_server_that_refuses_the_hubs_token_is_not_joined() {
     let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let member = Member::start(dir.path(), "eu");
     let mut join = join_with(&hub, dir.path(), &Front::serve(&runtime, &member, false));
     check(&mut join, Some("or join it with kogge agent"));
     check_undone(&hub, &member);
@@ -252,7 +258,7 @@ fn a_server_that_refuses_the_hubs_token_is_not_joined() {
 #[test]
 fn a_busy_cluster_joins() {
     let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let member = Member::start(dir.path(), "eu");
     check(&mut join_with(&hub, dir.path(), &Front::serve(&runtime, &member, true)), None);
 }

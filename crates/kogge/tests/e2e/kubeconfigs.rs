@@ -2,13 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use kogge_testkit::{Process, process::Leash};
+use kogge_testkit::{Hub, Process, SOON, kogge, process::Leash, programs::kogge_path};
 use serde_json::Value;
 
-use crate::{
-    common::{SOON, kogge},
-    pulled::{Hub, Member},
-};
+use crate::pulled::Member;
 
 /// Splits a kubeconfig into the files `first` and `sub/second`, and returns `KUBECONFIG`. The second
 /// has the entries, and names its certificates by relative paths.
@@ -45,17 +42,15 @@ fn run(mut command: Command, line: &str, kubeconfig: &str) -> String {
 #[test]
 fn several_files_with_relative_paths_work_in_commands_and_agents() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let members = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
-    let [of_hub, of_eu, _] =
-        [("hub", &hub.kubectl), ("eu", &members[0].kubectl), ("us", &members[1].kubectl)].map(
-            |(name, kubectl)| {
-                let config = kubectl.line("config view --flatten --minify -o json").ok();
-                let files = split(&dir.path().join(name), &serde_json::from_str(&config).unwrap());
-                run(Command::new(&kubectl.binary), "get namespaces", &files);
-                files
-            },
-        );
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let members = ["eu", "us"].map(|it| Member::start(dir.path(), it));
+    let [of_hub, of_eu, _] = [("hub", &hub.api), ("eu", &members[0].api), ("us", &members[1].api)]
+        .map(|(name, api)| {
+            let config = api.kubectl("config view --flatten --minify -o json").ok();
+            let files = split(&dir.path().join(name), &serde_json::from_str(&config).unwrap());
+            run(Command::new(&api.kubectl_binary), "get namespaces", &files);
+            files
+        });
 
     let file = dir.path().join("us/sub/second");
     let join = format!("join us --cluster-context us --cluster-kubeconfig {}", file.display());
@@ -86,10 +81,9 @@ fn a_missing_file_in_the_variable_selects_no_other_kubeconfig() {
 
 #[test]
 fn a_kubeconfig_may_be_a_pipe() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
+    let Some(hub) = Hub::or_skip(&[]) else { return };
     let mut bash = Command::new("bash");
     bash.args(["-c", r#""$0" token create eu --kubeconfig <(cat "$1")"#]);
-    let output = bash.arg(kogge().get_program()).arg(&hub.kubectl.kubeconfig).output().unwrap();
+    let output = bash.arg(kogge_path()).arg(&hub.api.kubeconfig).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

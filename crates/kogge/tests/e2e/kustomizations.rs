@@ -1,24 +1,19 @@
 //! Kustomizations of a local repository behave as in Flux. They keep objects that a user protects
 //! or that belong to another Kustomization, and remove fields that are not in Git.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{fs, process::Command};
 
 use jiff::Timestamp;
-use kogge_git::{Author, commit_all, init_with};
-use kogge_testkit::{Process, process::Leash};
+use kogge_git::{Author, commit_all};
+use kogge_rig::{Repository, Rig};
+use kogge_testkit::kubectl::{self, Version};
+use kogge_testkit::{Api, Fleet, Setup};
 
-use crate::common::{Kubectl, SOON, kogge, up};
-
-/// A hub that follows a repository.
-struct Hub {
-    kubectl: Kubectl,
-    repository: PathBuf,
-    process: Process,
-    dir: tempfile::TempDir,
+/// A hub that follows a repository. `T` keeps the hub running.
+struct Following<T> {
+    api: Api,
+    repository: Repository,
+    running: T,
 }
 
 fn author() -> Author {
@@ -27,15 +22,6 @@ fn author() -> Author {
 
 fn time() -> Timestamp {
     Timestamp::from_second(1_800_000_000).expect("a time")
-}
-
-fn source(repository: &Path) -> String {
-    format!(
-        "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
-         metadata: {{name: repo, namespace: default}}\n\
-         spec: {{url: 'file://{}', interval: 1s, ref: {{branch: main}}}}\n",
-        repository.display()
-    )
 }
 
 fn kustomization(name: &str, more: &str) -> String {
@@ -61,58 +47,30 @@ fn marked(name: &str, mark: &str) -> String {
     )
 }
 
-impl Hub {
-    /// `None` without kubectl.
-    fn follow(files: &[(&str, &str)]) -> Option<Self> {
-        Self::started_by(kogge(), files)
-    }
+/// Starts a hub without clusters on the rig.
+fn follow(files: &[(&str, &str)]) -> Following<Rig> {
+    let rig = Rig::up(0);
+    rig.hub().delete("clusterpropagationpolicy everywhere");
+    Following::new(rig.hub(), files, rig)
+}
 
-    /// Like `follow`, with a command that runs kogge.
-    fn started_by(mut command: Command, files: &[(&str, &str)]) -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let data = dir.path().join("data");
-        let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-        // Kustomizations of any namespace have the hub's own rights.
-        command.args(["hub", "--default-service-account=", "--port", "0", "--data-dir"]).arg(&data);
-        let log = dir.path().join("hub.log");
-        let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-        process.wait_log("kogge join", SOON);
-        let repository = dir.path().join("repository");
-        init_with(&repository, files, "first", &author(), time()).expect("made");
-        let it = Self { kubectl, repository, process, dir };
-        it.apply(&source(&it.repository));
-        Some(it)
-    }
-
-    fn apply(&self, text: &str) {
-        let path = self.dir.path().join("object.yaml");
-        fs::write(&path, text).expect("written");
-        self.kubectl.ok(&["apply", "-f", path.to_str().expect("text")]);
-    }
-
-    /// Writes and removes files in one commit. An empty text removes a file. Returns the commit.
-    fn commit(&self, files: &[(&str, &str)]) -> String {
-        for (path, text) in files {
-            let path = self.repository.join(path);
-            if text.is_empty() {
-                fs::remove_file(path).expect("removed");
-            } else {
-                fs::write(path, text).expect("written");
-            }
-        }
-        commit_all(&self.repository, "next", &author(), time()).expect("committed")
+impl<T> Following<T> {
+    fn new(api: Api, files: &[(&str, &str)], running: T) -> Self {
+        let repository = Repository::with(files);
+        api.apply(repository.source("default", "repo", "1s"));
+        Self { api, repository, running }
     }
 
     /// Waits until a Kustomization has applied a commit.
     #[track_caller]
     fn applied(&self, name: &str, commit: &str) {
         let revision = "jsonpath={.status.lastAppliedRevision}";
-        self.kubectl.wait(&["get", "kustomization", name, "-o", revision], commit);
+        self.api.shows(["get", "kustomization", name, "-o", revision], commit);
     }
 
     #[track_caller]
     fn get(&self, object: &str, path: &str) -> String {
-        self.kubectl.ok(&["get", object, "-o", &format!("jsonpath={{{path}}}")])
+        self.api.get([object, "-o", &format!("jsonpath={{{path}}}")])
     }
 }
 
@@ -125,26 +83,24 @@ fn secret(name: &str, ssa: &str, key: &str) -> String {
 
 #[test]
 fn annotations_protect_objects_from_git() {
-    let Some(it) = Hub::follow(&[
+    let it = follow(&[
         ("app/ignored.yaml", &marked("ignored", "ssa: Ignore")),
         ("app/kept.yaml", &marked("kept", "prune: Disabled")),
         ("app/paused.yaml", &config_map("paused", "data: {a: from-git}")),
         ("app/seeded.yaml", &secret("seeded", "IfNotPresent", "key")),
         ("app/renamed.yaml", &secret("renamed", "Override", "user")),
-    ]) else {
-        return;
-    };
-    it.apply(&kustomization("app", ""));
-    it.kubectl.wait(&["get", "kustomization", "app"], "Applied revision");
-    it.kubectl.wait_gone(&["get", "configmap", "ignored"]);
+    ]);
+    it.api.apply(kustomization("app", ""));
+    it.api.shows("get kustomization app", "Applied revision");
+    it.api.wait_gone(["get", "configmap", "ignored"]);
 
     let rotated = r#"{"stringData":{"key":"rotated"}}"#;
-    it.kubectl.ok(&["patch", "secret", "seeded", "--type=merge", "-p", rotated]);
+    it.api.patch("secret seeded", rotated);
     let pause = "kustomize.toolkit.fluxcd.io/reconcile=disabled";
-    it.kubectl.ok(&["annotate", "configmap", "paused", pause]);
+    it.api.annotate("configmap paused", pause);
     let by_hand = r#"{"data":{"a":"by-hand"}}"#;
-    it.kubectl.ok(&["patch", "configmap", "paused", "--type=merge", "-p", by_hand]);
-    let commit = it.commit(&[
+    it.api.patch("configmap paused", by_hand);
+    let commit = it.repository.commit(&[
         ("app/kept.yaml", ""),
         ("app/paused.yaml", ""),
         ("app/renamed.yaml", &secret("renamed", "Override", "login")),
@@ -158,26 +114,27 @@ fn annotations_protect_objects_from_git() {
 
 #[test]
 fn history_has_the_changes_of_each_commit_and_no_drift() {
-    let Some(it) = Hub::follow(&[
+    let it = follow(&[
         ("app/README", "The directory stays without manifests."),
         ("app/a.yaml", &config_map("a", "data: {key: one}")),
         ("app/b.yaml", &config_map("b", "data: {key: one}")),
-    ]) else {
-        return;
-    };
+    ]);
     let entry = |index: usize, key: &str| {
         it.get("kustomization/app", &format!(".status.history[{index}].metadata.{key}"))
     };
-    it.apply(&kustomization("app", ""));
-    it.kubectl.wait(&["get", "kustomization", "app"], "Applied revision");
-    it.applied("app", &it.commit(&[("app/a.yaml", &config_map("a", "data: {key: two}"))]));
-    it.kubectl.ok(&["patch", "configmap", "b", "-p", r#"{"data":{"key":"by-hand"}}"#]);
-    it.kubectl.wait(&["get", "events"], "DriftHealed");
+    it.api.apply(kustomization("app", ""));
+    it.api.shows("get kustomization app", "Applied revision");
+    it.applied(
+        "app",
+        &it.repository.commit(&[("app/a.yaml", &config_map("a", "data: {key: two}"))]),
+    );
+    it.api.patch("configmap b", r#"{"data":{"key":"by-hand"}}"#);
+    it.api.shows("get events", "DriftHealed");
 
-    let commit = it.commit(&[("app/a.yaml", ""), ("app/b.yaml", "")]);
-    it.kubectl.wait(&["get", "kustomization", "app"], "the render is empty");
+    let commit = it.repository.commit(&[("app/a.yaml", ""), ("app/b.yaml", "")]);
+    it.api.shows("get kustomization app", "the render is empty");
     assert_eq!(entry(0, "held"), "default_a__ConfigMap\ndefault_b__ConfigMap");
-    it.kubectl.ok(&["annotate", "kustomization", "app", "kogge.dev/approve-deletions=true"]);
+    it.api.annotate("kustomization app", "kogge.dev/approve-deletions=true");
     it.applied("app", &commit);
     assert_eq!(entry(0, "held"), "");
     assert_eq!(entry(0, "changes"), "deleted default_a__ConfigMap\ndeleted default_b__ConfigMap");
@@ -199,22 +156,24 @@ spec:
 
 #[test]
 fn fields_that_git_lacks_are_removed() {
+    let Some(_) = kubectl::or_skip(Version::V1_37) else { return };
     let in_git = WEB.replace("CONTAINERS", "{name: web, image: nginx}");
-    let Some(it) = Hub::follow(&[("app/web.yaml", &in_git)]) else { return };
+    let it = follow(&[("app/web.yaml", &in_git)]);
     let web = "{name: web, image: nginx, env: [{name: DEBUG, value: '1'}]}";
     let sidecar = "{name: sidecar, image: busybox}";
-    it.apply(&WEB.replace("CONTAINERS", &format!("{web}, {sidecar}")));
-    it.apply(&kustomization("app", ""));
-    it.kubectl.wait(&["get", "kustomization", "app"], "Applied revision");
-    let containers = ".spec.template.spec.containers[*]['name', 'env']";
-    assert_eq!(it.get("deploy/web", containers), "web");
+    it.api.kubectl_with("apply", WEB.replace("CONTAINERS", &format!("{web}, {sidecar}"))).ok();
+    it.api.apply(kustomization("app", ""));
+    it.api.shows("get kustomization app", "Applied revision");
+    let containers =
+        || it.get("deploy/web", "..containers[*].name") + &it.get("deploy/web", "..env");
+    assert_eq!(containers(), "web");
 
     // Users can still scale and restart workloads.
-    it.kubectl.ok(&["scale", "deploy/web", "--replicas=3"]);
-    it.kubectl.ok(&["rollout", "restart", "deploy/web"]);
-    it.kubectl.ok(&["set", "env", "deploy/web", "EXTRA=1"]);
-    it.kubectl.wait(&["get", "events"], "containers[name=web].env of kubectl-set");
-    assert_eq!(it.get("deploy/web", containers), "web");
+    it.api.scale("deploy/web", 3);
+    it.api.kubectl("rollout restart deploy/web").ok();
+    it.api.kubectl("set env deploy/web EXTRA=1").ok();
+    it.api.shows("get events", "containers[name=web].env of kubectl-set");
+    assert_eq!(containers(), "web");
     assert!(it.get("deploy/web", ".spec.template.metadata.annotations").contains("restartedAt"));
     assert_eq!(it.get("deploy/web", ".spec.replicas"), "3");
 }
@@ -223,27 +182,25 @@ fn fields_that_git_lacks_are_removed() {
 fn objects_move_between_kustomizations_without_deletion() {
     let shared = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n";
     let moves = config_map("web", "data: {a: b}");
-    let Some(it) = Hub::follow(&[
+    let it = follow(&[
         ("one/rest.yaml", &config_map("one", "")),
         ("one/shop.yaml", shared),
         ("one/web.yaml", &moves),
         ("two/rest.yaml", &config_map("two", "data: {at: '1'}")),
         ("two/shop.yaml", shared),
-    ]) else {
-        return;
-    };
-    it.apply(&kustomization("one", ""));
-    it.kubectl.wait(&["get", "kustomization", "one"], "Applied revision");
-    it.apply(&kustomization("two", ""));
-    it.kubectl.wait(&["get", "kustomization", "two"], "Applied revision");
+    ]);
+    it.api.apply(kustomization("one", ""));
+    it.api.shows("get kustomization one", "Applied revision");
+    it.api.apply(kustomization("two", ""));
+    it.api.shows("get kustomization two", "Applied revision");
     let uids =
         [it.get("configmap/web", ".metadata.uid"), it.get("namespace/shop", ".metadata.uid")];
-    let owner = r".metadata.labels['kustomize\.toolkit\.fluxcd\.io/name']";
+    let owner = r".metadata.labels.kustomize\.toolkit\.fluxcd\.io/name";
     assert_eq!(it.get("configmap/web", owner), "one");
     assert_eq!(it.get("namespace/shop", owner), "two", "the last to apply it owns it");
 
     let rest = config_map("two", "data: {at: '2'}");
-    let commit = it.commit(&[
+    let commit = it.repository.commit(&[
         ("one/web.yaml", ""),
         ("two/web.yaml", &moves),
         ("two/rest.yaml", &rest),
@@ -252,41 +209,45 @@ fn objects_move_between_kustomizations_without_deletion() {
     it.applied("one", &commit);
     it.applied("two", &commit);
     let args = |object| ["get", object, "--show-labels"];
-    it.kubectl.wait(&args("configmap/web"), "fluxcd.io/name=two");
-    it.kubectl.wait(&args("namespace/shop"), "fluxcd.io/name=one");
+    it.api.shows(args("configmap/web"), "fluxcd.io/name=two");
+    it.api.shows(args("namespace/shop"), "fluxcd.io/name=one");
     assert_eq!(it.get("configmap/two", ".data.at"), "2");
     let after =
         [it.get("configmap/web", ".metadata.uid"), it.get("namespace/shop", ".metadata.uid")];
     assert_eq!(after, uids, "nothing was created again");
 
     // The objects go with the Kustomization that has them now.
-    it.kubectl.ok(&["delete", "kustomization", "two"]);
-    it.kubectl.wait_gone(&["get", "configmap", "web"]);
-    it.kubectl.ok(&["get", "namespace", "shop"]);
+    it.api.delete("kustomization two");
+    it.api.wait_gone(["get", "configmap", "web"]);
+    it.api.get("namespace shop");
 }
 
 #[test]
 fn dependencies_apply_a_commit_first() {
-    let Some(it) = Hub::follow(&[
+    let it = follow(&[
         ("app/cm.yaml", &config_map("app", "data: {at: '1'}")),
         ("base/cm.yaml", &config_map("base", "data: {at: '1'}")),
-    ]) else {
-        return;
-    };
-    it.apply(&kustomization("app", ", dependsOn: [{name: base}]"));
-    it.apply(&kustomization("base", ", wait: true"));
-    it.kubectl.wait(&["get", "kustomization", "app"], "Applied revision");
-    it.kubectl.ok(&["wait", "--for=condition=Healthy", "kustomization/base"]);
-
-    it.commit(&[
-        ("app/cm.yaml", &config_map("app", "data: {at: '2'}")),
-        ("base/cm.yaml", &config_map("base", "data: {at: '2'}")),
-        ("base/bad.yaml", "apiVersion: nowhere.example.com/v1\nkind: Thing\nmetadata: {name: a}\n"),
     ]);
-    it.kubectl.wait(&["get", "kustomization", "base"], "does not serve kind Thing");
-    it.kubectl.wait(&["get", "kustomization", "app"], "dependency 'default/base' is not ready");
+    it.api.apply(kustomization("app", ", dependsOn: [{name: base}]"));
+    it.api.apply(kustomization("base", ", wait: true"));
+    it.api.shows("get kustomization app", "Applied revision");
+    it.api.shows(
+        "get kustomization base -o jsonpath={..conditions[?(@.type=='Healthy')].status}",
+        "True",
+    );
+
+    it.repository.commit(&[
+        ("app/cm.yaml", config_map("app", "data: {at: '2'}")),
+        ("base/cm.yaml", config_map("base", "data: {at: '2'}")),
+        (
+            "base/bad.yaml",
+            "apiVersion: nowhere.example.com/v1\nkind: Thing\nmetadata: {name: a}\n".to_owned(),
+        ),
+    ]);
+    it.api.shows("get kustomization base", "does not serve kind Thing");
+    it.api.shows("get kustomization app", "dependency 'default/base' is not ready");
     assert_eq!(it.get("configmap/app", ".data.at"), "1");
-    let commit = it.commit(&[("base/bad.yaml", "")]);
+    let commit = it.repository.commit(&[("base/bad.yaml", "")]);
     it.applied("app", &commit);
     assert_eq!(it.get("configmap/app", ".data.at"), "2");
 }
@@ -300,15 +261,15 @@ fn force_recreates_objects_whose_change_is_refused() {
              containers: [{{name: a, image: {image}}}]}}}}}}\n"
         )
     };
-    let Some(it) = Hub::follow(&[("app/job.yaml", &job("a:1", ""))]) else { return };
-    it.apply(&kustomization("app", ""));
-    it.kubectl.wait(&["get", "kustomization", "app"], "Applied revision");
+    let it = follow(&[("app/job.yaml", &job("a:1", ""))]);
+    it.api.apply(kustomization("app", ""));
+    it.api.shows("get kustomization app", "Applied revision");
     let uid = it.get("job/once", ".metadata.uid");
-    it.commit(&[("app/job.yaml", &job("a:2", ""))]);
-    it.kubectl.wait(&["get", "kustomization", "app"], "field is immutable");
+    it.repository.commit(&[("app/job.yaml", &job("a:2", ""))]);
+    it.api.shows("get kustomization app", "field is immutable");
     assert_eq!(it.get("job/once", ".metadata.uid"), uid);
     let force = ", annotations: {kustomize.toolkit.fluxcd.io/force: enabled}";
-    let commit = it.commit(&[("app/job.yaml", &job("a:2", force))]);
+    let commit = it.repository.commit(&[("app/job.yaml", &job("a:2", force))]);
     it.applied("app", &commit);
     assert_ne!(it.get("job/once", ".metadata.uid"), uid);
     assert_eq!(it.get("job/once", ".spec.template.spec.containers[0].image"), "a:2");
@@ -318,27 +279,25 @@ fn force_recreates_objects_whose_change_is_refused() {
 fn deletion_policy_is_followed() {
     let files = ["deleted", "kept"].map(|it| (format!("{it}/cm.yaml"), config_map(it, "")));
     let files = files.each_ref().map(|(path, text)| (path.as_str(), text.as_str()));
-    let Some(it) = Hub::follow(&files) else { return };
+    let it = follow(&files);
     let with = |name: &str, policy: &str| {
         let more = format!(", deletionPolicy: {policy}");
-        it.apply(&kustomization(name, &more).replace("prune: true", "prune: false"));
-        it.kubectl.wait(&["get", "kustomization", name], "Applied revision");
-        it.kubectl.ok(&["delete", "kustomization", name]);
+        it.api.apply(kustomization(name, &more).replace("prune: true", "prune: false"));
+        it.api.shows(["get", "kustomization", name], "Applied revision");
+        it.api.delete(["kustomization", name]);
     };
     with("deleted", "WaitForTermination");
-    let gone = it.kubectl.run(&["get", "configmap", "deleted"]).expect_err("it went before");
+    let gone = it.api.try_get("configmap deleted").expect_err("it went before");
     assert!(gone.contains("NotFound"), "{gone}");
     with("kept", "MirrorPrune");
-    it.kubectl.ok(&["get", "configmap", "kept"]);
+    it.api.get("configmap kept");
 }
 
 #[test]
 fn moved_objects_stay_on_members_and_jobs_delay_dependents() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(fleet) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let process = up(&data);
-    let repository = data.join("my-project");
+    let fleet = Fleet::start(&[]);
+    let hub = &fleet.hub;
+    let repository = fleet.data().join("my-project");
     let write = |path: &str, text: &str| {
         let path = repository.join(path);
         fs::create_dir_all(path.parent().expect("a directory")).expect("made");
@@ -349,9 +308,7 @@ fn moved_objects_stay_on_members_and_jobs_delay_dependents() {
         let text = kustomization(name, more)
             .replace("namespace: default", "namespace: kogge-system")
             .replace("name: repo", "name: my-project");
-        let path = dir.path().join("object.yaml");
-        fs::write(&path, text).expect("written");
-        fleet.ok(&["apply", "-f", path.to_str().expect("text")]);
+        hub.apply(text);
     };
     let moves = config_map("web", "data: {a: b}");
     write("one/web.yaml", &moves);
@@ -362,12 +319,12 @@ fn moved_objects_stay_on_members_and_jobs_delay_dependents() {
     apply("two", "");
     let on_member = ["--context", "member1", "get", "configmap"];
     let uid = ["web", "-o", "jsonpath={.metadata.uid}"];
-    fleet.wait(&[&on_member[..], &["web"]].concat(), "web");
-    let before = fleet.ok(&[&on_member[..], &uid].concat());
+    hub.shows([&on_member[..], &["web"]].concat(), "web");
+    let before = hub.get([&on_member[..], &uid].concat());
     fs::rename(repository.join("one/web.yaml"), repository.join("two/web.yaml")).expect("moved");
     commit();
-    fleet.wait(&[&on_member[..], &["web", "--show-labels"]].concat(), "fluxcd.io/name=two");
-    assert_eq!(fleet.ok(&[&on_member[..], &uid].concat()), before, "it was never deleted");
+    hub.shows([&on_member[..], &["web", "--show-labels"]].concat(), "fluxcd.io/name=two");
+    assert_eq!(hub.get([&on_member[..], &uid].concat()), before, "it was never deleted");
 
     let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: migrate, namespace: default}\n\
                spec: {template: {spec: {restartPolicy: Never, \
@@ -377,10 +334,10 @@ fn moved_objects_stay_on_members_and_jobs_delay_dependents() {
     commit();
     apply("migrate", ", wait: true, timeout: 5m");
     apply("app", ", dependsOn: [{name: migrate}]");
-    fleet.wait(&["get", "configmap", "app"], "app");
+    hub.shows("get configmap app", "app");
     let complete = "jsonpath={.status.conditions[?(@.type=='Complete')].status}";
-    assert_eq!(fleet.ok(&["get", "job", "migrate", "-o", complete]), "True");
-    assert!(!process.log().contains("panicked"), "{}", process.log_tail(20));
+    assert_eq!(hub.get(["job", "migrate", "-o", complete]), "True");
+    assert!(!fleet.process.log().contains("panicked"), "{}", fleet.process.log_tail(20));
 }
 
 /// Runs a program within a seccomp filter that kills processes at these system calls, as systemd's
@@ -418,15 +375,19 @@ fn built_within(calls: &str) -> Option<(bool, String, String)> {
     fs::write(&program, script).expect("written");
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("set");
 
-    let mut command = Command::new("perl");
-    command.args(["-e", FILTER, prctl, calls]).arg(kogge().get_program());
     let path = std::env::var("PATH").unwrap_or_default();
-    command.env("PATH", format!("{}:{path}", dir.path().display()));
-    let hub = Hub::started_by(command, &[("app/kustomization.yaml", "resources: []\n")])?;
-    hub.apply(&kustomization("app", ""));
-    hub.kubectl.wait(&["get", "kustomization", "app"], "Applied revision");
+    let setup = Setup::or_skip(&["--default-service-account="])?;
+    let setup = setup.env("PATH", format!("{}:{path}", dir.path().display()));
+    let running = setup.wrapped_in(&["perl", "-e", FILTER, prctl, calls]).hub();
+    let hub = Following::new(
+        running.api.clone(),
+        &[("app/kustomization.yaml", "resources: []\n")],
+        running,
+    );
+    hub.api.apply(kustomization("app", ""));
+    hub.api.shows("get kustomization app", "Applied revision");
     let is_open = hub.get("configmap/built", ".data.file") == "opened";
-    let log = hub.process.log();
+    let log = hub.running.process.log();
     let warnings = log.lines().filter(|it| it.contains("WARN") && it.contains("kustomize"));
     let warnings = warnings.collect::<Vec<_>>().join("\n");
     Some((is_open, hub.get("configmap/built", ".data.user"), warnings))

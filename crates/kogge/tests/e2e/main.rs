@@ -18,6 +18,7 @@ mod deletions;
 mod failover;
 mod faults;
 mod federation;
+mod fixtures;
 mod fleet;
 mod flux;
 mod gossip;
@@ -37,6 +38,7 @@ mod previews;
 mod proxy;
 mod pull;
 mod push_cluster;
+mod readme;
 mod recovery;
 mod relay;
 mod reported_status;
@@ -55,4 +57,4 @@ mod works;
 
 #[cfg(target_os = "linux")]
 use support::hosts;
-use support::{applications, common, lines, pulled, scenarios, tour, wire};
+use support::{applications, pulled, scenarios, tour, wire};

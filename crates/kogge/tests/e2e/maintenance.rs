@@ -1,9 +1,6 @@
 //! The guides to maintenance and to outages, and the conventions that need a fleet.
 
-use kogge_testkit::{Process, wait_until};
-use tempfile::TempDir;
-
-use crate::common::{Kubectl, SOON, kogge, up_with};
+use kogge_testkit::{Api, Fleet, SOON, kogge, wait_until};
 
 const SHARES: &str =
     "-n shop get rb storefront-deployment -o jsonpath=[{.spec.clusters[*].replicas}]";
@@ -13,18 +10,17 @@ const IMAGE: &str = "-n shop get deploy storefront -o jsonpath={..image}";
 struct Guide {
     text: &'static str,
     done: usize,
-    hub: Kubectl,
-    _fleet: (Process, TempDir),
+    hub: Api,
+    _fleet: Fleet,
 }
 
 impl Guide {
     fn or_skip(text: &'static str) -> Option<Self> {
-        let dir = tempfile::tempdir().unwrap();
-        let hub = Kubectl::or_skip(dir.path().join("data/kubeconfig"))?;
-        let fleet = up_with(&dir.path().join("data"), &["--demo=shop"], &[]);
-        hub.line("-n shop wait deploy --all --for=condition=Available --timeout=60s").ok();
+        let fleet = Fleet::or_skip(&["--demo=shop"])?;
+        let hub = fleet.hub.clone();
+        hub.kubectl("-n shop wait deploy --all --for=condition=Available --timeout=60s").ok();
         hub.shows("-n shop get deploy storefront", "12/12");
-        Some(Self { text, done: 0, hub, _fleet: (fleet, dir) })
+        Some(Self { text, done: 0, hub, _fleet: fleet })
     }
 
     fn blocks(&self, tag: &str) -> Vec<&'static str> {
@@ -35,7 +31,7 @@ impl Guide {
     fn run(&self, block: &str) -> String {
         let run = |line: &str| {
             let Some(words) = line.strip_prefix("kogge ") else {
-                return self.hub.line(line.strip_prefix("kubectl ").unwrap()).ok();
+                return self.hub.kubectl(line.strip_prefix("kubectl ").unwrap()).ok();
             };
             let output = kogge()
                 .args(words.split(' '))
@@ -82,10 +78,10 @@ fn guide_drains_cordons_and_freezes() {
     guide.hub.kogge("drain member3 --dry-run=server").ok();
     guide
         .hub
-        .line("wait cluster/member3 --for=condition=Maintenance --timeout=1s")
+        .kubectl("wait cluster/member3 --for=condition=Maintenance --timeout=1s")
         .fails("timed out");
     guide.next_prints(0, 0);
-    member.line(IMAGE).fails("not found");
+    member.kubectl(IMAGE).fails("not found");
     guide.hub.shows("get cluster member3", "Drained");
     wait_until(SOON, "why knows that the old copy is gone", || {
         (!guide.hub.why("deploy/storefront", "shop").contains("still runs")).then_some(())
@@ -98,7 +94,7 @@ fn guide_drains_cordons_and_freezes() {
         guide.has(1, &guide.hub.why("deploy/storefront", "shop")).then_some(())
     });
     guide.hub.member("member1").shows(IMAGE, "4.3.0");
-    assert!(member.line(IMAGE).ok().contains("4.2.0"));
+    assert!(member.kubectl(IMAGE).ok().contains("4.2.0"));
     guide.next(0);
     member.shows(IMAGE, "4.3.0");
 
@@ -108,10 +104,13 @@ fn guide_drains_cordons_and_freezes() {
     )
     .unwrap();
     let patch = patch[0].value.to_string();
-    guide.hub.ok(&["patch", "cluster/member1", "--type=merge", "-p", &patch]);
+    guide.hub.patch("cluster/member1", &patch);
     let wrong = patch.replace("Berlin", "Berlyn");
-    let refusal =
-        guide.hub.run(&["patch", "cluster/member1", "--type=merge", "-p", &wrong]).unwrap_err();
+    let refusal = guide
+        .hub
+        .kubectl(["patch", "cluster/member1", "--type=merge", "-p", &wrong])
+        .result()
+        .unwrap_err();
     assert!(refusal.contains("spec.changes.timeZone"), "{refusal}");
 }
 
@@ -125,7 +124,7 @@ fn guide_predicts_and_plays_an_outage() {
     });
     guide.next_prints(0, 0);
     guide.next_prints(3, 1);
-    guide.hub.line("-n shop annotate deploy/checkout kogge.dev/may-fail=true").ok();
+    guide.hub.annotate("-n shop deploy/checkout", "kogge.dev/may-fail=true");
     assert!(guide.run("kogge check resilience").ends_with("exit 0\n"));
     assert!(guide.run("kogge check resilience --strict").ends_with("exit 3\n"));
     guide.next(0);
@@ -134,7 +133,7 @@ fn guide_predicts_and_plays_an_outage() {
     });
     guide.hub.shows("-n shop get deploy storefront", "12/12");
     guide.next(0);
-    guide.hub.member("member3").wait_gone(&["-n", "shop", "get", "deploy", "storefront"]);
+    guide.hub.member("member3").wait_gone(["-n", "shop", "get", "deploy", "storefront"]);
 
     let dir = tempfile::tempdir().unwrap();
     let policy = "{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy, metadata: {name: typo}, \
@@ -143,9 +142,9 @@ fn guide_predicts_and_plays_an_outage() {
     let dir = dir.path().display();
     guide
         .hub
-        .line(&format!("apply --dry-run=server -f {dir}/typo.yaml"))
+        .kubectl(format!("apply --dry-run=server -f {dir}/typo.yaml"))
         .warns("did you mean Deployment of apps/v1?");
-    guide.hub.line("config set-context --current --namespace=shop").ok();
+    guide.hub.kubectl("config set-context --current --namespace=shop").ok();
     for (line, text) in [
         (&*format!("apply -f {dir}/typo.yaml"), "did you mean Deployment of apps/v1?"),
         (&format!("backup create --clusters region=us --to {dir}/backups"), ".member3 "),

@@ -11,6 +11,7 @@ use std::{
 
 use kogge_apiserver::pki::Identity;
 use kogge_client::Stream;
+use kogge_testkit::Api;
 use serde_json::Value;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional},
@@ -25,8 +26,6 @@ use tokio_rustls::{
         pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
     },
 };
-
-use crate::common::Kubectl;
 
 /// `me:hunter2@`, in a URL and in Base64.
 const LOGIN: [&str; 2] = ["me:hunter2%40", "bWU6aHVudGVyMkA="];
@@ -78,8 +77,8 @@ impl Proxy {
     }
 
     /// Returns the entries of a kubeconfig for the hidden server: its cluster and its user.
-    pub fn entries(&self, kubectl: &Kubectl) -> (Value, Value) {
-        let config = kubectl.ok(&["config", "view", "--flatten", "--minify", "-o", "json"]);
+    pub fn entries(&self, api: &Api) -> (Value, Value) {
+        let config = api.kubectl("config view --flatten --minify -o json").ok();
         let config: Value = serde_json::from_str(&config).unwrap();
         let mut cluster = config["clusters"][0]["cluster"].clone();
         cluster["server"] = self.hide(cluster["server"].as_str().unwrap()).into();

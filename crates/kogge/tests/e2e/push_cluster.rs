@@ -2,11 +2,14 @@
 #![cfg(target_os = "linux")]
 
 use kogge_testkit::{
+    SOON,
     manifests::{NAMESPACE, deployment, policy},
     wait_until,
 };
 
-use crate::{common, hosts::Fleet, pulled};
+use crate::hosts::Hosts;
+
+use crate::pulled;
 
 const WEB: [&str; 5] = ["get", "deployment", "web", "-n", "shop"];
 
@@ -18,55 +21,55 @@ fn condition(kind: &str) -> [String; 5] {
 }
 
 #[track_caller]
-fn wait_condition(fleet: &Fleet, kind: &str, text: &str) -> String {
-    fleet.hub.kubectl.wait(&condition(kind).each_ref().map(String::as_str), text)
+fn wait_condition(fleet: &Hosts, kind: &str, text: &str) -> String {
+    fleet.hub.api.shows(condition(kind).each_ref().map(String::as_str), text)
 }
 
 #[test]
 fn push_cluster_is_relayed_and_declared_dead_by_members() {
-    let Some((mut fleet, mut hosts)) = Fleet::or_skip(4) else { return };
+    let Some((mut fleet, mut hosts)) = Hosts::or_skip(4) else { return };
     let host = hosts.pop().expect("the fourth");
     fleet.join(hosts, &[]);
     fleet.wait_all_alive();
     let far = fleet.join_push_cluster(&host, "far");
     wait_condition(&fleet, "Ready", "True");
     let policy = policy("web").on(&["far"]).single();
-    fleet.hub.apply("objects.yaml", &format!("{NAMESPACE}{policy}{}", deployment("web", 1)));
-    far.kubectl.wait(&WEB, "1/1");
+    fleet.hub.api.apply(format!("{NAMESPACE}{policy}{}", deployment("web", 1)));
+    far.api.shows(WEB, "1/1");
 
     // Only the hub is cut off from the cluster, so a member relays.
-    fleet.cut(&fleet.hub.host, &host);
-    fleet.hub.kubectl.ok(&["scale", "deployment", "web", "-n", "shop", "--replicas=2"]);
-    far.kubectl.wait(&WEB, "2/2");
-    fleet.hub.kubectl.wait(&WEB, "2/2");
+    fleet.cut(&fleet.hub_host, &host);
+    fleet.hub.api.scale("deployment web -n shop", 2);
+    far.api.shows(WEB, "2/2");
+    fleet.hub.api.shows(WEB, "2/2");
     wait_condition(&fleet, "Connected", "False ThroughMember member c0");
     wait_condition(&fleet, "Ready", "True");
-    pulled::admit_admins(&far.kubectl);
-    fleet.hub.kubectl.wait(&["exec", "deploy/web", "-n", "shop", "--", "hostname"], "web-");
+    pulled::admit_admins(&far.api);
+    fleet.hub.api.shows("exec deploy/web -n shop -- hostname", "web-");
     let dead = condition("Dead");
-    let dead = || fleet.hub.kubectl.ok(&dead.each_ref().map(String::as_str));
+    let dead = || fleet.hub.api.kubectl(dead.each_ref().map(String::as_str)).ok();
     assert!(!dead().starts_with("True"), "{}", dead());
-    fleet.reconnect(&fleet.hub.host, &host);
+    fleet.reconnect(&fleet.hub_host, &host);
     let connected = condition("Connected");
-    wait_until(common::SOON, "the hub is connected directly", || {
-        let output = fleet.hub.kubectl.ok(&connected.each_ref().map(String::as_str));
+    wait_until(SOON, "the hub is connected directly", || {
+        let output = fleet.hub.api.kubectl(connected.each_ref().map(String::as_str)).ok();
         output.is_empty().then_some(())
     });
 
     // No member reaches the cluster: they declare it dead, and its workload moves.
     let wider = r#"{"spec":{"placement":{"clusterAffinity":{"clusterNames":["far","c01"]}}}}"#;
     let args = ["patch", "propagationpolicy", "web", "-n", "shop", "--type=merge", "-p", wider];
-    fleet.hub.kubectl.ok(&args);
-    let others: Vec<_> = fleet.members.iter().map(|it| &it.host).chain([&fleet.hub.host]).collect();
+    fleet.hub.api.kubectl(args).ok();
+    let others: Vec<_> = fleet.members.iter().map(|it| &it.host).chain([&fleet.hub_host]).collect();
     for other in &others {
         fleet.cut(other, &host);
     }
     let message = wait_condition(&fleet, "Dead", "True DeclaredByObservers");
     assert!(["c01", "c02", "c03"].iter().all(|it| message.contains(it)), "{message}");
-    fleet.member("c01").kubectl.wait(&WEB, "2/2");
+    fleet.member("c01").api.shows(WEB, "2/2");
     for other in &others {
         fleet.reconnect(other, &host);
     }
     wait_condition(&fleet, "Dead", "False ClusterBack");
-    far.kubectl.wait_gone(&WEB);
+    far.api.wait_gone(WEB);
 }

@@ -9,13 +9,10 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_testkit::{Process, wait_until};
+use kogge_testkit::{Api, Hub, Process, SOON, agent, kogge, wait_until};
 use serde_json::{Value, json};
 
-use crate::{
-    common::{Kubectl, SOON, kogge},
-    pulled::{self, Hub, Member, POLICY, agent},
-};
+use crate::pulled::{self, Member, POLICY};
 
 const WEB: [&str; 5] = ["get", "deployment", "web", "-n", "shop"];
 
@@ -28,32 +25,32 @@ struct Agent {
 
 impl Agent {
     fn join(dir: &Path, hub: &Hub, name: &str) -> Self {
-        let member = Member::start(dir, name, &hub.kubectl);
+        let member = Member::start(dir, name);
         let port = kogge_testkit::ports::free().expect("a free port");
         let (data, status) = (dir.join(name), format!("127.0.0.1:{port}"));
         let args = [hub.token(&[name]), args(&status)[1..].to_vec()].concat();
-        let process = agent(&data, &member.kubectl.kubeconfig, &args);
+        let process = agent(&data, &member.api.kubeconfig, &args);
         Self { process, member, data, status }
     }
 
     fn restart(&mut self) {
         let args = args(&self.status);
-        self.process = agent(&self.data, &self.member.kubectl.kubeconfig, &args);
+        self.process = agent(&self.data, &self.member.api.kubeconfig, &args);
     }
 
     fn check_repair(&self) {
-        let kubectl = &self.member.kubectl;
-        kubectl.ok(&["delete", "deployment", "web", "-n", "shop", "--wait=true"]);
-        kubectl.wait(&WEB, "2/2");
+        let api = &self.member.api;
+        api.kubectl("delete deployment web -n shop --wait=true").ok();
+        api.shows(WEB, "2/2");
     }
 
     fn uid(&self) -> String {
-        self.member.kubectl.ok(&[&WEB[..], &["-o", "jsonpath={.metadata.uid}"]].concat())
+        self.member.api.kubectl([&WEB[..], &["-o", "jsonpath={.metadata.uid}"]].concat()).ok()
     }
 
     /// Puts a label on the Cluster of `eu`, and waits until its agent has stored it.
     fn label_cluster(&self, hub: &Hub, key: &str, value: &str) {
-        hub.kubectl.ok(&["label", "cluster", "eu", &format!("{key}={value}")]);
+        hub.api.kubectl(["label", "cluster", "eu", &format!("{key}={value}")]).ok();
         wait_until(SOON, "the agent stores the label", || {
             let kept = fs::read_to_string(self.data.join("remembered.json")).ok()?;
             kept.contains(value).then_some(())
@@ -75,30 +72,30 @@ fn args(status: &str) -> Vec<String> {
 }
 
 fn create_objects(hub: &Hub) {
-    hub.apply("policy.json", POLICY);
-    hub.kubectl.ok(&["create", "namespace", "shop"]);
+    hub.api.apply(POLICY);
+    hub.api.create("namespace shop");
     let web = ["create", "deployment", "web", "-n", "shop", "--image=nginx", "--replicas=2"];
-    hub.kubectl.ok(&web);
+    hub.api.kubectl(web).ok();
 }
 
-fn wait_adopted(hub: &Kubectl, name: &str) {
-    let ready = hub.wait(&["get", "cluster", name], "True");
+fn wait_adopted(hub: &Api, name: &str) {
+    let ready = hub.shows(["get", "cluster", name], "True");
     assert!(ready.contains("Pull"), "{ready}");
-    let output = hub.wait(&["get", "cluster", name, "-o", "yaml"], "HubRecovering");
+    let output = hub.shows(["get", "cluster", name, "-o", "yaml"], "HubRecovering");
     assert!(output.contains("kogge identity recovered") && output.contains("Adopted"), "{output}");
 }
 
 /// Applies the Cluster as the user had it. Then it no longer counts as adopted.
 #[track_caller]
 fn apply_cluster(hub: &Hub, name: &str) {
-    let id = hub.kubectl.ok(&["get", "cluster", name, "-o", "jsonpath={.spec.id}"]);
+    let id = hub.api.kubectl(["get", "cluster", name, "-o", "jsonpath={.spec.id}"]).ok();
     let cluster = json!({
         "apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
         "metadata": {"name": name}, "spec": {"id": id, "syncMode": "Pull", "region": "east"},
     });
-    hub.apply("cluster.json", &cluster.to_string());
+    hub.api.apply(cluster.to_string());
     wait_until(SOON, "it is no longer adopted", || {
-        let yaml = hub.kubectl.ok(&["get", "cluster", name, "-o", "yaml"]);
+        let yaml = hub.api.get(["cluster", name, "-o", "yaml"]);
         (!yaml.contains("GoodCertificate") && yaml.contains("HubRecovering")).then_some(())
     });
 }
@@ -141,22 +138,22 @@ fn restore_keys_only(data: &Path, exported: &Path) {
 fn end_recovery(hub: &Hub, eu: &Agent, us: &Agent) {
     let before = eu.uid();
     create_objects(hub);
-    hub.kubectl.ok(&["create", "configmap", "late", "-n", "shop"]);
-    let placed = || hub.kubectl.ok(&["get", "resourcebindings", "-A", "-o", "name"]);
+    hub.api.create("configmap late -n shop");
+    let placed = || hub.api.kubectl("get resourcebindings -A -o name").ok();
     assert_eq!(placed(), "");
-    hub.ok(&["identity", "recovered"]);
-    hub.kubectl.wait(&WEB, "2/2");
-    us.member.kubectl.wait(&["get", "configmap", "late", "-n", "shop"], "late");
+    hub.api.kogge("identity recovered").ok();
+    hub.api.shows(WEB, "2/2");
+    us.member.api.shows("get configmap late -n shop", "late");
     assert_eq!(eu.uid(), before);
-    let again = hub.run(&["identity", "recovered"]);
-    assert!(!again.status.success());
+    let again = hub.api.kogge("identity recovered");
+    assert!(!again.is_success);
     wait_until(SOON, "no cluster reports a recovery", || {
-        let yaml = hub.kubectl.ok(&["get", "clusters", "-o", "yaml"]);
+        let yaml = hub.api.get("clusters -o yaml");
         (!yaml.contains("HubRecovering")).then_some(())
     });
-    hub.kubectl.ok(&["delete", "deployment", "web", "-n", "shop"]);
+    hub.api.delete("deployment web -n shop");
     for agent in [eu, us] {
-        agent.member.kubectl.wait_gone(&WEB);
+        agent.member.api.wait_gone(WEB);
     }
 }
 
@@ -164,41 +161,43 @@ fn end_recovery(hub: &Hub, eu: &Agent, us: &Agent) {
 /// removes the annotation. Then `web` is deleted, since the hub no longer has it.
 fn start_late(hub: &Hub, late: &mut Agent) {
     late.restart();
-    let adopted = hub.kubectl.wait(&["get", "cluster", "late", "-o", "yaml"], "GoodCertificate");
+    let adopted = hub.api.shows("get cluster late -o yaml", "GoodCertificate");
     assert!(adopted.contains("kogge.dev/adopted-"), "{adopted}");
     late.process.wait_log("the hub has paused until its state is confirmed", SOON);
     late.check_repair();
-    hub.kubectl.ok(&["annotate", "cluster", "late", "kogge.dev/adopted-"]);
-    late.member.kubectl.wait_gone(&WEB);
+    hub.api.annotate("cluster late", "kogge.dev/adopted-");
+    late.member.api.wait_gone(WEB);
 }
 
 /// Starts a hub with a fixed gossip port, so that members find it again.
-fn hub_or_skip(dir: &Path) -> Option<Hub> {
+fn hub_or_skip() -> Option<Hub> {
     let port = kogge_testkit::ports::free().expect("a free port").to_string();
-    Hub::or_skip_with(dir, "24h", &["--gossip-port", &port])
+    Hub::or_skip(&["--gossip-port", &port])
 }
 
 #[test]
 fn restored_identity_brings_the_fleet_back() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = hub_or_skip(dir.path()) else { return };
-    let data = dir.path().join("hub-data");
+    let Some(mut hub) = hub_or_skip() else { return };
+    let data = hub.data();
     let names = ["eu", "us", "asia", "late"];
     let [mut eu, us, mut asia, mut late] = names.map(|it| Agent::join(dir.path(), &hub, it));
     for name in names {
-        hub.kubectl.wait(&["get", "cluster", name], "True");
+        hub.api.shows(["get", "cluster", name], "True");
     }
     eu.label_cluster(&hub, "tier", "gold");
     create_objects(&hub);
-    hub.kubectl.wait(&WEB, "2/2");
+    hub.api.shows(WEB, "2/2");
     for agent in [&eu, &us, &asia, &late] {
-        agent.member.kubectl.wait(&WEB, "2/2");
+        agent.member.api.shows(WEB, "2/2");
     }
 
     // This cluster is removed while its agent is down. The other members remember that.
-    wait_until(SOON, "asia is a member", || hub.ok(&["gossip"]).contains("asia").then_some(()));
+    wait_until(SOON, "asia is a member", || {
+        hub.api.kogge("gossip").ok().contains("asia").then_some(())
+    });
     asia.process.kill().expect("killed");
-    hub.ok(&["unjoin", "asia", "--force"]);
+    hub.api.kogge("unjoin asia --force").ok();
     wait_until(SOON, "us learns of the removal", || us.knows_removed("asia").then_some(()));
 
     // This agent is down until the recovery has ended.
@@ -208,56 +207,55 @@ fn restored_identity_brings_the_fleet_back() {
     export_identity(&data, &file);
 
     // Without its identity, no agent accepts the hub, and their logs contain the solution.
-    let port = hub.port();
     hub.process.kill().expect("killed");
     fs::remove_dir_all(&data).expect("removed");
-    hub.start_at(&port);
+    hub.restart();
     eu.process.wait_log("restore its identity", SOON);
-    assert!(!hub.kubectl.ok(&["get", "clusters"]).contains("eu"));
+    assert!(!hub.api.kubectl("get clusters").ok().contains("eu"));
     eu.check_repair();
 
     // The keys alone are not enough either, and the hub accepts no agent.
     hub.process.kill().expect("killed");
     restore_keys_only(&data, &file);
-    hub.start_at(&port);
+    hub.restart();
     hub.process.wait_log("an agent was refused: the certificate of", SOON);
     eu.process.wait_log("which has the same keys and another store", SOON);
-    assert!(!hub.kubectl.ok(&["get", "clusters"]).contains("eu"));
+    assert!(!hub.api.kubectl("get clusters").ok().contains("eu"));
     eu.check_repair();
     let before = eu.uid();
 
     // With the whole identity, the hub gets its fleet back. A restart does not end the recovery.
     hub.process.kill().expect("killed");
     fs::remove_dir_all(&data).expect("removed");
-    hub.args.extend(["--identity".to_owned(), file.display().to_string()]);
-    hub.start_at(&port);
-    for name in ["eu", "us"] {
-        wait_adopted(&hub.kubectl, name);
-    }
-    hub.kubectl.wait(&["get", "events"], "Adopted");
-    let labels = ["get", "cluster", "eu", "-o", "jsonpath={.metadata.labels}"];
-    assert_eq!(hub.kubectl.ok(&labels), r#"{"tier":"gold"}"#);
-    assert!(hub.ok(&["gossip"]).contains("RECOVERING"));
-    hub.process.kill().expect("killed");
-    hub.args.truncate(2);
+    hub.setup.args.extend(["--identity".to_owned(), file.display().to_string()]);
     hub.restart();
     for name in ["eu", "us"] {
-        wait_adopted(&hub.kubectl, name);
+        wait_adopted(&hub.api, name);
+    }
+    hub.api.shows("get events", "Adopted");
+    let labels = ["get", "cluster", "eu", "-o", "jsonpath={.metadata.labels}"];
+    assert_eq!(hub.api.kubectl(labels).ok(), r#"{"tier":"gold"}"#);
+    assert!(hub.api.kogge("gossip").ok().contains("RECOVERING"));
+    hub.process.kill().expect("killed");
+    hub.setup.args.truncate(2);
+    hub.restart();
+    for name in ["eu", "us"] {
+        wait_adopted(&hub.api, name);
     }
     apply_cluster(&hub, "us");
     assert_eq!(eu.uid(), before);
     eu.process.kill().expect("killed");
-    let kubectl = &eu.member.kubectl;
-    kubectl.ok(&["delete", "deployment", "web", "-n", "shop", "--wait=true"]);
+    let api = &eu.member.api;
+    api.kubectl("delete deployment web -n shop --wait=true").ok();
     eu.restart();
     eu.process.wait_log("the hub has paused until its state is confirmed", SOON);
-    eu.member.kubectl.wait(&WEB, "2/2");
+    eu.member.api.shows(WEB, "2/2");
 
     // The agent of the removed cluster learns that from the other members.
     asia.restart();
     let ended = asia.process.wait_exit(SOON).expect("waited");
     assert!(ended.is_some_and(|it| it.success()), "{}", asia.process.log_tail(20));
-    asia.member.kubectl.wait(&WEB, "2/2");
+    asia.member.api.shows(WEB, "2/2");
 
     end_recovery(&hub, &eu, &us);
     start_late(&hub, &mut late);
@@ -268,32 +266,33 @@ fn restored_identity_brings_the_fleet_back() {
 #[test]
 fn removed_cluster_is_released_again_after_a_restore() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = hub_or_skip(dir.path()) else { return };
+    let Some(mut hub) = hub_or_skip() else { return };
     let [eu, mut asia] = ["eu", "asia"].map(|it| Agent::join(dir.path(), &hub, it));
     for name in ["eu", "asia"] {
-        hub.kubectl.wait(&["get", "cluster", name], "True");
+        hub.api.shows(["get", "cluster", name], "True");
     }
-    wait_until(SOON, "asia is a member", || hub.ok(&["gossip"]).contains("asia").then_some(()));
+    wait_until(SOON, "asia is a member", || {
+        hub.api.kogge("gossip").ok().contains("asia").then_some(())
+    });
     asia.process.kill().expect("killed");
-    hub.ok(&["unjoin", "asia"]);
+    hub.api.kogge("unjoin asia").ok();
     wait_until(SOON, "eu learns of the removal", || eu.knows_removed("asia").then_some(()));
     eu.process.signal("STOP").expect("stopped");
 
-    let (data, file) = (dir.path().join("hub-data"), dir.path().join("identity.json"));
+    let (data, file) = (hub.data(), dir.path().join("identity.json"));
     export_identity(&data, &file);
-    let port = hub.port();
     hub.process.kill().expect("killed");
     fs::remove_dir_all(&data).expect("removed");
-    hub.args.extend(["--identity".to_owned(), file.display().to_string()]);
-    hub.start_at(&port);
+    hub.setup.args.extend(["--identity".to_owned(), file.display().to_string()]);
+    hub.restart();
     asia.restart();
-    wait_adopted(&hub.kubectl, "asia");
+    wait_adopted(&hub.api, "asia");
 
     eu.process.signal("CONT").expect("continued");
-    hub.kubectl.wait_gone(&["get", "cluster", "asia"]);
+    hub.api.wait_gone(["get", "cluster", "asia"]);
     let ended = asia.process.wait_exit(SOON).expect("waited");
     assert!(ended.is_some_and(|it| it.success()), "{}", asia.process.log_tail(20));
-    wait_adopted(&hub.kubectl, "eu");
+    wait_adopted(&hub.api, "eu");
 }
 
 /// Copies a hub's directory, as a backup does.
@@ -305,53 +304,52 @@ fn copy(from: &Path, to: &Path) {
 #[test]
 fn older_store_starts_a_recovery() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = hub_or_skip(dir.path()) else { return };
-    let (data, old) = (dir.path().join("hub-data"), dir.path().join("old"));
+    let Some(mut hub) = hub_or_skip() else { return };
+    let (data, old) = (hub.data(), dir.path().join("old"));
     let eu = Agent::join(dir.path(), &hub, "eu");
-    hub.apply("policy.json", POLICY);
-    hub.kubectl.ok(&["create", "namespace", "shop"]);
-    hub.kubectl.wait(&["get", "cluster", "eu"], "True");
+    hub.api.apply(POLICY);
+    hub.api.create("namespace shop");
+    hub.api.shows("get cluster eu", "True");
     hub.process.kill().expect("killed");
     copy(&data, &old);
     hub.restart();
     let create = ["create", "deployment", "web", "-n", "shop", "--image=nginx", "--replicas=2"];
-    hub.kubectl.ok(&create);
-    eu.member.kubectl.wait(&WEB, "2/2");
+    hub.api.kubectl(create).ok();
+    eu.member.api.shows(WEB, "2/2");
     let before = eu.uid();
     wait_until(SOON, "eu has stored the hub's position", || {
         let kept = fs::read_to_string(eu.data.join("remembered.json")).ok()?;
         kept.contains("\"0-").then_some(())
     });
 
-    let port = hub.port();
     hub.process.kill().expect("killed");
     fs::remove_dir_all(&data).expect("removed");
     copy(&old, &data);
-    hub.start_at(&port);
-    let message = hub.kubectl.wait(&["get", "cluster", "eu", "-o", "yaml"], "HubRecovering");
+    hub.restart();
+    let message = hub.api.shows("get cluster eu -o yaml", "HubRecovering");
     assert!(message.contains("the hub has an older state than cluster eu remembers"), "{message}");
-    assert!(hub.kubectl.run(&WEB).is_err(), "the older store lacks it");
+    assert!(hub.api.kubectl(WEB).result().is_err(), "the older store lacks it");
     // A restart does not end the recovery.
     hub.process.kill().expect("killed");
     hub.restart();
-    assert!(hub.ok(&["gossip"]).contains("RECOVERING"));
+    assert!(hub.api.kogge("gossip").ok().contains("RECOVERING"));
     assert_eq!(eu.uid(), before);
 
     // The hub reads the cluster of a dialling agent with the caller's rights.
-    let dry_run = || hub.kubectl.kogge("identity recovered --dry-run");
+    let dry_run = || hub.api.kogge("identity recovered --dry-run");
     wait_until(SOON, "the list is refused", || {
         dry_run().out.contains("need the right").then_some(())
     });
-    pulled::admit_admins(&eu.member.kubectl);
+    pulled::admit_admins(&eu.member.api);
     let listed = dry_run().ok();
     assert!(listed.contains("- delete deployment.apps/web -n shop"), "{listed}");
 
-    hub.kubectl.ok(&create);
-    hub.ok(&["identity", "recovered"]);
-    hub.kubectl.wait(&WEB, "2/2");
+    hub.api.kubectl(create).ok();
+    hub.api.kogge("identity recovered").ok();
+    hub.api.shows(WEB, "2/2");
     assert_eq!(eu.uid(), before);
-    hub.kubectl.ok(&["delete", "deployment", "web", "-n", "shop"]);
-    eu.member.kubectl.wait_gone(&WEB);
+    hub.api.delete("deployment web -n shop");
+    eu.member.api.wait_gone(WEB);
 }
 
 /// Reads the output of `kogge identity keys` and `rotate`: the id of each key, and whether it
@@ -395,7 +393,7 @@ fn renew_certificate(agent: &mut Agent) -> usize {
 /// Waits until the hub has direct contact with these members.
 fn wait_contact(hub: &Hub, names: &[&str]) {
     wait_until(SOON, "the hub has contact with the members", || {
-        let output = hub.ok(&["gossip"]);
+        let output = hub.api.kogge("gossip").ok();
         let has_contact = |name: &&str| {
             let line = output.lines().find(|it| it.starts_with(*name)).unwrap_or_default();
             line.to_lowercase().contains("alive") && line.contains(" ago")
@@ -407,26 +405,26 @@ fn wait_contact(hub: &Hub, names: &[&str]) {
 #[test]
 fn signing_key_is_rotated_while_the_fleet_runs() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = hub_or_skip(dir.path()) else { return };
-    let data = dir.path().join("hub-data");
+    let Some(mut hub) = hub_or_skip() else { return };
+    let data = hub.data();
     let [mut eu, mut us] = ["eu", "us"].map(|it| Agent::join(dir.path(), &hub, it));
     wait_contact(&hub, &["eu", "us"]);
-    let first = keys(&hub.ok(&["identity", "keys"]));
+    let first = keys(&hub.api.kogge("identity keys").ok());
     assert!(first.len() == 1 && first[0].1, "{first:?}");
 
-    let output = hub.ok(&["identity", "rotate"]);
+    let output = hub.api.kogge("identity rotate").ok();
     assert!(output.contains("kogge identity export"), "{output}");
     let both = keys(&output);
     assert!(both.len() == 2 && both[0] == first[0] && !both[1].1, "{both:?}");
-    let again = hub.run(&["identity", "rotate"]);
-    let why = String::from_utf8_lossy(&again.stderr);
-    assert!(!again.status.success() && why.contains("is being rotated already, until"), "{why}");
+    let again = hub.api.kogge("identity rotate");
+    let why = again.err;
+    assert!(!again.is_success && why.contains("is being rotated already, until"), "{why}");
     assert_eq!((renew_certificate(&mut eu), renew_certificate(&mut us)), (2, 2));
     wait_contact(&hub, &["eu", "us"]);
 
     // After eight days the new key signs. Members that have not renewed yet are still accepted.
     pass_time(&mut hub, &data, 1, "signsFrom");
-    let signing = keys(&hub.ok(&["identity", "keys"]));
+    let signing = keys(&hub.api.kogge("identity keys").ok());
     assert_eq!(signing, [(both[0].0.clone(), false), (both[1].0.clone(), true)]);
     wait_contact(&hub, &["eu", "us"]);
     assert_eq!(renew_certificate(&mut eu), 2);
@@ -435,7 +433,7 @@ fn signing_key_is_rotated_while_the_fleet_runs() {
 
     // When the last certificate of the old key has expired, the key is removed everywhere.
     pass_time(&mut hub, &data, 0, "trustedUntil");
-    assert_eq!(keys(&hub.ok(&["identity", "keys"])), [signing[1].clone()]);
+    assert_eq!(keys(&hub.api.kogge("identity keys").ok()), [signing[1].clone()]);
     wait_contact(&hub, &["eu", "us"]);
     assert_eq!((renew_certificate(&mut eu), renew_certificate(&mut us)), (1, 1));
     wait_contact(&hub, &["eu", "us"]);

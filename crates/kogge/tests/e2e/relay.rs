@@ -9,16 +9,13 @@ use std::{
 };
 
 use kogge_testkit::{
-    Process, TempDir,
+    Hub, Process, SOON, TempDir, agent,
     manifests::{NAMESPACE, deployment, policy},
     wait_until,
 };
 use serde_json::Value;
 
-use crate::{
-    common::SOON,
-    pulled::{self, Hub, Member, agent, gate::Gate},
-};
+use crate::pulled::{self, Member, gate::Gate};
 
 /// The time limit for a change on the hub to reach a cluster through a relay.
 const RELAY_TIME: Duration = Duration::from_secs(5);
@@ -29,23 +26,23 @@ fn now() -> Instant {
 }
 
 /// A hub, and an agent that always reaches it.
-struct Fleet {
+struct Relaying {
     hub: Hub,
     _near: (Member, Process),
     dir: TempDir,
 }
 
-impl Fleet {
+impl Relaying {
     /// Returns the fleet of the running tests, or starts one. `None` without kubectl.
     fn or_skip() -> Option<Arc<Self>> {
-        static SHARED: Mutex<Weak<Fleet>> = Mutex::new(Weak::new());
+        static SHARED: Mutex<Weak<Relaying>> = Mutex::new(Weak::new());
         let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(fleet) = shared.upgrade() {
             return Some(fleet);
         }
         let dir = tempfile::tempdir().expect("temp dir");
-        let hub = Hub::or_skip(dir.path(), "24h")?;
-        hub.apply("namespace.yaml", NAMESPACE);
+        let hub = Hub::or_skip(&[])?;
+        hub.api.apply(NAMESPACE);
         let near = join(&hub, &dir, "near", &[]);
         let fleet = Arc::new(Self { hub, _near: near, dir });
         *shared = Arc::downgrade(&fleet);
@@ -55,10 +52,10 @@ impl Fleet {
 
 /// Starts a cluster, and joins it with an agent.
 fn join(hub: &Hub, dir: &TempDir, name: &str, flags: &[&str]) -> (Member, Process) {
-    let member = Member::start(dir.path(), name, &hub.kubectl);
+    let member = Member::start(dir.path(), name);
     let mut arguments = hub.token(&[&[name][..], flags].concat());
     arguments.extend(["--gossip-address", "127.0.0.1:0"].map(str::to_owned));
-    let mut agent = agent(&dir.path().join(name), &member.kubectl.kubeconfig, &arguments);
+    let mut agent = agent(&dir.path().join(name), &member.api.kubeconfig, &arguments);
     agent.wait_log("gossip started", SOON);
     (member, agent)
 }
@@ -69,27 +66,27 @@ struct FarCluster {
     agent: Process,
     gate: Gate,
     member: Member,
-    fleet: Arc<Fleet>,
+    fleet: Arc<Relaying>,
 }
 
 impl FarCluster {
     /// Starts the cluster, and waits until a relay is available.
     fn or_skip(name: &'static str) -> Option<Self> {
-        let fleet = Fleet::or_skip()?;
+        let fleet = Relaying::or_skip()?;
         let hub = &fleet.hub;
         let server = ["config", "view", "-o", "jsonpath={.clusters[0].cluster.server}"];
-        let server = hub.kubectl.ok(&server);
+        let server = hub.api.kubectl(server).ok();
         let gate = Gate::open(server.trim_start_matches("https://").parse().expect("an address"));
         let url = format!("https://{}", gate.address());
         let (member, agent) = join(hub, &fleet.dir, name, &["--hub", &url]);
         let objects = format!("{}{}", policy(name).on(&[name]), deployment(name, 2));
-        hub.apply(&format!("{name}.yaml"), &objects);
+        hub.api.apply(&objects);
         let cluster = Self { name, agent, gate, member, fleet };
-        cluster.member.kubectl.wait(&cluster.deployment(), "2/2");
+        cluster.member.api.shows(cluster.deployment(), "2/2");
         cluster.wait_connected("Direct");
         wait_until(SOON, "the cluster sees the relay", || {
-            let output = cluster.fleet.hub.run(&["gossip", "--from", name, "-o", "json"]);
-            let view: Value = serde_json::from_slice(&output.stdout).ok()?;
+            let output = cluster.fleet.hub.api.kogge(["gossip", "--from", name, "-o", "json"]);
+            let view: Value = serde_json::from_str(&output.out).ok()?;
             let members = view["members"].as_array()?;
             let is_alive = |wanted: fn(&Value) -> bool| {
                 members.iter().any(|it| wanted(it) && it["state"] == "Alive")
@@ -107,20 +104,24 @@ impl FarCluster {
     #[track_caller]
     fn wait_connected(&self, reason: &str) {
         let path = "jsonpath={.status.conditions[?(@.type==\"Connected\")].reason}";
-        self.fleet.hub.kubectl.wait(&["get", "cluster", self.name, "-o", path], reason);
+        self.fleet.hub.api.shows(["get", "cluster", self.name, "-o", path], reason);
     }
 
     #[track_caller]
     fn scale(&self, replicas: u32) {
         let replicas = format!("--replicas={replicas}");
-        self.fleet.hub.kubectl.ok(&["scale", "deployment", self.name, "-n", "shop", &replicas]);
+        self.fleet
+            .hub
+            .api
+            .kubectl(["scale", "deployment", self.name, "-n", "shop", &replicas])
+            .ok();
     }
 
     /// Waits until a field of the Deployment on the cluster contains a text.
     #[track_caller]
     fn wait_field(&self, path: &str, text: &str) {
         let path = format!("jsonpath={path}");
-        self.member.kubectl.wait(&[&self.deployment()[..], &["-o", &path]].concat(), text);
+        self.member.api.shows([&self.deployment()[..], &["-o", &path]].concat(), text);
     }
 }
 
@@ -136,7 +137,7 @@ fn desired_state_arrives_through_a_relay() {
 
     let changed = now();
     let (deployment, image) = (format!("deployment/{}", far.name), format!("{}=nginx:2", far.name));
-    far.fleet.hub.kubectl.ok(&["set", "image", &deployment, "-n", "shop", &image]);
+    far.fleet.hub.api.kubectl(["set", "image", &deployment, "-n", "shop", &image]).ok();
     far.wait_field("{.spec.template.spec.containers[0].image}", "nginx:2");
     let second = changed.elapsed();
     eprintln!("changes arrive {first:?} after the cut, then in {second:?}");
@@ -151,23 +152,23 @@ fn status_returns_through_a_relay() {
     far.gate.cut();
     far.wait_connected("ThroughMember");
     let ready = "jsonpath={.status.conditions[?(@.type==\"Ready\")].status}";
-    assert_eq!(hub.kubectl.ok(&["get", "cluster", far.name, "-o", ready]), "True");
+    assert_eq!(hub.api.kubectl(["get", "cluster", far.name, "-o", ready]).ok(), "True");
 
     far.scale(3);
-    hub.kubectl.wait(&far.deployment(), "3/3");
-    let why = hub.kubectl.why(&format!("deploy/{}", far.name), "shop");
+    hub.api.shows(far.deployment(), "3/3");
+    let why = hub.api.why(&format!("deploy/{}", far.name), "shop");
     assert!(why.contains("relays the traffic between the hub and status"), "{why}");
-    far.member.kubectl.ok(&["delete", "deployment", far.name, "-n", "shop", "--wait=true"]);
-    hub.kubectl.wait(&["get", "events", "-n", "shop"], "on status: deleted at");
+    far.member.api.kubectl(["delete", "deployment", far.name, "-n", "shop", "--wait=true"]).ok();
+    hub.api.shows("get events -n shop", "on status: deleted at");
 }
 
 #[test]
 fn exec_passes_through_a_relay() {
     let Some(far) = FarCluster::or_skip("exec") else { return };
-    pulled::admit_admins(&far.member.kubectl);
+    pulled::admit_admins(&far.member.api);
     far.gate.cut();
     far.wait_connected("ThroughMember");
-    far.fleet.hub.kubectl.wait(&["exec", "deploy/exec", "-n", "shop", "--", "hostname"], "exec-");
+    far.fleet.hub.api.shows("exec deploy/exec -n shop -- hostname", "exec-");
 }
 
 #[test]
@@ -178,7 +179,7 @@ fn direct_route_is_restored() {
     far.gate.repair();
     far.wait_connected("Direct");
     far.scale(1);
-    far.member.kubectl.wait(&far.deployment(), "1/1");
+    far.member.api.shows(far.deployment(), "1/1");
 }
 
 #[test]
@@ -186,8 +187,8 @@ fn removed_agent_learns_it_through_a_relay() {
     let Some(mut far) = FarCluster::or_skip("removed") else { return };
     far.gate.cut();
     far.wait_connected("ThroughMember");
-    far.fleet.hub.ok(&["unjoin", far.name]);
+    far.fleet.hub.api.kogge(["unjoin", far.name]).ok();
     let status = far.agent.wait_exit(SOON).expect("waited").expect("the agent ends");
     assert!(status.success(), "{status}");
-    far.member.kubectl.wait(&far.deployment(), "2/2");
+    far.member.api.shows(far.deployment(), "2/2");
 }

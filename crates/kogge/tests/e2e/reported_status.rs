@@ -1,14 +1,9 @@
 //! `kubectl get`, `kubectl rollout status`, `kubectl wait` and `kogge why` agree with the clusters,
 //! also where nothing runs.
 
-use std::{fs, path::Path};
+use kogge_testkit::{Api, Fleet, SOON, wait_until};
 
-use kogge_testkit::wait_until;
-
-use crate::{
-    common::{Kubectl, SOON, up_with},
-    wire::Wire,
-};
+use crate::wire::Wire;
 
 /// A policy that places the workloads `lost` on a cluster that does not exist.
 const OBJECTS: &str = "
@@ -37,65 +32,60 @@ fn workload(kind: &str, name: &str) -> String {
     )
 }
 
-fn apply(hub: &Kubectl, dir: &Path) {
+fn apply(hub: &Api) {
     let kinds = ["Deployment", "StatefulSet", "DaemonSet"];
     let lost: String = kinds.iter().map(|kind| workload(kind, "lost")).collect();
-    let path = dir.join("objects.yaml");
-    fs::write(&path, format!("{OBJECTS}{lost}{}", workload("Deployment", "web"))).expect("written");
-    hub.ok(&["apply", "-f", path.to_str().expect("text")]);
+    hub.kubectl_with("apply", format!("{OBJECTS}{lost}{}", workload("Deployment", "web"))).ok();
 }
 
 /// Checks that `kogge why` and kubectl report that a workload runs nowhere.
 #[track_caller]
-fn runs_nowhere(hub: &Kubectl, workload: &str) {
+fn runs_nowhere(hub: &Api, workload: &str) {
     let why = wait_until(SOON, &format!("kogge why shows that {workload} runs nowhere"), || {
         Some(hub.why(workload, "shop")).filter(|it| it.contains(" runs nowhere\n"))
     });
     assert!(why.contains("placed  nowhere ("), "{why}");
     let reason = "jsonpath={.status.conditions[?(@.type==\"Scheduled\")].status}";
-    hub.wait(&["get", workload, "-n", "shop", "-o", reason], "False");
-    let waits = hub.run(&["rollout", "status", workload, "-n", "shop", "--timeout=1s"]);
+    hub.shows(["get", workload, "-n", "shop", "-o", reason], "False");
+    let waits = hub.kubectl(["rollout", "status", workload, "-n", "shop", "--timeout=1s"]).result();
     assert!(waits.is_err(), "kubectl rollout status {workload}: {waits:?}");
 }
 
 #[test]
 fn missing_workloads_and_changes_are_reported() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let process = up_with(&data, &["--members", "2"], &[]);
-    apply(&hub, dir.path());
+    let Some(fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
+    let hub = &fleet.hub;
+    apply(hub);
     let web = ["get", "deploy", "web", "-n", "shop"];
-    hub.wait(&web, "2/2");
+    hub.shows(web, "2/2");
 
     for kind in ["deployment", "statefulset", "daemonset"] {
-        runs_nowhere(&hub, &format!("{kind}/lost"));
+        runs_nowhere(hub, &format!("{kind}/lost"));
     }
-    hub.wait(&["get", "deploy", "lost", "-n", "shop"], "0/2");
+    hub.shows("get deploy lost -n shop", "0/2");
     let available = ["--for=condition=Available", "--timeout=1s", "-n", "shop"];
-    let waits = hub.run(&[&["wait", "deploy/lost"], &available[..]].concat());
+    let waits = hub.kubectl([&["wait", "deploy/lost"], &available[..]].concat()).result();
     assert!(waits.is_err(), "{waits:?}");
 
     // If the API server of a cluster hangs, the missing change is reported.
-    let server = hub.ok(&["get", "cluster", "member2", "-o", "jsonpath={.spec.apiEndpoint}"]);
+    let server = hub.kubectl("get cluster member2 -o jsonpath={.spec.apiEndpoint}").ok();
     let wire = Wire::to(server.trim_start_matches("https://"));
-    hub.move_cluster("member2", &wire.address);
+    fleet.move_cluster("member2", &wire.address);
     wait_until(SOON, "member2 answers through the wire", || {
         Some(hub.why("deploy/web", "shop")).filter(|it| it.contains("is healthy on 2 of 2"))
     });
     wire.fall_silent();
-    hub.ok(&["set", "image", "deploy/web", "web=nginx:1.30", "-n", "shop"]);
+    hub.kubectl("set image deploy/web web=nginx:1.30 -n shop").ok();
     wait_until(SOON, "kogge why shows the missing change", || {
         let args = "is not applied on 1 of 2 clusters for ";
         Some(hub.why("deploy/web", "shop")).filter(|it| it.contains(args))
     });
-    let waits = hub.run(&["rollout", "status", "deploy/web", "-n", "shop", "--timeout=1s"]);
+    let waits = hub.kubectl("rollout status deploy/web -n shop --timeout=1s").result();
     assert!(waits.is_err(), "{waits:?}");
 
     // The clusters leave the fleet. With the last one, the status of the workload is gone.
-    hub.ok(&["delete", "cluster", "member1", "member2"]);
-    hub.wait(&web, "0/2");
-    let waits = hub.run(&["rollout", "status", "deploy/web", "-n", "shop", "--timeout=1s"]);
+    hub.delete("cluster member1 member2");
+    hub.shows(web, "0/2");
+    let waits = hub.kubectl("rollout status deploy/web -n shop --timeout=1s").result();
     assert!(waits.is_err(), "{waits:?}");
-    drop(process);
 }

@@ -3,14 +3,13 @@
 use std::fs;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_testkit::Deadline;
+use kogge_testkit::{Api, Deadline, SOON};
 use serde_json::Value;
 
 use crate::{
-    common::{Kubectl, SOON},
     leaks::{
         MARK, Shown, commands,
-        fleet::{Hub, tokens, url},
+        fleet::{Audited, tokens},
         forms, judge, leaks, marked,
         places::{self, Arguments},
         repository, silent,
@@ -39,10 +38,10 @@ const FAILURES: [(&str, &str); 13] = [
 
 /// Waits until the status of each object contains the text of its failure.
 #[track_caller]
-fn all_fail(hub: &Kubectl, failures: &[(String, &str)]) {
+fn all_fail(hub: &Api, failures: &[(String, &str)]) {
     let end = Deadline::after(SOON);
     loop {
-        let list = hub.ok(&["get", "gitrepositories,kustomizations,clusters", "-A", "-o", "json"]);
+        let list = hub.kubectl("get gitrepositories,kustomizations,clusters -A -o json").ok();
         let list: Value = serde_json::from_str(&list).expect("kubectl prints JSON");
         let mut missing = Vec::new();
         for (name, expected) in failures {
@@ -79,16 +78,16 @@ fn search_finds_encoded_secrets() {
 fn failures_reveal_no_secret() {
     let dir = tempfile::tempdir().expect("temp dir");
     let ((_silent, port), refusing) = (silent::silent(), silent::refusing());
-    let Some(hub) = Hub::or_skip(dir.path(), [port, refusing]) else { return };
+    let Some(hub) = Audited::or_skip(dir.path(), [port, refusing]) else { return };
     let arguments = Arguments::watch();
-    let member = Member::start(dir.path(), "eu", &hub.kubectl);
+    let member = Member::start(dir.path(), "eu");
     hub.apply(&repository::create(&dir.path().join("repository")));
-    let authority = fs::read(member.kubectl.kubeconfig.with_extension("ca")).expect("written");
+    let authority = fs::read(member.api.kubeconfig.with_extension("ca")).expect("written");
     let objects = marked(OBJECTS)
         .replace("SILENT", &port.to_string())
         .replace("PORT", &refusing.to_string())
         .replace("AUTHORITY", &STANDARD.encode(authority))
-        .replace("ENDPOINT", &url(&member));
+        .replace("ENDPOINT", &member.api.url());
     hub.apply(&objects);
 
     let mut shown = hub.joins(&member);
@@ -99,18 +98,18 @@ fn failures_reveal_no_secret() {
     let own = FAILURES.iter().map(|(object, expected)| ((*object).to_owned(), *expected));
     let built =
         repository::failures().map(|(name, expected)| (format!("Kustomization/{name}"), expected));
-    all_fail(&hub.kubectl, &own.chain(built).collect::<Vec<_>>());
+    all_fail(&hub.hub.api, &own.chain(built).collect::<Vec<_>>());
 
     shown.push(Shown::new("the agent's log", agent.log()));
     shown.extend(places::of_hub(&hub));
-    shown.extend(places::objects("the member", &member.kubectl));
-    for data in ["hub-data", "agent"] {
-        shown.extend(places::files(&dir.path().join(data)));
+    shown.extend(places::objects("the member", &member.api));
+    for data in [hub.hub.data(), dir.path().join("agent")] {
+        shown.extend(places::files(&data));
     }
     let processes = arguments.end();
     assert!(processes.iter().any(|it| it.text.contains("git-upload-pack")), "ssh was not seen");
     shown.extend(processes);
-    let mut secrets = tokens(&hub.kubectl);
+    let mut secrets = tokens(&hub.hub.api);
     secrets.insert(MARK.to_owned());
     judge(&secrets, &shown);
 }

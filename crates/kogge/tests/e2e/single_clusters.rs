@@ -6,12 +6,10 @@ use std::{
 };
 
 use insta::assert_snapshot;
+use kogge_testkit::{Api, Fleet};
 use serde_json::{Value, json};
 
-use crate::{
-    common::{Kubectl, up},
-    wire::Wire,
-};
+use crate::wire::Wire;
 
 const FOREIGN: &str = "
 current-context: member1
@@ -20,33 +18,31 @@ contexts: [{name: member1, context: {cluster: other, future: kept}}]
 
 #[test]
 fn kubeconfig_merges_contexts_that_lead_through_the_hub() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _running = up(&data);
-    let read = |name: &str| fs::read_to_string(data.join(name)).expect("read");
-    let write = |name: &str, text: &str| fs::write(data.join(name), text).expect("written");
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
+    let read = |name: &str| fs::read_to_string(fleet.data().join(name)).expect("read");
+    let write = |name: &str, text: &str| fs::write(fleet.data().join(name), text).expect("written");
     assert_eq!(hub.kogge("kubeconfig --context member2").ok(), hub.kogge("kubeconfig").ok());
 
     write("mine", FOREIGN);
-    symlink("mine", data.join("link")).expect("linked");
+    symlink("mine", fleet.data().join("link")).expect("linked");
     hub.kogge("kubeconfig -o link").fails("same names: context member1;");
     assert_eq!(read("mine"), FOREIGN);
     hub.kogge("kubeconfig -o link --prefix a-").ok();
     assert!(read("mine").contains("future: kept"));
-    let mine = Kubectl { binary: hub.binary.clone(), kubeconfig: data.join("mine") };
+    let mine = hub.with_kubeconfig(fleet.data().join("mine"));
     assert_eq!(mine.kubeconfig.metadata().expect("a file").permissions().mode() & 0o777, 0o600);
     let id = "get namespace kube-system -o jsonpath={.metadata.uid}";
-    let through_hub = mine.line(&format!("--context a-member2 {id}")).ok();
-    assert_eq!(through_hub, hub.member("member2").line(id).ok());
+    let through_hub = mine.kubectl(format!("--context a-member2 {id}")).ok();
+    assert_eq!(through_hub, hub.member("member2").kubectl(id).ok());
     hub.kogge("join x --cluster-kubeconfig mine --cluster-context a-member2")
         .fails("through the hub");
 
     // kubectl rewrites the file, and keeps the marks.
-    mine.line("config use-context a-fleet").ok();
+    mine.kubectl("config use-context a-fleet").ok();
     hub.kogge("unjoin member3").ok();
     hub.kogge("kubeconfig -o mine --prefix a-").ok();
-    let contexts = mine.line("config get-contexts -o name").ok();
+    let contexts = mine.kubectl("config get-contexts -o name").ok();
     assert_eq!(contexts, "a-fleet\na-member1\na-member2\nmember1\n");
 
     write("token", "s3cret\n");
@@ -64,28 +60,27 @@ fn kubeconfig_merges_contexts_that_lead_through_the_hub() {
 #[test]
 fn copies_of_a_kubeconfig_work_in_any_directory_and_encoding() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(copy) = Kubectl::or_skip(dir.path().join("copy")) else { return };
-    let _running = up(&data);
+    let Some(copy) = Api::or_skip(dir.path().join("copy")) else { return };
+    let fleet = Fleet::start(&[]);
     let write_utf_16 = |name: &str, text: &str| {
         let bytes: Vec<u8> =
             format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         fs::write(dir.path().join(name), bytes).expect("written");
     };
-    write_utf_16("copy", &fs::read_to_string(data.join("kubeconfig")).expect("read"));
+    write_utf_16("copy", &fs::read_to_string(&fleet.hub.kubeconfig).expect("read"));
     write_utf_16("token", "s3cret\r\n");
     assert!(copy.kogge("kubeconfig --token-file token").ok().contains("token: s3cret\n"));
     copy.kogge("unjoin member3").ok();
     copy.kogge("join again --cluster-kubeconfig copy --cluster-context member3").ok();
 
-    copy.line("config unset current-context").ok();
+    copy.kubectl("config unset current-context").ok();
     for line in ["get pods", "why deploy/web", "join x --context fleet --cluster-kubeconfig copy"] {
         copy.kogge(line).fails("has no current context");
     }
 }
 
 /// Defines the kind Queue on a cluster, with one column, and creates an object.
-fn add_queue(cluster: &Kubectl, version: &str, column: &str, value: &str) {
+fn add_queue(cluster: &Api, version: &str, column: &str, value: &str) {
     let definition = json!({"apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition", "metadata": {"name": "queues.example.com"},
         "spec": {"group": "example.com", "scope": "Namespaced",
@@ -94,13 +89,13 @@ fn add_queue(cluster: &Kubectl, version: &str, column: &str, value: &str) {
                 "additionalPrinterColumns": [{"name": column, "type": "string", "jsonPath": ".a"}],
                 "schema": {"openAPIV3Schema":
                     {"type": "object", "properties": {"a": {"type": "string"}}}}}]}});
-    cluster.send("create", &definition.to_string());
-    cluster.line("wait --for=condition=Established crd/queues.example.com").ok();
+    cluster.kubectl_with("create", definition.to_string()).ok();
+    cluster.kubectl("wait --for=condition=Established crd/queues.example.com").ok();
     let head = format!("apiVersion: example.com/{version}\nkind: Queue\nmetadata: {{name: mail}}");
-    cluster.send("create", &format!("{head}\na: \"{value}\""));
+    cluster.kubectl_with("create", format!("{head}\na: \"{value}\"")).ok();
 }
 
-fn check_kinds(hub: &Kubectl) {
+fn check_kinds(hub: &Api) {
     add_queue(&hub.member("member1"), "v1", "Size", "big");
     add_queue(&hub.member("member3"), "v2", "Note", r"a\e[2J\n\x9b");
     assert_snapshot!(hub.kogge("get qu -A").ok(), @r"
@@ -108,8 +103,7 @@ fn check_kinds(hub: &Kubectl) {
     member1   default     mail   big      <none>
     member3   default     mail   <none>   a\u{1b}[2J\n\u{9b}
     ");
-    let [json, yaml] =
-        ["json", "yaml"].map(|it| hub.kogge(&format!("get queue/mail -o {it}")).ok());
+    let [json, yaml] = ["json", "yaml"].map(|it| hub.kogge(format!("get queue/mail -o {it}")).ok());
     assert!(!format!("{json}{yaml}").contains(['\u{1b}', '\u{9b}']));
     let list: Value = serde_json::from_str(&json).expect("JSON");
     assert_eq!(list["items"][1]["metadata"]["labels"]["kogge.dev/cluster"], "member3");
@@ -128,27 +122,27 @@ fn check_kinds(hub: &Kubectl) {
     hub.kogge("get qu --clusters eu-*").fails("no cluster matches");
 }
 
-fn check_pages(hub: &Kubectl) {
+fn check_pages(hub: &Api) {
     let item = |it| format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: s{it}}}\n");
     let manifests: Vec<String> = (0..501).map(item).collect();
-    hub.member("member2").send("create --validate=false", &manifests.join("---\n"));
+    hub.member("member2").kubectl_with("create --validate=false", manifests.join("---\n")).ok();
     assert_eq!(hub.kogge("get secrets").ok().lines().count(), 502);
     assert_eq!(hub.kogge("get secrets -o name").ok().lines().count(), 501);
 }
 
 #[test]
 fn get_lists_any_kind_and_names_the_clusters_that_fail() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _running = up(&data);
-    check_kinds(&hub);
-    check_pages(&hub);
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
+    check_kinds(hub);
+    check_pages(hub);
 
-    hub.member("member3").line("delete clusterrolebinding kogge:cluster-admins --wait=false").ok();
-    let server = hub.line("get cluster member2 -o jsonpath={.spec.apiEndpoint}").ok();
+    hub.member("member3")
+        .kubectl("delete clusterrolebinding kogge:cluster-admins --wait=false")
+        .ok();
+    let server = hub.kubectl("get cluster member2 -o jsonpath={.spec.apiEndpoint}").ok();
     let wire = Wire::to(server.trim_start_matches("https://"));
-    hub.move_cluster("member2", &wire.address);
+    fleet.move_cluster("member2", &wire.address);
     hub.shows("--context member2 get namespaces", "default");
     wire.fall_silent();
     let printed = hub.kogge("get deploy -A -o name --timeout 3s");

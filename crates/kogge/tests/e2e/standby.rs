@@ -5,36 +5,35 @@
 use std::{fs, path::Path, thread};
 
 use kogge_testkit::{
-    Process, TempDir,
+    Api, Hub, Process, SOON, TempDir, agent,
     manifests::{NAMESPACE, deployment, policy},
     wait_until,
 };
 use serde_json::Value;
 
 use crate::{
-    common::{Kubectl, SOON},
     hosts::{self, count, find_member},
-    pulled::{Hub, Member, admit_admins, agent, gate::Gate},
+    pulled::{Member, admit_admins, gate::Gate},
 };
 
 /// Waits until a condition of the Cluster `eu` contains a text.
 #[track_caller]
-fn wait_condition(hub: &Kubectl, kind: &str, text: &str) -> String {
+fn wait_condition(hub: &Api, kind: &str, text: &str) -> String {
     let path = format!(
         "jsonpath={{range .status.conditions[?(@.type==\"{kind}\")]}}{{.status}} {{.reason}} {{.message}}{{end}}"
     );
-    hub.wait(&["get", "cluster", "eu", "-o", &path], text)
+    hub.shows(["get", "cluster", "eu", "-o", &path], text)
 }
 
 #[track_caller]
-fn assert_never_dead(hub: &Kubectl) {
-    let events = hub.ok(&["get", "events", "-A"]);
+fn assert_never_dead(hub: &Api) {
+    let events = hub.kubectl("get events -A").ok();
     assert!(!events.contains("ClusterDead") && !events.contains("FailedOver"), "{events}");
 }
 
 /// The cluster `eu` with two agents, and the cluster `us`, which observes it. No member can try
 /// the API server of `eu`, which listens on loopback.
-struct Fleet {
+struct Pair {
     leader: Process,
     standby: Process,
     /// The leader's connection to its API server.
@@ -46,13 +45,12 @@ struct Fleet {
     dir: TempDir,
 }
 
-impl Fleet {
+impl Pair {
     fn or_skip() -> Option<Self> {
         let dir = tempfile::tempdir().expect("temp dir");
-        let hub = Hub::or_skip(dir.path(), "24h")?;
-        let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
-        let observer =
-            agent(&dir.path().join("us"), &us.kubectl.kubeconfig, &hub.local_token("us"));
+        let hub = Hub::or_skip(&[])?;
+        let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it));
+        let observer = agent(&dir.path().join("us"), &us.api.kubeconfig, &hub.local_token("us"));
         let mut args = hub.local_token("eu");
         args.extend(["--lease=default/agent", "--identity-secret=default/agent"].map(String::from));
         let gated = dir.path().join("gated.kubeconfig");
@@ -61,10 +59,10 @@ impl Fleet {
         leader.wait_log("is a member of the fleet", SOON);
         let standby = start_standby(&dir.path().join("second"), &eu, &args);
         let placed = policy("web").on(&["eu"]).single();
-        hub.apply("web.yaml", &format!("{NAMESPACE}{placed}{}", deployment("web", 1)));
-        eu.kubectl.wait(&["get", "deployment", "web", "-n", "shop"], "1/1");
+        hub.api.apply(format!("{NAMESPACE}{placed}{}", deployment("web", 1)));
+        eu.api.shows("get deployment web -n shop", "1/1");
         let takeover = "-o=jsonpath={.status.agent.takeoverSeconds}";
-        hub.kubectl.wait(&["get", "cluster", "eu", takeover], "30");
+        hub.api.shows(["get", "cluster", "eu", takeover], "30");
         let it = Self { leader, standby, gate, eu, _us: (observer, us), hub, args, dir };
         it.wait_observed();
         Some(it)
@@ -72,7 +70,7 @@ impl Fleet {
 
     fn wait_observed(&self) {
         wait_until(SOON, "us observes eu", || {
-            let view = self.hub.ok(&["gossip", "-o", "json"]);
+            let view = self.hub.api.kogge("gossip -o json").ok();
             let view: Value = serde_json::from_str(&view).ok()?;
             let is_seen = find_member(&view, "eu")["vouchers"].as_array()?.contains(&"us".into());
             (is_seen && count(&view, "Alive") == 3).then_some(())
@@ -81,17 +79,20 @@ impl Fleet {
 
     #[track_caller]
     fn assert_served(&self, replicas: &str) {
-        self.hub.kubectl.ok(&["scale", "deployment", "web", "-n", "shop", "--replicas", replicas]);
+        self.hub
+            .api
+            .kubectl(["scale", "deployment", "web", "-n", "shop", "--replicas", replicas])
+            .ok();
         let ready = format!("{replicas}/{replicas}");
-        self.eu.kubectl.wait(&["get", "deployment", "web", "-n", "shop"], &ready);
-        wait_condition(&self.hub.kubectl, "Ready", "True");
+        self.eu.api.shows("get deployment web -n shop", &ready);
+        wait_condition(&self.hub.api, "Ready", "True");
         self.wait_observed();
     }
 }
 
 /// Writes a kubeconfig that leads to a cluster through the returned gate.
 fn open_gate(cluster: &Member, kubeconfig: &Path) -> Gate {
-    let config = fs::read(&cluster.kubectl.kubeconfig).expect("read");
+    let config = fs::read(&cluster.api.kubeconfig).expect("read");
     let mut config: Value = serde_json::from_slice(&config).expect("JSON");
     let server = &mut config["clusters"][0]["cluster"]["server"];
     let address = server.as_str().expect("a URL").trim_start_matches("https://");
@@ -102,7 +103,7 @@ fn open_gate(cluster: &Member, kubeconfig: &Path) -> Gate {
 }
 
 fn start_standby(dir: &Path, cluster: &Member, args: &[String]) -> Process {
-    let mut standby = agent(dir, &cluster.kubectl.kubeconfig, args);
+    let mut standby = agent(dir, &cluster.api.kubeconfig, args);
     standby.wait_log("this agent is a standby", SOON);
     standby
 }
@@ -115,7 +116,7 @@ fn assert_ends(agent: &mut Process, is_success: bool) {
 
 #[test]
 fn standby_takes_over_without_a_failover() {
-    let Some(mut fleet) = Fleet::or_skip() else { return };
+    let Some(mut fleet) = Pair::or_skip() else { return };
     // A frozen leader closes no connection, as on a lost node.
     fleet.leader.signal("STOP").expect("frozen");
     fleet.assert_served("2");
@@ -130,54 +131,55 @@ fn standby_takes_over_without_a_failover() {
     });
     fleet.standby.kill().expect("killed");
     fleet.assert_served("3");
-    assert_never_dead(&fleet.hub.kubectl);
+    assert_never_dead(&fleet.hub.api);
 }
 
 #[test]
 fn leader_that_restarts_without_its_hub_goes_on_repairing() {
-    let Some(mut fleet) = Fleet::or_skip() else { return };
+    let Some(mut fleet) = Pair::or_skip() else { return };
     fleet.hub.process.kill().expect("killed");
     fleet.leader.terminate().expect("stopped");
     assert_ends(&mut fleet.leader, true);
     fleet.standby.wait_log("this agent waits for the hub before it takes the Lease", SOON);
-    let eu = &fleet.eu.kubectl;
-    eu.ok(&["delete", "deployment", "web", "-n", "shop"]);
+    let eu = &fleet.eu.api;
+    eu.delete("deployment web -n shop");
     let _leader = agent(&fleet.dir.path().join("first"), &eu.kubeconfig, &fleet.args);
-    eu.wait(&["get", "deployment", "web", "-n", "shop"], "1/1");
+    eu.shows("get deployment web -n shop", "1/1");
 }
 
 #[test]
 fn leader_without_its_api_server_ends_when_the_hub_has_a_newer_one() {
-    let Some(mut fleet) = Fleet::or_skip() else { return };
+    let Some(mut fleet) = Pair::or_skip() else { return };
     fleet.gate.cut();
     assert_ends(&mut fleet.leader, false);
     assert!(fleet.leader.log().contains("another agent has taken the Lease"));
     fleet.assert_served("2");
-    assert_never_dead(&fleet.hub.kubectl);
+    assert_never_dead(&fleet.hub.api);
 }
 
 #[test]
 fn cluster_is_dead_if_no_standby_takes_over() {
-    let Some(mut fleet) = Fleet::or_skip() else { return };
+    let Some(mut fleet) = Pair::or_skip() else { return };
     fleet.standby.kill().expect("killed");
     fleet.leader.kill().expect("killed");
-    wait_condition(&fleet.hub.kubectl, "Ready", "AgentSilent");
-    assert_never_dead(&fleet.hub.kubectl);
-    wait_condition(&fleet.hub.kubectl, "Dead", "True DeclaredByObservers");
+    wait_condition(&fleet.hub.api, "Ready", "AgentSilent");
+    assert_never_dead(&fleet.hub.api);
+    wait_condition(&fleet.hub.api, "Dead", "True DeclaredByObservers");
 }
 
 #[test]
 fn drain_outlasts_the_handover_of_the_agent() {
-    let Some(mut fleet) = Fleet::or_skip() else { return };
-    admit_admins(&fleet.eu.kubectl);
-    let hub = &fleet.hub.kubectl;
-    let node = hub.wait(&["get", "pods", "-n", "shop", "-o=jsonpath={..nodeName}"], ".eu");
+    let Some(mut fleet) = Pair::or_skip() else { return };
+    admit_admins(&fleet.eu.api);
+    let hub = &fleet.hub.api;
+    let node = hub.shows("get pods -n shop -o=jsonpath={..nodeName}", ".eu");
     // The standby starts so late that the cluster has an outage meanwhile.
     fleet.standby.signal("STOP").expect("frozen");
     fleet.leader.terminate().expect("stopped");
     assert_ends(&mut fleet.leader, true);
     thread::scope(|scope| {
-        let drain = scope.spawn(|| hub.run(&["drain", node.trim(), "--ignore-daemonsets"]));
+        let drain =
+            scope.spawn(|| hub.kubectl(["drain", node.trim(), "--ignore-daemonsets"]).result());
         wait_condition(hub, "Ready", "AgentSilent");
         fleet.standby.signal("CONT").expect("thawed");
         let output = drain.join().expect("no panic").expect("the drain succeeds");
@@ -187,45 +189,44 @@ fn drain_outlasts_the_handover_of_the_agent() {
 
 #[test]
 fn both_agents_end_when_their_cluster_leaves() {
-    let Some(mut fleet) = Fleet::or_skip() else { return };
-    fleet.hub.ok(&["unjoin", "eu"]);
+    let Some(mut fleet) = Pair::or_skip() else { return };
+    fleet.hub.api.kogge("unjoin eu").ok();
     assert_ends(&mut fleet.leader, true);
     assert_ends(&mut fleet.standby, true);
-    assert!(fleet.hub.kubectl.run(&["get", "cluster", "eu"]).is_err(), "nobody joins again");
+    assert!(fleet.hub.api.kubectl("get cluster eu").result().is_err(), "nobody joins again");
 
-    let is_listed_as_removed = || fleet.hub.ok(&["gossip"]).contains("Removed");
+    let is_listed_as_removed = || fleet.hub.api.kogge("gossip").ok().contains("Removed");
     wait_until(SOON, "eu is removed", || is_listed_as_removed().then_some(()));
-    let kubeconfig = fleet.eu.kubectl.kubeconfig.to_str().expect("text");
-    fleet.hub.ok(&["join", "eu", "--cluster-kubeconfig", kubeconfig]);
+    let kubeconfig = fleet.eu.api.kubeconfig.to_str().expect("text");
+    fleet.hub.api.kogge(["join", "eu", "--cluster-kubeconfig", kubeconfig]).ok();
     wait_until(SOON, "eu is not listed as removed", || (!is_listed_as_removed()).then_some(()));
 }
 
 #[test]
 fn cluster_is_alive_while_its_own_api_server_answers() {
-    let Some((mut fleet, mut hosts)) = hosts::Fleet::or_skip(4) else { return };
+    let Some((mut fleet, mut hosts)) = hosts::Hosts::or_skip(4) else { return };
     let (control_plane, worker) = (hosts.remove(0), hosts.remove(0));
     fleet.join(hosts, &[]);
     let cluster = fleet.start_cluster(&control_plane, "eu");
-    let Kubectl { binary, kubeconfig } = &cluster.kubectl;
-    let kubectl = Kubectl { binary: binary.clone(), kubeconfig: kubeconfig.clone() };
-    fleet.join_beside(worker, "eu", kubectl);
+    let api = cluster.api.clone();
+    fleet.join_beside(worker, "eu", api);
     fleet.wait_all_alive();
     let addresses = ["get", "cluster", "eu", "-o=jsonpath={.status.agent.apiServers}"];
-    fleet.hub.kubectl.wait(&addresses, &control_plane.address().to_string());
+    fleet.hub.api.shows(addresses, &control_plane.address().to_string());
 
     // Only the other members reach the API server.
-    fleet.cut(&fleet.hub.host, &control_plane);
+    fleet.cut(&fleet.hub_host, &control_plane);
     fleet.member_mut("eu").agent.kill().expect("killed");
     hosts::wait_state(fleet.member("c01"), "eu", "Dead");
     let answers = "False SeenByOthers no agent serves eu, but its API server answers these members";
-    wait_condition(&fleet.hub.kubectl, "Dead", &format!("{answers}: c0"));
+    wait_condition(&fleet.hub.api, "Dead", &format!("{answers}: c0"));
     fleet.hub.process.kill().expect("killed");
-    fleet.reconnect(&fleet.hub.host, &control_plane);
+    fleet.reconnect(&fleet.hub_host, &control_plane);
     fleet.hub.restart();
-    wait_condition(&fleet.hub.kubectl, "Dead", &format!("{answers}: hub-"));
-    assert_never_dead(&fleet.hub.kubectl);
+    wait_condition(&fleet.hub.api, "Dead", &format!("{answers}: hub-"));
+    assert_never_dead(&fleet.hub.api);
 
     drop(cluster);
     let _other = fleet.start_cluster(&control_plane, "other");
-    wait_condition(&fleet.hub.kubectl, "Dead", "True DeclaredByObservers");
+    wait_condition(&fleet.hub.api, "Dead", "True DeclaredByObservers");
 }

@@ -6,16 +6,13 @@ use std::{fs, path::PathBuf, process::Command};
 
 use jiff::Timestamp;
 use kogge_git::{Author, commit_all, init_with};
-use kogge_testkit::{Process, kubectl, process::Leash, wait_until};
-
-use crate::common::{Kubectl, SOON, kogge};
+use kogge_testkit::{Api, Hub, SOON, kogge, kubectl, wait_until};
 
 /// A hub with the namespaces of two tenants, `shop` and `bank`.
-struct Hub {
-    kubectl: Kubectl,
-    process: Process,
+struct Tenants {
+    api: Api,
+    running: Hub,
     repository: PathBuf,
-    dir: tempfile::TempDir,
 }
 
 /// The flag that allows tenants to use the repository of the administrator.
@@ -52,41 +49,29 @@ fn author() -> (Author, Timestamp) {
     (author, Timestamp::from_second(1_800_000_000).expect("a time"))
 }
 
-fn start(dir: &tempfile::TempDir, flags: &[&str]) -> Process {
-    let mut command = kogge();
-    command.args(["hub", "--port", "0"]).args(flags).arg("--data-dir").arg(dir.path().join("data"));
-    let log = dir.path().join("hub.log");
-    let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-    process.wait_log("kogge join", SOON);
-    process
-}
-
-impl Hub {
+impl Tenants {
     /// `None` without kubectl.
     fn start(files: &[(&str, &str)], flags: &[&str]) -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let kubectl = Kubectl::or_skip(dir.path().join("data/kubeconfig"))?;
+        let running = Hub::or_skip(flags)?;
         let (author, time) = author();
-        let repository = dir.path().join("repository");
+        let repository = running.dir().join("repository");
         init_with(&repository, files, "first", &author, time).expect("made");
-        let it = Self { kubectl, process: start(&dir, flags), repository, dir };
+        let it = Self { api: running.api.clone(), running, repository };
         for namespace in ["kogge-system", "shop", "bank"] {
-            it.kubectl.ok(&["create", "namespace", namespace]);
+            it.api.create(["namespace", namespace]);
         }
-        it.apply(&source("kogge-system", &it.repository.display().to_string()));
+        it.api.apply(source("kogge-system", &it.repository.display().to_string()));
         Some(it)
     }
 
     fn restart(&mut self, flags: &[&str]) {
-        self.process.terminate().expect("it runs");
-        self.process.wait_exit(SOON).expect("it can be waited for").expect("it stops");
-        self.process = start(&self.dir, flags);
+        self.running.stop();
+        self.start_again(flags);
     }
 
-    fn apply(&self, text: &str) {
-        let path = self.dir.path().join("object.yaml");
-        fs::write(&path, text).expect("written");
-        self.kubectl.ok(&["apply", "-f", path.to_str().expect("text")]);
+    fn start_again(&mut self, flags: &[&str]) {
+        self.running.setup.args = flags.iter().map(|it| (*it).to_owned()).collect();
+        self.running.restart();
     }
 
     fn remove(&self, file: &str) {
@@ -101,21 +86,20 @@ impl Hub {
 
     /// Starts the hub again with its keys and without its objects, but with the repository.
     fn lose_store(&mut self, flags: &[&str]) {
-        self.process.terminate().expect("it runs");
-        self.process.wait_exit(SOON).expect("it can be waited for").expect("it stops");
-        fs::remove_dir_all(self.dir.path().join("data/hub/store")).expect("removed");
-        self.process = start(&self.dir, flags);
+        self.running.stop();
+        fs::remove_dir_all(self.running.data().join("hub/store")).expect("removed");
+        self.start_again(flags);
         for namespace in ["kogge-system", "shop"] {
-            self.kubectl.ok(&["create", "namespace", namespace]);
+            self.api.create(["namespace", namespace]);
         }
-        self.apply(&source("kogge-system", &self.repository.display().to_string()));
+        self.api.apply(source("kogge-system", &self.repository.display().to_string()));
     }
 
     /// Runs `kogge identity recovered`. Returns its error if it fails.
     fn end_recovery(&self, flags: &[&str]) -> Result<(), String> {
         let mut command = kogge();
         command.args(["identity", "recovered"]).args(flags);
-        command.arg("--kubeconfig").arg(&self.kubectl.kubeconfig);
+        command.arg("--kubeconfig").arg(&self.api.kubeconfig);
         let output = command.output().expect("kogge runs");
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
         if output.status.success() { Ok(()) } else { Err(error) }
@@ -125,7 +109,7 @@ impl Hub {
     /// the message.
     #[track_caller]
     fn wait_message(&self, object: &str, text: &str) -> String {
-        self.kubectl.wait(&["get", object, "-n", "shop", "-o", MESSAGE], text)
+        self.api.shows(["get", object, "-n", "shop", "-o", MESSAGE], text)
     }
 
     /// Runs the last command in a message, as a user would.
@@ -147,13 +131,13 @@ impl Hub {
     #[track_caller]
     fn shell(&self, command: &str) {
         let mut shell = Command::new("/bin/sh");
-        let directory = self.dir.path().join("bin");
+        let directory = self.running.dir().join("bin");
         fs::create_dir_all(&directory).expect("made");
         let link = directory.join("kubectl");
         if !link.exists() {
-            std::os::unix::fs::symlink(&self.kubectl.binary, &link).expect("linked");
+            std::os::unix::fs::symlink(&self.api.kubectl_binary, &link).expect("linked");
         }
-        let known = kubectl::command(&link, &self.kubectl.kubeconfig);
+        let known = kubectl::command(&link, &self.api.kubeconfig);
         shell.args(["-c", command]).envs(known.get_envs().filter_map(|(key, it)| Some((key, it?))));
         let output = shell.env("PATH", &directory).output().expect("sh runs");
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
@@ -161,13 +145,13 @@ impl Hub {
 
     #[track_caller]
     fn is_absent(&self, object: &str, namespace: &str) {
-        let found = self.kubectl.run(&["get", object, "-n", namespace]);
+        let found = self.api.kubectl(["get", object, "-n", namespace]).result();
         assert!(found.as_ref().is_err_and(|it| it.contains("NotFound")), "{object}: {found:?}");
     }
 
     #[track_caller]
     fn has(&self, object: &str, namespace: &str) {
-        self.kubectl.ok(&["get", object, "-n", namespace]);
+        self.api.kubectl(["get", object, "-n", namespace]).ok();
     }
 }
 
@@ -181,7 +165,7 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: eve}]
 
 #[test]
 fn tenants_write_with_the_rights_of_their_service_account() {
-    let Some(it) = Hub::start(
+    let Some(it) = Tenants::start(
         &[
             ("app/web.yaml", &config_map("shop", "web")),
             ("fleet/beside.yaml", &config_map("shop", "beside")),
@@ -193,7 +177,7 @@ fn tenants_write_with_the_rights_of_their_service_account() {
     ) else {
         return;
     };
-    it.apply(&kustomization("app", "kogge-system", ""));
+    it.api.apply(kustomization("app", "kogge-system", ""));
     let output =
         it.wait_message("kustomization/app", "ServiceAccount shop/default may not create or patch");
     it.is_absent("configmap/web", "shop");
@@ -202,13 +186,13 @@ fn tenants_write_with_the_rights_of_their_service_account() {
     it.has("configmap/web", "shop");
 
     // The account now has a tenant's rights in its namespace, and none elsewhere.
-    it.apply(&kustomization("fleet", "kogge-system", ""));
+    it.api.apply(kustomization("fleet", "kogge-system", ""));
     it.wait_message(
         "kustomization/fleet",
         "clusterrolebindings.rbac.authorization.k8s.io in the whole",
     );
     it.is_absent("clusterrolebinding/eve", "shop");
-    it.apply(&kustomization("other", "kogge-system", ""));
+    it.api.apply(kustomization("other", "kogge-system", ""));
     let output = it.wait_message(
         "kustomization/other",
         "may not create or patch configmaps in namespace bank",
@@ -224,22 +208,22 @@ fn tenants_write_with_the_rights_of_their_service_account() {
 #[test]
 fn tenants_cannot_read_sources_secrets_and_files_of_others() {
     let files = [("app/web.yaml", "")];
-    let Some(it) = Hub::start(&files, &[]) else { return };
-    it.apply(&kustomization("app", "kogge-system", ""));
+    let Some(it) = Tenants::start(&files, &[]) else { return };
+    it.api.apply(kustomization("app", "kogge-system", ""));
     it.wait_message(
         "kustomization/app",
         "GitRepository kogge-system/repo cannot be used from namespace shop",
     );
     let reason = "jsonpath={.status.conditions[?(@.type=='Stalled')].reason}";
-    it.kubectl.wait(&["get", "kustomization/app", "-n", "shop", "-o", reason], "AccessDenied");
+    it.api.shows(["get", "kustomization/app", "-n", "shop", "-o", reason], "AccessDenied");
 
-    it.apply(&source("shop", &it.repository.display().to_string()));
+    it.api.apply(source("shop", &it.repository.display().to_string()));
     it.wait_message("gitrepository/repo", "machine of the hub");
 
     let secret = "{apiVersion: v1, kind: Secret, name: token, namespace: kogge-system}";
-    it.apply(&kustomization("health", "shop", &format!(", healthChecks: [{secret}]")));
+    it.api.apply(kustomization("health", "shop", &format!(", healthChecks: [{secret}]")));
     it.wait_message("kustomization/health", "may not get secrets in namespace kogge-system");
-    it.apply(&kustomization("order", "shop", ", dependsOn: [{name: a, namespace: bank}]"));
+    it.api.apply(kustomization("order", "shop", ", dependsOn: [{name: a, namespace: bank}]"));
     it.wait_message(
         "kustomization/order",
         "may not get kustomizations.kustomize.toolkit.fluxcd.io in",
@@ -251,33 +235,35 @@ fn tenants_delete_with_the_rights_of_their_service_account() {
     let files = [("one", "app/one.yaml"), ("two", "app/two.yaml")];
     let files = files.map(|(name, path)| (path, config_map("shop", name)));
     let files = files.each_ref().map(|(path, text)| (*path, text.as_str()));
-    let Some(it) = Hub::start(&files, &SHARED) else { return };
+    let Some(it) = Tenants::start(&files, &SHARED) else { return };
     let account = "--serviceaccount=shop:default";
     let verbs = ["--verb=get,create,patch", "--resource=configmaps"];
-    it.kubectl.ok(&[&["create", "role", "writer", "-n", "shop"], &verbs[..]].concat());
-    it.kubectl.ok(&["create", "rolebinding", "writer", "-n", "shop", "--role=writer", account]);
-    it.apply(&kustomization("app", "kogge-system", ""));
+    it.api.kubectl([&["create", "role", "writer", "-n", "shop"], &verbs[..]].concat()).ok();
+    it.api
+        .kubectl(["create", "rolebinding", "writer", "-n", "shop", "--role=writer", account])
+        .ok();
+    it.api.apply(kustomization("app", "kogge-system", ""));
     it.wait_message("kustomization/app", "Applied revision");
 
     it.remove("app/two.yaml");
     it.wait_message("kustomization/app", "may not delete configmaps in namespace shop");
     it.has("configmap/two", "shop");
-    it.kubectl.ok(&["delete", "kustomization/app", "-n", "shop", "--wait=false"]);
+    it.api.delete("kustomization/app -n shop --wait=false");
     let output =
         it.wait_message("kustomization/app", "may not delete configmaps in namespace shop");
     it.has("configmap/one", "shop");
     it.run_last_command(&output);
-    it.kubectl.wait_gone(&["get", "kustomization/app", "-n", "shop"]);
+    it.api.wait_gone(["get", "kustomization/app", "-n", "shop"]);
     it.is_absent("configmap/one", "shop");
     it.is_absent("configmap/two", "shop");
 }
 
 #[test]
 fn kustomization_without_service_account_leaves_its_objects() {
-    let Some(it) = Hub::start(&[("app/web.yaml", &config_map("shop", "web"))], &SHARED) else {
+    let Some(it) = Tenants::start(&[("app/web.yaml", &config_map("shop", "web"))], &SHARED) else {
         return;
     };
-    it.apply(&kustomization("app", "kogge-system", ", serviceAccountName: ci"));
+    it.api.apply(kustomization("app", "kogge-system", ", serviceAccountName: ci"));
     it.run_last_command(
         &it.wait_message("kustomization/app", "ServiceAccount shop/ci does not exist"),
     );
@@ -285,11 +271,11 @@ fn kustomization_without_service_account_leaves_its_objects() {
         &it.wait_message("kustomization/app", "ServiceAccount shop/ci may not create or patch"),
     );
     it.wait_message("kustomization/app", "Applied revision");
-    it.kubectl.ok(&["delete", "serviceaccount/ci", "-n", "shop"]);
+    it.api.delete("serviceaccount/ci -n shop");
     it.wait_message("kustomization/app", "ServiceAccount shop/ci does not exist");
-    it.kubectl.ok(&["delete", "kustomization/app", "-n", "shop"]);
+    it.api.delete("kustomization/app -n shop");
     it.has("configmap/web", "shop");
-    it.kubectl.wait(&["get", "events", "-n", "shop"], "so these objects stay");
+    it.api.shows("get events -n shop", "so these objects stay");
 }
 
 #[test]
@@ -297,59 +283,60 @@ fn tenants_cannot_block_deletions_of_others() {
     let web = config_map("shop", "web");
     let files = [("app/rest.yaml", &config_map("shop", "rest")), ("app/web.yaml", &web)];
     let files = files.map(|(path, text)| (path, text.as_str()));
-    let Some(it) = Hub::start(&[&files[..], &[("copy/web.yaml", &web)]].concat(), &SHARED) else {
+    let Some(it) = Tenants::start(&[&files[..], &[("copy/web.yaml", &web)]].concat(), &SHARED)
+    else {
         return;
     };
     let role = "--clusterrole=cluster-admin";
     for namespace in ["shop", "bank"] {
         let account = format!("--serviceaccount={namespace}:default");
-        it.kubectl.ok(&["create", "rolebinding", "all", "-n", namespace, role, &account]);
+        it.api.kubectl(["create", "rolebinding", "all", "-n", namespace, role, &account]).ok();
     }
-    it.apply(&kustomization("app", "kogge-system", ""));
+    it.api.apply(kustomization("app", "kogge-system", ""));
     it.wait_message("kustomization/app", "Applied revision");
-    it.apply(
-        &kustomization("copy", "kogge-system", "").replace("namespace: shop", "namespace: bank"),
+    it.api.apply(
+        kustomization("copy", "kogge-system", "").replace("namespace: shop", "namespace: bank"),
     );
-    it.kubectl.wait(&["get", "kustomization/copy", "-n", "bank"], "may not patch configmaps");
+    it.api.shows("get kustomization/copy -n bank", "may not patch configmaps");
     it.remove("app/web.yaml");
-    it.kubectl.wait_gone(&["get", "configmap/web", "-n", "shop"]);
+    it.api.wait_gone(["get", "configmap/web", "-n", "shop"]);
 }
 
 #[test]
 fn older_namespaces_keep_their_rights_until_switched() {
     let web = config_map("bank", "web");
-    let Some(mut it) = Hub::start(&[("app/web.yaml", &web), ("late/web.yaml", &web)], &OPEN) else {
+    let Some(mut it) = Tenants::start(&[("app/web.yaml", &web), ("late/web.yaml", &web)], &OPEN)
+    else {
         return;
     };
-    it.apply(&source("shop", &it.repository.display().to_string()));
-    it.apply(&kustomization("app", "shop", ""));
+    it.api.apply(source("shop", &it.repository.display().to_string()));
+    it.api.apply(kustomization("app", "shop", ""));
     it.wait_message("kustomization/app", "Applied revision");
     // An older release leaves a store without this mark.
     let mark = "kogge.dev/trusted-namespaces";
-    it.kubectl.ok(&["annotate", "namespace", "kube-system", &format!("{mark}-")]);
+    it.api.kubectl(["annotate", "namespace", "kube-system", &format!("{mark}-")]).ok();
 
     it.restart(&[]);
-    it.kubectl.ok(&["delete", "configmap/web", "-n", "bank"]);
-    it.kubectl.wait(&["get", "configmap/web", "-n", "bank"], "web");
+    it.api.delete("configmap/web -n bank");
+    it.api.shows("get configmap/web -n bank", "web");
     let warning = "jsonpath={.status.conditions[?(@.type=='HubRights')].message}";
     let warned = |object| ["get", object, "-n", "shop", "-o", warning];
-    it.kubectl.wait(&warned("gitrepository/repo"), "the SSH keys of the hub's machine");
-    let output = it.kubectl.wait(&warned("kustomization/app"), "the hub's own rights");
+    it.api.shows(warned("gitrepository/repo"), "the SSH keys of the hub's machine");
+    let output = it.api.shows(warned("kustomization/app"), "the hub's own rights");
     let late =
         kustomization("late", "kogge-system", "").replace("namespace: shop", "namespace: bank");
-    it.apply(&late);
-    it.kubectl
-        .wait(&["get", "kustomization/late", "-n", "bank"], "cannot be used from namespace bank");
+    it.api.apply(&late);
+    it.api.shows("get kustomization/late -n bank", "cannot be used from namespace bank");
 
     it.run_last_command(&output);
     it.wait_message("gitrepository/repo", "machine of the hub");
     it.wait_message("kustomization/app", "ServiceAccount shop/default may not patch configmaps");
-    assert_eq!(it.kubectl.ok(&warned("kustomization/app")), "");
+    assert_eq!(it.api.kubectl(warned("kustomization/app")).ok(), "");
 
     // The old rights do not return.
-    it.kubectl.ok(&["delete", "configmap/trusted-namespaces", "-n", "kogge-system"]);
+    it.api.delete("configmap/trusted-namespaces -n kogge-system");
     it.restart(&[]);
-    it.kubectl.ok(&["delete", "configmap/web", "-n", "bank"]);
+    it.api.delete("configmap/web -n bank");
     it.wait_message(
         "kustomization/app",
         "ServiceAccount shop/default may not create or patch configmaps",
@@ -362,16 +349,16 @@ fn switching_a_namespace_interrupts_no_updates() {
     let role =
         "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: empty}\n";
     let files = [("app/web.yaml", &*config_map("bank", "web")), ("app/role.yaml", role)];
-    let Some(mut it) = Hub::start(&files, &OPEN) else { return };
-    it.apply(&source("shop", &it.repository.display().to_string()));
-    it.apply(&kustomization("app", "kogge-system", ""));
+    let Some(mut it) = Tenants::start(&files, &OPEN) else { return };
+    it.api.apply(source("shop", &it.repository.display().to_string()));
+    it.api.apply(kustomization("app", "kogge-system", ""));
     it.wait_message("kustomization/app", "Applied revision");
-    it.kubectl.ok(&["annotate", "namespace", "kube-system", "kogge.dev/trusted-namespaces-"]);
+    it.api.annotate("namespace kube-system", "kogge.dev/trusted-namespaces-");
     it.restart(&SHARED);
 
     let warning = "jsonpath={.status.conditions[?(@.type=='HubRights')].message}";
     let warned = ["get", "kustomization/app", "-n", "shop", "-o", warning];
-    let output = it.kubectl.wait(&warned, "may not delete or patch configmaps in namespace bank");
+    let output = it.api.shows(warned, "may not delete or patch configmaps in namespace bank");
     assert!(
         output.contains("clusterroles.rbac.authorization.k8s.io in the whole fleet"),
         "{output}"
@@ -383,49 +370,49 @@ fn switching_a_namespace_interrupts_no_updates() {
     );
     it.run_commands(&output);
     wait_until(SOON, "the namespace is switched", || {
-        it.kubectl.ok(&warned).is_empty().then_some(())
+        it.api.kubectl(warned).ok().is_empty().then_some(())
     });
-    it.kubectl.ok(&["delete", "configmap/web", "-n", "bank"]);
-    it.kubectl.wait(&["get", "configmap/web", "-n", "bank"], "web");
+    it.api.delete("configmap/web -n bank");
+    it.api.shows("get configmap/web -n bank", "web");
 
     it.shell(
         "kubectl patch configmap trusted-namespaces -n kogge-system --type=merge \
          -p '{\"data\":{\"shop\":\"'$(kubectl get namespace shop -o jsonpath={.metadata.uid})'\"}}'",
     );
-    it.kubectl.wait(&warned, "has the rights that this one needs");
+    it.api.shows(warned, "has the rights that this one needs");
 }
 
 #[test]
 fn moved_object_waits_for_the_rights_of_its_new_kustomization() {
     let [data, rest, own] = ["data", "rest", "own"].map(|it| config_map("shop", it));
     let files = [("apps/data.yaml", &*data), ("apps/rest.yaml", &*rest), ("db/own.yaml", &*own)];
-    let Some(it) = Hub::start(&files, &SHARED) else { return };
+    let Some(it) = Tenants::start(&files, &SHARED) else { return };
     for account in ["deployer", "dba"] {
-        it.kubectl.ok(&["create", "serviceaccount", account, "-n", "shop"]);
+        it.api.create(["serviceaccount", account, "-n", "shop"]);
     }
     let account = "--serviceaccount=shop:deployer";
     let role = "--clusterrole=cluster-admin";
-    it.kubectl.ok(&["create", "rolebinding", "deployer", "-n", "shop", role, account]);
-    it.apply(&kustomization("apps", "kogge-system", ", serviceAccountName: deployer"));
-    it.apply(&kustomization("db", "kogge-system", ", serviceAccountName: dba"));
+    it.api.kubectl(["create", "rolebinding", "deployer", "-n", "shop", role, account]).ok();
+    it.api.apply(kustomization("apps", "kogge-system", ", serviceAccountName: deployer"));
+    it.api.apply(kustomization("db", "kogge-system", ", serviceAccountName: dba"));
     it.wait_message("kustomization/apps", "Applied revision");
     it.wait_message(
         "kustomization/db",
         "ServiceAccount shop/dba may not create or patch configmaps",
     );
     let uid = ["get", "configmap/data", "-n", "shop", "-o", "jsonpath={.metadata.uid}"];
-    let before = it.kubectl.ok(&uid);
+    let before = it.api.kubectl(uid).ok();
 
     let [from, to] = ["apps/data.yaml", "db/data.yaml"].map(|file| it.repository.join(file));
     fs::rename(from, to).expect("moved");
     it.commit();
     let owner = "jsonpath={.metadata.labels.kustomize\\.toolkit\\.fluxcd\\.io/name}";
-    it.kubectl.wait(&["get", "configmap/data", "-n", "shop", "-o", owner], "db");
+    it.api.shows(["get", "configmap/data", "-n", "shop", "-o", owner], "db");
     it.run_last_command(
         &it.wait_message("kustomization/db", "ServiceAccount shop/dba may not create or patch"),
     );
     it.wait_message("kustomization/db", "Applied revision");
-    assert_eq!(it.kubectl.ok(&uid), before, "it was deleted");
+    assert_eq!(it.api.kubectl(uid).ok(), before, "it was deleted");
 }
 
 const POLICY: &str = "
@@ -440,11 +427,11 @@ spec:
 #[test]
 fn recovery_does_not_end_while_rights_are_missing() {
     let files = [("app/web.yaml", &*config_map("shop", "web"))];
-    let Some(mut it) = Hub::start(&files, &SHARED) else { return };
+    let Some(mut it) = Tenants::start(&files, &SHARED) else { return };
     it.lose_store(&SHARED);
-    it.apply(&kustomization("app", "kogge-system", ""));
-    it.kubectl.ok(&["create", "namespace", "velero"]);
-    it.apply(POLICY);
+    it.api.apply(kustomization("app", "kogge-system", ""));
+    it.api.create("namespace velero");
+    it.api.apply(POLICY);
     let missing =
         it.wait_message("kustomization/app", "ServiceAccount shop/default may not create");
     let refused = it.end_recovery(&[]).expect_err("objects are missing");
@@ -453,15 +440,15 @@ fn recovery_does_not_end_while_rights_are_missing() {
 
     it.run_last_command(&missing);
     it.wait_message("kustomization/app", "Applied revision");
-    it.kubectl.ok(&["annotate", "namespace", "velero", "kogge.dev/reserved=false"]);
+    it.api.annotate("namespace velero", "kogge.dev/reserved=false");
     assert_eq!(it.end_recovery(&[]), Ok(()));
 }
 
 #[test]
 fn recovery_can_be_ended_by_force() {
-    let Some(mut it) = Hub::start(&[("app/web.yaml", "")], &SHARED) else { return };
+    let Some(mut it) = Tenants::start(&[("app/web.yaml", "")], &SHARED) else { return };
     it.lose_store(&SHARED);
-    it.apply(&kustomization("nowhere", "kogge-system", ""));
+    it.api.apply(kustomization("nowhere", "kogge-system", ""));
     let refused = it.end_recovery(&[]).expect_err("it cannot be built");
     assert!(refused.contains("kogge identity recovered --force"), "{refused}");
     assert_eq!(it.end_recovery(&["--force"]), Ok(()));
@@ -472,10 +459,10 @@ fn recovery_does_not_wait_for_health_checks() {
     let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: web, namespace: shop}\n\
                spec: {template: {spec: {restartPolicy: Never, containers: [{name: web, image: nginx}]}}}\n";
     let files = [("app/web.yaml", job), ("late/late.yaml", &*config_map("shop", "late"))];
-    let Some(mut it) = Hub::start(&files, &OPEN) else { return };
+    let Some(mut it) = Tenants::start(&files, &OPEN) else { return };
     it.lose_store(&OPEN);
-    it.apply(&kustomization("app", "kogge-system", ", wait: true"));
-    it.apply(&kustomization("late", "kogge-system", ", dependsOn: [{name: app}]"));
+    it.api.apply(kustomization("app", "kogge-system", ", wait: true"));
+    it.api.apply(kustomization("late", "kogge-system", ", dependsOn: [{name: app}]"));
     it.wait_message("kustomization/late", "Applied revision");
     assert_eq!(it.end_recovery(&[]), Ok(()));
     it.wait_message("kustomization/app", "job.batch/web");

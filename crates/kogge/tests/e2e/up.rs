@@ -1,13 +1,11 @@
-//! `kogge up` with kubectl and Git, and its restart after a kill.
+//! `kogge up` with Git, and its restart after a kill.
 
 use std::{fs, path::Path};
 
 use jiff::Timestamp;
 use kogge_git::{Author, commit_all};
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Fleet, SOON, kogge, wait_until};
 use serde_json::Value;
-
-use crate::common::{Kubectl, SOON, kogge, up};
 
 const WEB: [&str; 5] = ["get", "deployment", "web", "-n", "my-project"];
 
@@ -22,9 +20,9 @@ fn on<'a>(context: &'a str, args: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// Returns the fleet as the hub sees it, or as another member does.
-fn gossip(kubectl: &Kubectl, args: &[&str]) -> Value {
+fn gossip(api: &Api, args: &[&str]) -> Value {
     let mut command = kogge();
-    command.args(["gossip", "-o", "json", "--kubeconfig"]).arg(&kubectl.kubeconfig).args(args);
+    command.args(["gossip", "-o", "json", "--kubeconfig"]).arg(&api.kubeconfig).args(args);
     serde_json::from_slice(&command.output().expect("kogge runs").stdout).unwrap_or_default()
 }
 
@@ -40,22 +38,19 @@ fn all_are_alive(view: &Value) -> bool {
 
 #[test]
 fn fleet_follows_git_and_reverts_changes_on_members() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let fleet = up(&data);
-    let repository = data.join("my-project");
+    let fleet = Fleet::start(&[]);
+    let api = &fleet.hub;
+    let repository = fleet.data().join("my-project");
 
-    assert!(kubectl.ok(&["get", "clusters"]).contains("member3"));
-    kubectl.ok(&["wait", "--for=condition=Available", "deploy/web", "-n", "my-project"]);
-    kubectl.ok(&["rollout", "status", "deploy/web", "-n", "my-project", "--timeout=60s"]);
+    assert!(api.get("clusters").contains("member3"));
+    api.shows(WEB, "1/1");
 
     // Members gossip, and each can show its view.
     wait_until(SOON, "the hub sees all members alive", || {
-        all_are_alive(&gossip(&kubectl, &[])).then_some(())
+        all_are_alive(&gossip(api, &[])).then_some(())
     });
     wait_until(SOON, "member2 sees all members alive", || {
-        let view = gossip(&kubectl, &["--from", "member2"]);
+        let view = gossip(api, &["--from", "member2"]);
         (view["from"] == "member2" && all_are_alive(&view)).then_some(())
     });
 
@@ -67,61 +62,70 @@ fn fleet_follows_git_and_reverts_changes_on_members() {
     commit(&repository, "extra");
     let get = ["get", "configmap", "extra", "-n", "my-project", "-o", "jsonpath={.data.colour}"];
     for member in ["member1", "member2", "member3"] {
-        kubectl.wait(&on(member, &get), "blue");
+        api.shows(on(member, &get), "blue");
     }
     fs::remove_file(&extra).expect("removed");
     commit(&repository, "no extra");
-    kubectl.wait_gone(&on("member2", &get));
+    api.wait_gone(on("member2", &get));
 
     // An invalid revision changes nothing, and the error contains the line.
     let bad = repository.join("manifests/bad.yaml");
     fs::write(&bad, "a: [1\n").expect("written");
     commit(&repository, "bad");
     let ready = ["get", "kustomization", "-n", "kogge-system", "-o", "yaml"];
-    let output = kubectl.wait(&ready, "BuildFailed");
+    let output = api.shows(ready, "BuildFailed");
     assert!(output.contains("manifests/bad.yaml:1"), "{output}");
-    kubectl.ok(&WEB);
+    api.get(WEB);
     fs::remove_file(&bad).expect("removed");
     commit(&repository, "good");
 
     // Changes on members are reverted and reported.
-    kubectl.ok(&on("member2", &["delete", "deploy", "web", "-n", "my-project", "--wait=false"]));
+    fleet.member("member2").delete("deploy web -n my-project --wait=false");
     let events = ["get", "events", "-n", "my-project"];
-    kubectl.wait(&events, "on member2: deleted at");
-    kubectl.wait(&on("member2", &WEB), "1/1");
+    api.shows(events, "on member2: deleted at");
+    api.shows(on("member2", &WEB), "1/1");
+}
+
+#[test]
+fn kubectl_changes_a_member_through_the_hub() {
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let api = &fleet.hub;
+    api.shows(on("member1", &WEB), "1/1");
     let patch = r#"{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"evil"}]}}}}"#;
-    kubectl.ok(&on("member1", &["patch", "deploy", "web", "-n", "my-project", "-p", patch]));
-    kubectl.wait(&events, "changed by kubectl");
+    api.kubectl(on("member1", &["patch", "deploy", "web", "-n", "my-project", "-p", patch])).ok();
+    api.shows("get events -n my-project", "changed by kubectl");
     let image = ["-o", "jsonpath={.spec.template.spec.containers[0].image}"];
-    kubectl.wait(&[&on("member1", &WEB)[..], &image].concat(), "nginx:1.29");
-    drop(fleet);
+    api.shows([&on("member1", &WEB)[..], &image].concat(), "nginx:1.29");
+
+    api.shows(on("member2", &WEB), "1/1");
+    api.kubectl("--context member2 delete deploy web -n my-project --wait=false").ok();
+    api.shows("get events -n my-project", "on member2: deleted at");
 }
 
 #[test]
 fn killed_fleet_restarts_with_its_data() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let mut fleet = up(&data);
-    kubectl.ok(&["create", "namespace", "shop"]);
-    kubectl.ok(&["create", "configmap", "kept", "-n", "shop", "--from-literal=a=b"]);
+    let mut fleet = Fleet::start(&[]);
+    let api = fleet.hub.clone();
+    api.create("namespace shop");
+    api.create("configmap kept -n shop");
 
-    let second = kogge().args(["up", "--data-dir"]).arg(&data).output().expect("kogge runs");
+    let second = kogge().args(["up", "--data-dir"]).arg(fleet.data()).output().expect("kogge runs");
     assert!(!second.status.success());
     let stderr = String::from_utf8_lossy(&second.stderr).into_owned();
     assert!(stderr.contains("in use by another process"), "{stderr}");
-    let fresh = kogge().args(["up", "--fresh", "--yes", "--data-dir"]).arg(&data).output();
+    let fresh = kogge().args(["up", "--fresh", "--yes", "--data-dir"]).arg(fleet.data()).output();
     assert!(!fresh.expect("kogge runs").status.success(), "a running fleet is not thrown away");
 
-    fleet.kill().expect("killed");
-    let mut fleet = up(&data);
-    kubectl.ok(&["get", "configmap", "kept", "-n", "shop"]);
-    kubectl.wait(&on("member3", &["get", "configmap", "kept", "-n", "shop"]), "kept");
-    kubectl.wait(&WEB, "1/1");
+    fleet.restart();
+    api.get("configmap kept -n shop");
+    api.shows(on("member3", &["get", "configmap", "kept", "-n", "shop"]), "kept");
+    api.shows(WEB, "1/1");
 
-    fleet.terminate().expect("signalled");
-    let ended = fleet.wait_exit(SOON).expect("waited").expect("it stops when asked");
-    assert!(ended.success(), "{ended}: {}", fleet.log_tail(20));
+    fleet.process.terminate().expect("signalled");
+    let ended = fleet.process.wait_exit(SOON).expect("waited").expect("it stops when asked");
+    assert!(ended.success(), "{ended}: {}", fleet.process.log_tail(20));
     // The Git repository belongs to the user, and stays after the fleet has stopped.
-    wait_until(SOON, "the repository", || data.join("my-project/.git").exists().then_some(()));
+    wait_until(SOON, "the repository", || {
+        fleet.data().join("my-project/.git").exists().then_some(())
+    });
 }

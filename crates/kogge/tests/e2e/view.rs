@@ -1,17 +1,14 @@
 //! The fleet view on the simulated clusters of `kogge up`.
 
-use crate::{
-    common::{self, Kubectl},
-    tour::Tour,
-};
+use kogge_testkit::Fleet;
+
+use crate::tour::Tour;
 
 #[test]
 fn fleet_of_up_shows_and_touches_its_pods() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _up = common::up(&data);
-    let tour = Tour { kubectl, websockets: true };
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let api = &fleet.hub;
+    let tour = Tour { api: api.clone(), websockets: true };
     tour.prints("config set-context --current --namespace=my-project", "modified");
     tour.read("member1");
     tour.read_as_browser("my-project", "member1");

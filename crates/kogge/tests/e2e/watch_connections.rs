@@ -15,13 +15,11 @@ use kogge_client::{
     watch::{Scope, WatchEvent, watch},
 };
 use kogge_model::{Resource, object};
+use kogge_testkit::{Hub, SOON};
 use serde_json::json;
 use tokio::{net::TcpStream, runtime::Runtime, time::timeout};
 
-use crate::{
-    common::SOON,
-    pulled::{Hub, gate::Gate},
-};
+use crate::pulled::gate::Gate;
 
 const WATCHES: usize = 20;
 
@@ -29,7 +27,7 @@ const WATCHES: usize = 20;
 /// first write, one after a restart of the hub, and one after a silent cut of all connections.
 /// Returns the dials until the first write.
 async fn dials_of_watches(hub: &mut Hub, gate: &Gate) -> usize {
-    let kubeconfig = &fs::read_to_string(&hub.kubectl.kubeconfig).unwrap();
+    let kubeconfig = &fs::read_to_string(&hub.api.kubeconfig).unwrap();
     let (dials, address) = (Arc::new(AtomicUsize::new(0)), gate.address());
     let counted = dials.clone();
     let dial: Dial = Arc::new(move || {
@@ -77,9 +75,11 @@ async fn create(client: &Client, name: &str) {
 #[test]
 fn watches_share_as_few_connections_as_the_server_allows() {
     for (streams, connections) in [("100", 1), ("8", 3)] {
-        let (dir, flag) = (tempfile::tempdir().unwrap(), "--http2-max-streams-per-connection");
-        let Some(mut hub) = Hub::or_skip_with(dir.path(), "1h", &[flag, streams]) else { return };
-        let gate = Gate::open(SocketAddr::from(([127, 0, 0, 1], hub.port().parse().unwrap())));
+        let flag = "--http2-max-streams-per-connection";
+        let Some(mut hub) = Hub::or_skip(&["--agent-certificate-life=1h", flag, streams]) else {
+            return;
+        };
+        let gate = Gate::open(SocketAddr::from(([127, 0, 0, 1], hub.port())));
         let dials = Runtime::new().unwrap().block_on(dials_of_watches(&mut hub, &gate));
         // A list may start before the connection of the last one is back in its pool.
         assert!((connections + 1..=connections + 3).contains(&dials), "{streams} streams: {dials}");

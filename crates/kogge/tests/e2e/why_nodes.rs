@@ -1,9 +1,7 @@
 //! `kogge why` for the decisions of the node autoscaler, on simulated members.
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Fleet, SOON, kogge, wait_until};
 use serde_json::Value;
-
-use crate::common::{Kubectl, SOON, up};
 
 const WEB: &str = r#"{"apiVersion": "apps/v1", "kind": "Deployment",
 "metadata": {"name": "web", "namespace": "default"},
@@ -14,7 +12,7 @@ const WEB: &str = r#"{"apiVersion": "apps/v1", "kind": "Deployment",
 
 /// Waits until the explanation of one of the objects has all the texts. Returns that object.
 #[track_caller]
-fn explained(fleet: &Kubectl, objects: &[String], texts: &[&str]) -> String {
+fn explained(fleet: &Api, objects: &[String], texts: &[&str]) -> String {
     wait_until(SOON, &format!("kogge why prints {texts:?}"), || {
         let mut all = objects.iter().map(|it| (it, fleet.why(it, "default")));
         let (object, why) = all.find(|it| texts.iter().all(|text| it.1.contains(text)))?;
@@ -25,35 +23,33 @@ fn explained(fleet: &Kubectl, objects: &[String], texts: &[&str]) -> String {
 
 #[test]
 fn why_explains_waiting_pods_and_nodes_that_stay_came_and_went() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("data");
-    let Some(fleet) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _process = up(&data);
-    fleet.send("apply", WEB);
+    let fleet = Fleet::start(&[]);
+    let hub = &fleet.hub;
+    hub.apply(WEB);
     let refused = "pods: no node is added: the cluster has reached maxPods 50";
-    explained(&fleet, &["deploy/web".to_owned()], &["member1: ", refused]);
+    explained(hub, &["deploy/web".to_owned()], &["member1: ", refused]);
 
     let nodes: Vec<String> = wait_until(SOON, "member1 has grown", || {
-        let names = fleet.ok(&["get", "nodes", "-o", "name"]);
+        let names = hub.get("nodes -o name");
         let names = names.lines().filter(|it| it.ends_with(".member1")).map(str::to_owned);
         Some(names.collect::<Vec<_>>()).filter(|it| 3 < it.len())
     });
     let purpose = "pods of ReplicaSet default/web-";
     let texts = ["stays: more than 50 % of it is in use", "kubernetes-autoscaler", purpose];
-    let node = explained(&fleet, &nodes, &texts);
-    let json = fleet.kogge(&format!("why {} -o json", node.replace('/', " "))).ok();
+    let node = explained(hub, &nodes, &texts);
+    let json = hub.kogge(format!("why {} -o json", node.replace('/', " "))).ok();
     let json: Value = serde_json::from_str(&json).unwrap();
     assert_eq!([&json["object"], &json["state"]], [node.as_str(), "Stays"]);
-    fleet.kogge("why node/none").fails("no cluster has a node none");
+    hub.kogge("why node/none").fails("no cluster has a node none");
 
-    fleet.ok(&["delete", "deploy", "web"]);
-    explained(&fleet, &nodes, &[".member1 was removed: ", purpose]);
+    hub.delete("deploy web");
+    explained(hub, &nodes, &[".member1 was removed: ", purpose]);
 
-    fleet.ok(&["delete", "clusterautoscalers", "--all"]);
+    hub.delete("clusterautoscalers --all");
     wait_until(SOON, "a node has no autoscaler", || {
-        let names = fleet.ok(&["get", "nodes", "-o", "name"]);
-        let mut why = crate::common::kogge();
-        why.args(["why", names.lines().next()?, "--kubeconfig"]).arg(&fleet.kubeconfig);
+        let names = hub.get("nodes -o name");
+        let mut why = kogge();
+        why.args(["why", names.lines().next()?, "--kubeconfig"]).arg(&hub.kubeconfig);
         let output = why.output().ok()?.stdout;
         String::from_utf8_lossy(&output).contains("no ClusterAutoscaler selects it").then_some(())
     });

@@ -6,18 +6,13 @@ use std::{
 };
 
 use kogge_model::omissions::INCOMPLETE;
-use kogge_testkit::{Process, process::Leash, wait_until};
+use kogge_testkit::{Hub, Process, SOON, kogge, process::Leash, wait_until};
 use serde_json::{Value, json};
-
-use crate::{
-    common::{SOON, kogge},
-    pulled::Hub,
-};
 
 #[test]
 fn why_and_the_console_ask_the_hub_for_the_reasons_that_a_binding_leaves_out() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(hub) = Hub::or_skip(dir.path(), "1h") else { return };
+    let Some(hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
     let cluster = |number| {
         json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
             "metadata": {"name": format!("c{number:02}")}, "spec": {"syncMode": "Pull"}})
@@ -27,21 +22,21 @@ fn why_and_the_console_ask_the_hub_for_the_reasons_that_a_binding_leaves_out() {
             "resourceSelectors": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "a"}]}});
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}});
     let items: Vec<Value> = (0..40).map(cluster).chain([policy, map]).collect();
-    hub.apply("all.json", &json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+    hub.api.apply(json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
     let read = "get resourcebindings -o jsonpath={.items[*].status.conditions[*].message}";
     let stored = wait_until(SOON, "the binding is short", || {
-        Some(hub.kubectl.line(read).ok()).filter(|it| it.contains(INCOMPLETE))
+        Some(hub.api.kubectl(read).ok()).filter(|it| it.contains(INCOMPLETE))
     });
     assert!(!stored.contains("c39"), "{stored}");
 
     let reason = "it is not one of the policy's clusterNames";
-    let text = hub.ok(&["why", "configmap/a"]);
+    let text = hub.api.kogge("why configmap/a").ok();
     assert!(text.contains(&format!("c05 and 34 more: {reason}")), "{text}");
-    let json = hub.ok(&["why", "configmap/a", "-o", "json"]);
+    let json = hub.api.kogge("why configmap/a -o json").ok();
     assert!(json.contains(&format!("not on c39: {reason}")), "{json}");
 
     let mut console = kogge();
-    console.args(["console", "--port=0", "--kubeconfig"]).arg(&hub.kubectl.kubeconfig);
+    console.args(["console", "--port=0", "--kubeconfig"]).arg(&hub.api.kubeconfig);
     let log = dir.path().join("console.log");
     let mut console = Process::spawn("console", console, &log, Leash::Watchdog).unwrap();
     console.wait_log("key=", SOON);

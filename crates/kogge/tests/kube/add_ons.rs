@@ -5,19 +5,15 @@ use std::collections::BTreeMap;
 
 use kogge_model::ObjectKey;
 use kogge_testkit::{
-    apps,
+    Api, Hub, SOON, agent, apps,
     kube::{self, Cluster, Options},
     skip,
 };
 use serde_json::Value;
 
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::{Hub, agent},
-    scenarios::helm::{
-        charts::{Charts, apply},
-        instances::{policy, ready, release},
-    },
+use crate::scenarios::helm::{
+    charts::{Charts, apply},
+    instances::{policy, ready, release},
 };
 
 /// Each chart with its namespace. No pod runs, so nothing waits for hooks or for readiness.
@@ -30,13 +26,13 @@ const CHARTS: [(&str, &str); 3] = [
 /// The live objects of a release, without the fields that a server or an installer chooses.
 fn objects(
     charts: &Charts,
-    member: &Kubectl,
+    member: &Api,
     (name, namespace): (&str, &str),
 ) -> BTreeMap<ObjectKey, Value> {
     let file = charts.dir.path().join("manifest.yaml");
     std::fs::write(&file, charts.output(member, &format!("get manifest {name} -n {namespace}")))
         .unwrap();
-    let list = member.line(&format!("get -f {} -o json", file.display())).ok();
+    let list = member.kubectl(format!("get -f {} -o json", file.display())).ok();
     let list: Value = serde_json::from_str(&list).unwrap();
     let clean = |mut it: Value| {
         for (path, fields) in [
@@ -64,19 +60,16 @@ fn instance_equals_a_direct_install() {
     let Some(data) = skip::unless_given(folder, &missing) else { return };
     let Some(binary) = kube::or_skip() else { return };
     let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "1h") else { return };
-    let Some(charts) = Charts::or_skip(&hub.kubectl, "shop") else { return };
+    let Some(hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let Some(charts) = Charts::or_skip(&hub.api, "shop") else { return };
     let cluster = Cluster::start(&binary, &Options::named("add-ons")).unwrap();
-    let member =
-        Kubectl { binary: hub.kubectl.binary.clone(), kubeconfig: cluster.kubeconfig().to_owned() };
+    let member = cluster.api();
     let mut running = agent(&dir.path().join("agent"), &member.kubeconfig, &hub.local_token("eu"));
     running.wait_log("eu is a member of the fleet", SOON);
     for (name, _) in CHARTS {
-        charts.add(&hub.kubectl, data.join("charts").join(name).to_str().unwrap(), "1.0.0");
+        charts.add(&hub.api, data.join("charts").join(name).to_str().unwrap(), "1.0.0");
     }
-    hub.kubectl
-        .line("-n kogge-system annotate helmrepository shop reconcile.fluxcd.io/requestedAt=1")
-        .ok();
+    hub.api.annotate("-n kogge-system helmrepository shop", "reconcile.fluxcd.io/requestedAt=1");
     for (name, namespace) in CHARTS {
         let install =
             format!("install {name} {name}-1.0.0.tgz -n {namespace} --create-namespace --no-hooks");
@@ -88,10 +81,10 @@ fn instance_equals_a_direct_install() {
              install: {{disableHooks: true, disableWait: true}}"
         );
         apply(
-            &hub.kubectl,
+            &hub.api,
             &(policy("HelmRelease", name, "") + &release(("kogge-system", name), name, &spec)),
         );
-        ready(&hub.kubectl, "kogge-system", &format!("hr/{name}"), "1 of 1 cluster");
+        ready(&hub.api, "kogge-system", &format!("hr/{name}"), "1 of 1 cluster");
         let by_instance = objects(&charts, &member, (name, namespace));
         assert!(direct.keys().eq(by_instance.keys()), "{name}");
         for (key, object) in &direct {

@@ -3,16 +3,12 @@
 use std::path::Path;
 
 use kogge_testkit::{
-    Process,
+    Hub,
     kube::{self, Cluster, Options},
-    process::Leash,
 };
 use serde_json::json;
 
-use crate::{
-    applications::{self, Fleet, Member, git::Repository},
-    common::{Kubectl, SOON, kogge},
-};
+use crate::applications::{self, Member, Stage, git::Repository};
 
 const NAMES: [&str; 3] = ["cluster1", "cluster2", "cluster3"];
 
@@ -34,15 +30,6 @@ fn objects(repository: &Path) -> String {
     json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string()
 }
 
-fn start(name: &str, log: &Path, args: &[&str], path: Option<&std::ffi::OsStr>) -> Process {
-    let mut command = kogge();
-    command.args(args);
-    if let Some(path) = path {
-        command.env("PATH", path);
-    }
-    Process::spawn(name, command, log, Leash::Watchdog).expect("kogge starts")
-}
-
 fn text(it: &Path) -> &str {
     it.to_str().expect("temporary paths are text")
 }
@@ -50,17 +37,13 @@ fn text(it: &Path) -> &str {
 #[test]
 fn kube_members_run_both_applications() {
     let Some(binary) = kube::or_skip() else { return };
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("hub-data");
-    let Some((hub, apps)) = applications::or_skip(data.join("kubeconfig")) else { return };
-    let path = applications::path_with(&hub.binary);
-    let args = ["hub", "--port", "0", "--data-dir", text(&data)];
-    let mut process = start("hub", &dir.path().join("hub.log"), &args, Some(&path));
-    process.wait_log("kogge join", SOON);
-
+    let Some(apps) = kogge_testkit::apps::or_skip() else { return };
+    let Some(running) = Hub::or_skip(&[]) else { return };
+    let hub = running.api.clone();
+    let dir = running.dir();
     let clusters: Vec<Cluster> = std::thread::scope(|scope| {
         let start = |name: &&str| {
-            let options = Options::named(name);
+            let options = Options::named(name).with_scheduler();
             let binary = &binary;
             scope.spawn(move || Cluster::start(binary, &options).expect("a cluster"))
         };
@@ -69,34 +52,21 @@ fn kube_members_run_both_applications() {
     });
     let mut nodes = Vec::new();
     for (name, cluster) in NAMES.iter().zip(&clusters) {
-        let log = dir.path().join(format!("{name}-nodes.log"));
-        let kubeconfig = text(cluster.kubeconfig());
-        let args =
-            ["sim", "nodes", "--nodes", "3", "--no-storage-class", "--kubeconfig", kubeconfig];
-        nodes.push(start("sim nodes", &log, &args, None));
-        let joined = kogge()
-            .args(["join", name, "--cluster-kubeconfig", kubeconfig, "--kubeconfig"])
-            .arg(&hub.kubeconfig)
-            .output()
-            .expect("kogge runs");
-        let stderr = String::from_utf8_lossy(&joined.stderr).into_owned();
-        assert!(joined.status.success(), "join {name}: {stderr}");
+        nodes.push(cluster.sim_nodes(&["--nodes=3", "--no-storage-class"]));
+        hub.kogge(["join", name, "--cluster-kubeconfig", text(cluster.kubeconfig())]).ok();
     }
-    hub.ok(&["wait", "--for=condition=Ready", "clusters", "--all", "--timeout=60s"]);
+    hub.kubectl("wait --for=condition=Ready clusters --all --timeout=60s").ok();
 
-    let repository = Repository::init(&dir.path().join("repository"));
-    let file = dir.path().join("objects.json");
+    let repository = Repository::init(&dir.join("repository"));
+    let file = dir.join("objects.json");
     std::fs::write(&file, objects(&repository.0)).expect("written");
-    hub.ok(&["apply", "-f", text(&file)]);
+    hub.kubectl(["apply", "-f", text(&file)]).ok();
     let member = |(name, cluster): (&&str, &Cluster)| Member {
         name: (*name).to_owned(),
-        kubectl: Kubectl {
-            binary: hub.binary.clone(),
-            kubeconfig: cluster.kubeconfig().to_owned(),
-        },
+        api: cluster.api(),
         context: String::new(),
     };
     let members = NAMES.iter().zip(&clusters).map(member).collect();
-    applications::run(&Fleet { hub, members, repository, makes_volumes: false }, &apps);
+    applications::run(&Stage { hub, members, repository, makes_volumes: false }, &apps);
     drop(nodes);
 }

@@ -38,8 +38,8 @@ fn all_gone(pids: &[u32]) {
 fn two_control_planes_run_side_by_side_and_leave_nothing() {
     let Some(binary) = kube::or_skip() else { return };
     let Some(kubectl) = kubectl::or_skip(Version::V1_37) else { return };
-    let mut first = Cluster::start(&binary, &Options::named("first")).unwrap();
-    let mut second = Cluster::start(&binary, &Options::named("second")).unwrap();
+    let mut first = Cluster::start(&binary, &Options::named("first").with_scheduler()).unwrap();
+    let mut second = Cluster::start(&binary, &Options::named("second").with_scheduler()).unwrap();
 
     let create = ["create", "deployment", "web", "--image=web", "--replicas=2"];
     kubectl_output(&kubectl, &first, &create);

@@ -7,16 +7,13 @@ use std::{
 };
 
 use kogge_testkit::{
-    apps,
+    Api, Hub, SOON, apps,
     kube::{self, Cluster, Options},
     wait_until,
 };
 use serde_json::Value;
 
-use crate::{
-    clusters::{self, path},
-    common::{Kubectl, SOON},
-};
+use crate::support::path;
 
 const POLICY: &str = r#"{"apiVersion": "policy.karmada.io/v1alpha1",
 "kind": "ClusterPropagationPolicy", "metadata": {"name": "all"},
@@ -34,14 +31,16 @@ fn examples() -> Option<(PathBuf, BTreeMap<String, bool>)> {
 /// StorageClass another provisioner: the earlier object is replaced. Some give one volume another
 /// source. That volume gets a name of its own, since a cluster keeps the earlier one while it is
 /// bound.
-fn create(hub: &Kubectl, file: &Path, at: usize, dir: &Path) -> Result<(), String> {
+fn create(hub: &Api, file: &Path, at: usize, dir: &Path) -> Result<(), String> {
     let namespace = format!("example-{at}");
-    hub.run(&["create", "namespace", &namespace])?;
+    hub.kubectl(["create", "namespace", &namespace]).result()?;
     let own = ["apply", "--server-side", "--force-conflicts", "-f", path(file), "-n", &namespace];
-    let done = hub.run(&own).or_else(|output| match output {
-        output if output.contains("does not match the namespace") => hub.run(&own[..5]),
+    let done = hub.kubectl(own).result().or_else(|output| match output {
+        output if output.contains("does not match the namespace") => {
+            hub.kubectl(&own[..5]).result()
+        }
         output if output.contains("The StorageClass") => {
-            hub.run(&["replace", "--force", "-f", path(file), "-n", &namespace])
+            hub.kubectl(["replace", "--force", "-f", path(file), "-n", &namespace]).result()
         }
         output if output.contains("The PersistentVolume") => {
             let name = output.split('"').nth(1).unwrap_or_default();
@@ -49,7 +48,7 @@ fn create(hub: &Kubectl, file: &Path, at: usize, dir: &Path) -> Result<(), Strin
             let renamed = dir.join("renamed.yaml");
             std::fs::write(&renamed, content.replace(name, &format!("{name}-{at}")))
                 .expect("written");
-            hub.run(&["create", "-f", path(&renamed), "-n", &namespace])
+            hub.kubectl(["create", "-f", path(&renamed), "-n", &namespace]).result()
         }
         output => Err(output),
     });
@@ -57,8 +56,8 @@ fn create(hub: &Kubectl, file: &Path, at: usize, dir: &Path) -> Result<(), Strin
 }
 
 /// Returns `namespace/name: message` for each binding with an object that the member lacks.
-fn not_applied(hub: &Kubectl) -> Vec<String> {
-    let bindings = hub.ok(&["get", "resourcebindings,clusterresourcebindings", "-A", "-o", "json"]);
+fn not_applied(hub: &Api) -> Vec<String> {
+    let bindings = hub.kubectl("get resourcebindings,clusterresourcebindings -A -o json").ok();
     let bindings: Value = serde_json::from_str(&bindings).expect("kubectl prints JSON");
     let mut remaining = Vec::new();
     for binding in bindings["items"].as_array().into_iter().flatten() {
@@ -78,12 +77,12 @@ fn members_hold_every_example_that_kubernetes_accepts() {
     let Some((folder, verdicts)) = examples() else { return };
     let dir = tempfile::tempdir().expect("temp dir");
     let cluster = Cluster::start(&binary, &Options::named("eu")).expect("a cluster");
-    let Some(fleet) = clusters::hub(dir.path()) else { return };
-    fleet.ok(&["join", "eu", "--cluster-kubeconfig", path(cluster.kubeconfig())]);
-    let hub = &fleet.kubectl;
+    let Some(fleet) = Hub::or_skip(&[]) else { return };
+    fleet.join("eu", cluster.kubeconfig());
+    let hub = &fleet.api;
     let policy = dir.path().join("policy.json");
     std::fs::write(&policy, POLICY).expect("written");
-    hub.ok(&["apply", "-f", path(&policy)]);
+    hub.kubectl(["apply", "-f", path(&policy)]).ok();
 
     let accepted = verdicts.iter().filter(|(_, accepted)| **accepted).map(|(file, _)| file);
     let mut refused = Vec::new();

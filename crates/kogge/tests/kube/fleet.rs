@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use kogge_testkit::{
+    SOON,
     kube::{self, Cluster, Options},
     wait_until,
 };
 
 use crate::{
-    common::SOON,
-    hosts::{Fleet, count, now, until, wait_state},
+    hosts::{Hosts, count, now, until, view_of, wait_state},
     pulled::POLICY,
 };
 
@@ -19,15 +19,15 @@ const REAL: [&str; 2] = ["real1", "real2"];
 const WEB: [&str; 5] = ["get", "deployment", "web", "-n", "shop"];
 
 /// Returns the uid and generation of `web`, which a restart or a rollback would change.
-fn fingerprint(fleet: &Fleet, name: &str) -> String {
+fn fingerprint(fleet: &Hosts, name: &str) -> String {
     let fields = "jsonpath={.metadata.uid} {.metadata.generation}";
-    fleet.member(name).kubectl.ok(&[&WEB[..], &["-o", fields]].concat())
+    fleet.member(name).api.kubectl([&WEB[..], &["-o", fields]].concat()).ok()
 }
 
 #[test]
 fn real_clusters_gossip_without_their_hub() {
     let Some(binary) = kube::or_skip() else { return };
-    let Some((mut fleet, mut hosts)) = Fleet::or_skip(MEMBERS) else { return };
+    let Some((mut fleet, mut hosts)) = Hosts::or_skip(MEMBERS) else { return };
     let clusters = REAL.map(|it| Cluster::start(&binary, &Options::named(it)).expect("a cluster"));
     for (name, cluster) in REAL.iter().zip(&clusters) {
         let port = cluster.url().rsplit(':').next().and_then(|it| it.parse().ok());
@@ -36,23 +36,27 @@ fn real_clusters_gossip_without_their_hub() {
     }
     fleet.join(hosts, &[]);
     fleet.wait_all_alive();
-    fleet.hub.apply("policy.json", POLICY);
-    fleet.hub.kubectl.ok(&["create", "namespace", "shop"]);
-    fleet.hub.kubectl.ok(&["create", "deployment", "web", "-n", "shop", "--image=nginx"]);
+    fleet.hub.api.apply(POLICY);
+    fleet.hub.api.create("namespace shop");
+    fleet.hub.api.kubectl("create deployment web -n shop --image=nginx").ok();
     for member in &fleet.members {
-        member.kubectl.wait(&WEB, "web");
+        member.api.shows(WEB, "web");
     }
 
     fleet.hub.process.kill().expect("killed");
     let back = now() + Duration::from_secs(30);
     for name in REAL {
         wait_state(fleet.member(name), "hub", "Dead");
-        let cluster = &fleet.member(name).kubectl;
+        let cluster = &fleet.member(name).api;
         let before = fingerprint(&fleet, name);
-        cluster.ok(&["delete", "deployment", "web", "-n", "shop", "--wait=true"]);
+        cluster.kubectl("delete deployment web -n shop --wait=true").ok();
         wait_until(SOON, "the Deployment is recreated", || {
             let fields = [&WEB[..], &["-o", "jsonpath={.metadata.uid}"]].concat();
-            cluster.run(&fields).ok().filter(|it| !it.is_empty() && !before.contains(it.as_str()))
+            cluster
+                .kubectl(&fields)
+                .result()
+                .ok()
+                .filter(|it| !it.is_empty() && !before.contains(it.as_str()))
         });
     }
     fleet.member_mut("real1").agent.kill().expect("killed");
@@ -68,10 +72,10 @@ fn real_clusters_gossip_without_their_hub() {
 
     fleet.hub.restart();
     wait_until(SOON, "the hub sees all alive", || {
-        (count(&fleet.hub.view(), "Alive") == MEMBERS + 1).then_some(())
+        (count(&view_of(&fleet.hub), "Alive") == MEMBERS + 1).then_some(())
     });
     for name in REAL {
-        fleet.hub.kubectl.wait(&["get", "cluster", name], "True");
+        fleet.hub.api.shows(["get", "cluster", name], "True");
     }
     until(now() + Duration::from_secs(5));
     assert_eq!(REAL.map(|it| fingerprint(&fleet, it)), fingerprints);

@@ -6,34 +6,33 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use kogge_client::Client;
 use kogge_model::Resource;
 use kogge_testkit::{
-    kube::{self, Cluster, Options},
+    Hub, SOON,
+    kube::{self, Cluster, Options, SharedCluster},
     wait_until_async,
 };
 use serde_json::{Value, json};
 
-use crate::{
-    clusters::{self, path},
-    common::SOON,
-    pulled::now,
-};
+use crate::pulled::now;
 
 #[test]
 fn a_cluster_that_caps_tokens_gives_the_hub_a_lasting_one() {
-    let (Some(binary), dir) = (kube::or_skip(), tempfile::tempdir().unwrap()) else { return };
-    let Some(fleet) = clusters::hub(dir.path()) else { return };
+    let Some(binary) = kube::or_skip() else { return };
+    let Some(fleet) = Hub::or_skip(&[]) else { return };
     let apiserver = vec!["--service-account-max-token-expiration=24h".to_owned()];
     let cluster = Cluster::start(&binary, &Options { apiserver, ..Options::named("eks") }).unwrap();
-    let joined = fleet.run(&["join", "eks", "--cluster-kubeconfig", path(cluster.kubeconfig())]);
-    let stderr = String::from_utf8_lossy(&joined.stderr);
-    assert!(joined.status.success() && stderr.contains("limits tokens to 24h"), "{stderr}");
+    let kubeconfig = cluster.kubeconfig().to_str().unwrap();
+    fleet
+        .api
+        .kogge(["join", "eks", "--cluster-kubeconfig", kubeconfig])
+        .warns("limits tokens to 24h");
 
     let get = "get secret cluster-eks -n kogge-system -ogo-template={{.data.token|base64decode}}";
-    let token = fleet.kubectl.line(get).ok();
+    let token = fleet.api.kubectl(get).ok();
     let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1).unwrap()).unwrap();
     let claims: Value = serde_json::from_slice(&claims).unwrap();
     assert_eq!(claims["sub"], "system:serviceaccount:kogge-system:kogge");
     assert_eq!(claims.get("exp"), None);
-    fleet.ok(&["unjoin", "eks"]);
+    fleet.api.kogge("unjoin eks").ok();
 }
 
 /// Writes the result of a plugin, which expires soon. openssl 3.0 issues X.509 version 1 here.
@@ -59,12 +58,13 @@ async fn user(client: &Client) -> Value {
 
 #[tokio::test]
 async fn a_certificate_from_a_plugin_is_renewed() {
-    let (Some(binary), dir) = (kube::or_skip(), tempfile::tempdir().unwrap()) else { return };
+    let Some(cluster) = SharedCluster::or_skip() else { return };
+    let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
-    let options = Options { dir: Some(dir.to_owned()), ..Options::named("teleport") };
-    let cluster = Cluster::start(&binary, &options).unwrap();
+    std::os::unix::fs::symlink(cluster.pki(), dir.join("pki")).unwrap();
     issue(dir, "first");
-    let server = json!({"server": cluster.url(), "certificate-authority": dir.join("pki/ca.crt")});
+    let server =
+        json!({"server": cluster.api.url(), "certificate-authority": dir.join("pki/ca.crt")});
     let plugin = json!({"exec": {"command": "cat", "args": [dir.join("result")]}});
     let config = kogge_client::kubeconfig::single("a", &server, &plugin);
     let client = kogge_client::from_kubeconfig(&config.to_string(), None).await.unwrap();

@@ -32,4 +32,4 @@ mod writes;
 
 #[cfg(target_os = "linux")]
 use support::hosts;
-use support::{applications, clusters, common, pulled, scenarios, tour};
+use support::{applications, pulled, scenarios, tour};

@@ -1,19 +1,15 @@
 //! A fleet at rest: kogge writes none of its objects on a real cluster, although controllers and
 //! policies of the cluster set fields there.
 
-use std::{env, path::Path, time::Duration};
+use std::{env, time::Duration};
 
 use kogge_testkit::{
+    Api, Hub, SOON,
     kube::{self, Cluster, Options},
     wait::Deadline,
     wait_until,
 };
 use serde_json::{Value, json};
-
-use crate::{
-    clusters::{Fleet, hub, path, sim_nodes},
-    common::{Kubectl, SOON},
-};
 
 /// The variable with the seconds that must pass without a write. `cargo xtask soak` sets more than
 /// a minute.
@@ -102,25 +98,23 @@ fn admission() -> Vec<Value> {
     ]
 }
 
-fn apply(to: &Kubectl, dir: &Path, items: &[Value]) {
-    let file = dir.join("objects.json");
-    let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
-    std::fs::write(&file, list.to_string()).expect("written");
-    to.ok(&["apply", "-f", path(&file)]);
+fn apply(to: &Api, items: &[Value]) {
+    to.kubectl_with("apply", json!({"apiVersion": "v1", "kind": "List", "items": items})).ok();
 }
 
 /// Returns the resource versions of kogge's objects on a cluster, one on each line.
-fn versions(member: &Kubectl) -> String {
+fn versions(member: &Api) -> String {
     let columns = "custom-columns=K:.kind,N:.metadata.name,V:.metadata.resourceVersion";
     let kinds = "deploy,hpa,clusterrole,service,serviceaccount,configmap,namespace";
     let marked = ["get", kinds, "-A", "-l", "kogge.dev/managed=true", "-o", columns];
     let own = ["get", "configmap,secret,serviceaccount", "-n", "kogge-system", "-o", columns];
-    member.ok(&marked) + &member.ok(&own)
+    member.kubectl(marked).ok() + &member.kubectl(own).ok()
 }
 
 /// The time without writes after which a cluster counts as settled. Kubernetes' autoscaler updates
-/// its status every 15 s until nothing changes any more.
-const QUIET: Duration = Duration::from_secs(35);
+/// its status at each [`SYNC_PERIOD`] until nothing changes any more.
+const QUIET: Duration = Duration::from_secs(10);
+const SYNC_PERIOD: &str = "--horizontal-pod-autoscaler-sync-period=2s";
 
 /// Returns when `time` has passed.
 fn pass(time: Duration) {
@@ -128,34 +122,34 @@ fn pass(time: Duration) {
     wait_until(time + SOON, "time passes", || end.is_over().then_some(()));
 }
 
-fn joined(dir: &Path, cluster: &Cluster) -> Option<Fleet> {
-    let fleet = hub(dir)?;
-    fleet.ok(&["join", "cluster1", "--cluster-kubeconfig", path(cluster.kubeconfig())]);
-    fleet.kubectl.ok(&["wait", "--for=condition=Ready", "cluster/cluster1", "--timeout=60s"]);
+fn joined(cluster: &Cluster) -> Option<Hub> {
+    let fleet = Hub::or_skip(&[])?;
+    fleet.join("cluster1", cluster.kubeconfig());
+    fleet.api.kubectl("wait --for=condition=Ready cluster/cluster1 --timeout=60s").ok();
     Some(fleet)
 }
 
 #[test]
 fn idle_cluster_gets_no_writes() {
     let Some(binary) = kube::or_skip() else { return };
-    let dir = tempfile::tempdir().expect("temp dir");
-    let cluster = Cluster::start(&binary, &Options::named("cluster1")).expect("a cluster");
-    let Some(fleet) = joined(dir.path(), &cluster) else { return };
-    let nodes = sim_nodes(dir.path(), "cluster1", &cluster);
-    let hub = &fleet.kubectl;
-    let member =
-        Kubectl { binary: hub.binary.clone(), kubeconfig: cluster.kubeconfig().to_owned() };
-    apply(&member, dir.path(), &admission());
+    let options =
+        Options { controllers: vec![SYNC_PERIOD.to_owned()], ..Options::named("cluster1") };
+    let cluster = Cluster::start(&binary, &options.with_scheduler()).expect("a cluster");
+    let Some(fleet) = joined(&cluster) else { return };
+    let nodes = cluster.sim_nodes(&["--nodes=2"]);
+    let hub = &fleet.api;
+    let member = cluster.api();
+    apply(&member, &admission());
     let probe = ["create", "deploy", "probe", "--image=nginx", "--dry-run=server", "-o", "yaml"];
-    member.wait(&probe, "revisionHistoryLimit: 3");
-    apply(hub, dir.path(), &objects());
-    member.wait(&["get", "deploy", "theirs", "-n", "shop"], "1/1");
-    apply(&member, dir.path(), &[autoscaler("theirs")]);
+    member.shows(probe, "revisionHistoryLimit: 3");
+    apply(hub, &objects());
+    member.shows("get deploy theirs -n shop", "1/1");
+    apply(&member, &[autoscaler("theirs")]);
     for name in ["given", "missing", "theirs"] {
-        member.wait(&["get", "deploy", name, "-n", "shop"], "3/3");
+        member.shows(["get", "deploy", name, "-n", "shop"], "3/3");
     }
-    member.wait(&["get", "clusterrole", "ops", "-o", "yaml"], "pods");
-    hub.wait(&["get", "events", "-n", "shop"], "spec.revisionHistoryLimit changed on admission");
+    member.shows("get clusterrole ops -o yaml", "pods");
+    hub.shows("get events -n shop", "spec.revisionHistoryLimit changed on admission");
 
     let mut last = String::new();
     let at_rest = wait_until(SOON * 3, "the cluster is at rest", || {
@@ -165,8 +159,8 @@ fn idle_cluster_gets_no_writes() {
     });
     pass(rest());
     let events = ["get", "events", "-A"];
-    assert_eq!(versions(&member), at_rest, "{}", hub.ok(&events));
-    assert!(!hub.ok(&events).contains("DriftHealed"), "{}", hub.ok(&events));
+    assert_eq!(versions(&member), at_rest, "{}", hub.kubectl(events).ok());
+    assert!(!hub.kubectl(events).ok().contains("DriftHealed"), "{}", hub.kubectl(events).ok());
     for name in ["given", "missing", "theirs"] {
         let why = hub.why(&format!("deploy/{name}"), "shop");
         assert!(why.contains("healthy") && !why.contains("unhealthy"), "{why}");
@@ -177,30 +171,28 @@ fn idle_cluster_gets_no_writes() {
 #[test]
 fn bare_objects_are_recognised_after_a_second_join() {
     let Some(binary) = kube::or_skip() else { return };
-    let dir = tempfile::tempdir().expect("temp dir");
     let cluster = Cluster::start(&binary, &Options::named("cluster1")).expect("a cluster");
-    let Some(fleet) = joined(dir.path(), &cluster) else { return };
-    let hub = &fleet.kubectl;
-    let member =
-        Kubectl { binary: hub.binary.clone(), kubeconfig: cluster.kubeconfig().to_owned() };
-    apply(hub, dir.path(), &objects());
+    let Some(fleet) = joined(&cluster) else { return };
+    let hub = &fleet.api;
+    let member = cluster.api();
+    apply(hub, &objects());
     let bare = ["get", "serviceaccount/bare", "configmap/bare", "-n", "shop", "-o", "yaml"];
     let marks = |it: &str| it.matches("kogge.dev/managed: \"true\"").count();
     let is_marked = |count: usize| {
         wait_until(SOON, &format!("{count} bare objects are marked"), || {
-            member.run(&bare).ok().filter(|it| marks(it) == count)
+            member.kubectl(bare).result().ok().filter(|it| marks(it) == count)
         });
     };
     is_marked(2);
-    fleet.ok(&["unjoin", "cluster1"]);
+    fleet.api.kogge("unjoin cluster1").ok();
     is_marked(0);
     // Kubernetes needs some time to delete the namespace, and accepts no new objects there
     // meanwhile.
-    member.wait_gone(&["get", "namespace", "kogge-system"]);
-    fleet.ok(&["join", "cluster1", "--cluster-kubeconfig", path(cluster.kubeconfig())]);
+    member.wait_gone(["get", "namespace", "kogge-system"]);
+    fleet.join("cluster1", cluster.kubeconfig());
     is_marked(2);
-    hub.ok(&["delete", "serviceaccount/bare", "configmap/bare", "-n", "shop"]);
+    hub.delete("serviceaccount/bare configmap/bare -n shop");
     for kind in ["serviceaccount", "configmap"] {
-        member.wait_gone(&["get", kind, "bare", "-n", "shop"]);
+        member.wait_gone(["get", kind, "bare", "-n", "shop"]);
     }
 }

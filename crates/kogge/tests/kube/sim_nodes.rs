@@ -42,7 +42,7 @@ fn start_nodes(client: &Client) -> JoinHandle<()> {
 impl Real {
     async fn or_skip(name: &str) -> Option<Self> {
         let binary = kube::or_skip()?;
-        let cluster = Cluster::start(&binary, &Options::named(name)).unwrap();
+        let cluster = Cluster::start(&binary, &Options::named(name).with_scheduler()).unwrap();
         let kubeconfig = std::fs::read_to_string(cluster.kubeconfig()).unwrap();
         let client = kogge_client::from_kubeconfig(&kubeconfig, None).await.unwrap();
         Some(Self { client, _cluster: cluster })

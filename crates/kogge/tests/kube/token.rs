@@ -10,12 +10,11 @@ use kogge_hub::{Hub, Options};
 use kogge_model::Resource;
 use kogge_store::Embedded;
 use kogge_testkit::{
+    SOON,
     kube::{self, Cluster},
     wait_until_async,
 };
 use serde_json::{Value, json};
-
-use crate::common::SOON;
 
 /// The hub's clock, which is past two thirds of the lifetime of a one-hour token.
 #[expect(clippy::disallowed_methods, reason = "a test is its own main")]

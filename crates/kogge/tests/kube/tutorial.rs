@@ -6,11 +6,12 @@
 use std::{env, fs, path::Path, process::Command};
 
 use kogge_testkit::{
+    SOON, Setup,
     kube::{self, Cluster, Options},
-    kubectl, wait_until,
+    kubectl,
+    programs::kogge_path,
+    wait_until,
 };
-
-use crate::common::{Kubectl, SOON, kogge, up};
 
 const PAGE: &str = include_str!("../../../../docs/tutorial.md");
 
@@ -44,7 +45,7 @@ impl Terminal<'_> {
 
     /// Returns whether the command succeeded, and its output and error output in their order.
     fn run(&self, line: &str) -> (bool, String) {
-        let programs = [self.kubectl.to_owned(), kogge().get_program().into()];
+        let programs = [self.kubectl.to_owned(), kogge_path()];
         let first = programs.iter().map(|program| program.parent().unwrap().to_owned());
         let inherited = env::var_os("PATH").unwrap();
         let path = env::join_paths(first.chain(env::split_paths(&inherited))).unwrap();
@@ -86,18 +87,19 @@ fn two_real_clusters_follow_git_as_the_tutorial_shows() {
     let Some(binary) = kube::or_skip() else { return };
     let home = tempfile::tempdir().unwrap();
     let data = home.path().join(".local/share/kogge");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let start = |name| Cluster::start(&binary, &Options::named(name)).unwrap();
+    let Some(setup) = Setup::or_skip(&[]) else { return };
+    let start = |name| Cluster::start(&binary, &Options::named(name).with_scheduler()).unwrap();
     let clusters = ["kind-eu", "kind-us"].map(start);
-    prepare_home(home.path(), &hub.binary, &clusters);
+    prepare_home(home.path(), &kubectl::Version::V1_37.cached(), &clusters);
     fs::create_dir_all(data.parent().unwrap()).unwrap();
-    let _fleet = up(&data);
+    let fleet = setup.with_data(&data).fleet();
 
-    let mut terminal = Terminal { home: home.path(), kubectl: &hub.binary, setup: String::new() };
+    let mut terminal =
+        Terminal { home: home.path(), kubectl: &fleet.hub.kubectl_binary, setup: String::new() };
     let mut joins = 0;
     for block in PAGE.split("```").skip(1).step_by(2) {
         if let Some(policy) = block.strip_prefix("yaml\n") {
-            fs::write(data.join("my-project/manifests/policy.yaml"), policy).unwrap();
+            fs::write(fleet.data().join("my-project/manifests/policy.yaml"), policy).unwrap();
         }
         for step in block.strip_prefix("console").unwrap_or_default().split("\n$ ").skip(1) {
             let (line, shown) = step.split_once('\n').unwrap_or((step, ""));

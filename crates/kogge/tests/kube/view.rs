@@ -5,19 +5,14 @@ use std::{fs, path::Path, process::Command};
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use kogge_testkit::{
-    Process,
+    Api, Hub, Process, SOON, agent,
     kube::{self, Cluster, Options},
     kubectl::{self, Version},
     process::Leash,
     wait_until,
 };
 
-use crate::{
-    clusters::{path, sim_nodes_with},
-    common::{self, Kubectl, SOON},
-    pulled::{Hub, agent},
-    tour::Tour,
-};
+use crate::{support::path, tour::Tour};
 
 const NAMES: [&str; 2] = ["push", "pull"];
 
@@ -53,7 +48,7 @@ rules:
 
 fn tour(version: Version, kubeconfig: &Path, websockets: bool) -> Tour {
     let (binary, kubeconfig) = (kubectl::path(version).unwrap(), kubeconfig.to_owned());
-    Tour { kubectl: Kubectl { binary, kubeconfig }, websockets }
+    Tour { api: Api::at(kubeconfig).with_kubectl(&binary), websockets }
 }
 
 #[test]
@@ -62,16 +57,17 @@ fn fleet_of_real_clusters_acts_as_one() {
         return;
     };
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut hub) = Hub::or_skip(dir.path(), "1h") else { return };
-    let mut real = NAMES.map(|it| Cluster::start(&binary, &Options::named(it)).unwrap());
-    let _nodes = [0, 1].map(|it| sim_nodes_with(dir.path(), NAMES[it], &real[it], &["--metrics"]));
-    hub.ok(&["join", "push", "--cluster-kubeconfig", path(real[0].kubeconfig())]);
+    let Some(mut hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let mut real =
+        NAMES.map(|it| Cluster::start(&binary, &Options::named(it).with_scheduler()).unwrap());
+    let _nodes = [0, 1].map(|it| real[it].sim_nodes(&["--nodes=2", "--metrics"]));
+    hub.join("push", real[0].kubeconfig());
     let _agent = agent(&dir.path().join("agent"), real[1].kubeconfig(), &hub.token(&["pull"]));
-    hub.kubectl.wait(&["get", "cluster", "pull"], "True");
+    hub.api.shows("get cluster pull", "True");
     let kubeconfig = dir.path().join("fleet.kubeconfig");
-    hub.ok(&["kubeconfig", "--output", path(&kubeconfig)]);
+    hub.api.kogge(["kubeconfig", "--output", path(&kubeconfig)]).ok();
     let fleet = tour(Version::V1_37, &kubeconfig, true);
-    hub.apply("objects.yaml", OBJECTS);
+    hub.api.apply(OBJECTS);
     fleet.prints("create deployment web --image=nginx --port=80", "created");
     fleet.prints("expose deployment web", "exposed");
     fleet.prints(
@@ -94,7 +90,7 @@ fn fleet_of_real_clusters_acts_as_one() {
         vanished_client_ends_its_exec(&fleet, name, cluster);
         thousand_watches_pass_the_proxy(&fleet, name, cluster);
     }
-    common::in_browser("real.mjs", Some(&kubeconfig));
+    kogge_testkit::browser::run("real.mjs", Some(&kubeconfig));
     fleet.read_job();
     large_log_arrives_whole(&fleet);
     informer_survives_a_restart_of_the_hub(&binary, &fleet, &mut hub);
@@ -164,7 +160,7 @@ fn vanished_client_ends_its_exec(fleet: &Tour, name: &str, cluster: &Cluster) {
 fn thousand_watches_pass_the_proxy(fleet: &Tour, name: &str, cluster: &Cluster) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let watches: Vec<_> = runtime.block_on(async {
-        let config = fs::read_to_string(&fleet.kubectl.kubeconfig).unwrap();
+        let config = fs::read_to_string(&fleet.api.kubeconfig).unwrap();
         let client = kogge_client::from_kubeconfig(&config, Some(name)).await.unwrap();
         let open = |_| client.lines("/api/v1/podtemplates?watch=true&resourceVersion=0");
         futures::stream::iter(0..1000).map(open).buffered(20).try_collect().await.unwrap()
@@ -190,7 +186,7 @@ fn large_log_arrives_whole(fleet: &Tour) {
 }
 
 fn informer_survives_a_restart_of_the_hub(binary: &Path, fleet: &Tour, hub: &mut Hub) {
-    let kubeconfig = &fleet.kubectl.kubeconfig;
+    let kubeconfig = &fleet.api.kubeconfig;
     let mut informers = ["true", "false"].map(|streams_lists| {
         let mut command = Command::new(binary);
         command.arg("informer").env("KUBECONFIG", kubeconfig);

@@ -6,7 +6,12 @@ use std::{
     process::Command,
 };
 
-use crate::kubectl::{self, Version};
+use crate::{
+    Printed,
+    kubectl::{self, Version, on_path},
+    programs::kogge_path,
+    skip,
+};
 
 /// The npm package that `cargo xtask tools` downloads. It has no dependencies and no browser.
 pub const PLAYWRIGHT: &str = "playwright-core@1.66.1";
@@ -29,6 +34,12 @@ pub fn script(name: &str, kogge: &Path) -> Option<Command> {
     Some(command)
 }
 
-fn on_path(program: &str) -> Option<PathBuf> {
-    env::split_paths(&env::var_os("PATH")?).map(|it| it.join(program)).find(|it| it.is_file())
+/// Runs a script. Without Chromium the test counts as skipped.
+pub fn run(name: &str, kubeconfig: Option<&Path>) {
+    let Some(mut command) = skip::unless_given(script(name, &kogge_path()), MISSING) else {
+        return;
+    };
+    let printed = Printed::of(command.envs(kubeconfig.map(|it| ("KUBECONFIG", it))));
+    eprintln!("{}{}", printed.out, printed.err);
+    assert!(printed.is_success, "{name} failed");
 }

@@ -127,8 +127,9 @@ impl Process {
         if self.status.is_some() {
             return Ok(());
         }
-        let target = self.pid().to_string();
-        let sent = Command::new("kill").args(["-s", signal, &target]).status()?;
+        // The shell has its own `kill`, and a small system may lack the program.
+        let script = format!("kill -s {signal} {}", self.pid());
+        let sent = Command::new("sh").args(["-c", &script]).status()?;
         if sent.success() {
             return Ok(());
         }

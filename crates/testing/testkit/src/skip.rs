@@ -7,9 +7,12 @@ use std::io::Write as _;
 /// Environment variable. If it is 1, as in CI, a test that would be skipped fails instead.
 pub const REQUIRE: &str = "KOGGE_REQUIRE_KUBE";
 
-/// Environment variable with a file to which each skipped test adds a line. `cargo xtask test` sets
-/// it and counts the lines.
+/// Environment variable with a file to which each skipped test adds a line. The judges set it, and
+/// count the lines.
 pub const SKIPPED: &str = "KOGGE_SKIPPED";
+
+/// The start of the line that a skipped test prints.
+pub const MARK: &str = "SKIPPED ";
 
 /// Returns the tool that a test needs. On `None` the test counts as skipped, and should return.
 ///
@@ -21,7 +24,7 @@ pub fn unless<T>(found: Option<T>, missing: &str) -> Option<T> {
         let test = std::thread::current().name().unwrap_or("a test").to_owned();
         let required = env::var(REQUIRE).is_ok_and(|it| it == "1");
         assert!(!required, "{test} cannot run: {missing} (and {REQUIRE}=1 forbids skipping)");
-        record(&format!("SKIPPED {test}: {missing}\n"));
+        record(&format!("{MARK}{test}: {missing}\n"));
     }
     found
 }
@@ -31,7 +34,7 @@ pub fn unless<T>(found: Option<T>, missing: &str) -> Option<T> {
 pub fn unless_given<T>(found: Option<T>, missing: &str) -> Option<T> {
     if found.is_none() {
         let test = std::thread::current().name().unwrap_or("a test").to_owned();
-        record(&format!("SKIPPED {test}: {missing}\n"));
+        record(&format!("{MARK}{test}: {missing}\n"));
     }
     found
 }

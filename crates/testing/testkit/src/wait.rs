@@ -1,7 +1,13 @@
 //! Waiting for a condition with a deadline, in place of sleeping.
 
+use std::convert::Infallible;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
+
+use crate::VirtualTime;
+
+/// A time limit that also suffices on a machine that is busy with other tests.
+pub const SOON: Duration = Duration::from_mins(1);
 
 const PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(800);
@@ -20,25 +26,58 @@ impl Deadline {
     }
 }
 
+/// Measures time on the machine's own clock.
+#[derive(Clone, Copy, Debug)]
+pub struct Stopwatch(Instant);
+
+impl Stopwatch {
+    pub fn start() -> Self {
+        Self(now())
+    }
+
+    pub fn elapsed(self) -> Duration {
+        now() - self.0
+    }
+}
+
 #[expect(clippy::disallowed_methods, reason = "other processes run in real time")]
 fn now() -> Instant {
     Instant::now()
 }
 
-/// Checks `condition` until it returns `Some`, and returns the value.
+/// The machine's date.
+#[expect(clippy::disallowed_methods, reason = "other processes run in real time")]
+pub fn date() -> SystemTime {
+    SystemTime::now()
+}
+
+/// Checks `condition` until it returns `Some`, and returns the value. On the thread of a rig, the
+/// wait passes in virtual time.
 ///
 /// # Panics
 /// When `deadline` has passed. The message contains `what`.
 #[track_caller]
-pub fn wait_until<T>(
-    deadline: Duration,
-    what: &str,
-    mut condition: impl FnMut() -> Option<T>,
-) -> T {
-    let end = Deadline::after(deadline);
-    match poll(end, || Ok::<_, std::convert::Infallible>(condition())) {
-        Ok(Some(found)) => found,
-        Ok(None) => panic!("{what}: not within {deadline:?}"),
+pub fn wait_until<T>(deadline: Duration, what: &str, condition: impl FnMut() -> Option<T>) -> T {
+    match retry(deadline, condition) {
+        Some(found) => found,
+        None => panic!("{what}: not within {deadline:?}"),
+    }
+}
+
+/// Like [`wait_until`], but returns `None` when the time has passed.
+pub(crate) fn retry<T>(limit: Duration, mut condition: impl FnMut() -> Option<T>) -> Option<T> {
+    let Some(time) = VirtualTime::current() else {
+        let Ok(found) = poll(Deadline::after(limit), || Ok::<_, Infallible>(condition()));
+        return found;
+    };
+    let start = time.now();
+    loop {
+        let waited = time.now() - start;
+        let found = condition();
+        if found.is_some() || waited >= limit {
+            return found;
+        }
+        time.pass((waited / 2).clamp(LONGEST_PAUSE / 4, 4 * LONGEST_PAUSE));
     }
 }
 

@@ -93,7 +93,8 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
 
 fn real(binary: &Path, program: &Path) -> anyhow::Result<Cluster> {
     let controllers = vec!["--controllers=*,-node-lifecycle-controller".to_owned()];
-    let cluster = Cluster::start(binary, &Options { controllers, ..Options::default() })?;
+    let cluster =
+        Cluster::start(binary, &Options { controllers, ..Options::default() }.with_scheduler())?;
     let file = tempfile::NamedTempFile::new()?;
     fs::write(&file, NODE)?;
     let kubectl = || kubectl::command(program, cluster.kubeconfig());

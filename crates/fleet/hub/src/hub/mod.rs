@@ -4,11 +4,10 @@ mod binding_names;
 mod controllers;
 mod dispatch;
 mod follower;
+mod in_process;
 mod kinds;
 mod roles;
 mod sets;
-#[cfg(test)]
-mod tests;
 mod upgrade;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -33,10 +32,13 @@ use kogge_model::well_known::KUBE_SYSTEM;
 use kogge_store::{Embedded, Store, replica::Replica};
 use tokio::task::JoinSet;
 
-pub use self::follower::{Follower, SourceCopies};
 use self::{
     controllers::{Controllers, Parts},
     dispatch::Dispatch,
+};
+pub use self::{
+    follower::{Follower, SourceCopies},
+    in_process::{InProcess, Tunnel},
 };
 use crate::{
     access::{ClusterApis, proxy},
@@ -197,10 +199,21 @@ impl Hub {
         let directory = tempfile::tempdir().map_err(StartError::Sandbox)?;
         let store = Arc::new(Embedded::in_memory());
         let new = Self::start(Options::new(store, now, directory.path().to_owned())).await?;
-        let (policies, reports) = (new.dispatch.policies.clone(), new.reports.clone());
-        let sandbox =
-            Sandbox::copy(&HubState { hub: new.context.clone(), policies, reports }).await;
+        let sandbox = Sandbox::copy(&new.state()).await;
         sandbox.map_err(|error| StartError::Sandbox(std::io::Error::other(error)))
+    }
+
+    fn state(&self) -> HubState {
+        HubState {
+            hub: self.context.clone(),
+            policies: self.dispatch.policies.clone(),
+            reports: self.reports.clone(),
+        }
+    }
+
+    /// The hub for agents and tests in the same process.
+    pub fn in_process(&self) -> InProcess {
+        InProcess::new(self.state())
     }
 
     /// Returns when the controllers and the admission have read the stored objects.

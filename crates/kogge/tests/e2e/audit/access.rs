@@ -2,10 +2,8 @@
 
 use std::process::Output;
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Fleet, SOON, kogge, wait_until};
 use serde_json::{Value, json};
-
-use crate::common::{Kubectl, SOON, kogge, up_with};
 
 const POLICY: &str = "
 apiVersion: networking.k8s.io/v1
@@ -20,13 +18,11 @@ spec:
 
 #[test]
 fn access_questions_are_answered_for_the_whole_fleet() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _fleet = up_with(&data, &["--members", "2"], &[]);
-    let clusters = hub.ok(&["get", "clusters", "-o", "jsonpath={.items[*].metadata.name}"]);
+    let Some(fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
+    let hub = &fleet.hub;
+    let clusters = hub.kubectl("get clusters -o jsonpath={.items[*].metadata.name}").ok();
     let (first, second) = clusters.split_once(' ').expect("two clusters");
-    default_roles_are_no_finding(&hub);
+    default_roles_are_no_finding(hub);
 
     for cluster in [first, second].map(|it| hub.member(it)) {
         for command in [
@@ -38,28 +34,29 @@ fn access_questions_are_answered_for_the_whole_fleet() {
             "create deployment db -n vault --image db",
             "create deployment api -n vault --image api",
         ] {
-            cluster.ok(&words(command));
+            cluster.kubectl(words(command)).ok();
         }
     }
-    let policy = dir.path().join("policy.yaml");
+    let policy = fleet.dir().join("policy.yaml");
     std::fs::write(&policy, POLICY).expect("written");
-    hub.member(first).ok(&["apply", "-f", policy.to_str().expect("text")]);
+    hub.member(first).kubectl(["apply", "-f", policy.to_str().expect("text")]).ok();
     hub.member(first)
-        .ok(&words("create clusterrolebinding ann --clusterrole cluster-admin --user ann"));
+        .kubectl(words("create clusterrolebinding ann --clusterrole cluster-admin --user ann"))
+        .ok();
 
-    subjects_are_folded_over_clusters(&hub, first, second);
-    policy_blocks_only_in_its_cluster(&hub, first, second);
-    assert!(security_findings(&hub).contains("rbac-cluster-admin"));
-    bad_arguments_are_refused(&hub);
-    caller_sees_only_the_bindings_that_rbac_allows(&hub, dir.path());
+    subjects_are_folded_over_clusters(hub, first, second);
+    policy_blocks_only_in_its_cluster(hub, first, second);
+    assert!(security_findings(hub).contains("rbac-cluster-admin"));
+    bad_arguments_are_refused(hub);
+    caller_sees_only_the_bindings_that_rbac_allows(hub, fleet.dir());
 }
 
-fn default_roles_are_no_finding(hub: &Kubectl) {
+fn default_roles_are_no_finding(hub: &Api) {
     let findings = security_findings(hub);
     assert!(!findings.contains("rbac-"), "{findings}");
 }
 
-fn subjects_are_folded_over_clusters(hub: &Kubectl, first: &str, second: &str) {
+fn subjects_are_folded_over_clusters(hub: &Api, first: &str, second: &str) {
     let answer = json_of(hub, "who-can get secret/db -n vault");
     let api = row(&answer["allowed"], "subject", "ServiceAccount vault/api");
     assert_eq!(api["binding"], "RoleBinding vault/api");
@@ -76,7 +73,7 @@ fn subjects_are_folded_over_clusters(hub: &Kubectl, first: &str, second: &str) {
     );
 }
 
-fn policy_blocks_only_in_its_cluster(hub: &Kubectl, first: &str, second: &str) {
+fn policy_blocks_only_in_its_cluster(hub: &Api, first: &str, second: &str) {
     let allowed = json_of(hub, "reach deploy/db -n vault --from deploy/api --port 5432");
     assert_eq!(row(&allowed["allowed"], "policies", "ingress: db")["clusters"], json!([first]));
     assert_eq!(row(&allowed["allowed"], "policies", "none applies")["clusters"], json!([second]));
@@ -87,7 +84,7 @@ fn policy_blocks_only_in_its_cluster(hub: &Kubectl, first: &str, second: &str) {
     );
 }
 
-fn bad_arguments_are_refused(hub: &Kubectl) {
+fn bad_arguments_are_refused(hub: &Api) {
     for (command, error) in [
         ("who-can get secrts", "the hub has no resource \"secrts\""),
         ("who-can create pods/db/exec", "use --subresource"),
@@ -100,21 +97,21 @@ fn bad_arguments_are_refused(hub: &Kubectl) {
     }
 }
 
-fn caller_sees_only_the_bindings_that_rbac_allows(hub: &Kubectl, dir: &std::path::Path) {
+fn caller_sees_only_the_bindings_that_rbac_allows(hub: &Api, dir: &std::path::Path) {
     for command in [
         "create serviceaccount guest",
         "create clusterrole clusters --verb get,list --resource clusters.cluster.karmada.io",
         "create clusterrolebinding guest --clusterrole clusters --serviceaccount default:guest",
     ] {
-        hub.ok(&words(command));
+        hub.kubectl(words(command)).ok();
     }
-    let token = hub.ok(&words("create token guest"));
-    let config = hub.ok(&words("config view --raw --minify --flatten -o json"));
+    let token = hub.kubectl(words("create token guest")).ok();
+    let config = hub.kubectl(words("config view --raw --minify --flatten -o json")).ok();
     let mut config: Value = serde_json::from_str(&config).expect("JSON");
     config["users"][0]["user"] = json!({"token": token.trim()});
-    let guest = Kubectl { binary: hub.binary.clone(), kubeconfig: dir.join("guest") };
+    let guest = hub.with_kubeconfig(dir.join("guest"));
     std::fs::write(&guest.kubeconfig, config.to_string()).expect("written");
-    guest.wait(&["get", "clusters"], "NAME");
+    guest.shows("get clusters", "NAME");
 
     let output = check(&guest, "who-can get secret/db -n vault -o json");
     let answer: Value = serde_json::from_slice(&output.stdout).expect("JSON");
@@ -123,7 +120,7 @@ fn caller_sees_only_the_bindings_that_rbac_allows(hub: &Kubectl, dir: &std::path
     assert_ne!(answer["notAssessable"], json!([]));
 }
 
-fn security_findings(hub: &Kubectl) -> String {
+fn security_findings(hub: &Api) -> String {
     let output = check(hub, "security -o json");
     let report: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert!(report["problems"].is_array(), "{report}");
@@ -131,14 +128,14 @@ fn security_findings(hub: &Kubectl) -> String {
 }
 
 /// Waits for a complete answer, since the fleet view may still be loading.
-fn json_of(hub: &Kubectl, command: &str) -> Value {
+fn json_of(hub: &Api, command: &str) -> Value {
     let output = wait_until(SOON, command, || {
         Some(check(hub, &format!("{command} -o json"))).filter(|it| it.status.success())
     });
     serde_json::from_slice(&output.stdout).expect("JSON")
 }
 
-fn check(hub: &Kubectl, command: &str) -> Output {
+fn check(hub: &Api, command: &str) -> Output {
     let mut check = kogge();
     check.arg("check").args(words(command)).arg("--kubeconfig").arg(&hub.kubeconfig);
     check.output().expect("kogge runs")

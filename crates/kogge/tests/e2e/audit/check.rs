@@ -2,13 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Hub, SOON, Setup, kogge, wait_until};
 use serde_json::{Value, json};
 
-use crate::{
-    common::{self, Kubectl, SOON},
-    pulled::{Hub, Member},
-};
+use crate::pulled::Member;
 
 const WEB: &str = "# The shop.
 apiVersion: apps/v1
@@ -51,7 +48,7 @@ impl Run {
 }
 
 fn check(dir: &Path, line: &str) -> Run {
-    let mut command = common::kogge();
+    let mut command = kogge();
     let output = command.arg("check").args(line.split(' ')).current_dir(dir).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Run {
@@ -121,12 +118,13 @@ fn sarif_names_the_file_and_line_of_a_revision() {
 fn a_fleet_is_folded_and_read_with_the_callers_rights() {
     let dir = project();
     let dir = dir.path();
-    let Some(kubectl) = Kubectl::or_skip(dir.join("data/kubeconfig")) else { return };
-    let _up = common::up(&dir.join("data"));
+    let Some(setup) = Setup::or_skip(&[]) else { return };
+    let fleet = setup.with_data(&dir.join("data")).fleet();
+    let api = fleet.hub.clone();
     let file = dir.join("web.yaml");
     fs::write(&file, format!("{WEB}{POLICY}")).unwrap();
-    kubectl.ok(&["create", "namespace", "shop"]);
-    kubectl.ok(&["apply", "-f", file.to_str().unwrap()]);
+    api.create("namespace shop");
+    api.kubectl(["apply", "-f", file.to_str().unwrap()]).ok();
 
     let run =
         |flags: &str| check(dir, &format!("--rule image-latest -n shop --kubeconfig {flags}"));
@@ -142,7 +140,7 @@ fn a_fleet_is_folded_and_read_with_the_callers_rights() {
     check(dir, complete).has(0, "not assessable from the API: audit-log");
     run("data/kubeconfig --cluster nowhere").has(1, "no cluster matches \"nowhere\"");
 
-    fs::write(dir.join("jane"), tenant(&kubectl)).unwrap();
+    fs::write(dir.join("jane"), tenant(&api)).unwrap();
     wait_until(SOON, "member1 has a pod", || {
         (run("jane --cluster member1").code == 0).then_some(())
     });
@@ -154,16 +152,16 @@ fn a_fleet_is_folded_and_read_with_the_callers_rights() {
 }
 
 /// Returns the kubeconfig of a user who may read `shop` on the hub, and nothing on the clusters.
-fn tenant(kubectl: &Kubectl) -> String {
+fn tenant(api: &Api) -> String {
     for line in [
         "create serviceaccount jane",
         "create role reader --verb=get,list --resource=pods",
         "create rolebinding jane --role=reader --serviceaccount=shop:jane",
     ] {
-        kubectl.ok(&line.split(' ').chain(["-n", "shop"]).collect::<Vec<_>>());
+        api.kubectl(line.split(' ').chain(["-n", "shop"]).collect::<Vec<_>>()).ok();
     }
-    let token = kubectl.ok(&["create", "token", "jane", "-n", "shop"]);
-    let config = kubectl.ok(&["config", "view", "--minify", "--flatten", "-o", "json"]);
+    let token = api.kubectl("create token jane -n shop").ok();
+    let config = api.kubectl("config view --minify --flatten -o json").ok();
     let mut config: Value = serde_json::from_str(&config).unwrap();
     config["users"][0]["user"] = json!({"token": token.trim()});
     config.to_string()
@@ -173,16 +171,16 @@ fn tenant(kubectl: &Kubectl) -> String {
 fn a_new_cluster_and_a_lost_one_do_not_pass() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
-    let Some(hub) = Hub::or_skip(dir, "1h") else { return };
+    let Some(hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
     let [eu, us] = ["eu", "us"].map(|name| {
-        let member = Member::start(dir, name, &hub.kubectl);
-        let file = member.kubectl.kubeconfig.to_str().unwrap();
-        hub.ok(&["join", name, "--cluster-kubeconfig", file]);
+        let member = Member::start(dir, name);
+        let file = member.api.kubeconfig.to_str().unwrap();
+        hub.api.kogge(["join", name, "--cluster-kubeconfig", file]).ok();
         member
     });
     let run = || {
         let flags = "--fail-on never --fail-on-unassessed --timeout 10s";
-        check(dir, &format!("security {flags} --kubeconfig hub-data/kubeconfig"))
+        check(dir, &format!("security {flags} --kubeconfig {}", hub.api.kubeconfig.display()))
     };
     let fix = wait_until(SOON, "both clusters deny all requests", || {
         let text = run().stdout;
@@ -190,7 +188,7 @@ fn a_new_cluster_and_a_lost_one_do_not_pass() {
         Some(gap.split_once("own kubeconfig: kubectl ")?.1.lines().next()?.to_owned())
     });
     for member in [&eu, &us] {
-        member.kubectl.ok(&fix.split(' ').collect::<Vec<_>>());
+        member.api.kubectl(fix.split(' ').collect::<Vec<_>>()).ok();
     }
     wait_until(SOON, "the report is complete", || (run().code == 0).then_some(()));
 

@@ -2,13 +2,10 @@
 
 use std::{fs, path::Path};
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Hub, SOON, wait_until};
 use serde_json::Value;
 
-use crate::{
-    common::SOON,
-    pulled::{self, Hub, Member},
-};
+use crate::pulled::{self, Member};
 
 const PRICES: &str =
     "{currency: EUR, nodes: [{price: 100/month}], controlPlane: 73/month, loadBalancer: 0}";
@@ -32,8 +29,8 @@ spec:
 ";
 
 fn report(hub: &Hub, args: &[&str]) -> Value {
-    let output = hub.run(&[&["cost", "-o=json"], args].concat());
-    serde_json::from_slice(&output.stdout).unwrap_or_default()
+    let output = hub.api.kogge([&["cost", "-o=json"], args].concat());
+    serde_json::from_str(&output.out).unwrap_or_default()
 }
 
 fn cents(it: &Value) -> u64 {
@@ -42,9 +39,9 @@ fn cents(it: &Value) -> u64 {
 
 #[track_caller]
 fn fails(hub: &Hub, args: &[&str], expected: &str) {
-    let output = hub.run(&[&["cost"], args].concat());
-    let stderr = String::from_utf8(output.stderr).unwrap();
-    assert!(!output.status.success() && stderr.contains(expected), "{stderr}");
+    let output = hub.api.kogge([&["cost"], args].concat());
+    let stderr = output.err;
+    assert!(!output.is_success && stderr.contains(expected), "{stderr}");
 }
 
 fn bad_sheets_are_refused(hub: &Hub, file: &Path) {
@@ -60,41 +57,37 @@ fn bad_sheets_are_refused(hub: &Hub, file: &Path) {
 #[test]
 fn rows_add_up_to_the_bill_and_gaps_are_named() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "1h") else { return };
+    let Some(hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
     let members = ["eu", "us"].map(|name| {
-        let member = Member::start(dir.path(), name, &hub.kubectl);
-        hub.ok(&[
-            "join",
-            name,
-            "--cluster-kubeconfig",
-            member.kubectl.kubeconfig.to_str().unwrap(),
-        ]);
+        let member = Member::start(dir.path(), name);
+        hub.api
+            .kogge(["join", name, "--cluster-kubeconfig", member.api.kubeconfig.to_str().unwrap()])
+            .ok();
         member
     });
-    hub.apply("web.yaml", WEB);
-    pulled::admit_admins(&members[0].kubectl);
+    hub.api.apply(WEB);
+    pulled::admit_admins(&members[0].api);
     wait_until(SOON, "eu is complete", || {
         (report(&hub, &["--cluster=eu"])["complete"] == true).then_some(())
     });
     fails(&hub, &[], "The total lacks the volumes of cluster us.");
-    pulled::admit_admins(&members[1].kubectl);
+    pulled::admit_admins(&members[1].api);
     wait_until(SOON, "web costs on both clusters", || {
         let report = report(&hub, &["-n=default"]);
         let pays = |at: usize| report["rows"][at]["type"] == "cluster";
         (report["complete"] == true && pays(0) && pays(1)).then_some(())
     });
-    assert!(hub.ok(&["cost"]).contains("OpenCost's defaults"));
+    assert!(hub.api.kogge("cost").ok().contains("OpenCost's defaults"));
 
     let sheet = format!("--from-literal=prices.yaml={PRICES}");
-    hub.kubectl.ok(&["-n=kogge-system", "create", "configmap", "kogge-prices", &sheet]);
-    let nodes =
-        members.iter().map(|it| it.kubectl.ok(&["get", "nodes", "-o=name"]).lines().count());
+    hub.api.kubectl(["-n=kogge-system", "create", "configmap", "kogge-prices", &sheet]).ok();
+    let nodes = members.iter().map(|it| it.api.kubectl("get nodes -o=name").ok().lines().count());
     let bill = 10_000 * nodes.sum::<usize>() as u64 + 2 * 7300;
     for args in ["--by=cluster", "--by=namespace", "--by=workload", "-n=default", "--sample=1s"] {
         let report = report(&hub, &[args]);
         let rows: u64 = report["rows"].as_array().unwrap().iter().map(cents).sum();
         assert_eq!((cents(&report), rows), (bill, bill), "{args}: {report:#}");
     }
-    assert!(hub.ok(&["cost", "--by=workload", "-o=csv"]).contains("\ndefault,deployment/web,"));
+    assert!(hub.api.kogge("cost --by=workload -o=csv").ok().contains("\ndefault,deployment/web,"));
     bad_sheets_are_refused(&hub, &dir.path().join("prices.yaml"));
 }

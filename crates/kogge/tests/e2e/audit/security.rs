@@ -1,13 +1,9 @@
 //! `kogge check security` for workloads and Secrets, on manifests and on a fleet.
 
-use std::ffi::OsStr;
-use std::fs;
-use std::process::Command;
+use std::{ffi::OsStr, fs, process::Command};
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Fleet, SOON, kogge, wait_until};
 use serde_json::Value;
-
-use crate::common::{Kubectl, SOON, kogge, up};
 
 const VALUE: &str = "hunter2";
 
@@ -75,15 +71,13 @@ fn manifests_fail_on_a_plain_secret_and_below_the_level() {
 
 #[test]
 fn the_printed_command_fixes_a_workload_in_all_clusters() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _fleet = up(&data);
-    let file = dir.path().join("shop.yaml");
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
+    let file = fleet.dir().join("shop.yaml");
     fs::write(&file, format!("{SHOP}---\n{POLICY}")).expect("written");
-    hub.ok(&["apply", "-f", file.to_str().expect("a path in UTF-8")]);
+    hub.kubectl(["apply", "-f", file.to_str().expect("a path in UTF-8")]).ok();
 
-    let clusters = hub.ok(&["get", "clusters", "-o", "name"]).lines().count();
+    let clusters = hub.kubectl("get clusters -o name").ok().lines().count();
     let report = || check("--kubeconfig", &hub.kubeconfig).1;
     let breach = || problem(&report(), "pod-security", "Deployment default/web").cloned();
     let found = wait_until(SOON, "one problem covers all clusters", || {
@@ -95,7 +89,7 @@ fn the_printed_command_fixes_a_workload_in_all_clusters() {
 
     let fix = found["fix"].as_str().and_then(|it| it.strip_prefix("kubectl ")).expect("a command");
     let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("\"$0\" {fix}")]).arg(&hub.binary);
+    shell.args(["-c", &format!("\"$0\" {fix}")]).arg(&hub.kubectl_binary);
     let output = shell.env("KUBECONFIG", &hub.kubeconfig).output().expect("sh runs");
     assert!(output.status.success(), "{output:?}");
     wait_until(SOON, "the workload meets the level", || breach().is_none().then_some(()));

@@ -3,10 +3,8 @@
 use std::{env, fs, path::Path, process::Command};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Fleet, SOON, kogge, wait_until};
 use serde_json::{Value, json};
-
-use crate::common::{self, Kubectl, SOON, kogge};
 
 const HEADER: &str = "group\tversion\tkind\tintroduced\tdeprecated\tremoved\n";
 const CRON_JOB: [&str; 5] = ["create", "cronjob", "report", "--image=x", "--schedule=0 0 1 1 *"];
@@ -18,7 +16,7 @@ fn run(command: &mut Command) -> (i32, String) {
     (output.status.code().expect("an exit code"), text)
 }
 
-fn on(hub: &Kubectl, args: &[&str]) -> (i32, String) {
+fn on(hub: &Api, args: &[&str]) -> (i32, String) {
     run(kogge().args(args).env("KUBECONFIG", &hub.kubeconfig))
 }
 
@@ -29,17 +27,15 @@ fn assert_has(text: &str, part: &str) {
 
 #[test]
 fn plan_has_waves_blockers_and_gates() {
-    let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _fleet = common::up(&data);
-    hub.ok(&["label", "cluster", "member3", "ring=canary"]);
-    waves_split_a_region_and_gates_run(&hub);
-    helm_release_blocks_its_cluster(&hub);
-    own_table_finds_objects_and_templates(&hub, dir.path());
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = &fleet.hub;
+    hub.label("cluster member3", "ring=canary");
+    waves_split_a_region_and_gates_run(hub);
+    helm_release_blocks_its_cluster(hub);
+    own_table_finds_objects_and_templates(hub, fleet.dir());
 }
 
-fn waves_split_a_region_and_gates_run(hub: &Kubectl) {
+fn waves_split_a_region_and_gates_run(hub: &Api) {
     let (code, text) = on(hub, &["upgrade", "plan", "--to=1.38", "--accept=backup", "-o", "json"]);
     assert_eq!(code, 0, "{text}");
     let plan: Value = serde_json::from_str(&text).expect("JSON");
@@ -49,7 +45,7 @@ fn waves_split_a_region_and_gates_run(hub: &Kubectl) {
     assert_eq!(on(hub, &["upgrade", "plan", "--to", "1.38", "--strict"]).0, 3, "no backups");
 
     let binary = kogge();
-    let tools = [Path::new(binary.get_program()), &hub.binary]
+    let tools = [Path::new(binary.get_program()), &hub.kubectl_binary]
         .map(|it| it.parent().expect("a folder").into());
     let others = env::var_os("PATH").expect("a PATH");
     let path = env::join_paths(tools.into_iter().chain(env::split_paths(&others)))
@@ -68,7 +64,7 @@ fn waves_split_a_region_and_gates_run(hub: &Kubectl) {
     }
     let nodes = lines(&plan["clusters"][0]["steps"][1]["gate"])[1].replace("1.38", "1.37");
     for (verb, expected) in [("cordon", false), ("uncordon", true)] {
-        hub.member("member1").ok(&[verb, "--selector=kubernetes.io/hostname"]);
+        hub.member("member1").kubectl([verb, "--selector=kubernetes.io/hostname"]).ok();
         wait_until(SOON, verb, || (passes(&nodes) == expected).then_some(()));
     }
     for line in ["before", "after"].map(|it| lines(&plan["waves"][0][it])).concat() {
@@ -76,14 +72,14 @@ fn waves_split_a_region_and_gates_run(hub: &Kubectl) {
     }
 }
 
-fn helm_release_blocks_its_cluster(hub: &Kubectl) {
+fn helm_release_blocks_its_cluster(hub: &Api) {
     let manifest =
         "{apiVersion: resource.k8s.io/v1beta1, kind: DeviceClass, metadata: {name: gpu}}";
     let release = json!({"manifest": manifest, "config": {"password": "hunter2"}});
     let content = format!("--from-literal=release={}", STANDARD.encode(release.to_string()));
     let (member, secret) = (hub.member("member2"), "sh.helm.release.v1.driver.v1");
-    member.ok(&["create", "secret", "generic", secret, &content]);
-    member.ok(&["label", "secret", secret, "owner=helm", "status=deployed"]);
+    member.kubectl(["create", "secret", "generic", secret, &content]).ok();
+    member.kubectl(["label", "secret", secret, "owner=helm", "status=deployed"]).ok();
     for command in [["upgrade", "plan"], ["check", "versions"]] {
         let (code, text) = on(hub, &[&command[..], &["--to", "1.38"]].concat());
         assert_eq!(code, 3, "{text}");
@@ -95,11 +91,11 @@ fn helm_release_blocks_its_cluster(hub: &Kubectl) {
     }
 }
 
-fn own_table_finds_objects_and_templates(hub: &Kubectl, dir: &Path) {
+fn own_table_finds_objects_and_templates(hub: &Api, dir: &Path) {
     let table = dir.join("apis.tsv");
     fs::write(&table, format!("{HEADER}batch\tv1\tCronJob\t1.21\t1.37\t1.39\n")).expect("written");
-    hub.member("member1").ok(&[&CRON_JOB[..], &["-n", "kube-public"]].concat());
-    hub.ok(&CRON_JOB);
+    hub.member("member1").kubectl([&CRON_JOB[..], &["-n", "kube-public"]].concat()).ok();
+    hub.kubectl(CRON_JOB).ok();
     let plan = |to| {
         on(hub, &["upgrade", "plan", "--to", to, "--api-table", table.to_str().expect("text")])
     };

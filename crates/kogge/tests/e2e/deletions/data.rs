@@ -1,7 +1,9 @@
 //! Objects that stay on a cluster, and deletions that are shown.
 
-use super::{CLAIM, NAMESPACE, PODS, claim, definition, fleet, object};
-use crate::common::Kubectl;
+use kogge_rig::Rig;
+use kogge_testkit::Api;
+
+use super::{CLAIM, NAMESPACE, PODS, Shop as _, claim, definition, object};
 
 const VERSION: &str = "policy.karmada.io/v1alpha1";
 
@@ -17,8 +19,8 @@ fn on(cluster: &str) -> String {
 }
 
 /// Places a StatefulSet, a custom resource, a claim and a Secret on member1.
-fn install(hub: &Kubectl, policy: &str) -> Kubectl {
-    hub.send("apply", &[NAMESPACE, &definition("example.com", "Store"), policy].concat());
+fn install(hub: &Api, policy: &str) -> Api {
+    hub.apply([NAMESPACE, &definition("example.com", "Store"), policy].concat());
     hub.shows("get clusters.cluster.karmada.io member1 -o json", "stores");
     hub.shows("get clusters.cluster.karmada.io member2 -o json", "stores");
     let set = format!(
@@ -27,42 +29,48 @@ fn install(hub: &Kubectl, policy: &str) -> Kubectl {
     );
     let (set, store) =
         (object("apps/v1 StatefulSet db", &set), object("example.com/v1 Store pg", "spec: {}"));
-    hub.send(
-        "apply",
-        &[set, store, claim("files"), object("v1 Secret key", "type: Opaque")].concat(),
-    );
+    hub.apply([set, store, claim("files"), object("v1 Secret key", "type: Opaque")].concat());
     hub.member("member1")
 }
 
 #[test]
 fn copied_labels_prove_nothing_and_a_hanging_deletion_is_shown() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let hub = rig.hub();
     let member = install(&hub, &on("member1"));
     let _ = ["pvc/files", "secret/key"].map(|it| member.uid(it));
     let copies = claim("copy") + &object("v1 Secret copy", "type: Opaque");
-    member.send("create", &copies.replace("shop}", "shop, labels: {kogge.dev/managed: 'true'}}"));
     member
-        .line(r#"patch pvc files -n shop -p {"metadata":{"finalizers":["example.com/snapshot"]}}"#)
+        .kubectl_with(
+            "create",
+            copies.replace("shop}", "shop, labels: {kogge.dev/managed: 'true'}}"),
+        )
         .ok();
-    hub.line("delete secret/key pvc/files -n shop").ok();
+    member
+        .kubectl(
+            r#"patch pvc files -n shop -p {"metadata":{"finalizers":["example.com/snapshot"]}}"#,
+        )
+        .ok();
+    hub.delete("secret/key pvc/files -n shop");
     member.loses("secret/key");
-    member.line("get pvc/copy secret/copy -n shop").ok();
+    member.get("pvc/copy secret/copy -n shop");
     hub.reports("member1", "DeletionsHang", "files -n shop: its deletion does not end");
     let found = hub.kogge("check health -n shop --rule deletion-hangs").out;
     assert!(found.contains("shop/files") && found.contains("example.com/snapshot"), "{found}");
-    member.line("get pvc/copy secret/copy -n shop").ok();
+    member.get("pvc/copy secret/copy -n shop");
 }
 
 #[test]
 fn changed_policy_leaves_the_data_and_names_it() {
-    let Some((hub, _up, dir)) = fleet() else { return };
+    let rig = Rig::up(3);
+    let hub = rig.hub();
     let member = install(&hub, &on("member1"));
     let data = || ["pvc/v-db-0", "pvc/files", "store/pg", "sts/db"].map(|it| member.uid(it));
     let before = data();
-    let file = dir.path().join("policy.yaml");
+    let file = rig.dir().join("policy.yaml");
     std::fs::write(&file, on("member2")).unwrap();
-    let plan = hub.kogge(&format!("plan -f {}", file.display())).out;
-    hub.send("apply", &on("member2"));
+    let plan = hub.kogge(format!("plan -f {}", file.display())).out;
+    hub.apply(on("member2"));
     member.loses("secret/key");
     member.loses("pod/db-0");
     assert_eq!(data(), before);
@@ -73,18 +81,19 @@ fn changed_policy_leaves_the_data_and_names_it() {
     let found = hub.kogge("check health --rule data-left").out;
     assert!(found.contains(command), "{found}");
 
-    hub.send("apply", &on("member1"));
+    hub.apply(on("member1"));
     member.shows("get sts db -n shop", "1/1");
     member.shows("get sts db -n shop -o jsonpath={..whenScaled}", "Delete");
     assert_eq!(data(), before);
-    hub.line("delete namespace shop").ok();
-    member.wait_gone(&["get", "namespace", "shop"]);
-    hub.member("member2").line("get pvc/files store/pg sts/db -n shop").ok();
+    hub.delete("namespace shop");
+    member.wait_gone(["get", "namespace", "shop"]);
+    hub.member("member2").get("pvc/files store/pg sts/db -n shop");
 }
 
 #[test]
 fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
-    let Some((hub, _up, dir)) = fleet() else { return };
+    let rig = Rig::up(3);
+    let hub = rig.hub();
     let weights = |first: u32, second: u32| {
         let weight =
             |name, it| format!("{{targetCluster: {{clusterNames: [{name}]}}, weight: {it}}}");
@@ -96,34 +105,33 @@ fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
         ))
     };
     let (member, other) = (install(&hub, &weights(1, 1)), hub.member("member2"));
-    hub.line("scale sts/db -n shop --replicas=4").ok();
+    hub.scale("sts/db -n shop", 4);
     member.shows("get sts db -n shop", "2/2");
     let claim = member.uid("pvc/v-db-1");
     let (file, command) =
-        (dir.path().join("policy.yaml"), "member1 delete persistentvolumeclaim/v-db-1");
+        (rig.dir().join("policy.yaml"), "member1 delete persistentvolumeclaim/v-db-1");
     std::fs::write(&file, weights(1, 3)).unwrap();
-    assert!(hub.kogge(&format!("plan -f {}", file.display())).out.contains(command));
-    hub.send("apply", &weights(1, 3));
+    assert!(hub.kogge(format!("plan -f {}", file.display())).out.contains(command));
+    hub.apply(weights(1, 3));
     hub.reports("member1", "DataLeft", command);
     other.shows("get sts db -n shop", "3/3");
     member.loses("pod/db-1");
-    hub.line("scale sts/db -n shop --replicas=3").ok();
+    hub.scale("sts/db -n shop", 3);
     other.loses("pvc/v-db-2");
-    member.line("get pvc/v-db-1 -n shop").ok();
+    member.get("pvc/v-db-1 -n shop");
 
-    hub.send("apply", &on("member1"));
+    hub.apply(on("member1"));
     member.shows("get sts db -n shop", "3/3");
-    assert!(!member.line("get pvc/v-db-1 -n shop -o json").ok().contains("kogge.dev/managed"));
+    assert!(!member.get("pvc/v-db-1 -n shop -o json").contains("kogge.dev/managed"));
     let fewer = "spec: {resourceSelectors: [{apiVersion: apps/v1, kind: StatefulSet}], overrideRules: \
                  [{overriders: {plaintext: [{path: /spec/replicas, operator: add, value: 1}]}}]}";
-    let small =
-        |spec: &str| hub.send("apply", &object(&format!("{VERSION} OverridePolicy small"), spec));
+    let small = |spec: &str| hub.apply(object(&format!("{VERSION} OverridePolicy small"), spec));
     small(
         &fewer
             .replace("value: 1}", "value: 1}, {path: /spec/serviceName, operator: add, value: a}"),
     );
     hub.shows("get rb db-statefulset -n shop -o json", "Forbidden");
-    assert!(!member.line("get pvc/v-db-1 -n shop -o json").ok().contains("kogge.dev/managed"));
+    assert!(!member.get("pvc/v-db-1 -n shop -o json").contains("kogge.dev/managed"));
     small(fewer);
     member.loses("pod/db-1");
     hub.reports("member1", "DataLeft", "v-db-2");
@@ -132,26 +140,27 @@ fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
 
 #[test]
 fn claims_stay_when_an_override_ends_and_when_a_set_returns_smaller() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let rig = Rig::up(3);
+    let hub = rig.hub();
     let member = install(&hub, &on("member1"));
     let more = "spec: {resourceSelectors: [{apiVersion: apps/v1, kind: StatefulSet}], overrideRules: \
                 [{overriders: {plaintext: [{path: /spec/replicas, operator: add, value: 3}]}}]}";
     let grow = || {
-        hub.send("apply", &object(&format!("{VERSION} OverridePolicy more"), more));
+        hub.apply(object(&format!("{VERSION} OverridePolicy more"), more));
         member.shows("get sts db -n shop", "3/3");
-        assert!(!member.line("get pvc/v-db-2 -n shop -o json").ok().contains("kogge.dev/managed"));
+        assert!(!member.get("pvc/v-db-2 -n shop -o json").contains("kogge.dev/managed"));
         member.uid("pvc/v-db-2")
     };
     let claim = grow();
-    hub.line("delete overridepolicy/more -n shop").ok();
+    hub.delete("overridepolicy/more -n shop");
     member.loses("pod/db-1");
     hub.reports("member1", "DataLeft", "v-db-2");
     assert_eq!(grow(), claim);
 
-    hub.send("apply", &on("member2"));
+    hub.apply(on("member2"));
     member.loses("pod/db-0");
-    hub.send("apply", &object(&format!("{VERSION} OverridePolicy more"), &more.replace('3', "1")));
-    hub.send("apply", &on("member1"));
+    hub.apply(object(&format!("{VERSION} OverridePolicy more"), &more.replace('3', "1")));
+    hub.apply(on("member1"));
     member.shows("get sts db -n shop", "1/1");
     hub.reports("member1", "DataLeft", "v-db-2");
     assert_eq!(member.uid("pvc/v-db-2"), claim);
@@ -159,7 +168,8 @@ fn claims_stay_when_an_override_ends_and_when_a_set_returns_smaller() {
 
 #[test]
 fn custom_resource_fails_over_only_on_request_and_keeps_its_claim() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let hub = rig.hub();
     let groups = "{clusterAffinities: [{affinityName: a, clusterNames: [member1]}, \
                   {affinityName: b, clusterNames: [member2]}]}";
     let member = install(&hub, &policy(groups));
@@ -167,29 +177,29 @@ fn custom_resource_fails_over_only_on_request_and_keeps_its_claim() {
         "{{apiVersion: example.com/v1, kind: Store, name: pg, uid: {}}}",
         member.uid("store/pg")
     );
-    member.send(
-        "create",
-        &claim("pg-1").replace("shop}", &format!("shop, ownerReferences: [{owner}]}}")),
-    );
+    member
+        .kubectl_with(
+            "create",
+            claim("pg-1").replace("shop}", &format!("shop, ownerReferences: [{owner}]}}")),
+        )
+        .ok();
     let taint = r#"{"spec":{"taints":[{"key":"outage","effect":"NoExecute"}]}}"#;
-    hub.line(&format!("patch clusters.cluster.karmada.io member1 --type=merge -p {taint}")).ok();
+    hub.patch("clusters.cluster.karmada.io member1", taint);
     hub.member("member2").uid("secret/key");
     hub.shows("get rb pg-store.example.com -n shop -o json", "KeepsData");
-    hub.send(
-        "apply",
-        &policy(&format!("{groups}, failover: {{cluster: {{purgeMode: Directly}}}}")),
-    );
+    hub.apply(policy(&format!("{groups}, failover: {{cluster: {{purgeMode: Directly}}}}")));
     hub.reports("member1", "DataLeft", "pg -n shop: it may hold data; the next copy waits");
     hub.member("member2").uid("sts/db");
-    member.line("get pvc/pg-1 pvc/v-db-0 -n shop").ok();
-    hub.member("member2").line("get store/pg -n shop").fails("NotFound");
-    member.line("delete store/pg -n shop").ok();
+    member.get("pvc/pg-1 pvc/v-db-0 -n shop");
+    assert_eq!(hub.member("member2").get("store/pg -n shop --ignore-not-found"), "");
+    member.delete("store/pg -n shop");
     hub.member("member2").uid("store/pg");
 }
 
 #[test]
 fn definition_stays_while_the_cluster_has_objects_of_it() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let hub = rig.hub();
     let policy = |clusters: &str| {
         format!(
             "{{apiVersion: {VERSION}, kind: ClusterPropagationPolicy, metadata: {{name: kinds}}, spec: {{
@@ -197,34 +207,35 @@ fn definition_stays_while_the_cluster_has_objects_of_it() {
   placement: {{clusterAffinity: {{clusterNames: [{clusters}]}}}}}}}}\n---\n"
         )
     };
-    hub.line("delete clusterpropagationpolicy everywhere").ok();
-    hub.send("apply", &policy("member1, member2, member3"));
-    hub.send("apply", &definition("example.com", "Store"));
+    hub.delete("clusterpropagationpolicy everywhere");
+    hub.apply(policy("member1, member2, member3"));
+    hub.apply(definition("example.com", "Store"));
     let (member, name) = (hub.member("member2"), "crd/stores.example.com");
     hub.member("member3").uid(name);
     member.shows("api-resources", "stores");
-    member.send("apply", &[NAMESPACE, &object("example.com/v1 Store own", "spec: {}")].concat());
+    member.apply([NAMESPACE, &object("example.com/v1 Store own", "spec: {}")].concat());
     hub.shows("get clusterresourcebindings", "True True");
-    hub.send("apply", &policy("member1"));
+    hub.apply(policy("member1"));
     hub.member("member3").loses(name);
-    member.line("get store/own -n shop").ok();
+    member.get("store/own -n shop");
     hub.reports("member2", "DataLeft", "is kept because the cluster has store.example.com/own");
-    member.line("delete store/own -n shop").ok();
+    member.delete("store/own -n shop");
     member.loses(name);
 }
 
 #[test]
 fn object_that_is_created_again_is_created_again_in_each_stage() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let hub = rig.hub();
     let web = object("apps/v1 Deployment web", &format!("spec: {{{PODS}}}"));
-    hub.send("apply", &[NAMESPACE, &web].concat());
+    hub.apply([NAMESPACE, &web].concat());
     let members = ["member1", "member3"].map(|it| hub.member(it));
     let _ = members.each_ref().map(|it| it.uid("deploy/web"));
     let stages = "spec: {stages: [{name: canary, targetCluster: {clusterNames: [member1]}, soak: 1s}, \
                   {name: production}]}";
-    hub.send("apply", &object("kogge.dev/v1alpha1 StagedRollout shop", stages));
+    hub.apply(object("kogge.dev/v1alpha1 StagedRollout shop", stages));
     hub.shows("get stagedrollout shop -n shop -o jsonpath=[{.status.revision}]", "[1]");
-    hub.send("replace --force", &web.replace("app: a", "app: other"));
+    hub.kubectl_with("replace --force", web.replace("app: a", "app: other")).ok();
     for member in &members {
         member.shows("get deploy web -n shop -o jsonpath={.spec.selector}", "other");
     }

@@ -1,25 +1,25 @@
 //! Fields that controllers on a cluster steer.
 
-use kogge_testkit::wait_until;
+use kogge_rig::Rig;
+use kogge_testkit::{Api, SOON, wait_until};
 
-use super::{NAMESPACE, PODS, definition, fleet, object};
-use crate::common::{Kubectl, SOON};
+use super::{NAMESPACE, PODS, Shop as _, definition, object};
 
-impl Kubectl {
-    #[track_caller]
-    fn steer(&self, object: &str, manager: &str, patch: &str) {
-        self.uid(object);
-        self.line(&format!(
+#[track_caller]
+fn steer(cluster: &Api, object: &str, manager: &str, patch: &str) {
+    cluster.uid(object);
+    cluster
+        .kubectl(format!(
             "patch {object} -n shop --type=merge --field-manager={manager} -p {patch}"
         ))
         .ok();
-    }
 }
 
 #[test]
 fn known_controllers_and_annotated_fields_survive_changes_from_the_hub() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
-    hub.send("apply", &[NAMESPACE, &definition("gateway.networking.k8s.io", "HTTPRoute")].concat());
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let hub = rig.hub();
+    hub.apply([NAMESPACE, &definition("gateway.networking.k8s.io", "HTTPRoute")].concat());
     hub.shows("api-resources", "httproutes");
     let route =
         |weight| format!(r#"{{"rules":[{{"backendRefs":[{{"name":"a","weight":{weight}}}]}}]}}"#);
@@ -31,7 +31,7 @@ fn known_controllers_and_annotated_fields_survive_changes_from_the_hub() {
         object("v1 ConfigMap web", "data: {a: hub, b: hub}")
             .replace("shop}", "shop, annotations: {kogge.dev/ignore-fields: /data/a}}"),
     ];
-    hub.send("apply", &all.concat());
+    hub.apply(all.concat());
     let member = hub.member("member1");
     let steered = [
         (
@@ -47,21 +47,22 @@ fn known_controllers_and_annotated_fields_survive_changes_from_the_hub() {
     ];
     for (object, patch, ..) in &steered {
         let manager = if *object == "svc/web" { "rollouts-controller" } else { "flagger" };
-        member.steer(object, manager, patch);
-        hub.line(&format!("label {object} -n shop changed=later")).ok();
+        steer(&member, object, manager, patch);
+        hub.label(format!("{object} -n shop"), "changed=later");
     }
     for (object, _, path, want) in steered {
-        member.shows(&format!("get {object} -n shop --show-labels"), "changed=later");
-        let found = member.line(&format!("get {object} -n shop -o jsonpath={path}")).ok();
+        member.shows(format!("get {object} -n shop --show-labels"), "changed=later");
+        let found = member.get(format!("{object} -n shop -o jsonpath={path}"));
         assert!(found.contains(want), "{object} has {found}");
     }
-    hub.line("annotate svc/web -n shop kogge.dev/ignore-fields=spec.ports")
+    hub.kubectl("annotate svc/web -n shop kogge.dev/ignore-fields=spec.ports")
         .fails("must be a JSON pointer");
 }
 
 #[test]
 fn contested_field_gets_a_condition_until_a_rule_of_flux_ignores_it() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let hub = rig.hub();
     let labels =
         "{kustomize.toolkit.fluxcd.io/name: app, kustomize.toolkit.fluxcd.io/namespace: shop}";
     let map = object("v1 ConfigMap web", "data: {a: hub}")
@@ -72,35 +73,36 @@ fn contested_field_gets_a_condition_until_a_rule_of_flux_ignores_it() {
         );
         object("kustomize.toolkit.fluxcd.io/v1 Kustomization app", &spec)
     };
-    hub.send("apply", &[NAMESPACE, &sync(""), &map].concat());
+    hub.apply([NAMESPACE, &sync(""), &map].concat());
     let (member, value) = (hub.member("member1"), "get cm/web -n shop -o jsonpath={.data.a}");
     for _ in 0..6 {
-        member.steer("cm/web", "tuner", r#"{"data":{"a":"own"}}"#);
+        steer(&member, "cm/web", "tuner", r#"{"data":{"a":"own"}}"#);
         member.shows(value, "hub");
     }
     hub.reports("member1", "FieldsContested", "data.a changed by tuner");
     hub.shows("get rb web-configmap -n shop -o json", "kogge.dev/ignore-fields");
-    hub.send("apply", &sync("ignore: [{paths: [/data/a]}],"));
+    hub.apply(sync("ignore: [{paths: [/data/a]}],"));
     wait_until(SOON, "the condition ends", || {
-        let binding = hub.line("get rb web-configmap -n shop -o json").ok();
+        let binding = hub.get("rb web-configmap -n shop -o json");
         (!binding.contains("kogge.dev/ignore-fields")).then_some(())
     });
-    member.steer("cm/web", "tuner", r#"{"data":{"a":"own"}}"#);
-    hub.line("label cm/web -n shop changed=later").ok();
+    steer(&member, "cm/web", "tuner", r#"{"data":{"a":"own"}}"#);
+    hub.label("cm/web -n shop", "changed=later");
     member.shows("get cm/web -n shop --show-labels", "changed=later");
-    assert_eq!(member.line(value).ok(), "own");
+    assert_eq!(member.kubectl(value).ok(), "own");
 }
 
 #[test]
 fn deployment_that_the_agent_creates_again_is_rolled_out() {
-    let Some((hub, _up, _dir)) = fleet() else { return };
+    let Some(rig) = Rig::up_or_skip(3) else { return };
+    let hub = rig.hub();
     let web = object("apps/v1 Deployment web", &format!("spec: {{{PODS}}}"));
-    hub.send("apply", &[NAMESPACE, &web].concat());
+    hub.apply([NAMESPACE, &web].concat());
     for change in ["set image deploy/web a=b", "set image deploy/web a=c"] {
-        hub.line(&format!("{change} -n shop")).ok();
-        hub.line("rollout status deploy/web -n shop --timeout=60s").ok();
+        hub.kubectl(format!("{change} -n shop")).ok();
+        hub.kubectl("rollout status deploy/web -n shop --timeout=60s").ok();
     }
-    hub.member("member1").line("delete deploy/web -n shop").ok();
+    hub.member("member1").delete("deploy/web -n shop");
     hub.shows("get events -n shop", "on member1: deleted");
-    hub.line("rollout status deploy/web -n shop --timeout=60s").ok();
+    hub.kubectl("rollout status deploy/web -n shop --timeout=60s").ok();
 }

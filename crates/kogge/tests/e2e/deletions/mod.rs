@@ -4,20 +4,12 @@ mod data;
 mod fields;
 mod restarts;
 
-use kogge_testkit::{Process, TempDir};
-
-use crate::common::{Kubectl, up};
+use kogge_testkit::Api;
 
 const NAMESPACE: &str = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}\n---\n";
 const CLAIM: &str = "{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}";
 const PODS: &str = "selector: {matchLabels: {app: a}}, template: {metadata: {labels: {app: a}}, \
                     spec: {containers: [{name: a, image: a}]}}";
-
-fn fleet() -> Option<(Kubectl, Process, TempDir)> {
-    let dir = tempfile::tempdir().unwrap();
-    let hub = Kubectl::or_skip(dir.path().join("fleet/kubeconfig"))?;
-    Some((hub, up(&dir.path().join("fleet")), dir))
-}
 
 /// An object in the namespace. `what` is its API version, kind and name.
 fn object(what: &str, fields: &str) -> String {
@@ -48,23 +40,29 @@ spec:
     )
 }
 
-impl Kubectl {
+/// Waits for the objects in the namespace `shop`.
+trait Shop {
+    fn uid(&self, object: &str) -> String;
+    fn loses(&self, object: &str);
+    fn reports(&self, cluster: &str, condition: &str, text: &str);
+}
+
+impl Shop for Api {
     #[track_caller]
     fn uid(&self, object: &str) -> String {
         let line = format!("get {object} -n shop -o jsonpath={{.metadata.uid}}");
-        self.shows(&line, "-");
-        self.line(&line).ok()
+        self.shows(&line, "-")
     }
 
     #[track_caller]
     fn loses(&self, object: &str) {
-        self.wait_gone(&["get", object, "-n", "shop"]);
+        self.wait_gone(["get", object, "-n", "shop"]);
     }
 
     /// Waits until a condition of a Cluster contains a text.
     #[track_caller]
     fn reports(&self, cluster: &str, condition: &str, text: &str) {
         let path = format!(r#"{{.status.conditions[?(@.type=="{condition}")].message}}"#);
-        self.shows(&format!("get clusters.cluster.karmada.io {cluster} -o jsonpath={path}"), text);
+        self.shows(format!("get clusters.cluster.karmada.io {cluster} -o jsonpath={path}"), text);
     }
 }

@@ -3,9 +3,7 @@
 use std::fs;
 
 use kogge_git::Author;
-use kogge_testkit::{kubectl, skip};
-
-use crate::common::{Kubectl, path_with_helm, up_with};
+use kogge_testkit::{Api, Fleet, kubectl::helm_or_skip};
 
 const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: NAME}\n";
 
@@ -82,9 +80,9 @@ spec:
 #[test]
 fn imported_applications_run_on_their_clusters() {
     let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let Some(_) = skip::unless(kubectl::helm(), "helm") else { return };
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let hub = fleet.hub.clone();
+    let Some(_) = helm_or_skip() else { return };
     let named = |name| CONFIG_MAP.replace("NAME", name);
     let template = named("cache") + "data: {all: '{{.Values.a}} {{.Values.b}} {{.Values.c}}'}";
     let files = [
@@ -102,36 +100,35 @@ fn imported_applications_run_on_their_clusters() {
     let author = Author { name: "Ann".into(), email: "ann@example.com".into() };
     kogge_git::init_with(&repository, &files, "first", &author, jiff::Timestamp::UNIX_EPOCH)
         .unwrap();
-    let _fleet = up_with(&data, &[], &[("PATH", &path_with_helm())]);
     let url = format!("file://{}", repository.display());
     let input = [ARGO_CD, FOR_EACH_CLUSTER].concat().replace("REPOSITORY", &url);
-    fs::write(data.join("argocd.yaml"), input).unwrap();
+    fs::write(fleet.data().join("argocd.yaml"), input).unwrap();
 
     let imported = hub.kogge("import argocd -f argocd.yaml --cluster in-cluster=member3");
     let objects = imported.warns("spec.revisionHistoryLimit: not carried over");
-    hub.line("label cluster member1 tier=gold").ok();
-    hub.send("apply", &objects);
+    hub.label("cluster member1", "tier=gold");
+    hub.apply(&objects);
     hub.member("member1").shows("get cm web -n shop", "web");
     let values = "get cm cache -n cache -o jsonpath={.data.all}";
     hub.member("member3").shows(values, "default file parameter");
-    hub.line("get cm draft -n shop").fails("NotFound");
-    hub.line("get cm old -n shop").fails("NotFound");
-    hub.member("member1").line("get cm cache -n cache").fails("NotFound");
-    hub.member("member2").line("get cm web -n shop").fails("NotFound");
-    hub.line("label cluster member2 tier=gold").ok();
+    hub.kubectl("get cm draft -n shop").fails("NotFound");
+    hub.kubectl("get cm old -n shop").fails("NotFound");
+    hub.member("member1").kubectl("get cm cache -n cache").fails("NotFound");
+    hub.member("member2").kubectl("get cm web -n shop").fails("NotFound");
+    hub.label("cluster member2", "tier=gold");
     hub.member("member2").shows("get cm web -n shop", "web");
     each_cluster_has_its_own_values(&hub);
 }
 
-fn each_cluster_has_its_own_values(hub: &Kubectl) {
+fn each_cluster_has_its_own_values(hub: &Api) {
     for name in ["member1", "member2"] {
         let values = "get cm cache -n kube-system -o jsonpath={.data.all}";
         hub.member(name).shows(values, &format!("{name} gold default"));
         let revision = format!("sh.helm.release.v1.dns-{name}.v1");
-        hub.member(name).shows(&format!("get secret {revision} -n kube-system"), &revision);
+        hub.member(name).shows(format!("get secret {revision} -n kube-system"), &revision);
     }
     for (name, env) in [("member1", "test"), ("member3", "live")] {
         hub.member(name).shows("get cm settings -n shop-2 -o jsonpath={.data.env}", env);
     }
-    hub.member("member2").line("get cm settings -n shop-2").fails("NotFound");
+    hub.member("member2").kubectl("get cm settings -n shop-2").fails("NotFound");
 }

@@ -1,18 +1,17 @@
 //! A hub that follows a local repository. Each Kustomization has the directory of its name.
 
-use std::{fs, path::PathBuf};
-
-use jiff::Timestamp;
-use kogge_git::{Author, commit_all, init_with};
-use kogge_testkit::{Process, process::Leash};
-
-use crate::common::{Kubectl, SOON, kogge, up};
+use kogge_rig::{Repository, Rig};
+use kogge_testkit::{Api, Hub, Setup};
 
 pub struct Followed {
-    pub hub: Kubectl,
-    pub process: Process,
-    repository: PathBuf,
-    _dir: tempfile::TempDir,
+    pub hub: Api,
+    repository: Repository,
+    running: Running,
+}
+
+enum Running {
+    Rig(Box<Rig>),
+    Process(Box<Hub>),
 }
 
 pub type Files<'a> = &'a [(String, String)];
@@ -37,59 +36,58 @@ pub fn kustomization(name: &str, more: &[&str]) -> String {
     )
 }
 
-fn author() -> Author {
-    Author { name: "test".into(), email: "test@localhost".into() }
-}
-
 impl Followed {
-    /// A hub without clusters. Its log has a line for each render. `None` without kubectl.
-    pub fn by_hub(files: Files<'_>) -> Option<Self> {
-        Self::start(files, |data| {
-            let mut command = kogge();
-            command.args(["hub", "--default-service-account=", "--port", "0", "--data-dir"]);
-            command.arg(&data).env("RUST_LOG", "info,kogge_git::render=debug");
-            let log = data.with_extension("log");
-            let mut hub = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-            hub.wait_log("kogge join", SOON);
-            hub
-        })
+    /// A hub without clusters, on the rig.
+    pub fn by_hub(files: Files<'_>) -> Self {
+        Self::on_rig(files, 0)
     }
 
-    pub fn by_fleet(files: Files<'_>) -> Option<Self> {
-        Self::start(files, |data| up(&data))
+    pub fn by_fleet(files: Files<'_>) -> Self {
+        Self::on_rig(files, 3)
     }
 
-    fn start(files: Files<'_>, start: impl FnOnce(PathBuf) -> Process) -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let (data, repository) = (dir.path().join("data"), dir.path().join("repository"));
-        let hub = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let files: Vec<(&str, &str)> = files.iter().map(|it| (&*it.0, &*it.1)).collect();
-        init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).expect("made");
-        let process = start(data);
-        let source = format!(
-            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
-             metadata: {{name: repo, namespace: default}}\n\
-             spec: {{url: 'file://{}', interval: 1h, ref: {{branch: main}}}}\n",
-            repository.display()
-        );
-        hub.send("apply", &source);
-        Some(Self { hub, process, repository, _dir: dir })
+    /// The process of a hub without clusters. Its log has a line for each render.
+    pub fn by_process(files: Files<'_>) -> Self {
+        let setup = Setup::new(&["--default-service-account="]);
+        let hub = setup.env("RUST_LOG", "info,kogge_git::render=debug").hub();
+        Self::start(files, hub.api.clone(), Running::Process(Box::new(hub)))
+    }
+
+    fn on_rig(files: Files<'_>, members: usize) -> Self {
+        let rig = Rig::up(members);
+        if members == 0 {
+            rig.hub().delete("clusterpropagationpolicy everywhere");
+        }
+        Self::start(files, rig.hub(), Running::Rig(Box::new(rig)))
+    }
+
+    fn start(files: Files<'_>, hub: Api, running: Running) -> Self {
+        let repository = Repository::with(files);
+        hub.apply(repository.source("default", "repo", "1h"));
+        Self { hub, repository, running }
+    }
+
+    /// The log of a hub from `by_process`.
+    pub fn log(&self) -> String {
+        let Running::Process(hub) = &self.running else { panic!("the rig has no log") };
+        hub.process.log()
+    }
+
+    pub fn rig(&self) -> &Rig {
+        let Running::Rig(rig) = &self.running else { panic!("a process has no virtual time") };
+        rig
     }
 
     /// Returns the id of the commit.
     pub fn commit_unfetched(&self, files: Files<'_>) -> String {
-        for (path, content) in files {
-            fs::write(self.repository.join(path), content).expect("written");
-        }
-        let id = commit_all(&self.repository, "next", &author(), Timestamp::UNIX_EPOCH);
-        id.expect("committed")
+        self.repository.commit(files)
     }
 
     /// Commits files and requests a fetch. Returns the id of the commit.
     pub fn commit(&self, files: Files<'_>) -> String {
         let id = self.commit_unfetched(files);
         let request = format!("reconcile.fluxcd.io/requestedAt={id}");
-        self.hub.ok(&["annotate", "--overwrite", "gitrepository", "repo", &request]);
+        self.hub.annotate("gitrepository repo", request);
         id
     }
 
@@ -99,11 +97,11 @@ impl Followed {
         let field = |it| format!("{{.status.conditions[?(@.type==\"{condition}\")].{it}}}");
         let path =
             format!("jsonpath={} {}: {}", field("status"), field("reason"), field("message"));
-        self.hub.wait(&["get", "kustomization", name, "-o", &path], text);
+        self.hub.shows(["get", "kustomization", name, "-o", &path], text);
     }
 
     #[track_caller]
     pub fn get(&self, objects: &str, path: &str) -> String {
-        self.hub.line(&format!("get {objects} -o jsonpath={{{path}}}")).ok()
+        self.hub.get(format!("{objects} -o jsonpath={{{path}}}"))
     }
 }

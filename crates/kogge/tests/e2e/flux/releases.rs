@@ -1,33 +1,31 @@
 //! HelmReleases on a fleet with tenants. The steps share one hub, and run at the same time.
 
-use std::{fs, path::Path, thread};
+use std::{fs, thread};
 
-use kogge_testkit::{Process, apps, kubectl, registry::Server, skip};
+use kogge_testkit::{Api, Fleet, apps, kubectl::helm_or_skip, registry::Server, skip};
 
-use crate::{
-    common::{Kubectl, path_with_helm, up_with},
-    scenarios::helm::{
-        self,
-        charts::{ALL_KINDS, Charts, apply, namespace, shows_ready, watch},
-    },
+use crate::scenarios::helm::{
+    self,
+    charts::{ALL_KINDS, Charts, apply, namespace, shows_ready, watch},
 };
 
 const CHART: &str = "chart: {spec: {chart: shop, \
                      sourceRef: {kind: HelmRepository, name: shop, namespace: kogge-system}}}";
 const NO_HOOKS: &str = "install: {disableHooks: true}, upgrade: {disableHooks: true}";
 
-struct Fleet {
-    hub: Kubectl,
+/// A hub with a repository of charts for its tenants.
+struct Tenants {
+    hub: Api,
     charts: Charts,
 }
 
 /// The HelmRelease `web` of a tenant, and the chart's objects in its namespace.
 struct Tenant<'a> {
-    hub: &'a Kubectl,
+    hub: &'a Api,
     name: &'static str,
 }
 
-impl Fleet {
+impl Tenants {
     /// A tenant with all rights in its namespace. Its policy places these kinds.
     fn tenant(&self, name: &'static str, kinds: &[&str]) -> Tenant<'_> {
         apply(&self.hub, &namespace(name, kinds));
@@ -42,7 +40,7 @@ impl Fleet {
 impl Tenant<'_> {
     #[track_caller]
     fn run(&self, line: &str) -> String {
-        self.hub.line(&format!("-n {} {line}", self.name)).ok()
+        self.hub.kubectl(format!("-n {} {line}", self.name)).ok()
     }
 
     #[track_caller]
@@ -67,23 +65,19 @@ impl Tenant<'_> {
     }
 }
 
-fn start(data: &Path, args: &[&str]) -> Process {
-    let args = [&["--members=2", "--default-service-account=default"], args].concat();
-    up_with(data, &args, &[("PATH", &path_with_helm())])
-}
-
 #[test]
 fn helm_releases_work_as_in_flux() {
-    let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let Some(_) = skip::unless(kubectl::helm(), "helm is missing") else { return };
-    let mut running = start(&data, &[]);
+    let Some(_) = helm_or_skip() else { return };
+    let Some(mut running) = Fleet::or_skip(&["--members=2", "--default-service-account=default"])
+    else {
+        return;
+    };
+    let hub = running.hub.clone();
     let Some(charts) = Charts::or_skip(&hub, "shop") else { return };
-    hub.line("delete clusterpropagationpolicy everywhere").ok();
-    let fleet = Fleet { hub, charts };
+    hub.delete("clusterpropagationpolicy everywhere");
+    let fleet = Tenants { hub, charts };
     tenant_has_only_the_rights_of_its_service_account(&fleet);
-    let steps: [fn(&Fleet); 9] = [
+    let steps: [fn(&Tenants); 9] = [
         |it| helm::run(&it.hub, &["member1", "member2"].map(|name| it.hub.member(name))),
         values_and_post_renderers_shape_the_objects,
         hook_without_a_policy_is_named_and_holds_no_other_release,
@@ -103,13 +97,12 @@ fn helm_releases_work_as_in_flux() {
     let it = fleet.tenant("crash", &ALL_KINDS);
     it.release("web", "values: {migrationTime: 3600}");
     it.shows("job/web-migration", "{.status.active}", "2");
-    running.kill().unwrap();
-    running = start(&data, &[]);
+    running.restart();
     it.shows("events", "{..message}", "Unlocked Helm release crash/web.v1 with chart shop@1.0.0");
     it.shows("secret/sh.helm.release.v1.web.v2", "{..labels.status}", "pending-upgrade");
 
-    running.kill().unwrap();
-    let _running = start(&data, &["--no-cross-namespace-refs=true"]);
+    running.setup.args.push("--no-cross-namespace-refs=true".to_owned());
+    running.restart();
     it.ready("web", "AccessDenied: the chart's source in namespace kogge-system cannot be used");
 }
 
@@ -127,19 +120,17 @@ fn published_charts_are_installed_upgraded_and_deleted() {
     let folder = apps::folder().filter(|it| it.join("charts").is_dir());
     let missing = format!("{} names no folder with charts", apps::FOLDER);
     let Some(folder) = skip::unless_given(folder, &missing) else { return };
-    let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _running = up_with(&data, &["--members=2"], &[("PATH", &path_with_helm())]);
-    let Some(charts) = Charts::or_skip(&hub, "shop") else { return };
+    let Some(fleet) = Fleet::or_skip(&["--members=2"]) else { return };
+    let hub = &fleet.hub;
+    let Some(charts) = Charts::or_skip(hub, "shop") else { return };
     let members = ["member1", "member2"].map(|name| hub.member(name));
-    let it = Tenant { hub: &hub, name: "kogge-system" };
+    let it = Tenant { hub, name: "kogge-system" };
     let names = PUBLISHED.map(|it| it.0.rsplit('/').next().unwrap());
     for (path, _) in PUBLISHED {
-        charts.add(&hub, folder.join(path).to_str().unwrap(), "1.0.0");
+        charts.add(hub, folder.join(path).to_str().unwrap(), "1.0.0");
     }
     it.run("annotate helmrepository shop reconcile.fluxcd.io/requestedAt=1");
-    hub.line("create namespace apps").ok();
+    hub.create("namespace apps");
     for step in ["install", "upgrade"] {
         let values = format!("podAnnotations: {{step: {step}}}");
         let spec = format!("targetNamespace: apps, values: {{{values}, controller: {{{values}}}}}");
@@ -160,10 +151,10 @@ fn published_charts_are_installed_upgraded_and_deleted() {
             member.shows(&line, &[step; PUBLISHED.len()].join(" "));
         }
     }
-    let listed = charts.helm(&hub, "list -n kogge-system");
+    let listed = charts.helm(hub, "list -n kogge-system");
     for name in names {
         assert!(listed.contains(&format!("{name} apps 2 ")), "{listed}");
-        let history = charts.helm(&hub, &format!("history {name} -n kogge-system"));
+        let history = charts.helm(hub, &format!("history {name} -n kogge-system"));
         assert!(
             history.contains("superseded") && history.ends_with("Upgrade complete"),
             "{history}"
@@ -172,13 +163,13 @@ fn published_charts_are_installed_upgraded_and_deleted() {
     it.run("delete hr --all");
     for member in &members {
         for (_, workload) in PUBLISHED {
-            member.wait_gone(&["-n", "apps", "get", workload]);
+            member.wait_gone(["-n", "apps", "get", workload]);
         }
     }
-    assert_eq!(charts.helm(&hub, "list -q -n kogge-system"), "");
+    assert_eq!(charts.helm(hub, "list -q -n kogge-system"), "");
 }
 
-fn tenant_has_only_the_rights_of_its_service_account(fleet: &Fleet) {
+fn tenant_has_only_the_rights_of_its_service_account(fleet: &Tenants) {
     apply(&fleet.hub, &namespace("rights", &ALL_KINDS));
     let it = Tenant { hub: &fleet.hub, name: "rights" };
     it.release("web", NO_HOOKS);
@@ -197,16 +188,16 @@ fn tenant_has_only_the_rights_of_its_service_account(fleet: &Fleet) {
     it.release("web", "suspend: true");
     fleet
         .hub
-        .line(&format!("-n rights patch hr web --type=merge -p {both}"))
+        .kubectl(format!("-n rights patch hr web --type=merge -p {both}"))
         .fails("exactly one of");
     let values = r#"-n rights patch hr web --type=merge -p {"spec":{"values":"a"}}"#;
-    fleet.hub.line(values).fails("must be a map");
+    fleet.hub.kubectl(values).fails("must be a map");
     let legacy = r#"{"spec":{"waitStrategy":{"name":"legacy"}}}"#;
-    let patched = fleet.hub.line(&format!("-n rights patch hr web --type=merge -p {legacy}"));
+    let patched = fleet.hub.kubectl(format!("-n rights patch hr web --type=merge -p {legacy}"));
     patched.warns("spec.waitStrategy.name: \"legacy\" has no effect yet");
 }
 
-fn values_and_post_renderers_shape_the_objects(fleet: &Fleet) {
+fn values_and_post_renderers_shape_the_objects(fleet: &Tenants) {
     let it = fleet.tenant("values", &ALL_KINDS);
     let spec = |target: &str| {
         format!(
@@ -228,7 +219,7 @@ fn values_and_post_renderers_shape_the_objects(fleet: &Fleet) {
     assert!(!it.run("get hr,events -o yaml").contains("hunter2"));
 }
 
-fn hook_without_a_policy_is_named_and_holds_no_other_release(fleet: &Fleet) {
+fn hook_without_a_policy_is_named_and_holds_no_other_release(fleet: &Tenants) {
     let it = fleet.tenant("hooks", &["Deployment"]);
     it.release("web", "");
     it.release("after", &format!("{NO_HOOKS}, dependsOn: [{{name: web}}]"));
@@ -246,7 +237,7 @@ fn hook_without_a_policy_is_named_and_holds_no_other_release(fleet: &Fleet) {
     it.ready("after", "InstallSucceeded");
 }
 
-fn exhausted_retries_end_with_a_reset_or_a_change(fleet: &Fleet) {
+fn exhausted_retries_end_with_a_reset_or_a_change(fleet: &Tenants) {
     let it = fleet.tenant("retries", &ALL_KINDS);
     let stalled = r#"{.status.conditions[?(@.type=="Stalled")].message}"#;
     it.release("web", "values: {migration: 1}, install: {remediation: {retries: 1}}");
@@ -258,7 +249,7 @@ fn exhausted_retries_end_with_a_reset_or_a_change(fleet: &Fleet) {
     it.ready("web", "UpgradeSucceeded: Helm upgrade succeeded for release retries/web.v3");
 }
 
-fn drift_is_corrected_except_for_ignored_fields(fleet: &Fleet) {
+fn drift_is_corrected_except_for_ignored_fields(fleet: &Tenants) {
     let it = fleet.tenant("drift", &ALL_KINDS);
     let ignore = "ignore: [{paths: [/spec/replicas], target: {kind: Deployment}}]";
     it.release("web", &format!("{NO_HOOKS}, driftDetection: {{mode: enabled, {ignore}}}"));
@@ -273,7 +264,7 @@ fn drift_is_corrected_except_for_ignored_fields(fleet: &Fleet) {
 }
 
 /// A suspended HelmRelease leaves its release behind, as Flux does on a cluster that moves in.
-fn release_of_another_program_is_taken_over(fleet: &Fleet) {
+fn release_of_another_program_is_taken_over(fleet: &Tenants) {
     let it = fleet.tenant("takeover", &ALL_KINDS);
     let spec = format!("{NO_HOOKS}, values: {{greeting: 'yes', migration: 0}}");
     it.release("web", &spec);
@@ -288,7 +279,7 @@ fn release_of_another_program_is_taken_over(fleet: &Fleet) {
     it.shows("configmap/web", "{.data.greeting}", "yes");
 }
 
-fn chart_has_the_name_in_its_archive_and_one_owner(fleet: &Fleet) {
+fn chart_has_the_name_in_its_archive_and_one_owner(fleet: &Tenants) {
     let (it, server) = (fleet.tenant("team", &ALL_KINDS), &fleet.charts.server);
     let entry =
         format!("{{name: alias, version: 9.0.0, urls: ['{}/shop-1.0.0.tgz']}}", server.url());
@@ -308,7 +299,7 @@ fn chart_has_the_name_in_its_archive_and_one_owner(fleet: &Fleet) {
     other.ready("web", "'kogge-system/team-b-web' belongs to HelmRelease team/b-web");
 }
 
-fn chart_of_an_oci_repository_waits_for_its_health_rule(fleet: &Fleet) {
+fn chart_of_an_oci_repository_waits_for_its_health_rule(fleet: &Tenants) {
     let (it, server) = (fleet.tenant("oci", &ALL_KINDS), &fleet.charts.server);
     let chart = fs::read(fleet.charts.dir.path().join("shop-1.0.0.tgz")).unwrap();
     let config = ("application/vnd.cncf.helm.config.v1+json", &b"{}"[..]);
@@ -351,7 +342,7 @@ fn can_confine() -> bool {
     version >= vec![6, 7] && has_landlock && !read("/proc/self/status").contains("Seccomp:\t2")
 }
 
-fn schema_of_a_tenant_reads_no_file_and_no_url(fleet: &Fleet) {
+fn schema_of_a_tenant_reads_no_file_and_no_url(fleet: &Tenants) {
     let Some(()) = skip::unless_given(can_confine().then_some(()), "this machine has no Landlock")
     else {
         return;
@@ -376,9 +367,7 @@ fn schema_of_a_tenant_reads_no_file_and_no_url(fleet: &Fleet) {
         .unwrap();
         charts.add(it.hub, name, "1.0.0");
     }
-    it.hub
-        .line("-n kogge-system annotate helmrepository shop reconcile.fluxcd.io/requestedAt=1")
-        .ok();
+    it.hub.annotate("-n kogge-system helmrepository shop", "reconcile.fluxcd.io/requestedAt=1");
     for (name, _) in references {
         let chart = CHART.replace("chart: shop", &format!("chart: {name}"));
         it.release(name, &chart);

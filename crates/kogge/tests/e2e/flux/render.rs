@@ -5,10 +5,11 @@ use std::{fs, os::unix::fs::symlink, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use insta::assert_snapshot;
-use kogge_testkit::kubectl::{self, Version};
+use kogge_testkit::{
+    kogge,
+    kubectl::{self, Version, path_with_helm},
+};
 use serde_json::{Value, json};
-
-use crate::common::{kogge, path_with_helm};
 
 const ENCRYPTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/e2e/flux/encrypted");
 

@@ -1,5 +1,6 @@
 //! Kustomizations with variables and with SOPS, on a running hub.
 
+use kogge_testkit::kubectl::{self, Version};
 use std::{fs, path::Path};
 
 use crate::flux::followed::{Followed, config_map, file, kustomization};
@@ -27,41 +28,40 @@ const VARIABLES: &str = "postBuild: {substitute: {zone: a}, substituteFrom: [{ki
 
 #[track_caller]
 fn assert_reports_no_secret(it: &Followed) {
-    let printed = it.hub.ok(&["get", "kustomizations,events", "-o", "yaml"]) + &it.process.log();
+    let printed = it.hub.kubectl("get kustomizations,events -o yaml").ok() + &it.log();
     assert!(!printed.contains(SECRET), "{printed}");
 }
 
 #[test]
 fn variables_follow_their_objects_and_secrets_stay_hidden() {
     let place = file("app/place.yaml", &config_map("place", "'${region}-${zone}'"));
-    let Some(it) = Followed::by_hub(&[place, file("app/db.yaml", &service("${port}"))]) else {
-        return;
-    };
-    it.hub.send("apply", &kustomization("app", &[VARIABLES]));
+    let Some(_) = kubectl::or_skip(Version::V1_37) else { return };
+    let it = Followed::by_process(&[place, file("app/db.yaml", &service("${port}"))]);
+    it.hub.apply(kustomization("app", &[VARIABLES]));
     it.reports("app", "Ready", "BuildFailed: spec.postBuild: ConfigMap vars does not exist");
-    it.hub.send("apply", &inputs("region: eu, zone: x", "password: hunter2-a"));
+    it.hub.apply(inputs("region: eu, zone: x", "password: hunter2-a"));
     it.reports("app", "Ready", "app/db.yaml:1: Service db: variable port is not set");
-    it.hub.send("apply", &inputs("region: eu, zone: x, port: '80'", "password: hunter2-a"));
+    it.hub.apply(inputs("region: eu, zone: x, port: '80'", "password: hunter2-a"));
     it.reports("app", "Ready", "True");
     assert_eq!(it.get("configmap/place", ".data.a"), "eu-a");
     assert_eq!(it.get("service/db", ".spec.ports[0].port"), "80");
 
-    it.hub.line("create configmap late --from-literal region=us").ok();
+    it.hub.kubectl("create configmap late --from-literal region=us").ok();
     it.hub.shows("get configmap/place -o yaml", "us-a");
-    it.hub.line("delete configmap late").ok();
+    it.hub.delete("configmap late");
     it.hub.shows("get configmap/place -o yaml", "eu-a");
-    assert_eq!(it.process.log().matches("rendered").count(), 1, "variables need no new build");
+    assert_eq!(it.log().matches("rendered").count(), 1, "variables need no new build");
 
     let change = tempfile::NamedTempFile::new().expect("a file");
     fs::write(&change, inputs("region: asia, port: '80'", "password: hunter2-b")).expect("written");
-    let plan = it.hub.kogge(&format!("plan -o json -f {}", change.path().display())).ok();
+    let plan = it.hub.kogge(format!("plan -o json -f {}", change.path().display())).ok();
     assert!(plan.contains("asia-a") && plan.contains("metadata.labels.a"), "{plan}");
     assert!(!plan.contains(SECRET), "{plan}");
 
-    it.hub.send("apply", &inputs("region: eu, port: '80'", "password: hunter2 is no label"));
+    it.hub.apply(inputs("region: eu, port: '80'", "password: hunter2 is no label"));
     it.reports("app", "Ready", "it is invalid: metadata.labels");
     assert_reports_no_secret(&it);
-    it.hub.send("apply", &inputs("region: eu, port: '80'", "password: 'hunter2: ['"));
+    it.hub.apply(inputs("region: eu, port: '80'", "password: 'hunter2: ['"));
     it.reports("app", "Ready", "it is not valid YAML with the values of its variables");
     assert_reports_no_secret(&it);
 }
@@ -74,15 +74,16 @@ fn encrypted_files_are_applied_only_with_their_key() {
     };
     let names =
         ["kustomization.yaml", "secret.yaml", "patch.yaml", "token.env", "tls.key", "values.yaml"];
-    let Some(it) = Followed::by_hub(&names.map(read)) else { return };
-    it.hub.send("apply", &kustomization("app", &[]));
+    let Some(_) = kubectl::or_skip(Version::V1_37) else { return };
+    let it = Followed::by_process(&names.map(read));
+    it.hub.apply(kustomization("app", &[]));
     it.reports("app", "Ready", "is encrypted with SOPS. Set spec.decryption");
     let decryption = "decryption: {provider: sops, secretRef: {name: keys}}";
-    it.hub.send("apply", &kustomization("app", &[decryption]));
+    it.hub.apply(kustomization("app", &[decryption]));
     it.reports("app", "Ready", "spec.decryption: Secret keys does not exist");
-    it.hub.line("get secret db").fails("NotFound");
+    it.hub.kubectl("get secret db").fails("NotFound");
 
-    it.hub.line(&format!("create secret generic keys --from-file {ENCRYPTED}/test.agekey")).ok();
+    it.hub.kubectl(format!("create secret generic keys --from-file {ENCRYPTED}/test.agekey")).ok();
     it.reports("app", "Ready", "True");
     assert_eq!(it.get("secret/db", ".data.password"), "aHVudGVyMi1kYg==");
     assert_eq!(it.get("configmap/settings", ".data.token"), "hunter2-patch");
@@ -90,7 +91,7 @@ fn encrypted_files_are_applied_only_with_their_key() {
 
     // The cached build has decrypted files. A Kustomization without the key must not get it.
     let stranger = kustomization("app", &["decryption: {provider: sops}"]);
-    it.hub.send("apply", &stranger.replace("{name: app,", "{name: stranger,"));
+    it.hub.apply(stranger.replace("{name: app,", "{name: stranger,"));
     it.reports("stranger", "Ready", "no key fits");
 
     // kustomize quotes a patch that it cannot apply.

@@ -1,11 +1,9 @@
 //! The health of custom resources. The tests play their controllers.
 
-use kogge_testkit::wait_until;
+use kogge_testkit::kubectl::{self, Version};
+use kogge_testkit::{Api, SOON, wait_until};
 
-use crate::{
-    common::{Kubectl, SOON},
-    flux::followed::{Followed, file, kustomization},
-};
+use crate::flux::followed::{Followed, file, kustomization};
 
 const CLUSTERS: [&str; 3] = ["member1", "member2", "member3"];
 
@@ -42,12 +40,13 @@ impl Custom {
              {{type: object, x-kubernetes-preserve-unknown-fields: true}}}}}}\n"
         );
         let files = [file("app/crd.yaml", &definition), manifest(group, kind, 1)];
-        let fleet = Followed::by_fleet(&files)?;
-        fleet.hub.send("apply", &kustomization("app", &["wait: true"]));
+        kubectl::or_skip(Version::V1_37)?;
+        let fleet = Followed::by_fleet(&files);
+        fleet.hub.apply(kustomization("app", &["wait: true"]));
         Some(Self { fleet, group, kind })
     }
 
-    fn hub(&self) -> &Kubectl {
+    fn hub(&self) -> &Api {
         &self.fleet.hub
     }
 
@@ -63,11 +62,11 @@ impl Custom {
     fn report(&self, cluster: &str, size: u32, status: &str) {
         let (member, name) = (self.hub().member(cluster), self.name());
         wait_until(SOON, "the cluster has the object", || {
-            let found = member.run(&["get", &name, "-o", "jsonpath={.spec.size}"]);
+            let found = member.try_get([&name, "-o", "jsonpath={.spec.size}"]);
             found.ok().filter(|it| *it == size.to_string())
         });
         let patch = format!(r#"{{"status":{status}}}"#);
-        member.ok(&["patch", &name, "--subresource=status", "--type=merge", "-p", &patch]);
+        member.kubectl(["patch", &name, "--subresource=status", "--type=merge", "-p", &patch]).ok();
     }
 
     #[track_caller]
@@ -78,11 +77,14 @@ impl Custom {
     }
 
     fn is_ready_on_the_hub(&self) -> bool {
-        self.hub().run(&["wait", &self.name(), "--for=condition=Ready", "--timeout=0"]).is_ok()
+        self.hub()
+            .kubectl(["wait", &self.name(), "--for=condition=Ready", "--timeout=0"])
+            .result()
+            .is_ok()
     }
 
     fn add_stages(&self) {
-        self.hub().send("apply", STAGES);
+        self.hub().apply(STAGES);
         self.stages_show("revision 1 is on all stages");
     }
 
@@ -104,7 +106,7 @@ fn degraded_argo_rollout_stops_its_stage_and_fails_its_kustomization() {
     it.report("member1", 2, r#"{"phase":"Degraded","observedGeneration":"2","message":"no"}"#);
     it.stages_show("stage canary has failed");
     it.why_shows("unhealthy: failed by its CEL rule: phase Degraded: no");
-    let size = it.hub().member("member2").ok(&["get", &it.name(), "-o", "jsonpath={.spec.size}"]);
+    let size = it.hub().member("member2").get([&it.name(), "-o", "jsonpath={.spec.size}"]);
     assert_eq!(size, "1");
     it.fleet.reports("app", "Healthy", "False HealthCheckFailed");
 }
@@ -119,7 +121,7 @@ fn ready_on_one_cluster_is_not_ready() {
     let Some(it) = Custom::start("example.com", "Widget") else { return };
     let ready = r#"{"conditions":[{"type":"Ready","status":"True"}]}"#;
     it.report("member1", 1, ready);
-    it.hub().shows(&format!("get {} -o jsonpath={{.status.conditions}}", it.name()), "Ready");
+    it.hub().shows(format!("get {} -o jsonpath={{.status.conditions}}", it.name()), "Ready");
     assert!(!it.is_ready_on_the_hub());
     it.report("member2", 1, ready);
     it.report("member3", 1, ready);
@@ -158,7 +160,9 @@ fn unjudged_health_is_shown_until_the_fleet_has_a_rule() {
         let rule =
             format!("[{{apiVersion: example.com/v1, current: 'true', failed: \"{failed}\"}}]");
         let data = format!("--from-literal=healthCheckExprs={rule}");
-        it.hub().run(&["create", "configmap", "kogge-health-rules", "-n", "kogge-system", &data])
+        it.hub()
+            .kubectl(["create", "configmap", "kogge-health-rules", "-n", "kogge-system", &data])
+            .result()
     };
     let refusal = rules("status.mood ==").unwrap_err();
     assert!(

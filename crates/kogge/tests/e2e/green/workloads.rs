@@ -1,26 +1,26 @@
 //! `kubectl rollout status` ends on the hub when it would on each cluster, and not before.
 
-use kogge_testkit::manifests::{NAMESPACE, deployment};
+use kogge_testkit::{
+    Api, Fleet,
+    manifests::{NAMESPACE, deployment},
+};
 
-use crate::common::{Kubectl, up_with};
-
-fn start() -> Option<(Kubectl, impl Sized)> {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let hub = Kubectl::or_skip(dir.path().join("kubeconfig"))?;
-    let process = up_with(dir.path(), &["--members", "2"], &[]);
-    hub.send("apply", &format!("{NAMESPACE}{}", deployment("web", 1)));
-    hub.line("rollout status deploy/web -n shop --timeout=60s").ok();
-    Some((hub, (process, dir)))
+fn start() -> Option<(Api, Fleet)> {
+    let fleet = Fleet::or_skip(&["--members=2"])?;
+    let hub = fleet.hub.clone();
+    hub.apply(format!("{NAMESPACE}{}", deployment("web", 1)));
+    hub.kubectl("rollout status deploy/web -n shop --timeout=60s").ok();
+    Some((hub, fleet))
 }
 
 #[test]
 fn old_pod_beside_a_new_one_that_never_starts_is_no_success() {
     let Some((hub, _fleet)) = start() else { return };
-    hub.line("set resources deploy/web -n shop --requests=cpu=500").ok();
+    hub.kubectl("set resources deploy/web -n shop --requests=cpu=500").ok();
     let progress = "-o jsonpath={.status.observedGeneration}:{.status.conditions[1].message}";
     let stuck = "2:rolled out on 0 of 2 clusters: member1 1/1, member2 1/1";
-    hub.shows(&format!("get deploy web -n shop {progress}"), stuck);
-    let status = hub.line("rollout status deploy/web -n shop --watch=false").ok();
+    hub.shows(format!("get deploy web -n shop {progress}"), stuck);
+    let status = hub.kubectl("rollout status deploy/web -n shop --watch=false").ok();
     assert!(status.contains("1 old replicas are pending termination"), "{status}");
 }
 
@@ -35,16 +35,16 @@ spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}, maxRe
 fn workload_that_an_autoscaler_has_put_to_zero_is_rolled_out() {
     let Some((hub, _fleet)) = start() else { return };
     let member = hub.member("member1");
-    member.send("create", AUTOSCALER);
+    member.kubectl_with("create", AUTOSCALER).ok();
     let zero =
         r#"--subresource=scale --field-manager=keda --type=merge -p {"spec":{"replicas":0}}"#;
-    member.line(&format!("patch deploy web -n shop {zero}")).ok();
+    member.kubectl(format!("patch deploy web -n shop {zero}")).ok();
     member.shows("get deploy web -n shop", "0/0");
-    hub.line("set image deploy/web -n shop web=nginx:1.30").ok();
-    hub.line("rollout status deploy/web -n shop --timeout=30s").ok();
+    hub.kubectl("set image deploy/web -n shop web=nginx:1.30").ok();
+    hub.kubectl("rollout status deploy/web -n shop --timeout=30s").ok();
     member.shows("get deploy web -n shop", "0/0");
     let health = "-o jsonpath={.status.aggregatedStatus[*].health}";
-    hub.shows(&format!("get resourcebinding web-deployment -n shop {health}"), "Healthy Healthy");
+    hub.shows(format!("get resourcebinding web-deployment -n shop {health}"), "Healthy Healthy");
 }
 
 const SET: &str = "
@@ -67,11 +67,11 @@ spec: {containers: [{name: a, image: a}]}
 #[test]
 fn stateful_set_is_not_ready_while_its_cluster_refuses_the_pods_of_an_autoscaler() {
     let Some((hub, _fleet)) = start() else { return };
-    hub.send("apply", SET);
-    hub.line("rollout status sts/db -n shop --timeout=60s").ok();
+    hub.apply(SET);
+    hub.kubectl("rollout status sts/db -n shop --timeout=60s").ok();
     let member = hub.member("member1");
-    member.send("create", IN_THE_WAY);
-    member.line("scale sts/db -n shop --replicas=2").ok();
+    member.kubectl_with("create", IN_THE_WAY).ok();
+    member.scale("sts/db -n shop", 2);
     hub.shows("get rb db-statefulset -n shop -o json", "1 of 2 created");
     hub.shows("rollout status sts/db -n shop --watch=false", "Waiting");
 }

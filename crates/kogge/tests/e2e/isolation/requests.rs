@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use kogge_testkit::{Api, SOON};
 use serde_json::json;
 use tokio_rustls::rustls::{
     ClientConfig, ClientConnection, RootCertStore, StreamOwned,
@@ -14,7 +15,6 @@ use tokio_rustls::rustls::{
 };
 
 use super::{account, hub_or_skip, with_token};
-use crate::common::{Kubectl, SOON};
 
 type Stream = BufReader<StreamOwned<ClientConnection, TcpStream>>;
 
@@ -27,13 +27,13 @@ struct Caller {
 }
 
 impl Caller {
-    fn of(hub: &Kubectl) -> Self {
+    fn of(hub: &Api) -> Self {
         let (pem, mut roots) =
-            (hub.line("get --raw /kogge/v1/authority").ok(), RootCertStore::empty());
+            (hub.kubectl("get --raw /kogge/v1/authority").ok(), RootCertStore::empty());
         roots.add(CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap();
         let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
         let config = config.with_safe_default_protocol_versions().unwrap();
-        let url = hub.line("config view --minify -o jsonpath={..server}").ok();
+        let url = hub.kubectl("config view --minify -o jsonpath={..server}").ok();
         let config = Arc::new(config.with_root_certificates(roots).with_no_client_auth());
         Self { address: url.replace("https://", ""), config }
     }
@@ -71,14 +71,14 @@ fn bearer(token: &str) -> String {
 
 #[test]
 fn every_route_refuses_callers_without_rights_before_the_body() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &[]) else { return };
+    let Some(running) = hub_or_skip(&[]) else { return };
+    let hub = running.api.clone();
     let caller = Caller::of(&hub);
     let printed = hub.kogge("token create").ok();
     let bootstrap = printed.split_whitespace().find(|it| it.matches('.').count() == 2).unwrap();
     for user in ["--user=kogge:backup", "--serviceaccount=bank:root"] {
         let name = &user[2..6];
-        hub.line(&format!("create clusterrolebinding {name} --clusterrole=cluster-admin {user}"))
+        hub.kubectl(format!("create clusterrolebinding {name} --clusterrole=cluster-admin {user}"))
             .ok();
     }
     let backup = bearer(&account(&hub, "bank", "root")) + "Impersonate-User: kogge:backup\r\n";
@@ -103,11 +103,11 @@ fn every_route_refuses_callers_without_rights_before_the_body() {
 
 #[test]
 fn accounts_of_a_namespace_have_one_share_on_all_routes() {
-    let dir = tempfile::tempdir().unwrap();
     let flags = ["--max-mutating-requests-inflight=4"];
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &flags) else { return };
+    let Some(running) = hub_or_skip(&flags) else { return };
+    let hub = running.api.clone();
     let caller = Caller::of(&hub);
-    hub.line("create clusterrolebinding all --clusterrole=edit --group=system:serviceaccounts")
+    hub.kubectl("create clusterrolebinding all --clusterrole=edit --group=system:serviceaccounts")
         .ok();
     let [first, second] = ["a", "b"].map(|it| bearer(&account(&hub, "shop", it)));
     let create = "POST /api/v1/namespaces/shop/configmaps";
@@ -120,10 +120,10 @@ fn accounts_of_a_namespace_have_one_share_on_all_routes() {
 
 #[test]
 fn bodies_are_limited_by_their_values() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, process)) = hub_or_skip(dir.path(), &[]) else { return };
+    let Some(running) = hub_or_skip(&[]) else { return };
+    let hub = running.api.clone();
     let (caller, token) = (Caller::of(&hub), account(&hub, "shop", "ci"));
-    hub.line("create rolebinding ci -n shop --clusterrole=edit --serviceaccount=shop:ci").ok();
+    hub.kubectl("create rolebinding ci -n shop --clusterrole=edit --serviceaccount=shop:ci").ok();
     let plan = |objects: &[String]| {
         let manifests = objects.iter().map(|it| format!(r#"{{"place":"a.yaml","value":{it}}}"#));
         let manifests = manifests.collect::<Vec<_>>().join(",");
@@ -141,7 +141,7 @@ fn bodies_are_limited_by_their_values() {
     // Parsed at once, these 30 MB would need more than 2 GiB.
     let maps = format!(r#"{{"a":[{}1]}}"#, r#"{"a":1},"#.repeat(100_000));
     assert_eq!(plan(&vec![maps; 38]), 413);
-    if let Ok((_, peak)) = kogge_testkit::usage::memory_mib(process.pid()) {
+    if let Ok((_, peak)) = kogge_testkit::usage::memory_mib(running.process.pid()) {
         assert!(peak < 512, "{peak} MiB");
     }
 
@@ -154,7 +154,7 @@ fn bodies_are_limited_by_their_values() {
 
 #[test]
 fn token_of_32_kb_reaches_the_authentication() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &[]) else { return };
-    with_token(&hub, &"a".repeat(40_000)).line("get --raw /api").fails("must be logged in");
+    let Some(running) = hub_or_skip(&[]) else { return };
+    let hub = running.api.clone();
+    with_token(&hub, &"a".repeat(40_000)).kubectl("get --raw /api").fails("must be logged in");
 }

@@ -1,7 +1,9 @@
 //! The role for tenants, and the namespaces that clusters reserve.
 
+use kogge_testkit::{Fleet, SOON};
+
 use super::{account, hub_or_skip, with_token};
-use crate::common::{Kubectl, up_with};
+use crate::people::User as _;
 
 const LIMITS: &str = "
 apiVersion: policy.karmada.io/v1alpha1
@@ -23,83 +25,81 @@ const RAISE: &str =
 
 #[test]
 fn tenant_cannot_lift_its_limits() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &[]) else { return };
-    hub.send("apply", LIMITS);
-    hub.line(&format!("{LEVEL}=baseline")).ok();
+    let Some(running) = hub_or_skip(&[]) else { return };
+    let hub = running.api.clone();
+    hub.apply(LIMITS);
+    hub.kubectl(format!("{LEVEL}=baseline")).ok();
     let tenant = with_token(&hub, &account(&hub, "shop", "default"));
     let bind = "create rolebinding all -n shop --serviceaccount=shop:default --clusterrole";
 
     // Earlier releases advised this role.
-    hub.line(&format!("{bind}=cluster-admin")).ok();
+    hub.kubectl(format!("{bind}=cluster-admin")).ok();
     for change in
         ["delete federatedresourcequota team -n shop", RAISE, &format!("{LEVEL}=privileged")]
     {
-        tenant.line(change).fails("in the whole fleet");
+        tenant.kubectl(change).fails("in the whole fleet");
     }
-    tenant.send("apply", LIMITS);
-    tenant.line(&format!("{LEVEL}=restricted")).ok();
+    tenant.apply(LIMITS);
+    tenant.kubectl(format!("{LEVEL}=restricted")).ok();
     let findings = || hub.kogge("check security").out;
     assert!(findings().contains("lift the limits of namespace shop"), "{}", findings());
 
-    hub.line("delete rolebinding all -n shop").ok();
-    hub.line(&format!("{bind}=system:kogge:tenant")).ok();
+    hub.kubectl("delete rolebinding all -n shop").ok();
+    hub.kubectl(format!("{bind}=system:kogge:tenant")).ok();
     assert!(!findings().contains("lift the limits"));
-    tenant.send("apply", POLICY);
+    tenant.apply(POLICY);
     for resource in ["deployments", "rolebindings", "helmreleases", "providers", "serviceexports"] {
-        tenant.line(&format!("auth can-i create {resource} -n shop")).ok();
+        tenant.kubectl(format!("auth can-i create {resource} -n shop")).ok();
     }
     for resource in ["namespaces", "resourcequotas", "federatedresourcequotas", "stagedrollouts"] {
-        assert_eq!(tenant.line(&format!("auth can-i patch {resource} -n shop")).out, "no\n");
+        assert_eq!(tenant.kubectl(format!("auth can-i patch {resource} -n shop")).out, "no\n");
         // A policy would carry such a role to the clusters.
         let role = format!("create role lift -n shop --verb=patch --resource={resource}");
-        tenant.line(&role).fails("not currently held");
+        tenant.kubectl(&role).fails("not currently held");
     }
     tenant
-        .line("create rolebinding lift -n shop --clusterrole=cluster-admin --user=a")
+        .kubectl("create rolebinding lift -n shop --clusterrole=cluster-admin --user=a")
         .fails("not currently held");
 }
 
 #[test]
 fn fleet_view_withholds_reserved_namespaces() {
-    let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _process = up_with(&data, &["--members", "2"], &[]);
-    hub.line("annotate cluster member2 kogge.dev/reserved-namespaces=vault").ok();
-    for cluster in [&hub.member("member1"), &hub.member("member2"), &hub] {
-        cluster.line("create namespace vault").ok();
+    let Some(fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
+    let hub = &fleet.hub;
+    hub.kubectl("annotate cluster member2 kogge.dev/reserved-namespaces=vault").ok();
+    for cluster in [&hub.member("member1"), &hub.member("member2"), hub] {
+        cluster.kubectl("create namespace vault").ok();
     }
     for name in ["member1", "member2"] {
-        hub.member(name).line("run a --image=nginx -n vault").ok();
+        hub.member(name).kubectl("run a --image=nginx -n vault").ok();
         hub.shows("top pods -n vault", &format!("a.{name}"));
-        kogge_testkit::wait_until(crate::common::SOON, "the archive has Events", || {
+        kogge_testkit::wait_until(SOON, "the archive has Events", || {
             hub.kogge("events -n vault").out.contains(name).then_some(())
         });
     }
-    hub.line(
+    hub.kubectl(
         "create role all -n vault --verb=get,list,watch --resource=pods,events,pods.metrics.k8s.io",
     )
     .ok();
-    hub.line("create rolebinding all -n vault --role=all --serviceaccount=vault:ann").ok();
-    let user = with_token(&hub, &account(&hub, "vault", "ann"));
+    hub.kubectl("create rolebinding all -n vault --role=all --serviceaccount=vault:ann").ok();
+    let user = with_token(hub, &account(hub, "vault", "ann"));
     let watch = "get --raw /api/v1/namespaces/vault/pods?watch=1&timeoutSeconds=1";
     let mut printed = vec![user.kogge("events -n vault").ok()];
     printed.extend(
         ["get pods -n vault", "get events -n vault", "top pods -n vault", watch]
-            .map(|it| user.line(it).ok()),
+            .map(|it| user.kubectl(it).ok()),
     );
     for it in printed {
         // The hub's own Events name the clusters of a policy.
         let it = it.replace("member1, member2", "");
         assert!(it.contains("member1") && !it.contains("member2"), "{it}");
     }
-    user.line("get pods -n vault").warns("the namespace is reserved on 1 of the clusters");
-    user.line("get pod a.member2 -n vault").fails("NotFound");
-    user.line("get pod a.member1 -n vault").ok();
+    user.kubectl("get pods -n vault").warns("the namespace is reserved on 1 of the clusters");
+    user.kubectl("get pod a.member2 -n vault").fails("NotFound");
+    user.kubectl("get pod a.member1 -n vault").ok();
 
-    hub.line("create clusterrolebinding all --clusterrole=view --serviceaccount=vault:ann").ok();
+    hub.kubectl("create clusterrolebinding all --clusterrole=view --serviceaccount=vault:ann").ok();
     let watch = user.open(&["get", "--raw", "/api/v1/namespaces/vault/pods?watch=1"], "a.member2");
-    hub.line("delete clusterrolebinding all").ok();
+    hub.kubectl("delete clusterrolebinding all").ok();
     crate::people::assert_ends(watch, "Forbidden");
 }

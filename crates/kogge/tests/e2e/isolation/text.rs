@@ -1,5 +1,6 @@
 //! Users' text stays text: in advice, in the terminal and in plans.
 
+use kogge_testkit::kubectl::{self, Version};
 use std::{fs, path::Path};
 
 use serde_json::json;
@@ -9,26 +10,26 @@ use crate::flux::followed::{Followed, file, kustomization};
 
 #[test]
 fn advice_has_no_command_of_a_tenant_and_grants_no_fleet() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &[]) else { return };
+    let Some(running) = hub_or_skip(&[]) else { return };
+    let hub = running.api.clone();
     let secret = "{apiVersion: v1, kind: Secret, name: a, namespace: kogge-system}";
     for (name, field) in [
         ("account", "serviceAccountName: 'a -n shop; echo PASTED #'"),
         ("system", &format!("healthChecks: [{secret}]")),
     ] {
-        hub.send("apply", &kustomization(name, &[field]));
+        hub.apply(kustomization(name, &[field]));
         let get = ["get", "kustomization", name, "-o", "jsonpath={.status.conditions}"];
-        let message = hub.wait(&get, "AccessDenied");
+        let message = hub.shows(get, "AccessDenied");
         assert!(!message.contains("kubectl") && !message.contains("PASTED"), "{message}");
     }
 }
 
 #[test]
 fn escape_sequences_do_not_reach_the_terminal() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &[]) else { return };
-    hub.line("create configmap web -n shop").ok();
-    let uid = hub.line("get configmap web -n shop -o jsonpath={.metadata.uid}").ok();
+    let Some(running) = hub_or_skip(&[]) else { return };
+    let hub = running.api.clone();
+    hub.kubectl("create configmap web -n shop").ok();
+    let uid = hub.kubectl("get configmap web -n shop -o jsonpath={.metadata.uid}").ok();
     let event = json!({
         "apiVersion": "v1", "kind": "Event", "metadata": {"name": "a", "namespace": "shop"},
         "involvedObject": {"apiVersion": "v1", "kind": "ConfigMap", "name": "web",
@@ -36,7 +37,7 @@ fn escape_sequences_do_not_reach_the_terminal() {
         "type": "Warning", "reason": "Any", "message": "\u{1b}[31mred",
         "lastTimestamp": "2100-01-01T00:00:00Z",
     });
-    hub.send("create", &event.to_string());
+    hub.kubectl_with("create", event.to_string()).ok();
     let why = hub.kogge("why configmap/web -n shop").ok();
     assert!(why.contains(r"\u001b[31mred"), "{why:?}");
 }
@@ -58,17 +59,20 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
         file("app/token.env", &read("token.env")),
         file("app/map.yaml", &map("web", "size: a")),
     ];
-    let Some(it) = Followed::by_hub(&files) else { return };
+    let Some(_) = kubectl::or_skip(Version::V1_37) else { return };
+    let it = Followed::by_process(&files);
     let key = fixtures.join("test.agekey");
-    it.hub.line(&format!("create secret generic keys --from-file {}", key.display())).ok();
+    it.hub.kubectl(format!("create secret generic keys --from-file {}", key.display())).ok();
     it.hub
-        .line("create secret generic vars --from-literal password=hunter2 --from-literal size=5Gi")
+        .kubectl(
+            "create secret generic vars --from-literal password=hunter2 --from-literal size=5Gi",
+        )
         .ok();
     let spec = [
         "decryption: {provider: sops, secretRef: {name: keys}}",
         "postBuild: {substituteFrom: [{kind: Secret, name: vars}]}",
     ];
-    it.hub.send("apply", &kustomization("app", &spec));
+    it.hub.apply(kustomization("app", &spec));
     it.reports("app", "Ready", "True");
 
     let copy = "replacements: [{source: {kind: Secret, fieldPath: data.TOKEN}, targets: \
@@ -78,7 +82,7 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
         file("app/map.yaml", &maps),
         file("app/kustomization.yaml", &format!("{base}{copy}")),
     ]);
-    let plan = it.hub.kogge(&format!("plan -o json --from {commit}")).ok();
+    let plan = it.hub.kogge(format!("plan -o json --from {commit}")).ok();
     assert!(plan.contains("data.size") && plan.contains("data.x-hidden"), "{plan}");
     for absent in ["hunter2", "data.same", "Secret"] {
         assert!(!plan.contains(absent), "{absent}: {plan}");
@@ -93,7 +97,7 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
             file("app/map.yaml", manifest),
             file("app/kustomization.yaml", base),
         ]);
-        it.hub.kogge(&format!("plan -o json --from {commit}")).ok()
+        it.hub.kogge(format!("plan -o json --from {commit}")).ok()
     };
     assert!(plan(claim).contains("PersistentVolumeClaim"));
     assert!(
@@ -101,7 +105,7 @@ fn plan_puts_no_secret_into_names_and_shows_only_real_changes() {
     );
     let marked = r#"{"metadata":{"annotations":{"KEY":"true"}},"spec":{"patches":[{"patch":"[]","target":{}}]}}"#;
     let marked = marked.replace("KEY", kogge_api::flux::HAS_SECRETS);
-    it.hub.line(&format!("patch kustomization app --type=merge -p {marked}")).ok();
+    it.hub.kubectl(format!("patch kustomization app --type=merge -p {marked}")).ok();
     assert!(plan(claim).contains("its patches may contain a secret"));
 }
 
@@ -114,15 +118,15 @@ rules: [{apiGroups: ['*'], resources: ['*'], verbs: [get, plan]}]
 
 /// A caller without `patch` cannot tell a right guess of a secret from a wrong one.
 fn check_guesses(it: &Followed, base: &str, map: &str) {
-    it.hub.send("apply", PLANNER);
+    it.hub.apply(PLANNER);
     it.hub
-        .line("create clusterrolebinding ci --clusterrole=planner --serviceaccount=default:ci")
+        .kubectl("create clusterrolebinding ci --clusterrole=planner --serviceaccount=default:ci")
         .ok();
     let pipeline = with_token(&it.hub, &account(&it.hub, "default", "ci"));
     let plan = |manifests: &str| {
         let files = [file("app/map.yaml", manifests), file("app/kustomization.yaml", base)];
         let commit = it.commit_unfetched(&files);
-        pipeline.kogge(&format!("plan -o json --from {commit}")).ok().replace(&commit, "")
+        pipeline.kogge(format!("plan -o json --from {commit}")).ok().replace(&commit, "")
     };
     let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: vars}\nstringData:";
     let in_secret = |guess: &str| plan(&format!("{map}{secret} {{password: {guess}}}\n"));
@@ -135,8 +139,8 @@ fn check_guesses(it: &Followed, base: &str, map: &str) {
 
 #[test]
 fn plan_hides_the_values_of_releases_and_the_addresses_of_providers() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _process)) = hub_or_skip(dir.path(), &[]) else { return };
+    let Some(running) = hub_or_skip(&[]) else { return };
+    let hub = running.api.clone();
     let objects = "
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
@@ -148,7 +152,7 @@ kind: Provider
 metadata: {name: chat}
 spec: {type: generic, suspend: true, address: 'https://chat.invalid/hunter2-old'}
 ";
-    hub.send("apply", objects);
+    hub.apply(objects);
     fs::write(hub.kubeconfig.with_file_name("new.yaml"), objects.replace("-old", "-new")).unwrap();
     let plan = hub.kogge("plan -f new.yaml").ok();
     assert!(plan.contains("spec.values.a") && plan.contains("spec.address"), "{plan}");

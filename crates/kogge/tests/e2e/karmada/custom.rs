@@ -1,11 +1,9 @@
 //! Custom workloads: divided by their scale subresource or by scripts, and sent in their own version.
 
+use kogge_testkit::Api;
 use serde_json::{Value, json};
 
-use crate::{
-    common::Kubectl,
-    karmada::shop::{Shop, block},
-};
+use crate::karmada::shop::{Shop, block};
 
 const GUIDE: &str = include_str!("../../../../../docs/guide/custom-workloads.md");
 const BINDING: &str = "-n shop get resourcebinding work-pool.example.com -o yaml";
@@ -24,10 +22,10 @@ fn version(name: &str, scale: &Value) -> Value {
         "subresources": {"status": {}, "scale": scale}})
 }
 
-fn install(hub: &Kubectl, definition: &str) {
-    hub.send("apply", definition);
+fn install(hub: &Api, definition: &str) {
+    hub.apply(definition);
     for name in ["member1", "member2"] {
-        hub.shows(&format!("get cluster {name} -o yaml"), "kind: Pool");
+        hub.shows(format!("get cluster {name} -o yaml"), "kind: Pool");
     }
 }
 
@@ -48,14 +46,14 @@ fn pool(version: &str, spec: &Value) -> String {
 }
 
 #[track_caller]
-fn has(hub: &Kubectl, field: &str, value: &str) {
-    hub.shows(&format!("-n shop get pool work -o jsonpath=<{{{field}}}>"), &format!("<{value}>"));
+fn has(hub: &Api, field: &str, value: &str) {
+    hub.shows(format!("-n shop get pool work -o jsonpath=<{{{field}}}>"), &format!("<{value}>"));
 }
 
-fn report(member: &Kubectl, status: &Value) {
+fn report(member: &Api, status: &Value) {
     let patch = json!({"status": status});
     member
-        .line(&format!("-n shop patch pool work --subresource=status --type=merge -p {patch}"))
+        .kubectl(format!("-n shop patch pool work --subresource=status --type=merge -p {patch}"))
         .ok();
 }
 
@@ -66,42 +64,39 @@ fn scale_subresource_divides_only_for_a_policy_that_names_the_kind() {
     let scale =
         json!({"specReplicasPath": ".spec.workers", "statusReplicasPath": ".status.workers"});
     install(hub, &definition(&[version("v1", &scale)], &Value::Null));
-    hub.send("apply", &(policy("*", "*") + &pool("v1", &json!({"workers": 4}))));
+    hub.apply(policy("*", "*") + &pool("v1", &json!({"workers": 4})));
     has(&members[0], ".spec", r#"{"workers":4}"#);
 
     // The same placement asks for no division of the whole copies.
-    hub.send("apply", &policy("example.com/v1", "Pool"));
+    hub.apply(policy("example.com/v1", "Pool"));
     hub.shows(BINDING, "create a WorkloadRebalancer");
     has(&members[1], ".spec", r#"{"workers":4}"#);
-    hub.send(
-        "apply",
-        "apiVersion: apps.karmada.io/v1alpha1\nkind: WorkloadRebalancer\nmetadata: {name: now}\n\
-         spec: {workloads: [{apiVersion: example.com/v1, kind: Pool, namespace: shop, name: work}]}",
-    );
+    hub.apply("apiVersion: apps.karmada.io/v1alpha1\nkind: WorkloadRebalancer\nmetadata: {name: now}\n\
+         spec: {workloads: [{apiVersion: example.com/v1, kind: Pool, namespace: shop, name: work}]}");
     for member in &members {
         has(member, ".spec", r#"{"workers":2}"#);
         report(member, &json!({"workers": 2, "readyReplicas": 1}));
     }
     has(hub, ".status", r#"{"readyReplicas":2,"workers":4}"#);
-    hub.line("-n shop scale pool work --replicas=6").ok();
+    hub.kubectl("-n shop scale pool work --replicas=6").ok();
     has(&members[0], ".spec", r#"{"workers":3}"#);
 
-    hub.line("-n shop delete pool work").ok();
-    hub.send("apply", &pool("v1", &json!({"cpu": 1})));
+    hub.delete("-n shop pool work");
+    hub.apply(pool("v1", &json!({"cpu": 1})));
     has(&members[1], ".spec", r#"{"cpu":1}"#);
     let mut newer = version("v1", &scale);
     let workers = json!({"workers": {"type": "integer", "default": 3}});
     newer["schema"]["openAPIV3Schema"]["properties"]["spec"] = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true, "properties": workers});
-    hub.send("apply", &definition(&[newer], &Value::Null));
+    hub.apply(definition(&[newer], &Value::Null));
     has(hub, ".spec.workers", "3");
     // This write stores the default.
-    hub.line("-n shop label pool work tier=gold").ok();
+    hub.label("-n shop pool work", "tier=gold");
     for member in &members {
         has(member, ".metadata.labels.tier", "gold");
         has(member, ".spec.workers", "3");
     }
     hub.shows(BINDING, "kogge.dev/awaits-replicas");
-    hub.send("apply", &pool("v1", &json!({"workers": 10})));
+    hub.apply(pool("v1", &json!({"workers": 10})));
     for member in &members {
         has(member, ".spec", r#"{"workers":5}"#);
     }
@@ -112,10 +107,10 @@ fn scripts_of_the_guide_divide_judge_and_bring_dependencies() {
     let Some(shop) = Shop::or_skip() else { return };
     let (hub, members) = (&shop.hub, ["member1", "member2"].map(|it| shop.hub.member(it)));
     install(hub, &definition(&[version("v1", &Value::Null)], &Value::Null));
-    hub.send("apply", block(GUIDE, "yaml"));
-    hub.line("-n shop create secret generic queue").ok();
+    hub.apply(block(GUIDE, "yaml"));
+    hub.kubectl("-n shop create secret generic queue").ok();
     let spec = json!({"workers": 4, "cpu": "100m", "secretName": "queue"});
-    hub.send("apply", &(policy("example.com/v1", "Pool") + &pool("v1", &spec)));
+    hub.apply(policy("example.com/v1", "Pool") + &pool("v1", &spec));
     for (member, ready) in members.iter().zip([2, 1]) {
         has(member, ".spec.workers", "2");
         member.shows("-n shop get secret queue -o yaml", "kogge.dev/managed");
@@ -123,19 +118,16 @@ fn scripts_of_the_guide_divide_judge_and_bring_dependencies() {
     }
     has(hub, ".status.ready", "3");
     hub.shows(BINDING, "unhealthy by its script");
-    hub.shows(BINDING, "cpu: 100m");
+    hub.shows(BINDING, r#"cpu: "100m""#);
 
     // A script that fails changes nothing on the clusters.
-    hub.line(
-        r#"-n shop patch pool work --type=merge -p {"spec":{"workers":"many","secretName":null}}"#,
-    )
-    .ok();
+    hub.patch("-n shop pool work", r#"{"spec":{"workers":"many","secretName":null}}"#);
     hub.shows(BINDING, "GetReplicas of customization pools failed");
     hub.shows(BINDING, "GetDependencies of customization pools failed");
-    hub.line("delete resourceinterpretercustomization pools").ok();
+    hub.delete("resourceinterpretercustomization pools");
     hub.shows(BINDING, "its kind has lost");
     has(&members[0], ".spec.workers", "2");
-    members[0].line("-n shop get secret queue").ok();
+    members[0].get("-n shop secret queue");
 }
 
 #[test]
@@ -148,7 +140,7 @@ fn faulty_scripts_are_refused_and_retention_is_unsupported() {
             "kind": "ResourceInterpreterCustomization",
             "spec": {"target": target, "customizations": {field: {"luaScript": script}}}});
         std::fs::write(&file, object.to_string()).unwrap();
-        hub.line(&format!("apply -f {}", file.path().display()))
+        hub.kubectl(format!("apply -f {}", file.path().display()))
     };
     let health = "healthInterpretation";
     apply("a", health, "function (")
@@ -175,22 +167,20 @@ fn object_reaches_the_clusters_and_a_restore_in_its_own_version() {
     let webhook = json!({"conversionReviewVersions": ["v1"], "clientConfig": {"service": service}});
     install(hub, &definition(&versions, &json!({"strategy": "Webhook", "webhook": webhook})));
     let old = pool("v1beta1", &json!({"maxNodes": 3}));
-    hub.send("apply", &(policy("example.com/v1beta1", "Pool") + &old));
+    hub.apply(policy("example.com/v1beta1", "Pool") + &old);
     let written = ".metadata.managedFields[0].apiVersion}{.spec";
     has(&member, written, r#"example.com/v1beta1{"maxNodes":3}"#);
     hub.shows(BINDING, "placed on 2 of 3 clusters");
     let patch = r#"{"apiVersion":"example.com/v1","kind":"Pool","spec":{"nodes":1}}"#;
-    hub.line(&format!("-n shop patch pool work --type=merge -p {patch}"))
+    hub.kubectl(format!("-n shop patch pool work --type=merge -p {patch}"))
         .fails("conversion webhook");
-    let export = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&export, hub.line("-n shop get pool work -o yaml").ok()).unwrap();
-    hub.line(&format!("apply --validate=false -f {}", export.path().display()))
-        .fails("conversion webhook");
+    let export = hub.kubectl("-n shop get pool work -o yaml").ok();
+    hub.kubectl_with("apply --validate=false", export).fails("conversion webhook");
 
     let backups = tempfile::tempdir().unwrap();
-    hub.kogge(&format!("backup create one --to {}", backups.path().display())).ok();
-    hub.line("-n shop delete pool work").ok();
-    member.wait_gone(&["-n", "shop", "get", "pool", "work"]);
+    hub.kogge(format!("backup create one --to {}", backups.path().display())).ok();
+    hub.delete("-n shop pool work");
+    member.wait_gone(["-n", "shop", "get", "pool", "work"]);
     hub.kogge("restore one --include-resources pools.example.com").ok();
     has(&member, written, r#"example.com/v1beta1{"maxNodes":3}"#);
 }
@@ -201,25 +191,22 @@ fn kind_of_a_cluster_needs_no_definition_on_the_hub() {
     let [member1, member2] = ["member1", "member2"].map(|it| shop.hub.member(it));
     let definition =
         definition(&[version("v1", &Value::Null), version("v1beta1", &Value::Null)], &Value::Null);
-    member1.send("create", &definition);
+    member1.kubectl_with("create", &definition).ok();
     shop.hub.shows("get learntdefinitions", "pools.example.com");
-    shop.hub.send(
-        "apply",
-        &(policy("example.com/v1beta1", "Pool") + &pool("v1beta1", &json!({"a": 1}))),
-    );
+    shop.hub.apply(policy("example.com/v1beta1", "Pool") + &pool("v1beta1", &json!({"a": 1})));
     has(&member1, ".spec.a", "1");
     shop.hub.shows(BINDING, "not on member2");
-    member2.line("get crd pools.example.com").fails("NotFound");
-    shop.hub.line("delete learntdefinition pools.example.com").fails("delete them first");
+    member2.kubectl("get crd pools.example.com").fails("NotFound");
+    shop.hub.kubectl("delete learntdefinition pools.example.com").fails("delete them first");
 
     let backups = tempfile::tempdir().unwrap();
     let place = backups.path().display();
-    shop.hub.kogge(&format!("backup create one --to {place}")).ok();
+    shop.hub.kogge(format!("backup create one --to {place}")).ok();
     let Some(other) = Shop::or_skip() else { return };
     let kinds = "learntdefinitions,pools.example.com";
     other
         .hub
-        .kogge(&format!(
+        .kogge(format!(
             "restore one --from {place} --include-resources {kinds},propagationpolicies"
         ))
         .ok();
@@ -227,12 +214,12 @@ fn kind_of_a_cluster_needs_no_definition_on_the_hub() {
     drop(other);
 
     // Without this mark, the store looks like that of an earlier release.
-    shop.hub.line("annotate namespace kube-system kogge.dev/learning-recorded-").ok();
-    shop.restart();
+    shop.hub.annotate("namespace kube-system", "kogge.dev/learning-recorded-");
+    shop.running.restart();
     shop.hub.shows("get cluster member1 -o yaml", r#"kogge.dev/learn-kinds: "false""#);
     has(&shop.hub, ".spec.a", "1");
-    shop.hub.send("create", &definition);
-    shop.hub.wait_gone(&["get", "learntdefinition", "pools.example.com"]);
+    shop.hub.kubectl_with("create", &definition).ok();
+    shop.hub.wait_gone(["get", "learntdefinition", "pools.example.com"]);
     has(&shop.hub.member("member2"), ".spec.a", "1");
 }
 
@@ -248,27 +235,29 @@ fn schema_of_another_cluster_takes_no_field_from_an_object() {
     };
     let (hub, number) = (&shop.hub, json!({"type": "integer"}));
     let (newer, older) = (json!({"a": number, "size": number}), json!({"a": number}));
-    hub.member("member1").send("create", &definition(&[with("v1", &newer)], &Value::Null));
+    hub.member("member1")
+        .kubectl_with("create", definition(&[with("v1", &newer)], &Value::Null))
+        .ok();
     hub.shows("get learntdefinitions", "pools.example.com");
-    hub.send("apply", &pool("v1", &json!({"size": 100})));
+    hub.apply(pool("v1", &json!({"size": 100})));
     let older = definition(&[with("v1", &older), with("v1beta1", &older)], &Value::Null);
-    hub.member("member2").send("create", &older);
+    hub.member("member2").kubectl_with("create", &older).ok();
     // The hub asks member2 first, so a schema from member3 proves that it has passed it over.
     hub.shows("get cluster member2 -o yaml", "example.com/v1beta1");
     let newest = definition(&[with("v1", &newer), with("v2", &newer)], &Value::Null);
-    hub.member("member3").send("create", &newest);
+    hub.member("member3").kubectl_with("create", &newest).ok();
     hub.shows("get learntdefinitions", "member3");
-    hub.line("-n shop label pool work a=b").ok();
+    hub.label("-n shop pool work", "a=b");
     has(hub, ".spec.size", "100");
 
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, newest.replace("Pool", "Other")).unwrap();
-    hub.line(&format!("create -f {}", file.path().display())).fails("another kind or scope");
+    hub.kubectl(format!("create -f {}", file.path().display())).fails("another kind or scope");
 }
 
 #[test]
 fn components_stay_on_one_cluster_without_their_script() {
-    let Some(shop) = Shop::or_skip() else { return };
+    let shop = Shop::start();
     let hub = &shop.hub;
     install(hub, &definition(&[version("v1", &Value::Null)], &Value::Null));
     let script = "function GetComponents() return {{name = 'a', replicas = 1}} end";
@@ -276,15 +265,13 @@ fn components_stay_on_one_cluster_without_their_script() {
     let scripts = json!({"apiVersion": "config.karmada.io/v1alpha1", "metadata": {"name": "a"},
         "kind": "ResourceInterpreterCustomization",
         "spec": {"target": target, "customizations": {"componentResource": {"luaScript": script}}}});
-    hub.send("apply", &scripts.to_string());
-    hub.send("apply", &(policy("example.com/v1", "Pool") + &pool("v1", &json!({}))));
+    hub.apply(scripts.to_string());
+    hub.apply(policy("example.com/v1", "Pool") + &pool("v1", &json!({})));
     hub.shows(BINDING, "placed on 1 of 3 clusters");
-    hub.line("delete ric a").ok();
-    hub.line(
-        r#"-n shop patch pp pools --type=merge -p {"spec":{"conflictResolution":"Overwrite"}}"#,
-    )
-    .ok();
+    hub.delete("ric a");
+    hub.patch("-n shop pp pools", r#"{"spec":{"conflictResolution":"Overwrite"}}"#);
     hub.shows(BINDING, "conflictResolution: Overwrite");
-    let clusters = hub.line("-n shop get resourcebinding work-pool.example.com -o jsonpath={.spec.clusters[*].name}").ok();
+    let clusters = hub
+        .get("-n shop resourcebinding work-pool.example.com -o jsonpath={.spec.clusters[*].name}");
     assert!(!clusters.contains(' '), "{clusters}");
 }

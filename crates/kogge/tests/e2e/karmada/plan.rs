@@ -2,12 +2,9 @@
 
 use std::{fs, net::TcpListener, path::Path, process::Command};
 
-use kogge_testkit::{manifests, skip};
+use kogge_testkit::{Fleet, kogge, manifests, skip};
 
-use crate::{
-    common::{Kubectl, kogge, up_with},
-    scenarios::plan::{self, Fleet, MIRROR, app, assert_has, policy},
-};
+use crate::scenarios::plan::{self, MIRROR, Planned, app, assert_has, policy};
 
 const SETTINGS: &str = "---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: shop}, data: {a: b, c: d}}
@@ -26,13 +23,11 @@ spec:
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 ";
 
-fn with_fleet(namespace: &str, test: impl FnOnce(&Fleet<'_>, &Path)) {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _running = up_with(&data, &["--members", "2"], &[]);
+fn with_fleet(namespace: &str, test: impl FnOnce(&Planned<'_>, &Path)) {
+    let Some(fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
+    let hub = &fleet.hub;
     let members = ["member1", "member2"].map(|it| hub.member(it));
-    test(&Fleet { hub: &hub, members: &members, namespace }, &data);
+    test(&Planned { hub, members: &members, namespace }, &fleet.data());
 }
 
 fn git_or_skip() -> Option<()> {
@@ -54,19 +49,21 @@ fn clusters_change_as_planned() {
         // The new policy wins over the one that selects everything.
         let text = fleet.check_apply(&(app("1", "a") + &policy(&["member1"], "")));
         assert_has(&text, "(4 replicas)");
-        hub.send("apply", SETTINGS);
-        fleet.members.iter().for_each(|it| it.shows("get cm -n shop", "settings"));
+        hub.kubectl_with("apply", SETTINGS).ok();
+        for member in fleet.members {
+            member.shows("get cm -n shop", "settings");
+        }
         let fewer = SETTINGS.replace("a: b, c: d", "a: e");
         fleet.write(&fewer);
-        let text = fleet.check("-f plan.yaml", || hub.send("apply", &fewer));
+        let text = fleet.check("-f plan.yaml", || drop(hub.kubectl_with("apply", &fewer).ok()));
         assert_has(&text, r#"data.c: "d" -> (none)"#);
-        fleet.write(&hub.line("get cm settings -n shop -o yaml").ok().replace("a: e", "a: f"));
+        fleet.write(&hub.kubectl("get cm settings -n shop -o yaml").ok().replace("a: e", "a: f"));
         assert_has(&hub.kogge("plan -f plan.yaml").ok(), r#"data.a: "e" -> "f""#);
 
         fleet.write(WIDGET);
         assert_has(&hub.kogge("plan -f plan.yaml").ok(), "2 clusters: 4 to create.");
-        hub.line("get crd widgets.example.com").fails("NotFound");
-        hub.line("delete clusterpropagationpolicies --all").ok();
+        hub.kubectl("get crd widgets.example.com").fails("NotFound");
+        hub.delete("clusterpropagationpolicies --all");
         assert_has(&hub.kogge("plan -f plan.yaml").ok(), "one -n default: no policy selects");
         plan::run(hub, fleet.members);
     });
@@ -79,7 +76,7 @@ fn a_plan_names_faults_and_uncertain_results() {
             fleet.write(manifests);
             let mut command = kogge();
             command.args(["plan", "--exit-code", "--kubeconfig=kubeconfig", "-f", path]);
-            let tools = fleet.hub.binary.parent().expect("a directory");
+            let tools = fleet.hub.kubectl_binary.parent().expect("a directory");
             let output = command.env("PATH", tools).current_dir(dir).output().expect("kogge runs");
             assert_has(&String::from_utf8_lossy(&output.stdout), part);
             assert_eq!(output.status.code(), Some(code));
@@ -99,7 +96,7 @@ fn a_plan_names_faults_and_uncertain_results() {
         let keeps = |cluster| policy(&[cluster], "preserveResourcesOnDeletion: true");
         fleet.check_apply(&(app.clone() + &keeps("member1")));
         plan(&keeps("member2"), file, 3, "= release deployment.apps/web");
-        fleet.hub.line("scale deploy/web -n shop --replicas=1").ok();
+        fleet.hub.scale("deploy/web -n shop", 1);
         plan(&app, file, 3, "needs --force-conflicts");
     });
 }
@@ -108,18 +105,19 @@ fn a_plan_names_faults_and_uncertain_results() {
 fn a_plan_stays_within_the_rights_of_its_caller() {
     with_fleet("shop", |fleet, dir| {
         let hub = fleet.hub;
-        hub.line("label cluster member2 shop=edge").ok();
+        hub.label("cluster member2", "shop=edge");
         fleet.check_apply(&(app("1", "a") + MIRROR));
-        let jane = Kubectl { binary: hub.binary.clone(), kubeconfig: dir.join("jane") };
+        let jane = hub.with_kubeconfig(dir.join("jane"));
         fs::copy(&hub.kubeconfig, &jane.kubeconfig).expect("copied");
-        hub.line("create serviceaccount jane").ok();
-        let token = hub.line("create token jane").ok();
-        jane.line(&format!("config set-credentials jane --token={}", token.trim())).ok();
-        jane.line("config set-context --current --user=jane").ok();
+        hub.create("serviceaccount jane");
+        let token = hub.kubectl("create token jane").ok();
+        jane.kubectl(format!("config set-credentials jane --token={}", token.trim())).ok();
+        jane.kubectl("config set-context --current --user=jane").ok();
         let grant = |verbs: &str, it: &str| {
-            hub.line(&format!("create clusterrole {it} --verb={verbs} --resource={it}")).ok();
+            hub.kubectl(format!("create clusterrole {it} --verb={verbs} --resource={it}")).ok();
             let subject = "--serviceaccount=default:jane";
-            hub.line(&format!("create clusterrolebinding {it} --clusterrole={it} {subject}")).ok();
+            hub.kubectl(format!("create clusterrolebinding {it} --clusterrole={it} {subject}"))
+                .ok();
         };
         fleet.write(&manifests::deployment("web", 4));
         jane.kogge("plan -f plan.yaml").fails("cannot patch");
@@ -178,8 +176,8 @@ fn pruning_an_override_with_its_policy_suspends_the_change() {
     let Some(()) = git_or_skip() else { return };
     with_fleet("my-project", |fleet, dir| {
         let (hub, files) = (fleet.hub, dir.join("my-project/manifests"));
-        hub.line("label cluster member2 shop=edge").ok();
-        hub.line("delete clusterpropagationpolicies --all").ok();
+        hub.label("cluster member2", "shop=edge");
+        hub.delete("clusterpropagationpolicies --all");
         let write = |file: &str, text: &str| {
             let text = text.replace("namespace: shop", "namespace: my-project");
             fs::write(files.join(file), text).expect("written");

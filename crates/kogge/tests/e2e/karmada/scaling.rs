@@ -2,35 +2,28 @@
 
 use std::fs;
 
-use crate::{
-    common::{Kubectl, up_with},
-    scenarios::scaling::{self, cron, hpa},
-};
+use kogge_testkit::{Api, Fleet};
+
+use crate::scenarios::scaling::{self, cron, hpa};
 
 #[test]
 fn autoscalers_scale_templates_across_restarts_and_upgrades() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let start = || up_with(&data, &["--members", "2"], &[]);
-    let running = start();
+    let Some(mut fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
+    let hub = fleet.hub.clone();
     scaling::run(&hub, &["member1", "member2"].map(|it| hub.member(it)));
     check_admission(&hub);
     check_view_role(&hub);
 
-    hub.line("create deployment web --image=nginx:1.29").ok();
-    hub.send("apply", YEARLY);
+    hub.kubectl("create deployment web --image=nginx:1.29").ok();
+    hub.apply(YEARLY);
     hub.shows("get cronfhpa yearly -o yaml", "nextExecutionTime");
     let missed = r#"{"status":{"executionHistories":[{"ruleName":"a","nextExecutionTime":"2020-01-01T00:00:00Z"}]}}"#;
-    hub.line(&format!("patch cronfhpa yearly --subresource=status --type=merge -p {missed}")).ok();
-    drop(running);
-
-    let running = start();
+    hub.kubectl(format!("patch cronfhpa yearly --subresource=status --type=merge -p {missed}"))
+        .ok();
+    fleet.restart();
     hub.member("member2").shows("get deploy web", "3/3");
-    hub.line("annotate namespace kube-system kogge.dev/autoscalers-recorded-").ok();
-    drop(running);
-
-    let _running = start();
+    hub.annotate("namespace kube-system", "kogge.dev/autoscalers-recorded-");
+    fleet.restart();
     hub.shows("events --for cronfhpa/yearly", "remove its annotation kogge.dev/inactive");
 }
 
@@ -41,21 +34,21 @@ spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
   rules: [{name: a, schedule: '@yearly', targetReplicas: 3}]";
 
-fn check_view_role(hub: &Kubectl) {
-    hub.line("create rolebinding view --clusterrole=view --user=vera").ok();
+fn check_view_role(hub: &Api) {
+    hub.kubectl("create rolebinding view --clusterrole=view --user=vera").ok();
     for kind in ["federatedhpas", "federatedresourcequotas", "stagedrollouts"] {
-        hub.shows(&format!("auth can-i list {kind} --as=vera"), "yes");
-        hub.line(&format!("delete {kind} any --as=vera")).fails("Forbidden");
+        hub.shows(format!("auth can-i list {kind} --as=vera"), "yes");
+        hub.kubectl(format!("delete {kind} any --as=vera")).fails("Forbidden");
     }
 }
 
-fn check_admission(hub: &Kubectl) {
-    hub.line("create rolebinding edit --clusterrole=edit --user=jane").ok();
+fn check_admission(hub: &Api) {
+    hub.kubectl("create rolebinding edit --clusterrole=edit --user=jane").ok();
     hub.shows("auth can-i create fhpa --as=jane", "yes");
     let create = |manifest: &str| {
         let file = hub.kubeconfig.with_file_name("autoscaler.yaml");
         fs::write(&file, manifest).expect("written");
-        hub.line(&format!("--as=jane create --dry-run=server -o yaml -f {}", file.display()))
+        hub.kubectl(format!("--as=jane create --dry-run=server -o yaml -f {}", file.display()))
     };
     let (hpa, cron) = (hpa(), cron());
     let plain = hpa.split("  metrics:").next().expect("a first part");

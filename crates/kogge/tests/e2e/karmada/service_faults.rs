@@ -2,11 +2,10 @@
 
 use std::fs;
 
-use kogge_testkit::Process;
+use kogge_testkit::{Api, Fleet, Hub, Process, agent};
 
 use crate::{
-    common::{Kubectl, up_with},
-    pulled::{Hub, Member, POLICY, agent},
+    pulled::{Member, POLICY},
     scenarios::{
         plan::assert_has,
         services::{self, DEFINITIONS, block, follow_guide, wait_copied},
@@ -36,36 +35,34 @@ spec:
 
 #[test]
 fn services_reach_other_clusters() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
-    let _running = up_with(&dir.path().join("fleet"), &["--members", "2"], &[]);
+    let Some(fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
+    let hub = &fleet.hub;
     let clusters = ["member1", "member2"].map(|it| hub.member(it));
-    services::run(&hub, &clusters);
-    hub.send("-n east apply", OVERRIDE);
+    services::run(hub, &clusters);
+    hub.kubectl_with("-n east apply", OVERRIDE).ok();
     clusters[1].shows("-n east get services -l overridden", "derived-cart");
-    assert_eq!(clusters[1].line("-n east get endpointslices -l overridden").ok(), "");
+    assert_eq!(clusters[1].get("-n east endpointslices -l overridden"), "");
 
     let patch = |spec: &str| {
-        hub.line(&format!(r#"-n east patch svcim cart --type=merge -p {{"spec":{{{spec}}}}}"#))
+        hub.kubectl(format!(r#"-n east patch svcim cart --type=merge -p {{"spec":{{{spec}}}}}"#))
     };
     patch(r#""type":"Headless""#).fails("spec.type: Invalid value");
     patch(r#""ports":[{"port":1},{"port":2}]"#).fails("spec.ports[0].name: Required");
     patch(r#""ips":["10.0.0.1"]"#).warns("spec.ips is stored");
-    hub.line("-n east wait svcim cart --for=condition=Unsupported").ok();
+    hub.kubectl("-n east wait svcim cart --for=condition=Unsupported").ok();
 }
 
 #[test]
 fn plan_shows_the_derived_service_and_warns_of_endpoints() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
-    let _running = up_with(&dir.path().join("fleet"), &["--members", "2"], &[]);
+    let Some(fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
+    let hub = &fleet.hub;
     let plan = |manifests: &str| {
         fs::write(hub.kubeconfig.with_file_name("plan.yaml"), manifests).expect("written");
         hub.kogge("plan -f plan.yaml").ok()
     };
     let guide = block("yaml\n");
     assert_has(&plan(guide), "derived-cart");
-    hub.send("apply", guide);
+    hub.apply(guide);
     hub.shows("get serviceimports", "member1 has no Service");
     let unchanged = plan(guide);
     assert!(!unchanged.contains("the plan omits"), "{unchanged}");
@@ -75,41 +72,41 @@ fn plan_shows_the_derived_service_and_warns_of_endpoints() {
 #[test]
 fn endpoints_survive_restarts_and_leave_with_a_dead_cluster() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = Hub::or_skip(dir.path(), "1h") else { return };
-    let members = ["member1", "member2"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
-    let [one, two] = members.each_ref().map(|it| &it.kubectl);
+    let Some(mut hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let members = ["member1", "member2"].map(|it| Member::start(dir.path(), it));
+    let [one, two] = members.each_ref().map(|it| &it.api);
     let (wire, _exporter) = join_through_wire(&hub, one);
     let token = hub.local_token("member2");
     let start_agent = || agent(&dir.path().join("agent"), &two.kubeconfig, &token);
     let running = start_agent();
-    hub.kubectl.send("apply", POLICY);
-    hub.kubectl.send("apply", DEFINITIONS);
+    hub.api.apply(POLICY);
+    hub.api.apply(DEFINITIONS);
     two.shows("get crds", "serviceimports");
     // A new agent discovers the kinds at once.
     drop(running);
     let _running = start_agent();
-    follow_guide(&hub.kubectl, "shop", block("yaml\n"));
+    follow_guide(&hub.api, "shop", block("yaml\n"));
     two.shows("-n shop get serviceimports", "cart");
 
-    let stored = versions(&hub.kubectl, "svcex,svcim");
+    let stored = versions(&hub.api, "svcex,svcim");
     churn(one, two);
     let copies = versions(two, "services,endpointslices");
     restart(&mut hub, two);
-    assert_eq!(versions(&hub.kubectl, "svcex,svcim"), stored);
+    assert_eq!(versions(&hub.api, "svcex,svcim"), stored);
     wire.cut();
     restart(&mut hub, two);
     assert_eq!(versions(two, "services,endpointslices"), copies);
 
-    hub.kubectl.line("annotate cluster member1 kogge.dev/dead-after=1s").ok();
+    hub.api.annotate("cluster member1", "kogge.dev/dead-after=1s");
     two.shows("-n shop get endpointslices -o jsonpath={.items}", "[]");
-    hub.kubectl.shows("-n shop get serviceimports", "member1 is dead");
+    hub.api.shows("-n shop get serviceimports", "member1 is dead");
     wire.repair();
     wait_copied("shop", one, two, 2);
 }
 
 /// Starts an agent that reaches its cluster through a wire.
-fn join_through_wire(hub: &Hub, cluster: &Kubectl) -> (Wire, Process) {
-    let server = cluster.line("config view -o jsonpath={..server}").ok();
+fn join_through_wire(hub: &Hub, cluster: &Api) -> (Wire, Process) {
+    let server = cluster.kubectl("config view -o jsonpath={..server}").ok();
     let address = server.trim_start_matches("https://");
     let (wire, wired) = (Wire::to(address), cluster.kubeconfig.with_extension("wired"));
     let direct = fs::read_to_string(&cluster.kubeconfig).expect("a kubeconfig");
@@ -117,24 +114,24 @@ fn join_through_wire(hub: &Hub, cluster: &Kubectl) -> (Wire, Process) {
     (wire, agent(&wired.with_extension("agent"), &wired, &hub.local_token("member1")))
 }
 
-fn versions(of: &Kubectl, kinds: &str) -> String {
-    of.line(&format!("-n shop get {kinds} -o jsonpath={{.items[*].metadata.resourceVersion}}")).ok()
+fn versions(of: &Api, kinds: &str) -> String {
+    of.get(format!("-n shop {kinds} -o jsonpath={{.items[*].metadata.resourceVersion}}"))
 }
 
 /// Returns after the importer's agent has deleted the objects that its new set lacks.
-fn restart(hub: &mut Hub, importer: &Kubectl) {
+fn restart(hub: &mut Hub, importer: &Api) {
     hub.process.kill().expect("the hub ends");
     hub.restart();
-    hub.kubectl.line("-n shop create configmap marker").ok();
+    hub.api.create("-n shop configmap marker");
     importer.shows("-n shop get configmaps", "marker");
     // The agent delays this deletion as long as that of a missing object.
-    hub.kubectl.send("-n shop apply", MOVE_MARKER);
-    importer.wait_gone(&["-n", "shop", "get", "configmap", "marker"]);
-    hub.kubectl.line("-n shop delete configmap/marker propagationpolicy/marker").ok();
+    hub.api.kubectl_with("-n shop apply", MOVE_MARKER).ok();
+    importer.wait_gone(["-n", "shop", "get", "configmap", "marker"]);
+    hub.api.delete("-n shop configmap/marker propagationpolicy/marker");
 }
 
 /// Adds and removes more slices than the guard against mass deletions allows.
-fn churn(exporter: &Kubectl, importer: &Kubectl) {
+fn churn(exporter: &Api, importer: &Api) {
     let slice = |n| {
         format!(
             "apiVersion: discovery.k8s.io/v1
@@ -146,7 +143,7 @@ endpoints: [{{addresses: [10.9.0.{n}]}}]"
     };
     let slices = (1..=20).map(slice).collect::<Vec<_>>().join("\n---\n");
     for (verb, count) in [("create", 22), ("delete --wait=false", 2)] {
-        exporter.send(&format!("-n shop {verb}"), &slices);
+        exporter.kubectl_with(&format!("-n shop {verb}"), &slices).ok();
         wait_copied("shop", exporter, importer, count);
     }
 }

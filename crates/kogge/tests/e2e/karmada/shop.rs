@@ -1,31 +1,37 @@
-//! A fleet of `kogge up` with the namespace `shop`.
+//! A fleet with the namespace `shop`.
 
-use kogge_testkit::{Process, manifests::NAMESPACE};
-use tempfile::TempDir;
+use kogge_rig::Rig;
+use kogge_testkit::kubectl::{self, Version};
+use kogge_testkit::{Api, Fleet, manifests::NAMESPACE};
 
-use crate::common::{Kubectl, up};
-
-pub struct Shop {
-    pub hub: Kubectl,
-    running: Option<Process>,
-    dir: TempDir,
+pub struct Shop<R = Rig> {
+    pub hub: Api,
+    pub running: R,
 }
 
 impl Shop {
+    /// Like `start`, for a test that runs kubectl.
     pub fn or_skip() -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let hub = Kubectl::or_skip(dir.path().join("fleet/kubeconfig"))?;
-        let mut shop = Self { hub, running: None, dir };
-        shop.restart();
-        shop.hub.send("apply", NAMESPACE);
-        Some(shop)
+        kubectl::or_skip(Version::V1_37).map(|_| Self::start())
     }
 
-    pub fn restart(&mut self) {
-        drop(self.running.take());
-        self.running = Some(up(&self.dir.path().join("fleet")));
+    pub fn start() -> Self {
+        let rig = Rig::up(3);
+        rig.hub().apply(NAMESPACE);
+        Self { hub: rig.hub(), running: rig }
     }
+}
 
+impl Shop<Fleet> {
+    /// The real process, for races between threads. The rig has only one.
+    pub fn with_threads() -> Option<Self> {
+        let fleet = Fleet::or_skip(&[])?;
+        fleet.hub.apply(NAMESPACE);
+        Some(Self { hub: fleet.hub.clone(), running: fleet })
+    }
+}
+
+impl<R> Shop<R> {
     /// Waits until the Deployment `web` has so many replicas on a cluster.
     #[track_caller]
     pub fn runs(&self, cluster: &str, replicas: u32) {
@@ -43,11 +49,11 @@ impl Shop {
     /// works.
     pub fn versions(&self, cluster: &str, objects: &str) -> String {
         let member = self.hub.member(cluster);
-        self.hub.line("create configmap marker").ok();
+        self.hub.create("configmap marker");
         member.shows("get configmaps", "marker");
-        self.hub.line("delete configmap marker").ok();
-        member.wait_gone(&["get", "configmap", "marker"]);
-        member.line(&format!("-n shop get {objects} -o jsonpath={{..uid}},{{..generation}}")).ok()
+        self.hub.delete("configmap marker");
+        member.wait_gone(["get", "configmap", "marker"]);
+        member.get(format!("-n shop {objects} -o jsonpath={{..uid}},{{..generation}}"))
     }
 }
 

@@ -2,10 +2,9 @@
 
 use std::{fs, path::Path, process::Command};
 
-use crate::{
-    common::{Kubectl, up_with},
-    scenarios::stages,
-};
+use kogge_rig::Rig;
+
+use crate::scenarios::stages;
 
 const ROLLOUT: &str = "
 apiVersion: kogge.dev/v1alpha1
@@ -38,7 +37,6 @@ spec: {interval: 1s, prune: true, sourceRef: {kind: GitRepository, name: app}}";
 const WEB: &str = "get deploy web -o jsonpath=<{.spec.replicas},{..image}>";
 const NAMES: &str = "get deploy,cm -l app -o jsonpath=<{.items[*].metadata.name}>";
 const STATUS: &str = "get stagedrollout web";
-const TWO: [&str; 2] = ["--members", "2"];
 
 fn application(name: &str, settings: &str) -> String {
     format!(
@@ -71,70 +69,64 @@ fn commit(repository: &Path, manifests: &str) {
 
 #[test]
 fn unhealthy_change_stops_at_the_first_stage() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _running = up_with(&data, &TWO, &[]);
-    stages::run(&hub, &[hub.member("member1"), hub.member("member2")]);
+    let Some(rig) = Rig::up_or_skip(2) else { return };
+    let hub = &rig.hub();
+    stages::run(hub, &[hub.member("member1"), hub.member("member2")]);
 }
 
 #[test]
 fn waiting_stage_keeps_its_revision_through_restart_drift_and_scaling() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let Some(mut rig) = Rig::up_or_skip(2) else { return };
+    let hub = rig.hub();
     let (canary, rest) = (hub.member("member1"), hub.member("member2"));
-    let running = up_with(&data, &TWO, &[]);
-    hub.send("apply", &application("web", "settings"));
-    hub.send("apply", ROLLOUT);
+    hub.apply(application("web", "settings"));
+    hub.apply(ROLLOUT);
     hub.shows(STATUS, "1 Complete");
-    hub.send("apply", OVERRIDE);
+    hub.apply(OVERRIDE);
     hub.shows(STATUS, "2 WaitingForApproval");
-    hub.line(r#"patch cm settings -p {"data":{"color":"blue"}}"#).ok();
+    hub.patch("cm settings", r#"{"data":{"color":"blue"}}"#);
     hub.shows(STATUS, "3 WaitingForApproval");
     canary.shows("get cm settings -o yaml", "blue");
     hub.shows("get resourcebinding web-deployment -o yaml", "waits for an approval");
     assert!(hub.kogge("why deploy/web").ok().contains("stage rest runs revision 1"));
-    let settings = rest.line("get cm settings -o yaml").ok();
-    drop(running);
-
-    let _running = up_with(&data, &TWO, &[]);
-    rest.line("delete deploy web").ok();
-    hub.line("scale deploy/web --replicas=2").ok();
+    let settings = rest.get("cm settings -o yaml");
+    rig.restart();
+    rest.delete("deploy web");
+    hub.scale("deploy/web", 2);
     rest.shows(WEB, "<2,web:1>");
     canary.shows(WEB, "<2,web:2>");
     assert!(settings.contains("color: red"));
-    assert_eq!(rest.line("get cm settings -o yaml").ok(), settings);
+    assert_eq!(rest.get("cm settings -o yaml"), settings);
     hub.shows("get resourcebinding web-deployment -o jsonpath={..availableReplicas}", "2 2");
     hub.shows(STATUS, "3 WaitingForApproval");
-    hub.line("rollout status deploy/web --timeout=1s").fails("timed out");
-    hub.line("annotate stagedrollout web kogge.dev/approve-stage=2/rest").fails("is at 3/rest");
-    hub.line("patch stagedrollout web --subresource=status --type=merge -p {}")
+    hub.kubectl("rollout status deploy/web --timeout=1s").fails("timed out");
+    hub.kubectl("annotate stagedrollout web kogge.dev/approve-stage=2/rest").fails("is at 3/rest");
+    hub.kubectl("patch stagedrollout web --subresource=status --type=merge -p {}")
         .fails("only the hub");
     hub.kogge("rollout approve web").ok();
     rest.shows(WEB, "<2,web:2>");
-    hub.line("delete stagedrollout web").ok();
+    hub.delete("stagedrollout web");
     let stored = "--field-selector type=kogge.dev/rollout-revision -o jsonpath={.items}";
-    hub.shows(&format!("get secrets -n kogge-system {stored}"), "[]");
+    hub.shows(format!("get secrets -n kogge-system {stored}"), "[]");
 }
 
 #[test]
 fn commit_adds_and_deletes_objects_in_stages() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let (data, repository) = (dir.path().join("fleet"), dir.path().join("app"));
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let repository = dir.path().join("app");
+    let Some(rig) = Rig::up_or_skip(2) else { return };
+    let hub = rig.hub();
     let (canary, rest) = (hub.member("member1"), hub.member("member2"));
-    let _running = up_with(&data, &TWO, &[]);
     commit(&repository, &application("web", "a"));
-    hub.send("apply", &SYNC.replace("REPOSITORY", &repository.to_string_lossy()));
+    hub.apply(SYNC.replace("REPOSITORY", &repository.to_string_lossy()));
     rest.shows(NAMES, "<web a>");
-    hub.send("apply", &ROLLOUT.replace("resourceSelectors", "#"));
+    hub.apply(ROLLOUT.replace("resourceSelectors", "#"));
     hub.shows(STATUS, "1 Complete");
 
     commit(&repository, &application("front", "b"));
     canary.shows(NAMES, "<front b>");
     hub.shows(STATUS, "WaitingForApproval");
-    assert_eq!(rest.line(NAMES).ok(), "<web a>");
+    assert_eq!(rest.kubectl(NAMES).ok(), "<web a>");
     hub.kogge("rollout undo web").ok();
     canary.shows(NAMES, "<web a>");
 
@@ -143,55 +135,54 @@ fn commit_adds_and_deletes_objects_in_stages() {
     hub.shows(STATUS, "WaitingForApproval");
     hub.kogge("rollout approve web").ok();
     rest.shows(NAMES, "<web c>");
-    hub.wait_gone(&["get", "resourcebinding", "a-configmap"]);
+    hub.wait_gone(["get", "resourcebinding", "a-configmap"]);
     hub.kogge("rollout undo web").ok();
     rest.shows(NAMES, "<web a>");
 }
 
 #[test]
 fn selectors_and_other_rollouts_release_no_change_early() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let Some(rig) = Rig::up_or_skip(2) else { return };
+    let hub = rig.hub();
     let (canary, rest) = (hub.member("member1"), hub.member("member2"));
-    let _running = up_with(&data, &TWO, &[]);
-    hub.send("apply", &application("web", "a"));
-    hub.line("rollout status deploy/web --timeout=1m").ok();
-    hub.send("apply", &ROLLOUT.replace("Deployment", "DaemonSet"));
+    hub.apply(application("web", "a"));
+    hub.kubectl("rollout status deploy/web --timeout=1m").ok();
+    hub.apply(ROLLOUT.replace("Deployment", "DaemonSet"));
     hub.shows(STATUS, "1 Complete");
-    hub.send("apply", ROLLOUT);
+    hub.apply(ROLLOUT);
     hub.shows(STATUS, "2 Complete");
 
-    hub.line("set image deploy/web web=web:2").ok();
+    hub.kubectl("set image deploy/web web=web:2").ok();
     hub.shows(STATUS, "3 WaitingForApproval");
     let first = ROLLOUT.replace("name: web", "name: first");
-    hub.send("apply", &first.replace("canary,", "canary, soak: 1h,"));
+    hub.apply(first.replace("canary,", "canary, soak: 1h,"));
     hub.shows("get stagedrollout first", "1 Complete");
-    assert_eq!(rest.line(WEB).ok(), "<1,web:1>");
+    assert_eq!(rest.kubectl(WEB).ok(), "<1,web:1>");
     hub.kogge("rollout approve web").ok();
     hub.shows("get stagedrollout first", "2 Complete");
     hub.shows(STATUS, "4 Complete");
 
-    hub.line("delete deploy web").ok();
-    canary.wait_gone(&["get", "deploy", "web"]);
+    hub.delete("deploy web");
+    canary.wait_gone(["get", "deploy", "web"]);
     hub.shows("get stagedrollout first", "3 Soaking");
-    assert_eq!(rest.line(WEB).ok(), "<1,web:2>");
+    assert_eq!(rest.kubectl(WEB).ok(), "<1,web:2>");
 
     hub.kogge("rollout undo first").ok();
     canary.shows(WEB, "<1,web:2>");
-    fs::write(data.join("other.yaml"), "{apiVersion: v1, kind: ConfigMap, metadata: {name: b}}")
-        .expect("written");
-    let plan = hub.kogge(&format!("plan -f {}", data.join("other.yaml").display())).ok();
+    fs::write(
+        rig.dir().join("other.yaml"),
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: b}}",
+    )
+    .expect("written");
+    let plan = hub.kogge(format!("plan -f {}", rig.dir().join("other.yaml").display())).ok();
     assert!(plan.contains("- delete deployment.apps/web"), "{plan}");
 }
 
 #[test]
 fn new_cluster_waits_for_its_dependent_override_and_a_label_skips_no_stage() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let Some(rig) = Rig::up_or_skip(2) else { return };
+    let hub = rig.hub();
     let (canary, rest) = (hub.member("member1"), hub.member("member2"));
-    let _running = up_with(&data, &TWO, &[]);
     let policy = |clusters: &str, overrides: &str| {
         format!(
             "{{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy,
@@ -200,28 +191,28 @@ fn new_cluster_waits_for_its_dependent_override_and_a_label_skips_no_stage() {
     placement: {{clusterAffinity: {{clusterNames: [{clusters}]}}}}}}}}"
         )
     };
-    hub.send("apply", &policy("member1", ""));
-    hub.send("apply", &application("web", "a"));
+    hub.apply(policy("member1", ""));
+    hub.apply(application("web", "a"));
     canary.shows(WEB, "<1,web:1>");
     let by_label = "Deployment, labelSelector: {matchLabels: {app: a}}";
-    hub.send("apply", &ROLLOUT.replace("Deployment", by_label));
+    hub.apply(ROLLOUT.replace("Deployment", by_label));
     hub.shows(STATUS, "1 Complete");
 
-    hub.send("apply", OVERRIDE);
-    hub.send("apply", &policy("member1, member2", "tag"));
+    hub.apply(OVERRIDE);
+    hub.apply(policy("member1, member2", "tag"));
     hub.shows("get resourcebinding web-deployment -o yaml", "waits for an approval");
-    hub.line("create secret generic marker").ok();
+    hub.kubectl("create secret generic marker").ok();
     rest.shows("get secrets", "marker");
-    rest.line(WEB).fails("NotFound");
+    rest.kubectl(WEB).fails("NotFound");
     hub.kogge("rollout approve web").ok();
     rest.shows(WEB, "<1,web:2>");
     hub.shows(STATUS, "2 Complete");
 
     let labels = "get deploy web -o jsonpath=<{.metadata.labels.app}>";
-    hub.line("label deploy web app=b --overwrite").ok();
+    hub.label("deploy web", "app=b");
     canary.shows(labels, "<b>");
     hub.shows(STATUS, "3 WaitingForApproval");
-    assert_eq!(rest.line(labels).ok(), "<a>");
+    assert_eq!(rest.kubectl(labels).ok(), "<a>");
     hub.kogge("rollout approve web").ok();
     hub.shows(STATUS, "4 Complete");
     rest.shows(labels, "<b>");

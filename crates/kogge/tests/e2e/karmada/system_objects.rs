@@ -1,9 +1,9 @@
 //! Templates in `kube-*`, APIServices and roles named `system:*`, and policies of an earlier release.
 
-use crate::{
-    common::{Kubectl, up_with},
-    scenarios::helm::{charts::apply, instances},
-};
+use kogge_rig::Rig;
+use kogge_testkit::{Api, Fleet};
+
+use crate::scenarios::helm::{charts::apply, instances};
 
 const RBAC: &str = "rbac.authorization.k8s.io/v1";
 
@@ -55,7 +55,7 @@ const PLACED: [&str; 4] = [
 ];
 
 /// A policy for the objects, and for all roles and bindings named `system:*` that the hub has.
-fn policy(hub: &Kubectl) -> String {
+fn policy(hub: &Api) -> String {
     let mut selectors = vec![
         "apiVersion: apps/v1, kind: Deployment, namespace: kube-system".to_owned(),
         "apiVersion: v1, kind: ConfigMap, namespace: kube-system".to_owned(),
@@ -66,7 +66,7 @@ fn policy(hub: &Kubectl) -> String {
             .to_owned(),
     ];
     for kind in ["ClusterRole", "ClusterRoleBinding"] {
-        let names = hub.line(&format!("get {kind} -o jsonpath={{.items[*].metadata.name}}")).ok();
+        let names = hub.get(format!("{kind} -o jsonpath={{.items[*].metadata.name}}"));
         let names = names.split(' ').filter(|it| it.starts_with("system:"));
         selectors.extend(names.map(|it| format!("apiVersion: {RBAC}, kind: {kind}, name: '{it}'")));
     }
@@ -79,11 +79,11 @@ fn policy(hub: &Kubectl) -> String {
 }
 
 /// Waits until the hub has placed a new ConfigMap, and returns the templates of all other bindings.
-fn bound(hub: &Kubectl, marker: &str) -> Vec<String> {
-    hub.line(&format!("create configmap marker-{marker}")).ok();
+fn bound(hub: &Api, marker: &str) -> Vec<String> {
+    hub.create(format!("configmap marker-{marker}"));
     hub.member("member1").shows("get configmaps", &format!("marker-{marker}"));
     let all = "get resourcebindings,clusterresourcebindings -A";
-    let names = hub.line(&format!("{all} -o jsonpath={{.items[*].spec.resource.name}}")).ok();
+    let names = hub.kubectl(format!("{all} -o jsonpath={{.items[*].spec.resource.name}}")).ok();
     let is_system = |it: &&str| {
         let parts = ["addon", "coredns", "extra", "kogge-", "kube-", "metrics", "system:"];
         parts.iter().any(|part| it.contains(part))
@@ -95,36 +95,36 @@ fn bound(hub: &Kubectl, marker: &str) -> Vec<String> {
 
 #[test]
 fn only_a_policy_that_names_system_objects_places_them() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let (_running, member) = (up_with(&data, &["--members=1"], &[]), hub.member("member1"));
-    member.line("-n kube-system create configmap coredns --from-literal=owner=cluster").ok();
+    // Only the binary writes all of the hub's own objects.
+    let Some(fleet) = Fleet::or_skip(&["--members=1"]) else { return };
+    let hub = fleet.hub.clone();
+    let member = hub.member("member1");
+    member.kubectl("-n kube-system create configmap coredns --from-literal=owner=cluster").ok();
     hub.shows("-n kube-system get secrets", "kogge-event-archive");
-    let namespace = || member.line("get namespace kube-system -o yaml").ok();
-    let discovery = || hub.line("api-resources -o name").ok();
+    let namespace = || member.get("namespace kube-system -o yaml");
+    let discovery = || hub.kubectl("api-resources -o name").ok();
     let before = (namespace(), discovery());
     apply(&hub, OBJECTS);
     assert_eq!(bound(&hub, "a"), [""; 0], "the policy for * selects none of them");
 
     apply(&hub, &policy(&hub));
     for object in PLACED {
-        member.shows(&format!("get {object} -o jsonpath={{.kind}}:found"), ":found");
+        member.shows(format!("get {object} -o jsonpath={{.kind}}:found"), ":found");
     }
     hub.shows("-n kube-system get resourcebinding coredns-configmap -o yaml", "exists already");
     let want = ["addon", "coredns", "extra", "system:addon", "v1beta1.metrics.k8s.io"];
     assert_eq!(bound(&hub, "b"), want);
-    member.line("-n kube-system get secret kogge-event-archive").fails("NotFound");
+    member.kubectl("-n kube-system get secret kogge-event-archive").fails("NotFound");
     assert_eq!((namespace(), discovery()), before);
-    hub.line("get --raw /apis/metrics.k8s.io/v1beta1").ok();
+    hub.kubectl("get --raw /apis/metrics.k8s.io/v1beta1").ok();
 
-    hub.line("-n kube-system delete configmap coredns").ok();
+    hub.delete("-n kube-system configmap coredns");
     for object in PLACED {
-        hub.line(&format!("delete {object}")).ok();
-        member.wait_gone(&format!("get {object}").split(' ').collect::<Vec<_>>());
+        hub.delete(object);
+        member.wait_gone(format!("get {object}").split(' ').collect::<Vec<_>>());
     }
     let owner = "-n kube-system get configmap coredns -o jsonpath={.data.owner}";
-    assert_eq!(member.line(owner).ok(), "cluster");
+    assert_eq!(member.kubectl(owner).ok(), "cluster");
     assert_eq!(namespace(), before.0);
 }
 
@@ -145,32 +145,25 @@ spec:
 
 #[test]
 fn policies_of_an_earlier_release_wait_for_a_confirmation() {
-    let dir = tempfile::tempdir().expect("temp dir");
-    let data = dir.path().join("fleet");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let start = || up_with(&data, &["--members=1"], &[]);
-    let running = start();
+    let Some(mut rig) = Rig::up_or_skip(1) else { return };
+    let hub = rig.hub();
     let policies = policy(&hub) + "\n" + &instances::policy("Kustomization", "later", "");
     apply(&hub, &format!("{FLUX}---\n{policies}"));
     let marks = "kogge.dev/instances-recorded- kogge.dev/system-objects-recorded-";
-    hub.line(&format!("annotate namespace kube-system {marks}")).ok();
-    drop(running);
-
-    let running = start();
+    hub.kubectl(format!("annotate namespace kube-system {marks}")).ok();
+    rig.restart();
     apply(&hub, OBJECTS);
     let for_fleet = FLUX.split("  kubeConfig").next().expect("a first part");
     apply(&hub, &for_fleet.replace("name: spoke", "name: later"));
     hub.shows("-n kogge-system get ks later", "GitRepository kogge-system/none");
     assert_eq!(bound(&hub, "a"), [""; 0]);
-    hub.line("-n kogge-system get ks later.member1").fails("NotFound");
+    hub.kubectl("-n kogge-system get ks later.member1").fails("NotFound");
     hub.shows("-n kogge-system get ks spoke -o yaml", "release that ignored spec.kubeConfig");
-    hub.line("annotate clusterpropagationpolicy system kogge.dev/system-objects-").ok();
-    hub.line("annotate clusterpropagationpolicy later kogge.dev/instances-").ok();
+    hub.annotate("clusterpropagationpolicy system", "kogge.dev/system-objects-");
+    hub.annotate("clusterpropagationpolicy later", "kogge.dev/instances-");
     hub.member("member1").shows("-n kube-system get deployments", "addon");
     hub.shows("-n kogge-system get ks", "later.member1");
-    drop(running);
-
-    let _running = start();
-    let policies = hub.line("get clusterpropagationpolicy system later -o yaml").ok();
+    rig.restart();
+    let policies = hub.get("clusterpropagationpolicy system later -o yaml");
     assert!(!policies.contains(r#": "false""#), "a restart asks for no confirmation: {policies}");
 }

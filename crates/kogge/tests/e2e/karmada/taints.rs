@@ -12,34 +12,34 @@ fn report_dns(shop: &Shop, cluster: &str, status: &str) {
         "apiVersion: cluster.karmada.io/v1alpha1\nkind: Cluster\nmetadata: {{name: {cluster}}}\n\
          status: {{conditions: [{{type: DNSReady, status: '{status}'}}]}}"
     );
-    shop.hub.send("apply --server-side --subresource=status", &manifest);
+    shop.hub.kubectl_with("apply --server-side --subresource=status", &manifest).ok();
 }
 
 #[test]
 fn taint_policy_that_hits_most_clusters_moves_nothing_without_approval() {
     let Some(mut shop) = Shop::or_skip() else { return };
     let rule = block(GUIDE, "yaml\n# dns.yaml");
-    shop.hub.send("apply", &format!("{rule}{}{}", policy("web").divided(), deployment("web", 3)));
+    shop.hub.apply(format!("{rule}{}{}", policy("web").divided(), deployment("web", 3)));
     shop.runs("member3", 1);
-    shop.hub.line("annotate namespace kube-system kogge.dev/taint-policies-recorded-").ok();
-    shop.restart();
+    shop.hub.annotate("namespace kube-system", "kogge.dev/taint-policies-recorded-");
+    shop.running.restart();
     let hub = &shop.hub;
-    hub.line("label clustertaintpolicy dns a=b").warns("has no effect until");
+    hub.kubectl("label clustertaintpolicy dns a=b").warns("has no effect until");
     for cluster in ["member1", "member2"] {
         report_dns(&shop, cluster, "False");
     }
-    shop.versions("member1", "deploy/web");
-    assert_eq!(hub.line("get clusters -o jsonpath={..taints}").ok(), "");
-    hub.line("annotate clustertaintpolicy dns kogge.dev/inactive-").ok();
+    shop.running.pass_seconds(30);
+    assert_eq!(hub.get("clusters -o jsonpath={..taints}"), "");
+    hub.annotate("clustertaintpolicy dns", "kogge.dev/inactive-");
     shop.reports("WaitsForApproval");
-    hub.line("delete clustertaintpolicy dns").warns("clusters keep the taints");
+    hub.kubectl("delete clustertaintpolicy dns").warns("clusters keep the taints");
     hub.shows("get cluster member2 -o yaml", "MajorityGone");
     assert!(hub.kogge("failover status").ok().contains("workloads stay on member1"));
     hub.kogge("failover approve").ok();
     shop.runs("member3", 3);
     shop.reports("from ClusterTaintPolicy dns");
 
-    hub.send("apply", rule);
+    hub.apply(rule);
     report_dns(&shop, "member1", "True");
     hub.shows("get cluster member1 -o jsonpath=<{.spec.taints}>", "<>");
 }

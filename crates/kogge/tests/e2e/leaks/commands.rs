@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use super::{Shown, fleet::Hub, marked};
+use super::{Shown, fleet::Audited, marked};
 
 /// A command, its file, and a text in its error.
 type Failing = (&'static str, &'static str, &'static str);
@@ -47,7 +47,7 @@ const TEST: &str = r#"[{"op": "test", "path": "/data/a", "value": "test-MARK"}]"
 
 /// Runs every command against the hub, and returns all output.
 #[track_caller]
-pub fn run(hub: &Hub, dir: &Path) -> Vec<Shown> {
+pub fn run(hub: &Audited, dir: &Path) -> Vec<Shown> {
     let mut runs = Vec::new();
     let head = HEAD.replace("typed", "fixed");
     let fixed = marked(&format!("{head}immutable: true\nstringData: {{a: fixed-MARK}}\n"));

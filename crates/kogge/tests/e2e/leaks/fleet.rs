@@ -2,22 +2,19 @@
 
 use std::{
     collections::BTreeSet,
-    env, fs,
+    fs,
     path::{Path, PathBuf},
     process::Command,
 };
 
-use kogge_testkit::{Process, kubectl, process::Leash, wait_until};
+use kogge_testkit::{Api, Hub, Process, SOON, Setup, wait_until};
 
 use super::{
     Shown,
     commands::{all_failed, fails},
     marked,
 };
-use crate::{
-    common::{Kubectl, SOON, kogge},
-    pulled::{self, Member},
-};
+use crate::pulled::Member;
 
 /// Secrets of the namespace `keep` stay as the cluster has them, those of `take` are overwritten.
 const POLICIES: &str = "
@@ -64,32 +61,22 @@ const DISPUTED: [(&str, &str, &str, &str); 3] = [
     ),
 ];
 
-pub struct Hub {
-    pub kubectl: Kubectl,
-    pub process: Process,
+/// A hub with its most detailed logs, and an audit log.
+pub struct Audited {
+    pub hub: Hub,
     dir: PathBuf,
 }
 
-impl Hub {
+impl Audited {
     /// `None` without kubectl, which also builds kustomizations for the hub.
     pub fn or_skip(dir: &Path, open_ports: [u16; 2]) -> Option<Self> {
-        let data = dir.join("hub-data");
-        let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let path = env::var_os("PATH").unwrap_or_default();
-        let tools = kubectl.binary.parent().expect("a folder").to_owned();
-        let path = env::join_paths([tools].into_iter().chain(env::split_paths(&path)));
-        let mut command = kogge();
-        command.args(["hub", "-vv", "--port", "0", "--data-dir"]).arg(&data);
-        command.args(open_ports.map(|it| format!("--open-addresses=127.0.0.1:{it}")));
-        command.env("PATH", path.expect("folders"));
         let policy = dir.join("policy.yaml");
         fs::write(&policy, AUDIT).expect("written");
-        command.arg("--audit-policy-file").arg(policy);
-        command.arg("--audit-log-path").arg(dir.join("audit.log"));
-        let log = dir.join("hub.log");
-        let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-        process.wait_log("kogge token create", SOON);
-        Some(Self { kubectl, process, dir: dir.to_owned() })
+        let mut setup = Setup::or_skip(&["-vv"])?;
+        setup.args.extend(open_ports.map(|it| format!("--open-addresses=127.0.0.1:{it}")));
+        setup.args.push(format!("--audit-policy-file={}", policy.display()));
+        setup.args.push(format!("--audit-log-path={}", dir.join("audit.log").display()));
+        Some(Self { hub: setup.hub(), dir: dir.to_owned() })
     }
 
     /// The audit log, which has an entry for each request.
@@ -102,21 +89,16 @@ impl Hub {
     /// `kubectl ...` or `kogge ...` against this hub.
     pub fn command(&self, args: &str) -> Command {
         let (program, args) = args.split_once(' ').expect("a program and its arguments");
-        let kubeconfig = &self.kubectl.kubeconfig;
-        let mut command = if program == "kogge" {
-            let mut command = kogge();
-            command.env("KUBECONFIG", kubeconfig);
-            command
-        } else {
-            kubectl::command(&self.kubectl.binary, kubeconfig)
-        };
+        let api = &self.hub.api;
+        let mut command =
+            if program == "kogge" { api.kogge_command() } else { api.kubectl_command() };
         command.args(args.split(' '));
         command
     }
 
     /// Creates or changes objects without an annotation that repeats them.
     pub fn apply(&self, objects: &str) {
-        apply(&self.kubectl, &self.dir, objects);
+        apply(&self.hub.api, objects);
     }
 
     /// A new token in a file, and the address of the hub.
@@ -140,7 +122,7 @@ impl Hub {
     /// Starts an agent beside a member, and another one with the same token, which is used by then.
     pub fn agents(&self, member: &Member) -> (Process, Vec<Shown>) {
         let (hub, token) = self.token("token");
-        let kubeconfig = &member.kubectl.kubeconfig;
+        let kubeconfig = &member.api.kubeconfig;
         let args = |token: &str| -> Vec<String> {
             ["agent", "-vv", "--hub", &hub, "--token-file", token].map(str::to_owned).into()
         };
@@ -151,14 +133,14 @@ impl Hub {
         fs::write(&wrong, marked(&format!("{id}.wrong-token-MARK.{pin}"))).expect("written");
         let mut shown = Vec::new();
         let mut fail = |name: &str, token: &str, expected: &str| {
-            let mut agent = pulled::agent(&self.dir.join(name), kubeconfig, &args(token));
+            let mut agent = kogge_testkit::agent(&self.dir.join(name), kubeconfig, &args(token));
             let ended = agent.wait_exit(SOON).expect("waited").expect("the agent ends");
             let log = agent.log();
             assert!(!ended.success() && log.contains(expected), "{name}: {log}");
             shown.push(Shown::new(name, log));
         };
         fail("agent-wrong", &wrong.display().to_string(), "token");
-        let mut agent = pulled::agent(&self.dir.join("agent"), kubeconfig, &args(&token));
+        let mut agent = kogge_testkit::agent(&self.dir.join("agent"), kubeconfig, &args(&token));
         agent.wait_log("is a member of the fleet", SOON);
         fail("agent-used", &token, "already used");
         (agent, shown)
@@ -166,7 +148,7 @@ impl Hub {
 
     /// Joins with kubeconfigs that have wrong credentials.
     pub fn joins(&self, member: &Member) -> Vec<Shown> {
-        let config = fs::read_to_string(&member.kubectl.kubeconfig).expect("a kubeconfig");
+        let config = fs::read_to_string(&member.api.kubeconfig).expect("a kubeconfig");
         let mut config: serde_json::Value = serde_json::from_str(&config).expect("JSON");
         config["users"][0]["user"] = serde_json::json!({"token": marked("join-token-MARK")});
         let token = config.to_string();
@@ -194,49 +176,40 @@ impl Hub {
         };
         for namespace in ["keep", "take"] {
             self.apply(&secret(namespace, "drift", "stringData: {a: drift-MARK}"));
-            member.kubectl.wait(&["get", "secret", "drift", "-n", namespace], "drift");
+            member.api.shows(["get", "secret", "drift", "-n", namespace], "drift");
         }
         for (namespace, name, theirs, ours) in DISPUTED {
-            apply(&member.kubectl, &self.dir, &secret(namespace, name, theirs));
+            apply(&member.api, &secret(namespace, name, theirs));
             self.apply(&secret(namespace, name, ours));
         }
         let changed = self.dir.join("changed.json");
         fs::write(&changed, marked(r#"{"stringData": {"a": "changed-MARK"}}"#)).expect("written");
         let patch = ["patch", "secret", "drift", "-n", "keep", "--patch-file"];
-        member.kubectl.ok(&[&patch[..], &[changed.to_str().expect("text")]].concat());
-        self.kubectl.wait(&["get", "events", "-n", "keep"], "DriftHealed");
+        member.api.kubectl([&patch[..], &[changed.to_str().expect("text")]].concat()).ok();
+        self.hub.api.shows("get events -n keep", "DriftHealed");
         for (namespace, name, ..) in DISPUTED {
             wait_until(SOON, &format!("{name} fails on the member"), || {
-                let why = self.kubectl.why(&format!("secret/{name}"), namespace);
+                let why = self.hub.api.why(&format!("secret/{name}"), namespace);
                 (why.contains("conflict") || why.contains("immutable")).then_some(())
             });
         }
     }
 }
 
-/// The address of a member's API.
-pub fn url(member: &Member) -> String {
-    let config = fs::read_to_string(&member.kubectl.kubeconfig).expect("a kubeconfig");
-    let config: serde_json::Value = serde_json::from_str(&config).expect("JSON");
-    config["clusters"][0]["cluster"]["server"].as_str().expect("an address").to_owned()
-}
-
-fn apply(kubectl: &Kubectl, dir: &Path, objects: &str) {
-    let path = dir.join("objects.yaml");
-    fs::write(&path, objects).expect("written");
-    let path = path.to_str().expect("text");
-    kubectl.ok(&["apply", "--server-side", "--force-conflicts", "-f", path]);
+fn apply(api: &Api, objects: &str) {
+    api.kubectl_with("apply --server-side --force-conflicts", objects).ok();
 }
 
 /// The values of some fields of all Secrets: tokens that kogge made itself.
-pub fn tokens(hub: &Kubectl) -> BTreeSet<String> {
+pub fn tokens(hub: &Api) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for field in ["token", "token-secret"] {
         let template = format!(
             "{{{{range .items}}}}{{{{with .data}}}}{{{{with index . \"{field}\"}}}}\
              {{{{. | base64decode}}}}{{{{\"\\n\"}}}}{{{{end}}}}{{{{end}}}}{{{{end}}}}"
         );
-        let values = hub.ok(&["get", "secrets", "-A", "-o", &format!("go-template={template}")]);
+        let values =
+            hub.kubectl(["get", "secrets", "-A", "-o", &format!("go-template={template}")]).ok();
         found.extend(values.lines().filter(|it| !it.is_empty()).map(str::to_owned));
     }
     found

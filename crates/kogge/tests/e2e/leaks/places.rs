@@ -13,11 +13,10 @@ use std::{
     time::Duration,
 };
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, wait_until};
 use serde_json::Value;
 
-use super::{Shown, fleet::Hub, marked};
-use crate::common::Kubectl;
+use super::{Shown, fleet::Audited, marked};
 
 /// Commands of kogge that explain something.
 const COMMANDS: [&str; 12] = [
@@ -36,11 +35,11 @@ const COMMANDS: [&str; 12] = [
 ];
 
 /// Every object of a server but Secrets.
-pub fn objects(name: &str, kubectl: &Kubectl) -> Vec<Shown> {
-    let kinds = kubectl.ok(&["api-resources", "--verbs=list", "-o", "name"]);
+pub fn objects(name: &str, api: &Api) -> Vec<Shown> {
+    let kinds = api.kubectl("api-resources --verbs=list -o name").ok();
     let kinds: Vec<&str> = kinds.lines().filter(|it| *it != "secrets").collect();
     let args = ["get", &kinds.join(","), "-A", "-o", "json", "--show-managed-fields"];
-    let list: Value = serde_json::from_str(&kubectl.ok(&args)).expect("kubectl prints JSON");
+    let list: Value = serde_json::from_str(&api.kubectl(args).ok()).expect("kubectl prints JSON");
     let mut objects = list["items"].as_array().expect("a list").clone();
     let shown = objects.iter_mut().map(|object| {
         // The user wrote these fields. The status and all output based on it must not repeat them.
@@ -54,13 +53,13 @@ pub fn objects(name: &str, kubectl: &Kubectl) -> Vec<Shown> {
 }
 
 /// The hub's objects, log, metrics and explanations.
-pub fn of_hub(hub: &Hub) -> Vec<Shown> {
-    let mut shown = objects("the hub", &hub.kubectl);
-    shown.push(Shown::new("the hub's log", hub.process.log()));
+pub fn of_hub(hub: &Audited) -> Vec<Shown> {
+    let mut shown = objects("the hub", &hub.hub.api);
+    shown.push(Shown::new("the hub's log", hub.hub.process.log()));
     // As on a real server, errors in the audit log contain invalid keys. `repository` has one.
     let audit = hub.audit_log().replace(&marked("MARK/second"), "");
     shown.push(Shown::new("the audit log", audit));
-    shown.push(Shown::new("metrics", hub.kubectl.ok(&["get", "--raw", "/metrics"])));
+    shown.push(Shown::new("metrics", hub.hub.api.kubectl("get --raw /metrics").ok()));
     for args in COMMANDS {
         let output = hub.command(args).output().expect("it runs");
         let text = [output.stdout, output.stderr].concat();

@@ -1,15 +1,16 @@
 //! Restored objects return to their policies, and an empty backup protects nothing.
 
-use super::{CONFIG_MAPS, config_map, namespace, on, policies, policy, run_all, runs_on, start};
-use crate::{common::Kubectl, scenarios::helm::charts::apply};
+use kogge_testkit::{Api, Fleet, Hub};
+
+use super::{CONFIG_MAPS, config_map, namespace, on, policies, policy, run_all, runs_on};
+use crate::scenarios::helm::charts::apply;
 
 #[test]
 fn objects_get_their_own_policy_in_any_order() {
     let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _running = start(&data);
-    hub.kogge(&format!("backup location add disk {}", dir.path().join("backups").display())).ok();
+    let Some(fleet) = Fleet::or_skip(&["--members=2"]) else { return };
+    let hub = fleet.hub.clone();
+    hub.kogge(format!("backup location add disk {}", dir.path().join("backups").display())).ok();
     run_all(
         &hub,
         &[
@@ -28,12 +29,12 @@ fn objects_get_their_own_policy_in_any_order() {
     );
 }
 
-fn back_up(hub: &Kubectl, name: &str) {
-    hub.kogge(&format!("backup create {name} --hub-only --include-namespaces {name}")).ok();
+fn back_up(hub: &Api, name: &str) {
+    hub.kogge(format!("backup create {name} --hub-only --include-namespaces {name}")).ok();
 }
 
 /// A new object would get the other policy, and by this one it would get the first group.
-fn restored_object_returns_to_its_policy_and_its_cluster(hub: &Kubectl) {
+fn restored_object_returns_to_its_policy_and_its_cluster(hub: &Api) {
     let selector = "{apiVersion: v1, kind: ConfigMap, namespace: shop}";
     let groups = |first: &str| {
         let placement = format!(
@@ -56,54 +57,54 @@ fn restored_object_returns_to_its_policy_and_its_cluster(hub: &Kubectl) {
             + &config_map("shop", "web", "1")),
     );
     runs_on(hub, "-n shop cm/web", &["member2"]);
-    hub.line("label cluster member1 shop=first").ok();
+    hub.label("cluster member1", "shop=first");
     apply(
         hub,
         &policy("shop", "better", "{apiVersion: v1, kind: ConfigMap, name: web}", &on("member1")),
     );
     back_up(hub, "shop");
-    hub.line("delete namespace shop").ok();
+    hub.delete("namespace shop");
     runs_on(hub, "-n shop cm/web", &[]);
     for (flags, namespace) in [("", "shop"), (" --namespace-mappings shop:copy", "copy")] {
-        hub.kogge(&format!("restore shop{flags}")).ok();
+        hub.kogge(format!("restore shop{flags}")).ok();
         runs_on(hub, &format!("-n {namespace} cm/web"), &["member2"]);
         let value = hub
             .member("member2")
-            .line(&format!("get -n {namespace} cm/web -o jsonpath={{.data.value}}"));
+            .kubectl(format!("get -n {namespace} cm/web -o jsonpath={{.data.value}}"));
         assert_eq!(value.ok(), "overridden");
         assert!(hub.why("cm/web", namespace).contains(&format!("Policy {namespace}/holder: ")));
     }
 }
 
-fn restored_object_obeys_the_present_policy(hub: &Kubectl) {
+fn restored_object_obeys_the_present_policy(hub: &Api) {
     let own = |cluster| {
         policy("", "strict", "{apiVersion: v1, kind: ConfigMap, namespace: strict}", &on(cluster))
     };
     apply(hub, &(namespace("strict") + &own("member1") + &config_map("strict", "web", "1")));
     runs_on(hub, "-n strict cm/web", &["member1"]);
     back_up(hub, "strict");
-    hub.line("delete -n strict cm/web").ok();
+    hub.delete("-n strict cm/web");
     runs_on(hub, "-n strict cm/web", &[]);
     apply(hub, &own("member9"));
     hub.kogge("restore strict").ok();
     hub.shows("get events -n strict", "ScheduleBindingFailed");
     assert_eq!(
-        hub.line("get -n strict resourcebinding/web-configmap -o jsonpath={.spec.clusters[*]}")
+        hub.kubectl("get -n strict resourcebinding/web-configmap -o jsonpath={.spec.clusters[*]}")
             .ok(),
         ""
     );
     let mapped = hub.kogge("restore strict --namespace-mappings strict:loose");
     assert!(mapped.out.contains("does not select it in namespace loose"), "{mapped:?}");
-    hub.line("get -n loose cm/web").fails("NotFound");
+    hub.kubectl("get -n loose cm/web").fails("NotFound");
 }
 
-fn restore_writes_no_object_without_its_policy(hub: &Kubectl) {
+fn restore_writes_no_object_without_its_policy(hub: &Api) {
     let own = policy("vault", "own", CONFIG_MAPS, &on("member1"));
     apply(hub, &(namespace("vault") + &own + &config_map("vault", "key", "1")));
     runs_on(hub, "-n vault cm/key", &["member1"]);
     back_up(hub, "vault");
-    hub.line("delete namespace vault").ok();
-    let dry_run = |flags| hub.kogge(&format!("restore vault --dry-run{flags}")).out;
+    hub.delete("namespace vault");
+    let dry_run = |flags| hub.kogge(format!("restore vault --dry-run{flags}")).out;
     assert!(dry_run(" --include-resources configmaps").contains("restore that policy too"));
     assert!(!dry_run("").contains("the hub lacks"));
     hub.kogge("restore vault --include-resources configmaps").fails("1 error");
@@ -131,10 +132,10 @@ spec: {backupName: vault, resourceModifier: {kind: ConfigMap, name: damage}}";
         "get -n kogge-system restores.velero.io damaged -o yaml",
         "it was not restored, since",
     );
-    hub.line("get -n vault cm/key").fails("NotFound");
+    hub.kubectl("get -n vault cm/key").fails("NotFound");
 }
 
-fn filtered_backup_keeps_a_secret_from_a_broader_policy(hub: &Kubectl) {
+fn filtered_backup_keeps_a_secret_from_a_broader_policy(hub: &Api) {
     let own = policy("safe", "own", "{apiVersion: v1, kind: Secret}", &on("member1"));
     let secret = "apiVersion: v1\nkind: Secret\n\
                   metadata: {name: key, namespace: safe, labels: {app: safe}}\n";
@@ -146,12 +147,12 @@ fn filtered_backup_keeps_a_secret_from_a_broader_policy(hub: &Kubectl) {
     )
     .ok();
     hub.kogge("backup drill label").ok();
-    hub.line("delete namespace safe").ok();
+    hub.delete("namespace safe");
     runs_on(hub, "-n safe secret/key", &[]);
     for name in ["label", "kind"] {
-        let restored = hub.kogge(&format!("restore {name}"));
+        let restored = hub.kogge(format!("restore {name}"));
         assert!(restored.out.contains("create that policy, and restore again"), "{restored:?}");
-        hub.line("get -n safe secret/key").fails("NotFound");
+        hub.kubectl("get -n safe secret/key").fails("NotFound");
     }
     apply(hub, &own);
     hub.kogge("restore kind --namespace-mappings safe:unsafe").fails("1 error");
@@ -159,7 +160,7 @@ fn filtered_backup_keeps_a_secret_from_a_broader_policy(hub: &Kubectl) {
     runs_on(hub, "-n safe secret/key", &["member1"]);
 }
 
-fn empty_backup_protects_nothing(hub: &Kubectl) {
+fn empty_backup_protects_nothing(hub: &Api) {
     hub.kogge("backup create typo --cluster member1 --include-namespaces shpo")
         .fails("has no object");
     let listed = hub.kogge("backup list").ok().split_whitespace().collect::<Vec<_>>().join(" ");
@@ -171,19 +172,14 @@ fn empty_backup_protects_nothing(hub: &Kubectl) {
     let plan = hub.kogge("upgrade plan --to 1.38 --cluster member1");
     assert!(plan.out.contains("has completed with any object"), "{plan:?}");
     for flag in ["", " --dry-run"] {
-        assert!(!hub.kogge(&format!("restore typo{flag}")).is_success);
+        assert!(!hub.kogge(format!("restore typo{flag}")).is_success);
     }
 }
 
 #[test]
 fn new_hub_without_clusters_takes_a_backup() {
     let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let mut command = crate::common::kogge();
-    command.args(["hub", "--port", "0", "--data-dir"]).arg(&data);
-    let (log, leash) = (dir.path().join("hub.log"), kogge_testkit::process::Leash::Watchdog);
-    let mut running = kogge_testkit::Process::spawn("hub", command, &log, leash).unwrap();
-    running.wait_log("kogge join", crate::common::SOON);
-    hub.kogge(&format!("backup create --to {}", dir.path().join("backups").display())).ok();
+    let running = Hub::start(&[]);
+    let hub = &running.api;
+    hub.kogge(format!("backup create --to {}", dir.path().join("backups").display())).ok();
 }

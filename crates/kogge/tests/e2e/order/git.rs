@@ -1,51 +1,29 @@
 //! Kustomizations that have the same object, or one that no cluster can get.
 
-use std::{fs, path::PathBuf};
-
-use jiff::Timestamp;
-use kogge_git::{Author, commit_all, init_with};
-
-use super::{config_map, namespace, on, policy, releases, run_all, runs_on, start};
-use crate::{
-    common::Kubectl,
-    scenarios::helm::charts::{apply, watch},
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
 };
 
-pub struct Fleet {
-    pub hub: Kubectl,
-    dir: PathBuf,
+use kogge_rig::Repository;
+use kogge_testkit::{Api, Fleet};
+
+use super::{config_map, namespace, on, policy, releases, run_all, runs_on};
+use crate::scenarios::helm::charts::{apply, watch};
+
+/// The hub of a fleet, and the repositories that it follows.
+pub struct Sources {
+    pub hub: Api,
+    repositories: Mutex<BTreeMap<String, Arc<Repository>>>,
 }
 
-/// A directory in Git, and its GitRepository in `kogge-system`.
-pub struct Repository(PathBuf);
-
-fn author() -> Author {
-    Author { name: "test".into(), email: "test@localhost".into() }
-}
-
-impl Repository {
-    /// An empty text removes a file.
-    pub fn commit(&self, files: &[(&str, &str)]) {
-        for (path, text) in files {
-            let path = self.0.join(path);
-            if text.is_empty() { fs::remove_file(path) } else { fs::write(path, text) }.unwrap();
-        }
-        commit_all(&self.0, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
-    }
-}
-
-impl Fleet {
-    pub fn repository(&self, name: &str, files: &[(&str, &str)]) -> Repository {
-        let path = self.dir.join(name);
-        init_with(&path, files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
-        let source = format!(
-            "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
-             metadata: {{name: {name}, namespace: kogge-system}}\n\
-             spec: {{url: 'file://{}', interval: 1s, ref: {{branch: main}}}}",
-            path.display()
-        );
-        apply(&self.hub, &source);
-        Repository(path)
+impl Sources {
+    /// Creates a repository, and its GitRepository in `kogge-system`.
+    pub fn repository(&self, name: &str, files: &[(&str, &str)]) -> Arc<Repository> {
+        let repository = Arc::new(Repository::with(files));
+        self.hub.apply(repository.source("kogge-system", name, "1s"));
+        self.repositories.lock().unwrap().insert(name.to_owned(), repository.clone());
+        repository
     }
 
     /// The Kustomization of the directory `name`.
@@ -70,17 +48,14 @@ impl Fleet {
     }
 
     pub fn field(&self, object: &str, path: &str) -> String {
-        self.hub.line(&format!("get {object} -o jsonpath={{{path}}}")).ok()
+        self.hub.kubectl(format!("get {object} -o jsonpath={{{path}}}")).ok()
     }
 }
 
 #[test]
 fn no_owner_takes_an_object_that_another_one_renders() {
-    let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let Some(hub) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let mut running = start(&data);
-    let fleet = Fleet { hub, dir: dir.path().to_owned() };
+    let Some(mut running) = Fleet::or_skip(&["--members=2"]) else { return };
+    let fleet = Sources { hub: running.hub.clone(), repositories: Mutex::default() };
     run_all(
         &fleet,
         &[
@@ -104,19 +79,19 @@ fn no_owner_takes_an_object_that_another_one_renders() {
         ],
     );
     let uid = fleet.field("-n shop cm/web", ".metadata.uid");
-    running.kill().unwrap();
+    running.process.kill().unwrap();
     // The object moves with a change while the hub is down.
-    let repository = Repository(fleet.dir.join("shop"));
+    let repository = fleet.repositories.lock().unwrap()["shop"].clone();
     repository.commit(&[
         ("production/web.yaml", ""),
         ("staging/web.yaml", &config_map("shop", "web", "8")),
     ]);
-    let _running = start(&data);
+    running.restart();
     fleet.shows("kustomization/staging", "Ready=True");
     assert_eq!(fleet.field("-n shop cm/web", "['metadata.uid','data.value']"), format!("{uid} 8"));
 }
 
-fn second_environment_stops_and_names_both(fleet: &Fleet) {
+fn second_environment_stops_and_names_both(fleet: &Sources) {
     let files = [
         ("production/namespace.yaml", &*namespace("shop")),
         ("production/web.yaml", &config_map("shop", "web", "6")),
@@ -136,7 +111,7 @@ fn second_environment_stops_and_names_both(fleet: &Fleet) {
 }
 
 /// The two have different sources. The object moves without a deletion when it leaves the first.
-fn equal_object_for_other_clusters_is_not_taken(fleet: &Fleet) {
+fn equal_object_for_other_clusters_is_not_taken(fleet: &Sources) {
     let web = config_map("default", "equal", "1");
     let [east, _] = [("east", "member1"), ("west", "member2")].map(|(name, cluster)| {
         let selector = format!(
@@ -159,7 +134,7 @@ fn equal_object_for_other_clusters_is_not_taken(fleet: &Fleet) {
     assert_eq!(fleet.field("cm/equal", ".metadata.uid"), uid);
 }
 
-fn owner_of_a_shared_object_does_not_change_it_alone(fleet: &Fleet) {
+fn owner_of_a_shared_object_does_not_change_it_alone(fleet: &Sources) {
     let [old, new] = ["1", "2"].map(|it| config_map("default", "shared", it));
     let repository = fleet.repository("shared", &[("one/a.yaml", &old), ("two/a.yaml", &old)]);
     for name in ["one", "two"] {
@@ -177,14 +152,14 @@ fn owner_of_a_shared_object_does_not_change_it_alone(fleet: &Fleet) {
     assert_eq!(fleet.field("cm/shared", ".data.value"), "2");
 }
 
-fn object_that_no_cluster_can_get_is_named(fleet: &Fleet) {
+fn object_that_no_cluster_can_get_is_named(fleet: &Sources) {
     fleet.repository("dns", &[("dns/a.yaml", &config_map("kube-system", "coredns-custom", "1"))]);
     fleet.follow("dns", "dns");
     fleet.shows(
         "kustomization/dns",
         "Ready=False NeverPlaced: no cluster can get configmap/coredns-custom",
     );
-    fleet.hub.line("annotate kustomization dns -n kogge-system kogge.dev/allow-unplaced=true").ok();
+    fleet.hub.annotate("kustomization dns -n kogge-system", "kogge.dev/allow-unplaced=true");
     fleet.shows("kustomization/dns", "Ready=True");
     fleet.shows("kustomization/dns", "Placeable=False Tolerated");
 
@@ -198,17 +173,17 @@ fn object_that_no_cluster_can_get_is_named(fleet: &Fleet) {
     fleet.shows("kustomization/named", "Ready=True");
 }
 
-fn refused_policy_in_a_new_namespace_stops_the_revision(fleet: &Fleet) {
+fn refused_policy_in_a_new_namespace_stops_the_revision(fleet: &Sources) {
     let class = "apiVersion: networking.k8s.io/v1\nkind: IngressClass\nmetadata: {name: early}\n\
                  spec: {controller: example.com/early}\n---\n";
     let invalid = policy("new", "own", super::CONFIG_MAPS, "clusterAffinity: {clusterName: a}");
     fleet.repository("new", &[("new/a.yaml", &[class, &namespace("new"), &invalid].concat())]);
     fleet.follow("new", "new");
     fleet.shows("kustomization/new", "Ready=False ReconciliationFailed: PropagationPolicy new/own");
-    fleet.hub.line("get ingressclass early").fails("NotFound");
+    fleet.hub.kubectl("get ingressclass early").fails("NotFound");
 }
 
-fn encrypted_file_of_a_config_map_is_refused(fleet: &Fleet) {
+fn encrypted_file_of_a_config_map_is_refused(fleet: &Sources) {
     let files = [
         ("env/kustomization.yaml", "configMapGenerator: [{name: env, envs: [a.env]}]\n"),
         ("env/a.env", "A=ENC[AES256_GCM,data:AA==,type:str]\nsops_mac=ENC[AES256_GCM,data:AA==]\n"),

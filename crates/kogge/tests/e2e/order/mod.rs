@@ -6,17 +6,11 @@ mod git;
 mod policies;
 mod releases;
 
-use std::{fs, path::Path, thread};
+use std::{fs, thread};
 
-use kogge_testkit::{Process, wait_until};
-
-use crate::common::{Kubectl, SOON, path_with_helm, up_with};
+use kogge_testkit::{Api, SOON, wait_until};
 
 const MEMBERS: [&str; 2] = ["member1", "member2"];
-
-fn start(data: &Path) -> Process {
-    up_with(data, &["--members=2"], &[("PATH", &path_with_helm())])
-}
 
 fn run_all<T: Sync>(shared: &T, steps: &[fn(&T)]) {
     thread::scope(|scope| {
@@ -58,7 +52,7 @@ fn on(clusters: &str) -> String {
 }
 
 /// Writes a file beside the kubeconfig, and returns its path.
-fn file(hub: &Kubectl, name: &str, text: &str) -> String {
+fn file(hub: &Api, name: &str, text: &str) -> String {
     let path = hub.kubeconfig.with_file_name(name);
     fs::write(&path, text).unwrap();
     path.display().to_string()
@@ -66,9 +60,9 @@ fn file(hub: &Kubectl, name: &str, text: &str) -> String {
 
 /// Waits until exactly these clusters have an object, such as `-n shop cm/web`.
 #[track_caller]
-fn runs_on(hub: &Kubectl, object: &str, want: &[&str]) {
+fn runs_on(hub: &Api, object: &str, want: &[&str]) {
     wait_until(SOON, &format!("{object} is on {want:?}"), || {
-        let has = |name: &&str| hub.member(name).line(&format!("get {object}")).is_success;
+        let has = |name: &&str| hub.member(name).try_get(object).is_ok();
         MEMBERS.into_iter().filter(has).eq(want.iter().copied()).then_some(())
     });
 }

@@ -1,19 +1,19 @@
 //! Releases that meet another owner or a later cluster, or have an object that no cluster can get.
 
-use kogge_testkit::{kubectl, skip};
+use kogge_testkit::kubectl::helm_or_skip;
 
-use super::{config_map, git::Fleet, namespace, on, policy, runs_on};
+use super::{config_map, git::Sources, namespace, on, policy, runs_on};
 use crate::scenarios::helm::charts::{apply, watch};
 
 /// Adds a repository with a chart. Returns false without Helm.
-fn chart(fleet: &Fleet, name: &str, templates: &str) -> bool {
+fn chart(fleet: &Sources, name: &str, templates: &str) -> bool {
     let about = format!("{{apiVersion: v2, name: {name}, version: 1.0.0}}");
     fleet
         .repository(name, &[("chart/Chart.yaml", &about), ("chart/templates/all.yaml", templates)]);
-    skip::unless(kubectl::helm(), "helm is missing").is_some()
+    helm_or_skip().is_some()
 }
 
-fn release(fleet: &Fleet, chart: &str, name: &str, values: &str) {
+fn release(fleet: &Sources, chart: &str, name: &str, values: &str) {
     let text = format!(
         "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
          metadata: {{name: {name}, namespace: kogge-system}}\n\
@@ -33,24 +33,24 @@ fn hook(events: &str) -> String {
     )
 }
 
-fn await_hook(fleet: &Fleet, namespace: &str) {
+fn await_hook(fleet: &Sources, namespace: &str) {
     watch(&fleet.hub, namespace, "job/prepare", "{.metadata.name}", |it| it.contains("prepare"));
 }
 
 /// Helm keeps running while its hook is placed on a cluster that does not exist.
-fn place_hook(fleet: &Fleet, namespace: &str, cluster: &str) {
+fn place_hook(fleet: &Sources, namespace: &str, cluster: &str) {
     let jobs = "{apiVersion: batch/v1, kind: Job}";
     apply(&fleet.hub, &policy(namespace, "own", jobs, &on(cluster)));
 }
 
 /// Waits until the inventory of a Kustomization has no ConfigMap.
-fn has_dropped_config_maps(fleet: &Fleet, name: &str) {
+fn has_dropped_config_maps(fleet: &Sources, name: &str) {
     let (object, ids) = (format!("kustomization/{name}"), "{.status.inventory.entries[*].id}");
     let is_done = |ids: &str| ids.contains("Namespace") && !ids.contains("ConfigMap");
     watch(&fleet.hub, "kogge-system", &object, ids, is_done);
 }
 
-pub fn release_takes_no_object_of_another_owner(fleet: &Fleet) {
+pub fn release_takes_no_object_of_another_owner(fleet: &Sources) {
     if !chart(fleet, "books", &config_map("books", "web", "{{ .Values.version }}")) {
         return;
     }
@@ -67,7 +67,7 @@ pub fn release_takes_no_object_of_another_owner(fleet: &Fleet) {
     assert_eq!(fleet.field("-n books cm/web", ".data.value"), "6");
 }
 
-pub fn shared_object_changes_only_when_all_owners_agree(fleet: &Fleet) {
+pub fn shared_object_changes_only_when_all_owners_agree(fleet: &Sources) {
     if !chart(fleet, "poems", &config_map("poems", "web", "{{ .Values.version }}")) {
         return;
     }
@@ -89,10 +89,10 @@ pub fn shared_object_changes_only_when_all_owners_agree(fleet: &Fleet) {
     succeeds("late", 2);
 
     // The object keeps the labels of a deleted release.
-    fleet.hub.line("delete hr/late -n kogge-system --timeout=60s").ok();
+    fleet.hub.kubectl("delete hr/late -n kogge-system --timeout=60s").ok();
     set("third", 3);
     fleet.shows("hr/third", "and HelmRelease kogge-system/early both have");
-    fleet.hub.line("delete hr/third -n kogge-system --timeout=60s").ok();
+    fleet.hub.kubectl("delete hr/third -n kogge-system --timeout=60s").ok();
 
     let git = fleet.repository("verse", &[("verse/a.yaml", &config_map("poems", "web", "2"))]);
     fleet.follow("verse", "verse");
@@ -108,7 +108,7 @@ pub fn shared_object_changes_only_when_all_owners_agree(fleet: &Fleet) {
     assert_eq!(value(), "4");
 }
 
-pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
+pub fn rollback_takes_no_object_of_another_owner(fleet: &Sources) {
     let invalid = "apiVersion: v1\nkind: ConfigMap\n\
                    metadata: {name: In_Valid, annotations: {helm.sh/hook: pre-upgrade}}\n";
     let web = config_map("films", "web", "{{ .Values.version }}");
@@ -119,7 +119,7 @@ pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
     release(fleet, "films", "first", "version: 1");
     fleet.shows("hr/first", "succeeded for release films/first.v1");
     let fails = r#"{"spec":{"values":{"version":0},"upgrade":null}}"#;
-    fleet.hub.line(&format!("patch hr/first -n kogge-system --type=merge -p {fails}")).ok();
+    fleet.hub.patch("hr/first -n kogge-system", fails);
     fleet.shows("hr/first", "Ready=False UpgradeFailed");
     release(fleet, "films", "second", "version: 2");
     fleet.shows("hr/second", "succeeded for release films/second.v1");
@@ -128,7 +128,7 @@ pub fn rollback_takes_no_object_of_another_owner(fleet: &Fleet) {
     assert_eq!(fleet.field("-n films cm/web", ".data.value"), "2");
 }
 
-pub fn release_deletes_no_object_of_another_owner(fleet: &Fleet) {
+pub fn release_deletes_no_object_of_another_owner(fleet: &Sources) {
     let web = config_map("songs", "web", "1");
     let invalid = config_map("songs", "In_Valid", "1");
     let parts =
@@ -145,29 +145,29 @@ pub fn release_deletes_no_object_of_another_owner(fleet: &Fleet) {
     let before = uid();
     install("drops");
     let fails = r#"{"spec":{"values":{"web":false,"bad":true},"upgrade":null}}"#;
-    fleet.hub.line(&format!("patch hr/drops -n kogge-system --type=merge -p {fails}")).ok();
+    fleet.hub.patch("hr/drops -n kogge-system", fails);
     fleet.shows("hr/drops", "Ready=False UpgradeFailed");
     let fixed = r#"{"spec":{"values":{"bad":false}}}"#;
-    fleet.hub.line(&format!("patch hr/drops -n kogge-system --type=merge -p {fixed}")).ok();
+    fleet.hub.patch("hr/drops -n kogge-system", fixed);
     fleet.shows("hr/drops", "Ready=True UpgradeSucceeded");
     assert_eq!(uid(), before);
     fleet.repository("tunes", &[("tunes/a.yaml", &web)]);
     fleet.follow("tunes", "tunes");
     fleet.shows("kustomization/tunes", "Ready=True");
-    fleet.hub.line("delete kustomization/tunes -n kogge-system --timeout=60s").ok();
+    fleet.hub.kubectl("delete kustomization/tunes -n kogge-system --timeout=60s").ok();
     assert_eq!(uid(), before);
     install("goes");
-    fleet.hub.line("delete hr/goes -n kogge-system --timeout=60s").ok();
+    fleet.hub.kubectl("delete hr/goes -n kogge-system --timeout=60s").ok();
     assert_eq!(uid(), before);
     install("twin");
-    fleet.hub.line(r#"patch hr stays twin -n kogge-system --type=merge -p {"spec":{"values":{"web":false}}}"#).ok();
+    fleet.hub.patch("hr stays twin -n kogge-system", r#"{"spec":{"values":{"web":false}}}"#);
     for name in ["stays", "twin"] {
         fleet.shows(&format!("hr/{name}"), &format!("succeeded for release songs/{name}.v2"));
     }
-    fleet.hub.line("get cm/web -n songs").fails("NotFound");
+    fleet.hub.kubectl("get cm/web -n songs").fails("NotFound");
 }
 
-pub fn object_moves_into_a_release_that_still_runs(fleet: &Fleet) {
+pub fn object_moves_into_a_release_that_still_runs(fleet: &Sources) {
     let web = config_map("maps", "web", "1");
     if !chart(fleet, "maps", &(hook("post-install") + &web)) {
         return;
@@ -188,7 +188,7 @@ pub fn object_moves_into_a_release_that_still_runs(fleet: &Fleet) {
 }
 
 /// One object of a release has other content. Another one, and that of a Kustomization, are equal.
-pub fn objects_move_to_a_release_that_waits_for_them(fleet: &Fleet) {
+pub fn objects_move_to_a_release_that_waits_for_them(fleet: &Sources) {
     let [web, equal, plain] = [("web", "{{ .Values.version }}"), ("equal", "1"), ("plain", "1")]
         .map(|(name, value)| config_map("plays", name, value));
     let parts =
@@ -214,7 +214,7 @@ pub fn objects_move_to_a_release_that_waits_for_them(fleet: &Fleet) {
     assert_eq!(uids(), before);
 }
 
-pub fn object_without_an_owner_goes_to_one_release(fleet: &Fleet) {
+pub fn object_without_an_owner_goes_to_one_release(fleet: &Sources) {
     let web = config_map("notes", "web", "{{ .Values.version }}");
     let parts = [&web, "{{ if .Values.waits }}\n", &hook("pre-install"), "{{ end }}\n"];
     if !chart(fleet, "notes", &parts.concat()) {
@@ -231,7 +231,7 @@ pub fn object_without_an_owner_goes_to_one_release(fleet: &Fleet) {
     assert_eq!(fleet.field("-n notes cm/web", ".data.value"), "1");
 }
 
-pub fn label_of_a_former_owner_hides_no_conflict(fleet: &Fleet) {
+pub fn label_of_a_former_owner_hides_no_conflict(fleet: &Sources) {
     if !chart(fleet, "tales", &config_map("tales", "web", "2")) {
         return;
     }
@@ -247,7 +247,7 @@ pub fn label_of_a_former_owner_hides_no_conflict(fleet: &Fleet) {
         fleet.shows(&format!("kustomization/{name}"), "Ready=True");
     }
     let keep = r#"--type=merge -p {"spec":{"prune":false}}"#;
-    fleet.hub.line(&format!("patch kustomization/former -n kogge-system {keep}")).ok();
+    fleet.hub.kubectl(format!("patch kustomization/former -n kogge-system {keep}")).ok();
     git.commit(&[("former/web.yaml", "")]);
     has_dropped_config_maps(fleet, "former");
     release(fleet, "tales", "tales", "");
@@ -255,7 +255,7 @@ pub fn label_of_a_former_owner_hides_no_conflict(fleet: &Fleet) {
     assert_eq!(fleet.field("-n tales cm/web", ".data.value"), "1");
 }
 
-pub fn reverted_change_is_no_consent(fleet: &Fleet) {
+pub fn reverted_change_is_no_consent(fleet: &Sources) {
     if !chart(fleet, "votes", &config_map("votes", "web", "{{ .Values.version }}")) {
         return;
     }
@@ -268,14 +268,14 @@ pub fn reverted_change_is_no_consent(fleet: &Fleet) {
     release(fleet, "votes", "reverts", "version: 1");
     fleet.shows("hr/reverts", "Ready=True");
     let breaks = r#"{"spec":{"valuesFrom":[{"kind":"ConfigMap","name":"absent"}]}}"#;
-    fleet.hub.line(&format!("patch hr/reverts -n kogge-system --type=merge -p {breaks}")).ok();
+    fleet.hub.patch("hr/reverts -n kogge-system", breaks);
     fleet.shows("hr/reverts", "Ready=False");
     release(fleet, "votes", "insists", "version: 2");
     fleet.shows("hr/insists", "and HelmRelease kogge-system/reverts both have");
     assert_eq!(fleet.field("-n votes cm/web", ".data.value"), "1");
 }
 
-pub fn later_cluster_needs_the_install_hooks(fleet: &Fleet) {
+pub fn later_cluster_needs_the_install_hooks(fleet: &Sources) {
     let hook = hook("pre-install,pre-upgrade");
     if !chart(fleet, "hooks", &format!("{hook}{}", config_map("hooks", "web", "1"))) {
         return;
@@ -290,7 +290,7 @@ pub fn later_cluster_needs_the_install_hooks(fleet: &Fleet) {
     runs_on(&fleet.hub, "-n hooks cm/web", &["member1", "member2"]);
     fleet.shows("hr/hooks", "Ready=False InstallHooksMissed: the release reached member2");
     let force = "reconcile.fluxcd.io/requestedAt=1 reconcile.fluxcd.io/forceAt=1";
-    fleet.hub.line(&format!("annotate hr hooks -n kogge-system {force}")).ok();
+    fleet.hub.kubectl(format!("annotate hr hooks -n kogge-system {force}")).ok();
     fleet.shows(
         "hr/hooks",
         "Ready=True UpgradeSucceeded: Helm upgrade succeeded for release hooks/hooks.v2",
@@ -298,7 +298,7 @@ pub fn later_cluster_needs_the_install_hooks(fleet: &Fleet) {
     fleet.hub.member("member2").shows("get events -n hooks", "prepare");
 }
 
-pub fn release_with_an_object_that_no_cluster_can_get_is_not_ready(fleet: &Fleet) {
+pub fn release_with_an_object_that_no_cluster_can_get_is_not_ready(fleet: &Sources) {
     if !chart(fleet, "addon", &config_map("kube-system", "addon", "1")) {
         return;
     }
@@ -306,8 +306,8 @@ pub fn release_with_an_object_that_no_cluster_can_get_is_not_ready(fleet: &Fleet
     fleet.shows("hr/addon", "Ready=False NeverPlaced: no cluster can get configmap/addon");
     // An earlier release of kogge wrote the inventory, and no condition about it.
     let earlier = r#"--subresource=status --type=merge -p {"status":{"conditions":null}}"#;
-    fleet.hub.line(&format!("patch hr addon -n kogge-system {earlier}")).ok();
-    fleet.hub.line("annotate hr addon -n kogge-system reconcile.fluxcd.io/requestedAt=1").ok();
+    fleet.hub.kubectl(format!("patch hr addon -n kogge-system {earlier}")).ok();
+    fleet.hub.annotate("hr addon -n kogge-system", "reconcile.fluxcd.io/requestedAt=1");
     fleet.shows("hr/addon", "Placeable=False Tolerated");
     fleet.shows(
         "hr/addon",

@@ -1,12 +1,12 @@
 //! The page "Give a team access", run as it is written.
 
+use crate::people::User as _;
 use std::{env, fs, path::Path};
 
-use kogge_testkit::kubectl;
+use kogge_testkit::{Api, Setup, kogge, kubectl, programs::kogge_path};
 use serde_json::json;
 
 use super::openssl;
-use crate::common::{Kubectl, kogge, up_with};
 
 const PAGE: &str = include_str!("../../../../../docs/guide/team-access.md");
 
@@ -15,9 +15,9 @@ fn blocks(language: &str) -> String {
     PAGE.split("```").skip(1).step_by(2).filter_map(|it| it.strip_prefix(language)).collect()
 }
 
-fn run_page(admin: &Kubectl, dir: &Path) {
+fn run_page(admin: &Api, dir: &Path) {
     fs::write(dir.join("team.yaml"), blocks("yaml")).unwrap();
-    let programs = [admin.binary.clone(), kogge().get_program().into()];
+    let programs = [admin.kubectl_binary.clone(), kogge_path()];
     let mut path: Vec<_> = programs.iter().map(|it| it.parent().unwrap().to_owned()).collect();
     path.extend(env::split_paths(&env::var_os("PATH").unwrap()));
     let mut shell = kubectl::command(Path::new("sh"), &admin.kubeconfig);
@@ -27,19 +27,19 @@ fn run_page(admin: &Kubectl, dir: &Path) {
 }
 
 /// Deploys a workload. Returns the name of its pod.
-fn check_developer(jane: &Kubectl) -> String {
+fn check_developer(jane: &Api) -> String {
     let policy = json!({"apiVersion": "policy.karmada.io/v1alpha1", "kind": "PropagationPolicy",
         "metadata": {"name": "web", "namespace": "shop"},
         "spec": {"resourceSelectors": [{"apiVersion": "apps/v1", "kind": "Deployment"}],
             "placement": {"clusterAffinity": {}}}});
-    jane.create(&policy).unwrap();
-    jane.ok_line("create deployment web -n shop --image=nginx");
-    jane.wait(&["get", "pods", "-n", "shop"], "Running");
-    let pod = jane.ok_line("get pods -n shop -ojsonpath={.items[0].metadata.name}");
-    jane.wait(&["logs", &pod, "-n", "shop"], "web-");
-    jane.wait(&["exec", &pod, "-n", "shop", "--", "echo", "hello"], "hello");
-    jane.wait(&["top", "pods", "-n", "shop"], &pod);
-    jane.ok_line("get deployment web -n shop --context=member1");
+    jane.submit(&policy).unwrap();
+    jane.kubectl("create deployment web -n shop --image=nginx").ok();
+    jane.shows("get pods -n shop", "Running");
+    let pod = jane.kubectl("get pods -n shop -ojsonpath={.items[0].metadata.name}").ok();
+    jane.shows(["logs", &pod, "-n", "shop"], "web-");
+    jane.shows(["exec", &pod, "-n", "shop", "--", "echo", "hello"], "hello");
+    jane.shows("top pods -n shop", &pod);
+    jane.kubectl("get deployment web -n shop --context=member1").ok();
     let listed = kogge()
         .args(["get", "deploy", "-n", "shop", "--kubeconfig"])
         .arg(&jane.kubeconfig)
@@ -57,11 +57,11 @@ fn check_developer(jane: &Kubectl) -> String {
     pod
 }
 
-fn check_reader(rob: &Kubectl, pod: &str) {
-    rob.ok_line("get clusters,nodes,deployments,resourcebindings,propagationpolicies -A");
-    rob.wait(&["top", "pods", "-A"], pod);
-    rob.wait(&["logs", pod, "-n", "shop"], "web-");
-    rob.ok_line("get deployment web -n shop --context=member1");
+fn check_reader(rob: &Api, pod: &str) {
+    rob.kubectl("get clusters,nodes,deployments,resourcebindings,propagationpolicies -A").ok();
+    rob.shows("top pods -A", pod);
+    rob.shows(["logs", pod, "-n", "shop"], "web-");
+    rob.kubectl("get deployment web -n shop --context=member1").ok();
     for line in [
         "get secrets -A",
         "get secrets -A --context=member1",
@@ -76,17 +76,18 @@ fn check_reader(rob: &Kubectl, pod: &str) {
 fn commands_of_the_page_create_a_reader_and_developers() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str| dir.path().join(name);
-    let Some(admin) = Kubectl::or_skip(file("fleet/kubeconfig")) else { return };
     let Some(_) = openssl(&["version"]) else { return };
-    let _fleet = up_with(&file("fleet"), &["--members", "1"], &[]);
+    let Some(setup) = Setup::or_skip(&["--members=1"]) else { return };
+    let fleet = setup.with_data(&file("fleet")).fleet();
+    let admin = fleet.hub.clone();
     // The page's own policy has to place the roles.
-    admin.ok_line("delete clusterpropagationpolicy everywhere");
+    admin.kubectl("delete clusterpropagationpolicy everywhere").ok();
     run_page(&admin, dir.path());
 
-    let user = |name| Kubectl { binary: admin.binary.clone(), kubeconfig: file(name) };
+    let user = |name| admin.with_kubeconfig(file(name));
     let pod = check_developer(&user("jane.kubeconfig"));
     check_reader(&user("rob.kubeconfig"), &pod);
     let ada = user("ada.kubeconfig");
     assert_eq!(ada.whoami()["groups"], json!(["shop-team", "on-call", "system:authenticated"]));
-    ada.wait(&["delete", "pod", &pod, "-n", "shop", "--wait=false"], "deleted");
+    ada.shows(["delete", "pod", &pod, "-n", "shop", "--wait=false"], "deleted");
 }

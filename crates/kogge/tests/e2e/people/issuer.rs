@@ -22,6 +22,7 @@ use kogge_apiserver::{
     status::Failure,
 };
 use kogge_store::Embedded;
+use kogge_testkit::Hub;
 use ring::{
     rand::SystemRandom,
     signature::{ECDSA_P256_SHA256_FIXED_SIGNING as P256, EcdsaKeyPair, KeyPair as _},
@@ -30,7 +31,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::openssl;
-use crate::pulled::{Hub, now};
+use crate::pulled::now;
 
 /// A signing key: a file for openssl, or a key in memory.
 pub enum Key {
@@ -122,7 +123,7 @@ impl Issuer {
         let mut args = vec!["--oidc-issuer-url", &self.url, "--oidc-client-id=fleet"];
         args.extend(["--oidc-ca-file", ca.to_str().unwrap()]);
         args.extend(flags.split_whitespace());
-        Hub::or_skip_with(dir, "24h", &args)
+        Hub::or_skip(&args)
     }
 
     /// Valid claims with some changes.

@@ -12,71 +12,76 @@ use std::{fs, process::Command};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_apiserver::pki;
-use kogge_testkit::{Process, kubectl, process::Leash, skip};
+use kogge_testkit::{Api, Process, SOON, process::Leash, skip};
 use serde_json::{Value, json};
 
-use crate::common::{Kubectl, SOON};
+/// The requests of a user with kubectl, and the same server as another user.
+pub trait User {
+    fn refuses(&self, line: &str, reason: &str);
+    fn submit(&self, object: &Value) -> Result<Value, String>;
+    /// The same server with other credentials. Replaces the result of the previous call.
+    fn with(&self, credentials: &Value) -> Self;
+    fn with_token(&self, token: &str) -> Self;
+    /// A copy of the kubeconfig, which later calls do not replace.
+    fn kept_as(&self, name: &str) -> Self;
+    /// A user of the group `team` with a new certificate, in the kubeconfig `file`.
+    fn certified(&self, user: &str, file: &str) -> Self;
+    /// Starts kubectl, and waits for its first output.
+    fn open(&self, args: &[&str], output: &str) -> Process;
+    fn watch(&self) -> Process;
+    fn whoami(&self) -> Value;
+    /// The user or the error of a TokenReview.
+    fn review(&self, token: &str, audiences: &[&str]) -> Result<Value, String>;
+}
 
-impl Kubectl {
-    /// Runs arguments that are separated by spaces.
-    fn try_line(&self, line: &str) -> Result<String, String> {
-        self.run(&line.split(' ').collect::<Vec<_>>())
-    }
-
-    #[track_caller]
-    fn ok_line(&self, line: &str) -> String {
-        self.ok(&line.split(' ').collect::<Vec<_>>())
-    }
-
+impl User for Api {
     #[track_caller]
     fn refuses(&self, line: &str, reason: &str) {
-        assert_error(self.try_line(line), reason);
+        assert_error(self.kubectl(line).result(), reason);
     }
 
-    fn create(&self, object: &Value) -> Result<Value, String> {
+    fn submit(&self, object: &Value) -> Result<Value, String> {
         let file = self.kubeconfig.with_file_name("object.json");
         fs::write(&file, object.to_string()).unwrap();
-        let created =
-            self.run(&["create", "--validate=false", "-ojson", "-f", file.to_str().unwrap()]);
+        let created = self
+            .kubectl(["create", "--validate=false", "-ojson", "-f", file.to_str().unwrap()])
+            .result();
         Ok(serde_json::from_str(&created?).unwrap())
     }
 
-    /// The same server with other credentials. Replaces the result of the previous call.
     fn with(&self, credentials: &Value) -> Self {
-        let config = self.ok_line("config view --raw --minify -ojson");
+        let config = self.kubectl("config view --raw --minify -ojson").ok();
         let mut config: Value = serde_json::from_str(&config).unwrap();
         config["users"][0]["user"] = credentials.clone();
         let kubeconfig = self.kubeconfig.with_file_name("user.kubeconfig");
         fs::write(&kubeconfig, config.to_string()).unwrap();
-        Self { binary: self.binary.clone(), kubeconfig }
+        self.with_kubeconfig(kubeconfig)
     }
 
     fn with_token(&self, token: &str) -> Self {
         self.with(&json!({"token": token}))
     }
 
-    /// A copy of the kubeconfig, which later calls do not replace.
     fn kept_as(&self, name: &str) -> Self {
         let kubeconfig = self.kubeconfig.with_file_name(name);
         fs::copy(&self.kubeconfig, &kubeconfig).unwrap();
-        Self { binary: self.binary.clone(), kubeconfig }
+        self.with_kubeconfig(kubeconfig)
     }
 
-    /// A user of the group `team` with a new certificate, in the kubeconfig `file`.
     fn certified(&self, user: &str, file: &str) -> Self {
         let key = pki::request(user, "team").unwrap();
-        self.create(&certificates::request(file, &key.request_pem)).unwrap();
-        self.ok(&["certificate", "approve", file]);
-        self.wait(&["get", "csr", file], "Approved,Issued");
-        let certificate = self.ok(&["get", "csr", file, "-ojsonpath={.status.certificate}"]);
+        self.submit(&certificates::request(file, &key.request_pem)).unwrap();
+        self.kubectl(["certificate", "approve", file]).ok();
+        self.shows(["get", "csr", file], "Approved,Issued");
+        let certificate =
+            self.kubectl(["get", "csr", file, "-ojsonpath={.status.certificate}"]).ok();
         let key = STANDARD.encode(key.key_pem);
         let credentials = json!({"client-certificate-data": certificate, "client-key-data": key});
         self.with(&credentials).kept_as(file)
     }
 
-    /// Starts kubectl, and waits for its first output.
-    pub fn open(&self, args: &[&str], output: &str) -> Process {
-        let mut command = kubectl::command(&self.binary, &self.kubeconfig);
+    fn open(&self, args: &[&str], output: &str) -> Process {
+        let mut command = self.kubectl_command();
         command.args(args);
         let log = self.kubeconfig.with_extension(format!("{}.log", args[0]));
         let mut process = Process::spawn("kubectl", command, &log, Leash::Watchdog).unwrap();
@@ -90,14 +95,14 @@ impl Kubectl {
 
     #[track_caller]
     fn whoami(&self) -> Value {
-        serde_json::from_str(&self.ok_line("auth whoami -ojsonpath={.status.userInfo}")).unwrap()
+        serde_json::from_str(&self.kubectl("auth whoami -ojsonpath={.status.userInfo}").ok())
+            .unwrap()
     }
 
-    /// The user or the error of a TokenReview.
     fn review(&self, token: &str, audiences: &[&str]) -> Result<Value, String> {
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview",
             "spec": {"token": token, "audiences": audiences}});
-        let status = self.create(&review).unwrap()["status"].take();
+        let status = self.submit(&review).unwrap()["status"].take();
         assert_eq!(status["authenticated"] == true, status["error"].is_null(), "{status}");
         status["error"].as_str().map_or(Ok(status["user"].clone()), |it| Err(it.to_owned()))
     }

@@ -1,19 +1,17 @@
 //! ID tokens of an OpenID Connect issuer.
 
+use crate::people::User as _;
 use std::{fs, sync::atomic::Ordering};
 
 use kogge_apiserver::pki::Authority;
-use kogge_testkit::{Process, process::Leash, wait_until};
+use kogge_testkit::{SOON, Setup, kogge, wait_until};
 use serde_json::{Value, json};
 
 use super::{
     assert_error,
     issuer::{Issuer, Key},
 };
-use crate::{
-    common::{Kubectl, SOON, kogge},
-    pulled::now,
-};
+use crate::pulled::now;
 
 #[test]
 fn flags_map_claims_to_a_user() {
@@ -31,11 +29,11 @@ fn flags_map_claims_to_a_user() {
     ] {
         let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
         let mut claims = issuer.claims(&more);
-        let user = hub.kubectl.with_token(&key.sign(algorithm, &claims)).whoami();
+        let user = hub.api.with_token(&key.sign(algorithm, &claims)).whoami();
         let groups = [groups, &["system:authenticated"]].concat();
         assert_eq!(user, json!({"username": name, "groups": groups}));
         claims["email_verified"] = false.into();
-        assert_eq!(hub.kubectl.review(&key.sign(algorithm, &claims), &[]).is_err(), flags == email);
+        assert_eq!(hub.api.review(&key.sign(algorithm, &claims), &[]).is_err(), flags == email);
     }
 }
 
@@ -45,14 +43,14 @@ fn kogge_and_kubectl_take_turns_in_refreshing_the_token_of_an_auth_provider() {
     issuer.serve(&key);
     let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix -";
     let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
-    hub.kubectl.ok_line("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada");
-    let config = hub.kubectl.ok_line("config view --flatten --minify -o json");
+    hub.api.kubectl("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada").ok();
+    let config = hub.api.kubectl("config view --flatten --minify -o json").ok();
     let mut config: Value = serde_json::from_str(&config).unwrap();
     let expired = key.sign("ES256", &issuer.claims(&json!({"exp": 1})));
     config["users"][0]["user"] = json!({"auth-provider": {"name": "oidc", "config": {
         "idp-issuer-url": issuer.url, "idp-certificate-authority": dir.path().join("issuer.crt"),
         "client-id": "fleet", "id-token": expired, "refresh-token": "once-0"}}});
-    let ada = Kubectl { binary: hub.kubectl.binary.clone(), kubeconfig: dir.path().join("ada") };
+    let ada = hub.api.with_kubeconfig(dir.path().join("ada"));
     let (file, outdated) = (&ada.kubeconfig, format!("# mine\n{config}"));
     let run = || {
         let output = kogge().args(["kubeconfig", "--kubeconfig"]).arg(file).output().unwrap();
@@ -68,7 +66,8 @@ fn kogge_and_kubectl_take_turns_in_refreshing_the_token_of_an_auth_provider() {
     fs::write(file, &outdated).unwrap();
     assert_eq!((run(), run()), (Ok(1), Ok(1)));
     assert!(fs::read_to_string(file).unwrap().starts_with("# mine\n"));
-    ada.ok_line(&format!("config set-credentials fleet --auth-provider-arg=id-token={expired}"));
+    ada.kubectl(format!("config set-credentials fleet --auth-provider-arg=id-token={expired}"))
+        .ok();
     assert_eq!(ada.whoami()["username"], "ada");
     assert_eq!(run(), Ok(2));
     fs::write(file, &outdated).unwrap();
@@ -82,9 +81,8 @@ fn invalid_claims_and_reserved_names_are_refused() {
     let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix - --oidc-groups-claim=groups \
                  --oidc-required-claim=tenant=ours";
     let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
-    let review = |algorithm, changes| {
-        hub.kubectl.review(&key.sign(algorithm, &issuer.claims(&changes)), &[])
-    };
+    let review =
+        |algorithm, changes| hub.api.review(&key.sign(algorithm, &issuer.claims(&changes)), &[]);
     assert_eq!(review("ES256", json!({})).unwrap()["username"], "ada");
     for (changes, reason) in [
         (json!({"iss": "other"}), "claim iss"),
@@ -114,7 +112,7 @@ fn console_shows_why_a_sign_in_fails() {
     issuer.serve(&Key::p256());
     let flags = "--oidc-signing-algs=ES256 --oidc-groups-claim=groups";
     let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
-    let url = hub.kubectl.line("config view --minify -o jsonpath={..server}").ok();
+    let url = hub.api.kubectl("config view --minify -o jsonpath={..server}").ok();
     let options = kogge_fetch::Options::new(kogge_fetch::Access::Machine);
     let browser = kogge_fetch::Client::new(&options).unwrap().without_verification();
     for (code, reason) in
@@ -137,7 +135,7 @@ fn rotated_key_is_accepted_at_once_and_kept_while_fetches_fail() {
     let (old, new, claims) = (Key::p256(), Key::p256(), issuer.claims(&json!({})));
     issuer.serve(&old);
     let Some(hub) = issuer.hub_or_skip(dir.path(), "--oidc-signing-algs=ES256") else { return };
-    let review = |key: &Key| hub.kubectl.review(&key.sign("ES256", &claims), &[]);
+    let review = |key: &Key| hub.api.review(&key.sign("ES256", &claims), &[]);
     review(&old).unwrap();
     issuer.serve(&new);
     review(&new).unwrap();
@@ -153,14 +151,14 @@ fn hub_starts_while_its_issuer_is_silent() {
     let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
     let Some(hub) = issuer.hub_or_skip(dir.path(), "--oidc-signing-algs=ES256") else { return };
     let token = key.sign("ES256", &issuer.claims(&json!({})));
-    assert_error(hub.kubectl.review(&token, &[]), "did not send its keys in time");
+    assert_error(hub.api.review(&token, &[]), "did not send its keys in time");
     issuer.serve(&key);
-    wait_until(SOON, "the token is accepted", || hub.kubectl.review(&token, &[]).ok());
+    wait_until(SOON, "the token is accepted", || hub.api.review(&token, &[]).ok());
 }
 
 #[test]
 fn invalid_flags_stop_the_start() {
-    let (dir, issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
+    let issuer = Issuer::bind();
     let url = format!("--oidc-issuer-url={}", issuer.url);
     let both = format!("--oidc-client-id=fleet {url}");
     for (flags, reason) in [
@@ -172,11 +170,7 @@ fn invalid_flags_stop_the_start() {
         (format!("{both} --oidc-required-claim=a"), "write CLAIM=VALUE"),
         (format!("{both} --oidc-groups-prefix=system:"), "are reserved"),
     ] {
-        let mut command = kogge();
-        command.args(["hub", "--port=0", "--data-dir"]).arg(dir.path()).args(flags.split(' '));
-        let mut hub =
-            Process::spawn("hub", command, &dir.path().join("log"), Leash::Watchdog).unwrap();
-        assert!(hub.wait_exit(SOON).unwrap().is_some_and(|it| !it.success()), "{flags}");
-        assert!(hub.log().contains(reason), "{flags}: {}", hub.log());
+        let log = Setup::new(&flags.split(' ').collect::<Vec<_>>()).failing_hub();
+        assert!(log.contains(reason), "{flags}: {log}");
     }
 }

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Fleet, Hub, SOON, agent, wait_until};
 use serde_json::Value;
 
 use super::{
@@ -16,35 +16,37 @@ use super::{
     tokens::{secret, token_in},
 };
 use crate::{
-    common::{Kubectl, SOON, up_with},
-    pulled::{Hub, Member, POLICY, agent},
+    people::User as _,
+    pulled::{Member, POLICY},
 };
 
 const WHOAMI: &str = "auth whoami";
 
 fn wait_status(hub: &Hub, text: &str) {
-    wait_until(SOON, text, || hub.ok(&["identity", "ca", "status"]).contains(text).then_some(()));
+    wait_until(SOON, text, || {
+        hub.api.kogge("identity ca status").ok().contains(text).then_some(())
+    });
 }
 
 /// Begins a rotation, and waits for the administrator's new kubeconfig.
 fn rotate(hub: &Hub) {
-    let read = || fs::read(&hub.kubectl.kubeconfig).unwrap();
+    let read = || fs::read(&hub.api.kubeconfig).unwrap();
     let before = read();
-    hub.ok(&["identity", "ca", "rotate"]);
+    hub.api.kogge("identity ca rotate").ok();
     wait_until(SOON, "the kubeconfig is renewed", || (read() != before).then_some(()));
 }
 
 #[track_caller]
 fn fails(hub: &Hub, step: &str, reason: &str) {
-    let stderr = String::from_utf8(hub.run(&["identity", "ca", step]).stderr).unwrap();
+    let stderr = hub.api.kogge(["identity", "ca", step]).err;
     assert!(stderr.contains(reason), "{stderr}");
 }
 
 /// Checks that a new object reaches these clusters.
 fn deliver(hub: &Hub, name: &str, members: &[&Member]) {
-    hub.kubectl.ok(&["create", "configmap", name]);
+    hub.api.kubectl(["create", "configmap", name]).ok();
     for member in members {
-        member.kubectl.wait(&["get", "configmap", name], name);
+        member.api.shows(["get", "configmap", name], name);
     }
 }
 
@@ -56,14 +58,14 @@ fn authority_of(agent: &Path) -> Value {
 #[test]
 fn agents_follow_a_rotation_also_after_their_absence() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let [eu, us] = &["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let Some(mut hub) = Hub::or_skip(&[]) else { return };
+    let [eu, us] = &["eu", "us"].map(|it| Member::start(dir.path(), it));
     let start = |name: &str, member: &Member, args: &[String]| {
-        agent(&dir.path().join(name), &member.kubectl.kubeconfig, args)
+        agent(&dir.path().join(name), &member.api.kubeconfig, args)
     };
     let us_args = hub.local_token("us");
     let (_eu, mut away) = (start("eu", eu, &hub.local_token("eu")), start("us", us, &us_args));
-    hub.apply("policy.json", POLICY);
+    hub.api.apply(POLICY);
     deliver(&hub, "before", &[eu, us]);
     away.kill().unwrap();
     rotate(&hub);
@@ -75,15 +77,15 @@ fn agents_follow_a_rotation_also_after_their_absence() {
     deliver(&hub, "during", &[eu]);
     let mut away = start("us", us, &us_args);
     wait_status(&hub, "No agent needs the old CA");
-    hub.ok(&["identity", "ca", "finish"]);
+    hub.api.kogge("identity ca finish").ok();
     deliver(&hub, "after", &[eu, us]);
-    let current = hub.kubectl.ok_line("get --raw /kogge/v1/authority");
+    let current = hub.api.kubectl("get --raw /kogge/v1/authority").ok();
     assert_eq!(["eu", "us"].map(|it| authority_of(&dir.path().join(it))), [&*current; 2]);
 
     // An agent that misses a whole rotation needs a new token.
     away.kill().unwrap();
     rotate(&hub);
-    hub.ok(&["identity", "ca", "finish", "--force"]);
+    hub.api.kogge("identity ca finish --force").ok();
     let mut away = start("us", us, &us_args);
     away.wait_log("no connection to the hub", SOON);
     away.kill().unwrap();
@@ -92,8 +94,8 @@ fn agents_follow_a_rotation_also_after_their_absence() {
 }
 
 /// An administrator, a user, a token and the token of a Secret, all of the present CA.
-fn credentials(admin: &Kubectl, name: &str, stored: &str) -> [Kubectl; 4] {
-    let token = admin.ok_line("create token jane");
+fn credentials(admin: &Api, name: &str, stored: &str) -> [Api; 4] {
+    let token = admin.kubectl("create token jane").ok();
     [
         admin.kept_as(&format!("{name}-admin")),
         admin.certified("ada", &format!("{name}-user")),
@@ -105,63 +107,63 @@ fn credentials(admin: &Kubectl, name: &str, stored: &str) -> [Kubectl; 4] {
 #[test]
 fn old_kubeconfigs_and_tokens_work_until_the_rotation_is_finished() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let (admin, port) = (&hub.kubectl, hub.port());
+    let Some(mut hub) = Hub::or_skip(&[]) else { return };
+    let admin = &hub.api;
     let path = |name: &str| dir.path().join(name).display().to_string();
-    let export =
-        |name| succeeds(&["identity", "export", &path(name), "--data-dir", &path("hub-data")]);
-    admin.ok_line("create serviceaccount jane");
-    admin.ok_line("create clusterrolebinding all --clusterrole=view --group=system:authenticated");
-    admin.create(&secret("ci")).unwrap();
+    let data = hub.data().display().to_string();
+    let export = |name| succeeds(&["identity", "export", &path(name), "--data-dir", &data]);
+    admin.kubectl("create serviceaccount jane").ok();
+    admin
+        .kubectl("create clusterrolebinding all --clusterrole=view --group=system:authenticated")
+        .ok();
+    admin.submit(&secret("ci")).unwrap();
     let stored = token_in(admin, "ci", "<no value>");
     let old = credentials(admin, "old", &stored);
     export("old.json");
     fails(&hub, "finish", "no rotation");
     rotate(&hub);
     let new = credentials(admin, "new", &token_in(admin, "ci", &stored));
-    let current = admin.ok_line("get --raw /kogge/v1/authority");
-    admin.wait(&["get", "configmap", "kube-root-ca.crt", "-ojsonpath={.data.ca\\.crt}"], &current);
-    let (ending, staying) =
-        (old.each_ref().map(Kubectl::watch), new.each_ref().map(Kubectl::watch));
+    let current = admin.kubectl("get --raw /kogge/v1/authority").ok();
+    admin.shows(["get", "configmap", "kube-root-ca.crt", "-ojsonpath={.data.ca\\.crt}"], &current);
+    let (ending, staying) = (old.each_ref().map(Api::watch), new.each_ref().map(Api::watch));
     let flags = "--clusterrole=cluster-admin --serviceaccount=default:jane";
-    admin.ok_line(&format!("create clusterrolebinding jane {flags}"));
+    admin.kubectl(format!("create clusterrolebinding jane {flags}")).ok();
     for caller in [&old[0], &old[2]] {
         let refusal = caller.kogge("identity ca finish --force");
         refusal.fails("your own credential is of the old CA");
     }
-    hub.ok(&["identity", "ca", "finish"]);
+    hub.api.kogge("identity ca finish").ok();
     for watch in ending {
         assert_ends(watch, "Unauthorized");
     }
-    admin.ok_line("create configmap later");
+    admin.kubectl("create configmap later").ok();
     for mut watch in staying {
         watch.wait_log("later", SOON);
     }
-    assert!(old.iter().all(|it| it.try_line(WHOAMI).is_err()));
+    assert!(old.iter().all(|it| it.kubectl(WHOAMI).result().is_err()));
 
     // An older export does not bring the old CA back, and the new one has the whole state.
     export("new.json");
     for identity in ["old.json", "new.json"] {
         hub.process.kill().unwrap();
         if identity == "new.json" {
-            fs::remove_dir_all(dir.path().join("hub-data/hub/pki")).unwrap();
+            fs::remove_dir_all(hub.data().join("hub/pki")).unwrap();
         }
-        hub.args = vec![format!("--identity={}", path(identity))];
-        hub.start_at(&port);
-        assert!(old[0].try_line(WHOAMI).is_err());
+        hub.setup.args = vec![format!("--identity={}", path(identity))];
+        hub.restart();
+        assert!(old[0].kubectl(WHOAMI).result().is_err());
         new[0].whoami();
         // A client that has only the old CA still trusts the hub.
-        let token = hub.kubectl.ok_line("create token jane");
-        old[2].ok_line(&format!("{WHOAMI} --token={token}"));
+        let token = hub.api.kubectl("create token jane").ok();
+        old[2].kubectl(format!("{WHOAMI} --token={token}")).ok();
     }
 }
 
 #[test]
 fn console_of_up_outlasts_a_rotation() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
-    let fleet = up_with(&dir.path().join("fleet"), &["--members=1"], &[]);
-    let log = fleet.log();
+    let Some(fleet) = Fleet::or_skip(&["--members=1"]) else { return };
+    let hub = &fleet.hub;
+    let log = fleet.process.log();
     let link = log.lines().find_map(|it| it.strip_prefix("console  http://")).unwrap();
     let (address, key) = link.split_once('/').unwrap();
     let get = |path: &str, cookie: &str| {

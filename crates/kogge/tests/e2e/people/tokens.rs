@@ -1,17 +1,15 @@
 //! Tokens of ServiceAccounts.
 
+use crate::people::User as _;
 use std::fs;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::Timestamp;
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Fleet, Hub, SOON, kogge, wait_until};
 use serde_json::{Value, json};
 
 use super::assert_error;
-use crate::{
-    common::{Kubectl, SOON, kogge, up_with},
-    pulled::{Hub, now},
-};
+use crate::pulled::now;
 
 const JANE: &str = "system:serviceaccount:default:jane";
 
@@ -21,51 +19,53 @@ pub fn secret(name: &str) -> Value {
 }
 
 /// Waits until a Secret has another token than `old`.
-pub fn token_in(kubectl: &Kubectl, secret: &str, old: &str) -> String {
+pub fn token_in(api: &Api, secret: &str, old: &str) -> String {
     let line = format!("get secret {secret} --template={{{{.data.token|base64decode}}}}");
     wait_until(SOON, "the Secret has a token", || {
-        kubectl.try_line(&line).ok().filter(|it| it != old)
+        api.kubectl(&line).result().ok().filter(|it| it != old)
     })
 }
 
 #[test]
 fn token_ends_with_its_service_account_or_its_bound_object() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let admin = &hub.kubectl;
-    admin.ok_line("create serviceaccount jane");
-    admin.ok_line("create secret generic laptop");
-    let bound =
-        admin.ok_line("create token jane --bound-object-kind=Secret --bound-object-name=laptop");
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let admin = &hub.api;
+    admin.kubectl("create serviceaccount jane").ok();
+    admin.kubectl("create secret generic laptop").ok();
+    let bound = admin
+        .kubectl("create token jane --bound-object-kind=Secret --bound-object-name=laptop")
+        .ok();
     assert_eq!(admin.review(&bound, &[]).unwrap()["username"], JANE);
-    admin.ok_line("delete secret laptop");
+    admin.kubectl("delete secret laptop").ok();
     assert_error(admin.review(&bound, &[]), "Secret laptop was deleted");
 
-    let jane = admin.with_token(&admin.ok_line("create token jane"));
+    let jane = admin.with_token(&admin.kubectl("create token jane").ok());
     let groups =
         ["system:serviceaccounts", "system:serviceaccounts:default", "system:authenticated"];
     assert_eq!(jane.whoami()["groups"], json!(groups));
     jane.refuses("create token jane", "cannot create resource");
-    admin.ok_line(
-        r#"patch serviceaccount jane -p {"metadata":{"finalizers":["example.com/keep"]}}"#,
-    );
-    admin.ok_line("delete serviceaccount jane --wait=false");
+    admin
+        .kubectl(r#"patch serviceaccount jane -p {"metadata":{"finalizers":["example.com/keep"]}}"#)
+        .ok();
+    admin.kubectl("delete serviceaccount jane --wait=false").ok();
     jane.refuses("auth whoami", "Unauthorized");
-    admin.ok_line(r#"patch serviceaccount jane -p {"metadata":{"finalizers":null}}"#);
-    admin.ok_line("create serviceaccount jane");
+    admin.kubectl(r#"patch serviceaccount jane -p {"metadata":{"finalizers":null}}"#).ok();
+    admin.kubectl("create serviceaccount jane").ok();
     jane.refuses("auth whoami", "Unauthorized");
 }
 
 #[test]
 fn token_has_the_requested_audience_and_life() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let admin = &hub.kubectl;
-    admin.ok_line("create serviceaccount jane");
-    let token = admin.ok_line("create token jane --audience=vault --duration=2h");
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let admin = &hub.api;
+    admin.kubectl("create serviceaccount jane").ok();
+    let token = admin.kubectl("create token jane --audience=vault --duration=2h").ok();
     assert_eq!(admin.review(&token, &["other", "vault"]).unwrap()["username"], JANE);
     admin.with_token(&token).refuses("auth whoami", "Unauthorized");
-    assert_error(admin.review(&admin.ok_line("create token jane"), &["vault"]), "audience vault");
+    assert_error(
+        admin.review(&admin.kubectl("create token jane").ok(), &["vault"]),
+        "audience vault",
+    );
 
     let encoded = token.split('.').nth(1).unwrap();
     let mut claims: Value =
@@ -80,10 +80,10 @@ fn token_has_the_requested_audience_and_life() {
 #[test]
 fn invalid_token_request_is_refused_with_its_field() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    hub.kubectl.ok_line("create serviceaccount jane");
-    hub.kubectl.ok_line("run web --image=nginx");
-    hub.kubectl.refuses("create token nobody", "not found");
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    hub.api.kubectl("create serviceaccount jane").ok();
+    hub.api.kubectl("run web --image=nginx").ok();
+    hub.api.refuses("create token nobody", "not found");
     let bound =
         |kind, name, uid| json!({"boundObjectRef": {"kind": kind, "name": name, "uid": uid}});
     let file = dir.path().join("request.json");
@@ -101,7 +101,7 @@ fn invalid_token_request_is_refused_with_its_field() {
         fs::write(&file, json!({"spec": spec}).to_string()).unwrap();
         let path = "/api/v1/namespaces/default/serviceaccounts/jane/token";
         assert_error(
-            hub.kubectl.run(&["create", "--raw", path, "-f", file.to_str().unwrap()]),
+            hub.api.kubectl(["create", "--raw", path, "-f", file.to_str().unwrap()]).result(),
             reason,
         );
     }
@@ -110,55 +110,53 @@ fn invalid_token_request_is_refused_with_its_field() {
 #[test]
 fn token_survives_a_recovery_from_the_identity_and_the_store() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    hub.kubectl.ok_line("create serviceaccount jane");
-    let token = hub.kubectl.ok_line("create token jane");
-    let [data, identity] = ["hub-data", "identity.json"].map(|it| dir.path().join(it));
+    let Some(mut hub) = Hub::or_skip(&[]) else { return };
+    hub.api.kubectl("create serviceaccount jane").ok();
+    let token = hub.api.kubectl("create token jane").ok();
+    let data = hub.data();
+    let identity = dir.path().join("identity.json");
     let exported =
         kogge().args(["identity", "export", "--data-dir"]).args([&data, &identity]).output();
     assert!(exported.unwrap().status.success());
     hub.process.kill().unwrap();
     fs::remove_dir_all(data.join("hub/pki")).unwrap();
-    hub.args.push(format!("--identity={}", identity.display()));
-    hub.start_at("0");
-    assert_eq!(hub.kubectl.with_token(&token).whoami()["username"], JANE);
+    hub.setup.args.push(format!("--identity={}", identity.display()));
+    hub.restart();
+    assert_eq!(hub.api.with_token(&token).whoami()["username"], JANE);
 }
 
 #[test]
 fn secret_gets_a_token_of_the_current_service_account() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let admin = &hub.kubectl;
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let admin = &hub.api;
     let mut copied = secret("copied");
     copied["stringData"] = json!({"token": "of-a-cluster"});
-    admin.create(&copied).unwrap();
-    admin.create(&secret("own")).unwrap();
-    admin.ok_line("create serviceaccount jane");
+    admin.submit(&copied).unwrap();
+    admin.submit(&secret("own")).unwrap();
+    admin.kubectl("create serviceaccount jane").ok();
     let first = token_in(admin, "own", "");
     assert_eq!(admin.review(&first, &[]).unwrap()["username"], JANE);
-    admin.ok_line(r#"patch secret own -p {"data":{"token":null}}"#);
+    admin.kubectl(r#"patch secret own -p {"data":{"token":null}}"#).ok();
     assert_error(admin.review(&first, &[]), "removed from its Secret");
     let second = token_in(admin, "own", &first);
-    admin.ok_line("delete serviceaccount jane");
-    admin.ok_line("create serviceaccount jane");
+    admin.kubectl("delete serviceaccount jane").ok();
+    admin.kubectl("create serviceaccount jane").ok();
     admin.review(&token_in(admin, "own", &second), &[]).unwrap();
     assert_eq!(token_in(admin, "copied", ""), "of-a-cluster");
 }
 
 #[test]
 fn placed_secret_has_the_token_of_its_cluster() {
-    let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("fleet");
-    let Some(admin) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let _fleet = up_with(&data, &["--members", "1"], &[]);
-    admin.ok_line("create serviceaccount jane");
-    admin.create(&secret("own")).unwrap();
-    let on_hub = token_in(&admin, "own", "");
+    let Some(fleet) = Fleet::or_skip(&["--members", "1"]) else { return };
+    let admin = &fleet.hub;
+    admin.kubectl("create serviceaccount jane").ok();
+    admin.submit(&secret("own")).unwrap();
+    let on_hub = token_in(admin, "own", "");
     // The label proves that the cluster has the Secret as it is after the hub filled it.
-    admin.ok_line("label secret own filled=yes");
-    admin.ok_line("config use-context member1");
-    admin.wait(&["get", "secrets", "-l", "filled"], "own");
-    assert_eq!(admin.review(&token_in(&admin, "own", ""), &[]).unwrap()["username"], JANE);
+    admin.kubectl("label secret own filled=yes").ok();
+    admin.kubectl("config use-context member1").ok();
+    admin.shows("get secrets -l filled", "own");
+    assert_eq!(admin.review(&token_in(admin, "own", ""), &[]).unwrap()["username"], JANE);
     assert_error(admin.review(&on_hub, &[]), "the token is unknown");
 }
 
@@ -170,12 +168,12 @@ fn logs_contain_no_token() {
     let all = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "RequestResponse"}]});
     fs::write(&policy, all.to_string()).unwrap();
     let args = ["-vv", "--audit-policy-file", &policy, "--audit-log-path", &log];
-    let Some(hub) = Hub::or_skip_with(dir.path(), "24h", &args) else { return };
-    let admin = &hub.kubectl;
-    admin.ok_line("create serviceaccount jane");
-    admin.create(&secret("own")).unwrap();
-    let (stored, token) = (token_in(admin, "own", ""), admin.ok_line("create token jane"));
-    let encoded = admin.ok_line("get secret own -ojsonpath={.data.token}");
+    let Some(hub) = Hub::or_skip(&args) else { return };
+    let admin = &hub.api;
+    admin.kubectl("create serviceaccount jane").ok();
+    admin.submit(&secret("own")).unwrap();
+    let (stored, token) = (token_in(admin, "own", ""), admin.kubectl("create token jane").ok());
+    let encoded = admin.kubectl("get secret own -ojsonpath={.data.token}").ok();
     admin.review(&token, &[]).unwrap();
     admin.with_token(&format!("{token}x")).refuses("auth whoami", "Unauthorized");
     admin.with_token(&token).whoami();

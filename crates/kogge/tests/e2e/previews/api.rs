@@ -2,15 +2,10 @@
 
 use std::fs;
 
-use kogge_testkit::{Process, kubectl, process::Leash};
+use kogge_testkit::{Api, Fleet, Hub, Printed, Process, SOON, process::Leash};
 use serde_json::{Value, json};
 
 use super::assert_has;
-use crate::{
-    common::{Kubectl, SOON},
-    lines::Printed,
-    pulled::Hub,
-};
 
 const POOLS: &str = "pools.example.com";
 
@@ -38,19 +33,19 @@ fn pool(version: &str, name: &str, spec: &Value) -> String {
 }
 
 /// Runs a line in which `FILE` stands for a file with `content`.
-fn with_file(hub: &Kubectl, line: &str, content: &str) -> Printed {
+fn with_file(hub: &Api, line: &str, content: &str) -> Printed {
     let file = hub.kubeconfig.with_file_name("input");
     fs::write(&file, content).unwrap();
-    hub.line(&line.replace("FILE", file.to_str().unwrap()))
+    hub.kubectl(line.replace("FILE", file.to_str().unwrap()))
 }
 
 #[test]
 fn revoked_right_ends_at_once_also_behind_many_deletions() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
-    let hub = &running.kubectl;
-    hub.line("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada").ok();
-    hub.send("create", &definition("v1", &Value::Null));
+    let Some(running) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let hub = &running.api;
+    hub.kubectl("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada").ok();
+    hub.kubectl_with("create", definition("v1", &Value::Null)).ok();
     // Their deletions exceed the store's history.
     let large = pool("v1", "", &json!({"text": "x".repeat(1_900_000)}));
     let large = large.replace(r#""name":"""#, r#""generateName":"a""#);
@@ -58,51 +53,51 @@ fn revoked_right_ends_at_once_also_behind_many_deletions() {
     for _ in 0..20 {
         with_file(hub, create, &large).ok();
     }
-    let mut watch = kubectl::command(&hub.binary, &hub.kubeconfig);
+    let mut watch = hub.kubectl_command();
     watch.args(["--as=ada", "get", "--raw", "/api/v1/namespaces?watch=true"]);
     let log = dir.path().join("watch.log");
     let mut watch = Process::spawn("watch", watch, &log, Leash::Watchdog).unwrap();
     watch.wait_log("kube-system", SOON);
 
-    hub.line(&format!("delete crd/{POOLS} clusterrolebinding/ada --wait=false")).ok();
-    hub.line("--as=ada get secrets").fails("Forbidden");
-    hub.line("create namespace later").ok();
+    hub.kubectl(format!("delete crd/{POOLS} clusterrolebinding/ada --wait=false")).ok();
+    hub.kubectl("--as=ada get secrets").fails("Forbidden");
+    hub.kubectl("create namespace later").ok();
     assert!(watch.wait_exit(SOON).unwrap().is_some(), "the watch stays open");
     assert!(watch.log().contains("cannot watch") && !watch.log().contains("later"));
-    hub.wait_gone(&["get", "crd", POOLS]);
+    hub.wait_gone(["get", "crd", POOLS]);
     with_file(hub, create, &pool("v1", "late", &json!({}))).fails("NotFound");
 }
 
 #[test]
 fn open_shell_ends_with_the_right_to_create_it() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(hub) = Kubectl::or_skip(dir.path().join("fleet/kubeconfig")) else { return };
-    let _fleet = crate::common::up_with(&dir.path().join("fleet"), &["--members=1"], &[]);
+    let Some(fleet) = Fleet::or_skip(&["--members=1"]) else { return };
+    let hub = fleet.hub.clone();
     for verb in ["get", "create"] {
-        hub.line(&format!("create clusterrole {verb} --verb={verb} --resource=pods,pods/exec"))
+        hub.kubectl(format!("create clusterrole {verb} --verb={verb} --resource=pods,pods/exec"))
             .ok();
-        hub.line(&format!("create clusterrolebinding {verb} --clusterrole={verb} --user=ada")).ok();
+        hub.kubectl(format!("create clusterrolebinding {verb} --clusterrole={verb} --user=ada"))
+            .ok();
     }
     let member = hub.member("member1");
-    member.line("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada").ok();
-    member.line("run web --image=web").ok();
+    member.kubectl("create clusterrolebinding ada --clusterrole=cluster-admin --user=ada").ok();
+    member.kubectl("run web --image=web").ok();
     hub.shows("get pod web.member1", "Running");
-    let mut shell = kubectl::command(&hub.binary, &hub.kubeconfig);
+    let mut shell = hub.kubectl_command();
     shell.args(["--as=ada", "exec", "web.member1", "--", "sh", "-c", "echo open; sleep 600"]);
     let log = dir.path().join("shell.log");
     let mut shell = Process::spawn("shell", shell, &log, Leash::Watchdog).unwrap();
     shell.wait_log("open", SOON);
-    hub.line("delete clusterrolebinding create").ok();
+    hub.kubectl("delete clusterrolebinding create").ok();
     assert!(shell.wait_exit(SOON).unwrap().is_some(), "the shell stays open");
 }
 
 #[test]
 fn patches_cannot_add_up_to_any_size() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
-    let hub = &running.kubectl;
-    hub.send("create", &definition("v1", &Value::Null));
-    hub.send("create", &pool("v1", "a", &json!({})));
+    let Some(running) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let hub = &running.api;
+    hub.kubectl_with("create", definition("v1", &Value::Null)).ok();
+    hub.kubectl_with("create", pool("v1", "a", &json!({}))).ok();
     let patch = |field: &str| {
         let patch = json!({"spec": {field: "x".repeat(2_000_000)}}).to_string();
         with_file(hub, "patch pool a --type=merge --patch-file FILE", &patch)
@@ -113,9 +108,8 @@ fn patches_cannot_add_up_to_any_size() {
 
 #[test]
 fn write_in_another_version_loses_no_field() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
-    let hub = &running.kubectl;
+    let Some(running) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let hub = &running.api;
     let apply = |content: &str| with_file(hub, "apply -f FILE", content);
     let service = json!({"namespace": "default", "name": "converter"});
     let webhook = json!({"strategy": "Webhook",
@@ -126,17 +120,17 @@ fn write_in_another_version_loses_no_field() {
     apply(&pool("v1", "new", &json!({"nodes": 1}))).ok();
     let shows = |name: &str, text: &str| {
         let fields = r"{.spec}{.metadata.annotations.kogge\.dev/written-as}";
-        assert_eq!(hub.line(&format!("get pool {name} -o jsonpath={fields}")).ok(), text);
+        assert_eq!(hub.kubectl(format!("get pool {name} -o jsonpath={fields}")).ok(), text);
     };
     // kubectl prefers v1, which lacks `maxNodes`.
-    hub.line("label pool old a=b").ok();
-    hub.line(r#"patch pool old --type=merge -p {"spec":{"text":"b"}}"#).fails(cause);
-    hub.line(r#"patch pool old --type=merge -p {"spec":{"nodes":2}}"#).fails(cause);
+    hub.kubectl("label pool old a=b").ok();
+    hub.kubectl(r#"patch pool old --type=merge -p {"spec":{"text":"b"}}"#).fails(cause);
+    hub.kubectl(r#"patch pool old --type=merge -p {"spec":{"nodes":2}}"#).fails(cause);
     shows("old", r#"{"maxNodes":1}example.com/v1beta1"#);
     shows("new", r#"{"nodes":1}example.com/v1"#);
     // Clusters have always accepted a change that fits both versions.
     apply(&pool("v1beta1", "plain", &json!({"text": "a"}))).ok();
-    hub.line(r#"patch pool plain --type=merge -p {"spec":{"text":"b"}}"#).warns(cause);
+    hub.kubectl(r#"patch pool plain --type=merge -p {"spec":{"text":"b"}}"#).warns(cause);
     shows("plain", r#"{"text":"b"}example.com/v1beta1"#);
 
     apply(&definition("v1", &webhook)).ok();
@@ -172,11 +166,10 @@ spec:
 
 #[test]
 fn plan_after_kubectl_scale_needs_no_force() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
-    let hub = &running.kubectl;
+    let Some(running) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let hub = &running.api;
     with_file(hub, "apply -f FILE", DATABASE).ok();
-    hub.line("scale sts db --replicas=3").ok();
+    hub.kubectl("scale sts db --replicas=3").ok();
     let plan = hub.kogge("plan -f input").ok();
     assert_has(&plan, &["spec.replicas: 3 -> 1"]);
     assert!(!plan.contains("--force-conflicts"), "{plan}");
@@ -184,9 +177,8 @@ fn plan_after_kubectl_scale_needs_no_force() {
 
 #[test]
 fn image_override_warns_about_init_containers() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some(running) = Hub::or_skip(dir.path(), "1h") else { return };
-    let apply = |content: &str| with_file(&running.kubectl, "apply -f FILE", content);
+    let Some(running) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let apply = |content: &str| with_file(&running.api, "apply -f FILE", content);
     let warning = "does not change the image of init container migrate of StatefulSet db";
     apply(DATABASE).ok();
     apply(MIRROR).warns(warning);

@@ -4,15 +4,13 @@ use std::fs;
 
 use kogge_git::{Author, commit_all};
 use kogge_testkit::{
+    Api, Fleet, SOON,
     manifests::{NAMESPACE, deployment, policy},
     wait_until,
 };
 
-use super::{assert_has, claim, config_maps, fleet_or_skip};
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::now,
-};
+use super::{assert_has, claim, config_maps};
+use crate::pulled::now;
 
 fn shop_on(cluster: &str) -> String {
     format!(
@@ -29,17 +27,14 @@ spec:
 
 #[test]
 fn held_deletions_of_a_cluster_are_listed() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _running)) = fleet_or_skip(dir.path(), "2") else { return };
+    let fleet = Fleet::start(&["--members=2"]);
+    let hub = fleet.hub.clone();
     let member = hub.member("member1");
-    hub.send(
-        "apply",
-        &[NAMESPACE, &shop_on("member1"), &claim("shop"), &config_maps("shop", 20)].concat(),
-    );
+    hub.apply([NAMESPACE, &shop_on("member1"), &claim("shop"), &config_maps("shop", 20)].concat());
     member.shows("-n shop get cm c19", "c19");
-    member.line("-n shop create configmap copy").ok();
-    member.line("-n shop label configmap copy kogge.dev/managed=true").ok();
-    hub.send("apply", &shop_on("member2"));
+    member.create("-n shop configmap copy");
+    member.label("-n shop configmap copy", "kogge.dev/managed=true");
+    hub.apply(shop_on("member2"));
     hub.shows("get cluster member1 -o yaml", "kogge approve cluster/member1 --dry-run");
     let listed = wait_until(SOON, "all objects have left", || {
         let listed = hub.kogge("approve cluster/member1 --dry-run").out;
@@ -52,15 +47,15 @@ fn held_deletions_of_a_cluster_are_listed() {
         hub.kogge("approve cluster/member1").is_success.then_some(())
     });
     for it in listed.lines().filter_map(|it| it.strip_prefix("  - delete ")) {
-        member.wait_gone(&[vec!["get"], it.split(' ').collect()].concat());
+        member.wait_gone([vec!["get"], it.split(' ').collect()].concat());
     }
-    member.line("-n shop get pvc/data cm/copy").ok();
+    member.get("-n shop get pvc/data cm/copy");
 }
 
 #[test]
 fn held_prune_is_listed() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _running)) = fleet_or_skip(dir.path(), "2") else { return };
+    let fleet = Fleet::start(&["--members=2"]);
+    let hub = fleet.hub.clone();
     let repository = hub.kubeconfig.with_file_name("my-project");
     let commit = |content: &str| {
         fs::write(repository.join("manifests/many.yaml"), content).unwrap();
@@ -72,16 +67,16 @@ fn held_prune_is_listed() {
     commit("");
     hub.shows("-n kogge-system get kustomization my-project -o yaml", "PruneHeld");
     let approve = "approve kustomization/my-project -n kogge-system";
-    let listed = hub.kogge(&format!("{approve} --dry-run")).ok();
+    let listed = hub.kogge(format!("{approve} --dry-run")).ok();
     assert_has(&listed, &["member1, member2 - delete configmap/c0 -n my-project", "40 to delete"]);
-    hub.line("-n my-project get cm c19").ok();
+    hub.get("-n my-project get cm c19");
     assert_has(&hub.kogge(approve).ok(), &["40 to delete", "are approved"]);
-    hub.member("member2").wait_gone(&["-n", "my-project", "get", "cm", "c19"]);
+    hub.member("member2").wait_gone(["-n", "my-project", "get", "cm", "c19"]);
 }
 
-fn federation(hub: &Kubectl, members: &[&str]) -> String {
+fn federation(hub: &Api, members: &[&str]) -> String {
     let member = |name: &&str| {
-        let url = hub.line(&format!("get cluster {name} -o jsonpath={{.spec.apiEndpoint}}")).ok();
+        let url = hub.kubectl(format!("get cluster {name} -o jsonpath={{.spec.apiEndpoint}}")).ok();
         format!("{{name: {name}, url: '{url}'}}")
     };
     let members: Vec<String> = members.iter().map(member).collect();
@@ -93,13 +88,13 @@ fn federation(hub: &Kubectl, members: &[&str]) -> String {
 
 #[test]
 fn held_departures_of_a_federation_are_listed() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _running)) = fleet_or_skip(dir.path(), "3") else { return };
-    hub.send("apply", &format!("{NAMESPACE}{}{}", policy("web").divided(), deployment("web", 6)));
+    let Some(fleet) = Fleet::or_skip(&["--members=3"]) else { return };
+    let hub = fleet.hub.clone();
+    hub.apply(format!("{NAMESPACE}{}{}", policy("web").divided(), deployment("web", 6)));
     hub.shows("-n shop get deploy web", "6/6");
-    hub.send("apply", &federation(&hub, &["member1", "member2", "member3"]));
-    hub.line("label cluster member1 member2 member3 kogge.dev/federation=all").ok();
-    hub.send("apply", &federation(&hub, &["member1"]));
+    hub.apply(federation(&hub, &["member1", "member2", "member3"]));
+    hub.label("cluster member1 member2 member3", "kogge.dev/federation=all");
+    hub.apply(federation(&hub, &["member1"]));
     hub.shows("get federation all -o yaml", "RemovalHeld");
     let listed = hub.kogge("approve federation/all --dry-run").ok();
     let parts = [
@@ -109,7 +104,7 @@ fn held_departures_of_a_federation_are_listed() {
         "- delete deployment.apps/web -n shop (2 replicas)",
     ];
     assert_has(&listed, &parts);
-    assert_eq!(hub.line("get cluster member2 -o jsonpath={.spec.taints}").ok(), "");
+    assert_eq!(hub.get("cluster member2 -o jsonpath={.spec.taints}"), "");
     hub.kogge("approve federation/all").ok();
     hub.member("member1").shows("-n shop get deploy web", "6/6");
 }
@@ -126,15 +121,15 @@ spec:
 
 #[test]
 fn stage_shows_its_changed_fields() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _running)) = fleet_or_skip(dir.path(), "2") else { return };
-    hub.send("apply", &[NAMESPACE, &deployment("web", 1), &config_maps("shop", 1)].concat());
+    let Some(fleet) = Fleet::or_skip(&["--members=2"]) else { return };
+    let hub = fleet.hub.clone();
+    hub.apply([NAMESPACE, &deployment("web", 1), &config_maps("shop", 1)].concat());
     hub.shows("-n shop get deploy web", "1/1");
-    hub.send("apply", STAGES);
+    hub.apply(STAGES);
     hub.shows("-n shop get stagedrollout shop", "1 Complete");
-    hub.line("-n shop delete cm c0 --wait=false").ok();
-    hub.line("-n shop create secret generic token --from-literal=key=hunter2").ok();
-    hub.line("-n shop set image deploy/web web=nginx:1.30").ok();
+    hub.delete("-n shop cm c0 --wait=false");
+    hub.kubectl("-n shop create secret generic token --from-literal=key=hunter2").ok();
+    hub.kubectl("-n shop set image deploy/web web=nginx:1.30").ok();
     hub.member("member1").shows("-n shop get deploy web -o wide", "nginx:1.30");
     hub.shows("-n shop get stagedrollout shop", "WaitingForApproval");
     let parts = [
@@ -143,11 +138,11 @@ fn stage_shows_its_changed_fields() {
         "Plan for 1 cluster",
     ];
     for command in ["status shop", "approve shop --dry-run", "approve shop"] {
-        assert_has(&hub.kogge(&format!("rollout {command} -n shop")).ok(), &parts);
+        assert_has(&hub.kogge(format!("rollout {command} -n shop")).ok(), &parts);
     }
     hub.shows("-n shop get stagedrollout shop", "Complete");
 
-    hub.line("-n shop set resources deploy/web --requests=cpu=500").ok();
+    hub.kubectl("-n shop set resources deploy/web --requests=cpu=500").ok();
     hub.shows("-n shop get stagedrollout shop", "Stopped");
     hub.shows("-n shop get stagedrollout shop", "fits on no node");
     assert_has(&hub.kogge("rollout undo shop -n shop").ok(), &["member1 ~ change", "500"]);

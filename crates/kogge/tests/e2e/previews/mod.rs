@@ -5,18 +5,6 @@ mod approvals;
 mod restarts;
 mod typos;
 
-use std::path::Path;
-
-use kogge_testkit::Process;
-
-use crate::common::{Kubectl, up_with};
-
-fn fleet_or_skip(dir: &Path, members: &str) -> Option<(Kubectl, Process)> {
-    let data = dir.join("fleet");
-    let hub = Kubectl::or_skip(data.join("kubeconfig"))?;
-    Some((hub, up_with(&data, &["--members", members], &[])))
-}
-
 /// Any run of white space counts as one space.
 #[track_caller]
 fn assert_has(text: &str, parts: &[&str]) {

@@ -2,10 +2,7 @@
 
 use std::fs;
 
-use kogge_testkit::{Process, ports, process::Leash};
-
-use super::fleet_or_skip;
-use crate::common::{SOON, kogge};
+use kogge_testkit::{Fleet, Setup, ports};
 
 const POLICY: &str = "
 apiVersion: policy.karmada.io/v1alpha1
@@ -18,8 +15,8 @@ spec:
 
 #[test]
 fn command_fails_for_a_name_that_does_not_exist() {
-    let dir = tempfile::tempdir().unwrap();
-    let Some((hub, _running)) = fleet_or_skip(dir.path(), "1") else { return };
+    let fleet = Fleet::start(&["--members=1"]);
+    let hub = fleet.hub.clone();
     fs::write(hub.kubeconfig.with_file_name("policy.yaml"), POLICY).unwrap();
     let (namespace, cluster) =
         ("namespace \"my-projcet\" is neither", "no cluster matches \"membr1\"");
@@ -48,24 +45,18 @@ fn command_fails_for_a_name_that_does_not_exist() {
     hub.kogge("check who-can get secrets -n my-projcet").warns(namespace);
     hub.kogge("kubeconfig -o ./json").ok();
     hub.kogge("chart agent -o yaml").ok();
-    hub.member("member1").line("create namespace local").ok();
+    hub.member("member1").create("namespace local");
     for command in ["check health", "cost", "events", "get pods"] {
-        hub.kogge(&format!("{command} -n local")).ok();
+        hub.kogge(format!("{command} -n local")).ok();
     }
 }
 
 #[test]
 fn port_of_up_also_moves_the_console_and_the_clusters() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut command = kogge();
     let port = ports::free().unwrap();
-    command
-        .args(["up", "--members", "1", "--port", &port.to_string(), "--data-dir"])
-        .arg(dir.path().join("fleet"));
-    let mut running =
-        Process::spawn("up", command, &dir.path().join("log"), Leash::Watchdog).unwrap();
-    running.wait_log("The fleet is ready", SOON);
-    let log = running.log();
+    let mut setup = Setup::new(&["--members=1"]);
+    setup.port = port;
+    let log = setup.fleet().process.log();
     // A second fleet may ask for any of these.
     for other in [6442, 6444, port - 1, port + 1] {
         assert!(

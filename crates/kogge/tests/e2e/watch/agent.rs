@@ -6,13 +6,10 @@ use std::{
     path::Path,
 };
 
-use kogge_testkit::{Process, wait_until};
+use kogge_testkit::{Api, Hub, Process, SOON, wait_until};
 use serde_json::Value;
 
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::{self, Hub, Member, POLICY},
-};
+use crate::pulled::{self, Member, POLICY};
 
 /// Two nodes of 4 CPU have capacity for two of the three pods.
 const OBJECTS: &str = r"
@@ -64,7 +61,7 @@ impl Agent {
     fn start(dir: &Path, member: &Member, mut args: Vec<String>) -> Self {
         let status = format!("127.0.0.1:{}", kogge_testkit::ports::free().expect("a free port"));
         args.push(format!("--status-address={status}"));
-        let process = pulled::agent(&dir.join("agent"), &member.kubectl.kubeconfig, &args);
+        let process = kogge_testkit::agent(&dir.join("agent"), &member.api.kubeconfig, &args);
         Self { process, status }
     }
 
@@ -79,8 +76,8 @@ impl Agent {
     }
 }
 
-fn scrape(server: &Kubectl) -> String {
-    server.ok(&["get", "--raw", "/metrics"])
+fn scrape(server: &Api) -> String {
+    server.kubectl("get --raw /metrics").ok()
 }
 
 /// The sum of the series with this name that contain all `labels`.
@@ -105,7 +102,7 @@ fn wait_series(scrape: impl Fn() -> String, cluster: &str, series: &[(&str, &str
 
 /// The open watches of nodes and pods on a cluster. A mirror keeps one for ten minutes.
 fn watches(cluster: &Member) -> f64 {
-    let text = scrape(&cluster.kubectl);
+    let text = scrape(&cluster.api);
     let count = |it| sum(&text, "apiserver_longrunning_requests", &[r#"verb="WATCH""#, it]);
     [r#"resource="nodes""#, r#"resource="pods""#].map(|it| count(it).expect("watched")).iter().sum()
 }
@@ -113,7 +110,7 @@ fn watches(cluster: &Member) -> f64 {
 /// Waits for a sample that arrives without a write to the hub's store.
 fn wait_sample_without_write(hub: &Hub) {
     let read = || {
-        let text = scrape(&hub.kubectl);
+        let text = scrape(&hub.api);
         let probes = sum(&text, "kogge_gossip_probes_total", &[r#"cluster="eu""#]);
         (sum(&text, "kogge_store_revision", &[]).expect("a revision").to_bits(), probes)
     };
@@ -126,36 +123,39 @@ fn wait_sample_without_write(hub: &Hub) {
 
 /// The hub cannot dial `eu`, so its list and the scrape use the agent's connection.
 fn discovery_works_through_the_agent(hub: &Hub, eu: &Member) {
-    pulled::admit_admins(&eu.kubectl);
+    pulled::admit_admins(&eu.api);
     let targets = |role: &str| -> Vec<Value> {
         let path = format!("/kogge/v1/targets/{role}?cluster=eu");
-        let json = wait_until(SOON, &path, || hub.kubectl.run(&["get", "--raw", &path]).ok());
+        let json =
+            wait_until(SOON, &path, || hub.api.kubectl(["get", "--raw", &path]).result().ok());
         serde_json::from_str(&json).expect("a list")
     };
     assert_eq!(targets("pods").len(), 2, "the third pod does not run");
     let servers = targets("apiservers");
     let path = servers[0]["labels"]["__metrics_path__"].as_str().expect("a path");
-    assert!(hub.kubectl.ok(&["get", "--raw", path]).contains("apiserver_request_total"));
+    assert!(hub.api.kubectl(["get", "--raw", path]).ok().contains("apiserver_request_total"));
 }
 
 #[test]
 fn the_hub_and_the_agent_export_the_same_sums() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
+    let Some(mut hub) = Hub::or_skip(&[]) else { return };
+    let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it));
     for member in [&eu, &us] {
-        member.kubectl.ok(&["create", "configmap", "taken", "-n", "default"]);
+        member.api.create("configmap taken -n default");
     }
-    hub.apply("policy.json", POLICY);
-    hub.apply("objects.yaml", OBJECTS);
+    hub.api.apply(POLICY);
+    hub.api.apply(OBJECTS);
     let agent = Agent::start(dir.path(), &eu, hub.local_token("eu"));
-    hub.ok(&["join", "us", "--cluster-kubeconfig", us.kubectl.kubeconfig.to_str().expect("UTF-8")]);
+    hub.api
+        .kogge(["join", "us", "--cluster-kubeconfig", us.api.kubeconfig.to_str().expect("UTF-8")])
+        .ok();
     let own = || agent.get("/metrics");
     wait_series(own, "eu", &SERIES);
 
     let before = watches(&eu);
-    eu.kubectl.ok(&["delete", "configmap", "settings", "-n", "default"]);
-    let on_hub = || scrape(&hub.kubectl);
+    eu.api.delete("configmap settings -n default");
+    let on_hub = || scrape(&hub.api);
     wait_series(on_hub, "eu", &SERIES);
     wait_series(on_hub, "us", &SERIES);
     let of_eu = [
@@ -172,7 +172,7 @@ fn the_hub_and_the_agent_export_the_same_sums() {
 
     // Scrapes and discovery have started no mirror. A user's list does.
     assert!(watches(&eu) <= before, "more than {before} watches");
-    hub.kubectl.ok(&["get", "pods", "-A"]);
+    hub.api.kubectl("get pods -A").ok();
     wait_until(SOON, "the mirror watches the pods", || (before < watches(&eu)).then_some(()));
 
     hub.process.kill().expect("killed");
@@ -184,8 +184,8 @@ fn the_hub_and_the_agent_export_the_same_sums() {
 #[test]
 fn series_begin_and_end_with_their_agent() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let Some(hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let eu = Member::start(dir.path(), "eu", &hub.kubectl);
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let eu = Member::start(dir.path(), "eu");
     let token = hub.local_token("eu");
     hub.process.signal("STOP").expect("signalled");
     let mut agent = Agent::start(dir.path(), &eu, token);
@@ -196,7 +196,7 @@ fn series_begin_and_end_with_their_agent() {
     assert_eq!(sum(&agent.get("/metrics"), "kogge_agent_enrolled", &[]), Some(0.0));
     hub.process.signal("CONT").expect("signalled");
 
-    let on_hub = || scrape(&hub.kubectl);
+    let on_hub = || scrape(&hub.api);
     wait_series(on_hub, "eu", &[("kogge_agent_cluster_ready", "", 1.0)]);
     assert!(agent.get("/readyz").contains(" 200 "));
     agent.process.kill().expect("killed");
@@ -204,6 +204,6 @@ fn series_begin_and_end_with_their_agent() {
     let last_sample = "kogge_agent_last_sample_timestamp_seconds";
     wait_until(SOON, "the series end", || (!has("kogge_agent_cluster_ready")).then_some(()));
     assert!(!has("kube_node_status_condition") && has(last_sample));
-    hub.kubectl.ok(&["delete", "cluster", "eu"]);
+    hub.api.delete("cluster eu");
     wait_until(SOON, "the cluster has no series", || (!has(last_sample)).then_some(()));
 }

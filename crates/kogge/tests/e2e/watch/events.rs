@@ -3,18 +3,15 @@
 use std::{fs, path::PathBuf};
 
 use kogge_archive::PATH;
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Hub, SOON, wait_until};
 use serde_json::{Value, json};
 
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::{self, Hub, Member},
-};
+use crate::pulled::{self, Member};
 
 const DENIED: &str = "could not archive the cluster's Events";
 
 /// Writes a kubeconfig that acts as another user of a cluster.
-fn kubeconfig_of(user: &str, cluster: &Kubectl) -> PathBuf {
+fn kubeconfig_of(user: &str, cluster: &Api) -> PathBuf {
     let mut config: Value =
         serde_json::from_slice(&fs::read(&cluster.kubeconfig).unwrap()).unwrap();
     config["users"][0]["user"]["as"] = user.into();
@@ -24,7 +21,7 @@ fn kubeconfig_of(user: &str, cluster: &Kubectl) -> PathBuf {
 }
 
 /// Creates or updates an Event about the Deployment `name`.
-fn emit(cluster: &Kubectl, namespace: &str, name: &str, count: u32) {
+fn emit(cluster: &Api, namespace: &str, name: &str, count: u32) {
     let event = json!({
         "apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": namespace},
         "involvedObject": {"kind": "Deployment", "name": name, "namespace": namespace},
@@ -33,14 +30,14 @@ fn emit(cluster: &Kubectl, namespace: &str, name: &str, count: u32) {
     });
     let file = cluster.kubeconfig.with_extension("event.json");
     fs::write(&file, event.to_string()).unwrap();
-    cluster.ok(&["apply", "--server-side", "-f", file.to_str().unwrap()]);
+    cluster.kubectl(["apply", "--server-side", "-f", file.to_str().unwrap()]).ok();
 }
 
 /// Waits until the archive has exactly these Events of [`emit`], each as `CLUSTER/NAME:COUNT`.
 #[track_caller]
 fn wait_for(hub: &Hub, expected: &str) {
     wait_until(SOON, &format!("the archive has {expected}"), || {
-        let found = hub.ok(&["events", "-A", "--reason=Probe", "-o=json"]);
+        let found = hub.api.kogge("events -A --reason=Probe -o=json").ok();
         let found: Value = serde_json::from_str(&found).unwrap();
         let line = |it: &Value| format!("{}/{}:{}", it["cluster"], it["name"], it["count"]);
         let mut lines: Vec<_> = found["items"].as_array().unwrap().iter().map(line).collect();
@@ -51,33 +48,33 @@ fn wait_for(hub: &Hub, expected: &str) {
 }
 
 fn stderr(hub: &Hub, args: &[&str]) -> String {
-    String::from_utf8(hub.run(args).stderr).unwrap()
+    hub.api.kogge(args).err
 }
 
 #[test]
 fn events_survive_their_deletion_and_a_crash_of_the_hub() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut hub) = Hub::or_skip(dir.path(), "1h") else { return };
-    let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
-    hub.ok(&["join", "eu", "--cluster-kubeconfig", eu.kubectl.kubeconfig.to_str().unwrap()]);
+    let Some(mut hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let [eu, us] = ["eu", "us"].map(|it| Member::start(dir.path(), it));
+    hub.api.kogge(["join", "eu", "--cluster-kubeconfig", eu.api.kubeconfig.to_str().unwrap()]).ok();
     let token = hub.local_token("us");
-    let _agent = pulled::agent(&dir.path().join("agent"), &us.kubectl.kubeconfig, &token);
-    emit(&hub.kubectl, "default", "own", 1);
-    emit(&eu.kubectl, "default", "web", 1);
-    emit(&us.kubectl, "kube-system", "dns", 1);
+    let _agent = kogge_testkit::agent(&dir.path().join("agent"), &us.api.kubeconfig, &token);
+    emit(&hub.api, "default", "own", 1);
+    emit(&eu.api, "default", "web", 1);
+    emit(&us.api, "kube-system", "dns", 1);
     wait_for(&hub, "_hub/own:1 eu/web:1 us/dns:1");
-    eu.kubectl.ok(&["delete", "event", "web"]);
-    emit(&us.kubectl, "kube-system", "dns", 5);
+    eu.api.delete("event web");
+    emit(&us.api, "kube-system", "dns", 5);
     wait_for(&hub, "_hub/own:1 eu/web:1 us/dns:5");
 
     hub.process.kill().unwrap();
-    emit(&eu.kubectl, "default", "meanwhile", 1);
+    emit(&eu.api, "default", "meanwhile", 1);
     hub.restart();
     wait_for(&hub, "_hub/own:1 eu/meanwhile:1 eu/web:1 us/dns:5");
 
     tables_show_text_safely(&hub);
     rights_are_those_of_a_list(&hub);
-    let metrics = hub.kubectl.ok(&["get", "--raw", "/metrics"]);
+    let metrics = hub.api.kubectl("get --raw /metrics").ok();
     for series in
         ["following{cluster=\"us\"} 1", "dropped_events_total 0", "size_bytes{cluster=\"eu"]
     {
@@ -85,13 +82,13 @@ fn events_survive_their_deletion_and_a_crash_of_the_hub() {
     }
 
     hub.process.kill().unwrap();
-    hub.args.push("--no-event-archive".to_owned());
+    hub.setup.args.push("--no-event-archive".to_owned());
     hub.restart();
     assert!(stderr(&hub, &["events"]).contains("the hub runs with --no-event-archive"));
 }
 
 fn tables_show_text_safely(hub: &Hub) {
-    let table = hub.ok(&["events", "REFUSED", "--for=deploy/dns", "-n=kube-system", "--since=1d"]);
+    let table = hub.api.kogge("events REFUSED --for=deploy/dns -n=kube-system --since=1d").ok();
     let lines: Vec<_> = table.lines().collect();
     assert!(lines.len() == 2 && lines[0].starts_with("CLUSTER   LAST SEEN"), "{table}");
     assert!(lines[1].contains("(x5 over ") && lines[1].ends_with(r"\n\u{1b}[2J"), "{table}");
@@ -101,9 +98,11 @@ fn tables_show_text_safely(hub: &Hub) {
 }
 
 fn rights_are_those_of_a_list(hub: &Hub) {
-    let admin = &hub.kubectl;
-    admin.ok(&["create", "rolebinding", "dev", "--clusterrole=view", "--user=dev"]);
-    let search = |query: &str| admin.run(&["get", "--as=dev", "--raw", &format!("{PATH}?{query}")]);
+    let admin = &hub.api;
+    admin.kubectl("create rolebinding dev --clusterrole=view --user=dev").ok();
+    let search = |query: &str| {
+        admin.kubectl(["get", "--as=dev", "--raw", &format!("{PATH}?{query}")]).result()
+    };
     let own = wait_until(SOON, "dev may search", || search("namespace=default").ok());
     assert!(own.contains("meanwhile") && !own.contains("kube-system"), "{own}");
     for query in ["", "namespace=kube-system", "namespace=default&namespace="] {
@@ -115,23 +114,18 @@ fn rights_are_those_of_a_list(hub: &Hub) {
 #[test]
 fn a_cluster_that_denies_the_watch_gets_one_warning_until_it_allows_it() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut hub) = Hub::or_skip(dir.path(), "1h") else { return };
-    let eu = Member::start(dir.path(), "eu", &hub.kubectl);
+    let Some(mut hub) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let eu = Member::start(dir.path(), "eu");
     let grant = |name: &str, resources: &str| {
-        eu.kubectl.ok(&["create", "clusterrole", name, "--verb=*", resources]);
-        eu.kubectl.ok(&[
-            "create",
-            "clusterrolebinding",
-            name,
-            "--clusterrole",
-            name,
-            "--user=narrow",
-        ]);
+        eu.api.kubectl(["create", "clusterrole", name, "--verb=*", resources]).ok();
+        eu.api
+            .kubectl(["create", "clusterrolebinding", name, "--clusterrole", name, "--user=narrow"])
+            .ok();
     };
     grant("narrow", "--resource=namespaces,configmaps,nodes,pods");
-    let narrow = kubeconfig_of("narrow", &eu.kubectl);
-    let _agent = pulled::agent(&dir.path().join("agent"), &narrow, &hub.local_token("eu"));
-    emit(&eu.kubectl, "default", "web", 1);
+    let narrow = kubeconfig_of("narrow", &eu.api);
+    let _agent = kogge_testkit::agent(&dir.path().join("agent"), &narrow, &hub.local_token("eu"));
+    emit(&eu.api, "default", "web", 1);
     hub.process.wait_log(DENIED, SOON);
     wait_until(SOON, "a search names the cluster", || {
         stderr(&hub, &["events"]).contains("recent Events may be missing: cluster eu").then_some(())

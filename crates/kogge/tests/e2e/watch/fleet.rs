@@ -2,10 +2,8 @@
 
 use std::{fs, path::Path, process::Command};
 
-use kogge_testkit::{Process, ports, process::Leash, skip, wait_until};
+use kogge_testkit::{Api, Fleet, Process, SOON, ports, process::Leash, skip, wait_until};
 use serde_json::Value;
-
-use crate::common::{Kubectl, SOON, up};
 
 const GUIDE: &str = include_str!("../../../../../docs/operations/scrape-exporters.md");
 const SCRAPER: &str = "--as=system:serviceaccount:scraping:prometheus";
@@ -119,44 +117,37 @@ spec:
 
 #[test]
 fn hub_reports_its_objects_and_discovers_exporters() {
-    let dir = tempfile::tempdir().unwrap();
-    let dir = dir.path();
-    let Some(kubectl) = Kubectl::or_skip(dir.join("data/kubeconfig")) else { return };
-    let _up = up(&dir.join("data"));
-    kubectl.ok(&["delete", "clusterpropagationpolicy", "everywhere"]);
-    apply(&kubectl, dir, SHOP);
-    apply(&kubectl, dir, yaml_of_guide(0));
-    apply(&kubectl, dir, TEAM);
-    metrics_follow_the_objects(&kubectl);
-    other_workloads_and_quotas_have_series(&kubectl);
-    apply(&kubectl, dir, RELEASES);
-    rollouts_and_releases_have_series(&kubectl);
-    prometheus_scrapes_through_the_hub(&kubectl, dir);
-    every_target_answers(&kubectl);
-    discovery_has_the_rights_of_its_caller(&kubectl);
-    unschedulable_replicas_are_missing(&kubectl);
-    move_is_counted(&kubectl);
-    series_end_with_their_object(&kubectl);
-}
-
-fn apply(kubectl: &Kubectl, dir: &Path, yaml: &str) {
-    let file = dir.join("objects.yaml");
-    fs::write(&file, yaml).unwrap();
-    kubectl.ok(&["apply", "-f", file.to_str().unwrap()]);
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let api = fleet.hub.clone();
+    let dir = fleet.dir();
+    api.delete("clusterpropagationpolicy everywhere");
+    api.kubectl_with("apply", SHOP).ok();
+    api.kubectl_with("apply", yaml_of_guide(0)).ok();
+    api.kubectl_with("apply", TEAM).ok();
+    metrics_follow_the_objects(&api);
+    other_workloads_and_quotas_have_series(&api);
+    api.kubectl_with("apply", RELEASES).ok();
+    rollouts_and_releases_have_series(&api);
+    prometheus_scrapes_through_the_hub(&api, dir);
+    every_target_answers(&api);
+    discovery_has_the_rights_of_its_caller(&api);
+    unschedulable_replicas_are_missing(&api);
+    move_is_counted(&api);
+    series_end_with_their_object(&api);
 }
 
 fn yaml_of_guide(index: usize) -> &'static str {
     GUIDE.split("```yaml\n").nth(index + 1).unwrap().split_once("```").unwrap().0
 }
 
-fn value(kubectl: &Kubectl, series: &str) -> Option<f64> {
-    let metrics = kubectl.ok(&["get", "--raw", "/metrics"]);
+fn value(api: &Api, series: &str) -> Option<f64> {
+    let metrics = api.kubectl("get --raw /metrics").ok();
     metrics.lines().find_map(|it| it.strip_prefix(series)?.strip_prefix(' '))?.parse().ok()
 }
 
 #[track_caller]
-fn wait_value(kubectl: &Kubectl, series: &str, want: u32) {
-    let is_reached = || (value(kubectl, series) == Some(want.into())).then_some(());
+fn wait_value(api: &Api, series: &str, want: u32) {
+    let is_reached = || (value(api, series) == Some(want.into())).then_some(());
     wait_until(SOON, &format!("{series} is {want}"), is_reached);
 }
 
@@ -164,25 +155,25 @@ fn web(family: &str, cluster: &str) -> String {
     format!(r#"kube_deployment_{family}{{cluster="{cluster}",namespace="shop",deployment="web"}}"#)
 }
 
-fn metrics_follow_the_objects(kubectl: &Kubectl) {
-    wait_value(kubectl, &web("status_replicas_ready", "member1"), 2);
-    wait_value(kubectl, &web("status_replicas_ready", "member2"), 1);
-    wait_value(kubectl, r#"kogge_cluster_ready{cluster="member3"}"#, 1);
-    wait_value(kubectl, r#"kogge_workloads_unselected{kind="Job"}"#, 1);
-    wait_value(kubectl, r#"kogge_failover_moves_total{cause="cluster"}"#, 0);
-    let metrics = kubectl.ok(&["get", "--raw", "/metrics"]);
+fn metrics_follow_the_objects(api: &Api) {
+    wait_value(api, &web("status_replicas_ready", "member1"), 2);
+    wait_value(api, &web("status_replicas_ready", "member2"), 1);
+    wait_value(api, r#"kogge_cluster_ready{cluster="member3"}"#, 1);
+    wait_value(api, r#"kogge_workloads_unselected{kind="Job"}"#, 1);
+    wait_value(api, r#"kogge_failover_moves_total{cause="cluster"}"#, 0);
+    let metrics = api.kubectl("get --raw /metrics").ok();
     assert!(metrics.contains(r#"suspended="true",url="https://127.0.0.1/shop"}"#), "{metrics}");
 }
 
-fn other_workloads_and_quotas_have_series(kubectl: &Kubectl) {
+fn other_workloads_and_quotas_have_series(api: &Api) {
     let of = |kind: &str, name: &str, family: &str| {
         format!(r#"kube_{kind}_{family}{{cluster="member3",namespace="team",{kind}="{name}"}}"#)
     };
-    wait_value(kubectl, &of("statefulset", "db", "replicas"), 2);
+    wait_value(api, &of("statefulset", "db", "replicas"), 2);
     for suffix in ["", "_ready", "_available", "_updated"] {
-        wait_value(kubectl, &of("statefulset", "db", &format!("status_replicas{suffix}")), 2);
+        wait_value(api, &of("statefulset", "db", &format!("status_replicas{suffix}")), 2);
     }
-    let nodes = kubectl.member("member3").ok(&["get", "nodes", "-o=name"]).lines().count();
+    let nodes = api.member("member3").kubectl("get nodes -o=name").ok().lines().count();
     for family in [
         "status_desired_number_scheduled",
         "status_current_number_scheduled",
@@ -190,30 +181,30 @@ fn other_workloads_and_quotas_have_series(kubectl: &Kubectl) {
         "status_number_ready",
         "status_number_available",
     ] {
-        wait_value(kubectl, &of("daemonset", "logs", family), nodes.try_into().unwrap());
+        wait_value(api, &of("daemonset", "logs", family), nodes.try_into().unwrap());
     }
     let quota = |it| format!(r#"kogge_quota_{it}{{namespace="team",name="all",resource="cpu"}}"#);
-    wait_value(kubectl, &quota("used"), 1);
-    assert_eq!(value(kubectl, &quota("hard")), Some(1.5));
+    wait_value(api, &quota("used"), 1);
+    assert_eq!(value(api, &quota("hard")), Some(1.5));
 }
 
-fn rollouts_and_releases_have_series(kubectl: &Kubectl) {
+fn rollouts_and_releases_have_series(api: &Api) {
     let rollout = r#"kind="StagedRollout",namespace="team",name="all""#;
-    wait_value(kubectl, &format!(r#"kogge_rollout_phase{{{rollout},phase="Complete"}}"#), 1);
+    wait_value(api, &format!(r#"kogge_rollout_phase{{{rollout},phase="Complete"}}"#), 1);
     let release = r#"name="cache",suspended="true",chart_source_name="charts"} 1"#;
     wait_until(SOON, release, || {
-        kubectl.ok(&["get", "--raw", "/metrics"]).contains(release).then_some(())
+        api.kubectl("get --raw /metrics").ok().contains(release).then_some(())
     });
 }
 
 /// Runs Prometheus with the account and the configuration of the guide.
-fn prometheus_scrapes_through_the_hub(kubectl: &Kubectl, dir: &Path) {
+fn prometheus_scrapes_through_the_hub(api: &Api, dir: &Path) {
     let version = Command::new("prometheus").arg("--version").output().ok();
     let Some(_) = skip::unless(version, "prometheus is not installed") else { return };
-    let token = kubectl.ok(&["create", "token", "prometheus", "-n", "scraping", "--duration=720h"]);
+    let token = api.kubectl("create token prometheus -n scraping --duration=720h").ok();
     fs::write(dir.join("token"), token).unwrap();
-    fs::write(dir.join("ca.crt"), kubectl.ok(&["get", "--raw", "/kogge/v1/authority"])).unwrap();
-    let server = kubectl.ok(&["config", "view", "--minify", "-o=jsonpath={..cluster.server}"]);
+    fs::write(dir.join("ca.crt"), api.kubectl("get --raw /kogge/v1/authority").ok()).unwrap();
+    let server = api.kubectl("config view --minify -o=jsonpath={..cluster.server}").ok();
     let jobs = yaml_of_guide(1).replace("https://HUB", server.trim_end_matches('/'));
     let jobs = jobs.replace("{url:", "{refresh_interval: 1s, url:");
     let config = format!("global: {{scrape_interval: 2s}}\n{jobs}");
@@ -236,70 +227,68 @@ fn prometheus_scrapes_through_the_hub(kubectl: &Kubectl, dir: &Path) {
     }
 }
 
-fn targets(kubectl: &Kubectl, role: &str, more: &[&str]) -> Result<Vec<Value>, String> {
+fn targets(api: &Api, role: &str, more: &[&str]) -> Result<Vec<Value>, String> {
     let path = format!("/kogge/v1/targets/{role}");
-    Ok(serde_json::from_str(&kubectl.run(&[&["get", "--raw", &path], more].concat())?).unwrap())
+    Ok(serde_json::from_str(&api.kubectl([&["get", "--raw", &path], more].concat()).result()?)
+        .unwrap())
 }
 
-fn every_target_answers(kubectl: &Kubectl) {
+fn every_target_answers(api: &Api) {
     let families = [
         ("apiservers", "apiserver_request_total"),
         ("kubelets", "kogge_sim_kubelet_info"),
         ("cadvisors", "kogge_sim_cadvisor_info"),
     ];
     for (role, family) in families {
-        let found = targets(kubectl, &format!("{role}?cluster=member3"), &[]).unwrap();
+        let found = targets(api, &format!("{role}?cluster=member3"), &[]).unwrap();
         let path = found[0]["labels"]["__metrics_path__"].as_str().unwrap();
-        assert!(kubectl.ok(&["get", "--raw", path]).contains(family), "{path}");
+        assert!(api.kubectl(["get", "--raw", path]).ok().contains(family), "{path}");
     }
-    let direct = targets(kubectl, "pods?direct=true&cluster=member2&namespace=shop", &[]).unwrap();
-    let ip = kubectl.member("member2").ok(&["get", "pods", "-nshop", "-o=jsonpath={..podIP}"]);
+    let direct = targets(api, "pods?direct=true&cluster=member2&namespace=shop", &[]).unwrap();
+    let ip = api.member("member2").kubectl("get pods -nshop -o=jsonpath={..podIP}").ok();
     assert_eq!(direct[0]["targets"][0], format!("{ip}:9100"));
 }
 
-fn discovery_has_the_rights_of_its_caller(kubectl: &Kubectl) {
-    let refusal = |role: &str, user: &str| targets(kubectl, role, &[user]).unwrap_err();
+fn discovery_has_the_rights_of_its_caller(api: &Api) {
+    let refusal = |role: &str, user: &str| targets(api, role, &[user]).unwrap_err();
     assert!(refusal("apiservers", "--as=ann").contains("clusters/proxy"));
     assert!(refusal("pods?cluster=none", "--as=ann").contains("Forbidden"));
     assert!(refusal("pods?cluster=none", SCRAPER).contains("NotFound"));
     // The hub's role allows the proxy, but no cluster allows the list.
     assert!(refusal("kubelets", SCRAPER).contains(r#"cannot list resource "nodes""#));
     // Ann gets the role on the hub and on one cluster.
-    for at in [kubectl, &kubectl.member("member2")] {
-        at.ok(&["create", "clusterrolebinding", "ann", "--clusterrole=scraper", "--user=ann"]);
+    for at in [api, &api.member("member2")] {
+        at.kubectl("create clusterrolebinding ann --clusterrole=scraper --user=ann").ok();
     }
-    let found =
-        wait_until(SOON, "Ann has targets", || targets(kubectl, "pods", &["--as=ann"]).ok());
+    let found = wait_until(SOON, "Ann has targets", || targets(api, "pods", &["--as=ann"]).ok());
     let clusters: Vec<_> = found.iter().map(|it| &it["labels"]["cluster"]).collect();
     assert_eq!(clusters, ["member2"]);
 }
 
 /// The desired number of a workload that is not ready still includes its override.
-fn unschedulable_replicas_are_missing(kubectl: &Kubectl) {
+fn unschedulable_replicas_are_missing(api: &Api) {
     let patch = r#"{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null},
         "template":{"spec":{"schedulerName":"none"}}}}"#;
-    kubectl.ok(&["patch", "deployment", "web", "-n", "shop", "--type=merge", "-p", patch]);
-    wait_value(kubectl, &web("status_replicas_ready", "member2"), 0);
-    wait_value(kubectl, &web("spec_replicas", "member2"), 1);
+    api.patch("deployment web -n shop", patch);
+    wait_value(api, &web("status_replicas_ready", "member2"), 0);
+    wait_value(api, &web("spec_replicas", "member2"), 1);
 }
 
-fn move_is_counted(kubectl: &Kubectl) {
+fn move_is_counted(api: &Api) {
     let divided = r#"{"spec":{"placement":{"replicaScheduling":
         {"replicaSchedulingType":"Divided","replicaDivisionPreference":"Weighted"}}}}"#;
-    kubectl.ok(&["patch", "propagationpolicy", "web", "-n", "shop", "--type=merge", "-p", divided]);
-    wait_value(kubectl, &web("spec_replicas", "member1"), 1);
+    api.patch("propagationpolicy web -n shop", divided);
+    wait_value(api, &web("spec_replicas", "member1"), 1);
     let taint = r#"{"spec":{"taints":[{"key":"retired","effect":"NoExecute"}]}}"#;
-    kubectl.ok(&["patch", "cluster", "member1", "--type=merge", "-p", taint]);
+    api.patch("cluster member1", taint);
     wait_until(SOON, "a move is counted", || {
-        let moves = value(kubectl, r#"kogge_failover_moves_total{cause="cluster"}"#);
+        let moves = value(api, r#"kogge_failover_moves_total{cause="cluster"}"#);
         moves.filter(|it| 0.0 < *it)
     });
 }
 
-fn series_end_with_their_object(kubectl: &Kubectl) {
-    kubectl.ok(&["delete", "deployment", "web", "-n", "shop"]);
+fn series_end_with_their_object(api: &Api) {
+    api.delete("deployment web -n shop");
     let series = web("spec_replicas", "member2");
-    wait_until(SOON, "the series of web are gone", || {
-        value(kubectl, &series).is_none().then_some(())
-    });
+    wait_until(SOON, "the series of web are gone", || value(api, &series).is_none().then_some(()));
 }

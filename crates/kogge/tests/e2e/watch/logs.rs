@@ -14,14 +14,11 @@ use kogge_apiserver::{
     serve::Serving,
 };
 use kogge_store::Embedded;
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, Hub, SOON, wait_until};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::{self, Hub, POLICY},
-};
+use crate::pulled::{self, POLICY};
 
 const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]";
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
@@ -34,7 +31,7 @@ const OVERRIDE: &str = r#"{"apiVersion": "policy.karmada.io/v1alpha1", "kind": "
 /// An API server with an audit log.
 struct Cluster {
     name: &'static str,
-    kubectl: Kubectl,
+    api: Api,
     audit_log: PathBuf,
     /// The log of the process that runs its agent.
     log: PathBuf,
@@ -42,7 +39,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    async fn start(dir: &Path, name: &'static str, hub: &Kubectl, log: &str) -> Self {
+    async fn start(dir: &Path, name: &'static str, hub: &Api, log: PathBuf) -> Self {
         let (audit_log, kubeconfig) = (dir.join(format!("{name}.audit")), dir.join(name));
         let limits = Limits { size: u64::MAX, backups: None, age: None };
         let audit =
@@ -59,8 +56,8 @@ impl Cluster {
         let server = ApiServer::start(Arc::new(Embedded::in_memory()), config).await.unwrap();
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let serving = pulled::serve_api(server, listener, name, &kubeconfig);
-        let kubectl = Kubectl { binary: hub.binary.clone(), kubeconfig };
-        Self { name, kubectl, audit_log, log: dir.join(log), _serving: serving }
+        let api = hub.with_kubeconfig(kubeconfig);
+        Self { name, api, audit_log, log, _serving: serving }
     }
 
     /// Checks that the agent logs a step on the ConfigMap, and that the cluster gets its id.
@@ -90,8 +87,8 @@ fn logged(file: &Path, fields: &Value) -> Value {
 }
 
 /// Runs kubectl, and returns the id in the last response.
-fn request_of(hub: &Kubectl, args: &[&str]) -> String {
-    let mut command = std::process::Command::new(&hub.binary);
+fn request_of(hub: &Api, args: &[&str]) -> String {
+    let mut command = std::process::Command::new(&hub.kubectl_binary);
     command.arg("--kubeconfig").arg(&hub.kubeconfig).arg("-v=8").args(args);
     let printed = String::from_utf8(command.output().unwrap().stderr).unwrap();
     let (_, rest) = printed.rsplit_once("Audit-Id: ").expect(&printed);
@@ -99,7 +96,7 @@ fn request_of(hub: &Kubectl, args: &[&str]) -> String {
 }
 
 /// Sends a request with an id of the client's choice. Returns the id of the response.
-async fn send(hub: &Kubectl, method: &str, path: &str, id: &str) -> String {
+async fn send(hub: &Api, method: &str, path: &str, id: &str) -> String {
     let kubeconfig = kube::config::Kubeconfig::read_from(&hub.kubeconfig).unwrap();
     let config = kube::Config::from_custom_kubeconfig(kubeconfig, &<_>::default()).await.unwrap();
     let request = http::Request::builder().method(method).uri(path).header("audit-id", id);
@@ -113,7 +110,7 @@ fn start_hub(dir: &Path) -> Option<Hub> {
     fs::write(&policy, AUDIT_POLICY).unwrap();
     let policy = format!("--audit-policy-file={}", policy.display());
     let audit = format!("--audit-log-path={}", audit.display());
-    Hub::or_skip_with(dir, "1h", &["--log-format=json", &policy, &audit])
+    Hub::or_skip(&["--agent-certificate-life=1h", "--log-format=json", &policy, &audit])
 }
 
 #[test]
@@ -121,17 +118,17 @@ fn one_id_leads_from_kubectl_to_a_pushed_and_a_pulled_cluster() {
     let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
     let (dir, hub) = (dir.path(), start_hub(dir.path()));
     let Some(hub) = hub else { return };
-    let clusters = [("eu", "hub.log"), ("us", "agent.log")]
-        .map(|(name, log)| runtime.block_on(Cluster::start(dir, name, &hub.kubectl, log)));
+    let clusters = [("eu", hub.process.log_path().to_owned()), ("us", dir.join("agent.log"))]
+        .map(|(name, log)| runtime.block_on(Cluster::start(dir, name, &hub.api, log)));
     let [eu, us] = &clusters;
-    hub.ok(&["join", "eu", "--cluster-kubeconfig", eu.kubectl.kubeconfig.to_str().unwrap()]);
+    hub.api.kogge(["join", "eu", "--cluster-kubeconfig", eu.api.kubeconfig.to_str().unwrap()]).ok();
     let args = [hub.local_token("us"), vec!["--log-format=json".to_owned()]].concat();
-    let _agent = pulled::agent(&dir.join("agent"), &us.kubectl.kubeconfig, &args);
-    hub.apply("all.json", POLICY);
+    let _agent = kogge_testkit::agent(&dir.join("agent"), &us.api.kubeconfig, &args);
+    hub.api.apply(POLICY);
     // Both agents have their streams after this.
-    hub.kubectl.ok(&["create", "secret", "generic", "first"]);
+    hub.api.kubectl("create secret generic first").ok();
     for cluster in &clusters {
-        cluster.kubectl.wait(&["get", "secrets"], "first");
+        cluster.api.shows("get secrets", "first");
     }
 
     let created = check_creation(&hub, dir);
@@ -142,18 +139,18 @@ fn one_id_leads_from_kubectl_to_a_pushed_and_a_pulled_cluster() {
 
     let file = dir.join("override.json");
     fs::write(&file, OVERRIDE).unwrap();
-    let overridden = request_of(&hub.kubectl, &["create", "-f", file.to_str().unwrap()]);
+    let overridden = request_of(&hub.api, &["create", "-f", file.to_str().unwrap()]);
     for cluster in &clusters {
         cluster.check("applied an object", "patch", &overridden);
         runtime.block_on(check_forwarding(&hub, cluster));
     }
 
     let menu = format!("{MAPS}/menu");
-    assert_eq!(runtime.block_on(send(&hub.kubectl, "DELETE", &menu, "job-17")), "job-17");
+    assert_eq!(runtime.block_on(send(&hub.api, "DELETE", &menu, "job-17")), "job-17");
     for cluster in &clusters {
         cluster.check("deleted an object", "delete", "job-17");
     }
-    let replaced = runtime.block_on(send(&hub.kubectl, "DELETE", &menu, "a\" user=\"root"));
+    let replaced = runtime.block_on(send(&hub.api, "DELETE", &menu, "a\" user=\"root"));
     replaced.parse::<uuid::Uuid>().unwrap();
     let refused = json!({"message": "a write failed", "code": 404, "request": replaced});
     logged(hub.process.log_path(), &refused);
@@ -162,7 +159,7 @@ fn one_id_leads_from_kubectl_to_a_pushed_and_a_pulled_cluster() {
 
 /// Creates the ConfigMap, and returns the id of that request.
 fn check_creation(hub: &Hub, dir: &Path) -> String {
-    let request = request_of(&hub.kubectl, &["create", "configmap", "menu", "--from-literal=a=b"]);
+    let request = request_of(&hub.api, &["create", "configmap", "menu", "--from-literal=a=b"]);
     let written = json!({
         "message": "stored a change", "object": OBJECT, "verb": "create", "user": "kogge-admin",
         "request": request});
@@ -174,14 +171,14 @@ fn check_creation(hub: &Hub, dir: &Path) -> String {
 }
 
 fn check_repair(cluster: &Cluster) {
-    cluster.kubectl.ok(&["delete", "configmap", "menu", "--wait=false"]);
+    cluster.api.delete("configmap menu --wait=false");
     let repaired = json!({"message": "repaired an object", "cluster": cluster.name});
     assert_eq!(logged(&cluster.log, &repaired).get("request"), None);
 }
 
 async fn check_forwarding(hub: &Hub, cluster: &Cluster) {
     let path = format!("/clusters/{}{MAPS}/none?dryRun=All", cluster.name);
-    let request = send(&hub.kubectl, "DELETE", &path, "").await;
+    let request = send(&hub.api, "DELETE", &path, "").await;
     let forwarded = json!({
         "message": "forwarded a request", "cluster": cluster.name, "path": format!("{MAPS}/none"),
         "request": request});
@@ -190,8 +187,8 @@ async fn check_forwarding(hub: &Hub, cluster: &Cluster) {
 }
 
 fn check_failure(hub: &Hub, cluster: &Cluster) {
-    cluster.kubectl.ok(&["create", "configmap", "taken"]);
-    let request = request_of(&hub.kubectl, &["create", "configmap", "taken"]);
+    cluster.api.create("configmap taken");
+    let request = request_of(&hub.api, &["create", "configmap", "taken"]);
     let failed = json!({"message": "could not apply an object", "attempt": 4, "request": request});
     assert!(logged(&cluster.log, &failed)["error"].as_str().unwrap().contains("exists already"));
 }

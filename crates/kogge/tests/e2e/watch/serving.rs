@@ -8,9 +8,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use kogge_testkit::{Process, kubectl, process::Leash, skip, wait_until};
-
-use crate::common::{self, Kubectl, SOON};
+use kogge_testkit::{Api, Fleet, Process, SOON, Setup, skip, wait_until};
 
 /// The plain port of a hub.
 struct Port(String);
@@ -50,15 +48,13 @@ impl Port {
 
 #[test]
 fn fleet_serves_metrics_on_both_ports() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let data = dir.path().join("data");
-    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
-    let up = common::up(&data);
-    let port = Port::of(&up);
+    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let api = &fleet.hub;
+    let port = Port::of(&fleet.process);
     plain_port_serves_only_metrics_and_health(&port);
-    api_port_needs_the_monitoring_role(&kubectl);
-    parts_of_the_hub_have_series(&port, &kubectl);
-    clients_cannot_name_series(&port, &kubectl);
+    api_port_needs_the_monitoring_role(api);
+    parts_of_the_hub_have_series(&port, api);
+    clients_cannot_name_series(&port, api);
     promtool_accepts(&port.send("GET", "/metrics").1);
 }
 
@@ -78,15 +74,15 @@ fn plain_port_serves_only_metrics_and_health(port: &Port) {
     assert!(port.send("GET", "/metrics").0.contains("content-type: text/plain; version=0.0.4"));
 }
 
-fn api_port_needs_the_monitoring_role(kubectl: &Kubectl) {
+fn api_port_needs_the_monitoring_role(api: &Api) {
     let scrape = ["get", "--raw", "/metrics", "--as=prometheus", "--as-group=system:monitoring"];
-    assert!(kubectl.ok(&scrape).contains("\nkogge_build_info{version="));
-    assert!(kubectl.run(&scrape[..4]).expect_err("no role").contains("Forbidden"));
+    assert!(api.kubectl(scrape).ok().contains("\nkogge_build_info{version="));
+    assert!(api.kubectl(&scrape[..4]).result().expect_err("no role").contains("Forbidden"));
 }
 
-fn parts_of_the_hub_have_series(port: &Port, kubectl: &Kubectl) {
-    kubectl.ok(&["create", "namespace", "brief"]);
-    kubectl.ok(&["delete", "namespace", "brief"]);
+fn parts_of_the_hub_have_series(port: &Port, api: &Api) {
+    api.kubectl("create namespace brief").ok();
+    api.kubectl("delete namespace brief").ok();
     let created = [r#"verb="CREATE""#, r#"resource="namespaces""#, r#"code="201""#];
     port.wait_positive("apiserver_request_total", &created);
     port.wait_positive("apiserver_request_total", &[r#"code="403""#]);
@@ -122,9 +118,9 @@ fn parts_of_the_hub_have_series(port: &Port, kubectl: &Kubectl) {
     }
 }
 
-fn clients_cannot_name_series(port: &Port, kubectl: &Kubectl) {
+fn clients_cannot_name_series(port: &Port, api: &Api) {
     for path in ["/typo", "/apis/typo/v1/typos", "/api/v1/namespaces/a/secrets/b/typo"] {
-        kubectl.run(&["get", "--raw", path]).expect_err("not found");
+        api.kubectl(["get", "--raw", path]).result().expect_err("not found");
     }
     port.wait_positive("apiserver_request_total", &[r#"subresource="other""#, r#"code="404""#]);
     assert!(!port.send("GET", "/metrics").1.contains("typo"));
@@ -147,29 +143,23 @@ fn promtool_accepts(text: &str) {
 
 #[test]
 fn refused_requests_and_a_full_disk_are_counted() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let data = dir.path().join("data");
-    let Some(kubectl) = Kubectl::or_skip(data.join("kubeconfig")) else { return };
+    let args =
+        ["--gossip-port=0", "--metrics-address=127.0.0.1:0", "--max-mutating-requests-inflight=1"];
+    let Some(setup) = Setup::or_skip(&args) else { return };
     // A write that makes a file larger than the limit fails, as on a full disk.
-    let mut command = Command::new("sh");
-    command.args(["-c", r#"trap '' XFSZ; ulimit -f 16384; exec "$@""#, "sh"]);
-    command.arg(common::kogge().get_program()).args(["hub", "--port=0", "--gossip-port=0"]);
-    command.args(["--metrics-address=127.0.0.1:0", "--max-mutating-requests-inflight=1"]);
-    command.arg("--data-dir").arg(&data);
-    let log = dir.path().join("log");
-    let mut hub = Process::spawn("kogge hub", command, &log, Leash::Watchdog).expect("starts");
-    hub.wait_log("To add a cluster", SOON);
-    let port = Port::of(&hub);
-    second_write_is_refused(&port, &kubectl);
-    fill_the_disk(&kubectl, dir.path());
+    let hub = setup.after_shell("trap '' XFSZ; ulimit -f 16384").hub();
+    let api = hub.api.clone();
+    let port = Port::of(&hub.process);
+    second_write_is_refused(&port, &api);
+    fill_the_disk(&api, hub.dir());
     port.wait_positive("kogge_store_write_failures_total", &[]);
 }
 
-fn second_write_is_refused(port: &Port, kubectl: &Kubectl) {
-    kubectl.ok(&["create", "clusterrolebinding", "ann", "--clusterrole=edit", "--user=ann"]);
+fn second_write_is_refused(port: &Port, api: &Api) {
+    api.kubectl("create clusterrolebinding ann --clusterrole=edit --user=ann").ok();
     // Each of these requests waits for its body, until its input closes.
     let writes = [(); 2].map(|()| {
-        let mut command = kubectl::command(&kubectl.binary, &kubectl.kubeconfig);
+        let mut command = api.kubectl_command();
         command.args(["create", "--as=ann", "--raw=/api/v1/namespaces/default/configmaps", "-f-"]);
         command.stdin(Stdio::piped()).stderr(Stdio::null()).spawn().expect("kubectl starts")
     });
@@ -181,22 +171,19 @@ fn second_write_is_refused(port: &Port, kubectl: &Kubectl) {
     port.wait_positive("apiserver_request_total", &[r#"code="429""#]);
 }
 
-fn fill_the_disk(kubectl: &Kubectl, dir: &Path) {
+fn fill_the_disk(api: &Api, dir: &Path) {
     let file = dir.join("large");
     fs::write(&file, "x".repeat(900_000)).expect("written");
     let from = format!("--from-file={}", file.display());
-    let fails = |n: u32| kubectl.run(&["create", "configmap", &format!("c{n}"), &from]).is_err();
+    let fails =
+        |n: u32| api.kubectl(["create", "configmap", &format!("c{n}"), &from]).result().is_err();
     assert!((0..40).any(fails), "the store has outgrown the limit");
 }
 
 #[test]
 fn taken_metrics_address_is_an_error() {
-    let dir = tempfile::tempdir().expect("a directory");
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = taken.local_addr().expect("bound").to_string();
-    let mut hub = common::kogge();
-    hub.args(["hub", "--port=0", "--gossip-port=0", "--metrics-address", &address, "--data-dir"]);
-    let output = hub.arg(dir.path().join("data")).output().expect("kogge runs");
-    let error = String::from_utf8_lossy(&output.stderr);
+    let error = Setup::new(&["--gossip-port=0", "--metrics-address", &address]).failing_hub();
     assert!(error.contains(&format!("could not listen on --metrics-address {address}")), "{error}");
 }

@@ -15,18 +15,8 @@ pub mod server;
 mod tests;
 pub mod who_can;
 
-use std::{
-    path::Path,
-    sync::{Arc, Mutex, PoisonError, Weak},
-};
-
 use futures::{StreamExt as _, future, stream};
-use kogge_testkit::{
-    Process, TempDir,
-    kube::{self as testbed, Cluster, Options},
-    process::Leash,
-    wait_until_async,
-};
+use kogge_testkit::{Hub, SOON, kube::SharedCluster, wait_until_async};
 use kube::Client;
 use tokio::runtime::Runtime;
 
@@ -35,33 +25,37 @@ use self::{
     reviews::Question,
     server::{Answer, Call, Server, ask},
 };
-use crate::common::{Kubectl, SOON, kogge};
 
 const ROLES: &str = include_str!("roles.yaml");
 
 /// The number of requests at the same time.
 const CONCURRENCY: usize = 16;
 
-/// The hub and a real server. Tests that run at the same time share them.
+/// A hub and a real server with the roles. All requests only read, so the tests share the server.
 pub struct Servers {
     pub real: Server,
     pub hub: Server,
     pub runtime: Runtime,
-    _processes: (Cluster, Process),
-    _dir: TempDir,
+    _processes: (SharedCluster, Hub),
 }
 
 impl Servers {
     /// `None` without kubectl or the real server.
-    pub fn or_skip() -> Option<Arc<Self>> {
-        static SHARED: Mutex<Weak<Servers>> = Mutex::new(Weak::new());
-        let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(servers) = shared.upgrade() {
-            return Some(servers);
+    pub fn or_skip() -> Option<Self> {
+        let cluster = SharedCluster::or_skip()?;
+        let running = Hub::start(&[]);
+        running.api.apply(ROLES);
+        // An apply would put back the rules of an aggregated role, while another test uses it.
+        let created = cluster.api.kubectl_with("create", ROLES);
+        assert!(created.err.lines().all(|it| it.contains("AlreadyExists")), "{created:?}");
+        let runtime = Runtime::new().expect("a runtime");
+        let real = runtime.block_on(Server::open(&cluster.api.kubeconfig, &cluster.pki()));
+        let hub = runtime
+            .block_on(Server::open(&running.api.kubeconfig, &running.data().join("hub/pki")));
+        for server in [&real, &hub] {
+            runtime.block_on(knows_all_roles(server));
         }
-        let servers = Arc::new(start()?);
-        *shared = Arc::downgrade(&servers);
-        Some(servers)
+        Some(Self { real, hub, runtime, _processes: (cluster, running) })
     }
 
     /// Sends requests to both servers as their admins, which impersonate the callers.
@@ -99,41 +93,6 @@ pub async fn compare(
     let answers = stream::iter(answers).buffered(CONCURRENCY);
     let differences = answers.filter(|it| future::ready(it.real != it.hub)).collect().await;
     Compared { asked: questions.len(), differences }
-}
-
-fn start() -> Option<Servers> {
-    let binary = testbed::or_skip()?;
-    let dir = tempfile::tempdir().expect("temp dir");
-    let (home, data) = (dir.path().join("real"), dir.path().join("hub"));
-    let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-    let hub = start_hub(dir.path(), &data);
-    let options = Options { dir: Some(home.clone()), ..Options::named("real") };
-    let cluster = Cluster::start(&binary, &options).expect("a cluster");
-    let roles = dir.path().join("roles.yaml");
-    std::fs::write(&roles, ROLES).expect("written");
-    for kubeconfig in [&kubectl.kubeconfig, cluster.kubeconfig()] {
-        let kubectl = Kubectl { binary: kubectl.binary.clone(), kubeconfig: kubeconfig.to_owned() };
-        kubectl.ok(&["apply", "-f", roles.to_str().expect("text")]);
-    }
-    let runtime = Runtime::new().expect("a runtime");
-    let (real, hub_server) = runtime.block_on(async {
-        let real = Server::open(cluster.kubeconfig(), &home.join("pki")).await;
-        let hub = Server::open(&kubectl.kubeconfig, &data.join("hub/pki")).await;
-        for server in [&real, &hub] {
-            knows_all_roles(server).await;
-        }
-        (real, hub)
-    });
-    Some(Servers { real, hub: hub_server, runtime, _processes: (cluster, hub), _dir: dir })
-}
-
-fn start_hub(dir: &Path, data: &Path) -> Process {
-    let mut command = kogge();
-    command.args(["hub", "--port", "0", "--data-dir"]).arg(data);
-    let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog)
-        .expect("the hub starts");
-    hub.wait_log("kogge join", SOON);
-    hub
 }
 
 /// Waits until a server uses all new roles, since it reads them with one watch for each kind.

@@ -6,16 +6,13 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::Method;
 use jiff::Timestamp;
 use kogge_git::{Author, init_with};
-use kogge_testkit::wait_until;
+use kogge_testkit::{Hub, SOON, agent, wait_until};
 use kube::Client;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::server::{Call, ask, client};
-use crate::{
-    common::SOON,
-    pulled::{Hub, Member, agent},
-};
+use crate::pulled::Member;
 
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 
@@ -65,12 +62,12 @@ fn bearer(args: &[String]) -> String {
 
 /// Returns the responses of a running hub, and the expected ones.
 pub fn answers(dir: &Path) -> Option<(Vec<String>, Vec<String>)> {
-    let hub = Hub::or_skip(dir, "1h")?;
-    let member = Member::start(dir, "eu", &hub.kubectl);
+    let hub = Hub::or_skip(&["--agent-certificate-life=1h"])?;
+    let member = Member::start(dir, "eu");
     let (used, new) = (hub.token(&["eu"]), hub.token(&["us"]));
     let place = dir.join("agent");
-    let _agent = agent(&place, &member.kubectl.kubeconfig, &used);
-    hub.kubectl.wait(&["get", "cluster", "eu"], "True");
+    let _agent = agent(&place, &member.api.kubeconfig, &used);
+    hub.api.shows("get cluster eu", "True");
     let identity = fs::read_to_string(place.join("identity.json")).expect("kept");
     let identity: Value = serde_json::from_str(&identity).expect("JSON");
     let pem = |field: &str| STANDARD.encode(identity[field].as_str().expect("PEM"));
@@ -167,14 +164,16 @@ spec: {interval: 1m, url: 'file://REPOSITORY', ref: {branch: main}}
 /// Applies each directory with each ServiceAccount, and waits for the result of the table.
 pub fn kustomizations(dir: &Path) {
     // The repository is a local directory, which only objects in `kogge-system` may use.
-    let Some(hub) = Hub::or_skip_with(dir, "1h", &["--no-cross-namespace-refs=false"]) else {
+    let Some(hub) =
+        Hub::or_skip(&["--agent-certificate-life=1h", "--no-cross-namespace-refs=false"])
+    else {
         return;
     };
     let repository = dir.join("repository");
     let author = Author { name: "test".into(), email: "test@localhost".into() };
     let time = Timestamp::from_second(1_800_000_000).expect("a time");
     init_with(&repository, &FILES, "first", &author, time).expect("a repository");
-    hub.apply("tenant.yaml", &TENANT.replace("REPOSITORY", repository.to_str().expect("text")));
+    hub.api.apply(TENANT.replace("REPOSITORY", repository.to_str().expect("text")));
     let name = |directory: &str, account: &str| {
         let account = if account.is_empty() { "default" } else { account };
         format!("{directory}-by-{account}")
@@ -188,21 +187,21 @@ pub fn kustomizations(dir: &Path) {
     };
     let items: Vec<Value> = APPLIED.iter().map(object).collect();
     let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
-    hub.apply("kustomizations.json", &list.to_string());
+    hub.api.apply(list.to_string());
     for (directory, account, expected) in APPLIED {
         let name = name(directory, account);
         let ready = "jsonpath={.status.conditions[?(@.type==\"Ready\")].message}";
         let read = ["get", "kustomization", &name, "-n", "team-a", "-o", ready];
         let mut message = String::new();
         let done = wait_until(SOON, &format!("{name} has a result"), || {
-            message = hub.kubectl.run(&read).unwrap_or_default();
+            message = hub.api.kubectl(read).result().unwrap_or_default();
             ["Applied revision", "may not", "does not exist"]
                 .into_iter()
                 .find(|it| message.contains(it))
         });
         assert_eq!(done, expected, "{name}: {message}");
     }
-    hub.kubectl.wait_gone(&["get", "clusterrolebinding", "all"]);
-    hub.kubectl.wait_gone(&["get", "rolebinding", "all", "-n", "team-a"]);
-    hub.kubectl.wait_gone(&["get", "configmap", "other", "-n", "team-b"]);
+    hub.api.wait_gone(["get", "clusterrolebinding", "all"]);
+    hub.api.wait_gone(["get", "rolebinding", "all", "-n", "team-a"]);
+    hub.api.wait_gone(["get", "configmap", "other", "-n", "team-b"]);
 }

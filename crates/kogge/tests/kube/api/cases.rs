@@ -12,7 +12,7 @@ use kogge_model::{
     json::{entries, items, text},
     yaml::{Reading, documents},
 };
-use kogge_testkit::{s3::Proxy, wait_until_async};
+use kogge_testkit::{SOON, s3::Proxy, wait_until_async};
 use serde_json::{Value, json};
 
 use super::{
@@ -20,7 +20,6 @@ use super::{
     server::{Answer, JSON, Server, Texts},
     webhook,
 };
-use crate::common::SOON;
 
 const FILES: [&str; 4] = [
     include_str!("admission.yaml"),

@@ -13,13 +13,11 @@ mod webhook;
 use std::collections::BTreeSet;
 
 use kogge_testkit::{
-    Process, TempDir,
+    Hub,
     kube::{self, Cluster, Options},
-    process::Leash,
 };
 
 use self::server::Server;
-use crate::common::{SOON, kogge};
 
 const PAGE: &str = include_str!("../../../../../docs/reference/api.md");
 
@@ -30,7 +28,7 @@ const PLUGINS: &str = "--disable-admission-plugins=ServiceAccount,Priority,Defau
 struct Pair {
     hub: Server,
     real: Server,
-    _processes: (Process, Cluster, TempDir),
+    _processes: (Hub, Cluster),
 }
 
 impl Pair {
@@ -40,17 +38,11 @@ impl Pair {
             runs_controllers: false,
             ..Options::default()
         };
-        let (binary, dir, mut command) = (kube::or_skip()?, tempfile::tempdir().unwrap(), kogge());
-        command.args(["hub", "--port", "0", "--data-dir"]).arg(dir.path().join("data"));
-        let mut process =
-            Process::spawn("hub", command, &dir.path().join("hub.log"), Leash::Watchdog).unwrap();
-        let cluster = Cluster::start(&binary, &options).unwrap();
-        process.wait_log("kogge join", SOON);
-        let (hub, real) = (
-            Server::at(&dir.path().join("data/kubeconfig")).await,
-            Server::at(cluster.kubeconfig()).await,
-        );
-        Some(Self { hub, real, _processes: (process, cluster, dir) })
+        let cluster = Cluster::start(&kube::or_skip()?, &options).unwrap();
+        let running = Hub::start(&[]);
+        let hub = Server::at(&running.api.kubeconfig).await;
+        let real = Server::at(cluster.kubeconfig()).await;
+        Some(Self { hub, real, _processes: (running, cluster) })
     }
 }
 

@@ -2,17 +2,13 @@
 
 use std::path::Path;
 
-use kogge_testkit::{kube, kubectl, skip, wait_until};
+use kogge_testkit::{Api, Hub, SOON, kube, kubectl::helm_or_skip, wait_until};
 
 use super::{
     CLUSTERS, adopt_line, commit, create_repository, start_clusters,
     takeover::{flux_is_stopped, interrupted_run_is_finished_by_the_next, workloads},
 };
-use crate::{
-    clusters,
-    common::{Kubectl, SOON},
-    scenarios::helm::instances::ready,
-};
+use crate::scenarios::helm::instances::ready;
 
 const IN_KUBE_SYSTEM: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: dns, namespace: kube-system}\n---\n";
@@ -20,10 +16,10 @@ const IN_KUBE_SYSTEM: &str =
 #[test]
 fn clusters_that_differ_are_adopted_as_instances() {
     let Some(binary) = kube::or_skip() else { return };
-    let Some(helm) = skip::unless(kubectl::helm(), "helm") else { return };
+    let Some(helm) = helm_or_skip() else { return };
     let dir = tempfile::tempdir().unwrap();
-    let Some(fleet) = clusters::hub(dir.path()) else { return };
-    let (hub, git) = (&fleet.kubectl, &dir.path().join("repository"));
+    let Some(fleet) = Hub::or_skip(&[]) else { return };
+    let (hub, git) = (&fleet.api, &dir.path().join("repository"));
     create_repository(git);
     for name in CLUSTERS {
         let own = format!("shop\nimages: [{{name: nginx, newTag: {name}}}]");
@@ -31,11 +27,11 @@ fn clusters_that_differ_are_adopted_as_instances() {
     }
     let first = "apiVersion: v1\nkind: Namespace\n";
     commit(git, "infra/cache.yaml", first, &format!("{IN_KUBE_SYSTEM}{first}"));
-    let real = start_clusters(hub, (&binary, &helm), git, CLUSTERS);
+    let real = start_clusters((&binary, &helm), git, CLUSTERS);
     let members = real.each_ref().map(|it| &it.0);
-    let patch = |member: &Kubectl, name: &str, spec: &str| {
+    let patch = |member: &Api, name: &str, spec: &str| {
         let patch = format!(r#"--field-manager=flux --type=merge -p {{"spec":{spec}}}"#);
-        member.line(&format!("patch kustomization {name} -n flux-system {patch}")).ok();
+        member.kubectl(format!("patch kustomization {name} -n flux-system {patch}")).ok();
     };
     patch(members[0], "apps", r#"{"suspend":true}"#);
     patch(members[1], "flux-system", r#"{"interval":"5m"}"#);
@@ -55,22 +51,22 @@ fn clusters_that_differ_are_adopted_as_instances() {
     assert_eq!(workloads(members), before);
     for member in members {
         flux_is_stopped(member);
-        let revisions = member.line("get secrets -n cert-manager -l owner=helm -o name").ok();
+        let revisions = member.kubectl("get secrets -n cert-manager -l owner=helm -o name").ok();
         assert_eq!(revisions.trim(), "secret/sh.helm.release.v1.cache.v1");
         let owned = "get deploy -n shop -l kustomize.toolkit.fluxcd.io/name=apps -o name";
-        assert_eq!(member.line(owned).ok().trim(), "deployment.apps/web");
+        assert_eq!(member.kubectl(owned).ok().trim(), "deployment.apps/web");
     }
     let field = |name: &str, path: &str| {
-        hub.line(&format!("get ks {name} -n flux-system -o jsonpath={{.spec.{path}}}")).ok()
+        hub.kubectl(format!("get ks {name} -n flux-system -o jsonpath={{.spec.{path}}}")).ok()
     };
     assert_eq!(field("flux-system", "path"), "./clusters/${MEMBER-CLUSTER-NAME}");
     assert_eq!(field("flux-system.staging", "interval"), "5m");
     assert_eq!(field("apps.production", "suspend"), "true");
-    assert_eq!(hub.line("get deploy -A -o name").ok(), "");
+    assert_eq!(hub.kubectl("get deploy -A -o name").ok(), "");
     commits_reach_their_own_clusters(hub, members, git);
 }
 
-fn commit_that_flux_has_not_applied_is_a_risk(hub: &Kubectl, git: &Path, adopt: &str) {
+fn commit_that_flux_has_not_applied_is_a_risk(hub: &Api, git: &Path, adopt: &str) {
     let (file, old) = ("apps/staging/kustomization.yaml", "newTag: staging");
     commit(git, file, old, "newTag: next");
     commit(git, "apps/base/kustomization.yaml", "settings.yaml]", "] # settings.yaml");
@@ -84,22 +80,20 @@ fn commit_that_flux_has_not_applied_is_a_risk(hub: &Kubectl, git: &Path, adopt: 
     commit(git, "apps/base/kustomization.yaml", "] # settings.yaml", "settings.yaml]");
 }
 
-fn commits_reach_their_own_clusters(hub: &Kubectl, members: [&Kubectl; 2], git: &Path) {
+fn commits_reach_their_own_clusters(hub: &Api, members: [&Api; 2], git: &Path) {
     let [production, staging] = members;
     commit(git, "apps/base/settings.yaml", "red, size: large", "blue");
     staging.shows("get cm settings -n shop -o jsonpath={.data}", r#"{"color":"blue"}"#);
     commit(git, "apps/base/kustomization.yaml", ", settings.yaml", "");
-    staging.wait_gone(&["get", "cm", "settings", "-n", "shop"]);
+    staging.wait_gone(["get", "cm", "settings", "-n", "shop"]);
     // The first run of this instance prunes by the inventory of Flux.
     let resume = r#"--type=merge -p {"spec":{"suspend":false}}"#;
-    hub.line(&format!("patch ks apps.production -n flux-system {resume}")).ok();
-    production.wait_gone(&["get", "cm", "settings", "-n", "shop"]);
+    hub.kubectl(format!("patch ks apps.production -n flux-system {resume}")).ok();
+    production.wait_gone(["get", "cm", "settings", "-n", "shop"]);
     commit(git, "infra/cache.yaml", "  valuesFrom:", "  values: {replicas: 1}\n  valuesFrom:");
     for (member, name) in members.into_iter().zip(CLUSTERS) {
         let fields = "jsonpath={.spec.replicas}/{..annotations.revision}/{..annotations.tier}";
-        member.shows(
-            &format!("get deploy cache -n cert-manager -o {fields}"),
-            &format!("1/2/{name}"),
-        );
+        member
+            .shows(format!("get deploy cache -n cert-manager -o {fields}"), &format!("1/2/{name}"));
     }
 }

@@ -15,16 +15,12 @@ use kogge_model::{
 };
 use kogge_sync::inventory::Id;
 use kogge_testkit::{
-    Process,
+    Api, Process,
     kube::{Cluster, Options},
 };
 use serde_json::{Value, json};
 
-use crate::{
-    clusters::{path, sim_nodes},
-    common::Kubectl,
-    pulled::now,
-};
+use crate::{pulled::now, support::path};
 
 pub const CLUSTERS: [&str; 2] = ["production", "staging"];
 
@@ -90,37 +86,38 @@ fn components() -> String {
 
 /// Starts the [`CLUSTERS`] with nodes and with Flux. `tiers` has a value of the release for each.
 pub fn start_clusters(
-    hub: &Kubectl,
     (binary, helm): (&Path, &Path),
     repository: &Path,
     tiers: [&str; 2],
-) -> [(Kubectl, Process, Cluster); 2] {
+) -> [(Api, Process, Cluster); 2] {
     let start = |at: usize| {
-        let cluster = Cluster::start(binary, &Options::named(CLUSTERS[at])).unwrap();
-        let nodes = sim_nodes(repository.parent().unwrap(), CLUSTERS[at], &cluster);
-        let kubectl =
-            Kubectl { binary: hub.binary.clone(), kubeconfig: cluster.kubeconfig().into() };
-        install(&kubectl, (CLUSTERS[at], tiers[at]), repository, helm);
-        (kubectl, nodes, cluster)
+        let cluster =
+            Cluster::start(binary, &Options::named(CLUSTERS[at]).with_scheduler()).unwrap();
+        let nodes = cluster.sim_nodes(&["--nodes=2"]);
+        let api = cluster.api();
+        install(&api, (CLUSTERS[at], tiers[at]), repository, helm);
+        (api, nodes, cluster)
     };
     thread::scope(|scope| {
         [0, 1].map(|it| scope.spawn(move || start(it))).map(|it| it.join().unwrap())
     })
 }
 
-pub fn adopt_line(members: [&Kubectl; 2]) -> String {
+pub fn adopt_line(members: [&Api; 2]) -> String {
     let flag = |at: usize| {
         format!("--cluster-kubeconfig {}={}", CLUSTERS[at], path(&members[at].kubeconfig))
     };
     format!("adopt flux {} {}", flag(0), flag(1))
 }
 
-fn install(cluster: &Kubectl, (name, tier): (&str, &str), repository: &Path, helm: &Path) {
-    let build = |dir: &str| cluster.ok(&["kustomize", path(&repository.join(dir))]);
-    cluster.send("apply --server-side --field-manager=flux", &components());
+fn install(cluster: &Api, (name, tier): (&str, &str), repository: &Path, helm: &Path) {
+    let build = |dir: &str| cluster.kubectl(["kustomize", path(&repository.join(dir))]).ok();
+    cluster.kubectl_with("apply --server-side --field-manager=flux", components()).ok();
     // Git has an object of this kind, but not its definition.
-    cluster.send("create", &definition("example.com", "v1", "Issuer", "issuers").to_string());
-    cluster.line("wait --for=condition=Established crd --all").ok();
+    cluster
+        .kubectl_with("create", definition("example.com", "v1", "Issuer", "issuers").to_string())
+        .ok();
+    cluster.kubectl("wait --for=condition=Established crd --all").ok();
     let own = fs::read_to_string(repository.join(format!("clusters/{name}/all.yaml"))).unwrap();
     let root = build(&format!("clusters/{name}/flux-system"));
     reconcile(cluster, "flux-system", &format!("{root}---\n{own}"));
@@ -129,7 +126,7 @@ fn install(cluster: &Kubectl, (name, tier): (&str, &str), repository: &Path, hel
     release(cluster, &repository.join("chart"), helm, tier);
 }
 
-fn reconcile(cluster: &Kubectl, name: &str, manifests: &str) {
+fn reconcile(cluster: &Api, name: &str, manifests: &str) {
     let objects = yaml::objects(manifests, Reading::Kustomize).unwrap();
     let (mut text, mut entries) = (String::new(), Vec::new());
     for mut it in objects.into_iter().map(|it| it.value) {
@@ -140,14 +137,18 @@ fn reconcile(cluster: &Kubectl, name: &str, manifests: &str) {
         text += &format!("---\n{}", yaml::to_string(&it));
     }
     cluster
-        .send("apply --server-side --force-conflicts --field-manager=kustomize-controller", &text);
+        .kubectl_with(
+            "apply --server-side --force-conflicts --field-manager=kustomize-controller",
+            &text,
+        )
+        .ok();
     let status = json!({"inventory": {"entries": entries}});
     finish(cluster, &format!("kustomization {name} -n flux-system"), status);
 }
 
-fn release(cluster: &Kubectl, chart: &Path, helm: &Path, tier: &str) {
+fn release(cluster: &Api, chart: &Path, helm: &Path, tier: &str) {
     let values = format!("--from-literal=values.yaml={}", json!({"replicas": 2, "tier": tier}));
-    cluster.line(&format!("create secret generic cache-values -n cert-manager {values}")).ok();
+    cluster.kubectl(format!("create secret generic cache-values -n cert-manager {values}")).ok();
     let mut command = Command::new(helm);
     command.args(["install", "cache", path(chart), "-n", "cert-manager", "--set", "replicas=2"]);
     command.arg(format!("--set=tier={tier}"));
@@ -156,16 +157,16 @@ fn release(cluster: &Kubectl, chart: &Path, helm: &Path, tier: &str) {
     // helm-controller runs the same code under its own name. An Apply entry is always the first.
     let rename = json!([{"op": "test", "path": "/metadata/managedFields/0/manager", "value": "helm"},
         {"op": "replace", "path": "/metadata/managedFields/0/manager", "value": "helm-controller"}]);
-    cluster.line(&format!("patch deploy cache -n cert-manager --type=json -p {rename}")).ok();
+    cluster.kubectl(format!("patch deploy cache -n cert-manager --type=json -p {rename}")).ok();
     let history = json!([{"name": "cache", "namespace": "cert-manager", "version": 1}]);
     let status = json!({"storageNamespace": "cert-manager", "history": history});
     finish(cluster, "helmrelease cache -n cert-manager", status);
 }
 
-fn finish(cluster: &Kubectl, object: &str, mut status: Value) {
+fn finish(cluster: &Api, object: &str, mut status: Value) {
     status["conditions"] = json!([{"type": "Ready", "status": "True"}]);
     let all = json!({"metadata": {"finalizers": ["finalizers.fluxcd.io"]}, "status": status});
     let patch = format!("patch {object} --field-manager=gotk-controller --type=merge -p {all}");
-    cluster.line(&patch).ok();
-    cluster.line(&format!("{patch} --subresource=status")).ok();
+    cluster.kubectl(&patch).ok();
+    cluster.kubectl(format!("{patch} --subresource=status")).ok();
 }

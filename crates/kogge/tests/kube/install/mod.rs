@@ -11,9 +11,11 @@ use std::{
     process::Command,
 };
 
-use kogge_testkit::{TempDir, kubectl, skip};
-
-use crate::common::{kogge, path_with_helm};
+use kogge_testkit::{
+    TempDir,
+    kubectl::{helm_or_skip, path_with_helm},
+    programs::kogge_path,
+};
 
 /// The root of the repository.
 pub const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
@@ -26,7 +28,7 @@ pub struct Shell {
 
 impl Shell {
     pub fn or_skip() -> Option<Self> {
-        skip::unless(kubectl::helm(), "helm is missing; cargo xtask tools fetches it")?;
+        helm_or_skip()?;
         let home = tempfile::tempdir().unwrap();
         Some(Self { kubeconfig: home.path().join("none"), home })
     }
@@ -36,7 +38,7 @@ impl Shell {
     }
 
     pub fn run(&self, line: &str) -> Result<String, String> {
-        let built = Path::new(kogge().get_program()).with_file_name("");
+        let built = kogge_path().with_file_name("");
         let others = path_with_helm();
         let path = env::join_paths([built].into_iter().chain(env::split_paths(&others))).unwrap();
         let mut command = Command::new("sh");

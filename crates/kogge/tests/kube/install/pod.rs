@@ -15,15 +15,14 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_model::object::{self, text};
-use kogge_testkit::{Process, process::Leash, wait_until};
+use kogge_testkit::{Api, Process, SOON, process::Leash, wait_until};
 use serde_json::Value;
 
 use super::{output, sandbox};
-use crate::common::{Kubectl, SOON};
 
 /// The part of a kubelet: it has the volumes, and starts pods.
 pub struct Node<'a> {
-    pub kubectl: &'a Kubectl,
+    pub api: &'a Api,
     pub dir: &'a Path,
     /// The port of the cluster's API on loopback.
     pub api_port: &'a str,
@@ -77,7 +76,8 @@ impl Node<'_> {
     }
 
     fn get(&self, namespace: &str, args: &[&str]) -> Option<Value> {
-        let found = self.kubectl.run(&[&["get", "-o=json", "-n", namespace], args].concat());
+        let found =
+            self.api.kubectl([&["get", "-o=json", "-n", namespace], args].concat()).result();
         serde_json::from_str(&found.ok()?).ok()
     }
 
@@ -132,7 +132,7 @@ impl Node<'_> {
         let (namespace, account) = (object::namespace(pod), text(pod, "/spec/serviceAccountName"));
         let bound = ["--bound-object-kind=Pod", "--bound-object-name", object::name(pod)];
         let create = ["create", "token", account, "-n", namespace];
-        let token = self.kubectl.ok(&[&create[..], &bound].concat());
+        let token = self.api.kubectl([&create[..], &bound].concat()).ok();
         let root = self.get(namespace, &["configmap", "kube-root-ca.crt"]).unwrap();
         let files = [("token", token.trim()), ("ca.crt", text(&root, "/data/ca.crt"))];
         files.map(|(name, content)| (name.to_owned(), content.into())).into()

@@ -5,9 +5,8 @@ use std::{
     process::Command,
 };
 
+use kogge_testkit::programs::kogge_path;
 use serde_json::Value;
-
-use crate::common::kogge;
 
 pub const PATH: &str = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -20,7 +19,7 @@ pub fn command(mut mounts: Vec<(PathBuf, &str, bool)>, security: &Value) -> Comm
     let mut script = vec!["set -e".to_owned()];
     script.extend(EMPTIED.map(|it| format!("mount -n -t tmpfs -o mode=755 tmpfs {it}")));
     script.push("touch /usr/local/bin/kogge".to_owned());
-    script.push(bind(Path::new(kogge().get_program()), "/usr/local/bin/kogge", true));
+    script.push(bind(&kogge_path(), "/usr/local/bin/kogge", true));
     // The sources are below /tmp.
     mounts.sort_by_key(|it| it.1 == "/tmp");
     for (source, target, is_read_only) in &mounts {

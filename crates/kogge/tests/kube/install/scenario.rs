@@ -4,15 +4,15 @@ use std::{collections::BTreeSet, fs};
 
 use kogge_apiserver::pki::Authority;
 use kogge_model::object::text;
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, SOON, wait_until};
 use serde_json::{Value, json};
 
-pub use super::pod::Node;
 use super::{
     Shell,
     pod::{Pod, status_of},
 };
-use crate::common::{Kubectl, SOON};
+
+pub use super::pod::Node;
 
 const FIXTURE: &str = "$ROOT/crates/kogge/tests/kube/install/first-release";
 const HUB: &str = "kogge-hub \"$(kogge chart hub)\" -n kogge";
@@ -22,7 +22,7 @@ pub struct Scenario<'a> {
     pub shell: &'a Shell,
     pub node: &'a Node<'a>,
     /// kubectl for the hub.
-    pub fleet: Kubectl,
+    pub fleet: Api,
 }
 
 impl Scenario<'_> {
@@ -64,15 +64,15 @@ impl Scenario<'_> {
         for object in
             ["deployment/web", "service/web", "secret/db", "rolebinding/editor", "cart/first"]
         {
-            self.cluster().wait(&["get", object, "-n", "shop", "-o=name"], "/");
+            self.cluster().shows(["get", object, "-n", "shop", "-o=name"], "/");
         }
         wait_until(SOON, "both pods exist", || {
             (self.workload().lines().count() == 3).then_some(())
         });
-        self.fleet.wait(&["get", "pods", "-n", "shop"], ".eu-1");
+        self.fleet.shows("get pods -n shop", ".eu-1");
         self.shell.ok("kubectl create clusterrolebinding fleet-admins \
                        --clusterrole=cluster-admin --group=kogge:cluster-admins");
-        self.fleet.wait(&["get", "--raw", "/clusters/eu-1/api/v1/namespaces/shop/secrets"], "db");
+        self.fleet.shows("get --raw /clusters/eu-1/api/v1/namespaces/shop/secrets", "db");
         self.assert_agent_works("installed");
         agent
     }
@@ -80,9 +80,9 @@ impl Scenario<'_> {
     /// Replaces the agent's pod, with its files, after the token is gone.
     pub fn reschedule_agent(&self, agent: Pod) -> Pod {
         let secret = ["get", "secret", "kogge-agent-identity", "-n", "kogge-system"];
-        self.cluster().wait(&secret, "kogge-agent-identity");
+        self.cluster().shows(secret, "kogge-agent-identity");
         agent.stop();
-        self.fleet.ok(&["delete", "secrets", "-n", "kogge-system", "--all"]);
+        self.fleet.kubectl("delete secrets -n kogge-system --all").ok();
         let agent = self.run_agent();
         self.assert_agent_works("rescheduled");
         agent
@@ -106,7 +106,7 @@ impl Scenario<'_> {
         self.node.refresh(&hub, "tls");
         self.shell.ok(public);
         // The second certificate has this name too, but the hub's own one comes first.
-        self.fleet.ok(&["get", "--raw", "/version", "--tls-server-name", "localhost"]);
+        self.fleet.kubectl("get --raw /version --tls-server-name localhost").ok();
 
         let line = self.kogge("token create eu-1 --helm").replace("helm install", "helm upgrade");
         agent.stop();
@@ -125,7 +125,7 @@ impl Scenario<'_> {
         // The agent starts without its hub.
         let (agent, hub) = (self.run_agent(), self.run_hub());
         assert!(status_of("127.0.0.1:9292", "/").is_none(), "the port of webhooks is closed");
-        self.fleet.ok(&["get", "configmap", "upgraded", "-n", "shop"]);
+        self.fleet.kubectl("get configmap upgraded -n shop").ok();
         self.assert_agent_works("rolled-back");
         self.assert_first_objects();
         (hub, agent)
@@ -163,13 +163,15 @@ impl Scenario<'_> {
         }
         let agent = self.run_agent();
         for namespace in ["blog", "bank"] {
-            self.fleet.ok(&["create", "namespace", namespace]);
-            self.fleet.ok(&["create", "deployment", "web", "--image=nginx", "-n", namespace]);
+            self.fleet.kubectl(["create", "namespace", namespace]).ok();
+            self.fleet
+                .kubectl(["create", "deployment", "web", "--image=nginx", "-n", namespace])
+                .ok();
         }
         let web = ["get", "deployment", "web", "-n", "blog"];
-        self.cluster().wait(&web, "0/1");
-        self.cluster().ok(&["scale", "deployment", "web", "-n", "blog", "--replicas=5"]);
-        self.cluster().wait(&web, "0/1");
+        self.cluster().shows(web, "0/1");
+        self.cluster().kubectl("scale deployment web -n blog --replicas=5").ok();
+        self.cluster().shows(web, "0/1");
         self.assert_agent_works("narrowed");
         self.wait_why("service/web", "shop", "cannot list resource \"services\"");
         self.wait_why(
@@ -177,9 +179,9 @@ impl Scenario<'_> {
             "bank",
             "namespace bank is not in the agent's --namespaces",
         );
-        self.fleet.ok(&["delete", "deployment", "web", "-n", "blog"]);
-        self.cluster().wait_gone(&web);
-        self.fleet.wait(&["get", "pods", "-n", "shop"], ".eu-1");
+        self.fleet.kubectl("delete deployment web -n blog").ok();
+        self.cluster().wait_gone(web);
+        self.fleet.shows("get pods -n shop", ".eu-1");
         agent
     }
 
@@ -193,7 +195,9 @@ impl Scenario<'_> {
     /// Returns the identity and generation of the placed Deployment and its pods.
     pub fn workload(&self) -> String {
         let columns = "-o=custom-columns=:.metadata.uid,:.metadata.generation";
-        self.cluster().ok(&["get", "deployments,pods", "-n", "shop", "--no-headers", columns])
+        self.cluster()
+            .kubectl(["get", "deployments,pods", "-n", "shop", "--no-headers", columns])
+            .ok()
     }
 
     /// Returns the resources and paths that the cluster has denied to the agent.
@@ -207,8 +211,8 @@ impl Scenario<'_> {
         denied.map(target).collect()
     }
 
-    fn cluster(&self) -> &Kubectl {
-        self.node.kubectl
+    fn cluster(&self) -> &Api {
+        self.node.api
     }
 
     fn run_hub(&self) -> Pod {
@@ -231,8 +235,8 @@ impl Scenario<'_> {
 
     /// A new object reaches the cluster, and the agent is a live member of the gossip.
     fn assert_agent_works(&self, step: &str) {
-        self.fleet.ok(&["create", "configmap", step, "-n", "shop"]);
-        self.cluster().wait(&["get", "configmap", step, "-n", "shop"], step);
+        self.fleet.kubectl(["create", "configmap", step, "-n", "shop"]).ok();
+        self.cluster().shows(["get", "configmap", step, "-n", "shop"], step);
         wait_until(SOON, &format!("the agent gossips after it was {step}"), || {
             let members = self.kogge("gossip");
             members.lines().any(|it| it.starts_with("eu-1 ") && it.contains("Alive")).then_some(())

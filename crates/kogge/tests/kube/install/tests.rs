@@ -5,16 +5,14 @@ use std::{fs, path::Path};
 
 use kogge_hub::pull::AUTHORITY_PATH;
 use kogge_testkit::{
+    Api,
     kube::{self, Cluster, Options},
     network::Network,
 };
 
-use crate::{
-    common::Kubectl,
-    install::{
-        ROOT, Shell,
-        scenario::{Node, Scenario},
-    },
+use crate::install::{
+    ROOT, Shell,
+    scenario::{Node, Scenario},
 };
 
 const CHARTS: [&str; 2] = ["hub", "agent"];
@@ -128,17 +126,16 @@ fn manifests_equal_the_output_of_the_charts() {
 fn workloads_survive_upgrades_and_rollbacks() {
     let Some(binary) = kube::or_skip() else { return };
     let Some(mut shell) = Shell::or_skip() else { return };
-    let Some(fleet) = Kubectl::or_skip(shell.home().join("fleet.yaml")) else { return };
+    let Some(fleet) = Api::or_skip(shell.home().join("fleet.yaml")) else { return };
     // The pods listen on all addresses, at fixed ports. So the test has a network of its own.
     let Some(mut network) = Network::or_skip() else { return };
     let host = network.host().expect("a host");
     let lived = host.inside(|| {
         let cluster = Cluster::start(&binary, &audited(shell.home())).expect("a cluster");
         shell.kubeconfig = cluster.kubeconfig().to_owned();
-        let kubectl =
-            Kubectl { binary: fleet.binary.clone(), kubeconfig: shell.kubeconfig.clone() };
+        let api = fleet.with_kubeconfig(shell.kubeconfig.clone());
         let api_port = cluster.url().rsplit(':').next().expect("a port");
-        let node = Node { kubectl: &kubectl, dir: shell.home(), api_port };
+        let node = Node { api: &api, dir: shell.home(), api_port };
         live(&Scenario { shell: &shell, node: &node, fleet });
     });
     lived.expect("the scenario passes");

@@ -3,24 +3,22 @@
 use std::{collections::BTreeSet, fs};
 
 use kogge_model::object::text;
-use kogge_testkit::wait_until;
+use kogge_testkit::{Api, SOON, wait_until};
 use serde_json::{Value, json};
-
-use crate::common::{Kubectl, SOON};
 
 pub const NAMES: [&str; 2] = ["member1", "member2"];
 
-pub fn restore(karmada: &Kubectl, members: &[Kubectl; 2]) {
+pub fn restore(karmada: &Api, members: &[Api; 2]) {
     create(&members[0], &parse(include_str!("member1.jsonl")));
     create(&members[1], &parse(include_str!("member2.jsonl")));
     let mut objects = parse(include_str!("karmada.jsonl"));
     let own = objects.iter().filter(|it| text(it, "/apiVersion").contains(".karmada.io/"));
     let definitions: BTreeSet<String> = own.map(|it| definition(it).to_string()).collect();
     objects.extend(definitions.iter().flat_map(|it| parse(it)));
-    karmada.ok(&["create", "namespace", "karmada-cluster"]);
+    karmada.create("namespace karmada-cluster");
     for (name, member) in NAMES.iter().zip(members) {
-        karmada.ok(&["create", "namespace", &format!("karmada-es-{name}")]);
-        let config: Value = member.ok(&["config", "view", "--flatten", "-o=json"]).parse().unwrap();
+        karmada.create(["namespace", &format!("karmada-es-{name}")]);
+        let config: Value = member.kubectl("config view --flatten -o=json").ok().parse().unwrap();
         let server = &config["clusters"][0]["cluster"];
         let cluster = objects.iter_mut().find(|it| it["metadata"]["name"] == *name).unwrap();
         cluster["spec"]["apiEndpoint"] = server["server"].clone();
@@ -50,9 +48,9 @@ fn definition(object: &Value) -> Value {
 }
 
 /// Creates Karmada's account with the names that `karmadactl join` uses. Returns a token.
-fn create_account(member: &Kubectl, name: &str) -> String {
+fn create_account(member: &Api, name: &str) -> String {
     let role = format!("karmada-controller-manager:karmada-{name}");
-    let run = |line: &str| member.ok(&line.split(' ').collect::<Vec<_>>());
+    let run = |line: &str| member.kubectl(line.split(' ').collect::<Vec<_>>()).ok();
     run("create namespace karmada-cluster");
     run(&format!("create serviceaccount karmada-{name} -n karmada-cluster"));
     run(&format!("create clusterrole {role} --verb=* --resource=*.*"));
@@ -62,7 +60,7 @@ fn create_account(member: &Kubectl, name: &str) -> String {
 }
 
 /// Creates the objects with their recorded field managers.
-fn create(server: &Kubectl, objects: &[Value]) {
+fn create(server: &Api, objects: &[Value]) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let config = fs::read_to_string(&server.kubeconfig).unwrap();
     let client = runtime.block_on(kogge_client::from_kubeconfig(&config, None)).unwrap();

@@ -5,11 +5,11 @@ use std::fs;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_apiserver::pki::Authority;
 use kogge_store::encryption::Keys;
-use kogge_testkit::wait_until;
+use kogge_testkit::{SOON, wait_until};
 use serde_json::json;
 
 use super::{handover::with_keys_of, rig::Rig};
-use crate::{common::SOON, pulled::now};
+use crate::pulled::now;
 
 /// Starts the last hub with more flags, and returns the log of its failure.
 #[track_caller]
@@ -30,7 +30,7 @@ fn check(rig: &mut Rig, flags: &[&str], message: &str) {
 fn replica_refuses_a_store_that_is_not_its_own() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.start();
-    rig.kubectl.line("create configmap kept").ok();
+    rig.api.create("configmap kept");
     rig.stop(2);
     let (servers, keys) = (rig.etcd.flag(), rig.dir.path().join("keys.yaml"));
     let closed = format!("127.0.0.1:{}", kogge_testkit::ports::free().unwrap());
@@ -79,7 +79,7 @@ fn replica_refuses_a_store_that_is_not_its_own() {
     check(&mut rig, &[&servers], "etcd holds the store of another fleet");
     fs::write(&id, own).unwrap();
     rig.start();
-    rig.hubs[2].kubectl.line("get configmap kept").ok();
+    rig.hubs[2].api.get("configmap kept");
 
     // Running replicas end when the store disappears.
     let all = json!({"key": STANDARD.encode("/kogge/"), "range_end": STANDARD.encode("/kogge0")});
@@ -129,7 +129,7 @@ fn hub_uses_etcd_with_certificates() {
     command.args([servers, trust]).args(identity);
     rig.spawn_as(2, command);
     rig.hubs[2].process().wait_log("the leader serves", SOON);
-    rig.hubs[2].kubectl.line("create configmap stored").ok();
+    rig.hubs[2].api.create("configmap stored");
 }
 
 #[test]
@@ -139,11 +139,11 @@ fn follower_names_the_leader_that_it_cannot_reach() {
     rig.args.push("--advertise-address=127.0.0.9".to_owned());
     rig.start();
     let (leader, follower) = (rig.leader(), rig.follower());
-    assert!(!rig.hubs[follower].kubectl.line("create configmap a --request-timeout=7s").is_success);
+    assert!(!rig.hubs[follower].api.kubectl("create configmap a --request-timeout=7s").is_success);
     let reason = format!("127.0.0.9:{}: Connection refused", rig.hubs[leader].port);
     rig.hubs[follower].process().wait_log(&reason, SOON);
     wait_until(SOON, "doctor names the followers", || {
-        let report = rig.hubs[leader].kubectl.kogge("doctor").out;
+        let report = rig.hubs[leader].api.kogge("doctor").out;
         report.contains("replicas cannot connect to it: 127.0.0.9:").then_some(())
     });
 }

@@ -3,23 +3,23 @@
 use std::fs;
 
 use kogge_testkit::{
-    Process, kubectl,
+    Process, SOON, kubectl,
     manifests::{deployment, policy},
     process::Leash,
     wait_until,
 };
 
 use super::{
-    fleet::Fleet,
+    fleet::Clusters,
     rig::{Rig, copy},
 };
-use crate::{common::SOON, support::wire::Wire};
+use crate::support::wire::Wire;
 
 #[test]
 fn deposed_leader_writes_to_no_cluster() {
     let Some(mut rig) = Rig::or_skip(&[]) else { return };
-    let fleet = Fleet::join(&rig, 0);
-    let cluster = &fleet.members[0].kubectl;
+    let fleet = Clusters::join(&rig, 0);
+    let cluster = &fleet.members[0].api;
     for (is_stopped, name, replicas) in [(false, "one", 3), (true, "two", 4)] {
         let (leader, follower) = (rig.leader(), rig.follower());
         // Without etcd it cannot learn that it was deposed, and its agent sees the changes as drift.
@@ -29,8 +29,7 @@ fn deposed_leader_writes_to_no_cluster() {
         }
         let generation = || {
             cluster
-                .line("get deploy web -n shop -o jsonpath={.metadata.generation}")
-                .ok()
+                .get("deploy web -n shop -o jsonpath={.metadata.generation}")
                 .parse::<u32>()
                 .unwrap()
         };
@@ -44,13 +43,13 @@ fn deposed_leader_writes_to_no_cluster() {
             policy(name).divided(),
             deployment(name, 1)
         );
-        rig.hubs[follower].kubectl.send("apply", &changes);
+        rig.hubs[follower].api.apply(&changes);
         cluster.shows("get deploy web -n shop", &format!("{replicas}/{replicas}"));
-        cluster.shows(&format!("get deploy {name} -n shop"), "1/1");
+        cluster.shows(format!("get deploy {name} -n shop"), "1/1");
         rig.hubs[leader].process().signal("CONT").unwrap();
         assert!(rig.hubs[leader].failure().contains("the leader could not write to etcd"));
         assert_eq!(generation(), before + 1, "is_stopped: {is_stopped}");
-        cluster.line(&format!("get deploy {name} -n shop")).ok();
+        cluster.get(format!("deploy {name} -n shop"));
         rig.hubs[leader].wires.iter().for_each(Wire::repair);
         rig.start();
     }
@@ -59,15 +58,15 @@ fn deposed_leader_writes_to_no_cluster() {
 #[test]
 fn lost_quorum_refuses_requests_and_moves_nothing() {
     let Some(mut rig) = Rig::or_skip(&[]) else { return };
-    let fleet = Fleet::join(&rig, 2);
+    let fleet = Clusters::join(&rig, 2);
     let (before, leader, follower) = (fleet.state(&rig), rig.leader(), rig.follower());
     (0..2).for_each(|it| rig.etcd.members[it].process = None);
     assert!(rig.hubs[leader].failure().contains("the leader could not write to etcd for 10 s"));
     assert!(!rig.hubs[follower].answers("/readyz") && rig.hubs[follower].answers("/livez"));
     // kubectl repeats a request ten times, which takes a minute.
     rig.hubs[follower]
-        .kubectl
-        .line("get --raw /api/v1/namespaces")
+        .api
+        .kubectl("get --raw /api/v1/namespaces")
         .fails("cannot read the newest state from etcd");
     rig.etcd.start();
     rig.start();
@@ -79,7 +78,7 @@ fn lost_quorum_refuses_requests_and_moves_nothing() {
 fn full_etcd_refuses_writes_until_it_has_space() {
     let Some(mut rig) = Rig::stopped(1, &["--quota-backend-bytes=12000000"]) else { return };
     rig.start();
-    let fleet = Fleet::join(&rig, 1);
+    let fleet = Clusters::join(&rig, 1);
     let (before, leader, follower) = (fleet.state(&rig), rig.leader(), rig.follower());
     let (file, mut stored) = (rig.dir.path().join("noise"), 0);
     fs::write(
@@ -89,7 +88,7 @@ fn full_etcd_refuses_writes_until_it_has_space() {
     .unwrap();
     let refusal = loop {
         let line = format!("create secret generic s{stored} --from-file={}", file.display());
-        match rig.hubs[leader].kubectl.line(&line) {
+        match rig.hubs[leader].api.kubectl(&line) {
             it if it.is_success => stored += 1,
             it => break it,
         }
@@ -97,7 +96,7 @@ fn full_etcd_refuses_writes_until_it_has_space() {
     refusal.fails("its database is full");
     assert!(rig.hubs[leader].failure().contains("etcdctl alarm disarm"));
     assert!(rig.hubs[follower].metrics().contains("kogge_etcd_alarm{alarm=\"NOSPACE\"} 1"));
-    assert_eq!(rig.hubs[follower].kubectl.line("get secrets -o name").ok().lines().count(), stored);
+    assert_eq!(rig.hubs[follower].api.get("secrets -o name").lines().count(), stored);
     rig.etcd.kill();
     rig.etcd.flags.pop();
     rig.etcd.start();
@@ -119,7 +118,7 @@ fn member_of_etcd_with_a_full_disk_leaves_the_leader_in_place() {
     let limit = [format!("--pid={}", member.pid()), "--fsize=0".to_owned()];
     assert!(std::process::Command::new("prlimit").args(limit).status().unwrap().success());
     assert!(member.wait_exit(SOON).unwrap().is_some());
-    rig.kubectl.line("create configmap after").ok();
+    rig.api.kubectl("create configmap after").ok();
     assert_eq!(rig.leader(), leader);
 }
 
@@ -127,14 +126,15 @@ fn member_of_etcd_with_a_full_disk_leaves_the_leader_in_place() {
 fn follower_beyond_the_compaction_ends_watches_and_rights() {
     let Some(mut rig) = Rig::or_skip(&["--etcd-compaction-interval=1s"]) else { return };
     let (leader, follower) = (rig.leader(), rig.follower());
-    rig.kubectl.line("create serviceaccount reader").ok();
-    rig.kubectl
-        .line("create rolebinding reader --clusterrole=view --serviceaccount=default:reader")
+    rig.api.create("serviceaccount reader");
+    rig.api
+        .kubectl("create rolebinding reader --clusterrole=view --serviceaccount=default:reader")
         .ok();
-    let token = rig.kubectl.line("create token reader").ok();
-    let (own, port) = (&rig.hubs[follower].kubectl, rig.hubs[follower].port);
+    let token = rig.api.kubectl("create token reader").ok();
+    let (own, port) = (&rig.hubs[follower].api, rig.hubs[follower].port);
     let as_reader = |line: &str| {
-        let mut command = kubectl::command(&own.binary, &own.kubeconfig.with_file_name("none"));
+        let mut command =
+            kubectl::command(&own.kubectl_binary, &own.kubeconfig.with_file_name("none"));
         command.args([
             &format!("--server=https://127.0.0.1:{port}"),
             "--insecure-skip-tls-verify",
@@ -148,11 +148,11 @@ fn follower_beyond_the_compaction_ends_watches_and_rights() {
     let mut watch =
         Process::spawn("watch", watch, &rig.dir.path().join("watch.log"), Leash::Watchdog).unwrap();
     watch.wait_log("kube-root-ca.crt", SOON);
-    let seen = rig.kubectl.line("get ns default -o jsonpath={.metadata.resourceVersion}").ok();
+    let seen = rig.api.get("ns default -o jsonpath={.metadata.resourceVersion}");
 
     rig.hubs[follower].process().signal("STOP").unwrap();
     rig.hubs[follower].wires.iter().for_each(Wire::cut);
-    rig.hubs[leader].kubectl.line("delete rolebinding reader").ok();
+    rig.hubs[leader].api.delete("rolebinding reader");
     let revision = rig.etcd.call("kv/range", r#"{"key": "eA=="}"#)["header"]["revision"].take();
     let read = format!(r#"{{"key": "eA==", "revision": {revision}}}"#);
     wait_until(SOON, "etcd is compacted", || {
@@ -164,7 +164,7 @@ fn follower_beyond_the_compaction_ends_watches_and_rights() {
     assert!(String::from_utf8_lossy(&get.output().unwrap().stderr).contains("Forbidden"));
     assert!(watch.wait_exit(SOON).unwrap().is_some());
     let old = format!("get --raw /api/v1/configmaps?watch=true&resourceVersion={seen}");
-    let answer = rig.hubs[follower].kubectl.line(&old);
+    let answer = rig.hubs[follower].api.kubectl(&old);
     assert!((answer.out + &answer.err).contains("too old resource version"));
 }
 
@@ -172,17 +172,19 @@ fn follower_beyond_the_compaction_ends_watches_and_rights() {
 fn restored_etcd_begins_a_recovery_that_deletes_nothing() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.start();
-    let fleet = Fleet::join(&rig, 1);
+    let fleet = Clusters::join(&rig, 1);
     let (data, snapshot) = (rig.etcd.dir.clone(), rig.dir.path().join("snapshot"));
     rig.etcd.kill();
     copy(&data, &snapshot);
     rig.etcd.start();
     rig.start();
-    rig.kubectl.send("apply", &format!("{}{}", policy("new").divided(), deployment("new", 2)));
-    fleet.members.iter().for_each(|it| it.kubectl.shows("get deploy new -n shop", "1/1"));
+    rig.api.apply(format!("{}{}", policy("new").divided(), deployment("new", 2)));
+    for member in &fleet.members {
+        member.api.shows("get deploy new -n shop", "1/1");
+    }
     let revision = |rig: &Rig| {
         let list: serde_json::Value =
-            serde_json::from_str(&rig.kubectl.line("get --raw /api/v1/namespaces").ok()).unwrap();
+            serde_json::from_str(&rig.api.kubectl("get --raw /api/v1/namespaces").ok()).unwrap();
         kogge_model::object::resource_version(&list).parse::<u64>().unwrap()
     };
     let seen = revision(&rig);
@@ -201,9 +203,9 @@ fn restored_etcd_begins_a_recovery_that_deletes_nothing() {
     // The mark lasts through a change of the leader.
     rig.stop(rig.leader());
     rig.start();
-    rig.kubectl.shows("get --raw /kogge/v1/recovery", "etcd has an older state");
-    fleet.members.iter().for_each(|it| drop(it.kubectl.line("get deploy new -n shop").ok()));
-    rig.kubectl.kogge("identity recovered").ok();
+    rig.api.shows("get --raw /kogge/v1/recovery", "etcd has an older state");
+    fleet.members.iter().for_each(|it| drop(it.api.get("deploy new -n shop")));
+    rig.api.kogge("identity recovered").ok();
     rig.stop(rig.leader());
     rig.start();
     fleet.check_delivery(&rig, "recovered");
@@ -221,7 +223,7 @@ fn restored_etcd_is_noticed_by_a_new_replica_and_gets_the_rotated_ca() {
     let ca =
         |rig: &Rig, index: usize| fs::read(rig.hubs[index].dir.join("hub/pki/ca.crt")).unwrap();
     let old = ca(&rig, 0);
-    rig.kubectl.kogge("identity ca rotate").ok();
+    rig.api.kogge("identity ca rotate").ok();
     wait_until(SOON, "the CA is rotated", || (ca(&rig, 0) != old).then_some(()));
     let rotated = ca(&rig, 0);
     rig.stop_all();
@@ -237,16 +239,16 @@ fn restored_etcd_is_noticed_by_a_new_replica_and_gets_the_rotated_ca() {
     assert!(rig.hubs[1].failure().contains("another replica has become the leader"));
     rig.start();
     assert!((0..3).all(|it| ca(&rig, it) == rotated));
-    rig.kubectl.shows("get --raw /kogge/v1/recovery", "whose keys were rotated since");
+    rig.api.shows("get --raw /kogge/v1/recovery", "whose keys were rotated since");
 }
 
 #[test]
 fn workloads_move_when_the_leader_dies_together_with_a_cluster() {
     let Some(mut rig) = Rig::or_skip(&[]) else { return };
-    let mut fleet = Fleet::join(&rig, 3);
+    let mut fleet = Clusters::join(&rig, 3);
     wait_until(SOON, "all agents gossip", || {
         let view: serde_json::Value =
-            serde_json::from_str(&rig.kubectl.kogge("gossip -o json").ok()).ok()?;
+            serde_json::from_str(&rig.api.kogge("gossip -o json").ok()).ok()?;
         let members = view["members"].as_array()?;
         (members.iter().filter(|it| it["state"] == "Alive" && it["dialable"] == true).count() == 4)
             .then_some(())
@@ -261,8 +263,8 @@ fn workloads_move_when_the_leader_dies_together_with_a_cluster() {
     rig.etcd.members[0].process = None;
     drop((fleet.agents.pop(), fleet.members.pop()));
     let ready = |it: &crate::pulled::Member| {
-        it.kubectl
-            .line("get deploy web -n shop -o jsonpath={.status.readyReplicas}")
+        it.api
+            .kubectl("get deploy web -n shop -o jsonpath={.status.readyReplicas}")
             .out
             .parse::<u32>()
             .unwrap_or(0)

@@ -4,11 +4,10 @@ use std::{fs, path::Path};
 
 use kogge_git::{Author, init_with};
 use kogge_store::encryption::Keys;
-use kogge_testkit::wait_until;
+use kogge_testkit::{SOON, wait_until};
 
-use super::{fleet::Fleet, rig::Rig};
+use super::{fleet::Clusters, rig::Rig};
 use crate::{
-    common::SOON,
     pulled::{admit_admins, now},
     scenarios::helm::{
         charts::{Charts, apply},
@@ -27,17 +26,17 @@ fn follower_forwards_streams_and_names_their_callers() {
         format!("--audit-policy-file={}", policy.display()),
     ]);
     rig.start();
-    let fleet = Fleet::join(&rig, 1);
-    fleet.members.iter().for_each(|it| admit_admins(&it.kubectl));
-    let (leader, follower) = (rig.leader(), &rig.hubs[rig.follower()].kubectl);
-    assert!(follower.line("auth whoami").ok().contains("kogge-admin"));
-    for pod in follower.line("get pods -n shop -o name").ok().lines() {
-        follower.line(&format!("logs -n shop {pod}")).ok();
-        assert_eq!(follower.line(&format!("exec -n shop {pod} -- echo hello")).ok(), "hello\n");
+    let fleet = Clusters::join(&rig, 1);
+    fleet.members.iter().for_each(|it| admit_admins(&it.api));
+    let (leader, follower) = (rig.leader(), &rig.hubs[rig.follower()].api);
+    assert!(follower.kubectl("auth whoami").ok().contains("kogge-admin"));
+    for pod in follower.get("pods -n shop -o name").lines() {
+        follower.kubectl(format!("logs -n shop {pod}")).ok();
+        assert_eq!(follower.kubectl(format!("exec -n shop {pod} -- echo hello")).ok(), "hello\n");
     }
     // Only the console asks an administrator to sign in.
-    follower.line("get --raw /ui/").fails("must be logged in");
-    follower.line("create configmap forwarded").ok();
+    follower.kubectl("get --raw /ui/").fails("must be logged in");
+    follower.create("configmap forwarded");
     let rules = include_str!("../../../../../deploy/prometheus/rules.yaml");
     let names = rules
         .split(['(', '{', ' '])
@@ -54,7 +53,7 @@ fn follower_forwards_streams_and_names_their_callers() {
     });
     assert!(report.contains(&format!("127.0.0.1:{} leads", rig.hubs[leader].port)), "{report}");
     follower
-        .kogge(&format!("backup create one --to {}", rig.dir.path().join("backups").display()))
+        .kogge(format!("backup create one --to {}", rig.dir.path().join("backups").display()))
         .fails("--shared-backup-directories");
     rig.hubs[leader].process().wait_log(r#""name":"forwarded""#, SOON);
 }
@@ -73,29 +72,28 @@ fn new_leader_has_the_sources_and_finds_the_events_of_the_old_one() {
             "{{apiVersion: {group}.toolkit.fluxcd.io/v1, kind: {kind}, metadata: {{name: shop, namespace: kogge-system}}, spec: {{interval: 1h, {spec}}}}}"
         )
     };
-    rig.kubectl.line("create namespace kogge-system").ok();
+    rig.api.create("namespace kogge-system");
     let spec = format!("url: '{}/repository', ref: {{branch: main}}", server.url);
-    rig.kubectl.send("create", &object("source", "GitRepository", &spec));
+    rig.api.kubectl_with("create", object("source", "GitRepository", &spec)).ok();
     wait_until(SOON, "each replica has fetched the source", || {
         rig.hubs.iter().all(|it| has_pack(&it.dir.join("hub/git"))).then_some(())
     });
     let event = "{apiVersion: v1, kind: Event, metadata: {name: early}, reason: Early, involvedObject: {namespace: default}}";
-    rig.kubectl.send("create", event);
+    rig.api.kubectl_with("create", event).ok();
     let search = "get --raw /kogge/v1/events?reason=Early";
-    rig.kubectl.shows(search, r#""reason":"Early""#);
-    rig.kubectl.line("delete event early").ok();
+    rig.api.shows(search, r#""reason":"Early""#);
+    rig.api.delete("event early");
 
     fs::remove_dir_all(repository).unwrap();
     rig.hubs[leader].process = None;
     rig.leader();
     let spec =
         "sourceRef: {kind: GitRepository, name: shop}, prune: true, targetNamespace: default";
-    rig.kubectl.send("create", &object("kustomize", "Kustomization", spec));
-    rig.kubectl.shows("get configmaps", "from-git");
-    rig.kubectl
-        .shows(search, &format!("the replica 127.0.0.1:{} are missing", rig.hubs[leader].port));
+    rig.api.kubectl_with("create", object("kustomize", "Kustomization", spec)).ok();
+    rig.api.shows("get configmaps", "from-git");
+    rig.api.shows(search, &format!("the replica 127.0.0.1:{} are missing", rig.hubs[leader].port));
     rig.start();
-    rig.kubectl.shows(search, r#""reason":"Early""#);
+    rig.api.shows(search, r#""reason":"Early""#);
 }
 
 fn has_pack(path: &Path) -> bool {
@@ -106,8 +104,8 @@ fn has_pack(path: &Path) -> bool {
 #[test]
 fn rolling_restart_finishes_helm_a_backup_and_an_orphaning_deletion() {
     let Some(mut rig) = Rig::or_skip(&["--shared-backup-directories"]) else { return };
-    let fleet = Fleet::join(&rig, 1);
-    let Some(charts) = Charts::or_skip(&rig.kubectl, "shop") else { return };
+    let fleet = Clusters::join(&rig, 1);
+    let Some(charts) = Charts::or_skip(&rig.api, "shop") else { return };
     let release = |greeting: &str| {
         let spec = format!(
             "releaseName: shop, targetNamespace: default, values: {{greeting: {greeting}, migrationTime: 5}}"
@@ -115,23 +113,23 @@ fn rolling_restart_finishes_helm_a_backup_and_an_orphaning_deletion() {
         instances::policy("HelmRelease", "shop", "clusterNames: [member0]")
             + &instances::release(("kogge-system", "shop"), "shop", &spec)
     };
-    apply(&rig.kubectl, &release("one"));
-    instances::ready(&rig.kubectl, "kogge-system", "hr/shop.member0", "True");
+    apply(&rig.api, &release("one"));
+    instances::ready(&rig.api, "kogge-system", "hr/shop.member0", "True");
     let backups = rig.dir.path().join("backups");
-    rig.kubectl.kogge(&format!("backup create first --to {}", backups.display())).ok();
+    rig.api.kogge(format!("backup create first --to {}", backups.display())).ok();
 
     // The agent learns of the deletion only from a later leader.
     fleet.agents[0].signal("STOP").unwrap();
-    rig.kubectl.line("delete deploy web -n shop --cascade=orphan").ok();
-    apply(&rig.kubectl, &release("two"));
-    fleet.members[0].kubectl.shows("get secrets -A -l owner=helm", "shop.v2");
-    rig.kubectl.send("create", "apiVersion: velero.io/v1\nkind: Backup\nmetadata: {name: second, namespace: kogge-system}\nspec: {}");
+    rig.api.kubectl("delete deploy web -n shop --cascade=orphan").ok();
+    apply(&rig.api, &release("two"));
+    fleet.members[0].api.shows("get secrets -A -l owner=helm", "shop.v2");
+    rig.api.kubectl_with("create", "apiVersion: velero.io/v1\nkind: Backup\nmetadata: {name: second, namespace: kogge-system}\nspec: {}").ok();
     rig.roll();
     fleet.agents[0].signal("CONT").unwrap();
 
-    rig.kubectl.shows("get backup second -n kogge-system -o jsonpath={.status.phase}", "Completed");
-    instances::ready(&rig.kubectl, "kogge-system", "hr/shop.member0", "True UpgradeSucceeded");
-    let history = charts.helm(&fleet.members[0].kubectl, "history shop -n kogge-system");
+    rig.api.shows("get backup second -n kogge-system -o jsonpath={.status.phase}", "Completed");
+    instances::ready(&rig.api, "kogge-system", "hr/shop.member0", "True UpgradeSucceeded");
+    let history = charts.helm(&fleet.members[0].api, "history shop -n kogge-system");
     assert_eq!(
         (
             history.matches("superseded").count(),
@@ -142,8 +140,8 @@ fn rolling_restart_finishes_helm_a_backup_and_an_orphaning_deletion() {
         "{history}"
     );
     for member in &fleet.members {
-        member.kubectl.wait_gone(&["get", "deploy", "web", "-n", "shop"]);
-        assert_eq!(member.kubectl.line("get pods -n shop -o name").ok().lines().count(), 2);
+        member.api.wait_gone(["get", "deploy", "web", "-n", "shop"]);
+        assert_eq!(member.api.kubectl("get pods -n shop -o name").ok().lines().count(), 2);
     }
 }
 
@@ -151,13 +149,13 @@ fn rolling_restart_finishes_helm_a_backup_and_an_orphaning_deletion() {
 fn rotated_keys_last_through_changes_of_the_leader() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.start();
-    let fleet = Fleet::join(&rig, 1);
-    rig.kubectl.line("create secret generic db --from-literal=password=hush").ok();
-    let signing_keys = rig.kubectl.kogge("identity rotate").ok();
-    let old = fs::read_to_string(&rig.hubs[0].kubectl.kubeconfig).unwrap();
-    rig.kubectl.kogge("identity ca rotate").ok();
+    let fleet = Clusters::join(&rig, 1);
+    rig.api.kubectl("create secret generic db --from-literal=password=hush").ok();
+    let signing_keys = rig.api.kogge("identity rotate").ok();
+    let old = fs::read_to_string(&rig.hubs[0].api.kubeconfig).unwrap();
+    rig.api.kogge("identity ca rotate").ok();
     wait_until(SOON, "the kubeconfig is renewed", || {
-        (fs::read_to_string(&rig.hubs[0].kubectl.kubeconfig).ok()? != old).then_some(())
+        (fs::read_to_string(&rig.hubs[0].api.kubeconfig).ok()? != old).then_some(())
     });
 
     let (file, second) = (rig.dir.path().join("keys.yaml"), Keys::generate("second"));
@@ -175,19 +173,19 @@ fn rotated_keys_last_through_changes_of_the_leader() {
     rig.roll();
 
     wait_until(SOON, "the agent has the new CA", || {
-        rig.kubectl.kogge("identity ca finish").is_success.then_some(())
+        rig.api.kogge("identity ca finish").is_success.then_some(())
     });
-    assert!(signing_keys.starts_with(&rig.kubectl.kogge("identity keys").ok()));
-    assert_eq!(rig.kubectl.line("get secret db -o jsonpath={.data.password}").ok(), "aHVzaA==");
+    assert!(signing_keys.starts_with(&rig.api.kogge("identity keys").ok()));
+    assert_eq!(rig.api.get("secret db -o jsonpath={.data.password}"), "aHVzaA==");
     fleet.check_delivery(&rig, "rotated");
     // The old certificate has ended on followers too.
     let follower = &rig.hubs[rig.follower()];
     fs::write(
-        &rig.kubectl.kubeconfig,
+        &rig.api.kubeconfig,
         old.replace(&format!(":{}", rig.hubs[0].port), &format!(":{}", follower.port)),
     )
     .unwrap();
-    assert!(!rig.kubectl.line("get secret db").is_success);
+    assert!(!rig.api.kubectl("get secret db").is_success);
 }
 
 /// Adds the first provider of `other` to a configuration, as its second one.

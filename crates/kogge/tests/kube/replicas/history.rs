@@ -2,14 +2,17 @@
 
 use std::{env, time::Duration};
 
-use kogge_testkit::wait_until;
+use Fault::{
+    CutLeader, KillEtcdLeader, KillFollower, KillLeader, LoseAnswer, StopLeader, TerminateLeader,
+};
+use kogge_testkit::{SOON, wait_until};
 
 use super::{
-    fleet::Fleet,
+    fleet::Clusters,
     load::{Call, Load},
     rig::Rig,
 };
-use crate::{common::SOON, support::wire::Wire};
+use crate::support::wire::Wire;
 
 /// The number of random faults. With it, the test also checks the promised times.
 const SOAK: &str = "KOGGE_HUB_FAULTS";
@@ -24,10 +27,6 @@ enum Fault {
     LoseAnswer,
     KillEtcdLeader,
 }
-
-use Fault::{
-    CutLeader, KillEtcdLeader, KillFollower, KillLeader, LoseAnswer, StopLeader, TerminateLeader,
-};
 
 const FAULTS: [Fault; 7] =
     [KillLeader, TerminateLeader, StopLeader, CutLeader, KillFollower, LoseAnswer, KillEtcdLeader];
@@ -77,7 +76,7 @@ fn play(rig: &mut Rig, load: &Load, fault: Fault) -> Duration {
 #[test]
 fn faults_lose_no_write_and_disturb_no_cluster() {
     let Some(mut rig) = Rig::or_skip(&[]) else { return };
-    let fleet = Fleet::join(&rig, 2);
+    let fleet = Clusters::join(&rig, 2);
     let (before, mut load) = (fleet.state(&rig), Load::start(&rig));
     let soak: Option<usize> = env::var(SOAK).ok().map(|it| it.parse().unwrap());
     let random = |_| FAULTS[usize::from(uuid::Uuid::new_v4().as_bytes()[0]) % FAULTS.len()];
@@ -175,5 +174,5 @@ fn leader_that_restarts_at_once_leaves_no_write_in_doubt() {
     rig.hubs[leader].process = None;
     rig.spawn(leader);
     rig.hubs[leader].process().wait_log("kogge token create", SOON);
-    rig.hubs[follower].kubectl.line("create configmap once").ok();
+    rig.hubs[follower].api.kubectl("create configmap once").ok();
 }

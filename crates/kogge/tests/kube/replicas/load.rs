@@ -16,7 +16,7 @@ use http::Request;
 use http_body_util::BodyExt as _;
 use kogge_client::Client;
 use kogge_model::object;
-use kogge_testkit::wait_until;
+use kogge_testkit::{SOON, wait_until};
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::{
@@ -26,7 +26,6 @@ use tokio::{
 };
 
 use super::rig::Rig;
-use crate::common::SOON;
 
 const PATH: &str = "/api/v1/namespaces/load/configmaps";
 const CLIENTS: u64 = 6;
@@ -221,14 +220,14 @@ pub struct Load {
 impl Load {
     /// Sends no requests by itself.
     pub fn idle(rig: &Rig) -> Self {
-        rig.kubectl.line("create namespace load").ok();
+        rig.api.create("namespace load");
         let runtime = Runtime::new().unwrap();
         let client = |path| {
             runtime
                 .block_on(kogge_client::from_kubeconfig(&fs::read_to_string(path).unwrap(), None))
                 .unwrap()
         };
-        let clients = rig.hubs.iter().map(|it| client(&it.kubectl.kubeconfig)).collect();
+        let clients = rig.hubs.iter().map(|it| client(&it.api.kubeconfig)).collect();
         let (calls, events, lists) = Default::default();
         let history = History {
             clients,

@@ -3,17 +3,16 @@
 use std::{fs, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_testkit::wait_until;
+use kogge_testkit::{Printed, SOON, wait_until};
 use serde_json::json;
 
 use super::{
-    fleet::Fleet,
+    fleet::Clusters,
     rig::{Rig, copy},
 };
-use crate::{common::SOON, support::lines::Printed};
 
 fn migrate(rig: &Rig, to: &str, dir: &Path) -> Printed {
-    rig.kubectl.kogge(&format!(
+    rig.api.kogge(format!(
         "migrate-store --to {to} --data-dir {} {} {}",
         dir.display(),
         rig.etcd.flag(),
@@ -45,17 +44,17 @@ fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     start_alone(&mut rig, 0);
     rig.use_kubeconfig_of(0);
-    let (fleet, first) = (Fleet::join(&rig, 1), rig.hubs[0].dir.clone());
-    rig.kubectl.send("create", &large("before"));
-    rig.kubectl.line("create secret generic db --from-literal=password=hush").ok();
-    rig.kubectl.line("create serviceaccount ci").ok();
-    let token = rig.kubectl.line("create token ci").ok();
+    let (fleet, first) = (Clusters::join(&rig, 1), rig.hubs[0].dir.clone());
+    rig.api.kubectl_with("create", large("before")).ok();
+    rig.api.kubectl("create secret generic db --from-literal=password=hush").ok();
+    rig.api.create("serviceaccount ci");
+    let token = rig.api.kubectl("create token ci").ok();
     let objects = |rig: &Rig| {
         let paths = [
             "apis/apps/v1/namespaces/default/controllerrevisions/before",
             "api/v1/namespaces/default/secrets/db",
         ];
-        paths.map(|it| rig.kubectl.line(&format!("get --raw /{it}")).ok())
+        paths.map(|it| rig.api.kubectl(format!("get --raw /{it}")).ok())
     };
     let (stored, placed) = (objects(&rig), fleet.state(&rig));
     migrate(&rig, "etcd", &first).fails("in use by another process");
@@ -76,10 +75,10 @@ fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
     rig.args.push("--etcd-compaction-interval=1s".to_owned());
     rig.start();
     assert!(objects(&rig) == stored && chunks(&rig) == 3);
-    rig.kubectl.send("create", &large("after"));
+    rig.api.kubectl_with("create", large("after")).ok();
     rig.stop(rig.leader());
     rig.start();
-    rig.kubectl.line("delete controllerrevision after").ok();
+    rig.api.delete("controllerrevision after");
     wait_until(SOON, "unused chunks are deleted", || (chunks(&rig) == 3).then_some(()));
     fleet.check_delivery(&rig, "in-etcd");
     let last = rig.follower();
@@ -101,8 +100,8 @@ fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
     let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token.trim()}});
     fs::write(rig.dir.path().join("review"), review.to_string()).unwrap();
     assert!(
-        rig.kubectl
-            .line(&format!("create -o yaml -f {}/review", rig.dir.path().display()))
+        rig.api
+            .kubectl(format!("create -o yaml -f {}/review", rig.dir.path().display()))
             .ok()
             .contains("authenticated: true")
     );
@@ -115,17 +114,17 @@ fn backup_of_replicas_is_restored_into_a_new_etcd() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.args.push("--shared-backup-directories".to_owned());
     rig.start();
-    let fleet = Fleet::join(&rig, 1);
+    let fleet = Clusters::join(&rig, 1);
     let (key, backups) = (rig.dir.path().join("backup.agekey"), rig.dir.path().join("backups"));
-    rig.kubectl.kogge(&format!("backup location keygen {}", key.display())).ok();
-    rig.kubectl
-        .kogge(&format!(
+    rig.api.kogge(format!("backup location keygen {}", key.display())).ok();
+    rig.api
+        .kogge(format!(
             "backup location add disk {} --key-file {} --default",
             backups.display(),
             key.display()
         ))
         .ok();
-    rig.kubectl.kogge("backup create monday").ok();
+    rig.api.kogge("backup create monday").ok();
 
     rig.etcd.kill();
     fs::remove_dir_all(&rig.etcd.dir).unwrap();
@@ -135,8 +134,8 @@ fn backup_of_replicas_is_restored_into_a_new_etcd() {
     }
     rig.etcd.start();
     let first = rig.hubs[0].dir.clone();
-    rig.kubectl
-        .kogge(&format!(
+    rig.api
+        .kogge(format!(
             "restore --from backups --key-file backup.agekey --data-dir {} {}",
             first.display(),
             rig.args[0]
@@ -144,7 +143,7 @@ fn backup_of_replicas_is_restored_into_a_new_etcd() {
         .ok();
     migrate(&rig, "etcd", &first).ok();
     rig.start();
-    rig.kubectl.shows("get --raw /kogge/v1/recovery", "since");
-    rig.kubectl.kogge("identity recovered").ok();
+    rig.api.shows("get --raw /kogge/v1/recovery", "since");
+    rig.api.kogge("identity recovered").ok();
     fleet.check_delivery(&rig, "restored");
 }

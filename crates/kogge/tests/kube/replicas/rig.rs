@@ -7,15 +7,14 @@ use std::{
 };
 
 use kogge_store::encryption::Keys;
-use kogge_testkit::{Process, ports, process::Leash, wait_until};
+use kogge_testkit::{
+    Api, Process, SOON, kogge, kubectl::path_with_helm, ports, process::Leash, wait_until,
+};
 use tempfile::TempDir;
 
-use crate::{
-    common::{Kubectl, SOON, kogge, path_with_helm},
-    support::{
-        etcd::{Etcd, http},
-        wire::Wire,
-    },
+use crate::support::{
+    etcd::{Etcd, http},
+    wire::Wire,
 };
 
 pub struct Rig {
@@ -24,7 +23,7 @@ pub struct Rig {
     /// Leads to any hub.
     pub balancer: Wire,
     /// Uses the balancer.
-    pub kubectl: Kubectl,
+    pub api: Api,
     /// More arguments for each start of a hub.
     pub args: Vec<String>,
     pub dir: TempDir,
@@ -34,7 +33,7 @@ pub struct Replica {
     pub process: Option<Process>,
     /// One for each member of etcd.
     pub wires: Vec<Wire>,
-    pub kubectl: Kubectl,
+    pub api: Api,
     pub dir: PathBuf,
     pub port: u16,
     metrics: String,
@@ -73,17 +72,14 @@ impl Rig {
         let dir = tempfile::tempdir().unwrap();
         let mut etcd = Etcd::or_skip(dir.path(), members)?;
         etcd.flags.extend(etcd_flags.iter().map(|it| (*it).to_owned()));
-        let kubectl = Kubectl::or_skip(dir.path().join("kubeconfig"))?;
+        let api = Api::or_skip(dir.path().join("kubeconfig"))?;
         etcd.start();
         let replica = |number| {
             let dir = dir.path().join(format!("hub{number}"));
             Replica {
                 process: None,
                 wires: etcd.members.iter().map(|it| Wire::to(&it.address)).collect(),
-                kubectl: Kubectl {
-                    binary: kubectl.binary.clone(),
-                    kubeconfig: dir.join("kubeconfig"),
-                },
+                api: api.with_kubeconfig(dir.join("kubeconfig")),
                 dir,
                 port: ports::free().unwrap(),
                 metrics: format!("127.0.0.1:{}", ports::free().unwrap()),
@@ -96,7 +92,7 @@ impl Rig {
         let keys = dir.path().join("keys.yaml");
         fs::write(&keys, Keys::generate("first")).unwrap();
         let args = vec![format!("--encryption-provider-config={}", keys.display())];
-        Some(Self { hubs, etcd, balancer, kubectl, args, dir })
+        Some(Self { hubs, etcd, balancer, api, args, dir })
     }
 
     pub fn or_skip(args: &[&str]) -> Option<Self> {
@@ -150,9 +146,9 @@ impl Rig {
     }
 
     pub fn use_kubeconfig_of(&self, index: usize) {
-        let text = fs::read_to_string(&self.hubs[index].kubectl.kubeconfig).unwrap();
+        let text = fs::read_to_string(&self.hubs[index].api.kubeconfig).unwrap();
         let own = format!("127.0.0.1:{}", self.hubs[index].port);
-        fs::write(&self.kubectl.kubeconfig, text.replace(&own, &self.balancer.address)).unwrap();
+        fs::write(&self.api.kubeconfig, text.replace(&own, &self.balancer.address)).unwrap();
     }
 
     /// Waits for a leader that serves.

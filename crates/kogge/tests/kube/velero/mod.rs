@@ -8,9 +8,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::object::{items, name, text};
+use kogge_testkit::Api;
 use serde_json::{Value, json};
-
-use crate::common::Kubectl;
 
 pub const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/kube/velero");
 
@@ -44,27 +43,27 @@ const ASSIGNED: [(&str, &[&str]); 8] = [
 /// The objects by kind and name.
 pub type State = BTreeMap<String, Value>;
 
-pub struct Shop(pub Kubectl);
+pub struct Shop(pub Api);
 
 impl Shop {
     pub fn install(&self) {
-        self.0.ok(&["apply", "-f", &format!("{FILES}/definition.yaml")]);
-        self.0.wait(&["get", "widgets", "-o", "json"], "items");
-        self.0.ok(&["apply", "-f", &format!("{FILES}/shop.yaml")]);
+        self.0.kubectl(["apply", "-f", &format!("{FILES}/definition.yaml")]).ok();
+        self.0.shows("get widgets -o json", "items");
+        self.0.kubectl(["apply", "-f", &format!("{FILES}/shop.yaml")]).ok();
     }
 
     /// Deletes the application with its objects outside the namespace.
     pub fn delete(&self) {
         let all = ["delete", "--ignore-not-found", "namespace/shop", "namespace/copy"];
-        self.0.ok(&[&all[..], &CLUSTER_OBJECTS].concat());
+        self.0.kubectl([&all[..], &CLUSTER_OBJECTS].concat()).ok();
     }
 
     /// Waits until the controllers have done their work, and returns the objects of a backup.
     pub fn state(&self, namespace: &str) -> State {
-        self.0.wait(&["get", "pvc", "data", "-n", namespace], "Bound");
-        self.0.wait(&["get", "pods", "-l", "app=web", "-n", namespace], "web-");
-        self.0.wait(&["get", "deployment/web", "-n", namespace, "-o", "yaml"], "/revision");
-        self.0.wait(&["get", "serviceaccounts", "-n", namespace], "default");
+        self.0.shows(["get", "pvc", "data", "-n", namespace], "Bound");
+        self.0.shows(["get", "pods", "-l", "app=web", "-n", namespace], "web-");
+        self.0.shows(["get", "deployment/web", "-n", namespace, "-o", "yaml"], "/revision");
+        self.0.shows(["get", "serviceaccounts", "-n", namespace], "default");
         let own = format!("namespace/{namespace}");
         let saved = "!pod-template-hash,!velero.io/exclude-from-backup";
         let lists = [
@@ -81,7 +80,8 @@ impl Shop {
     }
 
     fn list(&self, args: &[&str]) -> Vec<Value> {
-        let list = self.0.ok(&[&["get", "-o", "json", "--show-managed-fields"], args].concat());
+        let list =
+            self.0.kubectl([&["get", "-o", "json", "--show-managed-fields"], args].concat()).ok();
         items(&serde_json::from_str(&list).expect("kubectl prints JSON"), "/items").to_vec()
     }
 }

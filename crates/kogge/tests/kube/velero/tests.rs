@@ -3,7 +3,7 @@
 use std::fs;
 
 use kogge_testkit::{
-    TempDir,
+    Api, Hub, TempDir,
     kube::{self, Cluster, Options},
     s3::{self, Moto},
     velero::Velero,
@@ -11,9 +11,8 @@ use kogge_testkit::{
 use serde_json::Value;
 
 use crate::{
-    clusters::{self, Fleet, path},
-    common::Kubectl,
     scenarios::sets,
+    support::path,
     velero::{FILES, Shop, State, assert_same},
 };
 
@@ -21,7 +20,7 @@ const LOCATION: &str = "backupstoragelocation/default";
 
 /// A hub with the real cluster `eu-1`, which runs the application.
 struct Setup {
-    fleet: Fleet,
+    fleet: Hub,
     shop: Shop,
     original: State,
     cluster: Cluster,
@@ -31,20 +30,20 @@ struct Setup {
 impl Setup {
     fn or_skip() -> Option<Self> {
         let (binary, dir) = (kube::or_skip()?, TempDir::new().unwrap());
-        let fleet = clusters::hub(dir.path())?;
-        let cluster = Cluster::start(&binary, &Options::named("eu-1")).unwrap();
-        let shop = Shop(Kubectl::or_skip(cluster.kubeconfig().to_owned())?);
+        let fleet = Hub::or_skip(&[])?;
+        let cluster = Cluster::start(&binary, &Options::named("eu-1").with_scheduler()).unwrap();
+        let shop = Shop(Api::or_skip(cluster.kubeconfig().to_owned())?);
         shop.install();
-        fleet.ok(&["join", "eu-1", "--cluster-kubeconfig", path(cluster.kubeconfig())]);
-        fleet.kubectl.wait(&["get", "cluster", "eu-1"], "True");
-        fleet.ok(&["backup", "grant", "--restore"]);
+        fleet.join("eu-1", cluster.kubeconfig());
+        fleet.api.shows("get cluster eu-1", "True");
+        fleet.api.kogge("backup grant --restore").ok();
         let original = shop.state("shop");
         assert_eq!(original.len(), 22, "{:?}", original.keys());
         Some(Self { fleet, shop, original, cluster, dir })
     }
 
     fn back_up(&self, name: &str, flags: &[&str]) {
-        self.fleet.ok(&[&["backup", "create", name, "--cluster=eu-1"], flags].concat());
+        self.fleet.api.kogge([&["backup", "create", name, "--cluster=eu-1"], flags].concat()).ok();
     }
 
     /// Deletes the application, and returns its state after a restore by kogge.
@@ -52,7 +51,7 @@ impl Setup {
     fn restored(&self, backup: &str, namespace: &str) -> State {
         self.shop.delete();
         let mapping = format!("--namespace-mappings=shop:{namespace}");
-        self.fleet.ok(&["restore", backup, "--cluster=eu-1", &mapping]);
+        self.fleet.api.kogge(["restore", backup, "--cluster=eu-1", &mapping]).ok();
         self.shop.state(namespace)
     }
 
@@ -62,15 +61,18 @@ impl Setup {
         let name = format!("{backup}-to-{namespace}");
         let mapping = format!("--namespace-mappings=shop:{namespace}");
         velero.ok(&["restore", "create", &name, "--from-backup", backup, &mapping, "--wait"]);
-        let phase =
-            self.shop.0.ok(&["get", "restore", &name, "-n=velero", "-o=jsonpath={..phase}"]);
+        let phase = self
+            .shop
+            .0
+            .kubectl(["get", "restore", &name, "-n=velero", "-o=jsonpath={..phase}"])
+            .ok();
         assert_eq!(phase, "Completed", "{}", describe(velero, "restore", &name));
         self.shop.state(namespace)
     }
 
     fn wait_for_sync(&self, backup: &str) {
         let get = ["get", "backup", backup, "-n", "kogge-system", "-o", "yaml"];
-        self.fleet.kubectl.wait(&get, "phase: Completed");
+        self.fleet.api.shows(get, "phase: Completed");
     }
 }
 
@@ -78,46 +80,49 @@ impl Setup {
 fn real_cluster_is_restored_from_own_and_from_veleros_backups() {
     let Some(it) = Setup::or_skip() else { return };
     it.back_up("whole", &["--to", path(&it.dir.path().join("backups"))]);
-    it.fleet.ok(&["backup", "verify", "whole"]);
-    it.fleet.ok(&["backup", "drill", "whole"]);
+    it.fleet.api.kogge("backup verify whole").ok();
+    it.fleet.api.kogge("backup drill whole").ok();
     upgrade_plan_counts_the_backup(&it.fleet);
     assert_same(&it.original, &it.restored("whole", "shop"));
-    let excluded = it.shop.0.run(&["get", "configmap", "left-out", "-n", "shop"]);
+    let excluded = it.shop.0.kubectl("get configmap left-out -n shop").result();
     assert!(excluded.unwrap_err().contains("NotFound"));
     copy_lacks_only_the_service_with_a_taken_port(&it);
 
     let bucket = format!("{FILES}/bucket");
-    it.fleet.ok(&["backup", "location", "add", "velero", &bucket, "--access-mode=ReadOnly"]);
+    it.fleet
+        .api
+        .kogge(["backup", "location", "add", "velero", &bucket, "--access-mode=ReadOnly"])
+        .ok();
     it.wait_for_sync("shop");
-    it.fleet.ok(&["backup", "verify", "shop"]);
+    it.fleet.api.kogge("backup verify shop").ok();
     assert_same(&it.original, &it.restored("shop", "shop"));
 }
 
 #[test]
 fn real_controllers_adopt_restored_revisions() {
     let Some(it) = Setup::or_skip() else { return };
-    let _nodes = clusters::sim_nodes(it.dir.path(), "eu-1", &it.cluster);
-    it.shop.0.wait(&["get", "nodes"], " Ready");
+    let _nodes = it.cluster.sim_nodes(&["--nodes=2"]);
+    it.shop.0.shows("get nodes", " Ready");
     sets::install(&it.shop.0);
     it.back_up(
         "sets",
         &["--include-namespaces=sets", "--to", path(&it.dir.path().join("backups"))],
     );
-    it.fleet.ok(&["backup", "drill", "sets"]);
-    it.fleet.ok(&["restore", "sets", "--namespace-mappings=sets:copy"]);
+    it.fleet.api.kogge("backup drill sets").ok();
+    it.fleet.api.kogge("restore sets --namespace-mappings=sets:copy").ok();
     sets::check_restored(&it.shop.0, "copy");
 }
 
-fn upgrade_plan_counts_the_backup(fleet: &Fleet) {
-    let plan = String::from_utf8(fleet.run(&["upgrade", "plan", "--to=1.38"]).stdout).unwrap();
+fn upgrade_plan_counts_the_backup(fleet: &Hub) {
+    let plan = fleet.api.kogge("upgrade plan --to=1.38").out;
     assert!(plan.contains("eu-1: 1.37 to 1.38") && !plan.contains("(backup)"), "{plan}");
 }
 
 fn copy_lacks_only_the_service_with_a_taken_port(it: &Setup) {
     let copy = ["restore", "whole", "--include-namespaces=shop", "--namespace-mappings=shop:copy"];
-    let output = it.fleet.run(&copy);
-    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(!output.status.success() && text.contains("port is already allocated"), "{text}");
+    let output = it.fleet.api.kogge(copy);
+    let text = output.out + &output.err;
+    assert!(!output.is_success && text.contains("port is already allocated"), "{text}");
     let kinds = "services,secrets,rolebindings,deployments,jobs,pvc,widgets";
     let [original, copied] = ["shop", "copy"].map(|name| it.shop.names(&[kinds, "-n", name]));
     assert_eq!(original.difference(&copied).collect::<Vec<_>>(), ["Service/web"]);
@@ -132,7 +137,7 @@ fn kogge_and_velero_restore_each_others_backups_alike() {
     it.back_up("ours", &["--include-namespaces=shop"]);
     velero.start();
     velero.ok(&["backup", "create", "theirs", "--include-namespaces=shop", "--wait"]);
-    it.shop.0.wait(&["get", "backup", "ours", "-n", "velero", "-o", "yaml"], "phase: Completed");
+    it.shop.0.shows("get backup ours -n velero -o yaml", "phase: Completed");
     assert_eq!(saved(&velero, "theirs"), saved(&velero, "ours"));
     assert!(velero.ok(&["backup", "logs", "ours"]).contains("level=info"));
     let described = describe(&velero, "backup", "ours");
@@ -145,31 +150,31 @@ fn kogge_and_velero_restore_each_others_backups_alike() {
     assert_same(&by_velero, &it.restored("theirs", "copy"));
 
     velero.ok(&["backup", "delete", "ours", "--confirm"]);
-    it.shop.0.wait_gone(&["get", "backup", "ours", "-n", "velero"]);
+    it.shop.0.wait_gone(["get", "backup", "ours", "-n", "velero"]);
     assert!(!moto.keys("shared").iter().any(|it| it.starts_with("backups/ours/")));
 }
 
 /// Installs Velero, and gives it the same location as the hub.
 fn share_a_bucket(it: &Setup, moto: &Moto) -> Velero {
     moto.create_bucket("shared");
-    it.shop.0.ok(&["create", "namespace", "velero"]);
+    it.shop.0.kubectl("create namespace velero").ok();
     // A restore of Velero reads the image of its own Deployment.
-    it.shop.0.ok(&["create", "deploy", "velero", "-n=velero", "--image=velero", "--replicas=0"]);
+    it.shop.0.kubectl("create deploy velero -n=velero --image=velero --replicas=0").ok();
     let velero = Velero::install(it.cluster.kubeconfig(), it.dir.path());
     let config = format!("--config=region=us-east-1,s3ForcePathStyle=true,s3Url={}", moto.url());
     let flags = ["--provider=aws", "--bucket=shared", "--default", &config];
     velero.ok(&[&["backup-location", "create", "default"], &flags[..]].concat());
     // Without this status, Velero's first sync would leave the location out.
     let available = r#"-p={"status": {"phase": "Available"}}"#;
-    it.shop.0.ok(&["patch", LOCATION, "-n", "velero", "--type=merge", available]);
+    it.shop.0.kubectl(["patch", LOCATION, "-n", "velero", "--type=merge", available]).ok();
 
     let credentials = it.dir.path().join("aws");
     fs::write(&credentials, s3::CREDENTIALS).unwrap();
     let flags = ["--s3-url", &moto.url(), "--credentials-file", path(&credentials)];
     let add = ["backup", "location", "add", "default", "s3://shared", "--region=us-east-1"];
-    it.fleet.ok(&[&add[..], &flags].concat());
+    it.fleet.api.kogge([&add[..], &flags].concat()).ok();
     let sooner = r#"-p={"spec": {"backupSyncPeriod": "1s"}}"#;
-    it.fleet.kubectl.ok(&["patch", LOCATION, "-n", "kogge-system", "--type=merge", sooner]);
+    it.fleet.api.kubectl(["patch", LOCATION, "-n", "kogge-system", "--type=merge", sooner]).ok();
     velero
 }
 

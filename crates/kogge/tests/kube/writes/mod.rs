@@ -7,9 +7,8 @@ mod tests;
 
 use std::{cell::Cell, collections::BTreeMap};
 
+use kogge_testkit::Api;
 use serde_json::{Map, Value, json};
-
-use crate::common::Kubectl;
 
 /// The number of writes for each group of objects. The first write creates them.
 pub const ROUNDS: usize = 4;
@@ -99,8 +98,8 @@ const KINDS: &str = "secrets,configmaps,services,deployments,statefulsets,cronjo
     horizontalpodautoscalers,serviceaccounts,poddisruptionbudgets,networkpolicies,roles";
 
 /// Returns the objects in a namespace, without fields that differ between two clusters or owners.
-pub fn contents(kubectl: &Kubectl, namespace: &str) -> BTreeMap<String, Value> {
-    let list = kubectl.ok(&["get", KINDS, "-n", namespace, "-o", "json"]);
+pub fn contents(api: &Api, namespace: &str) -> BTreeMap<String, Value> {
+    let list = api.kubectl(["get", KINDS, "-n", namespace, "-o", "json"]).ok();
     let list: Value = serde_json::from_str(&list).expect("kubectl prints JSON");
     let items = list["items"].as_array().cloned().unwrap_or_default();
     let key = |it: &Value| format!("{} {}", it["kind"], it["metadata"]["name"]);

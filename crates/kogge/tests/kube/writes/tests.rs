@@ -3,35 +3,29 @@
 
 use std::path::Path;
 
-use kogge_testkit::{
-    Deadline,
-    kube::{self, Cluster, Options},
-};
+use kogge_testkit::{Api, Deadline, SOON, kube::SharedFleet};
 
-use crate::{
-    clusters::{self, path},
-    common::{Kubectl, SOON},
-    writes::{self, ROUNDS, Random, Step, contents, differences},
-};
+use crate::writes::{self, ROUNDS, Random, Step, contents, differences};
 
 const POLICY: &str = r#"{"apiVersion": "policy.karmada.io/v1alpha1",
 "kind": "PropagationPolicy", "metadata": {"name": "all", "namespace": "fleet"},
-"spec": {"resourceSelectors": [{"apiVersion": "*", "kind": "*"}], "placement": {}}}"#;
+"spec": {"resourceSelectors": [{"apiVersion": "*", "kind": "*"}], 
+    "placement": {"clusterAffinity": {"clusterNames": ["member1"]}}}}"#;
 
 /// The namespace that the hub fills on the member, and the one that kubectl fills there.
 const FLEET: &str = "fleet";
 const REFERENCE: &str = "reference";
 
 /// Runs one step on both servers, which must both accept or both refuse it.
-fn play(step: &Step, dir: &Path, hub: &Kubectl, member: &Kubectl) {
+fn play(step: &Step, dir: &Path, hub: &Api, member: &Api) {
     let file = dir.join("objects.json");
     std::fs::write(&file, step.objects.to_string()).expect("written");
-    let run = |kubectl: &Kubectl, namespace: &str| {
+    let run = |api: &Api, namespace: &str| {
         let mut args = step.args.clone();
-        args.extend(["-n", namespace, "-f", path(&file)]);
+        args.extend(["-n", namespace, "-f", file.to_str().unwrap()]);
         // `kubectl replace` reads the version first, and a controller may write before it does.
         let is_race = |error: &String| step.args == ["replace"] && error.contains("(Conflict)");
-        let mut tries = (0..5).map(|_| kubectl.run(&args));
+        let mut tries = (0..5).map(|_| api.kubectl(&args).result());
         tries.find(|result| !result.as_ref().is_err_and(is_race)).expect("no lasting conflict")
     };
     let (ours, real) = (run(hub, FLEET), run(member, REFERENCE));
@@ -46,19 +40,13 @@ fn play(step: &Step, dir: &Path, hub: &Kubectl, member: &Kubectl) {
 
 #[test]
 fn members_match_a_real_server_after_random_writes() {
-    let Some(binary) = kube::or_skip() else { return };
+    let Some(fleet) = SharedFleet::or_skip() else { return };
     let dir = tempfile::tempdir().expect("temp dir");
-    let cluster = Cluster::start(&binary, &Options::named("eu")).expect("a cluster");
-    let Some(fleet) = clusters::hub(dir.path()) else { return };
-    fleet.ok(&["join", "eu", "--cluster-kubeconfig", path(cluster.kubeconfig())]);
-    let hub = &fleet.kubectl;
-    let member =
-        Kubectl { binary: hub.binary.clone(), kubeconfig: cluster.kubeconfig().to_owned() };
-    hub.ok(&["create", "namespace", FLEET]);
-    member.ok(&["create", "namespace", REFERENCE]);
-    let policy = dir.path().join("policy.json");
-    std::fs::write(&policy, POLICY).expect("written");
-    hub.ok(&["apply", "-f", path(&policy)]);
+    let hub = &fleet.hub;
+    let member = fleet.members[0].clone();
+    hub.kubectl(["create", "namespace", FLEET]).ok();
+    member.kubectl(["create", "namespace", REFERENCE]).ok();
+    hub.apply(POLICY);
 
     let random = Random::from_environment();
     eprintln!("KOGGE_SEED={}", random.seed());
@@ -74,8 +62,7 @@ fn members_match_a_real_server_after_random_writes() {
             if remaining.is_empty() {
                 break;
             }
-            let log = || fleet.hub.log_tail(20);
-            assert!(!end.is_over(), "round {round}:\n{}\n{}", remaining.join("\n"), log());
+            assert!(!end.is_over(), "round {round}:\n{}", remaining.join("\n"));
         }
     }
 }

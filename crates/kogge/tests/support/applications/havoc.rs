@@ -3,14 +3,13 @@
 
 use std::{env, fmt};
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{SOON, wait_until};
 use serde_json::Value;
 
 use super::{
-    BOUTIQUE, Fleet, Member, PODINFO,
+    BOUTIQUE, Member, PODINFO, Stage,
     snapshot::{Key, Snapshot},
 };
-use crate::common::SOON;
 
 /// The variable with the seed, to repeat a failed run.
 const SEED: &str = "KOGGE_TEST_SEED";
@@ -42,7 +41,7 @@ impl fmt::Display for Change {
     }
 }
 
-pub fn run(fleet: &Fleet) {
+pub fn run(fleet: &Stage) {
     let seed = env::var(SEED).ok().and_then(|it| it.parse().ok());
     let seed = seed.unwrap_or_else(|| u64::from(std::process::id()));
     // Printed by the harness when the test fails.
@@ -79,7 +78,7 @@ pub fn run(fleet: &Fleet) {
     }
     let available = ["wait", "--for=condition=Available", "deploy", "--all", "-A", "--timeout=90s"];
     fleet.members.iter().for_each(|it| drop(it.ok(&available)));
-    fleet.hub.ok(&available);
+    fleet.hub.kubectl(available).ok();
 }
 
 fn is_target((kind, namespace, _): &Key) -> bool {
@@ -121,12 +120,12 @@ fn change(random: &mut Random, key: &Key, content: &Value) -> (Vec<String>, &'st
     }
 }
 
-fn is_reported(fleet: &Fleet, change: &Change) -> bool {
+fn is_reported(fleet: &Stage, change: &Change) -> bool {
     let (kind, namespace, name) = &change.key;
     let field = format!("involvedObject.kind={kind},involvedObject.name={name}");
     let messages = "jsonpath={range .items[*]}{.reason}: {.message}{\"\\n\"}{end}";
     let args = ["get", "events", "-n", namespace, "--field-selector", &field, "-o", messages];
-    let expected = fleet.hub.run(&args).unwrap_or_default();
+    let expected = fleet.hub.kubectl(args).result().unwrap_or_default();
     let begin = format!("DriftHealed: on {}: ", change.cluster);
     expected.lines().any(|it| it.starts_with(&begin) && it.contains(change.expected))
 }

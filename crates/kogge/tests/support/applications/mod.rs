@@ -10,10 +10,9 @@ pub mod snapshot;
 
 use std::path::Path;
 
-use kogge_testkit::{kubectl, wait_until};
+use kogge_testkit::{Api, SOON, wait_until};
 
 use self::{git::Repository, snapshot::Snapshot};
-use crate::common::{Kubectl, SOON};
 
 /// Namespaces of podinfo, which leaves in the end, and of microservices-demo, which stays.
 const PODINFO: [&str; 4] = ["dev", "staging", "production", "podinfo"];
@@ -32,7 +31,7 @@ const OBJECTS: [(&str, usize); 6] = [
 /// A cluster of the fleet, with the rights of its own administrator.
 pub struct Member {
     pub name: String,
-    pub kubectl: Kubectl,
+    pub api: Api,
     /// Empty for the current context.
     pub context: String,
 }
@@ -43,7 +42,7 @@ impl Member {
         if !self.context.is_empty() {
             all.extend(["--context", &self.context]);
         }
-        self.kubectl.run(&all)
+        self.api.kubectl(&all).result()
     }
 
     #[track_caller]
@@ -53,8 +52,9 @@ impl Member {
     }
 }
 
-pub struct Fleet {
-    pub hub: Kubectl,
+/// The servers and the repository on which the applications run.
+pub struct Stage {
+    pub hub: Api,
     pub members: Vec<Member>,
     pub repository: Repository,
     /// Whether the clusters have a provisioner for volumes.
@@ -62,7 +62,7 @@ pub struct Fleet {
 }
 
 /// Runs all steps. `apps` is the directory with both applications.
-pub fn run(fleet: &Fleet, apps: &Path) {
+pub fn run(fleet: &Stage, apps: &Path) {
     fleet.repository.add(apps, "podinfo");
     fleet.repository.add(apps, "microservices-demo");
     fleet.repository.write("manifests/podinfo.yaml", &git::podinfo());
@@ -78,7 +78,7 @@ pub fn run(fleet: &Fleet, apps: &Path) {
 
 /// Waits until every Kustomization is Ready, and every cluster has all objects and available
 /// Deployments.
-fn arrive(fleet: &Fleet) {
+fn arrive(fleet: &Stage) {
     let ready = [
         "get",
         "kustomizations",
@@ -88,11 +88,11 @@ fn arrive(fleet: &Fleet) {
         "jsonpath={range .items[*]}{.metadata.name}={.status.conditions[?(@.type==\"Ready\")].status} {end}",
     ];
     for name in PODINFO.iter().chain(&BOUTIQUE) {
-        fleet.hub.wait(&ready, &format!("{name}=True "));
+        fleet.hub.shows(ready, &format!("{name}=True "));
     }
     let available = ["wait", "--for=condition=Available", "deploy", "--all", "-A", "--timeout=90s"];
-    fleet.hub.ok(&available);
-    let wanted = Snapshot::of(|args| fleet.hub.run(args)).expect("the hub answers");
+    fleet.hub.kubectl(available).ok();
+    let wanted = Snapshot::of(|args| fleet.hub.kubectl(args).result()).expect("the hub answers");
     for (namespace, least) in OBJECTS {
         let found = wanted.count(namespace);
         assert!(least <= found, "{namespace} has {found} objects on the hub");
@@ -108,13 +108,13 @@ fn arrive(fleet: &Fleet) {
 
 /// Checks that volume claims are bound. Without a provisioner, this is reported and delays nothing
 /// else.
-fn check_claims(fleet: &Fleet) {
+fn check_claims(fleet: &Stage) {
     let claim = ["get", "pvc", "database-primary", "-n", "dev", "-o", "jsonpath={.status.phase}"];
     if fleet.makes_volumes {
-        fleet.hub.wait(&claim, "Bound");
+        fleet.hub.shows(claim, "Bound");
         return;
     }
-    assert_eq!(fleet.hub.ok(&claim), "Pending");
+    assert_eq!(fleet.hub.kubectl(claim).ok(), "Pending");
     let why = |object: &str| fleet.hub.why(object, "dev");
     let output = why("pvc/database-primary");
     for member in &fleet.members {
@@ -130,14 +130,14 @@ fn check_claims(fleet: &Fleet) {
 
 /// Checks the errors of Kustomizations with missing kinds, charts and bases. They delay nothing
 /// else.
-fn check_errors(fleet: &Fleet) {
+fn check_errors(fleet: &Stage) {
     fleet.repository.write("manifests/broken.yaml", &git::broken());
     fleet.repository.commit("what cannot work");
     let output = |name: &str, texts: &[&str]| {
         let ready = "jsonpath={.status.conditions[?(@.type==\"Ready\")].message}";
         let args = ["get", "kustomization", name, "-n", "kogge-system", "-o", ready];
         for text in texts {
-            fleet.hub.wait(&args, text);
+            fleet.hub.shows(args, text);
         }
     };
     output(
@@ -155,7 +155,7 @@ fn check_errors(fleet: &Fleet) {
 }
 
 /// Removes one application from Git. Every cluster deletes it, and keeps the other one.
-fn leave(fleet: &Fleet) {
+fn leave(fleet: &Stage) {
     let before: Vec<Snapshot> = fleet
         .members
         .iter()
@@ -165,7 +165,7 @@ fn leave(fleet: &Fleet) {
     fleet.repository.commit("without podinfo");
     for namespace in PODINFO {
         let get = ["get", "namespace", namespace];
-        fleet.hub.wait_gone(&get);
+        fleet.hub.wait_gone(get);
         for member in &fleet.members {
             wait_until(SOON, &format!("{namespace} leaves {}", member.name), || {
                 member.run(&get).err().filter(|it| it.contains("NotFound"))
@@ -178,20 +178,4 @@ fn leave(fleet: &Fleet) {
             assert_eq!(after.count(namespace), before.count(namespace), "{}", member.name);
         }
     }
-}
-
-/// Returns a `PATH` that starts with kubectl's directory, since the hub builds kustomizations with
-/// it.
-pub fn path_with(kubectl: &Path) -> std::ffi::OsString {
-    let folder = kubectl.parent().expect("kubectl is in a folder").to_owned();
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let all = std::iter::once(folder).chain(std::env::split_paths(&path));
-    std::env::join_paths(all).expect("no folder here has a colon in its name")
-}
-
-/// Returns kubectl and the directory of the applications. `None` if one is missing.
-pub fn or_skip(kubeconfig: std::path::PathBuf) -> Option<(Kubectl, std::path::PathBuf)> {
-    let apps = kogge_testkit::apps::or_skip()?;
-    let binary = kubectl::or_skip(kubectl::Version::V1_37)?;
-    Some((Kubectl { binary, kubeconfig }, apps))
 }

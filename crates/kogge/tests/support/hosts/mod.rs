@@ -6,7 +6,6 @@ use std::{
     fs,
     io::{self, Read as _, Write as _},
     net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream},
-    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     process::Command,
     thread,
@@ -15,18 +14,15 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_testkit::{
-    Process, TempDir, kubectl,
-    kubectl::Version,
+    Api, Hub, Process, SOON, Setup, TempDir,
     network::{Fault, Host, Network},
     process::Leash,
+    programs::kogge_path,
     wait_until,
 };
 use serde_json::{Value, json};
 
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::Member as Cluster,
-};
+use crate::pulled::Member as Cluster;
 
 /// The status address of each agent, on its own host.
 const STATUS: &str = "127.0.0.1:8080";
@@ -34,20 +30,12 @@ const STATUS: &str = "127.0.0.1:8080";
 /// The gossip port on each host.
 const PORT: u16 = 7946;
 
-pub struct Fleet {
+pub struct Hosts {
     pub members: Vec<Member>,
     pub hub: Hub,
+    pub hub_host: Host,
     pub network: Network,
     dir: TempDir,
-}
-
-pub struct Hub {
-    pub kubectl: Kubectl,
-    pub process: Process,
-    pub host: Host,
-    /// The number of starts.
-    starts: usize,
-    dir: PathBuf,
 }
 
 /// An agent and its cluster, which is served on the agent's loopback.
@@ -57,23 +45,27 @@ pub struct Member {
     /// `None` for a real cluster, and for one that was stopped.
     pub cluster: Option<Cluster>,
     /// kubectl for the cluster.
-    pub kubectl: Kubectl,
+    pub api: Api,
     pub host: Host,
     starts: usize,
     dir: PathBuf,
 }
 
-impl Fleet {
+impl Hosts {
     /// Starts a hub, and creates `count` hosts without agents. So all addresses are known before
     /// the first agent starts.
     pub fn or_skip(count: usize) -> Option<(Self, Vec<Host>)> {
         let dir = tempfile::tempdir().unwrap();
-        let binary = kubectl::or_skip(Version::V1_37)?;
         let mut network = Network::or_skip()?;
-        let host = network.host().unwrap();
-        let hub = Hub::start(dir.path(), host, &binary);
+        let hub_host = network.host().unwrap();
+        let args =
+            [format!("--bind-address={}", hub_host.address()), format!("--gossip-port={PORT}")];
+        let mut setup =
+            Setup::or_skip(&args.each_ref().map(String::as_str))?.at_place(hub_host.place());
+        setup.port = 6443;
+        let hub = setup.hub();
         let hosts = (0..count).map(|_| network.host().unwrap()).collect();
-        Some((Self { members: Vec::new(), hub, network, dir }, hosts))
+        Some((Self { members: Vec::new(), hub, hub_host, network, dir }, hosts))
     }
 
     /// Starts an agent on each host, with the names `c01` and so on. `advertise` has the addresses
@@ -94,17 +86,16 @@ impl Fleet {
     pub fn join_real(&mut self, host: Host, name: &str, kubeconfig: &Path, port: u16) {
         let here: SocketAddr = (Ipv4Addr::LOCALHOST, port).into();
         forward(host.listen(here).unwrap(), here);
-        let binary = kubectl::or_skip(Version::V1_37).unwrap();
-        self.join_beside(host, name, Kubectl { binary, kubeconfig: kubeconfig.to_owned() });
+        self.join_beside(host, name, Api::at(kubeconfig));
     }
 
     /// Starts an agent for the cluster of `kubectl`, which runs elsewhere.
-    pub fn join_beside(&mut self, host: Host, name: &str, kubectl: Kubectl) {
-        let args = self.hub.token(name);
+    pub fn join_beside(&mut self, host: Host, name: &str, api: Api) {
+        let args = self.hub.token(&[name]);
         let dir = self.dir.path().to_owned();
-        let agent = run_agent(&host, &dir, name, &kubectl, &args, 1);
+        let agent = run_agent(&host, &dir, name, &api, &args, 1);
         let name = name.to_owned();
-        let mut member = Member { name, agent, cluster: None, kubectl, host, starts: 1, dir };
+        let mut member = Member { name, agent, cluster: None, api, host, starts: 1, dir };
         member.agent.wait_log("is a member of the fleet", SOON);
         self.members.push(member);
     }
@@ -112,16 +103,14 @@ impl Fleet {
     /// Starts a cluster that other hosts reach, at port 6443.
     pub fn start_cluster(&self, host: &Host, name: &str) -> Cluster {
         let listener = host.listen((host.address(), 6443).into()).unwrap();
-        let binary = on(host, self.dir.path(), name, &kubectl::or_skip(Version::V1_37).unwrap());
-        let outside = Kubectl { binary, kubeconfig: PathBuf::new() };
-        Cluster::start_at(listener, self.dir.path(), name, &outside)
+        start_cluster(listener, host, self.dir.path(), name)
     }
 
     /// Starts a cluster without an agent on a host of its own. The hub connects to it.
     pub fn join_push_cluster(&self, host: &Host, name: &str) -> Cluster {
         let cluster = self.start_cluster(host, name);
-        let joined = joined(name, &cluster.kubectl.kubeconfig);
-        self.hub.apply(&format!("{name}.json"), &joined);
+        let joined = joined(name, &cluster.api.kubeconfig);
+        self.hub.api.apply(&joined);
         cluster
     }
 
@@ -138,7 +127,7 @@ impl Fleet {
     pub fn wait_all_alive(&self) {
         let all = self.members.len() + 1;
         let is_whole = |view: &Value| count(view, "Alive") == all;
-        wait_until(SOON, "the hub sees all alive", || is_whole(&self.hub.view()).then_some(()));
+        wait_until(SOON, "the hub sees all alive", || is_whole(&view_of(&self.hub)).then_some(()));
         for member in &self.members {
             wait_until(SOON, &format!("{} sees all alive", member.name), || {
                 is_whole(&member.view()).then_some(())
@@ -149,7 +138,7 @@ impl Fleet {
     /// Returns the changes of members' states in all logs, as `observer: member=State`.
     pub fn news(&self) -> Vec<String> {
         let logs = self.members.iter().map(|it| (it.name.as_str(), it.logs()));
-        let logs = logs.chain([("hub", self.hub.logs())]);
+        let logs = logs.chain([("hub", self.hub.setup.logs())]);
         let output = |(by, log): (&str, String)| -> Vec<String> {
             let args =
                 log.lines().filter_map(|it| it.split_once("member changed its state member="));
@@ -182,64 +171,9 @@ impl Fleet {
     }
 }
 
-impl Hub {
-    fn start(dir: &Path, host: Host, binary: &Path) -> Self {
-        let kubeconfig = dir.join("hub-data/kubeconfig");
-        let kubectl = Kubectl { binary: on(&host, dir, "hub", binary), kubeconfig };
-        let process = run_hub(&host, dir, 1);
-        Self { kubectl, process, host, starts: 1, dir: dir.to_owned() }
-    }
-
-    /// Restarts the hub at the same address.
-    pub fn restart(&mut self) {
-        self.starts += 1;
-        self.process = run_hub(&self.host, &self.dir, self.starts);
-    }
-
-    /// Returns the output of a kogge command.
-    #[track_caller]
-    pub fn ok(&self, args: &[&str]) -> String {
-        let mut command = kogge(&self.host);
-        command.args(args).arg("--kubeconfig").arg(&self.kubectl.kubeconfig);
-        let output = command.output().unwrap();
-        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "kogge {args:?}: {stderr}");
-        String::from_utf8(output.stdout).unwrap()
-    }
-
-    /// Returns the arguments of the `kogge agent` command that joins a cluster.
-    fn token(&self, name: &str) -> Vec<String> {
-        let line = self.ok(&["token", "create", name]);
-        line.split_whitespace().skip(1).map(str::to_owned).collect()
-    }
-
-    /// Returns the fleet as the hub sees it, or null while the hub is down.
-    pub fn view(&self) -> Value {
-        let mut command = kogge(&self.host);
-        command.args(["gossip", "-o", "json", "--kubeconfig"]).arg(&self.kubectl.kubeconfig);
-        serde_json::from_slice(&command.output().unwrap().stdout).unwrap_or_default()
-    }
-
-    pub fn apply(&self, file: &str, text: &str) {
-        let path = self.dir.join(file);
-        fs::write(&path, text).unwrap();
-        self.kubectl.ok(&["apply", "-f", path.to_str().unwrap()]);
-    }
-
-    fn logs(&self) -> String {
-        logs(&self.dir, "hub", self.starts)
-    }
-}
-
-fn run_hub(host: &Host, dir: &Path, start: usize) -> Process {
-    let mut command = kogge(host);
-    let address = host.address().to_string();
-    command.args(["hub", "--bind-address", &address, "--port", "6443"]);
-    command.args(["--gossip-port", &PORT.to_string(), "--data-dir"]).arg(dir.join("hub-data"));
-    let log = dir.join(format!("hub.{start}.log"));
-    let mut hub = Process::spawn("hub", command, &log, Leash::Watchdog).unwrap();
-    hub.wait_log("kogge token create", SOON);
-    hub
+/// Returns the fleet as the hub sees it, or null while the hub is down.
+pub fn view_of(hub: &Hub) -> Value {
+    serde_json::from_str(&hub.api.kogge("gossip -o json").out).unwrap_or_default()
 }
 
 impl Member {
@@ -251,25 +185,21 @@ impl Member {
         advertise: Option<&SocketAddr>,
     ) -> Self {
         let listener = host.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-        let binary = kubectl::or_skip(Version::V1_37).unwrap();
-        let outside = Kubectl { binary: on(&host, dir, name, &binary), kubeconfig: PathBuf::new() };
-        let cluster = Cluster::start_at(listener, dir, name, &outside);
-        let kubeconfig = cluster.kubectl.kubeconfig.clone();
-        let kubectl = Kubectl { kubeconfig, ..outside };
-        let mut args = hub.token(name);
+        let cluster = start_cluster(listener, &host, dir, name);
+        let api = cluster.api.clone();
+        let mut args = hub.token(&[name]);
         args.extend(advertise.map(|it| format!("--gossip-advertise={it}")));
-        let agent = run_agent(&host, dir, name, &kubectl, &args, 1);
+        let agent = run_agent(&host, dir, name, &api, &args, 1);
         let dir = dir.to_owned();
         let name = name.to_owned();
-        Self { name, agent, cluster: Some(cluster), kubectl, host, starts: 1, dir }
+        Self { name, agent, cluster: Some(cluster), api, host, starts: 1, dir }
     }
 
     /// Restarts the agent on the same host.
     pub fn restart(&mut self) {
         self.starts += 1;
         let args = ["agent".to_owned()];
-        self.agent =
-            run_agent(&self.host, &self.dir, &self.name, &self.kubectl, &args, self.starts);
+        self.agent = run_agent(&self.host, &self.dir, &self.name, &self.api, &args, self.starts);
     }
 
     /// Returns the fleet as the agent sees it, or null while the agent is down.
@@ -294,16 +224,23 @@ impl Member {
     }
 }
 
+/// Starts a simulated cluster that the test reaches from its host.
+fn start_cluster(listener: TcpListener, host: &Host, dir: &Path, name: &str) -> Cluster {
+    let mut cluster = Cluster::start_at(listener, dir, name);
+    cluster.api = cluster.api.from_place(host.place());
+    cluster
+}
+
 fn run_agent(
     host: &Host,
     dir: &Path,
     name: &str,
-    kubectl: &Kubectl,
+    api: &Api,
     args: &[String],
     start: usize,
 ) -> Process {
     let mut command = kogge(host);
-    command.args(args).arg("--kubeconfig").arg(&kubectl.kubeconfig);
+    command.args(args).arg("--kubeconfig").arg(&api.kubeconfig);
     command.arg("--data-dir").arg(dir.join(name));
     command.args(["--gossip-address", &format!("{}:{PORT}", host.address())]);
     command.args(["--status-address", STATUS]);
@@ -312,7 +249,7 @@ fn run_agent(
 }
 
 fn kogge(host: &Host) -> Command {
-    host.command(Path::new(env!("CARGO_BIN_EXE_kogge")))
+    host.command(&kogge_path())
 }
 
 /// Returns a Cluster and the Secret with its credentials.
@@ -338,17 +275,6 @@ fn joined(name: &str, kubeconfig: &Path) -> String {
         "spec": {"syncMode": "Push", "apiEndpoint": server,
             "secretRef": {"name": name, "namespace": "kogge-system"}}});
     json!({"apiVersion": "v1", "kind": "List", "items": [secret, cluster]}).to_string()
-}
-
-/// Writes a script that runs a program on a host.
-fn on(host: &Host, dir: &Path, name: &str, binary: &Path) -> PathBuf {
-    let command = host.command(binary);
-    let args = command.get_args().map(|it| format!("'{}'", it.to_str().unwrap()));
-    let args: Vec<String> = args.collect();
-    let script = dir.join(format!("{name}.kubectl"));
-    fs::write(&script, format!("#!/bin/sh\nexec nsenter {} \"$@\"\n", args.join(" "))).unwrap();
-    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
-    script
 }
 
 fn logs(dir: &Path, name: &str, starts: usize) -> String {

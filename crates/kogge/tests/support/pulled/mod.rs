@@ -1,16 +1,10 @@
-//! A hub and agents as real processes, and simulated clusters that the hub does not connect to.
+//! Simulated clusters with a socket, for a hub and agents that run as processes.
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 #![expect(clippy::unwrap_used, reason = "test helpers")]
 
 pub mod gate;
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::Output,
-    sync::Arc,
-    time::Duration,
-};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::StreamExt as _;
@@ -22,11 +16,9 @@ use kogge_apiserver::{
 };
 use kogge_sim::{Faults, SimMember, SimOptions};
 use kogge_store::Embedded;
-use kogge_testkit::{Process, process::Leash};
+use kogge_testkit::Api;
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, runtime::Runtime};
-
-use crate::common::{Kubectl, SOON, kogge, path_with_helm};
 
 pub const POLICY: &str = r#"{"apiVersion": "policy.karmada.io/v1alpha1",
 "kind": "ClusterPropagationPolicy", "metadata": {"name": "all"},
@@ -40,27 +32,22 @@ pub fn now() -> Timestamp {
 
 /// A simulated cluster with an API on a socket.
 pub struct Member {
-    pub kubectl: Kubectl,
+    pub api: Api,
     served: (SimMember, Serving, Runtime),
 }
 
 impl Member {
-    pub fn start(dir: &Path, name: &str, hub: &Kubectl) -> Self {
+    pub fn start(dir: &Path, name: &str) -> Self {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        Self::start_at(listener, dir, name, hub)
+        Self::start_at(listener, dir, name)
     }
 
-    pub fn start_at(
-        listener: std::net::TcpListener,
-        dir: &Path,
-        name: &str,
-        hub: &Kubectl,
-    ) -> Self {
+    pub fn start_at(listener: std::net::TcpListener, dir: &Path, name: &str) -> Self {
         let runtime = Runtime::new().unwrap();
         let kubeconfig = dir.join(format!("{name}.kubeconfig"));
         let (sim, serving) = runtime.block_on(serve(listener, name, &kubeconfig));
-        let kubectl = Kubectl { binary: hub.binary.clone(), kubeconfig };
-        Self { kubectl, served: (sim, serving, runtime) }
+        let api = Api::at(kubeconfig);
+        Self { api, served: (sim, serving, runtime) }
     }
 
     pub fn faults(&self) -> &Faults {
@@ -125,101 +112,10 @@ pub fn serve_api(
     serving
 }
 
-/// `kogge hub`, as a process.
-pub struct Hub {
-    pub kubectl: Kubectl,
-    pub process: Process,
-    dir: PathBuf,
-    life: String,
-    /// More arguments for each start.
-    pub args: Vec<String>,
-}
-
-impl Hub {
-    /// Starts a hub whose agents' certificates have the lifetime `life`.
-    pub fn or_skip(dir: &Path, life: &str) -> Option<Self> {
-        Self::or_skip_with(dir, life, &[])
-    }
-
-    /// Like `or_skip`, with more arguments at each start.
-    pub fn or_skip_with(dir: &Path, life: &str, args: &[&str]) -> Option<Self> {
-        let kubectl = Kubectl::or_skip(dir.join("hub-data/kubeconfig"))?;
-        let args: Vec<String> = args.iter().map(|it| (*it).to_owned()).collect();
-        let process = start(dir, life, "0", &args);
-        Some(Self { kubectl, process, dir: dir.to_owned(), life: life.to_owned(), args })
-    }
-
-    /// Restarts the hub at the same port.
-    pub fn restart(&mut self) {
-        let port = self.port();
-        self.start_at(&port);
-    }
-
-    /// Starts the hub at a port, with its present data directory.
-    pub fn start_at(&mut self, port: &str) {
-        self.process = start(&self.dir, &self.life, port, &self.args);
-    }
-
-    /// Returns the port of the last start.
-    pub fn port(&self) -> String {
-        let url = fs::read_to_string(&self.kubectl.kubeconfig).unwrap();
-        let server = url.lines().find(|it| it.contains("server:")).unwrap();
-        server.trim().trim_end_matches('"').rsplit(':').next().unwrap().to_owned()
-    }
-
-    pub fn run(&self, args: &[&str]) -> Output {
-        let kubeconfig = &self.kubectl.kubeconfig;
-        kogge().args(args).arg("--kubeconfig").arg(kubeconfig).output().unwrap()
-    }
-
-    #[track_caller]
-    pub fn ok(&self, args: &[&str]) -> String {
-        let output = self.run(args);
-        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "kogge {args:?}: {stderr}");
-        String::from_utf8(output.stdout).unwrap()
-    }
-
-    /// Returns the arguments of the `kogge agent` command that `kogge token create` prints.
-    pub fn token(&self, args: &[&str]) -> Vec<String> {
-        let printed = self.ok(&[&["token", "create"], args].concat());
-        assert_eq!(printed.lines().count(), 1, "{printed}");
-        let args = printed.split_whitespace().map(str::to_owned);
-        args.skip(1).collect()
-    }
-
-    /// Like `token`, for an agent that listens only on loopback.
-    pub fn local_token(&self, cluster: &str) -> Vec<String> {
-        [self.token(&[cluster]), vec!["--gossip-address=127.0.0.1:0".to_owned()]].concat()
-    }
-
-    pub fn apply(&self, file: &str, text: &str) {
-        let path = self.dir.join(file);
-        fs::write(&path, text).unwrap();
-        self.kubectl.ok(&["apply", "-f", path.to_str().unwrap()]);
-    }
-}
-
-fn start(dir: &Path, life: &str, port: &str, args: &[String]) -> Process {
-    let mut command = kogge();
-    command.args(["hub", "--agent-certificate-life", life, "--port", port, "--data-dir"]);
-    command.arg(dir.join("hub-data")).args(args).env("PATH", path_with_helm());
-    let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog).unwrap();
-    hub.wait_log("kogge token create", SOON);
-    hub
-}
-
 /// Gives the hub's administrators all rights on a cluster.
-pub fn admit_admins(cluster: &Kubectl) {
+pub fn admit_admins(cluster: &Api) {
     let (role, group) = ("--clusterrole=cluster-admin", "--group=kogge:cluster-admins");
-    cluster.ok(&["create", "clusterrolebinding", "fleet-admins", role, group]);
-}
-
-/// Starts `kogge agent` for a cluster, with the data directory `dir`.
-pub fn agent(dir: &Path, member: &Path, args: &[String]) -> Process {
-    let mut command = kogge();
-    command.args(args).arg("--kubeconfig").arg(member).arg("--data-dir").arg(dir);
-    Process::spawn("agent", command, &dir.with_extension("log"), Leash::Watchdog).unwrap()
+    cluster.kubectl(["create", "clusterrolebinding", "fleet-admins", role, group]).ok();
 }
 
 /// Sends a request to the hub with the certificate of an agent. Returns the first two lines of the

@@ -7,21 +7,19 @@ use std::{
 
 use kogge_model::ObjectKey;
 use kogge_plan::{Action, Change, Field, Plan, compare};
-use kogge_testkit::{Deadline, manifests, wait_until};
+use kogge_testkit::{Api, Deadline, SOON, manifests, wait_until};
 use serde_json::{Value, json};
-
-use crate::common::{Kubectl, SOON};
 
 type Objects = BTreeMap<ObjectKey, Value>;
 
 /// A namespace of a fleet with the clusters `member1` and `member2`.
-pub struct Fleet<'a> {
-    pub hub: &'a Kubectl,
-    pub members: &'a [Kubectl; 2],
+pub struct Planned<'a> {
+    pub hub: &'a Api,
+    pub members: &'a [Api; 2],
     pub namespace: &'a str,
 }
 
-impl Fleet<'_> {
+impl Planned<'_> {
     /// Writes `plan.yaml`, with this namespace in place of `shop`.
     pub fn write(&self, manifests: &str) {
         let file = self.hub.kubeconfig.with_file_name("plan.yaml");
@@ -39,8 +37,8 @@ impl Fleet<'_> {
     pub fn check(&self, args: &str, change: impl FnOnce()) -> String {
         let before = self.members.each_ref().map(|it| self.objects(it));
         // The second plan would be empty if the first one had changed the hub.
-        let text = self.hub.kogge(&format!("plan {args}")).ok();
-        let json = self.hub.kogge(&format!("plan {args} -o json")).ok();
+        let text = self.hub.kogge(format!("plan {args}")).ok();
+        let json = self.hub.kogge(format!("plan {args} -o json")).ok();
         let plan: Plan = serde_json::from_str(&json).expect("a plan");
         assert!(plan.has_changes(), "{text}");
         change();
@@ -59,9 +57,9 @@ impl Fleet<'_> {
         text
     }
 
-    fn objects(&self, cluster: &Kubectl) -> Objects {
+    fn objects(&self, cluster: &Api) -> Objects {
         let line = format!("get deploy,svc,cm,secret -o json -n {}", self.namespace);
-        let list: Value = serde_json::from_str(&cluster.line(&line).ok()).expect("a list");
+        let list: Value = serde_json::from_str(&cluster.kubectl(&line).ok()).expect("a list");
         let content = |it: &Value| json!({"spec": it["spec"], "data": it["data"]});
         let all = list["items"].as_array().into_iter().flatten();
         all.map(|it| (ObjectKey::of(it), content(it)))
@@ -119,8 +117,8 @@ pub fn policy(clusters: &[&str], more: &str) -> String {
     format!("{policy}  propagateDeps: true\n  {more}\n")
 }
 
-pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
-    let (fleet, both) = (Fleet { hub, members, namespace: "planned" }, ["member1", "member2"]);
+pub fn run(hub: &Api, members: &[Api; 2]) {
+    let (fleet, both) = (Planned { hub, members, namespace: "planned" }, ["member1", "member2"]);
     let text = fleet.check_apply(&(app("1", "hunter1") + &policy(&both, "") + MIRROR));
     assert_has(&text, "member1, member2\n  + create namespace/planned\n");
     assert_has(&hub.kogge("plan -f plan.yaml --exit-code").ok(), "No changes.");
@@ -139,5 +137,5 @@ pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
 
     assert_has(&fleet.check_apply(&policy(&["gone"], "")), "stays on member1");
     assert_has(&fleet.check_apply(&policy(&["member1"], "")), "from member2 (-2) to member1 (+2)");
-    hub.line("delete namespace planned --wait=false").ok();
+    hub.delete("namespace planned --wait=false");
 }

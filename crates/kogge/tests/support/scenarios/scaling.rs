@@ -1,8 +1,6 @@
 //! Scales a Deployment with the manifests of the guide, on simulated or real clusters.
 
-use kogge_testkit::manifests::policy;
-
-use crate::common::Kubectl;
+use kogge_testkit::{Api, manifests::policy};
 
 fn manifest(index: usize) -> &'static str {
     let blocks = include_str!("../../../../../docs/guide/autoscale-pods.md").split("```");
@@ -17,9 +15,9 @@ pub fn cron() -> &'static str {
     manifest(1)
 }
 
-pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
-    let run = |line: &str| hub.line(&format!("-n scaled {line}")).ok();
-    let apply = |manifest: &str| hub.send("apply -n scaled", manifest);
+pub fn run(hub: &Api, members: &[Api; 2]) {
+    let run = |line: &str| hub.kubectl(format!("-n scaled {line}")).ok();
+    let apply = |manifest: &str| hub.kubectl_with("apply -n scaled", manifest).ok();
     let status = |text: &str| hub.shows("-n scaled get fhpa web -o jsonpath={.status}", text);
     let each_runs = |pods: u32| {
         for member in members {

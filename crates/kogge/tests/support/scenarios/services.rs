@@ -1,8 +1,6 @@
 //! ServiceExport and ServiceImport, on simulated and on real clusters.
 
-use kogge_testkit::wait_until;
-
-use crate::common::{Kubectl, SOON};
+use kogge_testkit::{Api, SOON, wait_until};
 
 const GUIDE: &str = include_str!("../../../../../docs/guide/services.md");
 
@@ -21,7 +19,7 @@ spec:
     name: serviceimports.multicluster.x-k8s.io";
 
 /// Services of the same name go in opposite directions, in two namespaces.
-pub fn run(hub: &Kubectl, [one, two]: &[Kubectl; 2]) {
+pub fn run(hub: &Api, [one, two]: &[Api; 2]) {
     follow_guide(hub, "east", block("yaml\n"));
     let reversed =
         block("yaml\n").replace("[member2]", "[ member1 ]").replace("[member1]", "[member2]");
@@ -31,21 +29,21 @@ pub fn run(hub: &Kubectl, [one, two]: &[Kubectl; 2]) {
     one.shows("-n west get endpointslices -l service.kubernetes.io/headless", "imported-member2-");
     for (namespace, from, to) in [("east", one, two), ("west", two, one)] {
         for pods in [2, 0, 3] {
-            hub.line(&format!("-n {namespace} scale deployment cart --replicas={pods}")).ok();
+            hub.kubectl(format!("-n {namespace} scale deployment cart --replicas={pods}")).ok();
             wait_copied(namespace, from, to, pods);
         }
     }
-    hub.line("-n east wait resourcebindings --all --for=condition=FullyApplied").ok();
+    hub.kubectl("-n east wait resourcebindings --all --for=condition=FullyApplied").ok();
 
-    hub.send("apply", DEFINITIONS);
+    hub.apply(DEFINITIONS);
     one.shows("get crds", "serviceexports");
     two.shows("get crds", "serviceimports");
-    hub.line("-n west delete serviceexport cart").ok();
+    hub.delete("-n west serviceexport cart");
     hub.shows("-n west get serviceimports", "False no ServiceExport cart");
     one.shows("-n west get endpointslices -o jsonpath={.items}", "[]");
     assert!(hub.kogge("why serviceimport/cart -n west").out.contains("NoExport"));
-    hub.line("delete namespace west --wait=false").ok();
-    one.wait_gone(&["-n", "west", "get", "service", "derived-cart"]);
+    hub.delete("namespace west --wait=false");
+    one.wait_gone(["-n", "west", "get", "service", "derived-cart"]);
     wait_copied("east", one, two, 3);
 }
 
@@ -53,20 +51,20 @@ pub fn block(tag: &str) -> &'static str {
     GUIDE.split("```").find_map(|it| it.strip_prefix(tag)).expect("a block")
 }
 
-pub fn follow_guide(hub: &Kubectl, namespace: &str, manifests: &str) {
-    hub.line(&format!("create namespace {namespace}")).ok();
-    hub.send(&format!("-n {namespace} apply"), manifests);
+pub fn follow_guide(hub: &Api, namespace: &str, manifests: &str) {
+    hub.create(format!("namespace {namespace}"));
+    hub.kubectl_with(&format!("-n {namespace} apply"), manifests).ok();
     for line in block("sh\n").lines().skip(1) {
-        hub.line(&line.replace("kubectl", &format!("-n {namespace}"))).ok();
+        hub.kubectl(line.replace("kubectl", &format!("-n {namespace}"))).ok();
     }
 }
 
 /// Waits until the importer has the exporter's endpoints, and no others.
 #[track_caller]
-pub fn wait_copied(namespace: &str, from: &Kubectl, to: &Kubectl, count: usize) {
-    let endpoints = |cluster: &Kubectl, service: &str| {
+pub fn wait_copied(namespace: &str, from: &Api, to: &Api, count: usize) {
+    let endpoints = |cluster: &Api, service: &str| {
         let get = format!("get endpointslices -l kubernetes.io/service-name={service}");
-        cluster.line(&format!("-n {namespace} {get} -o jsonpath={{..endpoints[*]}}")).ok()
+        cluster.kubectl(format!("-n {namespace} {get} -o jsonpath={{..endpoints[*]}}")).ok()
     };
     wait_until(SOON, &format!("{count} endpoints are imported in {namespace}"), || {
         let copied = endpoints(to, "derived-cart");

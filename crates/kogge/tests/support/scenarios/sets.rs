@@ -1,41 +1,40 @@
 //! A StatefulSet and a DaemonSet whose restore needs the bytes of Go's JSON encoder.
 
 use kogge_model::object::{items, name, text};
+use kogge_testkit::Api;
 use serde_json::Value;
-
-use crate::common::Kubectl;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/scenarios/sets.yaml");
 
 const SETS: [&str; 2] = ["statefulset/db", "daemonset/logs"];
 
 /// Creates both in the namespace `sets`, each with two revisions.
-pub fn install(cluster: &Kubectl) {
-    cluster.ok(&["apply", "-f", FILE]);
+pub fn install(cluster: &Api) {
+    cluster.kubectl(["apply", "-f", FILE]).ok();
     wait(cluster, "sets");
     for set in SETS {
-        cluster.ok(&["set", "image", set, "app=second", "-n=sets"]);
+        cluster.kubectl(["set", "image", set, "app=second", "-n=sets"]).ok();
     }
     wait(cluster, "sets");
 }
 
 /// Checks that the copies in a namespace run, and have adopted the revisions of the originals.
 #[track_caller]
-pub fn check_restored(cluster: &Kubectl, namespace: &str) {
+pub fn check_restored(cluster: &Api, namespace: &str) {
     wait(cluster, namespace);
     let original = revisions(cluster, "sets");
     assert_eq!((original.len(), revisions(cluster, namespace)), (4, original));
 }
 
 #[track_caller]
-fn wait(cluster: &Kubectl, namespace: &str) {
+fn wait(cluster: &Api, namespace: &str) {
     for set in SETS {
-        cluster.ok(&["rollout", "status", set, "-n", namespace, "--timeout=60s"]);
+        cluster.kubectl(["rollout", "status", set, "-n", namespace, "--timeout=60s"]).ok();
     }
 }
 
-fn revisions(cluster: &Kubectl, namespace: &str) -> Vec<String> {
-    let list = cluster.ok(&["get", "controllerrevisions", "-n", namespace, "-o=json"]);
+fn revisions(cluster: &Api, namespace: &str) -> Vec<String> {
+    let list = cluster.kubectl(["get", "controllerrevisions", "-n", namespace, "-o=json"]).ok();
     let list: Value = serde_json::from_str(&list).unwrap();
     let line = |it: &Value| {
         format!(

@@ -1,6 +1,6 @@
 //! The commands of the guide "Roll out in stages".
 
-use crate::common::Kubectl;
+use kogge_testkit::Api;
 
 const GUIDE: &str = include_str!("../../../../../docs/guide/stages.md");
 
@@ -27,15 +27,15 @@ fn blocks(tag: &str) -> Vec<&'static str> {
     GUIDE.split("```").filter_map(|it| it.strip_prefix(tag)).collect()
 }
 
-pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
-    hub.send("apply", POLICY);
+pub fn run(hub: &Api, members: &[Api; 2]) {
+    hub.apply(POLICY);
     let mut printed = String::new();
     for (index, states) in STATES.into_iter().enumerate() {
         for line in blocks("sh\n")[index].lines() {
             match line.split_once(' ').expect("a program and its arguments") {
                 ("kogge", arguments) => printed += &hub.kogge(arguments).ok(),
-                (_, "apply -f stages.yaml") => hub.send("apply", blocks("yaml\n")[0]),
-                (_, arguments) => drop(hub.line(arguments).ok()),
+                (_, "apply -f stages.yaml") => hub.apply(blocks("yaml\n")[0]),
+                (_, arguments) => drop(hub.kubectl(arguments).ok()),
             }
         }
         for (member, state) in members.iter().zip(states) {
@@ -47,7 +47,7 @@ pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     assert!(printed.contains(&shown), "{printed}");
     members[1].shows("-n store get deploy web -o jsonpath=<{.metadata.generation}>", "<2>");
     hub.kogge("rollout status store -n store --watch").fails("revision 3 was undone");
-    hub.line("-n store rollout undo deploy/web").ok();
+    hub.kubectl("-n store rollout undo deploy/web").ok();
     hub.shows("-n store get stagedrollout store", "4 Complete");
-    hub.line("-n store rollout status deploy/web --timeout=1m").ok();
+    hub.kubectl("-n store rollout status deploy/web --timeout=1m").ok();
 }

@@ -6,9 +6,8 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use http::Request;
 use hyper_util::rt::TokioIo;
+use kogge_testkit::SOON;
 use tokio_tungstenite::{WebSocketStream, tungstenite::protocol::Role};
-
-use crate::common::SOON;
 
 /// Returns the first message with content. A log starts with an empty one.
 pub fn first_message(kubeconfig: &Path, path: &str) -> String {

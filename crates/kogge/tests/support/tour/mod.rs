@@ -12,20 +12,18 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_testkit::{Process, kubectl, process::Leash, wait_until};
-
-use crate::common::{Kubectl, SOON};
+use kogge_testkit::{Api, Process, SOON, process::Leash, wait_until};
 
 /// kubectl on the fleet, with arguments in one line.
 pub struct Tour {
-    pub kubectl: Kubectl,
+    pub api: Api,
     /// Streams use SPDY otherwise.
     pub websockets: bool,
 }
 
 impl Tour {
     pub fn command(&self, line: &str) -> Command {
-        let mut command = kubectl::command(&self.kubectl.binary, &self.kubectl.kubeconfig);
+        let mut command = self.api.kubectl_command();
         for stream in ["REMOTE_COMMAND", "PORT_FORWARD"] {
             command.env(format!("KUBECTL_{stream}_WEBSOCKETS"), self.websockets.to_string());
         }
@@ -61,7 +59,7 @@ impl Tour {
     }
 
     pub fn spawn(&self, line: &str) -> Process {
-        let log = self.kubectl.kubeconfig.with_file_name(format!("{}.log", uuid::Uuid::new_v4()));
+        let log = self.api.kubeconfig.with_file_name(format!("{}.log", uuid::Uuid::new_v4()));
         Process::spawn("kubectl", self.command(line), &log, Leash::Watchdog).unwrap()
     }
 
@@ -106,7 +104,7 @@ impl Tour {
 
     pub fn read_as_browser(&self, namespace: &str, cluster: &str) {
         let (kubeconfig, pods) =
-            (&self.kubectl.kubeconfig, format!("/api/v1/namespaces/{namespace}/pods"));
+            (&self.api.kubeconfig, format!("/api/v1/namespaces/{namespace}/pods"));
         let event = browser::first_message(kubeconfig, &format!("{pods}?watch=1"));
         assert_eq!(serde_json::from_str::<serde_json::Value>(&event).unwrap()["type"], "ADDED");
         // Without `follow`, kube-apiserver drops the bytes that arrive with the end of the log.

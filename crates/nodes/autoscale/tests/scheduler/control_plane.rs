@@ -76,6 +76,7 @@ impl ControlPlane {
         let options = Options {
             apiserver: API_SERVER_FLAGS.map(str::to_owned).into(),
             runs_controllers: false,
+            runs_scheduler: true,
             scheduler: extender.configuration(),
             ..Options::named("judge")
         };

@@ -13,9 +13,9 @@ use tempfile::TempDir;
 use super::certs::{self, Admin, Files};
 use super::components::{self, Ports};
 use super::probe::Probe;
-use crate::ports;
 use crate::process::{Leash, Process};
 use crate::wait::{Deadline, poll};
+use crate::{Api, kogge, ports};
 
 /// Time for one component to become ready. A busy machine needs a good part of it.
 const START_LIMIT: Duration = Duration::from_mins(1);
@@ -37,6 +37,8 @@ pub struct Options {
     pub controllers: Vec<String>,
     /// Whether the controller manager runs. Without it no namespace gets a service account.
     pub runs_controllers: bool,
+    /// Whether the scheduler runs. Without it a pod stays `Pending`, unless it names its node.
+    pub runs_scheduler: bool,
     /// Further lines of the scheduler's configuration file, such as its `extenders`.
     pub scheduler: String,
     /// Folder for its files, which then stay. Without it they go to a temporary folder.
@@ -51,6 +53,7 @@ impl Default for Options {
             apiserver: Vec::new(),
             controllers: Vec::new(),
             runs_controllers: true,
+            runs_scheduler: false,
             scheduler: String::new(),
             dir: None,
         }
@@ -60,6 +63,11 @@ impl Default for Options {
 impl Options {
     pub fn named(name: &str) -> Self {
         Self { name: name.to_owned(), ..Self::default() }
+    }
+
+    #[must_use]
+    pub fn with_scheduler(self) -> Self {
+        Self { runs_scheduler: true, ..self }
     }
 }
 
@@ -106,6 +114,19 @@ impl Cluster {
         &self.kubeconfig
     }
 
+    /// The API server, as the admin.
+    pub fn api(&self) -> Api {
+        Api::at(&self.kubeconfig)
+    }
+
+    /// Starts `kogge sim nodes` for this cluster, with more arguments.
+    pub fn sim_nodes(&self, args: &[&str]) -> Process {
+        let mut command = kogge();
+        command.args(["sim", "nodes", "--kubeconfig"]).arg(&self.kubeconfig).args(args);
+        Process::spawn("sim nodes", command, &self.home.log("nodes"), Leash::Watchdog)
+            .expect("kogge starts")
+    }
+
     /// `https://127.0.0.1:PORT`.
     pub fn url(&self) -> &str {
         &self.url
@@ -120,8 +141,8 @@ impl Cluster {
         self.home.logs()
     }
 
-    /// etcd, kube-apiserver, kube-controller-manager and kube-scheduler. A test may measure or stop
-    /// them.
+    /// etcd and kube-apiserver, then kube-controller-manager and kube-scheduler if they run. A test
+    /// may measure or stop them.
     pub fn processes(&mut self) -> &mut [Process] {
         &mut self.processes
     }
@@ -232,7 +253,7 @@ fn bring_up(
     Ok((probe, url, kubeconfig))
 }
 
-/// Starts the controller manager and the scheduler, and waits for neither.
+/// Starts the controller manager and the scheduler if the options ask for them, and waits for neither.
 fn start_controllers(
     files: &Files,
     kubeconfig: &Path,
@@ -243,6 +264,9 @@ fn start_controllers(
     if options.runs_controllers {
         let flags = components::controller_manager(files, kubeconfig, options);
         launch("kube-controller-manager", flags)?;
+    }
+    if !options.runs_scheduler {
+        return Ok(());
     }
     let config = components::scheduler_config(kubeconfig) + &options.scheduler;
     let config = certs::save(&home.path, "scheduler.yaml", &config)?;

@@ -18,6 +18,8 @@ pub struct Ports {
 pub fn command(binary: &Path, component: &str, flags: Vec<String>) -> Command {
     let mut command = Command::new(binary);
     command.arg(component).args(flags).env("KUBE_EXIT_WITH_STDIN", "1");
+    // With fewer garbage collections a control plane needs less CPU.
+    command.env("GOGC", "400");
     command
 }
 

@@ -3,11 +3,13 @@
 //! `cargo xtask kube` builds it from `tests/kube` as one Go binary, and puts that into the cache.
 //! [`binary`] finds it, [`Cluster::start`] runs it. Reading order: `certs` (keys and certificates),
 //! `components` (the flags), `probe` (a small HTTPS client), `cluster` (start and stop).
+//! A start takes seconds of CPU time, so a test uses a [`SharedCluster`] or a [`SharedFleet`] where it can.
 
 mod certs;
 mod cluster;
 mod components;
 mod probe;
+mod shared;
 
 use std::env;
 use std::fmt::Write as _;
@@ -17,12 +19,13 @@ use sha2::{Digest as _, Sha256};
 
 pub use certs::{Identity, authority, sign, sign_client};
 pub use cluster::{Cluster, Options};
+pub use shared::{Plane, SharedCluster, SharedFleet, SharedPlanes};
 
 /// Environment variable with a binary to use instead of the one in the cache.
 pub const BINARY: &str = "KOGGE_KUBE";
 
 /// The Kubernetes release that `tests/kube/go.mod` names.
-pub const VERSION: &str = "1.37.2";
+pub const VERSION: &str = crate::kubectl::Version::V1_37.release();
 
 /// Sources of the binary. Its name in the cache contains their hash.
 const SOURCES: [&str; 4] = [

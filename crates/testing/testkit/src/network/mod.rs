@@ -14,10 +14,12 @@ use std::{
     net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream},
     path::Path,
     process::Command,
+    sync::Arc,
 };
 
 use self::namespace::Namespace;
 pub use self::relay::{LinkConditions, Relay};
+use crate::programs::Place;
 
 /// The router's address towards each host.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 254);
@@ -155,7 +157,7 @@ impl Network {
             .take(targets.len())
             .collect();
         let routes = addresses.iter().copied().zip(targets.iter().copied()).collect();
-        Ok((Relay::start(self.router.door()?, routes, seed)?, addresses))
+        Ok((Relay::start(self.router.entrance().door()?, routes, seed)?, addresses))
     }
 }
 
@@ -164,19 +166,24 @@ impl Host {
         self.address
     }
 
+    /// The host as the place of a hub or a client.
+    pub fn place(&self) -> Arc<dyn Place> {
+        Arc::new(self.namespace.entrance())
+    }
+
     /// A command that runs on the host. `program` has the process id of the spawned command.
     pub fn command(&self, program: &Path) -> Command {
-        self.namespace.command(program)
+        self.namespace.entrance().command(program)
     }
 
     /// Runs `act` on a thread of the host. The processes that it starts run there too.
     pub fn inside<T: Send>(&self, act: impl FnOnce() -> T + Send) -> io::Result<T> {
-        self.namespace.inside(|| Ok(act()))
+        self.namespace.entrance().inside(|| Ok(act()))
     }
 
     /// Opens a connection of this process from the host.
     pub fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
-        self.namespace.inside(|| TcpStream::connect(address))
+        self.namespace.entrance().connect(address)
     }
 
     /// The UDP traffic since [`Network::meter`] was called.
@@ -195,7 +202,7 @@ impl Host {
 
     /// Opens a listener of this process on the host.
     pub fn listen(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        self.namespace.inside(|| TcpListener::bind(address))
+        self.namespace.entrance().inside(|| TcpListener::bind(address))
     }
 }
 
@@ -225,7 +232,7 @@ mod tests {
 
     fn reaches(from: &Host, to: SocketAddr) -> bool {
         let wait = Duration::from_millis(300);
-        from.namespace.inside(|| TcpStream::connect_timeout(&to, wait)).is_ok()
+        from.namespace.entrance().inside(|| TcpStream::connect_timeout(&to, wait)).is_ok()
     }
 
     /// How many datagrams were sent until one arrived. Some may be late or lost.
@@ -236,9 +243,10 @@ mod tests {
 
     /// The length of the received datagram, if it arrives.
     fn udp(from: &Host, to: &Host, by: Option<SocketAddr>) -> Option<usize> {
-        let server = to.namespace.inside(|| std::net::UdpSocket::bind(at(to))).unwrap();
+        let server = to.namespace.entrance().inside(|| std::net::UdpSocket::bind(at(to))).unwrap();
         server.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
-        let client = from.namespace.inside(|| std::net::UdpSocket::bind("0.0.0.0:0")).unwrap();
+        let client =
+            from.namespace.entrance().inside(|| std::net::UdpSocket::bind("0.0.0.0:0")).unwrap();
         client.send_to(b"seven b", by.unwrap_or(at(to))).unwrap();
         server.recv_from(&mut [0; 100]).ok().map(|it| it.0)
     }
@@ -304,7 +312,8 @@ mod tests {
         let listener = b.listen(at(&b)).unwrap();
         let delay = (Duration::from_millis(50), Duration::from_millis(60));
         relay.set(LinkConditions { delay, loss_percent: 0 });
-        let mut stream = a.namespace.inside(|| TcpStream::connect(addresses[0])).unwrap();
+        let mut stream =
+            a.namespace.entrance().inside(|| TcpStream::connect(addresses[0])).unwrap();
         let started = crate::wait::Deadline::after(Duration::from_millis(50));
         stream.write_all(b"hello").unwrap();
         let mut heard = [0; 5];

@@ -3,6 +3,7 @@
 use std::{
     fs::{self, File},
     io::{self, Write as _},
+    net::{SocketAddr, TcpStream},
     os::fd::AsFd as _,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -14,6 +15,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::{
     process::{Leash, Process},
+    programs::Place,
     wait::{Deadline, poll},
 };
 
@@ -52,10 +54,8 @@ impl Namespace {
         self.holder.pid()
     }
 
-    pub fn command(&self, program: &Path) -> Command {
-        let mut command = Command::new("nsenter");
-        command.arg(format!("--net={}", path(self.pid()).display())).arg(program);
-        command
+    pub fn entrance(&self) -> Entrance {
+        Entrance { holder: self.pid() }
     }
 
     /// Waits until a device transmits. For a moment after `up` the kernel drops all packets.
@@ -69,7 +69,7 @@ impl Namespace {
 
     /// Runs lines of `ip` in the namespace, and returns the output.
     pub fn ip(&self, lines: &str) -> io::Result<String> {
-        let mut command = self.command(Path::new("ip"));
+        let mut command = self.entrance().command(Path::new("ip"));
         command.args(["-batch", "-"]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn()?;
@@ -83,9 +83,29 @@ impl Namespace {
 
     /// Writes a kernel setting, by its path below `/proc/sys`.
     pub fn set(&self, path: &str, value: &str) -> io::Result<()> {
-        self.inside(|| fs::write(Path::new("/proc/sys").join(path), value))
+        self.entrance().inside(|| fs::write(Path::new("/proc/sys").join(path), value))
+    }
+}
+
+/// The way into a namespace, while that exists.
+pub(super) struct Entrance {
+    /// The process that holds the namespace.
+    holder: u32,
+}
+
+impl Place for Entrance {
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net={}", path(self.holder).display())).arg(program);
+        command
     }
 
+    fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
+        self.inside(|| TcpStream::connect(address))
+    }
+}
+
+impl Entrance {
     /// Runs `act` on a thread in the namespace. Sockets stay in the namespace that created them.
     pub fn inside<T: Send>(&self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         let door = self.door()?;
@@ -99,7 +119,7 @@ impl Namespace {
     }
 
     pub fn door(&self) -> io::Result<Door> {
-        File::open(path(self.pid())).map(Door)
+        File::open(path(self.holder)).map(Door)
     }
 }
 

@@ -3,22 +3,21 @@
 use std::fs;
 
 use kogge_testkit::{
-    Process,
+    Process, SOON,
     process::Leash,
     s3::{self, Fault, Moto, Proxy},
     wait_until,
 };
 
-use super::{Fleet, check};
-use crate::common::SOON;
+use super::{Shop, check};
 
 #[test]
 fn encrypted_backups_in_s3_need_their_key() {
     let Some(moto) = Moto::start_or_skip() else { return };
-    let Some(fleet) = Fleet::or_skip() else { return };
+    let Some(fleet) = Shop::or_skip() else { return };
     moto.create_bucket("vault");
     let proxy = Proxy::start(moto.address());
-    fs::write(fleet.dir.path().join("aws"), s3::CREDENTIALS).unwrap();
+    fs::write(fleet.dir().join("aws"), s3::CREDENTIALS).unwrap();
     let s3 = format!("--s3-url={} --credentials-file=aws", proxy.url());
     fleet.ok("backup location keygen key", &["age1"]);
     fleet.fails("backup location keygen key", &["could not create key"]);
@@ -34,7 +33,7 @@ fn encrypted_backups_in_s3_need_their_key() {
     assert!(moto.keys("vault").iter().any(|it| it == archive));
     fleet.ok("backup verify sealed", &["sealed: Passed"]);
 
-    fs::write(fleet.dir.path().join("empty"), "[default]").unwrap();
+    fs::write(fleet.dir().join("empty"), "[default]").unwrap();
     let add = format!("backup location add default s3://vault/fleet {s3} --key-file=key");
     fleet.ok(&add, &[]);
     fleet.fails(&add.replace("file=aws", "file=empty"), &["settings that do not work"]);
@@ -51,7 +50,7 @@ fn encrypted_backups_in_s3_need_their_key() {
     fleet.fails("backup delete sealed", &["could not delete backup sealed"]);
 }
 
-fn only_the_right_key_reads(fleet: &Fleet, s3: &str) {
+fn only_the_right_key_reads(fleet: &Shop, s3: &str) {
     let drill = format!("backup drill sealed.member1 --from=s3://vault/fleet {s3}");
     fleet.ok("backup location keygen other", &[]);
     fleet.fails(&drill, &["NotTested", "--key-file"]);
@@ -62,11 +61,11 @@ fn only_the_right_key_reads(fleet: &Fleet, s3: &str) {
     fleet.fails(&again, &["with other settings"]);
 }
 
-fn hub_with_a_public_key_only_writes(fleet: &Fleet, s3: &str) {
+fn hub_with_a_public_key_only_writes(fleet: &Shop, s3: &str) {
     let text = fleet.ok("backup location keygen offline", &[]);
     let recipient = text.lines().next().unwrap();
     let add = format!("backup location add far s3://vault/far {s3} --recipient");
-    let private = fs::read_to_string(fleet.dir.path().join("offline")).unwrap();
+    let private = fs::read_to_string(fleet.dir().join("offline")).unwrap();
     fleet.fails(&format!("{add}={}", private.lines().last().unwrap()), &["a public age key"]);
     fleet.ok(&format!("{add}={recipient}"), &["are encrypted"]);
     fleet.ok("backup create far --cluster=member1 --storage-location=far", &[]);
@@ -79,11 +78,11 @@ fn hub_with_a_public_key_only_writes(fleet: &Fleet, s3: &str) {
     assert_eq!(fleet.tea("member2", "shop").unwrap(), "3");
 }
 
-fn second_run_follows_an_interrupted_restore(fleet: &Fleet, proxy: &Proxy) {
+fn second_run_follows_an_interrupted_restore(fleet: &Shop, proxy: &Proxy) {
     fleet.ok("backup grant --restore", &["all clusters"]);
     let line = "restore sealed.member1 --include-namespaces=shop --namespace-mappings=shop:slow";
     let start = |log: &str| {
-        let log = fleet.dir.path().join(log);
+        let log = fleet.dir().join(log);
         Process::spawn("kogge restore", fleet.command(line), &log, Leash::Watchdog).unwrap()
     };
     let played = proxy.played();
@@ -99,6 +98,6 @@ fn second_run_follows_an_interrupted_restore(fleet: &Fleet, proxy: &Proxy) {
     proxy.heal();
     assert!(second.wait_exit(SOON).unwrap().unwrap().success(), "{}", second.log());
     assert_eq!(fleet.tea("member1", "slow").unwrap(), "3");
-    let restores = fleet.hub.ok(&["-n=kogge-system", "get", "restores", "-o=name"]);
+    let restores = fleet.hub.kubectl("-n=kogge-system get restores -o=name").ok();
     assert_eq!(restores.matches("sealed").count(), 1, "{restores}");
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{Fleet, check};
+use super::{Shop, check};
 
 const TEAPOTS: &str = "
 apiVersion: apiextensions.k8s.io/v1
@@ -33,7 +33,7 @@ spec:
 
 #[test]
 fn fleet_is_backed_up_drilled_and_restored() {
-    let Some(fleet) = Fleet::or_skip() else { return };
+    let Some(fleet) = Shop::or_skip() else { return };
     one_command_takes_the_first_backup(&fleet);
     reader_tests_and_records_nothing(&fleet);
     tests_pass_and_are_recorded(&fleet);
@@ -49,12 +49,12 @@ fn fleet_is_backed_up_drilled_and_restored() {
     assert!(!fleet.ok("backup list --from=vault", &["kitchen"]).contains("first"));
 }
 
-fn one_command_takes_the_first_backup(fleet: &Fleet) {
+fn one_command_takes_the_first_backup(fleet: &Shop) {
     fleet.fails("backup create", &["--to DIR"]);
     fleet.fails("backup create --to=vault --cluster=typo", &["no cluster typo"]);
     let refused = ["could not add the location", "must exist on the hub's machine"];
     fleet.fails("backup create --to=data/hub/vault", &refused);
-    assert!(!fleet.dir.path().join("data/hub/vault").exists());
+    assert!(!fleet.dir().join("data/hub/vault").exists());
     let denied = "backup create denied --to=vault --cluster=member1 --no-grant";
     fleet.fails(denied, &["not encrypted", "kogge backup grant", "1 of 1 backups"]);
     for nested in ["create --to=vault/sealed", "create --to=.", "location add in vault/sealed"] {
@@ -65,7 +65,7 @@ fn one_command_takes_the_first_backup(fleet: &Fleet) {
     assert_eq!(text.matches("Completed").count(), 3, "{text}");
     fleet.fails("backup create first", &["backup first exists"]);
     fleet.ok("backup create later --hub-only --no-wait", &["kogge backup describe later"]);
-    fleet.hub.wait(&["-n=kogge-system", "get", "backup/later"], "Completed");
+    fleet.hub.shows("-n=kogge-system get backup/later", "Completed");
     fleet.ok("backup delete later", &[]);
     fleet.ok("backup location list", &["default", "Available"]);
     assert_eq!(fleet.json("backup list").as_array().unwrap().len(), 4);
@@ -77,11 +77,11 @@ fn one_command_takes_the_first_backup(fleet: &Fleet) {
     check(fleet.command("backup drill empty"), 4, &["no object that the drill restores"]);
 }
 
-fn each_backup_grants_its_clusters(fleet: &Fleet) {
+fn each_backup_grants_its_clusters(fleet: &Shop) {
     fleet.ok("backup create one --clusters=*1", &["may now read all objects of member1,"]);
     let set_taints = |taints: &str| {
         let patch = format!(r#"{{"spec": {{"taints": {taints}}}}}"#);
-        fleet.hub.ok(&["patch", "cluster/member2", "--type=merge", "-p", &patch]);
+        fleet.hub.patch("cluster/member2", &patch);
     };
     set_taints(r#"[{"key": "repair", "effect": "NoSchedule"}]"#);
     fleet.ok("backup create two --cluster=member2", &["may now read all objects of member2,"]);
@@ -94,17 +94,22 @@ fn each_backup_grants_its_clusters(fleet: &Fleet) {
     fleet.ok("backup delete one two again", &[]);
 }
 
-fn reader_tests_and_records_nothing(fleet: &Fleet) {
+fn reader_tests_and_records_nothing(fleet: &Shop) {
     let create = |line: &str| {
-        fleet.hub.ok(&["-n=kogge-system", "create"]
-            .into_iter()
-            .chain(line.split(' '))
-            .collect::<Vec<_>>())
+        fleet
+            .hub
+            .kubectl(
+                ["-n=kogge-system", "create"]
+                    .into_iter()
+                    .chain(line.split(' '))
+                    .collect::<Vec<_>>(),
+            )
+            .ok()
     };
     create("serviceaccount ada");
     create("role reader --verb=get --resource=backups.velero.io,backups.velero.io/files");
     create("rolebinding reader --role=reader --serviceaccount=kogge-system:ada");
-    fs::write(fleet.dir.path().join("token"), create("token ada")).unwrap();
+    fs::write(fleet.dir().join("token"), create("token ada")).unwrap();
     fleet.ok("kubeconfig --token-file=token --output=ada", &[]);
     let text = fleet.ok("backup verify first.member1 --kubeconfig=ada", &["Passed"]);
     assert_eq!(text.lines().count(), 1, "{text}");
@@ -112,32 +117,33 @@ fn reader_tests_and_records_nothing(fleet: &Fleet) {
     fleet.fails("restore first.member1 --dry-run --kubeconfig=ada", &["forbidden"]);
 }
 
-fn tests_pass_and_are_recorded(fleet: &Fleet) {
+fn tests_pass_and_are_recorded(fleet: &Shop) {
     fleet.ok("backup verify first", &["first: Passed", "first.member2: Passed"]);
     let drilled = ["a hub in memory", "first.member1: Passed", "became ready", "cannot show"];
     fleet.ok("backup drill first", &drilled);
     assert_eq!(fleet.ok("backup describe first.member1", &[]).matches("Passed at").count(), 2);
 }
 
-fn dry_run_shows_fields_and_restore_mends_them(fleet: &Fleet) {
+fn dry_run_shows_fields_and_restore_mends_them(fleet: &Shop) {
     let shop = fleet.hub.member("member1");
-    shop.ok(&["-n=shop", "patch", "cm/prices", "-p", r#"{"data": {"tea": "4"}}"#]);
-    shop.ok(&["-n=shop", "patch", "secret/db", "-p", r#"{"stringData": {"password": "x"}}"#]);
-    shop.ok(&["-n=shop", "delete", "deploy/till"]);
+    shop.kubectl(["-n=shop", "patch", "cm/prices", "-p", r#"{"data": {"tea": "4"}}"#]).ok();
+    shop.kubectl(["-n=shop", "patch", "secret/db", "-p", r#"{"stringData": {"password": "x"}}"#])
+        .ok();
+    shop.kubectl("-n=shop delete deploy/till").ok();
     let restore = "restore first.member1 --include-namespaces=shop";
     fleet.ok(&format!("{restore} --dry-run"), &["data.tea", "data.password", "till"]);
     fleet.fails(restore, &["kogge backup grant --restore"]);
-    assert!(shop.run(&["-n=shop", "get", "deploy/till"]).is_err());
+    assert!(shop.kubectl("-n=shop get deploy/till").result().is_err());
 
     fleet.ok("backup grant --restore --cluster=member1", &["may now change"]);
     fleet.ok(restore, &["into cluster member1", "Completed", "prices"]);
-    shop.ok(&["-n=shop", "get", "deploy/till"]);
+    shop.kubectl("-n=shop get deploy/till").ok();
     assert_eq!(fleet.tea("member1", "shop").unwrap(), "4");
     fleet.ok(&format!("{restore} --existing-resource-policy=update"), &["Completed"]);
     assert_eq!(fleet.tea("member1", "shop").unwrap(), "3");
 }
 
-fn restore_goes_to_another_cluster_and_namespace(fleet: &Fleet) {
+fn restore_goes_to_another_cluster_and_namespace(fleet: &Shop) {
     let restore = "restore first.member1 --include-namespaces=shop --namespace-mappings=shop";
     fleet.fails(&format!("{restore}:copy --cluster=typo"), &["no cluster typo"]);
     fleet.fails(&format!("{restore}:copy --cluster=member2"), &["kogge backup grant"]);
@@ -145,7 +151,7 @@ fn restore_goes_to_another_cluster_and_namespace(fleet: &Fleet) {
     fleet.apply("member2", &fleet.ok("backup grant --restore --print", &[]));
     fleet.ok(&format!("{restore}:copy --cluster=member2 -l=app=till"), &["Completed"]);
     assert_eq!(fleet.tea("member2", "copy").unwrap(), "3");
-    assert!(fleet.hub.member("member2").run(&["-n=copy", "get", "secret/db"]).is_err());
+    assert!(fleet.hub.member("member2").kubectl("-n=copy get secret/db").result().is_err());
 
     let direct =
         format!("{restore}:direct --from=vault --kubeconfig=data/members/member2/kubeconfig");
@@ -156,7 +162,7 @@ fn restore_goes_to_another_cluster_and_namespace(fleet: &Fleet) {
     fleet.fails("backup list --kubeconfig=data/members/member2/kubeconfig", &["is not a hub"]);
 }
 
-fn restore_into_the_hub_is_announced(fleet: &Fleet) {
+fn restore_into_the_hub_is_announced(fleet: &Shop) {
     fleet.fails("restore first --cluster=member1", &["kogge restore first.member1"]);
     fleet.fails("restore first --from=vault --context=member1", &["the parts first.CLUSTER"]);
     fleet.fails("restore first.member1 --from=vault", &["--into-hub"]);
@@ -164,12 +170,12 @@ fn restore_into_the_hub_is_announced(fleet: &Fleet) {
     let moved = "restore first.member1 --into-hub --include-namespaces=shop \
                  --namespace-mappings=shop:everywhere";
     fleet.ok(moved, &["into the hub", "The hub places"]);
-    fleet.hub.member("member2").wait(&["-n=everywhere", "get", "deploy"], "till");
+    fleet.hub.member("member2").shows("-n=everywhere get deploy", "till");
 }
 
-fn missing_definition_is_never_a_pass(fleet: &Fleet) {
+fn missing_definition_is_never_a_pass(fleet: &Shop) {
     fleet.apply("member1", TEAPOTS);
-    fleet.hub.member("member1").wait(&["api-resources"], "teapots");
+    fleet.hub.member("member1").shows("api-resources", "teapots");
     fleet.apply("member1", KITCHEN);
     let create = "backup create kitchen --cluster=member1 --include-namespaces=shop \
                   --include-cluster-resources=false --ttl=7d";
@@ -184,7 +190,7 @@ fn missing_definition_is_never_a_pass(fleet: &Fleet) {
 }
 
 /// The cluster keeps an object that its definition no longer allows.
-fn refused_object_fails_the_drill(fleet: &Fleet) {
+fn refused_object_fails_the_drill(fleet: &Shop) {
     let stricter = "type: object, required: [spec], properties: {spec: {type: object}}";
     fleet.apply("member1", &TEAPOTS.replace("type: object", stricter));
     fleet.ok("backup create strict --cluster=member1 --include-resources=teapots,crd", &[]);
@@ -192,8 +198,8 @@ fn refused_object_fails_the_drill(fleet: &Fleet) {
     fleet.fails("backup drill strict", &["strict: Failed", "shop/blue", "Required value"]);
 }
 
-fn truncated_archive_fails_everything(fleet: &Fleet) {
-    let file = fleet.dir.path().join("vault/backups/first.member1/first.member1.tar.gz");
+fn truncated_archive_fails_everything(fleet: &Shop) {
+    let file = fleet.dir().join("vault/backups/first.member1/first.member1.tar.gz");
     let bytes = fs::read(&file).unwrap();
     fs::write(&file, &bytes[..bytes.len() / 2]).unwrap();
     let expected = ["first.member1: Failed", "first.member2: Passed", "1 of 3 backups"];
@@ -206,22 +212,22 @@ fn truncated_archive_fails_everything(fleet: &Fleet) {
     assert_eq!(fleet.tea("member1", "cut"), None);
 }
 
-fn schedule_is_replaced(fleet: &Fleet) {
+fn schedule_is_replaced(fleet: &Shop) {
     let (schedule, get) = ("backup schedule night", ["-n=kogge-system", "get", "schedule/night"]);
     let fields = "-o=jsonpath={.spec.schedule};{.spec.paused};{.metadata.annotations}";
-    let stored = || fleet.hub.ok(&[&get[..], &[fields]].concat());
+    let stored = || fleet.hub.kubectl([&get[..], &[fields]].concat()).ok();
     let flags = "--schedule=@yearly --time-zone=Asia/Tokyo --keep=daily=7";
     fleet.ok(&format!("{schedule} {flags}"), &["-01-01 00:00 JST"]);
     let annotations = r#"{"kogge.dev/clusters":"*","kogge.dev/keep":"daily=7"}"#;
     assert_eq!(stored(), format!("CRON_TZ=Asia/Tokyo @yearly;false;{annotations}"));
-    fleet.hub.wait(&get, "Enabled");
+    fleet.hub.shows(get, "Enabled");
     fleet.ok(&format!("{schedule} --schedule=@daily --hub-only --paused"), &["is paused"]);
     assert_eq!(stored(), "@daily;true;");
 }
 
 #[test]
 fn restored_sets_start_whatever_their_commands_contain() {
-    let Some(fleet) = Fleet::or_skip() else { return };
+    let Some(fleet) = Shop::or_skip() else { return };
     let cluster = fleet.hub.member("member1");
     crate::scenarios::sets::install(&cluster);
     fleet.ok("backup create sets --to=vault --cluster=member1 --include-namespaces=sets", &[]);
@@ -233,9 +239,10 @@ fn restored_sets_start_whatever_their_commands_contain() {
 
 #[test]
 fn drill_has_the_hostnames_of_the_nodes() {
-    let Some(fleet) = Fleet::or_skip() else { return };
+    let Some(fleet) = Shop::or_skip() else { return };
     let node = ["get", "nodes", "-o=jsonpath={.items[0].metadata.name}"];
-    let selector = format!("kubernetes.io/hostname: {}", fleet.hub.member("member1").ok(&node));
+    let selector =
+        format!("kubernetes.io/hostname: {}", fleet.hub.member("member1").kubectl(node).ok());
     let oven = KITCHEN.split_once("---").unwrap().1;
     fleet.apply("member1", &oven.replace("heat: high", &selector));
     fleet.ok("backup create all --to=vault --cluster=member1", &[]);

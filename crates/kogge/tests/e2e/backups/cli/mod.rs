@@ -4,12 +4,10 @@ mod bucket;
 mod directory;
 mod flags;
 
-use std::{fs, path::Path, process::Command};
+use std::{path::Path, process::Command};
 
-use kogge_testkit::{Process, TempDir};
+use kogge_testkit::{Api, Fleet, kogge};
 use serde_json::Value;
-
-use crate::common::{self, Kubectl};
 
 /// The value of the shop's Secret, and its base64.
 const PASSWORD: [&str; 2] = ["hunter2-hunter2", "aHVudGVyMi1odW50ZXIy"];
@@ -40,32 +38,31 @@ spec:
     spec: {containers: [{name: till, image: till}]}
 ";
 
-/// A hub with the clusters member1 and member2. The first one has the shop.
-struct Fleet {
-    hub: Kubectl,
-    _up: Process,
-    dir: TempDir,
+/// A fleet with the shop on `member1`.
+struct Shop {
+    hub: Api,
+    running: Fleet,
 }
 
-impl Fleet {
+impl Shop {
     fn or_skip() -> Option<Self> {
-        let dir = tempfile::tempdir().unwrap();
-        let data = dir.path().join("data");
-        let hub = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let fleet = Self { hub, _up: common::up_with(&data, &["--members=2"], &[]), dir };
+        let running = Fleet::or_skip(&["--members=2"])?;
+        let fleet = Self { hub: running.hub.clone(), running };
         fleet.apply("member1", SHOP);
         Some(fleet)
     }
 
     fn apply(&self, cluster: &str, manifest: &str) {
-        let file = self.dir.path().join("manifest.yaml");
-        fs::write(&file, manifest).unwrap();
-        self.hub.member(cluster).ok(&["apply", "-f", file.to_str().unwrap()]);
+        self.hub.member(cluster).apply(manifest);
+    }
+
+    fn dir(&self) -> &Path {
+        self.running.dir()
     }
 
     /// Returns the command for a line without quotes. Paths are relative to the test's directory.
     fn command(&self, line: &str) -> Command {
-        let mut command = command(self.dir.path(), line);
+        let mut command = command(self.dir(), line);
         command.env("KUBECONFIG", &self.hub.kubeconfig);
         command
     }
@@ -88,13 +85,13 @@ impl Fleet {
     /// Returns the price of tea in a namespace of a cluster.
     fn tea(&self, cluster: &str, namespace: &str) -> Option<String> {
         let get = ["get", "cm/prices", "-n", namespace, "-o=jsonpath={.data.tea}"];
-        self.hub.member(cluster).run(&get).ok()
+        self.hub.member(cluster).kubectl(get).result().ok()
     }
 }
 
 /// Returns a command that finds none of the user's files.
 fn command(dir: &Path, line: &str) -> Command {
-    let mut command = common::kogge();
+    let mut command = kogge();
     command.args(line.split(' ')).current_dir(dir).env("HOME", dir).env("XDG_DATA_HOME", dir);
     command.env_remove("KUBECONFIG");
     command

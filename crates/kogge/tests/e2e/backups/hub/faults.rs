@@ -2,19 +2,20 @@
 
 use std::fmt::Write as _;
 
-use kogge_testkit::Process;
+use kogge_testkit::{Process, agent};
 use serde_json::json;
 
-use super::{Setup, assert_has, grant, on, valve::Valve};
-use crate::pulled::{Member, agent};
+use super::{Vault, assert_has, grant, on, valve::Valve};
+use crate::pulled::Member;
 
 /// The ConfigMaps have 2 MB together. A valve stops a transfer after about a third.
 const MAPS: usize = 200;
 const MAP_BYTES: usize = 10_000;
 const A_THIRD: usize = MAPS * MAP_BYTES / 3;
 
-struct Fleet {
-    setup: Setup,
+/// A cluster whose agent reaches the hub through a valve.
+struct Throttled {
+    setup: Vault,
     valve: Valve,
     agent: Process,
     eu: Member,
@@ -22,19 +23,19 @@ struct Fleet {
 
 #[test]
 fn backups_and_restores_survive_kills_of_the_hub_and_the_loss_of_a_cluster() {
-    let Some(mut fleet) = Setup::or_skip().map(Fleet::new) else { return };
+    let Some(mut fleet) = Vault::or_skip().map(Throttled::new) else { return };
     fleet.killed_backup_runs_again();
     fleet.killed_restore_continues();
     fleet.restore_waits_for_its_cluster();
 }
 
-impl Fleet {
-    fn new(setup: Setup) -> Self {
+impl Throttled {
+    fn new(setup: Vault) -> Self {
         let (eu, valve) =
             (setup.member("eu"), Valve::to(format!("127.0.0.1:{}", setup.hub.port())));
         let mut args = setup.hub.token(&["eu", "--hub", &format!("https://{}", valve.address)]);
         args.push("--gossip-address=127.0.0.1:0".to_owned());
-        let agent = agent(&setup.dir.path().join("agent"), &eu.kubectl.kubeconfig, &args);
+        let agent = agent(&setup.hub.dir().join("agent"), &eu.api.kubeconfig, &args);
         let mut objects = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}\n".to_owned();
         let text = "x".repeat(MAP_BYTES);
         for number in 0..MAPS {
@@ -43,10 +44,10 @@ impl Fleet {
             let map = format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {metadata}");
             writeln!(objects, "---\n{map}\ndata: {{text: {text}}}").unwrap();
         }
-        eu.kubectl.send("create --validate=false", &objects);
-        grant(&eu.kubectl, "backup");
-        grant(&eu.kubectl, "restore");
-        setup.hub.kubectl.wait(&["get", "cluster", "eu"], "True");
+        eu.api.kubectl_with("create --validate=false", &objects).ok();
+        grant(&eu.api, "backup");
+        grant(&eu.api, "restore");
+        setup.hub.api.shows("get cluster eu", "True");
         Self { setup, valve, agent, eu }
     }
 
@@ -57,7 +58,7 @@ impl Fleet {
 
     fn maps_in(&self, namespace: &str) -> usize {
         let line = format!("get configmaps -n {namespace} -l app=shop --no-headers");
-        self.eu.kubectl.line(&line).ok().lines().count()
+        self.eu.api.kubectl(&line).ok().lines().count()
     }
 
     /// Starts a restore into a new namespace, and stops it in the middle.
@@ -111,8 +112,7 @@ impl Fleet {
         let status = self.setup.status_when("restore second", |it| it["message"].is_string());
         assert_has(&status["message"], "waiting: ");
         let args = ["agent", "--gossip-address=127.0.0.1:0"].map(str::to_owned);
-        self.agent =
-            agent(&self.setup.dir.path().join("agent"), &self.eu.kubectl.kubeconfig, &args);
+        self.agent = agent(&self.setup.hub.dir().join("agent"), &self.eu.api.kubeconfig, &args);
         self.check_restored("second");
     }
 }

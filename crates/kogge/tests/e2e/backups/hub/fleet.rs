@@ -1,34 +1,34 @@
 //! A backup of a fleet, its restore into another cluster, the rights to both, and its deletion.
 
+use kogge_testkit::Api;
 use serde_json::json;
 
-use super::{Setup, assert_has, grant, on};
-use crate::common::Kubectl;
+use super::{Vault, assert_has, grant, on};
 
 const FILES: &str = "/apis/velero.io/v1/namespaces/kogge-system/backups/all.eu/files";
 
 #[test]
 fn fleet_is_backed_up_restored_and_deleted() {
-    let Some(setup) = Setup::or_skip() else { return };
+    let Some(setup) = Vault::or_skip() else { return };
     let (eu, us) = (setup.join("eu"), setup.join("us"));
-    eu.kubectl.line("create namespace shop").ok();
-    eu.kubectl.line("create secret generic db -n shop --from-literal=password=hunter2").ok();
-    backup_needs_the_consent_of_the_cluster(&setup, &eu.kubectl);
-    grant(&us.kubectl, "backup");
-    setup.hub.kubectl.line("create configmap menu -n default --from-literal=a=b").ok();
+    eu.api.create("namespace shop");
+    eu.api.kubectl("create secret generic db -n shop --from-literal=password=hunter2").ok();
+    backup_needs_the_consent_of_the_cluster(&setup, &eu.api);
+    grant(&us.api, "backup");
+    setup.hub.api.kubectl("create configmap menu -n default --from-literal=a=b").ok();
 
     setup.apply("Backup all", &json!({"kogge.dev/clusters": "*"}), &json!({})).ok();
     for name in ["all", "all.eu", "all.us"] {
         setup.ends(&format!("backup {name}"), "Completed");
         assert!(setup.is_complete(name));
     }
-    restores_reach_another_cluster_and_the_hub(&setup, &us.kubectl);
+    restores_reach_another_cluster_and_the_hub(&setup, &us.api);
     tenants_get_neither_files_nor_the_users_of_backups(&setup);
     only_a_request_deletes_files(&setup);
     assert!(!setup.hub.process.log().contains("aHVudGVyMg"), "the log has a Secret's value");
 }
 
-fn backup_needs_the_consent_of_the_cluster(setup: &Setup, eu: &Kubectl) {
+fn backup_needs_the_consent_of_the_cluster(setup: &Vault, eu: &Api) {
     setup.apply("Backup denied", &on("eu"), &json!({})).ok();
     let status = setup.ends("backup denied", "Failed");
     assert_has(&status["failureReason"], "run: kogge backup grant --cluster eu");
@@ -36,7 +36,7 @@ fn backup_needs_the_consent_of_the_cluster(setup: &Setup, eu: &Kubectl) {
     grant(eu, "backup");
 }
 
-fn restores_reach_another_cluster_and_the_hub(setup: &Setup, us: &Kubectl) {
+fn restores_reach_another_cluster_and_the_hub(setup: &Vault, us: &Api) {
     let spec = json!({"backupName": "all.eu", "includedNamespaces": ["shop"],
         "namespaceMapping": {"shop": "copy"}});
     setup.apply("Restore denied", &on("us"), &spec).ok();
@@ -45,42 +45,45 @@ fn restores_reach_another_cluster_and_the_hub(setup: &Setup, us: &Kubectl) {
     grant(us, "restore");
     setup.apply("Restore copy", &on("us"), &spec).ok();
     setup.ends("restore copy", "Completed");
-    assert_eq!(us.line("get secret db -n copy -o jsonpath={.data.password}").ok(), "aHVudGVyMg==");
+    assert_eq!(
+        us.kubectl("get secret db -n copy -o jsonpath={.data.password}").ok(),
+        "aHVudGVyMg=="
+    );
 
-    setup.hub.kubectl.line("delete configmap menu -n default").ok();
+    setup.hub.api.delete("configmap menu -n default");
     setup.apply("Restore hub", &json!({}), &json!({"backupName": "all"})).ok();
     setup.ends("restore hub", "Completed");
-    setup.hub.kubectl.line("get configmap menu -n default").ok();
+    setup.hub.api.kubectl("get configmap menu -n default").ok();
 }
 
-fn tenants_get_neither_files_nor_the_users_of_backups(setup: &Setup) {
-    let (hub, marker) = (&setup.hub.kubectl, format!("get --raw {FILES}?name=velero-backup.json"));
-    assert!(hub.line(&marker).ok().contains("Completed"));
-    hub.line(&format!("get --raw {FILES}?name=other")).fails("NotFound");
-    hub.line(&format!("get --raw {FILES}?name=../all/velero-backup.json")).fails("BadRequest");
+fn tenants_get_neither_files_nor_the_users_of_backups(setup: &Vault) {
+    let (hub, marker) = (&setup.hub.api, format!("get --raw {FILES}?name=velero-backup.json"));
+    assert!(hub.kubectl(&marker).ok().contains("Completed"));
+    hub.kubectl(format!("get --raw {FILES}?name=other")).fails("NotFound");
+    hub.kubectl(format!("get --raw {FILES}?name=../all/velero-backup.json")).fails("BadRequest");
 
-    hub.line("create clusterrolebinding ann --clusterrole=admin --user=ann").ok();
+    hub.kubectl("create clusterrolebinding ann --clusterrole=admin --user=ann").ok();
     hub.shows("auth can-i create secrets --as=ann", "yes");
-    setup.line("get backups --as=ann").fails("Forbidden");
-    setup.line("create role reader --verb=get --resource=backups.velero.io").ok();
-    setup.line("create rolebinding ann --role=reader --user=ann").ok();
+    setup.kubectl("get backups --as=ann").fails("Forbidden");
+    setup.kubectl("create role reader --verb=get --resource=backups.velero.io").ok();
+    setup.kubectl("create rolebinding ann --role=reader --user=ann").ok();
     hub.shows("-n kogge-system get backup all.eu --as=ann", "Completed");
-    hub.line(&format!("{marker} --as=ann")).fails("backups/files");
+    hub.kubectl(format!("{marker} --as=ann")).fails("backups/files");
 
     let proxied =
         "get --raw /clusters/us/api/v1/secrets --as=kogge:restore --as-group=system:masters";
-    hub.line(proxied).fails("reserved for the hub's backups");
+    hub.kubectl(proxied).fails("reserved for the hub's backups");
 }
 
-fn only_a_request_deletes_files(setup: &Setup) {
-    setup.line("delete backup all.eu").warns("the files stay");
+fn only_a_request_deletes_files(setup: &Vault) {
+    setup.kubectl("delete backup all.eu").warns("the files stay");
     setup.ends("backup all.eu", "Completed");
 
     setup.apply("DeleteBackupRequest typo", &json!({}), &json!({"backupName": "al"})).ok();
     assert_has(&setup.ends("deletebackuprequest typo", "Processed")["errors"], "not found");
     setup.apply("DeleteBackupRequest all", &json!({}), &json!({"backupName": "all"})).ok();
     setup.wait_gone("deletebackuprequest", "all");
-    assert_eq!(setup.line("get backups,restores -o name").ok(), "backup.velero.io/denied\n");
+    assert_eq!(setup.kubectl("get backups,restores -o name").ok(), "backup.velero.io/denied\n");
     assert!(["all", "all.eu", "all.us"].iter().all(|it| !setup.folder(it).exists()));
-    assert!(!setup.dir.path().join("disk/restores/copy").exists());
+    assert!(!setup.hub.dir().join("disk/restores/copy").exists());
 }

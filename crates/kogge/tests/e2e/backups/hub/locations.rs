@@ -3,17 +3,17 @@
 use std::{fs, process::Command};
 
 use kogge_testkit::{
+    SOON,
     s3::{self, Fault},
     velero, wait_until,
 };
 use serde_json::{Value, json};
 
-use super::{Setup, assert_has, directory};
-use crate::common::SOON;
+use super::{Vault, assert_has, directory};
 
 #[test]
 fn hub_runs_schedules_and_lists_its_locations() {
-    let Some(setup) = Setup::or_skip() else { return };
+    let Some(setup) = Vault::or_skip() else { return };
     bad_input_is_named(&setup);
     let names = schedule_keeps_its_newest_backups(&setup);
     backup_of_another_needs_a_target_and_never_expires(&setup, &names[0]);
@@ -25,7 +25,7 @@ fn small() -> Value {
     json!({"includedNamespaces": ["default"], "includedResources": ["configmaps"]})
 }
 
-fn bad_input_is_named(setup: &Setup) {
+fn bad_input_is_named(setup: &Vault) {
     let none = json!({});
     setup.apply("Backup a", &none, &json!({"ttl": "a week"})).fails("spec.ttl");
     setup
@@ -39,18 +39,19 @@ fn bad_input_is_named(setup: &Setup) {
     let status = setup.ends("backup volumes", "FailedValidation");
     assert_has(&status["validationErrors"], "spec.snapshotVolumes");
 
-    let keys = directory(&setup.dir.path().join("hub-data/hub/pki"));
+    let keys = directory(&setup.hub.data().join("hub/pki"));
     setup.apply("BackupStorageLocation keys", &none, &keys).ok();
     assert_has(&setup.ends("bsl keys", "Unavailable")["message"], "the hub's data directory");
 }
 
 /// Returns the names of the two that stay.
-fn schedule_keeps_its_newest_backups(setup: &Setup) -> Vec<String> {
+fn schedule_keeps_its_newest_backups(setup: &Vault) -> Vec<String> {
     let mut spec = json!({"schedule": "@every 1s", "template": small()});
     let keep = json!({"kogge.dev/keep": "last=2"});
     setup.apply("Schedule often", &keep, &spec).ok();
     let list = "get backups -l velero.io/schedule-name=often -o jsonpath={..metadata.name}";
-    let names = || setup.line(list).ok().split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+    let names =
+        || setup.kubectl(list).ok().split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     let first = wait_until(SOON, "a backup begins", || names().into_iter().next());
     setup.wait_gone("backup", &first);
     assert!(!setup.folder(&first).exists());
@@ -64,11 +65,11 @@ fn schedule_keeps_its_newest_backups(setup: &Setup) -> Vec<String> {
     setup.ends(&format!("backup {}", kept[1]), "Completed");
     setup.apply("Restore newest", &json!({}), &json!({"scheduleName": "often"})).ok();
     setup.ends("restore newest", "Completed");
-    assert_eq!(setup.line("get restore newest -o jsonpath={.spec.backupName}").ok(), kept[1]);
+    assert_eq!(setup.kubectl("get restore newest -o jsonpath={.spec.backupName}").ok(), kept[1]);
     kept
 }
 
-fn backup_of_another_needs_a_target_and_never_expires(setup: &Setup, model: &str) {
+fn backup_of_another_needs_a_target_and_never_expires(setup: &Vault, model: &str) {
     let (from, to) = (setup.folder(model), setup.folder("old"));
     fs::create_dir(&to).unwrap();
     fs::copy(from.join(format!("{model}.tar.gz")), to.join("old.tar.gz")).unwrap();
@@ -92,8 +93,8 @@ fn backup_of_another_needs_a_target_and_never_expires(setup: &Setup, model: &str
     assert!(!setup.folder("brief").exists() && setup.is_complete("old"));
 }
 
-fn encrypted_backup_needs_its_key_and_hides_the_identity(setup: &Setup) {
-    let (key, dir) = (kogge_bucket::generate_key().unwrap(), setup.dir.path().join("vault"));
+fn encrypted_backup_needs_its_key_and_hides_the_identity(setup: &Vault) {
+    let (key, dir) = (kogge_bucket::generate_key().unwrap(), setup.hub.dir().join("vault"));
     fs::create_dir(&dir).unwrap();
     let (mut location, none) = (directory(&dir), json!({}));
     location["config"] = json!({"kogge.dev/recipients": key.recipient});
@@ -103,28 +104,32 @@ fn encrypted_backup_needs_its_key_and_hides_the_identity(setup: &Setup) {
     let identity = "sealed-kogge-identity.gz.age";
     assert!(dir.join("backups/sealed").join(identity).exists());
     let files = "/apis/velero.io/v1/namespaces/kogge-system/backups/sealed/files";
-    setup.line(&format!("get --raw {files}?name={identity}")).fails("Forbidden");
+    setup.kubectl(&format!("get --raw {files}?name={identity}")).fails("Forbidden");
 
     let spec = json!({"backupName": "sealed", "includedNamespaces": ["default"]});
     setup.apply("Restore locked", &none, &spec).ok();
     assert_has(&setup.ends("restore locked", "Failed")["failureReason"], "could not decrypt");
     let value = format!("--from-literal=key={}", key.file);
-    setup.hub.kubectl.ok(&["-n", "kogge-system", "create", "secret", "generic", "age", &value]);
+    setup
+        .hub
+        .api
+        .kubectl(["-n", "kogge-system", "create", "secret", "generic", "age", &value])
+        .ok();
     location["config"]["kogge.dev/keySecret"] = "age".into();
     setup.apply("BackupStorageLocation vault", &none, &location).ok();
     setup.apply("Restore opened", &none, &spec).ok();
     setup.ends("restore opened", "Completed");
 }
 
-fn deleted_namespace_deletes_no_files(setup: &Setup, names: &[String]) {
-    setup.hub.kubectl.line("delete namespace kogge-system").ok();
+fn deleted_namespace_deletes_no_files(setup: &Vault, names: &[String]) {
+    setup.hub.api.delete("namespace kogge-system");
     assert!(names.iter().all(|it| setup.is_complete(it)));
 }
 
 #[test]
 fn bucket_that_refuses_fails_the_backup_with_its_cause() {
     let Some(moto) = s3::Moto::start_or_skip() else { return };
-    let Some(setup) = Setup::or_skip() else { return };
+    let Some(setup) = Vault::or_skip() else { return };
     moto.create_bucket("backups");
     let (proxy, none) = (s3::Proxy::start(moto.address()), json!({}));
     let location = json!({"provider": "aws", "objectStorage": {"bucket": "backups"},
@@ -133,15 +138,11 @@ fn bucket_that_refuses_fails_the_backup_with_its_cause() {
     setup.apply("BackupStorageLocation s3", &none, &location).ok();
     assert_has(&setup.ends("bsl s3", "Unavailable")["message"], "spec.credential");
     let credentials = format!("--from-literal=cloud={}", s3::CREDENTIALS);
-    setup.hub.kubectl.ok(&[
-        "-n",
-        "kogge-system",
-        "create",
-        "secret",
-        "generic",
-        "s3",
-        &credentials,
-    ]);
+    setup
+        .hub
+        .api
+        .kubectl(["-n", "kogge-system", "create", "secret", "generic", "s3", &credentials])
+        .ok();
     setup.status_when("bsl s3", |it| it["phase"] == "Available");
 
     let mut spec = small();
@@ -151,7 +152,7 @@ fn bucket_that_refuses_fails_the_backup_with_its_cause() {
     let reason = setup.ends("backup refused", "Failed")["failureReason"].take();
     assert_has(&reason, "AccessDenied");
     assert_eq!(moto.keys("backups"), [""; 0]);
-    setup.hub.kubectl.shows("get events -n kogge-system", "backup/refused");
+    setup.hub.api.shows("get events -n kogge-system", "backup/refused");
 
     proxy.heal();
     setup.apply("Backup accepted", &none, &spec).ok();
@@ -162,11 +163,11 @@ fn bucket_that_refuses_fails_the_backup_with_its_cause() {
 #[test]
 fn veleros_command_works_on_the_hub() {
     let Some(program) = velero::or_skip() else { return };
-    let Some(setup) = Setup::or_skip() else { return };
+    let Some(setup) = Vault::or_skip() else { return };
     let velero = |line: &str| {
         let mut command = Command::new(&program);
-        command.env_clear().env("HOME", setup.dir.path());
-        command.env("KUBECONFIG", &setup.hub.kubectl.kubeconfig);
+        command.env_clear().env("HOME", setup.hub.dir());
+        command.env("KUBECONFIG", &setup.hub.api.kubeconfig);
         let output = command.args(["-n", "kogge-system"]).args(line.split(' ')).output().unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert!(output.status.success() && !text.contains("Warning"), "velero {line}: {text}");

@@ -11,41 +11,36 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kogge_testkit::{TempDir, wait_until};
+use kogge_testkit::{Api, Hub, Printed, SOON, wait_until};
 use serde_json::{Value, json};
 
-use crate::{
-    common::{Kubectl, SOON},
-    lines::Printed,
-    pulled::{Hub, Member},
-};
+use crate::pulled::Member;
 
 /// A hub with the location `disk`, which it lists every second.
-struct Setup {
+struct Vault {
     hub: Hub,
-    dir: TempDir,
 }
 
-impl Setup {
+impl Vault {
     fn or_skip() -> Option<Self> {
-        Self::or_skip_in(tempfile::tempdir().unwrap())
+        Some(Self::of(Hub::or_skip(&[])?))
     }
 
-    fn or_skip_in(dir: TempDir) -> Option<Self> {
-        let this = Self { hub: Hub::or_skip(dir.path(), "24h")?, dir };
+    fn of(hub: Hub) -> Self {
+        let this = Self { hub };
         let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: kogge-system}}";
-        this.hub.kubectl.send("apply", namespace);
-        let disk = this.dir.path().join("disk");
+        this.hub.api.apply(namespace);
+        let disk = this.hub.dir().join("disk");
         fs::create_dir(&disk).unwrap();
         let mut spec = directory(&disk);
         spec["default"] = true.into();
         this.apply("BackupStorageLocation disk", &json!({}), &spec).ok();
-        Some(this)
+        this
     }
 
     /// Runs kubectl in `kogge-system`.
-    fn line(&self, line: &str) -> Printed {
-        self.hub.kubectl.line(&format!("-n kogge-system {line}"))
+    fn kubectl(&self, line: &str) -> Printed {
+        self.hub.api.kubectl(format!("-n kogge-system {line}"))
     }
 
     /// Applies `KIND NAME`.
@@ -53,9 +48,9 @@ impl Setup {
         let (kind, name) = object.split_once(' ').unwrap();
         let object = json!({"apiVersion": "velero.io/v1", "kind": kind, "spec": spec,
             "metadata": {"name": name, "annotations": annotations}});
-        let file = self.dir.path().join("object.json");
+        let file = self.hub.dir().join("object.json");
         fs::write(&file, object.to_string()).unwrap();
-        self.line(&format!("apply -f {}", file.display()))
+        self.kubectl(&format!("apply -f {}", file.display()))
     }
 
     /// Waits until `KIND NAME` has a status that `is_wanted` accepts, and returns it.
@@ -63,7 +58,7 @@ impl Setup {
     fn status_when(&self, object: &str, is_wanted: impl Fn(&Value) -> bool) -> Value {
         wait_until(SOON, &format!("{object} has its status"), || {
             let line = format!("-n kogge-system get {object} -o json");
-            let found = self.hub.kubectl.run(&line.split(' ').collect::<Vec<_>>()).ok()?;
+            let found = self.hub.api.kubectl(line.split(' ').collect::<Vec<_>>()).result().ok()?;
             Some(serde_json::from_str::<Value>(&found).unwrap()["status"].take()).filter(&is_wanted)
         })
     }
@@ -80,11 +75,11 @@ impl Setup {
 
     #[track_caller]
     fn wait_gone(&self, kind: &str, name: &str) {
-        self.hub.kubectl.wait_gone(&["-n", "kogge-system", "get", kind, name]);
+        self.hub.api.wait_gone(["-n", "kogge-system", "get", kind, name]);
     }
 
     fn folder(&self, backup: &str) -> PathBuf {
-        self.dir.path().join("disk/backups").join(backup)
+        self.hub.dir().join("disk/backups").join(backup)
     }
 
     fn is_complete(&self, backup: &str) -> bool {
@@ -92,14 +87,14 @@ impl Setup {
     }
 
     fn member(&self, name: &str) -> Member {
-        Member::start(self.dir.path(), name, &self.hub.kubectl)
+        Member::start(self.hub.dir(), name)
     }
 
     /// Starts a cluster that the hub dials.
     fn join(&self, name: &str) -> Member {
         let member = self.member(name);
-        let kubeconfig = member.kubectl.kubeconfig.to_str().unwrap();
-        self.hub.ok(&["join", name, "--cluster-kubeconfig", kubeconfig]);
+        let kubeconfig = member.api.kubeconfig.to_str().unwrap();
+        self.hub.api.kogge(["join", name, "--cluster-kubeconfig", kubeconfig]).ok();
         member
     }
 }
@@ -114,10 +109,10 @@ fn on(cluster: &str) -> Value {
 }
 
 /// Binds `kogge:backup` or `kogge:restore` on a cluster, as its owner would.
-fn grant(cluster: &Kubectl, purpose: &str) {
+fn grant(cluster: &Api, purpose: &str) {
     let binding = format!("--clusterrole=cluster-admin --user=kogge:{purpose}");
-    cluster.line(&format!("create clusterrolebinding {purpose} {binding}")).ok();
-    cluster.shows(&format!("auth can-i list secrets --as=kogge:{purpose}"), "yes");
+    cluster.kubectl(format!("create clusterrolebinding {purpose} {binding}")).ok();
+    cluster.shows(format!("auth can-i list secrets --as=kogge:{purpose}"), "yes");
 }
 
 #[track_caller]

@@ -4,14 +4,11 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use kogge_apiserver::{ApiServer, Config, User};
 use kogge_store::Embedded;
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{Api, SOON, Setup, wait_until_async};
 use serde_json::{Value, json};
 
-use super::Setup;
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::{POLICY, now},
-};
+use super::Vault;
+use crate::pulled::{POLICY, now};
 
 fn definition(kind: &str) -> Value {
     let plural = format!("{}s", kind.to_lowercase());
@@ -65,37 +62,37 @@ async fn write_earlier_store(dir: &Path) {
 }
 
 #[track_caller]
-fn check_spec(on: &Kubectl, kind: &str, want: &Value) {
-    let found = on.wait(&["get", kind, "nightly", "-n", "velero", "-o", "jsonpath={.spec}"], "{");
+fn check_spec(on: &Api, kind: &str, want: &Value) {
+    let found = on.shows(["get", kind, "nightly", "-n", "velero", "-o", "jsonpath={.spec}"], "{");
     assert_eq!(serde_json::from_str::<Value>(&found).unwrap(), *want);
 }
 
 #[test]
 fn veleros_objects_outside_kogge_system_are_placed_unchanged() {
-    let dir = tempfile::tempdir().unwrap();
-    let store = dir.path().join("hub-data/hub/store");
+    let Some(earlier) = Setup::or_skip(&[]) else { return };
+    let store = earlier.data().join("hub/store");
     tokio::runtime::Runtime::new().unwrap().block_on(write_earlier_store(&store));
-    let Some(setup) = Setup::or_skip_in(dir) else { return };
-    let (hub, eu) = (&setup.hub.kubectl, setup.join("eu"));
-    hub.send("apply", POLICY);
-    check_spec(&eu.kubectl, "schedules.velero.io", &schedule_spec());
+    let setup = Vault::of(earlier.hub());
+    let (hub, eu) = (&setup.hub.api, setup.join("eu"));
+    hub.apply(POLICY);
+    check_spec(&eu.api, "schedules.velero.io", &schedule_spec());
 
-    hub.send("apply", &definition("Backup").to_string());
-    hub.line("wait --for=condition=Established crd/backups.velero.io").ok();
-    hub.send("apply", &template("Backup", &backup_spec()).to_string());
-    check_spec(&eu.kubectl, "backups.velero.io", &backup_spec());
+    hub.apply(definition("Backup").to_string());
+    hub.kubectl("wait --for=condition=Established crd/backups.velero.io").ok();
+    hub.apply(template("Backup", &backup_spec()).to_string());
+    check_spec(&eu.api, "backups.velero.io", &backup_spec());
 
     setup.apply("Backup own", &json!({}), &json!({"includedNamespaces": ["velero"]})).ok();
     setup.ends("backup own", "Completed");
     let all = "get backups -A -o jsonpath={range.items[*]}{.metadata.name}={.status.phase},{end}";
-    assert_eq!(hub.line(all).ok(), "own=Completed,nightly=,", "the hub has run no template");
-    hub.line("delete crd backups.velero.io").ok();
-    assert_eq!(hub.line(all).ok(), "own=Completed,", "the templates go with their definition");
+    assert_eq!(hub.kubectl(all).ok(), "own=Completed,nightly=,", "the hub has run no template");
+    hub.delete("crd backups.velero.io");
+    assert_eq!(hub.kubectl(all).ok(), "own=Completed,", "the templates go with their definition");
 
     let other = definition("Backup").to_string().replace("velero.io", "zoo.example.com");
-    hub.send("apply", &other);
-    hub.line("wait --for=condition=Established crd/backups.zoo.example.com").ok();
-    let groups: Value = serde_json::from_str(&hub.line("get --raw /apis").ok()).unwrap();
+    hub.apply(&other);
+    hub.kubectl("wait --for=condition=Established crd/backups.zoo.example.com").ok();
+    let groups: Value = serde_json::from_str(&hub.kubectl("get --raw /apis").ok()).unwrap();
     let last = groups["groups"].as_array().unwrap().last().unwrap();
     assert_eq!(last["name"], "velero.io", "kubectl takes the first group with `backups`");
 }

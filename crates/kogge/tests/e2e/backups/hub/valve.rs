@@ -8,9 +8,7 @@ use std::{
     thread,
 };
 
-use kogge_testkit::wait_until;
-
-use crate::common::SOON;
+use kogge_testkit::{SOON, wait_until};
 
 #[derive(Clone)]
 pub struct Valve {

@@ -4,18 +4,15 @@ use std::{fs, process::Command};
 
 use kogge_git::{Author, commit_all, init_with};
 use kogge_testkit::{
-    Process,
+    Api, Process, SOON,
     manifests::{NAMESPACE, deployment, policy},
     process::Leash,
     wait_until,
 };
 use serde_json::Value;
 
-use super::{Fleet, RESTORE, WEB};
-use crate::{
-    common::{Kubectl, SOON},
-    pulled::{self, Member},
-};
+use super::{Installation, RESTORE, WEB};
+use crate::pulled::{self, Member};
 
 /// The kind `Coupon` is stored in a version that is not its preferred one.
 const OBJECTS: &str = "---
@@ -56,17 +53,17 @@ const COUPON: &str =
 
 #[test]
 fn encrypted_backup_brings_the_fleet_back() {
-    let Some(mut fleet) = Fleet::or_skip() else { return };
-    let asia = Member::start(fleet.dir.path(), "asia", &fleet.hub.kubectl);
+    let Some(mut fleet) = Installation::or_skip() else { return };
+    let asia = Member::start(fleet.dir.path(), "asia");
     fleet.ok("join asia --cluster-kubeconfig asia.kubeconfig");
-    let token = deploy(&fleet, &asia.kubectl);
+    let token = deploy(&fleet, &asia.api);
     let recipient = fleet.ok("backup location keygen key.txt");
     let recipient = recipient.split_whitespace().find(|it| it.starts_with("age1")).unwrap();
     fleet.ok(&format!("backup create nightly --to vault --recipient {recipient}"));
     fleet.place("late");
     let news = commit_news(&fleet);
-    let (objects, versions) = (hub_objects(&fleet.hub.kubectl), fleet.versions());
-    let last_revision = revision(&fleet.hub.kubectl, "configmap/late");
+    let (objects, versions) = (hub_objects(&fleet.hub.api), fleet.versions());
+    let last_revision = revision(&fleet.hub.api, "configmap/late");
 
     let admin = fleet.lose_hub();
     drop(asia);
@@ -75,34 +72,31 @@ fn encrypted_backup_brings_the_fleet_back() {
     kill_restore(&fleet, &restore);
     let report = fleet.ok(&restore);
     assert!(report.contains("asia, eu, us") && !report.contains("Warning"), "{report}");
-    assert!(report.contains(&format!("--gossip-port={}", fleet.hub.args[1])), "{report}");
+    assert!(report.contains(&format!("--gossip-port={}", fleet.hub.setup.args[1])), "{report}");
     fleet.refuses(&restore, "has a hub already");
     let store = fs::read(fleet.path("hub-data/hub/store/store.redb")).unwrap();
     assert!(!store.windows(12).any(|it| it == b"aHVudGVyMg=="), "Secrets are encrypted");
 
-    fleet.start_hub();
+    fleet.hub.restart();
     fleet.hub.process.wait_log("RECOVERING: the hub was restored from backup nightly", SOON);
     // The hub has to fetch the commit that is newer than the backup.
-    admin.wait(&["get", "kustomization", "shop", "-n", "kogge-system", "-o", "yaml"], "shop_news");
+    admin.shows("get kustomization shop -n kogge-system -o yaml", "shop_news");
     assert_eq!(hub_objects(&admin), objects);
     assert!(revision(&admin, "secret/db") > last_revision);
     assert_eq!(user_of(&admin, &token), "system:serviceaccount:shop:robot");
     fleet.agent.wait_log("the hub has paused until its state is confirmed", SOON);
     for suffix in [".us ", ".eu "] {
-        admin.wait(&["get", "pods", "-n", "shop"], suffix);
+        admin.shows("get pods -n shop", suffix);
     }
-    admin.wait(
-        &["get", "backup.velero.io", "nightly", "-n", "kogge-system", "-o", "yaml"],
-        "Completed",
-    );
-    let asia = Member::start(fleet.dir.path(), "asia", &admin);
+    admin.shows("get backup.velero.io nightly -n kogge-system -o yaml", "Completed");
+    let asia = Member::start(fleet.dir.path(), "asia");
     fleet.ok("unjoin asia --force");
     fleet.ok("join asia --cluster-kubeconfig asia.kubeconfig");
     end_recovery(&fleet);
     assert_eq!(hub_objects(&admin), objects);
     assert_eq!(fleet.versions(), versions);
     assert_eq!(fleet.clusters().map(|it| revision(it, "configmap/news")), news);
-    restore_cluster(&fleet, &report, &asia.kubectl);
+    restore_cluster(&fleet, &report, &asia.api);
 }
 
 fn author() -> Author {
@@ -110,44 +104,45 @@ fn author() -> Author {
 }
 
 /// Adds a ConfigMap to Git. Returns its revisions on the clusters.
-fn commit_news(fleet: &Fleet) -> [u64; 2] {
-    let (hub, repository) = (&fleet.hub.kubectl, fleet.path("repository"));
+fn commit_news(fleet: &Installation) -> [u64; 2] {
+    let (hub, repository) = (&fleet.hub.api, fleet.path("repository"));
     let news = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: news, namespace: shop}\n";
     fs::write(repository.join("news.yaml"), news).unwrap();
     commit_all(&repository, "news", &author(), pulled::now()).unwrap();
     let request = "reconcile.fluxcd.io/requestedAt=now";
-    hub.ok(&["annotate", "gitrepository", "shop", "-n", "kogge-system", request]);
-    hub.wait(&["get", "kustomization", "shop", "-n", "kogge-system", "-o", "yaml"], "shop_news");
+    hub.kubectl(["annotate", "gitrepository", "shop", "-n", "kogge-system", request]).ok();
+    hub.shows("get kustomization shop -n kogge-system -o yaml", "shop_news");
     fleet.clusters().map(|it| {
-        it.wait(&["get", "configmap", "news", "-n", "shop"], "news");
+        it.shows("get configmap news -n shop", "news");
         revision(it, "configmap/news")
     })
 }
 
 /// Creates the shop on the hub, and a till on `asia` without the hub. Returns the robot's token.
-fn deploy(fleet: &Fleet, asia: &Kubectl) -> String {
-    let (hub, repository) = (&fleet.hub.kubectl, fleet.path("repository"));
+fn deploy(fleet: &Installation, asia: &Api) -> String {
+    let (hub, repository) = (&fleet.hub.api, fleet.path("repository"));
     let web = deployment("web", 2);
     init_with(&repository, &[("web.yaml", &web)], "first", &author(), pulled::now()).unwrap();
     let objects = OBJECTS.replace("REPOSITORY", repository.to_str().unwrap());
     let (api, divided) = (deployment("api", 3), policy("api").on(&["eu", "us"]).divided());
-    fleet.hub.apply("shop.yaml", &format!("{NAMESPACE}{divided}{api}{objects}"));
-    hub.ok(&["delete", "configmap", "leaving", "-n", "kogge-system", "--wait=false"]);
-    hub.ok(&["wait", "crd/coupons.example.com", "--for=condition=Established"]);
-    fleet.hub.apply("coupon.yaml", &format!("---\n{COUPON}"));
-    for cluster in [hub, asia, &fleet.us.kubectl, &fleet.eu.kubectl] {
-        cluster.wait(&WEB, "2/2");
+    fleet.hub.api.apply(format!("{NAMESPACE}{divided}{api}{objects}"));
+    hub.delete("configmap leaving -n kogge-system --wait=false");
+    hub.kubectl("wait crd/coupons.example.com --for=condition=Established").ok();
+    fleet.hub.api.apply(format!("---\n{COUPON}"));
+    for cluster in [hub, asia, &fleet.us.api, &fleet.eu.api] {
+        cluster.shows(WEB, "2/2");
     }
-    hub.wait(&["get", "deployment", "api", "-n", "shop"], "3/3");
-    hub.wait(&["get", "kustomization", "shop", "-n", "kogge-system"], "True");
-    asia.ok(&["create", "deployment", "till", "-n", "shop", "--image=till"]);
-    hub.ok(&["create", "token", "robot", "-n", "shop"])
+    hub.shows("get deployment api -n shop", "3/3");
+    hub.shows("get kustomization shop -n kogge-system", "True");
+    asia.kubectl("create deployment till -n shop --image=till").ok();
+    hub.kubectl("create token robot -n shop").ok()
 }
 
 /// Returns the hub's objects, without the statuses that follow the clusters.
-fn hub_objects(hub: &Kubectl) -> Vec<Value> {
+fn hub_objects(hub: &Api) -> Vec<Value> {
     let list = |args: &[&str]| -> Vec<Value> {
-        let all = hub.ok(&[&["get", "-o", "json", "--show-managed-fields"], args].concat());
+        let all =
+            hub.kubectl([&["get", "-o", "json", "--show-managed-fields"], args].concat()).ok();
         serde_json::from_str::<Value>(&all).unwrap()["items"].as_array().unwrap().clone()
     };
     let kinds =
@@ -164,24 +159,26 @@ fn hub_objects(hub: &Kubectl) -> Vec<Value> {
     for object in &mut all {
         object["status"] = object["status"]["inventory"].take();
         object["metadata"]["resourceVersion"].take();
-        let managers = object["metadata"]["managedFields"].as_array_mut().unwrap();
-        managers.retain(|it| it["subresource"] != "status");
+        // An object with only a name has no managers.
+        if let Some(managers) = object["metadata"]["managedFields"].as_array_mut() {
+            managers.retain(|it| it["subresource"] != "status");
+        }
     }
     all
 }
 
-fn revision(hub: &Kubectl, object: &str) -> u64 {
+fn revision(hub: &Api, object: &str) -> u64 {
     let path = "jsonpath={.metadata.resourceVersion}";
-    hub.ok(&["get", object, "-n", "shop", "-o", path]).parse().unwrap()
+    hub.kubectl(["get", object, "-n", "shop", "-o", path]).ok().parse().unwrap()
 }
 
-fn user_of(admin: &Kubectl, token: &str) -> String {
-    admin.ok(&["config", "set-credentials", "robot", "--token", token.trim()]);
-    admin.ok(&["auth", "whoami", "--user=robot", "-o", "jsonpath={.status.userInfo.username}"])
+fn user_of(admin: &Api, token: &str) -> String {
+    admin.kubectl(["config", "set-credentials", "robot", "--token", token.trim()]).ok();
+    admin.kubectl("auth whoami --user=robot -o jsonpath={.status.userInfo.username}").ok()
 }
 
 /// Neither a refused restore nor a dry run creates the data directory.
-fn check_guards(fleet: &Fleet, restore: &str) {
+fn check_guards(fleet: &Installation, restore: &str) {
     fleet.refuses(RESTORE, "is encrypted; set its private key with --key-file");
     fleet.ok("backup location keygen other.txt");
     fleet.refuses(&format!("{RESTORE} --key-file other.txt"), "could not decrypt");
@@ -194,7 +191,7 @@ fn check_guards(fleet: &Fleet, restore: &str) {
 }
 
 /// Kills a restore that has begun to write. A pipe in the place of the store's keys holds it there.
-fn kill_restore(fleet: &Fleet, restore: &str) {
+fn kill_restore(fleet: &Installation, restore: &str) {
     assert!(Command::new("mkfifo").arg(fleet.path("pipe")).status().unwrap().success());
     let command = fleet.command(&format!("{restore} --encryption-provider-config pipe"));
     let log = fleet.path("restore.log");
@@ -207,27 +204,27 @@ fn kill_restore(fleet: &Fleet, restore: &str) {
 }
 
 /// The object that is newer than the backup stays until an administrator confirms.
-fn end_recovery(fleet: &Fleet) {
+fn end_recovery(fleet: &Installation) {
     let late = ["get", "configmap", "late", "-n", "shop"];
-    assert!(fleet.hub.kubectl.run(&late).is_err());
+    assert!(fleet.hub.api.kubectl(late).result().is_err());
     for cluster in fleet.clusters() {
-        cluster.ok(&late);
+        cluster.kubectl(late).ok();
     }
     fleet.ok("identity recovered");
     for cluster in fleet.clusters() {
-        cluster.wait_gone(&late);
+        cluster.wait_gone(late);
     }
     fleet.place("later");
 }
 
 /// Runs the command that the report prints. The hub places its own objects on the new cluster.
-fn restore_cluster(fleet: &Fleet, report: &str, asia: &Kubectl) {
+fn restore_cluster(fleet: &Installation, report: &str, asia: &Api) {
     let line = report.lines().find_map(|it| it.trim().strip_prefix("kogge restore ")).unwrap();
     let line = line.replace("CLUSTER", "asia").replace("FILE", "asia.kubeconfig").replace('\'', "");
     fleet.ok(&format!("restore {line}"));
-    asia.wait(&["get", "deployment", "till", "-n", "shop"], "1/1");
-    asia.wait(&WEB, "2/2");
+    asia.shows("get deployment till -n shop", "1/1");
+    asia.shows(WEB, "2/2");
     let restored =
         ["get", "deployments,pods", "-n", "shop", "-l", "velero.io/restore-name", "-o", "name"];
-    assert_eq!(asia.ok(&restored), "deployment.apps/till\n");
+    assert_eq!(asia.kubectl(restored).ok(), "deployment.apps/till\n");
 }

@@ -5,12 +5,9 @@ mod plain;
 
 use std::{fs, path::PathBuf, process::Command};
 
-use kogge_testkit::{Process, TempDir, ports};
+use kogge_testkit::{Api, Hub, Process, Setup, TempDir, agent, kogge, ports};
 
-use crate::{
-    common::{Kubectl, kogge},
-    pulled::{Hub, Member, POLICY, agent},
-};
+use crate::pulled::{Member, POLICY};
 
 /// Restores into the data directory of [`Hub`].
 const RESTORE: &str = "restore --from vault --data-dir hub-data";
@@ -18,9 +15,8 @@ const RESTORE: &str = "restore --from vault --data-dir hub-data";
 const WEB: [&str; 5] = ["get", "deployment", "web", "-n", "shop"];
 
 /// A hub with two clusters, and a policy that places everything on all of them.
-struct Fleet {
+struct Installation {
     hub: Hub,
-    port: String,
     /// The hub dials this cluster.
     us: Member,
     /// The agent of this cluster dials the hub.
@@ -29,22 +25,24 @@ struct Fleet {
     dir: TempDir,
 }
 
-impl Fleet {
+impl Installation {
     fn or_skip() -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
         let gossip_port = ports::free().unwrap().to_string();
-        let hub = Hub::or_skip_with(dir.path(), "24h", &["--gossip-port", &gossip_port])?;
-        let [us, eu] = ["us", "eu"].map(|it| Member::start(dir.path(), it, &hub.kubectl));
-        let agent = agent(&dir.path().join("eu"), &eu.kubectl.kubeconfig, &hub.local_token("eu"));
-        let fleet = Self { port: hub.port(), hub, us, eu, agent, dir };
+        let hub = Setup::or_skip(&["--gossip-port", &gossip_port])?
+            .with_data(&dir.path().join("hub-data"))
+            .hub();
+        let [us, eu] = ["us", "eu"].map(|it| Member::start(dir.path(), it));
+        let agent = agent(&dir.path().join("eu"), &eu.api.kubeconfig, &hub.local_token("eu"));
+        let fleet = Self { hub, us, eu, agent, dir };
         fleet.ok("join us --cluster-kubeconfig us.kubeconfig");
-        fleet.hub.kubectl.wait(&["get", "cluster", "eu"], "True");
-        fleet.hub.apply("policy.json", POLICY);
+        fleet.hub.api.shows("get cluster eu", "True");
+        fleet.hub.api.apply(POLICY);
         Some(fleet)
     }
 
-    fn clusters(&self) -> [&Kubectl; 2] {
-        [&self.us.kubectl, &self.eu.kubectl]
+    fn clusters(&self) -> [&Api; 2] {
+        [&self.us.api, &self.eu.api]
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -55,7 +53,7 @@ impl Fleet {
     fn command(&self, line: &str) -> Command {
         let mut command = kogge();
         command.args(line.split(' ')).current_dir(self.dir.path());
-        command.env("KUBECONFIG", &self.hub.kubectl.kubeconfig);
+        command.env("KUBECONFIG", &self.hub.api.kubeconfig);
         command
     }
 
@@ -76,24 +74,20 @@ impl Fleet {
     }
 
     /// Kills the hub and deletes its disk. Returns kubectl with the admin's old kubeconfig.
-    fn lose_hub(&mut self) -> Kubectl {
-        let (binary, kubeconfig) = (self.hub.kubectl.binary.clone(), self.path("old.kubeconfig"));
-        fs::copy(&self.hub.kubectl.kubeconfig, &kubeconfig).unwrap();
+    fn lose_hub(&mut self) -> Api {
+        let kubeconfig = self.path("old.kubeconfig");
+        fs::copy(&self.hub.api.kubeconfig, &kubeconfig).unwrap();
         self.hub.process.kill().unwrap();
         fs::remove_dir_all(self.path("hub-data")).unwrap();
-        Kubectl { binary, kubeconfig }
-    }
-
-    fn start_hub(&mut self) {
-        self.hub.start_at(&self.port);
+        Api::at(kubeconfig)
     }
 
     /// Waits until a new object has reached both clusters.
     #[track_caller]
     fn place(&self, config_map: &str) {
-        self.hub.kubectl.ok(&["create", "configmap", config_map, "-n", "shop"]);
+        self.hub.api.create(["configmap", config_map, "-n", "shop"]);
         for cluster in self.clusters() {
-            cluster.wait(&["get", "configmap", config_map, "-n", "shop"], config_map);
+            cluster.shows(["get", "configmap", config_map, "-n", "shop"], config_map);
         }
     }
 
@@ -103,6 +97,6 @@ impl Fleet {
         let columns =
             "custom-columns=:.kind,:.metadata.name,:.metadata.uid,:.metadata.resourceVersion";
         let kinds = "deployments,replicasets,pods,services,secrets,serviceaccounts";
-        self.clusters().map(|it| it.ok(&["get", kinds, "-n", "shop", "-o", columns]))
+        self.clusters().map(|it| it.kubectl(["get", kinds, "-n", "shop", "-o", columns]).ok())
     }
 }

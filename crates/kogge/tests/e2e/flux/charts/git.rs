@@ -9,14 +9,14 @@ use kogge_testkit::{
     registry::{Auth, Server},
 };
 
-use super::{Hub, TEMPLATE};
+use super::{Charted, TEMPLATE};
 
 pub fn author() -> Author {
     Author { name: "test".into(), email: "test@localhost".into() }
 }
 
 /// Creates a repository with these files, and its GitRepository.
-pub fn follow(hub: &Hub, repository: &Path, files: &[(&str, &str)]) -> String {
+pub fn follow(hub: &Charted, repository: &Path, files: &[(&str, &str)]) -> String {
     let commit = init_with(repository, files, "first", &author(), Timestamp::UNIX_EPOCH);
     hub.apply(
         "GitRepository/repo",
@@ -25,7 +25,7 @@ pub fn follow(hub: &Hub, repository: &Path, files: &[(&str, &str)]) -> String {
     commit.expect("committed")
 }
 
-fn chart(hub: &Hub, name: &str, spec: &str) {
+fn chart(hub: &Charted, name: &str, spec: &str) {
     hub.apply(
         &format!("HelmChart/{name}"),
         &format!("sourceRef: {{kind: GitRepository, name: repo}}, {spec}"),
@@ -34,7 +34,7 @@ fn chart(hub: &Hub, name: &str, spec: &str) {
 
 #[test]
 fn chart_gets_its_dependencies_and_follows_commits_if_asked() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Charted::start() else { return };
     let server = Server::start();
     server.put("/web-1.0.0.tgz", hub.package("1.0.0"));
     server.put("/index.yaml", hub.index());
@@ -52,7 +52,7 @@ fn chart_gets_its_dependencies_and_follows_commits_if_asked() {
          - {{name: db, version: '*', repository: 'file://../db'}}\n",
         server.url()
     );
-    let repository = hub.dir.path().join("repository");
+    let repository = hub.running.dir().join("repository");
     let first = follow(
         &hub,
         &repository,
@@ -86,18 +86,18 @@ fn chart_gets_its_dependencies_and_follows_commits_if_asked() {
     hub.ready("hc/commits", &format!("version '0.1.0+{}'", &second[..12]));
     assert!(hub.helm("template", &hub.archive("commits")).contains("huge red"));
     let observed = "jsonpath={.status.observedSourceArtifactRevision}";
-    hub.kubectl.wait(&["get", "hc/versions", "-o", observed], &second);
+    hub.api.shows(["get", "hc/versions", "-o", observed], &second);
     assert_eq!(hub.archive("versions"), before);
 }
 
 #[test]
 fn real_charts_render_as_their_directories_do() {
     let Some(apps) = apps::or_skip() else { return };
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Charted::start() else { return };
     let parents = ["podinfo/charts", "charts"].map(|it| fs::read_dir(apps.join(it)));
     let charts = parents.into_iter().flatten().flatten().map(|it| it.unwrap().path());
     let charts: Vec<_> = charts.filter(|it| it.is_dir()).collect();
-    let repository = hub.dir.path().join("repository");
+    let repository = hub.running.dir().join("repository");
     follow(&hub, &repository, &[("README.md", "")]);
     let name = |it: &Path| it.file_name().unwrap().to_string_lossy().into_owned();
     for it in &charts {

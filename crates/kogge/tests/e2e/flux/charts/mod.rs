@@ -11,41 +11,33 @@ use std::{
     process::Command,
 };
 
-use kogge_testkit::{Process, kubectl, process::Leash, skip};
-
-use crate::common::{Kubectl, SOON, kogge};
+use kogge_testkit::{Api, Hub, kubectl::helm_or_skip};
 
 /// The trusted namespace. Its sources may be on this machine.
 const NAMESPACE: &str = "kogge-system";
 
 /// A hub without clusters, with the default rights of tenants.
-struct Hub {
-    kubectl: Kubectl,
+/// A hub whose kubeconfig has the namespace of the sources, and helm.
+struct Charted {
+    api: Api,
     helm: PathBuf,
-    _process: Process,
-    dir: tempfile::TempDir,
+    running: Hub,
 }
 
-impl Hub {
+impl Charted {
     /// `None` without kubectl or helm.
     fn start() -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let data = dir.path().join("data");
-        let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let helm = skip::unless(kubectl::helm(), "helm is missing")?;
-        let mut command = kogge();
-        command.args(["hub", "--port", "0", "--data-dir"]).arg(&data);
-        let log = dir.path().join("hub.log");
-        let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-        process.wait_log("kogge join", SOON);
-        kubectl.ok(&["create", "namespace", NAMESPACE]);
-        kubectl.ok(&["config", "set-context", "--current", "--namespace", NAMESPACE]);
-        Some(Self { kubectl, helm, _process: process, dir })
+        let helm = helm_or_skip()?;
+        let running = Hub::or_skip(&[])?;
+        let api = running.api.clone();
+        api.create(["namespace", NAMESPACE]);
+        api.kubectl(["config", "set-context", "--current", "--namespace", NAMESPACE]).ok();
+        Some(Self { api, helm, running })
     }
 
     #[track_caller]
     fn kubectl(&self, line: &str) -> String {
-        self.kubectl.ok(&line.split(' ').collect::<Vec<_>>())
+        self.api.kubectl(line.split(' ').collect::<Vec<_>>()).ok()
     }
 
     /// Applies a source. `object` is `Kind/name`, and `spec` has the fields in flow style.
@@ -56,7 +48,7 @@ impl Hub {
             "apiVersion: source.toolkit.fluxcd.io/v1\nkind: {kind}\nmetadata: {{name: {name}}}\n\
              spec: {{interval: 1h, {spec}}}\n"
         );
-        apply(&self.kubectl, &text).expect("it is valid");
+        apply(&self.api, &text).expect("it is valid");
     }
 
     /// Waits until `STATUS REASON: MESSAGE` of the Ready condition contains `text`.
@@ -64,12 +56,12 @@ impl Hub {
     fn ready(&self, object: &str, text: &str) -> String {
         let path = "jsonpath={range .status.conditions[?(@.type=='Ready')]}\
                     {.status} {.reason}: {.message}{end}";
-        self.kubectl.wait(&["get", object, "-o", path], text)
+        self.api.shows(["get", object, "-o", path], text)
     }
 
     #[track_caller]
     fn status(&self, object: &str, field: &str) -> String {
-        self.kubectl.ok(&["get", object, "-o", &format!("jsonpath={{.status.{field}}}")])
+        self.api.kubectl(["get", object, "-o", &format!("jsonpath={{.status.{field}}}")]).ok()
     }
 
     /// Requests a reconcile as `flux reconcile` does, and waits for it.
@@ -80,7 +72,7 @@ impl Hub {
             "annotate --overwrite {object} reconcile.fluxcd.io/requestedAt={request}"
         ));
         let handled = "jsonpath={.status.lastHandledReconcileAt}";
-        self.kubectl.wait(&["get", object, "-o", handled], &request);
+        self.api.shows(["get", object, "-o", handled], &request);
     }
 
     /// The hub's copy of a HelmChart's artifact.
@@ -90,15 +82,15 @@ impl Hub {
     }
 
     fn storage(&self) -> PathBuf {
-        self.dir.path().join("data/hub/charts")
+        self.running.dir().join("data/hub/charts")
     }
 
     /// Runs helm in the test's directory.
     #[track_caller]
     fn helm(&self, line: &str, path: &Path) -> String {
         let mut command = Command::new(&self.helm);
-        command.args(line.split(' ')).arg(path).current_dir(self.dir.path());
-        let output = command.env("HOME", self.dir.path()).output().expect("helm runs");
+        command.args(line.split(' ')).arg(path).current_dir(self.running.dir());
+        let output = command.env("HOME", self.running.dir()).output().expect("helm runs");
         assert!(
             output.status.success(),
             "helm {line}: {}",
@@ -109,7 +101,7 @@ impl Hub {
 
     /// Packages the chart `web` into the directory `served`, and returns the archive.
     fn package(&self, version: &str) -> Vec<u8> {
-        let chart = self.dir.path().join("web");
+        let chart = self.running.dir().join("web");
         fs::create_dir_all(chart.join("templates")).expect("created");
         for (path, text) in [
             ("Chart.yaml", "apiVersion: v2\nname: web\nversion: 0.0.0\n"),
@@ -120,12 +112,12 @@ impl Hub {
             fs::write(chart.join(path), text).expect("written");
         }
         self.helm(&format!("package --destination served --version {version}"), &chart);
-        fs::read(self.dir.path().join(format!("served/web-{version}.tgz"))).expect("packaged")
+        fs::read(self.running.dir().join(format!("served/web-{version}.tgz"))).expect("packaged")
     }
 
     fn index(&self) -> Vec<u8> {
         self.helm("repo index", Path::new("served"));
-        fs::read(self.dir.path().join("served/index.yaml")).expect("indexed")
+        fs::read(self.running.dir().join("served/index.yaml")).expect("indexed")
     }
 }
 
@@ -133,12 +125,7 @@ const TEMPLATE: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{ .
                         data: {look: '{{ .Values.size }} {{ .Values.color }}'}\n";
 
 /// Returns the warnings, or the error.
-fn apply(kubectl: &Kubectl, text: &str) -> Result<String, String> {
-    let file = tempfile::NamedTempFile::new().expect("temp file");
-    fs::write(file.path(), text).expect("written");
-    let mut command = kubectl::command(&kubectl.binary, &kubectl.kubeconfig);
-    let output = command.args(["apply", "--server-side", "-f"]).arg(file.path()).output();
-    let output = output.expect("kubectl runs");
-    let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-    if output.status.success() { Ok(printed) } else { Err(printed) }
+fn apply(api: &Api, text: &str) -> Result<String, String> {
+    let printed = api.kubectl_with("apply --server-side", text);
+    if printed.is_success { Ok(printed.err) } else { Err(printed.err) }
 }

@@ -3,23 +3,23 @@
 use std::fs;
 
 use kogge_testkit::{
+    SOON,
     registry::{Auth, Server},
     wait_until,
 };
 
-use super::Hub;
-use crate::common::SOON;
+use super::Charted;
 
 const FROM_STABLE: &str = "chart: web, sourceRef: {kind: HelmRepository, name: stable}";
 
-fn publish(hub: &Hub, server: &Server, version: &str) {
+fn publish(hub: &Charted, server: &Server, version: &str) {
     server.put(&format!("/charts/web-{version}.tgz"), hub.package(version));
     server.put("/charts/index.yaml", hub.index());
 }
 
 #[test]
 fn chart_follows_the_index_of_its_repository() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Charted::start() else { return };
     let server = Server::start();
     server.require(Auth::Basic("me", "hunter2"));
     publish(&hub, &server, "1.0.0");
@@ -61,7 +61,7 @@ fn chart_follows_the_index_of_its_repository() {
     wait_until(SOON, "the archive is removed", || (!archive.exists()).then_some(()));
 }
 
-fn lost_files_are_fetched_again(hub: &Hub) {
+fn lost_files_are_fetched_again(hub: &Charted) {
     let archive = hub.archive("web");
     let content = fs::read(&archive).expect("it is stored");
     fs::remove_dir_all(hub.storage()).expect("removed");
@@ -69,7 +69,7 @@ fn lost_files_are_fetched_again(hub: &Hub) {
     assert_eq!(fs::read(&archive).expect("it is stored again"), content);
 }
 
-fn failures_keep_the_artifact(hub: &Hub, server: &Server) {
+fn failures_keep_the_artifact(hub: &Charted, server: &Server) {
     server.put("/charts/index.yaml", "<html>moved</html>");
     hub.reconcile("helmrepo/stable");
     hub.ready("helmrepo/stable", "False IndexationFailed");
@@ -82,7 +82,7 @@ fn failures_keep_the_artifact(hub: &Hub, server: &Server) {
 
 #[test]
 fn chart_comes_from_a_registry_unless_a_rule_forbids_it() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Charted::start() else { return };
     let server = Server::start();
     let layer = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
     for version in ["1.0.0", "1.2.0", "2.0.0"] {

@@ -5,7 +5,7 @@ use std::fs;
 use jiff::Timestamp;
 use kogge_git::commit_all;
 
-use super::{Fleet, author, kustomization};
+use super::{Instances, author, kustomization};
 use crate::{
     flux::followed::file,
     scenarios::helm::{
@@ -39,31 +39,32 @@ fn files() -> Vec<(String, String)> {
     ]
 }
 
-pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Fleet) {
+pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Instances) {
     let hub = &fleet.hub;
     let files = ["blue", "green"].map(|name| {
         let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
         file(&format!("{name}/all.yaml"), &namespace)
     });
     fleet.repository((HOME, "colours"), &files);
-    hub.line("label cluster member1 colour=blue").ok();
+    hub.label("cluster member1", "colour=blue");
     let path = "path: './${MEMBER-CLUSTER-LABEL-KEY-colour}'";
     let parent = kustomization((HOME, "colour"), "colours", path);
     apply(hub, &(parent + &policy("Kustomization", "colour", "clusterNames: [member1]")));
     ready(hub, HOME, "ks/colour", "True");
-    hub.line("label cluster member1 colour=green --overwrite").ok();
+    hub.label("cluster member1", "colour=green");
     ready(hub, HOME, "ks/colour", "the labels of member1 have changed at");
     let phase = |name| fleet.on_members(&format!("namespace/{name}"), ".status.phase")[0].clone();
     assert_eq!([phase("blue"), phase("green")], ["Active"; 2]);
-    hub.line("-n kogge-system annotate ks colour kogge.dev/approve-deletions=true").ok();
-    fleet.members[0].wait_gone(&["get", "namespace", "blue"]);
+    hub.kubectl("annotate kustomization -n kogge-system colour kogge.dev/approve-deletions=true")
+        .ok();
+    fleet.members[0].wait_gone(["get", "namespace", "blue"]);
 }
 
-pub(super) fn each_cluster_runs_its_own_directory(fleet: &Fleet) {
+pub(super) fn each_cluster_runs_its_own_directory(fleet: &Instances) {
     let hub = &fleet.hub;
     fleet.repository((HOME, "clusters"), &files());
-    hub.line("-n kogge-system create configmap vars --from-literal=tier=hub").ok();
-    fleet.members[1].line("-n kogge-system create configmap vars --from-literal=tier=own").ok();
+    hub.kubectl("-n kogge-system create configmap vars --from-literal=tier=hub").ok();
+    fleet.members[1].kubectl("-n kogge-system create configmap vars --from-literal=tier=own").ok();
     let root =
         kustomization((HOME, "root"), "clusters", "path: './${MEMBER-CLUSTER-NAME}', wait: true");
     apply(hub, &(root + &policy("Kustomization", "root", "")));
@@ -73,14 +74,13 @@ pub(super) fn each_cluster_runs_its_own_directory(fleet: &Fleet) {
     assert_eq!(fleet.on_members("-n env service/source-controller", ".kind"), [""; 2]);
     let owner = r".metadata.labels.kustomize\.toolkit\.fluxcd\.io/name";
     assert_eq!(fleet.on_members("-n env configmap/app", owner), ["apps"; 2]);
-    hub.line("get namespace env").fails("NotFound");
+    hub.kubectl("get namespace env").fails("NotFound");
 
-    fleet.members[0].line("-n env delete configmap app").ok();
-    let repository = fleet.dir.path().join("clusters");
+    fleet.members[0].delete("-n env configmap app");
+    let repository = fleet.running.dir().join("clusters");
     fs::remove_file(repository.join("apps/old.yaml")).unwrap();
     let commit = commit_all(&repository, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
-    hub.line("-n kogge-system annotate gitrepository clusters reconcile.fluxcd.io/requestedAt=1")
-        .ok();
+    hub.annotate("-n kogge-system gitrepository clusters", "reconcile.fluxcd.io/requestedAt=1");
     for instance in ["ks/apps.member1", "ks/apps.member2"] {
         ready(hub, HOME, instance, &format!("Applied revision: main@sha1:{commit}"));
     }
@@ -100,9 +100,9 @@ pub(super) fn each_cluster_runs_its_own_directory(fleet: &Fleet) {
         "rival.member2 and Kustomization kogge-system/apps.member2 both have",
     );
 
-    hub.line("-n kogge-system delete ks rival root").ok();
-    hub.wait_gone(&["-n", HOME, "get", "ks", "apps.member1"]);
+    hub.delete("-n kogge-system ks rival root");
+    hub.wait_gone(["-n", HOME, "get", "ks", "apps.member1"]);
     for member in &fleet.members {
-        member.wait_gone(&["get", "namespace", "env"]);
+        member.wait_gone(["get", "namespace", "env"]);
     }
 }

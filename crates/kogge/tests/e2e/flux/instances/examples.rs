@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 
 use kogge_testkit::{apps, skip};
 
-use super::Fleet;
+use super::Instances;
 use crate::scenarios::helm::{
     charts::apply,
     instances::{policy, ready},
@@ -16,13 +16,14 @@ const ENVIRONMENTS: [&str; 2] = ["staging", "production"];
 const PLAIN_HTTP: &str = "\n  insecure: true";
 
 /// A fleet whose server has all charts, and whose GitRepository `flux-system` has an example.
-fn start(example: &str, charts: &[(&str, &str)]) -> Option<Fleet> {
+fn start(example: &str, charts: &[(&str, &str)]) -> Option<Instances> {
     let folder = apps::folder().filter(|it| it.join("flux").is_dir());
     let data = skip::unless_given(folder, &format!("{} names no folder with flux", apps::FOLDER))?;
-    let fleet = Fleet::or_skip(&[])?;
-    write_gateway(&fleet.dir.path().join("gateway-helm"));
+    let fleet = Instances::or_skip(&[])?;
+    write_gateway(&fleet.running.dir().join("gateway-helm"));
     for (path, version) in charts {
-        let chart = if path.contains('/') { data.join(path) } else { fleet.dir.path().join(path) };
+        let chart =
+            if path.contains('/') { data.join(path) } else { fleet.running.dir().join(path) };
         fleet.charts.add(&fleet.hub, chart.to_str().unwrap(), version);
         let name = path.rsplit('/').next().unwrap();
         let archive =
@@ -43,7 +44,7 @@ fn start(example: &str, charts: &[(&str, &str)]) -> Option<Fleet> {
         };
         *text = text.lines().map(|it| local(it) + "\n").collect();
     }
-    fleet.hub.line("create namespace flux-system").ok();
+    fleet.hub.create("namespace flux-system");
     fleet.repository(("flux-system", "flux-system"), &files);
     Some(fleet)
 }
@@ -95,7 +96,7 @@ const PODINFO: [(&str, &str); 2] =
 const CERT_MANAGER: (&str, &str) = ("charts/cert-manager", "1.0.0");
 
 #[track_caller]
-fn check_podinfo(fleet: &Fleet, route: &str, path: &str) {
+fn check_podinfo(fleet: &Instances, route: &str, path: &str) {
     let chart = fleet.on_members("-n podinfo deploy/podinfo", r".metadata.labels.helm\.sh/chart");
     assert_eq!(chart, ["podinfo-7.0.0-rc.1", "podinfo-6.0.0"]);
     let hosts = fleet.on_members(&format!("-n podinfo {route}/podinfo"), path);
@@ -109,8 +110,8 @@ fn kustomize_helm_example_runs_both_environments() {
     let charts = [PODINFO[0], PODINFO[1], CERT_MANAGER, ("gateway-helm", "1.8.0")];
     let Some(fleet) = start("flux2-kustomize-helm-example", &charts) else { return };
     let hub = &fleet.hub;
-    hub.line("label cluster member1 env=staging").ok();
-    hub.line("label cluster member2 env=production").ok();
+    hub.label("cluster member1", "env=staging");
+    hub.label("cluster member2", "env=production");
     let root = bootstrap("./clusters/${MEMBER-CLUSTER-LABEL-KEY-env}");
     apply(hub, &(root + &policy("Kustomization", "flux-system", "")));
     for name in ["flux-system", "infra-controllers.member1", "apps.member1", "apps.member2"] {
@@ -127,12 +128,12 @@ fn hub_spoke_example_runs_both_environments() {
     let Some(fleet) = start("flux2-hub-spoke-example", &charts) else { return };
     let hub = &fleet.hub;
     // The example's own Namespaces are for the hub.
-    hub.line("delete clusterpropagationpolicy everywhere").ok();
+    hub.delete("clusterpropagationpolicy everywhere");
     for (name, member) in ENVIRONMENTS.iter().zip(&fleet.members) {
-        let path = fleet.dir.path().join(name);
-        fs::write(&path, member.line("config view --minify --flatten").ok()).unwrap();
-        hub.line(&format!("create namespace {name}")).ok();
-        hub.line(&format!(
+        let path = fleet.running.dir().join(name);
+        fs::write(&path, member.kubectl("config view --minify --flatten").ok()).unwrap();
+        hub.create(format!("namespace {name}"));
+        hub.kubectl(format!(
             "-n {name} create secret generic cluster-kubeconfig --from-file=value={}",
             path.display()
         ))

@@ -13,39 +13,34 @@ mod stages;
 mod tenants;
 mod windows;
 
-use std::{path::Path, thread};
+use std::thread;
 
 use jiff::Timestamp;
 use kogge_git::{Author, init_with};
-use kogge_testkit::{Process, TempDir, kubectl, skip};
+use kogge_testkit::{Api, Fleet, kubectl::helm_or_skip};
 
-use crate::{
-    common::{Kubectl, path_with_helm, up_with},
-    scenarios::helm::charts::{Charts, apply},
-};
+use crate::scenarios::helm::charts::{Charts, apply};
 
-struct Fleet {
-    hub: Kubectl,
-    members: [Kubectl; 2],
+/// A fleet of two clusters, with a repository of charts.
+struct Instances {
+    hub: Api,
+    members: [Api; 2],
     charts: Charts,
-    process: Process,
-    dir: TempDir,
+    running: Fleet,
 }
 
-impl Fleet {
+impl Instances {
     fn or_skip(args: &[&str]) -> Option<Self> {
-        let dir = tempfile::tempdir().unwrap();
-        let hub = Kubectl::or_skip(dir.path().join("data/kubeconfig"))?;
-        skip::unless(kubectl::helm(), "helm is missing")?;
-        let process = start(dir.path(), args);
-        let (members, charts) =
-            (["member1", "member2"].map(|it| hub.member(it)), Charts::or_skip(&hub, "shop")?);
-        Some(Self { hub, members, charts, process, dir })
+        helm_or_skip()?;
+        let running = Fleet::or_skip(&[&["--members=2"], args].concat())?;
+        let hub = running.hub.clone();
+        let charts = Charts::or_skip(&hub, "shop")?;
+        Some(Self { hub, members: running.members(), charts, running })
     }
 
     /// Makes a repository of files, and a GitRepository `NAMESPACE/NAME` for it.
     fn repository(&self, (namespace, name): (&str, &str), files: &[(String, String)]) {
-        let path = self.dir.path().join(name);
+        let path = self.running.dir().join(name);
         let files: Vec<(&str, &str)> = files.iter().map(|it| (&*it.0, &*it.1)).collect();
         init_with(&path, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
         let source = format!(
@@ -60,12 +55,8 @@ impl Fleet {
     /// A field of an object on each cluster. It is empty if the object is missing.
     fn on_members(&self, object: &str, path: &str) -> [String; 2] {
         let line = format!("get {object} --ignore-not-found -o jsonpath={{{path}}}");
-        self.members.each_ref().map(|it| it.line(&line).ok())
+        self.members.each_ref().map(|it| it.kubectl(&line).ok())
     }
-}
-
-fn start(dir: &Path, args: &[&str]) -> Process {
-    up_with(&dir.join("data"), &[&["--members=2"], args].concat(), &[("PATH", &path_with_helm())])
 }
 
 fn author() -> Author {
@@ -85,7 +76,7 @@ fn kustomization((namespace, name): (&str, &str), source: &str, more: &str) -> S
 /// Each changed label of a cluster starts the guard of all its instances, so this has its own fleet.
 #[test]
 fn charts_write_instances_and_labels_delete_no_data() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
     nested::publish(&fleet);
     nested::chart_writes_instances_and_labels_delete_no_data(&fleet);
 }
@@ -93,8 +84,8 @@ fn charts_write_instances_and_labels_delete_no_data() {
 #[test]
 fn each_cluster_gets_its_own_instance() {
     let args = ["--default-service-account=default"];
-    let Some(mut fleet) = Fleet::or_skip(&args) else { return };
-    let steps: [fn(&Fleet); 7] = [
+    let Some(mut fleet) = Instances::or_skip(&args) else { return };
+    let steps: [fn(&Instances); 7] = [
         releases::add_on_follows_the_labels_of_clusters,
         releases::failed_cluster_holds_only_its_own_dependents,
         releases::release_that_runs_for_the_fleet_stays_there,
@@ -108,5 +99,5 @@ fn each_cluster_gets_its_own_instance() {
             scope.spawn(|| step(&fleet));
         }
     });
-    releases::cluster_that_leaves_keeps_its_release(&mut fleet, &args);
+    releases::cluster_that_leaves_keeps_its_release(&mut fleet);
 }

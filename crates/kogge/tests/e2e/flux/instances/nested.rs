@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Fleet;
+use super::Instances;
 use crate::scenarios::helm::{
     charts::{apply, watch},
     instances::{policy, ready, release, value_override},
@@ -16,14 +16,14 @@ const TEMPLATE: &str = "{{ range .Values.all }}\n---\n{{ toYaml . }}\n{{ end }}\
     {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ledger}, \
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}\n{{ end }}\n";
 
-pub(super) fn publish(fleet: &Fleet) {
-    let chart = fleet.dir.path().join("raw");
+pub(super) fn publish(fleet: &Instances) {
+    let chart = fleet.running.dir().join("raw");
     fs::create_dir_all(chart.join("templates")).unwrap();
     fs::write(chart.join("Chart.yaml"), "apiVersion: v2\nname: raw\nversion: 1.0.0\n").unwrap();
     fs::write(chart.join("templates/all.yaml"), TEMPLATE).unwrap();
     fleet.charts.add(&fleet.hub, chart.to_str().unwrap(), "1.0.0");
     let request = "annotate helmrepository shop reconcile.fluxcd.io/requestedAt=raw";
-    fleet.hub.line(&format!("-n {HOME} {request}")).ok();
+    fleet.hub.kubectl(format!("-n {HOME} {request}")).ok();
     watch(&fleet.hub, HOME, "helmrepository/shop", "{.status.lastHandledReconcileAt}", |it| {
         it == "raw"
     });
@@ -43,9 +43,9 @@ fn umbrella(children: &[&str]) -> String {
     release((HOME, "umbrella"), "raw", &format!("values: {{all: [{all}]}}"))
 }
 
-pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Fleet) {
+pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Instances) {
     let (hub, member) = (&fleet.hub, &fleet.members[0]);
-    hub.line("label cluster member1 disk=large").ok();
+    hub.label("cluster member1", "disk=large");
     let disk = value_override("ledger", ("disk", "${MEMBER-CLUSTER-LABEL-KEY-disk}"), "");
     let placed = policy("HelmRelease", "umbrella", "clusterNames: [member1]");
     apply(hub, &(disk + &placed + &umbrella(&["ledger", "extra"])));
@@ -57,14 +57,13 @@ pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Fleet) {
     assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
 
     apply(hub, &umbrella(&["ledger"]));
-    member.wait_gone(&["-n", "default", "get", "configmap", "extra"]);
+    member.wait_gone(["-n", "default", "get", "configmap", "extra"]);
 
-    hub.line("label cluster member1 disk=none --overwrite").ok();
+    hub.label("cluster member1", "disk=none");
     ready(hub, HOME, "hr/ledger.member1", &format!("{HELD} persistentvolumeclaim/ledger"));
     assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
-    hub.line(&format!("-n {HOME} annotate hr ledger.member1 kogge.dev/approve-deletions=true"))
-        .ok();
-    member.wait_gone(&["-n", "default", "get", "pvc", "ledger"]);
+    hub.annotate(format!("-n {HOME} hr ledger.member1"), "kogge.dev/approve-deletions=true");
+    member.wait_gone(["-n", "default", "get", "pvc", "ledger"]);
     ready(hub, HOME, "hr/ledger.member1", "True UpgradeSucceeded");
     watch(hub, HOME, "hr/ledger.member1", "{.metadata.annotations}", |it| !it.contains("approve"));
 
@@ -78,20 +77,17 @@ pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Fleet) {
     let placed = policy("HelmRelease", "late", "clusterNames: [member1]");
     apply(hub, &(values("large") + &placed + &release((HOME, "late"), "raw", spec)));
     ready(hub, HOME, "hr/late", "True");
-    hub.line("label cluster member1 late=true").ok();
+    hub.label("cluster member1", "late=true");
     watch(hub, HOME, "hr/late.member1", "{.status.clusterLabels}", |it| it.contains("changedAt"));
     apply(hub, &values("none"));
-    hub.line(&format!("-n {HOME} annotate hr late reconcile.fluxcd.io/requestedAt=now")).ok();
+    hub.annotate(format!("-n {HOME} hr late"), "reconcile.fluxcd.io/requestedAt=now");
     ready(hub, HOME, "hr/late", HELD);
-    hub.line("label cluster member1 late-").ok();
-    hub.line(&format!(
-        "-n {HOME} annotate hr late reconcile.fluxcd.io/requestedAt=again --overwrite"
-    ))
-    .ok();
+    hub.label("cluster member1", "late-");
+    hub.annotate(format!("-n {HOME} hr late"), "reconcile.fluxcd.io/requestedAt=again");
     watch(hub, HOME, "hr/late.member1", "{.status.lastHandledReconcileAt}", |it| it == "again");
     ready(hub, HOME, "hr/late.member1", HELD);
     assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
 
-    hub.line(&format!("-n {HOME} delete hr umbrella")).ok();
-    member.wait_gone(&["-n", "default", "get", "configmap", "ledger"]);
+    hub.delete(format!("-n {HOME} hr umbrella"));
+    member.wait_gone(["-n", "default", "get", "configmap", "ledger"]);
 }

@@ -6,13 +6,13 @@ use std::{fs, path::Path};
 
 use jiff::Timestamp;
 use kogge_git::init_with;
+use kogge_testkit::{Api, Hub, SOON};
 use serde_json::Value;
 
 use super::{author, kustomization};
 use crate::{
-    common::{Kubectl, in_browser},
     flux::notify::server::Server,
-    pulled::{Hub, Member, admit_admins},
+    pulled::{Member, admit_admins},
     scenarios::helm::{
         charts::{Charts, apply},
         instances::{policy, ready, release, value_override},
@@ -25,37 +25,37 @@ const CLUSTERS: [&str; 2] = ["member1", "member2"];
 #[test]
 fn tools_for_operations_know_instances() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut hub) = Hub::or_skip(dir.path(), "24h") else { return };
-    let Some(_charts) = Charts::or_skip(&hub.kubectl, "shop") else { return };
+    let Some(mut hub) = Hub::or_skip(&[]) else { return };
+    let Some(_charts) = Charts::or_skip(&hub.api, "shop") else { return };
     let members = CLUSTERS.map(|name| {
-        let member = Member::start(dir.path(), name, &hub.kubectl);
-        admit_admins(&member.kubectl);
-        let kubeconfig = member.kubectl.kubeconfig.display().to_string();
-        hub.ok(&["join", name, "--cluster-kubeconfig", &kubeconfig]);
+        let member = Member::start(dir.path(), name);
+        admit_admins(&member.api);
+        let kubeconfig = member.api.kubeconfig.display().to_string();
+        hub.api.kogge(["join", name, "--cluster-kubeconfig", &kubeconfig]).ok();
         member
     });
     let receiver = Server::start(|_| (200, "application/json", Vec::new()));
-    install(&hub.kubectl, dir.path(), &receiver.url);
+    install(&hub.api, dir.path(), &receiver.url);
 
-    why_explains_parents_instances_and_their_objects(&hub.kubectl);
-    failure_is_reported_once_with_its_cluster(&hub.kubectl, &receiver);
-    in_browser("add-ons.mjs", Some(&hub.kubectl.kubeconfig));
+    why_explains_parents_instances_and_their_objects(&hub.api);
+    failure_is_reported_once_with_its_cluster(&hub.api, &receiver);
+    kogge_testkit::browser::run("add-ons.mjs", Some(&hub.api.kubeconfig));
 
-    hub.kubectl.line(&format!("-n {HOME} delete hr cni")).ok();
-    hub.kubectl.wait_gone(&["-n", HOME, "get", "hr", "cni.member1"]);
+    hub.api.delete(format!("-n {HOME} hr cni"));
+    hub.api.wait_gone(["-n", HOME, "get", "hr", "cni.member1"]);
     let before = versions(&members);
     let vault = dir.path().join("vault").display().to_string();
-    hub.ok(&["backup", "create", "all", "--hub-only", "--to", &vault]);
-    let compared = hub.ok(&["restore", "all", "--dry-run"]);
+    hub.api.kogge(["backup", "create", "all", "--hub-only", "--to", &vault]).ok();
+    let compared = hub.api.kogge("restore all --dry-run").ok();
     assert!(!compared.contains("Different"), "{compared}");
-    lost_hub_returns(&mut hub, dir.path(), &vault);
+    lost_hub_returns(&mut hub, &vault);
     assert_eq!(versions(&members), before);
-    user_restores_a_parent(&hub.kubectl, &vault);
+    user_restores_a_parent(&hub.api, &vault);
     assert_eq!(versions(&members), before);
 }
 
 /// `dns` works, and `cni` fails on `member2`. The parent `root` has the Kustomization `flags`.
-fn install(hub: &Kubectl, dir: &Path, receiver: &str) {
+fn install(hub: &Api, dir: &Path, receiver: &str) {
     let flags = kustomization((HOME, "flags"), "repo", "path: ./flags");
     let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: flags, namespace: default}}";
     let (repository, files) = (dir.join("repo"), [("root/a.yaml", &*flags), ("flags/a.yaml", map)]);
@@ -87,7 +87,7 @@ fn install(hub: &Kubectl, dir: &Path, receiver: &str) {
     wait_ready(hub);
 }
 
-fn wait_ready(hub: &Kubectl) {
+fn wait_ready(hub: &Api) {
     ready(hub, HOME, "hr/dns", "True ReconciliationSucceeded: 2 of 2 clusters");
     for cluster in CLUSTERS {
         ready(hub, HOME, &format!("ks/flags.{cluster}"), "True ReconciliationSucceeded");
@@ -97,14 +97,14 @@ fn wait_ready(hub: &Kubectl) {
 /// A failed release is in progress during each retry. Any run of white space counts as one space.
 #[track_caller]
 fn eventually_has(parts: &[&str], read: impl Fn() -> String) {
-    kogge_testkit::wait_until(crate::common::SOON, &format!("the output has {parts:?}"), || {
+    kogge_testkit::wait_until(SOON, &format!("the output has {parts:?}"), || {
         let text = read().split_whitespace().collect::<Vec<_>>().join(" ");
         eprintln!("{text}");
         parts.iter().all(|it| text.contains(it)).then_some(())
     });
 }
 
-fn why_explains_parents_instances_and_their_objects(hub: &Kubectl) {
+fn why_explains_parents_instances_and_their_objects(hub: &Api) {
     for (object, namespace, want) in [
         ("hr/dns", HOME, ["is healthy on 2 of 2 clusters", "member2 healthy, at 1.0.0"]),
         ("hr/cni", HOME, ["is unhealthy on 1 of 2 clusters", "member2 unhealthy: Helm install"]),
@@ -125,7 +125,7 @@ fn why_explains_parents_instances_and_their_objects(hub: &Kubectl) {
     hub.kogge("why nothing/dns").fails("the hub serves no kind named nothing");
 }
 
-fn failure_is_reported_once_with_its_cluster(hub: &Kubectl, receiver: &Server) {
+fn failure_is_reported_once_with_its_cluster(hub: &Api, receiver: &Server) {
     let want = ["HelmRelease kogge-system/cni.member2, on the hub", "1 error, 0 warnings"];
     eventually_has(&want, || hub.kogge("check health").out);
 
@@ -146,29 +146,29 @@ fn versions(members: &[Member; 2]) -> [String; 2] {
                 -l helm.toolkit.fluxcd.io/name!=cni,name!=cni \
                 --field-selector metadata.namespace!=kogge-system \
                 -o custom-columns=:.kind,:.metadata.name,:.metadata.uid,:.metadata.resourceVersion";
-    let found = members.each_ref().map(|it| it.kubectl.line(line).ok());
+    let found = members.each_ref().map(|it| it.api.kubectl(line).ok());
     assert!(found.iter().all(|it| it.contains("flags") && it.contains(".dns.v1")), "{found:?}");
     found
 }
 
-fn lost_hub_returns(hub: &mut Hub, dir: &Path, vault: &str) {
-    let (port, data) = (hub.port(), dir.join("hub-data"));
-    hub.kubectl.kogge("identity export ../identity.json --data-dir .").ok();
-    let outside = Kubectl { binary: hub.kubectl.binary.clone(), kubeconfig: dir.join("old") };
-    fs::copy(&hub.kubectl.kubeconfig, &outside.kubeconfig).unwrap();
+fn lost_hub_returns(hub: &mut Hub, vault: &str) {
+    let data = hub.data();
+    hub.api.kogge("identity export ../identity.json --data-dir .").ok();
+    let outside = hub.api.with_kubeconfig(hub.dir().join("old"));
+    fs::copy(&hub.api.kubeconfig, &outside.kubeconfig).unwrap();
     hub.process.kill().unwrap();
     fs::remove_dir_all(data).unwrap();
-    let line = format!("restore --from {vault} --data-dir hub-data --identity identity.json");
+    let line = format!("restore --from {vault} --data-dir data --identity identity.json");
     outside.kogge(&line).ok();
-    hub.start_at(&port);
-    hub.ok(&["identity", "recovered"]);
+    hub.restart();
+    hub.api.kogge("identity recovered").ok();
     // The restored statuses are ready, so only a request proves a new run.
-    let hub = &hub.kubectl;
+    let hub = &hub.api;
     for object in ["hr/dns", "ks/flags"] {
         for instance in CLUSTERS.map(|it| format!("-n {HOME} {object}.{it}")) {
-            hub.line(&format!("annotate {instance} reconcile.fluxcd.io/requestedAt=back")).ok();
+            hub.annotate(&instance, "reconcile.fluxcd.io/requestedAt=back");
             let path = r#"{..lastHandledReconcileAt},{..conditions[?(@.type=="Ready")].status}"#;
-            hub.shows(&format!("get {instance} -o jsonpath={path}"), "back,True");
+            hub.shows(format!("get {instance} -o jsonpath={path}"), "back,True");
         }
     }
     wait_ready(hub);
@@ -176,27 +176,25 @@ fn lost_hub_returns(hub: &mut Hub, dir: &Path, vault: &str) {
 
 /// A suspended parent leaves its releases behind. The user may write only HelmReleases, and the
 /// policy returns after the parent.
-fn user_restores_a_parent(hub: &Kubectl, vault: &str) {
-    hub.line(&format!(r#"-n {HOME} patch hr dns --type=merge -p {{"spec":{{"suspend":true}}}}"#))
-        .ok();
-    hub.line(&format!("-n {HOME} delete hr/dns clusterpropagationpolicy/dns")).ok();
+fn user_restores_a_parent(hub: &Api, vault: &str) {
+    hub.patch(format!("-n {HOME} hr dns"), r#"{"spec":{"suspend":true}}"#);
+    hub.delete(format!("-n {HOME} hr/dns clusterpropagationpolicy/dns"));
     for cluster in CLUSTERS {
-        hub.wait_gone(&["-n", HOME, "get", "hr", &format!("dns.{cluster}")]);
+        hub.wait_gone(["-n", HOME, "get", "hr", &format!("dns.{cluster}")]);
     }
     for line in [
         "create serviceaccount ann",
         "create clusterrole releases --verb=get,list,create --resource=helmreleases,namespaces",
         "create clusterrolebinding ann --clusterrole=releases --serviceaccount=default:ann",
     ] {
-        hub.line(line).ok();
+        hub.kubectl(line).ok();
     }
-    let ann =
-        Kubectl { binary: hub.binary.clone(), kubeconfig: hub.kubeconfig.with_extension("a") };
+    let ann = hub.with_kubeconfig(hub.kubeconfig.with_extension("a"));
     fs::copy(&hub.kubeconfig, &ann.kubeconfig).unwrap();
-    let token = hub.line("create token ann").ok();
-    ann.line(&format!("config set-credentials ann --token={}", token.trim())).ok();
-    ann.line("config set-context --current --user=ann").ok();
-    let report = ann.kogge(&format!("restore all --from {vault} --include-resources helmreleases"));
+    let token = hub.kubectl("create token ann").ok();
+    ann.kubectl(format!("config set-credentials ann --token={}", token.trim())).ok();
+    ann.kubectl("config set-context --current --user=ann").ok();
+    let report = ann.kogge(format!("restore all --from {vault} --include-resources helmreleases"));
     let report = report.ok();
     assert!(report.contains("1 created") && report.contains("2 skipped"), "{report}");
     ready(hub, HOME, "hr/dns", "False NoPolicy");

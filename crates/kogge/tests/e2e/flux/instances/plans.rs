@@ -5,7 +5,7 @@ use std::fs;
 use jiff::Timestamp;
 use kogge_git::commit_all;
 
-use super::{Fleet, author, kustomization};
+use super::{Instances, author, kustomization};
 use crate::{
     flux::followed::file,
     scenarios::helm::{
@@ -26,12 +26,12 @@ fn plan_line(manifests: &str) -> (tempfile::NamedTempFile, String) {
 
 /// Any run of white space counts as one space.
 #[track_caller]
-fn planned(fleet: &Fleet, line: &str) -> String {
+fn planned(fleet: &Instances, line: &str) -> String {
     fleet.hub.kogge(line).ok().split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
-fn plan_has(fleet: &Fleet, manifests: &str, parts: &[&str]) -> String {
+fn plan_has(fleet: &Instances, manifests: &str, parts: &[&str]) -> String {
     let (_file, line) = plan_line(manifests);
     let text = planned(fleet, &line);
     for part in parts {
@@ -40,7 +40,7 @@ fn plan_has(fleet: &Fleet, manifests: &str, parts: &[&str]) -> String {
     text
 }
 
-fn chart_of_instances_is_rendered_for_each_cluster(fleet: &Fleet) {
+fn chart_of_instances_is_rendered_for_each_cluster(fleet: &Instances) {
     let hub = &fleet.hub;
     let dns = |version: &str, values: &str| {
         let spec = format!("releaseName: dns, {SPEC}, {values}");
@@ -68,13 +68,13 @@ fn chart_of_instances_is_rendered_for_each_cluster(fleet: &Fleet) {
     let (_file, line) = plan_line(&dns("1.0.0", "values: {refuse: this}"));
     hub.kogge(&line).fails("refused this");
 
-    hub.line("-n kogge-system create secret generic word --from-literal=word=opensesame").ok();
+    hub.kubectl("-n kogge-system create secret generic word --from-literal=word=opensesame").ok();
     let from = "valuesFrom: [{kind: Secret, name: word, valuesKey: word, targetPath: greeting}]";
     assert!(!plan_has(fleet, &dns("1.1.0", from), &["shop:1.1.0"]).contains("opensesame"));
     assert_eq!(fleet.on_members("deploy/dns", ".metadata.generation"), ["1"; 2]);
 }
 
-fn chart_of_the_fleet_changes_its_templates(fleet: &Fleet) {
+fn chart_of_the_fleet_changes_its_templates(fleet: &Instances) {
     let web = |greeting: &str| {
         let spec = format!("releaseName: web, {SPEC}, values: {{greeting: {greeting}}}");
         release((HOME, "web"), "shop, version: 1.0.0", &spec)
@@ -85,7 +85,7 @@ fn chart_of_the_fleet_changes_its_templates(fleet: &Fleet) {
     assert!(!text.contains("secret/web") && !text.contains("deployment.apps/web"), "{text}");
 }
 
-fn revision_reaches_the_instances_in_a_result(fleet: &Fleet) {
+fn revision_reaches_the_instances_in_a_result(fleet: &Instances) {
     let config_map = |name: &str, tier: &str| {
         format!(
             "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: default}}\ndata: {{tier: {tier}}}\n"
@@ -104,7 +104,7 @@ fn revision_reaches_the_instances_in_a_result(fleet: &Fleet) {
     apply(&fleet.hub, &(root + &policy("Kustomization", "envs", "")));
     ready(&fleet.hub, HOME, "ks/envs", "True ReconciliationSucceeded: 2 of 2 clusters");
 
-    let repository = fleet.dir.path().join("envs");
+    let repository = fleet.running.dir().join("envs");
     fs::write(repository.join("apps/staging/a.yaml"), config_map("app", "two")).unwrap();
     let commit = commit_all(&repository, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
     let text = planned(fleet, &format!("plan --from {commit}"));
@@ -115,7 +115,7 @@ fn revision_reaches_the_instances_in_a_result(fleet: &Fleet) {
 
 #[test]
 fn plan_shows_the_effect_of_charts_and_instances() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
     chart_of_instances_is_rendered_for_each_cluster(&fleet);
     chart_of_the_fleet_changes_its_templates(&fleet);
     revision_reaches_the_instances_in_a_result(&fleet);

@@ -4,11 +4,11 @@ use std::fs;
 
 use jiff::Timestamp;
 use kogge_git::{commit_all, init_with};
+use kogge_testkit::{Api, Hub, SOON, agent};
 
 use super::{author, kustomization};
 use crate::{
-    common::{Kubectl, SOON},
-    pulled::{Hub, Member, admit_admins, agent},
+    pulled::{Member, admit_admins},
     scenarios::helm::{
         charts::{Charts, apply},
         instances::{policy, ready, release},
@@ -21,27 +21,27 @@ fn config_map(name: &str) -> String {
     format!("---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}\ndata: {{by: git}}\n")
 }
 
-fn set(member: &Kubectl, (name, key): (&str, &str), value: &str) {
-    member.line(&format!(r#"patch configmap {name} -p {{"data":{{"{key}":"{value}"}}}}"#)).ok();
+fn set(member: &Api, (name, key): (&str, &str), value: &str) {
+    member.kubectl(format!(r#"patch configmap {name} -p {{"data":{{"{key}":"{value}"}}}}"#)).ok();
 }
 
-fn returns(member: &Kubectl, (name, key): (&str, &str), value: &str) {
-    member.shows(&format!("get configmap {name} -o jsonpath={{.data.{key}}}"), value);
+fn returns(member: &Api, (name, key): (&str, &str), value: &str) {
+    member.shows(format!("get configmap {name} -o jsonpath={{.data.{key}}}"), value);
 }
 
 #[test]
 fn agent_repairs_instances_without_the_hub() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(mut fleet) = Hub::or_skip(dir.path(), "1h") else { return };
-    let Some(_charts) = Charts::or_skip(&fleet.kubectl, "shop") else { return };
-    let cluster = Member::start(dir.path(), "eu", &fleet.kubectl);
-    let member = &cluster.kubectl;
+    let Some(mut fleet) = Hub::or_skip(&["--agent-certificate-life=1h"]) else { return };
+    let Some(_charts) = Charts::or_skip(&fleet.api, "shop") else { return };
+    let cluster = Member::start(dir.path(), "eu");
+    let member = &cluster.api;
     admit_admins(member);
     let start = |args: &[String]| agent(&dir.path().join("agent"), &member.kubeconfig, args);
     let mut running = start(&fleet.local_token("eu"));
     running.wait_log("eu is a member of the fleet", SOON);
 
-    let (hub, repository) = (&fleet.kubectl, dir.path().join("site"));
+    let (hub, repository) = (&fleet.api, dir.path().join("site"));
     let files = [("site.yaml", config_map("site")), ("old.yaml", config_map("old"))];
     let files = files.each_ref().map(|it| (it.0, it.1.as_str()));
     init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
@@ -67,33 +67,33 @@ fn agent_repairs_instances_without_the_hub() {
 
     fs::remove_file(repository.join("old.yaml")).unwrap();
     let commit = commit_all(&repository, "next", &author(), Timestamp::UNIX_EPOCH).unwrap();
-    hub.line("-n kogge-system annotate gitrepository site reconcile.fluxcd.io/requestedAt=1").ok();
+    hub.annotate("-n kogge-system gitrepository site", "reconcile.fluxcd.io/requestedAt=1");
     ready(hub, HOME, "ks/site.eu", &format!("Applied revision: main@sha1:{commit}"));
 
     fleet.process.kill().unwrap();
     running.kill().unwrap();
-    member.line("delete deployment dns").ok();
+    member.delete("deployment dns");
     let _running = start(&["agent".to_owned()]);
     member.shows("get deployment dns", "1/1");
     set(member, by, "drift");
     returns(member, by, "git");
-    member.line("delete configmap site").ok();
+    member.delete("configmap site");
     returns(member, by, "git");
-    member.line("get configmap old").fails("NotFound");
+    member.kubectl("get configmap old").fails("NotFound");
 
     fleet.restart();
-    let hub = &fleet.kubectl;
-    hub.line(r#"-n kogge-system patch hr dns.eu --type=merge -p {"spec":{"suspend":true}}"#).ok();
+    let hub = &fleet.api;
+    hub.patch("-n kogge-system hr dns.eu", r#"{"spec":{"suspend":true}}"#);
     kogge_testkit::wait_until(SOON, "the repair of the release ends", || {
-        (!member.line("-n kogge-system get secrets").ok().contains(".dns.eu")).then_some(())
+        (!member.get("-n kogge-system secrets").contains(".dns.eu")).then_some(())
     });
     set(member, greeting, "mine");
     set(member, by, "drift");
     returns(member, by, "git");
     returns(member, greeting, "mine");
 
-    hub.line("-n kogge-system delete ks site").ok();
-    hub.wait_gone(&["-n", HOME, "get", "ks", "site.eu"]);
-    assert!(!member.line("-n kogge-system get secrets").ok().contains("applied-"));
-    member.line("get configmap site").fails("NotFound");
+    hub.delete("-n kogge-system ks site");
+    hub.wait_gone(["-n", HOME, "get", "ks", "site.eu"]);
+    assert!(!member.kubectl("-n kogge-system get secrets").ok().contains("applied-"));
+    member.kubectl("get configmap site").fails("NotFound");
 }

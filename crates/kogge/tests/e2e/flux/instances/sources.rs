@@ -9,7 +9,7 @@ use kogge_testkit::{
     registry::{Auth, Server},
 };
 
-use super::{Fleet, author, kustomization};
+use super::{Instances, author, kustomization};
 use crate::{
     flux::followed::file,
     pulled::now,
@@ -25,7 +25,7 @@ const NAMESPACE: &str = "sources";
 
 /// Objects of the kinds, each named `app`, with the fields of their spec. Each cluster gets an
 /// instance of them.
-fn follow(fleet: &Fleet, objects: &[(&str, String)]) {
+fn follow(fleet: &Instances, objects: &[(&str, String)]) {
     let mut text = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {NAMESPACE}}}\n");
     for (kind, spec) in objects {
         let version = match *kind {
@@ -45,15 +45,15 @@ fn follow(fleet: &Fleet, objects: &[(&str, String)]) {
     ready(&fleet.hub, HOME, "ks/root", "2 of 2 clusters");
 }
 
-fn both_report(fleet: &Fleet, kind: &str, text: &str) {
+fn both_report(fleet: &Instances, kind: &str, text: &str) {
     for cluster in ["member1", "member2"] {
         ready(&fleet.hub, NAMESPACE, &format!("{kind}/app.{cluster}"), text);
     }
 }
 
-fn request(fleet: &Fleet, object: &str) {
+fn request(fleet: &Instances, object: &str) {
     let line = format!("-n {NAMESPACE} annotate {object} reconcile.fluxcd.io/requestedAt=1");
-    fleet.hub.line(&line).ok();
+    fleet.hub.kubectl(&line).ok();
 }
 
 fn config_map(value: &str) -> String {
@@ -77,11 +77,11 @@ const CHART: &str = "chart: shop, sourceRef: {kind: HelmRepository, name: app}";
 
 #[test]
 fn equal_sources_of_all_clusters_are_fetched_once() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
     ready(&fleet.hub, HOME, "helmrepository/shop", "True");
-    let (path, first) = (fleet.dir.path().join("served/app"), config_map("first"));
+    let (path, first) = (fleet.running.dir().join("served/app"), config_map("first"));
     init_with(&path, &[("a.yaml", &first)], "first", &author(), now()).unwrap();
-    let server = git::Server::start(fleet.dir.path().join("served"), None);
+    let server = git::Server::start(fleet.running.dir().join("served"), None);
     let (registry, charts) = (Server::start(), &fleet.charts.server);
     let objects = [
         ("GitRepository", format!("url: 'http://{}/app', ref: {{branch: main}}", server.address())),
@@ -117,7 +117,7 @@ fn equal_sources_of_all_clusters_are_fetched_once() {
 
 #[test]
 fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
     ready(&fleet.hub, HOME, "helmrepository/shop", "True");
     let (registry, charts) = (Server::start(), &fleet.charts.server);
     let login = |user: &str| {
@@ -134,9 +134,9 @@ fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
     for server in [&registry, charts] {
         server.require(Auth::Basic("home", "secret"));
     }
-    fleet.hub.line("delete clusterpropagationpolicy everywhere").ok();
-    fleet.hub.line(&format!("create namespace {NAMESPACE}")).ok();
-    fleet.hub.line(&format!("-n {NAMESPACE} {}", login("home"))).ok();
+    fleet.hub.delete("clusterpropagationpolicy everywhere");
+    fleet.hub.create(format!("namespace {NAMESPACE}"));
+    fleet.hub.kubectl(format!("-n {NAMESPACE} {}", login("home"))).ok();
     let secret = "secretRef: {name: login}";
     let objects = [
         ("OCIRepository", format!("{}, {secret}", artifact(&registry))),
@@ -159,8 +159,8 @@ fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
     }
     provider(missing);
 
-    fleet.members[1].line(&format!("-n {NAMESPACE} {}", login("other"))).ok();
-    fleet.hub.line(&format!("-n {HOME} {}", login("home"))).ok();
+    fleet.members[1].kubectl(format!("-n {NAMESPACE} {}", login("other"))).ok();
+    fleet.hub.kubectl(format!("-n {HOME} {}", login("home"))).ok();
     for kind in ["OCIRepository", "HelmRepository", "HelmChart", "Receiver"] {
         ready(&fleet.hub, NAMESPACE, &format!("{kind}/app.member1"), "True");
     }
@@ -170,10 +170,10 @@ fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
         let object = format!("{kind}/app.member2");
         ready(&fleet.hub, NAMESPACE, &object, "401");
         let line = format!("-n {NAMESPACE} get {object} -o jsonpath={{.status.artifact}}");
-        assert_eq!(fleet.hub.line(&line).ok(), "");
+        assert_eq!(fleet.hub.kubectl(&line).ok(), "");
     }
 
-    fleet.members[1].line(&format!("-n {NAMESPACE} delete secret login")).ok();
+    fleet.members[1].delete(format!("-n {NAMESPACE} secret login"));
     request(&fleet, "helmrepository/app.member2");
     both_report(&fleet, "HelmChart", "True");
 }

@@ -5,7 +5,7 @@ use std::{fs, thread};
 use jiff::Timestamp;
 use kogge_git::commit_all;
 
-use super::{Fleet, author, kustomization};
+use super::{Instances, author, kustomization};
 use crate::{
     flux::followed::file,
     scenarios::helm::{
@@ -19,7 +19,7 @@ const APPROVED: &str =
     "{name: canary, targetCluster: {clusterNames: [member1]}}, {name: rest, approval: true}";
 
 /// A rollout for the object of the same name. Returns when its first revision is complete.
-fn start_rollout(fleet: &Fleet, (version, kind): (&str, &str), name: &str, stages: &str) {
+fn start_rollout(fleet: &Instances, (version, kind): (&str, &str), name: &str, stages: &str) {
     let rollout = format!(
         "apiVersion: kogge.dev/v1alpha1\nkind: StagedRollout\n\
          metadata: {{name: {name}, namespace: {HOME}}}\nspec: {{stages: [{stages}], \
@@ -30,15 +30,15 @@ fn start_rollout(fleet: &Fleet, (version, kind): (&str, &str), name: &str, stage
 }
 
 #[track_caller]
-fn reaches(fleet: &Fleet, name: &str, phase: &str) {
+fn reaches(fleet: &Instances, name: &str, phase: &str) {
     watch(&fleet.hub, HOME, &format!("stagedrollout/{name}"), "{.status.phase}", |it| it == phase);
 }
 
 #[track_caller]
-fn approve(fleet: &Fleet, name: &str) {
+fn approve(fleet: &Instances, name: &str) {
     let revision = format!("-n {HOME} get stagedrollout {name} -o jsonpath={{.status.revision}}");
-    let revision = fleet.hub.line(&revision).ok();
-    fleet.hub.kogge(&format!("rollout approve {name} -n {HOME} --revision {revision}")).ok();
+    let revision = fleet.hub.kubectl(&revision).ok();
+    fleet.hub.kogge(format!("rollout approve {name} -n {HOME} --revision {revision}")).ok();
     reaches(fleet, name, "Complete");
 }
 
@@ -50,7 +50,7 @@ fn config_map(version: &str) -> String {
 }
 
 /// The commit reaches the ConfigMap through a generator and a further Kustomization.
-fn commit_waits_for_its_stage(fleet: &Fleet) {
+fn commit_waits_for_its_stage(fleet: &Instances) {
     let (hub, versions) = (&fleet.hub, || fleet.on_members("configmap/site", ".data.version"));
     let children = "
 apiVersion: source.extensions.fluxcd.io/v1beta1
@@ -71,11 +71,11 @@ spec:
     start_rollout(fleet, ("kustomize.toolkit.fluxcd.io/v1", "Kustomization"), "site", APPROVED);
 
     let commit = |version: &str| {
-        let repository = fleet.dir.path().join("site");
+        let repository = fleet.running.dir().join("site");
         fs::write(repository.join("app/site.yaml"), config_map(version)).unwrap();
         commit_all(&repository, version, &author(), Timestamp::UNIX_EPOCH).unwrap();
         let request = format!("reconcile.fluxcd.io/requestedAt={version}");
-        hub.line(&format!("-n {HOME} annotate --overwrite gitrepository site {request}")).ok();
+        hub.kubectl(format!("-n {HOME} annotate --overwrite gitrepository site {request}")).ok();
     };
     commit("two");
     reaches(fleet, "site", "WaitingForApproval");
@@ -92,11 +92,11 @@ spec:
     commit("three");
     reaches(fleet, "site", "WaitingForApproval");
     assert_eq!(versions(), ["three", "two"]);
-    hub.kogge(&format!("rollout undo site -n {HOME}")).ok();
+    hub.kogge(format!("rollout undo site -n {HOME}")).ok();
     fleet.members[0].shows("get configmap site -o jsonpath={.data.version}", "two");
 }
 
-fn chart_and_overrides_wait_for_their_stage(fleet: &Fleet) {
+fn chart_and_overrides_wait_for_their_stage(fleet: &Instances) {
     let hub = &fleet.hub;
     let spec = "releaseName: dns, targetNamespace: default, install: {disableHooks: true}";
     apply(hub, &(release((HOME, "dns"), "shop", spec) + &policy("HelmRelease", "dns", "")));
@@ -108,11 +108,10 @@ fn chart_and_overrides_wait_for_their_stage(fleet: &Fleet) {
         fleet.members.each_ref().map(|it| listed(it).rsplit(' ').next().unwrap().to_owned())
     };
     fleet.charts.publish(hub, "1.1.0");
-    hub.line(&format!("-n {HOME} annotate helmrepository shop reconcile.fluxcd.io/requestedAt=1"))
-        .ok();
+    hub.annotate(format!("-n {HOME} helmrepository shop"), "reconcile.fluxcd.io/requestedAt=1");
     reaches(fleet, "dns", "WaitingForApproval");
     assert_eq!(versions(), ["1.1.0", "1.0.0"]);
-    let status = hub.kogge(&format!("rollout status dns -n {HOME}")).out;
+    let status = hub.kogge(format!("rollout status dns -n {HOME}")).out;
     assert!(status.contains(r#""1.0.0" -> "1.1.0""#), "{status}");
     approve(fleet, "dns");
     assert_eq!(versions(), ["1.1.0", "1.1.0"]);
@@ -121,12 +120,13 @@ fn chart_and_overrides_wait_for_their_stage(fleet: &Fleet) {
     let publish = |version: &str| {
         fleet.charts.publish(hub, version);
         let request = format!("reconcile.fluxcd.io/requestedAt={version}");
-        hub.line(&format!("-n {HOME} annotate --overwrite helmrepository shop {request}")).ok();
+        hub.kubectl(format!("-n {HOME} annotate --overwrite helmrepository shop {request}")).ok();
     };
     apply(hub, &release((HOME, "dns"), "shop, version: 1.x", spec));
     reaches(fleet, "dns", "WaitingForApproval");
     let revision = || {
-        hub.line(&format!("-n {HOME} get stagedrollout dns -o jsonpath={{.status.revision}}")).ok()
+        hub.kubectl(format!("-n {HOME} get stagedrollout dns -o jsonpath={{.status.revision}}"))
+            .ok()
     };
     let before = revision();
     publish("1.2.0");
@@ -142,7 +142,7 @@ fn chart_and_overrides_wait_for_their_stage(fleet: &Fleet) {
     assert_eq!(greetings(), ["staged", &before]);
 }
 
-fn failed_values_stay_on_the_first_cluster(fleet: &Fleet) {
+fn failed_values_stay_on_the_first_cluster(fleet: &Instances) {
     let hub = &fleet.hub;
     let with = |values: &str| {
         let spec =
@@ -164,8 +164,8 @@ fn failed_values_stay_on_the_first_cluster(fleet: &Fleet) {
 
 #[test]
 fn changes_reach_instances_stage_by_stage() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
-    let steps: [fn(&Fleet); 3] = [
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
+    let steps: [fn(&Instances); 3] = [
         commit_waits_for_its_stage,
         chart_and_overrides_wait_for_their_stage,
         failed_values_stay_on_the_first_cluster,

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{Fleet, kustomization};
+use super::{Instances, kustomization};
 use crate::{
     flux::followed::file,
     scenarios::helm::{
@@ -17,7 +17,7 @@ fn config_map(namespace: &str) -> String {
     format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a, namespace: {namespace}}}\n")
 }
 
-pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Fleet) {
+pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Instances) {
     let (hub, member) = (&fleet.hub, &fleet.members[0]);
     let child = |namespace| kustomization((namespace, "child"), "team", "path: ./own");
     let files = [
@@ -27,7 +27,7 @@ pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Fleet)
         file("far/a.yaml", &child("kogge-system")),
     ];
     fleet.repository(("kogge-system", "team"), &files);
-    hub.line("create namespace team").ok();
+    hub.create("namespace team");
     let follow = |path: &str| {
         apply(hub, &kustomization(("team", "team"), "team", &format!("path: ./{path}")));
     };
@@ -39,14 +39,14 @@ pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Fleet)
         "ks/team",
         "team/default may not create kustomizations.kustomize.toolkit.fluxcd.io in namespace team on cluster member1",
     );
-    member.wait(&["get", "namespace", "team"], "Active");
-    member.line(&format!("-n team {ADMIN}=team:default")).ok();
+    member.shows("get namespace team", "Active");
+    member.kubectl(format!("-n team {ADMIN}=team:default")).ok();
     ready(hub, "team", "ks/child.member1", "True");
     assert_eq!(fleet.on_members("-n team configmap/a", ".kind"), ["ConfigMap", ""]);
 
     follow("system");
     ready(hub, "team", "ks/team", r#"User "system:serviceaccount:team:default" cannot get"#);
-    member.line(&format!("-n kogge-system {ADMIN}=team:default")).ok();
+    member.kubectl(format!("-n kogge-system {ADMIN}=team:default")).ok();
     follow("far");
     ready(hub, "team", "ks/team", "on the hub, ServiceAccount team/default may not");
 
@@ -54,21 +54,21 @@ pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Fleet)
     apply(hub, &release(("team", "escape"), "shop", "storageNamespace: kube-system"));
     ready(hub, "team", "hr/escape", "could not read Helm's Secrets on cluster member1");
 
-    hub.line("-n team create rolebinding jane --clusterrole=cluster-admin --user=jane").ok();
+    hub.kubectl("-n team create rolebinding jane --clusterrole=cluster-admin --user=jane").ok();
     let home = "kogge.dev/instance-home=kogge-system --overwrite";
     for name in ["team", "team.member1"] {
-        hub.line(&format!("--as=jane -n team annotate ks {name} {home}"))
+        hub.kubectl(format!("--as=jane -n team annotate ks {name} {home}"))
             .fails("only the hub sets");
     }
 }
 
-pub(super) fn kubeconfig_reaches_a_cluster_without_plugins(fleet: &Fleet) {
+pub(super) fn kubeconfig_reaches_a_cluster_without_plugins(fleet: &Instances) {
     let (hub, member) = (&fleet.hub, &fleet.members[1]);
     fleet.repository(("kogge-system", "spoke"), &[file("a.yaml", &config_map("kube-public"))]);
     let secret = |namespace: &str, name: &str, kubeconfig: &str| {
-        let path = fleet.dir.path().join(format!("{name}.kubeconfig"));
+        let path = fleet.running.dir().join(format!("{name}.kubeconfig"));
         fs::write(&path, kubeconfig).unwrap();
-        hub.line(&format!(
+        hub.kubectl(format!(
             "-n {namespace} create secret generic {name} --from-file=value={}",
             path.display()
         ))
@@ -78,7 +78,7 @@ pub(super) fn kubeconfig_reaches_a_cluster_without_plugins(fleet: &Fleet) {
         let spec = format!("kubeConfig: {{secretRef: {{name: {secret}}}}}, {more}");
         apply(hub, &kustomization((namespace, "spoke"), "spoke", &spec));
     };
-    let kubeconfig = member.line("config view --minify --flatten").ok();
+    let kubeconfig = member.kubectl("config view --minify --flatten").ok();
     secret(
         "kogge-system",
         "plugin",
@@ -93,10 +93,10 @@ pub(super) fn kubeconfig_reaches_a_cluster_without_plugins(fleet: &Fleet) {
     follow("kogge-system", "spoke", "");
     ready(hub, "kogge-system", "ks/spoke", "True");
     assert_eq!(fleet.on_members("-n kube-public configmap/a", ".kind"), ["", "ConfigMap"]);
-    hub.line("-n kogge-system delete ks spoke").ok();
+    hub.delete("-n kogge-system ks spoke");
     assert_eq!(fleet.on_members("-n kube-public configmap/a", ".kind"), [""; 2]);
 
-    hub.line("create namespace spoke").ok();
+    hub.create("namespace spoke");
     secret("spoke", "tenant", &kubeconfig);
     follow("spoke", "tenant", "");
     ready(hub, "spoke", "ks/spoke", "cannot be reached: 127.0.0.1:");

@@ -1,10 +1,9 @@
 //! Releases while a cluster is frozen or drained.
 
-use super::Fleet;
-use crate::{
-    common::kogge,
-    scenarios::helm::charts::{apply, shows_ready},
-};
+use kogge_testkit::kogge;
+
+use super::Instances;
+use crate::scenarios::helm::charts::{apply, shows_ready};
 
 const CHART: &str = "chart: {spec: {chart: shop, sourceRef: {kind: HelmRepository, name: shop}}}";
 
@@ -21,7 +20,7 @@ const POLICY: &str = "apiVersion: policy.karmada.io/v1alpha1\nkind: ClusterPropa
 
 #[test]
 fn releases_wait_for_a_frozen_cluster_and_a_drain_names_its_instances() {
-    let Some(fleet) = Fleet::or_skip(&[]) else { return };
+    let Some(fleet) = Instances::or_skip(&[]) else { return };
     let run = |line: &str| {
         let output = kogge()
             .args(line.split(' '))
@@ -42,12 +41,12 @@ fn releases_wait_for_a_frozen_cluster_and_a_drain_names_its_instances() {
 
     assert_eq!(run("freeze member2").0, 0);
     apply(&fleet.hub, &release("all", 2));
-    fleet.hub.line("-n kogge-system delete helmrelease own --wait=false").ok();
+    fleet.hub.delete("-n kogge-system helmrelease own --wait=false");
     ready("all", "WaitingForWindow: the release waits until member2");
     ready("own.member2", "WaitingForWindow: the uninstall waits");
     assert_eq!(fleet.on_members("deploy/own -n own", ".metadata.name"), ["", "own"]);
 
     assert_eq!((run("cordon member2").0, run("unfreeze member2").0), (0, 0));
     ready("all", "UpgradeSucceeded");
-    fleet.members[1].wait_gone(&["get", "deploy/own", "-n", "own"]);
+    fleet.members[1].wait_gone(["get", "deploy/own", "-n", "own"]);
 }

@@ -9,7 +9,7 @@ use kogge_model::locks::lock;
 use serde_json::{Value, json};
 
 use super::{
-    Hub, SYSTEM, TOKEN, config_map, kustomization, object, secret,
+    Notified, SYSTEM, TOKEN, config_map, kustomization, object, secret,
     server::{Response, Server},
     signature, source,
 };
@@ -33,7 +33,7 @@ fn alerting(namespace: &str, name: &str, kind: &str, address: &str) -> [Value; 3
     ]
 }
 
-impl Hub {
+impl Notified {
     fn fetch(&self, manifest: &str) -> String {
         let commit = self.commit(manifest);
         self.reconcile("gitrepository/repo", &commit);
@@ -42,20 +42,20 @@ impl Hub {
 
     fn reconcile(&self, object: &str, request: &str) {
         let annotation = format!("reconcile.fluxcd.io/requestedAt={request}");
-        self.kubectl.ok(&["annotate", "-n", SYSTEM, "--overwrite", object, &annotation]);
+        self.api.kubectl(["annotate", "-n", SYSTEM, "--overwrite", object, &annotation]).ok();
     }
 }
 
 #[test]
 fn each_commit_gets_its_status_and_its_messages() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Notified::start() else { return };
     let server = Server::start(|_| respond(200, "[]"));
     for kind in ["github", "gitlab", "slack", "msteams", "generic-hmac"] {
         hub.apply(&alerting(SYSTEM, kind, kind, &format!("{}/{kind}/repo", server.url)));
     }
     let mut app = kustomization();
     app["metadata"]["annotations"] = json!({"event.toolkit.fluxcd.io/owner": "web"});
-    hub.apply(&[source(SYSTEM, "repo", &hub.file_url()), app]);
+    hub.apply(&[source(SYSTEM, "repo", &hub.repository.url()), app]);
     let github = |commit: &str| format!("POST /api/v3/repos/github/repo/statuses/{commit}");
     let gitlab = |commit: &str| format!("POST /api/v4/projects/gitlab%2Frepo/statuses/{commit}");
 
@@ -101,18 +101,17 @@ fn each_commit_gets_its_status_and_its_messages() {
 
 #[test]
 fn repeated_failure_is_sent_once() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Notified::start() else { return };
     let server = Server::start(|_| respond(200, ""));
     let mut objects = alerting(SYSTEM, "errors", "generic", &server.url);
     objects[2]["spec"]["eventSeverity"] = json!("error");
     hub.apply(&objects);
     for name in ["missing", "repository", "missing", "last"] {
-        hub.apply(&[source(
-            SYSTEM,
-            "repo",
-            &format!("file://{}/{name}", hub.dir.path().display()),
-        )]);
-        let text = if name == "repository" { "stored artifact" } else { name };
+        let (url, text) = match name {
+            "repository" => (hub.repository.url(), "stored artifact"),
+            _ => (format!("{}/{name}", hub.repository.url()), name),
+        };
+        hub.apply(&[source(SYSTEM, "repo", &url)]);
         hub.wait_condition(SYSTEM, "gitrepository/repo", "Ready", text);
     }
     // A Provider receives its events in their order.
@@ -122,7 +121,7 @@ fn repeated_failure_is_sent_once() {
 
 #[test]
 fn failing_providers_are_reported_and_delay_no_others() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Notified::start() else { return };
     let (gate, tries) = (Arc::new(Mutex::new(())), AtomicUsize::new(0));
     let closed = lock(&gate);
     let server = Server::start({
@@ -145,7 +144,7 @@ fn failing_providers_are_reported_and_delay_no_others() {
         objects[1]["spec"]["timeout"] = json!("5m");
         hub.apply(&objects);
     }
-    hub.apply(&[source(SYSTEM, "repo", &hub.file_url()), kustomization()]);
+    hub.apply(&[source(SYSTEM, "repo", &hub.repository.url()), kustomization()]);
     let first = server.wait("POST /hidden/slow", "");
     let commit = hub.fetch(&config_map("second"));
     let applied = format!("Applied revision: main@sha1:{commit}");
@@ -159,15 +158,15 @@ fn failing_providers_are_reported_and_delay_no_others() {
 
     let reason = "the server responded with 404 Not Found: archived: POST /***/gone";
     assert_eq!(hub.wait_condition(SYSTEM, "provider/gone", "Delivered", "404"), reason);
-    let events = hub.kubectl.wait(&["get", "events", "-n", SYSTEM], reason);
-    for text in [events, hub.process.log()] {
+    let events = hub.api.shows(["get", "events", "-n", SYSTEM], reason);
+    for text in [events, hub.running.process.log()] {
         assert!(!text.contains("hidden") && !text.contains(TOKEN), "{text}");
     }
 }
 
 #[test]
 fn notification_survives_a_rename_a_rate_limit_and_a_conflict() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Notified::start() else { return };
     let tries = AtomicUsize::new(0);
     let server = Server::start(move |request| match &*request.line {
         "POST /old" => (301, "text/plain\r\nlocation: /new", Vec::new()),
@@ -180,7 +179,7 @@ fn notification_survives_a_rename_a_rate_limit_and_a_conflict() {
         },
     });
     hub.apply(&alerting(SYSTEM, "moved", "generic", &format!("{}/old", server.url)));
-    hub.apply(&[source(SYSTEM, "repo", &hub.file_url())]);
+    hub.apply(&[source(SYSTEM, "repo", &hub.repository.url())]);
     hub.wait_condition(SYSTEM, "provider/moved", "Delivered", "arrived");
     let sent = server.requests("POST /new");
     assert_eq!([&sent[1].body, &sent[2].body], [&sent[0].body; 2]);
@@ -188,7 +187,7 @@ fn notification_survives_a_rename_a_rate_limit_and_a_conflict() {
 
 #[test]
 fn tenant_reaches_neither_the_machine_nor_events_of_others() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Notified::start() else { return };
     let server = Server::start(|_| respond(200, ""));
     let mut foreign = alerting("shop", "foreign", "generic", &format!("{}/tenant", server.url));
     foreign[2]["spec"]["eventSources"] =
@@ -197,10 +196,10 @@ fn tenant_reaches_neither_the_machine_nor_events_of_others() {
     hub.apply(&alerting(SYSTEM, "admin", "generic", &format!("{}/admin", server.url)));
     hub.apply(&alerting("shop", "local", "generic", &format!("{}/tenant", server.url)));
     hub.apply(&alerting("shop", "nats", "nats", &server.url));
-    hub.apply(&[source(SYSTEM, "repo", &hub.file_url())]);
+    hub.apply(&[source(SYSTEM, "repo", &hub.repository.url())]);
     server.wait("POST /admin", "NewArtifact");
     // A tenant may not read this URL, which causes an event.
-    hub.apply(&[source("shop", "repo", &hub.file_url())]);
+    hub.apply(&[source("shop", "repo", &hub.repository.url())]);
 
     hub.wait_condition("shop", "provider/local", "Delivered", "closed to tenants");
     hub.wait_condition("shop", "alert/foreign", "Valid", "may not refer to namespace kogge-system");

@@ -10,7 +10,7 @@ use kogge_testkit::{git, skip};
 use ring::signature::{RSA_PKCS1_2048_8192_SHA256, RsaKeyPair, UnparsedPublicKey};
 use serde_json::{Value, json};
 
-use super::{Hub, SYSTEM, TOKEN, kustomization, object, secret, server::Server, source};
+use super::{Notified, SYSTEM, TOKEN, kustomization, object, secret, server::Server, source};
 
 /// A new key in the format of GitHub. `None` without openssl.
 fn private_key() -> Option<String> {
@@ -81,10 +81,12 @@ fn token_is_kept_until_shortly_before_it_expires() {
 
 #[test]
 fn app_fetches_a_repository_and_sets_the_status_of_its_commit() {
-    let Some((hub, pem)) = Hub::start().zip(private_key()) else { return };
+    let Some((hub, pem)) = Notified::start().zip(private_key()) else { return };
     let (api, username) = (github(&pem), "x-access-token");
     let login = Login { username: username.into(), password: TOKEN.into() }.header();
-    let server = git::Server::start(hub.dir.path().to_owned(), Some(&login));
+    std::os::unix::fs::symlink(hub.repository.path(), hub.running.dir().join("repository"))
+        .unwrap();
+    let server = git::Server::start(hub.running.dir().to_owned(), Some(&login));
     let repository = |namespace: &str, name: &str, provider: &str, data: &Value| {
         let mut it = source(namespace, name, &format!("{}/repository", server.url));
         it["spec"]["provider"] = provider.into();
@@ -119,5 +121,5 @@ fn app_fetches_a_repository_and_sets_the_status_of_its_commit() {
     let status = api.wait("POST /api/v3/repos/ann/repo/statuses/", "success");
     assert_eq!(status.headers["authorization"], format!("Bearer {TOKEN}"));
     assert_eq!(api.requests("POST /api/v3/app/").len(), 1);
-    assert!(!hub.process.log().contains(TOKEN));
+    assert!(!hub.running.process.log().contains(TOKEN));
 }

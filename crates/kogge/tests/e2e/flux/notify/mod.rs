@@ -6,31 +6,21 @@ mod receivers;
 pub(super) mod server;
 mod services;
 
-use std::{fs, path::PathBuf};
-
-use jiff::Timestamp;
-use kogge_git::{Author, commit_all, init_with};
-use kogge_testkit::{Process, process::Leash};
+use kogge_rig::Repository;
+use kogge_testkit::{Api, Hub};
 use ring::hmac;
 use serde_json::{Value, json};
-
-use crate::common::{Kubectl, SOON, kogge};
 
 const SYSTEM: &str = "kogge-system";
 const TOKEN: &str = "token-of-the-test";
 
-/// A hub with a tenant `shop`, and a repository.
-struct Hub {
-    kubectl: Kubectl,
-    process: Process,
+/// A hub that receives webhooks, with a tenant `shop` and a repository.
+struct Notified {
+    api: Api,
     /// The address of the webhooks, as `IP:PORT`.
     webhooks: String,
-    repository: PathBuf,
-    dir: tempfile::TempDir,
-}
-
-fn author() -> Author {
-    Author { name: "test".into(), email: "test@localhost".into() }
+    repository: Repository,
+    running: Hub,
 }
 
 fn config_map(value: &str) -> String {
@@ -72,53 +62,36 @@ fn signature(token: &str, body: &[u8]) -> String {
     tag.as_ref().iter().fold("sha256=".to_owned(), |text, it| format!("{text}{it:02x}"))
 }
 
-impl Hub {
+impl Notified {
     /// `None` without kubectl.
     fn start() -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let (data, repository) = (dir.path().join("data"), dir.path().join("repository"));
-        let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let mut command = kogge();
-        command.args(["hub", "--port=0", "--gossip-port=0", "--webhook-address=127.0.0.1:0"]);
-        command.arg("--data-dir").arg(&data);
-        let log = dir.path().join("hub.log");
-        let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-        process.wait_log("kogge join", SOON);
-        let log = process.log();
+        let running = Hub::or_skip(&["--gossip-port=0", "--webhook-address=127.0.0.1:0"])?;
+        let log = running.process.log();
         let webhooks = log.lines().find_map(|it| it.strip_prefix("Webhooks: http://"));
         let webhooks = webhooks.expect("the hub prints the address").to_owned();
-        let files = [("app.yaml", &*config_map("first"))];
-        init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).expect("made");
-        let it = Self { kubectl, process, webhooks, repository, dir };
+        let repository = Repository::with(&[("app.yaml", config_map("first"))]);
+        let it = Self { api: running.api.clone(), webhooks, repository, running };
         let namespace =
             |name| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
         it.apply(&[namespace(SYSTEM), namespace("shop")]);
         Some(it)
     }
 
-    fn file_url(&self) -> String {
-        format!("file://{}", self.repository.display())
-    }
-
     #[track_caller]
     fn apply(&self, objects: &[Value]) {
-        let path = self.dir.path().join("objects.json");
-        let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
-        fs::write(&path, list.to_string()).expect("written");
-        self.kubectl.ok(&["apply", "-f", path.to_str().expect("text")]);
+        self.api.apply(json!({"apiVersion": "v1", "kind": "List", "items": objects}));
     }
 
     /// Replaces the only manifest, and returns the commit.
     fn commit(&self, manifest: &str) -> String {
-        fs::write(self.repository.join("app.yaml"), manifest).expect("written");
-        commit_all(&self.repository, "next", &author(), Timestamp::UNIX_EPOCH).expect("committed")
+        self.repository.commit(&[("app.yaml", manifest)])
     }
 
     /// Waits until a field contains a text, and returns the field.
     #[track_caller]
     fn wait(&self, namespace: &str, object: &str, field: &str, text: &str) -> String {
         let output = format!("jsonpath={{{field}}}");
-        self.kubectl.wait(&["get", "-n", namespace, object, "-o", &output], text)
+        self.api.shows(["get", "-n", namespace, object, "-o", &output], text)
     }
 
     #[track_caller]

@@ -10,15 +10,14 @@ use std::{
 };
 
 use kogge_model::locks::lock;
-use kogge_testkit::{Deadline, skip, wait_until};
+use kogge_testkit::{Deadline, SOON, skip, wait_until};
 use serde_json::{Value, json};
 
 use super::{
-    Hub, SYSTEM, TOKEN, config_map, kustomization, object, secret,
+    Notified, SYSTEM, TOKEN, config_map, kustomization, object, secret,
     server::{Request, Response, Server},
     signature, source,
 };
-use crate::common::SOON;
 
 const PUSH: &str = r#"{"ref":"refs/heads/main","repository":{"name":"repo"}}"#;
 
@@ -35,7 +34,7 @@ fn token(namespace: &str, token: &str) -> Value {
     secret(namespace, "hook", &json!({ "token": token }))
 }
 
-impl Hub {
+impl Notified {
     #[track_caller]
     fn path(&self, namespace: &str, receiver: &str) -> String {
         self.wait(namespace, &format!("receiver/{receiver}"), ".status.webhookPath", "/hook/")
@@ -79,7 +78,7 @@ impl Hub {
 
     /// The names of the GitRepositories that were asked to fetch.
     fn requested(&self) -> Vec<String> {
-        let all = self.kubectl.ok(&["get", "gitrepositories", "-A", "-o", "json"]);
+        let all = self.api.kubectl("get gitrepositories -A -o json").ok();
         let all: Value = serde_json::from_str(&all).expect("JSON");
         let all = all["items"].as_array().expect("a list").iter().map(|it| &it["metadata"]);
         all.filter(|it| it["annotations"]["reconcile.fluxcd.io/requestedAt"].is_string())
@@ -106,8 +105,8 @@ fn upload_pack(repository: &Path, request: &Request) -> Response {
 
 #[test]
 fn push_is_applied_within_a_second() {
-    let Some(hub) = Hub::start() else { return };
-    let repo = source(SYSTEM, "repo", &hub.file_url());
+    let Some(hub) = Notified::start() else { return };
+    let repo = source(SYSTEM, "repo", &hub.repository.url());
     hub.apply(&[
         repo,
         kustomization(),
@@ -133,12 +132,14 @@ fn push_is_applied_within_a_second() {
 #[test]
 fn push_during_a_fetch_is_not_lost() {
     let git = Command::new("git").arg("--version").output().ok();
-    let Some(hub) = skip::unless(git, "git is not installed").and_then(|_| Hub::start()) else {
+    let Some(hub) = skip::unless(git, "git is not installed").and_then(|_| Notified::start())
+    else {
         return;
     };
     let (gate, listed) = (Arc::new(Mutex::new(())), Arc::new(Mutex::new(0)));
     let server = Server::start({
-        let (gate, listed, repository) = (gate.clone(), listed.clone(), hub.repository.clone());
+        let (gate, listed, repository) =
+            (gate.clone(), listed.clone(), hub.repository.path().to_owned());
         move |request| {
             let response = upload_pack(&repository, request);
             *lock(&listed) += 1;
@@ -168,9 +169,9 @@ fn push_during_a_fetch_is_not_lost() {
 
 #[test]
 fn only_valid_requests_trigger_and_only_the_selected_objects() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Notified::start() else { return };
     let labelled = |name| {
-        let mut it = source(SYSTEM, name, &hub.file_url());
+        let mut it = source(SYSTEM, name, &hub.repository.url());
         it["metadata"]["labels"] = json!({"team": "a"});
         it
     };
@@ -182,7 +183,7 @@ fn only_valid_requests_trigger_and_only_the_selected_objects() {
     hub.apply(&[
         labelled("repo"),
         labelled("other"),
-        source(SYSTEM, "plain", &hub.file_url()),
+        source(SYSTEM, "plain", &hub.repository.url()),
         token(SYSTEM, TOKEN),
         receiver(SYSTEM, "github", by_label),
         receiver(SYSTEM, "gitlab", json!({"type": "gitlab", "resources": missing})),
@@ -216,20 +217,23 @@ fn only_valid_requests_trigger_and_only_the_selected_objects() {
     let idle: Vec<_> = (0..300).map(|_| TcpStream::connect(&hub.webhooks).expect("open")).collect();
     assert_eq!(hub.github(&path, "push", TOKEN, PUSH), "200 objects to reconcile: 1");
     drop(idle);
-    let log = hub.process.log();
+    let log = hub.running.process.log();
     assert!(!log.contains(TOKEN) && !log.contains(&path), "{log}");
 }
 
 #[test]
 fn receiver_of_a_tenant_follows_its_spec_and_its_secret() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Notified::start() else { return };
     let ready = |text| hub.wait_condition("shop", "receiver/github", "Ready", text);
     let answers = |path: &str, token, status: &str| {
         wait_until(SOON, status, || {
             hub.github(path, "push", token, PUSH).starts_with(status).then_some(())
         });
     };
-    hub.apply(&[source(SYSTEM, "foreign", &hub.file_url()), receiver("shop", "github", json!({}))]);
+    hub.apply(&[
+        source(SYSTEM, "foreign", &hub.repository.url()),
+        receiver("shop", "github", json!({})),
+    ]);
     ready("Secret hook does not exist");
     let foreign = json!([{"kind": "GitRepository", "name": "foreign", "namespace": SYSTEM}]);
     hub.apply(&[token("shop", TOKEN), receiver("shop", "github", json!({"resources": foreign}))]);
@@ -237,7 +241,7 @@ fn receiver_of_a_tenant_follows_its_spec_and_its_secret() {
     let path = hub.path("shop", "github");
     answers(&path, TOKEN, "503 the Receiver is not ready");
     hub.apply(&[
-        source("shop", "repo", &hub.file_url()),
+        source("shop", "repo", &hub.repository.url()),
         receiver("shop", "github", json!({"suspend": true})),
     ]);
     answers(&path, TOKEN, "503 the Receiver is suspended");

@@ -9,10 +9,8 @@ use std::{
 };
 
 use kogge_model::locks::lock;
-use kogge_testkit::wait_until;
+use kogge_testkit::{SOON, wait_until};
 use serde_json::Value;
-
-use crate::common::SOON;
 
 #[derive(Clone, Debug)]
 pub struct Request {

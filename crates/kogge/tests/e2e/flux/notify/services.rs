@@ -7,11 +7,10 @@ use std::{
     process::Command,
 };
 
-use kogge_testkit::{Process, ports, process::Leash, skip, wait_until};
+use kogge_testkit::{Process, SOON, ports, process::Leash, skip, wait_until};
 use serde_json::{Value, json};
 
-use super::{Hub, SYSTEM, TOKEN, config_map, kustomization, object, secret, source};
-use crate::common::SOON;
+use super::{Notified, SYSTEM, TOKEN, config_map, kustomization, object, secret, source};
 
 /// The folder with the programs `gitea` and `minio`.
 const PROGRAMS: &str = "KOGGE_SERVICES";
@@ -25,9 +24,9 @@ struct Service {
 }
 
 impl Service {
-    fn prepare(hub: &Hub) -> Self {
+    fn prepare(hub: &Notified) -> Self {
         let it = Self {
-            dir: hub.dir.path().join("service"),
+            dir: hub.running.dir().join("service"),
             port: ports::free().unwrap(),
             process: None,
         };
@@ -84,7 +83,7 @@ fn programs() -> Option<PathBuf> {
 }
 
 /// Starts Gitea with the private repository `ada/shop`. Returns its port for SSH too.
-fn gitea(hub: &Hub, programs: &Path) -> (Service, u16) {
+fn gitea(hub: &Notified, programs: &Path) -> (Service, u16) {
     let (mut it, ssh) = (Service::prepare(hub), ports::free().unwrap());
     let (dir, port, url) = (it.dir.display(), it.port, it.url());
     let settings = format!(
@@ -106,16 +105,21 @@ fn gitea(hub: &Hub, programs: &Path) -> (Service, u16) {
     (it, ssh)
 }
 
-fn push(hub: &Hub, gitea: &Service, repository: &str, value: &str) -> String {
+fn push(hub: &Notified, gitea: &Service, repository: &str, value: &str) -> String {
     let commit = hub.commit(&config_map(value));
     let remote = format!("https://ada:{PASSWORD}@127.0.0.1:{}/ada/{repository}", gitea.port);
-    gitea.run(&format!("git -C {} push {remote} HEAD:refs/heads/main", hub.repository.display()));
+    gitea.run(&format!(
+        "git -C {} push {remote} HEAD:refs/heads/main",
+        hub.repository.path().display()
+    ));
     commit
 }
 
 #[test]
 fn gitea_serves_a_source_calls_its_webhook_and_shows_the_status_after_a_rename() {
-    let Some((programs, hub)) = programs().and_then(|it| Some((it, Hub::start()?))) else { return };
+    let Some((programs, hub)) = programs().and_then(|it| Some((it, Notified::start()?))) else {
+        return;
+    };
     let (gitea, _) = gitea(&hub, &programs);
     push(&hub, &gitea, "shop", "one");
     let (url, ca) = (format!("{}/ada/shop", gitea.url()), gitea.run("cat public.crt"));
@@ -159,7 +163,9 @@ fn gitea_serves_a_source_calls_its_webhook_and_shows_the_status_after_a_rename()
 
 #[test]
 fn gitea_accepts_a_deploy_key_of_flux_over_ssh() {
-    let Some((programs, hub)) = programs().and_then(|it| Some((it, Hub::start()?))) else { return };
+    let Some((programs, hub)) = programs().and_then(|it| Some((it, Notified::start()?))) else {
+        return;
+    };
     let (gitea, port) = gitea(&hub, &programs);
     let commit = push(&hub, &gitea, "shop", "one");
     let identity = gitea.run("openssl genpkey -algorithm ed25519 | tee identity");
@@ -178,7 +184,9 @@ fn gitea_accepts_a_deploy_key_of_flux_over_ssh() {
 
 #[test]
 fn minio_stores_a_backup_in_a_bucket_with_object_lock() {
-    let Some((programs, hub)) = programs().and_then(|it| Some((it, Hub::start()?))) else { return };
+    let Some((programs, hub)) = programs().and_then(|it| Some((it, Notified::start()?))) else {
+        return;
+    };
     let mut minio = Service::prepare(&hub);
     let server = format!(
         "MINIO_ROOT_USER=ada MINIO_ROOT_PASSWORD={PASSWORD} MINIO_BROWSER=off MINIO_UPDATE=off \
@@ -199,10 +207,10 @@ fn minio_stores_a_backup_in_a_bucket_with_object_lock() {
     ));
     let (dir, url) = (minio.dir.display(), minio.url());
     let flags = format!("--s3-url={url} --cacert={dir}/public.crt --credentials-file={dir}/aws");
-    hub.kubectl.send("apply", &config_map("kept").replace(SYSTEM, "shop"));
-    hub.kubectl.kogge(&format!("backup location add minio s3://locked/fleet {flags}")).ok();
-    hub.kubectl.kogge("backup create first").ok();
-    hub.kubectl.line("delete cm/app -n shop").ok();
-    hub.kubectl.kogge("restore first --include-namespaces shop").ok();
+    hub.api.apply(config_map("kept").replace(SYSTEM, "shop"));
+    hub.api.kogge(format!("backup location add minio s3://locked/fleet {flags}")).ok();
+    hub.api.kogge("backup create first").ok();
+    hub.api.delete("cm/app -n shop");
+    hub.api.kogge("restore first --include-namespaces shop").ok();
     hub.wait("shop", "cm/app", ".data.value", "kept");
 }

@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_testkit::registry::Server;
 use serde_json::json;
 
-use super::{Hub, config_map};
+use super::{Sources, config_map};
 
 const VERIFY: &str = "verify: {provider: cosign, secretRef: {name: keys}}";
 
@@ -24,16 +24,16 @@ fn registry() -> Server {
     server
 }
 
-fn trust(hub: &Hub, key: &str) {
+fn trust(hub: &Sources, key: &str) {
     let secret = json!({"apiVersion": "v1", "kind": "Secret",
         "metadata": {"name": "keys", "namespace": "kogge-system"},
         "stringData": {"cosign.pub": file(key)}});
-    hub.kubectl.send("apply", &secret.to_string());
+    hub.api.apply(secret.to_string());
 }
 
 #[test]
 fn artifact_is_used_only_while_a_trusted_key_has_signed_it() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Sources::start() else { return };
     let registry = registry();
     let files = [("deploy/shop.yaml".into(), config_map("shop", "unsigned").into())];
     let layer = kogge_fetch::archive::write(&files.into());
@@ -74,7 +74,7 @@ fn artifact_is_used_only_while_a_trusted_key_has_signed_it() {
 
 #[test]
 fn chart_is_used_only_while_a_trusted_key_has_signed_it() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Sources::start() else { return };
     let registry = registry();
     let url = format!("type: oci, url: 'oci://{}/bundle-p256', insecure: true", registry.host());
     hub.source("HelmRepository", "charts", "1h", &url);
@@ -92,7 +92,7 @@ fn chart_is_used_only_while_a_trusted_key_has_signed_it() {
             "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
              metadata: {{name: {name}, namespace: kogge-system}}\nspec: {{interval: 1h, {chart}}}"
         );
-        hub.kubectl.send("apply", &object);
+        hub.api.apply(&object);
     };
     release("shared", "chartRef: {kind: HelmChart, name: web}");
     hub.reports("hr/shared", "no artifact with a verified signature");

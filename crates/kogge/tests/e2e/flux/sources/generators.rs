@@ -4,10 +4,9 @@ use std::{fs, path::PathBuf};
 
 use jiff::Timestamp;
 use kogge_git::{Author, commit_all, init_with};
-use kogge_testkit::{apps, kubectl, registry::Server, skip, wait_until};
+use kogge_testkit::{SOON, apps, kubectl::helm_or_skip, registry::Server, skip, wait_until};
 
-use super::{Hub, artifact, config_map};
-use crate::common::{SOON, kogge, path_with_helm};
+use super::{Sources, artifact, config_map};
 
 const REPO: &str = "{alias: repo, kind: GitRepository, name: shop}";
 const REVISION: &str = ".status.artifact.revision";
@@ -29,10 +28,10 @@ fn generator(namespace: &str, name: &str, spec: &str) -> String {
     )
 }
 
-impl Hub {
+impl Sources {
     /// Commits the directory `name` with these files, and applies its GitRepository.
     fn repository(&self, name: &str, files: &[(&str, &str)]) -> PathBuf {
-        let path = self.dir.path().join(name);
+        let path = self.running.dir().join(name);
         init_with(&path, files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
         let spec = format!("url: 'file://{}', ref: {{branch: main}}", path.display());
         self.source("GitRepository", name, "1h", &spec);
@@ -42,20 +41,20 @@ impl Hub {
     #[track_caller]
     fn generate(&self, name: &str, sources: &str, artifacts: &str) {
         let spec = format!("sources: [{sources}], artifacts: [{artifacts}]");
-        self.kubectl.send("apply", &generator("kogge-system", name, &spec));
+        self.api.apply(generator("kogge-system", name, &spec));
     }
 
     /// Returns the plan for applying a manifest.
     fn plan(&self, manifest: &str) -> String {
-        let file = self.dir.path().join("planned.yaml");
+        let file = self.running.dir().join("planned.yaml");
         fs::write(&file, manifest).unwrap();
-        let plan = self.kubectl.kogge(&format!("plan -f {}", file.display()));
+        let plan = self.api.kogge(format!("plan -f {}", file.display()));
         plan.out + &plan.err
     }
 
     #[track_caller]
     fn lacks(&self, artifact: &str) {
-        self.kubectl.wait_gone(&["get", "externalartifact", artifact, "-n", "kogge-system"]);
+        self.api.wait_gone(["get", "externalartifact", artifact, "-n", "kogge-system"]);
         let has_copy = || self.copies().iter().any(|it| it.contains(&format!("_{artifact}_")));
         wait_until(SOON, "the files are removed", || (!has_copy()).then_some(()));
     }
@@ -63,7 +62,7 @@ impl Hub {
 
 #[test]
 fn parts_of_a_repository_are_applied_planned_rebuilt_and_removed() {
-    let Some(mut hub) = Hub::start() else { return };
+    let Some(mut hub) = Sources::start() else { return };
     let (web, db) = (config_map("web", "first"), config_map("db", "first"));
     let both = [part("web.eu-1", "web"), part("db", "db")].join(",");
     hub.generate("parts.eu-1", REPO, &both);
@@ -81,7 +80,7 @@ fn parts_of_a_repository_are_applied_planned_rebuilt_and_removed() {
 
     fs::write(repository.join("web/a.yaml"), config_map("web", "second")).unwrap();
     let commit = commit_all(&repository, "second", &author(), Timestamp::UNIX_EPOCH).unwrap();
-    let plan = hub.kubectl.kogge("plan --from main").out;
+    let plan = hub.api.kogge("plan --from main").out;
     assert!(plan.contains(r#""first" -> "second""#) && !plan.contains("configmap/db"), "{plan}");
     let swapped = [part("web.eu-1", "web"), part("db", "web")].join(",");
     let spec = format!("sources: [{REPO}], artifacts: [{swapped}]");
@@ -89,16 +88,14 @@ fn parts_of_a_repository_are_applied_planned_rebuilt_and_removed() {
     assert!(plan.contains("delete configmap/db"), "{plan}");
     hub.restores("web", "first");
 
-    hub.kubectl
-        .line("annotate gitrepo/shop -n kogge-system reconcile.fluxcd.io/requestedAt=1")
-        .ok();
+    hub.api.annotate("gitrepo/shop -n kogge-system", "reconcile.fluxcd.io/requestedAt=1");
     hub.has("web", "second");
-    hub.kubectl.shows("get ea/db -n kogge-system -o yaml", &commit);
+    hub.api.shows("get ea/db -n kogge-system -o yaml", &commit);
     assert_eq!(hub.get("ea/db", REVISION), before);
 
     hub.restart_without_cache();
     hub.restores("db", "first");
-    hub.kubectl.line("delete ea/db -n kogge-system").ok();
+    hub.api.delete("ea/db -n kogge-system");
     hub.restores("db", "first");
     assert_eq!(hub.get("ea/db", REVISION), before);
 
@@ -110,24 +107,24 @@ fn parts_of_a_repository_are_applied_planned_rebuilt_and_removed() {
     hub.restores("db", "first");
     hub.generate("parts.eu-1", REPO, &part("web.eu-1", "web"));
     hub.lacks("db");
-    hub.kubectl.line("delete ag/parts.eu-1 -n kogge-system").ok();
+    hub.api.delete("ag/parts.eu-1 -n kogge-system");
     hub.lacks("web.eu-1");
     hub.has("db", "first");
 }
 
 #[test]
 fn rivals_circles_buckets_and_foreign_artifacts_are_reported() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Sources::start() else { return };
     hub.repository("shop", &[("apps/Web/a.yaml", &config_map("web", "first"))]);
     let each = part("{app}", "apps/{app}");
     let spec = format!("sources: [{REPO}], pathPattern: '@repo/apps/{{app}}', artifacts: [{each}]");
-    hub.kubectl.send("apply", &generator("kogge-system", "first", &spec));
+    hub.api.apply(generator("kogge-system", "first", &spec));
     hub.reports("ea/web", "Ready=True");
     assert_eq!(hub.get("ea/web", ".metadata.labels.app"), "web");
 
     hub.generate("second", REPO, &part("web", "apps"));
     hub.reports("ag/second", "ExternalArtifact web belongs to ArtifactGenerator first");
-    hub.kubectl.line("delete ag/first -n kogge-system").ok();
+    hub.api.delete("ag/first -n kogge-system");
     hub.reports("ag/second", "Ready=True");
     hub.generate("second", "{alias: repo, kind: ExternalArtifact, name: web}", &part("web", "a"));
     hub.reports("ag/second", "Stalled=True ValidationFailed spec.sources leads in a circle");
@@ -136,7 +133,7 @@ fn rivals_circles_buckets_and_foreign_artifacts_are_reported() {
 
     let foreign = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: ExternalArtifact\n\
                    metadata: {name: own, namespace: kogge-system}\nspec: {}";
-    hub.kubectl.send("apply", foreign);
+    hub.api.apply(foreign);
     hub.follow("ExternalArtifact", "own");
     for object in ["ea/own", "ks/own"] {
         hub.reports(object, "no ArtifactGenerator of this hub made");
@@ -147,7 +144,7 @@ fn rivals_circles_buckets_and_foreign_artifacts_are_reported() {
 fn tenants_keep_their_limits_in_artifacts() {
     let (open, closed) = (Server::start(), Server::start());
     let opened = format!("--open-addresses={}", open.host());
-    let Some(hub) = Hub::start_with(&[&opened, "--source-storage=4Mi"]) else { return };
+    let Some(hub) = Sources::start_with(&[&opened, "--source-storage=4Mi"]) else { return };
     let remote = format!("resources: ['{}/a.yaml']", closed.url());
     let large = "a".repeat(700 << 10);
     let files = [("app/kustomization.yaml", remote.as_str()), ("large/a", &large)];
@@ -156,7 +153,7 @@ fn tenants_keep_their_limits_in_artifacts() {
          spec: {{interval: 1h, {}}}",
         artifact(&open, "team", &files)
     );
-    hub.kubectl.send("apply", &source);
+    hub.api.apply(&source);
     let team = "{alias: repo, kind: OCIRepository, name: team, namespace: default}";
     hub.generate("trusted", team, &part("app", "app"));
     hub.follow("ExternalArtifact", "app");
@@ -173,17 +170,15 @@ fn tenants_keep_their_limits_in_artifacts() {
         ),
     ] {
         let spec = format!("sources: [{source}], artifacts: [{artifacts}]");
-        hub.kubectl.send("apply", &generator("default", "team", &spec));
-        hub.kubectl.shows("get ag/team", fault);
+        hub.api.apply(generator("default", "team", &spec));
+        hub.api.shows("get ag/team", fault);
     }
 }
 
 #[test]
 fn chart_is_released_with_merged_values() {
-    let Some(_) = skip::unless(kubectl::helm(), "helm is missing") else { return };
-    let mut command = kogge();
-    command.env("PATH", path_with_helm());
-    let Some(hub) = Hub::start_as(command, &[]) else { return };
+    let Some(_) = helm_or_skip() else { return };
+    let Some(hub) = Sources::start() else { return };
     let template = config_map("web", "'{{ .Values.a }}-{{ .Values.b }}'");
     let files = [
         ("web/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
@@ -206,7 +201,7 @@ fn chart_is_released_with_merged_values() {
         metadata: {name: web, namespace: kogge-system}\n\
         spec: {interval: 1h, chartRef: {kind: ExternalArtifact, name: web}, \
         install: {disableWait: true}, upgrade: {disableWait: true}}";
-    hub.kubectl.send("apply", release);
+    hub.api.apply(release);
     hub.has("web", "chart-prod");
     hub.reports("hr/web", "with chart web@1.0.0;");
     hub.generate("web", &sources, &format!("{{name: web, {copy}}}"));
@@ -215,7 +210,7 @@ fn chart_is_released_with_merged_values() {
 
 #[test]
 fn generators_that_an_earlier_release_stored_stay_with_their_definition() {
-    let Some(mut hub) = Hub::start() else { return };
+    let Some(mut hub) = Sources::start() else { return };
     for (plural, group, kind, version) in [
         ("artifactgenerators", "source.extensions.fluxcd.io", "ArtifactGenerator", "v1beta1"),
         ("externalartifacts", "source.toolkit.fluxcd.io", "ExternalArtifact", "v1"),
@@ -226,12 +221,12 @@ fn generators_that_an_earlier_release_stored_stay_with_their_definition() {
              names: {{kind: {kind}, plural: {plural}}}, versions: [{{name: {version}, served: true, \
              storage: true, schema: {{openAPIV3Schema: {{type: object}}}}}}]}}"
         );
-        hub.kubectl.send("apply", &definition);
+        hub.api.apply(&definition);
     }
     hub.generate("old", REPO, &part("web", "web"));
-    hub.kubectl.line("annotate namespace kube-system kogge.dev/artifacts-recorded-").ok();
-    hub.process.kill().unwrap();
-    hub.process = super::start(&hub.dir.path().join("data"), &[]);
+    hub.api.annotate("namespace kube-system", "kogge.dev/artifacts-recorded-");
+    hub.running.process.kill().unwrap();
+    hub.running.restart();
     let is_left = |name: &str| {
         hub.get(&format!("crd/{name}"), r".metadata.annotations.kogge\.dev/flux-on-clusters")
     };
@@ -248,7 +243,7 @@ fn artifacts_of_fluxs_main_example_build() {
     else {
         return;
     };
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Sources::start() else { return };
     let files = kogge_git::Tree::of_directory(&example).list(Some(".git/")).unwrap();
     let files =
         files.iter().filter_map(|(path, it)| Some((path.as_str(), str::from_utf8(it).ok()?)));
@@ -257,7 +252,7 @@ fn artifacts_of_fluxs_main_example_build() {
         let text = fs::read_to_string(example.join("clusters/staging").join(name)).unwrap();
         text.replace("namespace: flux-system", "namespace: kogge-system")
     };
-    hub.kubectl.send("apply", &read("artifacts.yaml"));
+    hub.api.apply(read("artifacts.yaml"));
     hub.reports("ag/flux-system", "generated 2 artifacts");
     // A plan fetches none of the charts that the example names.
     let plan = hub.plan(&[read("apps.yaml"), read("infrastructure.yaml")].join("\n"));

@@ -8,17 +8,17 @@ use std::{
 
 use kogge_testkit::skip;
 
-use super::{Hub, config_map};
+use super::{Sources, config_map};
 
 const KIND: &str = "GitRepository";
 
 struct Repository(PathBuf);
 
 /// `None` without git or ssh-keygen.
-fn hub() -> Option<Hub> {
+fn hub() -> Option<Sources> {
     let has = |program| Command::new(program).arg("-?").output().ok();
     skip::unless_given(has("git").and(has("ssh-keygen")), "git or ssh-keygen is not installed")?;
-    Hub::start()
+    Sources::start()
 }
 
 #[track_caller]
@@ -32,9 +32,9 @@ fn run(program: &str, dir: &Path, line: &str) -> String {
 
 impl Repository {
     /// Its first commit has a ConfigMap with its name in `deploy`.
-    fn new(hub: &Hub, name: &str) -> Self {
-        run("git", hub.dir.path(), &format!("init -q -b main {name}"));
-        let it = Self(hub.dir.path().join(name));
+    fn new(hub: &Sources, name: &str) -> Self {
+        run("git", hub.running.dir(), &format!("init -q -b main {name}"));
+        let it = Self(hub.running.dir().join(name));
         fs::create_dir(it.0.join("deploy")).expect("created");
         it.commit(name, "first", "");
         it
@@ -92,7 +92,7 @@ fn includes_and_submodules_are_applied_planned_and_fetched_again_after_a_loss() 
     shop.git("checkout -q -b next");
     shop.git("submodule update -q --remote");
     shop.git("commit -qam next");
-    let plan = hub.kubectl.kogge("plan --from next").out;
+    let plan = hub.api.kogge("plan --from next").out;
     assert!(plan.contains("module") && !plan.contains("default/shared"), "{plan}");
 
     hub.restart_without_cache();
@@ -127,36 +127,36 @@ fn object_that_moves_within_an_include_is_handed_over() {
              spec: {{interval: 1h, path: shared/{name}, prune: true, \
              sourceRef: {{kind: {KIND}, name: shop}}}}"
         );
-        hub.kubectl.send("apply", &object);
+        hub.api.apply(&object);
         hub.reports(&format!("ks/{name}"), "Ready=True");
     }
-    let uid = || hub.kubectl.line("get configmap moves -o jsonpath={.metadata.uid}").ok();
+    let uid = || hub.api.kubectl("get configmap moves -o jsonpath={.metadata.uid}").ok();
     let before = uid();
     for (from, to) in [("old", "new"), ("new", "old")] {
         shared.git(&format!("mv {from}/moves.yaml {to}"));
         shared.git("commit -qm moved");
         let inventory = "-n kogge-system -o jsonpath={.status.inventory}";
-        hub.kubectl.shows(&format!("get ks/{to} {inventory}"), "_moves_");
+        hub.api.shows(format!("get ks/{to} {inventory}"), "_moves_");
         hub.has("moves", "first");
         assert_eq!(uid(), before);
     }
 }
 
 /// Makes `key` the only trusted key.
-fn trust(hub: &Hub, key: &str) {
-    let key = fs::read_to_string(hub.dir.path().join(format!("{key}.pub"))).expect("it exists");
+fn trust(hub: &Sources, key: &str) {
+    let key = fs::read_to_string(hub.running.dir().join(format!("{key}.pub"))).expect("it exists");
     let secret = format!(
         "apiVersion: v1\nkind: Secret\nmetadata: {{name: keys, namespace: kogge-system}}\n\
          stringData: {{team.sshpub: {key:?}}}"
     );
-    hub.kubectl.send("apply", &secret);
+    hub.api.apply(&secret);
 }
 
 #[test]
 fn revision_without_a_trusted_signature_is_never_applied() {
     let Some(hub) = hub() else { return };
     for key in ["good", "other"] {
-        run("ssh-keygen", hub.dir.path(), &format!("-q -t ed25519 -N  -f {key}"));
+        run("ssh-keygen", hub.running.dir(), &format!("-q -t ed25519 -N  -f {key}"));
     }
     let shop = Repository::new(&hub, "shop");
     hub.source(KIND, "shop", "1s", &shop.spec(""));
@@ -179,7 +179,7 @@ fn revision_without_a_trusted_signature_is_never_applied() {
     shop.commit("shop", "foreign", "other");
     hub.reports("gitrepo/shop", "SourceVerified=False InvalidCommitSignature");
     hub.restores("shop", "signed");
-    let plan = hub.kubectl.kogge("plan --from main");
+    let plan = hub.api.kogge("plan --from main");
     assert!(!plan.is_success && format!("{plan:?}").contains("could not verify"), "{plan:?}");
 
     let both = shop.spec("verify: {mode: TagAndHEAD, secretRef: {name: keys}}");

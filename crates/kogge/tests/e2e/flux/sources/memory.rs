@@ -4,10 +4,9 @@
 use std::{fs, process::Command};
 
 use kogge_fetch::archive;
-use kogge_testkit::{TempDir, git, registry::Server, skip, usage, wait_until};
+use kogge_testkit::{SOON, Setup, TempDir, git, registry::Server, skip, usage, wait_until};
 
-use super::Hub;
-use crate::common::{SOON, kogge, path_with_helm};
+use super::Sources;
 
 /// The cap on the hub's data, which includes memory that it has only reserved.
 const CAP_MIB: u64 = 1536;
@@ -19,7 +18,7 @@ const UNPACKS: &str = "it unpacks to more than 104857600 bytes";
 const BRANCH: &str = "ref: {branch: main}";
 
 struct Scene {
-    hub: Hub,
+    hub: Sources,
     files: Server,
     git: git::Server,
     repositories: TempDir,
@@ -30,19 +29,17 @@ impl Scene {
         skip::unless_given(Command::new("git").arg("-v").output().ok(), "git is not installed")?;
         let (files, repositories) = (Server::start(), TempDir::new().unwrap());
         let git = git::Server::start(repositories.path().to_owned(), None);
-        let mut capped = Command::new("sh");
-        let script = format!("ulimit -c 0 && ulimit -d {} && exec \"$0\" \"$@\"", CAP_MIB << 10);
-        capped.args(["-c", &script]).arg(kogge().get_program()).env("PATH", path_with_helm());
-        // The allocator would reserve 1 GiB at a time, and each processor adds the stack of a thread.
-        capped.env("MIMALLOC_ARENA_RESERVE", "64MiB").env("TOKIO_WORKER_THREADS", "2");
         let open = format!("--open-addresses={},{}", files.host(), git.address());
-        let hub =
-            Hub::start_as(capped, &[&open, &format!("--source-storage={}Mi", 4 * SHARE_MIB)])?;
+        let setup = Setup::or_skip(&[&open, &format!("--source-storage={}Mi", 4 * SHARE_MIB)])?;
+        let capped = setup.after_shell(&format!("ulimit -c 0 && ulimit -d {}", CAP_MIB << 10));
+        // The allocator would reserve 1 GiB at a time, and each processor adds the stack of a thread.
+        let capped = capped.env("MIMALLOC_ARENA_RESERVE", "64MiB").env("TOKIO_WORKER_THREADS", "2");
+        let hub = Sources::of(capped.hub());
         for it in ["shop", "bank"] {
             let binding =
                 format!("--clusterrole=system:kogge:tenant --serviceaccount={it}:default");
-            hub.kubectl.line(&format!("create namespace {it}")).ok();
-            hub.kubectl.line(&format!("create rolebinding git -n {it} {binding}")).ok();
+            hub.api.create(format!("namespace {it}"));
+            hub.api.kubectl(format!("create rolebinding git -n {it} {binding}")).ok();
         }
         Some(Self { hub, files, git, repositories })
     }
@@ -74,9 +71,7 @@ impl Scene {
                  metadata: {{name: {name}, namespace: {namespace}}}\nspec: {{interval: 1h, {spec}}}\n"
             )
         };
-        self.hub
-            .kubectl
-            .send("apply", &objects.iter().map(manifest).collect::<Vec<_>>().join("---\n"));
+        self.hub.api.apply(objects.iter().map(manifest).collect::<Vec<_>>().join("---\n"));
     }
 
     /// Applies objects in `shop`, and waits until the message of each has `text`.
@@ -88,9 +83,9 @@ impl Scene {
         let get = [&["get", kind, "-n", "shop", "-o", ready], names].concat();
         let mut last = String::new();
         wait_until(SOON, &format!("{kind} {names:?} reports {text:?}"), || {
-            let ended = self.hub.process.status().unwrap();
-            assert_eq!(ended, None, "the hub has ended: {}", self.hub.process.log_tail(3));
-            let messages = self.hub.kubectl.run(&get).ok().filter(|it| *it != last)?;
+            let ended = self.hub.running.process.status().unwrap();
+            assert_eq!(ended, None, "the hub has ended: {}", self.hub.running.process.log_tail(3));
+            let messages = self.hub.api.kubectl(&get).result().ok().filter(|it| *it != last)?;
             eprintln!("{kind}: {messages}");
             last = messages;
             (last.matches(text).count() == names.len()).then_some(())
@@ -103,11 +98,11 @@ impl Scene {
         self.commit(name, script);
         let head =
             fs::read_to_string(self.repositories.path().join(name).join(".git/refs/heads/main"));
-        let (head, kubectl) = (head.unwrap(), &self.hub.kubectl);
+        let (head, api) = (head.unwrap(), &self.hub.api);
         let request = format!("reconcile.fluxcd.io/requestedAt={}", head.trim());
-        kubectl.line(&format!("annotate gitrepo {name} -n shop --overwrite {request}")).ok();
-        kubectl.shows(
-            &format!("get gitrepo {name} -n shop -o jsonpath={{.status.artifact}}"),
+        api.kubectl(format!("annotate gitrepo {name} -n shop --overwrite {request}")).ok();
+        api.shows(
+            format!("get gitrepo {name} -n shop -o jsonpath={{.status.artifact}}"),
             head.trim(),
         );
     }
@@ -144,8 +139,8 @@ fn hub_with_capped_memory_refuses_too_much_and_serves_another_tenant() {
     let source = it.commit("bank", &format!("echo '{map}' > a.yaml; {}", noise(SHARE_MIB / 2)));
     let (source, follower) = (format!("{source}, {BRANCH}"), kustomization("GitRepository", "a"));
     it.apply("bank", &[("GitRepository", "a", &source), ("Kustomization", "a", &follower)]);
-    it.hub.kubectl.shows("get configmaps -n bank", "served");
-    let (_, most) = usage::memory_mib(it.hub.process.pid()).unwrap();
+    it.hub.api.shows("get configmaps -n bank", "served");
+    let (_, most) = usage::memory_mib(it.hub.running.process.pid()).unwrap();
     eprintln!("the hub has had {most} MiB in memory");
 }
 
@@ -181,7 +176,7 @@ fn builds(it: &mut Scene) {
     it.expect("OCIRepository", &["dense"], &it.push("dense", &packed("a.yaml", dense())), "stored");
     let spec = kustomization("OCIRepository", "dense");
     it.expect("Kustomization", &["a", "b", "c", "d"], &spec, NO_MEMORY);
-    it.hub.kubectl.line("delete ocirepo dense -n shop").ok();
+    it.hub.api.delete("ocirepo dense -n shop");
 
     // One annotation for each of many objects.
     let map =
@@ -196,7 +191,7 @@ fn builds(it: &mut Scene) {
     let common = format!("commonMetadata: {{annotations: {{a: {}}}}}", "a".repeat(100_000));
     let spec = format!("{}, {common}", kustomization("OCIRepository", "maps"));
     it.expect("Kustomization", &["maps"], &spec, NO_MEMORY);
-    it.hub.kubectl.line("delete ocirepo maps -n shop").ok();
+    it.hub.api.delete("ocirepo maps -n shop");
 }
 
 fn packs(it: &mut Scene) {
@@ -214,18 +209,18 @@ fn packs(it: &mut Scene) {
 
 fn plans(it: &mut Scene) {
     it.commit("small", &format!("git checkout -qb next; {}", noise(9)));
-    let printed = it.hub.kubectl.kogge("plan --from next");
+    let printed = it.hub.api.kogge("plan --from next");
     assert!((printed.out + &printed.err).contains(NO_SPACE));
 
     let manifest =
         format!(r#"{{"place":"a.yaml","value":{{"a":[{}1]}}}}"#, r#"{"a":1},"#.repeat(100_000));
     let manifests = vec![manifest; 39].join(",");
-    let body = it.hub.dir.path().join("plan.json");
+    let body = it.hub.running.dir().join("plan.json");
     fs::write(&body, format!(r#"{{"files":{{"namespace":"shop","manifests":[{manifests}]}}}}"#))
         .unwrap();
     let post = format!("create --raw /kogge/v1/plan -f {}", body.display());
     let tenant = "--as=system:serviceaccount:shop:default";
-    it.hub.kubectl.line(&format!("{post} {tenant}")).fails("values");
+    it.hub.api.kubectl(format!("{post} {tenant}")).fails("values");
 }
 
 #[test]
@@ -235,10 +230,7 @@ fn old_revisions_give_way_to_other_sources_and_to_new_ones() {
     it.expect("GitRepository", &["busy"], &format!("{busy}, {BRANCH}"), "stored");
     // Three revisions fit into the share.
     (0..4).for_each(|_| it.advance("busy", &noise(2)));
-    it.hub
-        .kubectl
-        .line(r#"patch gitrepo busy -n shop --type=merge -p {"spec":{"suspend":true}}"#)
-        .ok();
+    it.hub.api.patch("gitrepo busy -n shop", r#"{"spec":{"suspend":true}}"#);
     let other = it.commit("other", &noise(5));
     it.expect("GitRepository", &["other"], &format!("{other}, {BRANCH}"), "stored");
     let follower = kustomization("GitRepository", "busy");

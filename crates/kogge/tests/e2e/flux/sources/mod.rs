@@ -9,18 +9,15 @@ mod oci;
 mod services;
 mod tenants;
 
-use std::{fs, path::Path, process::Command};
+use std::fs;
 
 use kogge_fetch::archive;
-use kogge_testkit::{Process, process::Leash, registry::Server};
+use kogge_testkit::{Api, Hub, registry::Server};
 
-use crate::common::{Kubectl, SOON, kogge};
-
-/// A hub without clusters. The objects of the tests are in `kogge-system`.
-struct Hub {
-    kubectl: Kubectl,
-    process: Process,
-    dir: tempfile::TempDir,
+/// A hub with the namespace `kogge-system` for its sources.
+struct Sources {
+    api: Api,
+    running: Hub,
 }
 
 fn config_map(name: &str, value: &str) -> String {
@@ -38,50 +35,31 @@ fn artifact(registry: &Server, name: &str, files: &[(&str, &str)]) -> String {
     format!("url: 'oci://{}/{name}', insecure: true", registry.host())
 }
 
-fn start(data: &Path, flags: &[&str]) -> Process {
-    start_as(kogge(), data, flags)
-}
-
-fn start_as(mut command: Command, data: &Path, flags: &[&str]) -> Process {
-    command.args(["hub", "--port", "0", "--data-dir"]).arg(data).args(flags);
-    let log = data.with_extension("log");
-    drop(fs::remove_file(&log));
-    let mut process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-    process.wait_log("kogge join", SOON);
-    process
-}
-
-impl Hub {
+impl Sources {
     /// `None` without kubectl.
     fn start() -> Option<Self> {
         Self::start_with(&[])
     }
 
     fn start_with(flags: &[&str]) -> Option<Self> {
-        Self::start_as(kogge(), flags)
+        Some(Self::of(Hub::or_skip(flags)?))
     }
 
-    fn start_as(command: Command, flags: &[&str]) -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let data = dir.path().join("data");
-        let kubectl = Kubectl::or_skip(data.join("kubeconfig"))?;
-        let process = start_as(command, &data, flags);
-        let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: kogge-system}";
-        kubectl.send("apply", namespace);
-        Some(Self { kubectl, process, dir })
+    fn of(running: Hub) -> Self {
+        running.api.apply("apiVersion: v1\nkind: Namespace\nmetadata: {name: kogge-system}");
+        Self { api: running.api.clone(), running }
     }
 
     fn restart_without_cache(&mut self) {
-        let data = self.dir.path().join("data");
-        self.process.kill().expect("it ends");
-        fs::remove_dir_all(data.join("hub/git")).expect("the cache exists");
-        self.process = start(&data, &[]);
+        self.running.process.kill().expect("it ends");
+        fs::remove_dir_all(self.running.data().join("hub/git")).expect("the cache exists");
+        self.running.restart();
     }
 
     /// The names of the copies of sources on the hub's disk.
     fn copies(&self) -> Vec<String> {
         let all =
-            fs::read_dir(self.dir.path().join("data/hub/git")).into_iter().flatten().flatten();
+            fs::read_dir(self.running.dir().join("data/hub/git")).into_iter().flatten().flatten();
         all.map(|it| it.file_name().to_string_lossy().into_owned()).collect()
     }
 
@@ -93,7 +71,7 @@ impl Hub {
              metadata: {{name: {name}, namespace: kogge-system}}\n\
              spec: {{interval: {interval}, {spec}}}"
         );
-        self.kubectl.send("apply", &object);
+        self.api.apply(&object);
     }
 
     /// Applies a Kustomization of the source with its name. Only changes start its attempts.
@@ -105,7 +83,7 @@ impl Hub {
              spec: {{interval: 1h, path: ./deploy, prune: true, \
              sourceRef: {{kind: {kind}, name: {name}}}}}"
         );
-        self.kubectl.send("apply", &object);
+        self.api.apply(&object);
     }
 
     /// Waits until `Type=Status Reason message` of one of an object's conditions contains `text`.
@@ -113,19 +91,19 @@ impl Hub {
     fn reports(&self, object: &str, text: &str) -> String {
         let each =
             "jsonpath={range .status.conditions[*]}{.type}={.status} {.reason} {.message};{end}";
-        self.kubectl.wait(&["get", object, "-n", "kogge-system", "-o", each], text)
+        self.api.shows(["get", object, "-n", "kogge-system", "-o", each], text)
     }
 
     #[track_caller]
     fn get(&self, object: &str, path: &str) -> String {
-        self.kubectl.line(&format!("get {object} -n kogge-system -o jsonpath={{{path}}}")).ok()
+        self.api.kubectl(format!("get {object} -n kogge-system -o jsonpath={{{path}}}")).ok()
     }
 
     /// Waits until the ConfigMap `name` has the value.
     #[track_caller]
     fn has(&self, name: &str, value: &str) {
-        self.kubectl.shows(
-            &format!("get configmap {name} -o jsonpath=<{{.data.a}}>"),
+        self.api.shows(
+            format!("get configmap {name} -o jsonpath=<{{.data.a}}>"),
             &format!("<{value}>"),
         );
     }
@@ -133,7 +111,7 @@ impl Hub {
     /// Deletes a ConfigMap, and waits until its Kustomization has read the source and restored it.
     #[track_caller]
     fn restores(&self, name: &str, value: &str) {
-        self.kubectl.line(&format!("delete configmap {name}")).ok();
+        self.api.delete(format!("configmap {name}"));
         self.has(name, value);
     }
 }

@@ -3,7 +3,7 @@
 use kogge_fetch::archive;
 use kogge_testkit::registry::{Auth, Server};
 
-use super::{Hub, config_map};
+use super::{Sources, config_map};
 
 const KIND: &str = "OCIRepository";
 const CONFIG: (&str, &[u8]) = ("application/vnd.cncf.flux.config.v1+json", b"{}");
@@ -24,21 +24,19 @@ fn push(registry: &Server, tag: &str, layers: &[(&str, &[u8])]) -> String {
 }
 
 /// Applies the OCIRepository `shop`. Only changes and requests start its fetches.
-fn pull(hub: &Hub, registry: &Server, more: &str) {
+fn pull(hub: &Sources, registry: &Server, more: &str) {
     let url = format!("url: 'oci://{}/team/shop', insecure: true", registry.host());
     hub.source(KIND, "shop", "1h", &format!("{url}, {more}"));
 }
 
-fn request_fetch(hub: &Hub, token: &str) {
+fn request_fetch(hub: &Sources, token: &str) {
     let annotation = format!("reconcile.fluxcd.io/requestedAt={token}");
-    hub.kubectl
-        .line(&format!("annotate ocirepo/shop -n kogge-system --overwrite {annotation}"))
-        .ok();
+    hub.api.kubectl(format!("annotate ocirepo/shop -n kogge-system --overwrite {annotation}")).ok();
 }
 
 #[test]
 fn artifacts_are_selected_pulled_once_and_applied() {
-    let Some(mut hub) = Hub::start() else { return };
+    let Some(mut hub) = Sources::start() else { return };
     let registry = Server::start();
     let layers = [(CONTENT, &*layer("first"))];
     let first = registry.push("team/shop", "latest", CONFIG, &layers, &[(ORIGIN, "main@sha1:1")]);
@@ -46,12 +44,12 @@ fn artifacts_are_selected_pulled_once_and_applied() {
     hub.follow(KIND, "shop");
     hub.has("shop", "first");
     hub.reports("ks/shop", &format!("latest@{first}"));
-    hub.kubectl.shows("get ks/shop -n kogge-system -o yaml", "AppliedOriginRevision: main@sha1:1");
+    hub.api.shows("get ks/shop -n kogge-system -o yaml", "AppliedOriginRevision: main@sha1:1");
     assert!(hub.get("ocirepo/shop", ".status.artifact.metadata").contains("main@sha1:1"));
-    hub.kubectl.line("get configmap extra").fails("NotFound");
+    hub.api.kubectl("get configmap extra").fails("NotFound");
 
     request_fetch(&hub, "1");
-    hub.kubectl.shows("get ocirepo/shop -n kogge-system -o yaml", r#"lastHandledReconcileAt: "1""#);
+    hub.api.shows("get ocirepo/shop -n kogge-system -o yaml", r#"lastHandledReconcileAt: "1""#);
     assert_eq!(registry.requests().iter().filter(|it| it.path.contains("/blobs/")).count(), 1);
 
     for (tag, value) in
@@ -71,7 +69,7 @@ fn artifacts_are_selected_pulled_once_and_applied() {
     hub.has("extra", "first");
     assert_eq!(hub.get("ocirepo/shop", ".status.artifact.revision"), first);
     pull(&hub, &registry, &format!("{pinned}, ignore: \"!extra.yaml\\nshop.yaml\""));
-    hub.kubectl.wait_gone(&["get", "configmap", "shop"]);
+    hub.api.wait_gone(["get", "configmap", "shop"]);
 
     hub.restart_without_cache();
     hub.restores("extra", "first");
@@ -96,7 +94,7 @@ fn climbing() -> Vec<u8> {
 
 #[test]
 fn failed_pull_names_its_cause_and_keeps_the_artifact() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Sources::start() else { return };
     let (registry, good) = (Server::start(), layer("good"));
     push(&registry, "latest", &[(CONTENT, &good)]);
     registry.require(Auth::Token("robot", "hunter2"));
@@ -105,14 +103,14 @@ fn failed_pull_names_its_cause_and_keeps_the_artifact() {
     hub.reports("ocirepo/shop", "FetchFailed=True AuthenticationFailed");
     let account = "apiVersion: v1\nkind: ServiceAccount\n\
                    metadata: {name: puller, namespace: kogge-system}\nimagePullSecrets: [{name: login}]";
-    hub.kubectl.send("apply", account);
+    hub.api.apply(account);
     pull(&hub, &registry, "serviceAccountName: puller");
     hub.reports("ocirepo/shop", "Secret kogge-system/login does not exist");
     let login = format!(
         "--docker-server={} --docker-username=robot --docker-password=hunter2",
         registry.host()
     );
-    hub.kubectl.line(&format!("create secret docker-registry login -n kogge-system {login}")).ok();
+    hub.api.kubectl(format!("create secret docker-registry login -n kogge-system {login}")).ok();
     hub.has("shop", "good");
 
     push(&registry, "cut", &[(CONTENT, &good[..good.len() - 12])]);
@@ -136,13 +134,13 @@ fn failed_pull_names_its_cause_and_keeps_the_artifact() {
         assert!(hub.reports("ocirepo/shop", message).contains("Ready=False"), "{more}");
     }
     hub.restores("shop", "good");
-    assert!(!hub.process.log().contains("hunter2"));
+    assert!(!hub.running.process.log().contains("hunter2"));
 
     let of_tenant = format!(
         "apiVersion: source.toolkit.fluxcd.io/v1beta2\nkind: OCIRepository\nmetadata: {{name: shop}}\n\
          spec: {{interval: 1h, url: 'oci://{}/team/shop', insecure: true}}",
         registry.host()
     );
-    hub.kubectl.send("apply", &of_tenant);
-    hub.kubectl.shows("get ocirepo/shop", "closed to tenants");
+    hub.api.apply(&of_tenant);
+    hub.api.shows("get ocirepo/shop", "closed to tenants");
 }

@@ -3,14 +3,13 @@
 use std::fs;
 
 use kogge_fetch::archive;
-use kogge_testkit::{git, registry::Server, wait_until};
+use kogge_testkit::{SOON, git, registry::Server, wait_until};
 
-use super::{Hub, artifact};
-use crate::common::SOON;
+use super::{Sources, artifact};
 
 #[test]
 fn sources_repeat_no_download_and_wait_as_their_servers_ask() {
-    let Some(hub) = Hub::start() else { return };
+    let Some(hub) = Sources::start() else { return };
     let server = Server::start();
     let (url, registry) = (server.url(), server.host());
     let plain = ["content-type: text/plain"];
@@ -61,9 +60,9 @@ fn self_signed_certificate_is_trusted_for_an_issuer_and_a_bucket() {
     fs::write(dir.path().join("aws"), kogge_testkit::s3::CREDENTIALS).unwrap();
     let (url, dir) = (&server.url, dir.path().display());
     let flags = format!("--oidc-issuer-url={url} --oidc-client-id=a --oidc-ca-file={dir}/ca.crt");
-    let Some(hub) = Hub::start_with(&flags.split(' ').collect::<Vec<_>>()) else { return };
+    let Some(hub) = Sources::start_with(&flags.split(' ').collect::<Vec<_>>()) else { return };
     let flags = format!("--s3-url={url} --cacert={dir}/ca.crt --credentials-file={dir}/aws");
-    hub.kubectl.kogge(&format!("backup location add a s3://bucket {flags}")).fails("401");
+    hub.api.kogge(format!("backup location add a s3://bucket {flags}")).fails("401");
     let is_discovery = |it: &String| it == "GET /.well-known/openid-configuration";
     wait_until(SOON, "the hub asks the issuer", || {
         server.requests().into_iter().find(is_discovery)

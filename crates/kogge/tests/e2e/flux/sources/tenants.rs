@@ -3,12 +3,11 @@
 
 use std::fs;
 
-use kogge_testkit::{registry::Server, wait_until};
+use kogge_testkit::{SOON, registry::Server, wait_until};
 
-use super::{Hub, artifact, config_map, start};
-use crate::common::SOON;
+use super::{Sources, artifact, config_map};
 
-impl Hub {
+impl Sources {
     /// Applies an object of the tenant, and returns the first message of its `Ready` condition.
     #[track_caller]
     fn verdict(&self, kind: &str, name: &str, spec: &str) -> String {
@@ -17,11 +16,11 @@ impl Hub {
             "apiVersion: {group}.toolkit.fluxcd.io/v1\nkind: {kind}\nmetadata: {{name: {name}}}\n\
              spec: {{interval: 1h, {spec}}}"
         );
-        self.kubectl.send("apply", &object);
+        self.api.apply(&object);
         let ready =
             "jsonpath={range .status.conditions[?(@.type=='Ready')]}{.status} {.message}{end}";
         wait_until(SOON, "the object is ready or fails", || {
-            let found = self.kubectl.ok(&["get", kind, name, "-o", ready]);
+            let found = self.api.kubectl(["get", kind, name, "-o", ready]).ok();
             (found.starts_with("True") || found.starts_with("False")).then_some(found)
         })
     }
@@ -43,7 +42,7 @@ const SHARED: &str = "--no-cross-namespace-refs=false";
 
 #[test]
 fn tenants_reach_no_closed_address_through_git_or_kustomize() {
-    let Some(hub) = Hub::start_with(&[SHARED]) else { return };
+    let Some(hub) = Sources::start_with(&[SHARED]) else { return };
     let (registry, closed) = (Server::start(), Server::start());
     let (url, named) = (closed.url(), closed.host().replace("127.0.0.1", "localhost"));
     let plugin = |path: &str| {
@@ -60,7 +59,7 @@ fn tenants_reach_no_closed_address_through_git_or_kustomize() {
     ];
     hub.source("OCIRepository", "shared", "1h", &artifact(&registry, "shared", &files));
     let key = "--from-literal=identity=none --from-literal=known_hosts=none";
-    hub.kubectl.line(&format!("create secret generic key {key}")).ok();
+    hub.api.kubectl(format!("create secret generic key {key}")).ok();
     let ssh = format!("url: 'ssh://{named}/ssh', secretRef: {{name: key}}, timeout: 1s");
     let verdicts = [
         hub.built("file"),
@@ -81,7 +80,7 @@ fn flags_open_an_address_forbid_remote_bases_and_limit_the_disk() {
     let (open, closed) = (Server::start(), Server::start());
     let opened = format!("--open-addresses={}", open.host());
     let flags = [SHARED, &opened, "--no-remote-bases", "--source-storage=4Mi"];
-    let Some(hub) = Hub::start_with(&flags) else { return };
+    let Some(hub) = Sources::start_with(&flags) else { return };
     open.redirect("/moved/info/refs", &format!("{}/info/refs", closed.url()));
     let verdict = hub.verdict("GitRepository", "moved", &format!("url: '{}/moved'", open.url()));
     assert!(verdict.contains("closed to tenants"), "{verdict}");
@@ -103,7 +102,7 @@ fn flags_open_an_address_forbid_remote_bases_and_limit_the_disk() {
 
 #[test]
 fn copies_of_deleted_sources_and_changed_urls_are_removed() {
-    let Some(mut hub) = Hub::start() else { return };
+    let Some(mut hub) = Sources::start() else { return };
     let registry = Server::start();
     hub.follow("OCIRepository", "shop");
     for name in ["first", "second"] {
@@ -114,13 +113,13 @@ fn copies_of_deleted_sources_and_changed_urls_are_removed() {
     let current = hub.copies();
     assert_eq!(current.len(), 1, "{current:?}");
 
-    let data = hub.dir.path().join("data");
-    hub.process.kill().expect("it ends");
+    let data = hub.running.data();
+    hub.running.process.kill().expect("it ends");
     fs::create_dir(data.join("hub/git/gone_shop_0123456789ab")).expect("made");
     registry.remove("/v2/second/manifests/latest");
-    hub.process = start(&data, &[]);
+    hub.running.restart();
     wait_until(SOON, "only the copy in use stays", || (hub.copies() == current).then_some(()));
     hub.restores("shop", "second");
-    hub.kubectl.line("delete ocirepo shop -n kogge-system").ok();
+    hub.api.delete("ocirepo shop -n kogge-system");
     wait_until(SOON, "the copy is removed", || hub.copies().is_empty().then_some(()));
 }

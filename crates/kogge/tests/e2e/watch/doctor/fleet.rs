@@ -3,31 +3,34 @@
 use std::{fs, path::Path};
 
 use kogge_apiserver::pki::Authority;
+use kogge_testkit::{Hub, agent};
 use serde_json::json;
 
 use super::{
     Report, assert_documented, doctor,
     servers::{Server, cluster, days_ago, kubeconfig, user},
 };
-use crate::pulled::{Hub, Member, agent};
+use crate::pulled::Member;
 
 #[test]
 fn faults_of_users_clusters_and_agents_are_found() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
-    let Some(mut hub) = Hub::or_skip_with(dir, "24h", &["--gossip-port", "0"]) else { return };
-    let [pushed, pulled] = ["pushed", "pulled"].map(|it| Member::start(dir, it, &hub.kubectl));
-    let file = pushed.kubectl.kubeconfig.to_str().unwrap();
-    hub.ok(&["join", "pushed", "--cluster-kubeconfig", file]);
+    let Some(mut hub) = Hub::or_skip(&["--gossip-port", "0"]) else { return };
+    let [pushed, pulled] = ["pushed", "pulled"].map(|it| Member::start(dir, it));
+    let file = pushed.api.kubeconfig.to_str().unwrap();
+    hub.api.kogge(["join", "pushed", "--cluster-kubeconfig", file]).ok();
     let args = [hub.local_token("pulled"), vec!["--status-address=none".to_owned()]].concat();
-    let mut process = agent(&dir.join("agent"), &pulled.kubectl.kubeconfig, &args);
+    let mut process = agent(&dir.join("agent"), &pulled.api.kubeconfig, &args);
 
     users(dir, &hub);
-    Report::of(&mut doctor(&[], &pushed.kubectl.kubeconfig))
-        .has("hub/api", "failed", "not a hub")
-        .has("clusters/all", "skipped", "not a hub");
+    Report::of(&mut doctor(&[], &pushed.api.kubeconfig)).has("hub/api", "failed", "not a hub").has(
+        "clusters/all",
+        "skipped",
+        "not a hub",
+    );
 
-    let (data, state) = (dir.join("hub-data"), dir.join("agent"));
+    let (data, state) = (hub.data(), dir.join("agent"));
     let fleet =
         || doctor(&["--hub", "--data-dir", data.to_str().unwrap()], &data.join("kubeconfig"));
     let beside = |it: &Path| doctor(&["--agent", "--data-dir", state.to_str().unwrap()], it);
@@ -40,18 +43,14 @@ fn faults_of_users_clusters_and_agents_are_found() {
         .has("pushed/rights", "ok", "all rights")
         .has("pulled/clock", "ok", "within")
         .has("pulled/rights", "skipped", "--agent");
-    let healthy = Report::of(&mut beside(&pulled.kubectl.kubeconfig));
+    let healthy = Report::of(&mut beside(&pulled.api.kubeconfig));
     healthy.has("hub/membership", "ok", "pulled").has("cluster/rights", "ok", "all rights");
     assert_eq!(healthy.0["summary"]["failed"], 0, "{:#}", healthy.0);
-    Report::of(&mut beside(&pushed.kubectl.kubeconfig)).has(
-        "cluster/identity",
-        "failed",
-        "another",
-    );
+    Report::of(&mut beside(&pushed.api.kubeconfig)).has("cluster/identity", "failed", "another");
     assert_documented(&data, &["a hub"]);
     assert_documented(&state, &["an agent"]);
 
-    pushed.kubectl.ok(&["delete", "clusterrolebinding", kogge_hub::ACCOUNT]);
+    pushed.api.delete(["clusterrolebinding", kogge_hub::ACCOUNT]);
     Report::wait(fleet, "pushed/rights", "failed").has("pushed/rights", "failed", "watch nodes");
     drop(pushed);
     Report::wait(fleet, "pushed/ready", "failed").has("pushed/clock", "skipped", "");
@@ -60,15 +59,15 @@ fn faults_of_users_clusters_and_agents_are_found() {
 
     process.kill().unwrap();
     let closed = ["agent", "--gossip-address=none", "--status-address=none"].map(str::to_owned);
-    process = agent(&state, &pulled.kubectl.kubeconfig, &closed);
+    process = agent(&state, &pulled.api.kubeconfig, &closed);
     Report::wait(fleet, "hub/gossip", "warning").has("hub/gossip", "warning", "cannot dial pulled");
 
     process.kill().unwrap();
-    hub.ok(&["unjoin", "pulled", "--force"]);
-    Report::wait(|| beside(&pulled.kubectl.kubeconfig), "hub/membership", "failed");
+    hub.api.kogge("unjoin pulled --force").ok();
+    Report::wait(|| beside(&pulled.api.kubeconfig), "hub/membership", "failed");
 
     hub.process.kill().unwrap();
-    Report::of(&mut beside(&pulled.kubectl.kubeconfig))
+    Report::of(&mut beside(&pulled.api.kubeconfig))
         .has("agent/process", "failed", "start kogge agent")
         .has("hub/tcp", "failed", "refuses")
         .has("hub/membership", "skipped", "connection")
@@ -88,17 +87,17 @@ fn cluster_with_wrong_clock(hub: &Hub) {
         "stringData": {"token": "a", "caBundle": authority.certificate_pem()}});
     let cluster = json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
         "metadata": {"name": "slow"}, "spec": {"apiEndpoint": slow.url(), "secretRef": reference}});
-    hub.apply("slow.json", &format!("{secret}\n{cluster}"));
-    let command = || doctor(&[], &hub.kubectl.kubeconfig);
+    hub.api.apply(format!("{secret}\n{cluster}"));
+    let command = || doctor(&[], &hub.api.kubeconfig);
     Report::wait(command, "slow/ready", "failed").has("slow/ready", "failed", "kogge join");
     Report::wait(command, "slow/clock", "failed").has("slow/clock", "failed", "behind the hub's");
-    hub.ok(&["unjoin", "slow", "--force"]);
+    hub.api.kogge("unjoin slow --force").ok();
 }
 
 /// Checks users with an expired certificate, a wrong token, and no rights.
 fn users(dir: &Path, hub: &Hub) {
     let authority =
-        Authority::load_or_create(&dir.join("hub-data/hub/pki"), "", days_ago(0)).unwrap();
+        Authority::load_or_create(&hub.data().join("hub/pki"), "", days_ago(0)).unwrap();
     let server = cluster(&format!("https://127.0.0.1:{}", hub.port()), authority.certificate_pem());
     let check = |user| Report::of(&mut doctor(&[], &kubeconfig(dir, &server, &user)));
     let issued = |days| user(&authority.client("jane", "shop", days_ago(days)).unwrap());
@@ -116,14 +115,8 @@ fn users(dir: &Path, hub: &Hub) {
         .has("clusters/all", "skipped", "cannot list");
 
     let role = ["create", "clusterrole", "lister", "--verb=list", "--resource=clusters"];
-    hub.kubectl.ok(&role);
-    hub.kubectl.ok(&[
-        "create",
-        "clusterrolebinding",
-        "jane",
-        "--clusterrole=lister",
-        "--user=jane",
-    ]);
+    hub.api.kubectl(role).ok();
+    hub.api.kubectl("create clusterrolebinding jane --clusterrole=lister --user=jane").ok();
     let jane = kubeconfig(dir, &server, &issued(0));
     Report::wait(|| doctor(&[], &jane), "pushed/ready", "ok").has(
         "pushed/token",

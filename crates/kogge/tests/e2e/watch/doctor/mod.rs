@@ -9,10 +9,8 @@ mod servers;
 
 use std::{fs, path::Path, process::Command};
 
-use kogge_testkit::wait_until;
+use kogge_testkit::{Fleet, SOON, kogge, wait_until};
 use serde_json::Value;
-
-use crate::common::{self, SOON, kogge};
 
 /// The output of `kogge doctor -o json`.
 struct Report(Value);
@@ -109,9 +107,8 @@ fn assert_documented(dir: &Path, owners: &[&str]) {
 
 #[test]
 fn fleet_of_up_is_healthy_and_its_files_are_documented() {
-    let dir = tempfile::tempdir().unwrap();
-    let data = dir.path().join("data");
-    let _up = common::up_with(&data, &["--members", "1"], &[]);
+    let fleet = Fleet::start(&["--members=1"]);
+    let data = fleet.data();
     let report = Report::wait(|| doctor(&[], &data.join("kubeconfig")), "hub/gossip", "ok");
     assert_eq!(report.0["summary"]["failed"], 0, "{:#}", report.0);
     for check in ["ready", "kubernetes", "clock", "rights"] {

@@ -2,14 +2,13 @@
 
 use std::{path::Path, process::Command};
 
-use kogge_testkit::{Process, process::Leash};
+use kogge_testkit::{Hub, Process, Setup, kogge, process::Leash};
 use serde_json::json;
 
 use super::{Report, doctor, servers::kubeconfig};
 use crate::{
-    common::{SOON, kogge},
     proxy::{Proxy, behind},
-    pulled::{Hub, Member},
+    pulled::Member,
 };
 
 fn spawn(name: &str, command: Command, dir: &Path) -> Process {
@@ -20,17 +19,13 @@ fn spawn(name: &str, command: Command, dir: &Path) -> Process {
 fn commands_hub_and_agent_work_behind_a_proxy() {
     let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
     let dir = dir.path();
-    let Some(mut hub) = Hub::or_skip_with(dir, "24h", &["--gossip-port", "0"]) else { return };
-    hub.process.kill().unwrap();
-    let mut command = behind(kogge(), &proxy.url());
-    command.args(["hub", "--port=0", "--gossip-port=0", "--name=127.0.0.1", "--name=0.0.0.0"]);
-    command.arg("--data-dir").arg(dir.join("hub-data"));
-    hub.process = spawn("proxied-hub", command, dir);
-    hub.process.wait_log("kogge token create", SOON);
+    let args = ["--gossip-port=0", "--name=127.0.0.1", "--name=0.0.0.0"];
+    let Some(setup) = Setup::or_skip(&args) else { return };
+    let hub = setup.env("HTTPS_PROXY", proxy.url()).env("NO_PROXY", "").hub();
     commands(dir, &hub, &proxy);
 
-    let [pushed, pulled] = ["pushed", "pulled"].map(|it| Member::start(dir, it, &hub.kubectl));
-    let (cluster, user) = proxy.entries(&pushed.kubectl);
+    let [pushed, pulled] = ["pushed", "pulled"].map(|it| Member::start(dir, it));
+    let (cluster, user) = proxy.entries(&pushed.api);
     let text = std::fs::read_to_string(kubeconfig(dir, &cluster, &user)).unwrap();
     let reference = json!({"name": "pushed", "namespace": "kogge-system"});
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": reference,
@@ -38,22 +33,22 @@ fn commands_hub_and_agent_work_behind_a_proxy() {
     let object = json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
         "metadata": {"name": "pushed"},
         "spec": {"apiEndpoint": cluster["server"], "secretRef": reference}});
-    hub.apply("pushed.yaml", &format!("{secret}\n---\n{object}"));
+    hub.api.apply(format!("{secret}\n---\n{object}"));
 
     let server = format!("https://127.0.0.1:{}", hub.port());
     let (hidden, state) = (proxy.hide(&server), dir.join("agent"));
     let mut command = behind(kogge(), &proxy.url());
     command.args(hub.local_token("pulled").iter().map(|it| it.replace(&server, &hidden)));
     command.arg("--status-address=none").arg("--data-dir").arg(&state);
-    command.arg("--kubeconfig").arg(&pulled.kubectl.kubeconfig);
+    command.arg("--kubeconfig").arg(&pulled.api.kubeconfig);
     let _agent = spawn("agent", command, dir);
 
     // A cluster that is reached through a relay would have a warning.
     for check in ["pushed/ready", "pushed/clock", "pulled/ready", "pulled/clock"] {
-        Report::wait(|| doctor(&[], &hub.kubectl.kubeconfig), check, "ok");
+        Report::wait(|| doctor(&[], &hub.api.kubeconfig), check, "ok");
     }
     let beside =
-        doctor(&["--agent", "--data-dir", state.to_str().unwrap()], &pulled.kubectl.kubeconfig);
+        doctor(&["--agent", "--data-dir", state.to_str().unwrap()], &pulled.api.kubeconfig);
     Report::of(&mut behind(beside, &proxy.url()))
         .has("hub/proxy", "ok", "HTTPS_PROXY")
         .has("hub/membership", "ok", "pulled")
@@ -61,7 +56,7 @@ fn commands_hub_and_agent_work_behind_a_proxy() {
 }
 
 fn commands(dir: &Path, hub: &Hub, proxy: &Proxy) {
-    let (mut cluster, user) = proxy.entries(&hub.kubectl);
+    let (mut cluster, user) = proxy.entries(&hub.api);
     let file = kubeconfig(dir, &cluster, &user);
     let token = |url: &str| {
         let mut command = behind(kogge(), url);

@@ -1,22 +1,14 @@
 //! The watched fleet and its faults: `kogge up --demo=shop`, and a fourth cluster with an agent.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{fs, process::Command};
 
-use kogge_testkit::{Process, TempDir, ports, process::Leash};
+use kogge_testkit::{Api, Fleet, Process, SOON, Setup, agent, ports};
 
 use super::{
     files,
     server::{Prometheus, Targets, lint},
 };
-use crate::{
-    common::{Kubectl, SOON, kogge, up_with},
-    pulled::{Member, agent},
-    wire::Wire,
-};
+use crate::{pulled::Member, wire::Wire};
 
 /// A pod that discovery finds.
 const EXPORTER: &str = "
@@ -45,9 +37,11 @@ metadata: {name: pinned, namespace: default}
 
 const AUDIT: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n";
 
-pub struct Fleet {
-    hub: Kubectl,
-    process: Process,
+pub struct Scraped {
+    hub: Api,
+    running: Fleet,
+    /// The settings of the hub that replaces the fleet.
+    broken: Option<Setup>,
     /// The addresses of the hub's API and metrics, and of the agent's metrics.
     api: String,
     metrics: String,
@@ -59,25 +53,20 @@ pub struct Fleet {
     /// From Prometheus to the agent.
     pub to_agent: Wire,
     _edge: (Process, Member),
-    dir: TempDir,
 }
 
 fn free_address() -> String {
     format!("127.0.0.1:{}", ports::free().expect("a port"))
 }
 
-fn data(dir: &Path) -> PathBuf {
-    dir.join("fleet")
-}
-
-fn endpoint(hub: &Kubectl, cluster: &str) -> String {
-    hub.line(&format!("get cluster {cluster} -o jsonpath={{.spec.apiEndpoint}}")).ok()
+fn endpoint(hub: &Api, cluster: &str) -> String {
+    hub.kubectl(format!("get cluster {cluster} -o jsonpath={{.spec.apiEndpoint}}")).ok()
 }
 
 /// Routes the hub's connections to a cluster through a wire.
-fn wire_to(hub: &Kubectl, cluster: &str) -> Wire {
-    let wire = Wire::to(endpoint(hub, cluster).trim_start_matches("https://"));
-    hub.move_cluster(cluster, &wire.address);
+fn wire_to(fleet: &Fleet, cluster: &str) -> Wire {
+    let wire = Wire::to(endpoint(&fleet.hub, cluster).trim_start_matches("https://"));
+    fleet.move_cluster(cluster, &wire.address);
     wire
 }
 
@@ -87,28 +76,29 @@ fn config_map(name: &str, rest: &str) -> String {
     )
 }
 
-impl Fleet {
+impl Scraped {
     pub fn or_skip() -> Option<Self> {
-        let dir = tempfile::tempdir().expect("temp dir");
-        let hub = Kubectl::or_skip(data(dir.path()).join("kubeconfig"))?;
-        let (metrics, status) = (free_address(), free_address());
-        let process =
-            up_with(&data(dir.path()), &["--demo=shop", "--metrics-address", &metrics], &[]);
-        let api = hub.line("config view --minify -o jsonpath={..server}").ok();
+        let metrics = free_address();
+        let status = free_address();
+        let running = Fleet::or_skip(&["--demo=shop", "--metrics-address", &metrics])?;
+        let hub = running.hub.clone();
+        let dir = running.dir();
+        let api = hub.kubectl("config view --minify -o jsonpath={..server}").ok();
         let api = api.trim_start_matches("https://").to_owned();
         let (to_hub, to_agent) = (Wire::to(&api), Wire::to(&status));
 
-        let member = Member::start(dir.path(), "edge", &hub);
-        let join = hub.kogge(&format!("token create edge --hub https://{}", to_hub.address)).ok();
+        let member = Member::start(dir, "edge");
+        let join = hub.kogge(format!("token create edge --hub https://{}", to_hub.address)).ok();
         let line = format!("{join} --gossip-address=127.0.0.1:0 --status-address={status}");
         let args: Vec<_> = line.split_whitespace().skip(1).map(str::to_owned).collect();
-        let mut agent = agent(&dir.path().join("agent"), &member.kubectl.kubeconfig, &args);
-        let to_members = ["member2", "member3"].map(|it| wire_to(&hub, it));
+        let mut agent = agent(&dir.join("agent"), &member.api.kubeconfig, &args);
+        let to_members = ["member2", "member3"].map(|it| wire_to(&running, it));
         agent.wait_log("gossip started", SOON);
         let edge = (agent, member);
         Some(Self {
             hub,
-            process,
+            running,
+            broken: None,
             api,
             metrics,
             status,
@@ -116,49 +106,48 @@ impl Fleet {
             to_hub,
             to_agent,
             _edge: edge,
-            dir,
         })
     }
 
     /// Starts a Prometheus that scrapes the hub, the agent, and a pod on member1.
     pub fn watch(&self) -> Prometheus {
-        let (dir, member) = (self.dir.path(), self.hub.member("member1"));
-        member.send("apply", EXPORTER);
+        let (dir, member) = (self.running.dir(), self.hub.member("member1"));
+        member.apply(EXPORTER);
         let guide = files::read("docs/operations/scrape-exporters.md");
         let account = guide.split("```").find_map(|it| it.strip_prefix("yaml"));
-        self.hub.send("apply", account.expect("the guide has the account"));
+        self.hub.apply(account.expect("the guide has the account"));
         member.shows("auth can-i list pods --as=system:serviceaccount:scraping:prometheus", "yes");
         member.shows("get pod exporter -n shop", "Running");
-        let token = self.hub.line("create token prometheus -n scraping").ok();
+        let token = self.hub.kubectl("create token prometheus -n scraping").ok();
         fs::write(dir.join("token"), token).expect("written");
-        fs::copy(data(dir).join("hub/pki/ca.crt"), dir.join("ca.crt")).expect("copied");
+        fs::copy(self.running.data().join("hub/pki/ca.crt"), dir.join("ca.crt")).expect("copied");
         let agent = &self.to_agent.address;
         Prometheus::start(dir, &Targets { api: &self.api, metrics: &self.metrics, agent })
     }
 
     pub fn lint_metrics(&self) {
-        lint(&self.metrics, self.dir.path());
-        lint(&self.status, self.dir.path());
+        lint(&self.metrics, self.running.dir());
+        lint(&self.status, self.running.dir());
     }
 
     pub fn pin_an_object_to_member2(&self) {
-        self.hub.send("apply", PINNED);
+        self.hub.apply(PINNED);
         self.hub.member("member2").shows("get configmaps -n default", "pinned");
     }
 
     /// Cuts member2 or member3 off. The hub declares it dead after two seconds.
     pub fn lose_member(&self, number: usize) {
-        self.hub.line(&format!("annotate cluster member{number} kogge.dev/dead-after=2s")).ok();
+        self.hub.annotate(format!("cluster member{number}"), "kogge.dev/dead-after=2s");
         self.to_members[number - 2].cut();
     }
 
     /// Applies objects that cannot be placed, applied, fetched or built.
     pub fn apply_faulty_objects(&self) {
         let member = self.hub.member("member1");
-        member.line("create namespace faults").ok();
-        member.send("apply", &(config_map("taken", "") + &config_map("frozen", "immutable: true")));
-        self.hub.line("create namespace faults").ok();
-        self.hub.send("apply", include_str!("faults.yaml"));
+        member.create("namespace faults");
+        member.apply(config_map("taken", "") + &config_map("frozen", "immutable: true"));
+        self.hub.create("namespace faults");
+        self.hub.apply(include_str!("faults.yaml"));
     }
 
     pub fn list_a_member_in_two_federations(&self) {
@@ -169,7 +158,7 @@ impl Fleet {
                  metadata: {{name: {name}}}\nmembers: [{{name: member1, url: '{url}'}}]\n"
             )
         };
-        self.hub.send("apply", &["first", "second"].map(federation).concat());
+        self.hub.apply(["first", "second"].map(federation).concat());
     }
 
     /// Changes an object on member1 again each time that its agent has restored it.
@@ -177,7 +166,7 @@ impl Fleet {
         let member = self.hub.member("member1");
         for _ in 0..7 {
             member.shows("get service web -n my-project", "web");
-            member.line("delete service web -n my-project --wait=false").ok();
+            member.delete("service web -n my-project --wait=false");
         }
     }
 
@@ -192,20 +181,22 @@ impl Fleet {
             )
         };
         let maps: Vec<_> = (0..40).map(|it| config_map(&format!("map-{it}"), "")).collect();
-        self.hub.line("create namespace many").ok();
-        self.hub.send("create", &(policy("edge") + &maps.concat().replace("faults", "many")));
+        self.hub.create("namespace many");
+        self.hub
+            .kubectl_with("create", &(policy("edge") + &maps.concat().replace("faults", "many")))
+            .ok();
         self.hub.shows("get rb map-39-configmap -n many", "True True");
-        self.hub.send("apply", &policy("member1"));
+        self.hub.apply(policy("member1"));
     }
 
     /// Runs `during` while member3 refuses the hub's token, and has the mark of an adopted cluster.
     pub fn with_estranged_member3(&self, during: impl FnOnce()) {
         let secret = "secret cluster-member3 -n kogge-system";
-        let good = self.hub.line(&format!("get {secret} -o jsonpath={{.data.token}}")).ok();
+        let good = self.hub.kubectl(format!("get {secret} -o jsonpath={{.data.token}}")).ok();
         let set = |token: &str, mark: &str| {
             let patch = format!(r#"{{"data":{{"token":"{token}"}}}}"#);
-            self.hub.line(&format!("patch {secret} --type=merge -p {patch}")).ok();
-            self.hub.line(&format!("annotate cluster member3 kogge.dev/adopted{mark}")).ok();
+            self.hub.patch(secret, &patch);
+            self.hub.kubectl(format!("annotate cluster member3 kogge.dev/adopted{mark}")).ok();
         };
         set("YmFk", "=now");
         during();
@@ -214,39 +205,35 @@ impl Fleet {
     }
 
     pub fn create_a_workload_without_a_policy(&self) {
-        self.hub.line("delete clusterpropagationpolicy everywhere").ok();
-        self.hub.line("create deployment forgotten -n faults --image=nginx").ok();
+        self.hub.delete("clusterpropagationpolicy everywhere");
+        self.hub.kubectl("create deployment forgotten -n faults --image=nginx").ok();
     }
 
     pub fn kill_the_hub(&mut self) {
-        self.process.kill().expect("killed");
+        self.running.process.kill().expect("killed");
     }
 
     /// Starts the hub without its store. It has an audit log, and an issuer that does not answer.
     pub fn start_a_broken_hub(&mut self) {
-        let data = data(self.dir.path());
+        let data = self.running.data();
         fs::remove_dir_all(data.join("hub/store")).expect("removed");
-        // Without the trap, the limit of `fill_the_disk` would kill the hub.
-        let mut command = Command::new("sh");
-        command.args(["-c", r#"trap "" XFSZ; exec "$@""#, "sh"]).arg(kogge().get_program());
-        command
-            .args(["hub", "--port=0", "--metrics-address", &self.metrics, "--data-dir"])
-            .arg(&data);
         fs::write(data.join("audit.yaml"), AUDIT).expect("written");
-        command.current_dir(&data);
-        command.args(["--audit-policy-file=audit.yaml", "--audit-log-path=audit.log"]);
         let issuer = format!("--oidc-issuer-url=https://{}", self.to_hub.address);
-        command.args([&issuer, "--oidc-client-id=kogge"]);
-        let log = self.dir.path().join("hub.log");
-        self.process = Process::spawn("hub", command, &log, Leash::Watchdog).expect("it starts");
-        self.process.wait_log("RECOVERING", SOON);
+        let mut setup =
+            Setup::new(&["--metrics-address", &self.metrics, &issuer, "--oidc-client-id=kogge"]);
+        setup.args.push(format!("--audit-policy-file={}", data.join("audit.yaml").display()));
+        setup.args.push(format!("--audit-log-path={}", data.join("audit.log").display()));
+        // Without the trap, the limit of `fill_the_disk` would kill the hub.
+        let setup = self.broken.insert(setup.with_data(&data).after_shell("trap '' XFSZ"));
+        self.running.process = setup.spawn("hub");
+        self.running.process.wait_log("RECOVERING", SOON);
     }
 
     /// Limits the size of the hub's files, so that its writes fail.
     pub fn fill_the_disk(&self) {
-        let pid = format!("--pid={}", self.process.pid());
+        let pid = format!("--pid={}", self.running.process.pid());
         let status = Command::new("prlimit").args([&pid, "--fsize=1"]).status();
         assert!(status.expect("prlimit runs").success());
-        assert!(!self.hub.line("create namespace refused").is_success);
+        assert!(!self.hub.kubectl("create namespace refused").is_success);
     }
 }

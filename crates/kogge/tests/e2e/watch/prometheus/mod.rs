@@ -9,7 +9,7 @@ mod server;
 use std::collections::BTreeSet;
 
 use files::{items, text};
-use fleet::Fleet;
+use fleet::Scraped;
 use server::{Prometheus, promtool};
 
 #[test]
@@ -17,7 +17,7 @@ fn alerts_fire_for_their_faults_and_all_queries_return_data() {
     if !server::is_installed() {
         return;
     }
-    let Some(mut fleet) = Fleet::or_skip() else { return };
+    let Some(mut fleet) = Scraped::or_skip() else { return };
     let mut prometheus = fleet.watch();
     healthy_fleet_has_no_alert(&mut prometheus);
     dead_cluster_causes_two_alerts(&fleet, &mut prometheus);
@@ -46,7 +46,7 @@ fn healthy_fleet_has_no_alert(prometheus: &mut Prometheus) {
     prometheus.fires_only(&[]);
 }
 
-fn dead_cluster_causes_two_alerts(fleet: &Fleet, prometheus: &mut Prometheus) {
+fn dead_cluster_causes_two_alerts(fleet: &Scraped, prometheus: &mut Prometheus) {
     fleet.pin_an_object_to_member2();
     fleet.lose_member(2);
     prometheus.wait_data("kogge_failover_moves_total > 0");
@@ -55,7 +55,7 @@ fn dead_cluster_causes_two_alerts(fleet: &Fleet, prometheus: &mut Prometheus) {
     prometheus.fires_only(&["KoggeClusterDead", "KoggeWorkloadsStranded"]);
 }
 
-fn faults_of_objects_and_clusters_fire(fleet: &Fleet, prometheus: &mut Prometheus) {
+fn faults_of_objects_and_clusters_fire(fleet: &Scraped, prometheus: &mut Prometheus) {
     fleet.to_agent.cut();
     fleet.apply_faulty_objects();
     fleet.list_a_member_in_two_federations();
@@ -90,7 +90,7 @@ fn faults_of_objects_and_clusters_fire(fleet: &Fleet, prometheus: &mut Prometheu
     prometheus.wait_data(r#"kogge_cluster_condition{cluster="edge",reason="Silent"}"#);
 }
 
-fn faults_of_the_hub_fire(fleet: &mut Fleet, prometheus: &mut Prometheus) {
+fn faults_of_the_hub_fire(fleet: &mut Scraped, prometheus: &mut Prometheus) {
     fleet.kill_the_hub();
     prometheus.fires_only(&["KoggeHubDown"]);
     fleet.start_a_broken_hub();

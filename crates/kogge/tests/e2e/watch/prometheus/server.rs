@@ -9,11 +9,10 @@ use std::{
     process::Command,
 };
 
-use kogge_testkit::{Deadline, Process, ports, process::Leash, skip, wait_until};
+use kogge_testkit::{Deadline, Process, SOON, ports, process::Leash, skip, wait_until};
 use serde_json::{Value, json};
 
 use super::files::{self, items, text};
-use crate::common::SOON;
 
 /// Returns whether Prometheus is installed. If not, the test counts as skipped.
 pub fn is_installed() -> bool {

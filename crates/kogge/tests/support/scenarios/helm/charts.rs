@@ -4,10 +4,9 @@
 use std::{fs, path::PathBuf, process::Command};
 
 use kogge_testkit::{
-    Process, TempDir, kubectl, process::Leash, registry::Server, skip, wait_until,
+    Api, Process, SOON, TempDir, kubectl::helm_or_skip, process::Leash, registry::Server,
+    wait_until,
 };
-
-use crate::common::{Kubectl, SOON};
 
 const SHOP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/scenarios/helm/shop");
 
@@ -20,8 +19,8 @@ pub struct Charts {
 
 impl Charts {
     /// Serves version 1.0.0 as the HelmRepository `kogge-system/NAME`.
-    pub fn or_skip(hub: &Kubectl, name: &str) -> Option<Self> {
-        let helm = skip::unless(kubectl::helm(), "helm is missing; cargo xtask tools fetches it")?;
+    pub fn or_skip(hub: &Api, name: &str) -> Option<Self> {
+        let helm = helm_or_skip()?;
         let it = Self { server: Server::start(), dir: tempfile::tempdir().unwrap(), helm };
         it.publish(hub, "1.0.0");
         let repository = format!(
@@ -36,12 +35,12 @@ impl Charts {
     }
 
     /// Adds a version, whose application has the same version.
-    pub fn publish(&self, hub: &Kubectl, version: &str) {
+    pub fn publish(&self, hub: &Api, version: &str) {
         self.add(hub, SHOP, version);
     }
 
     /// Like `publish`, for the chart in a directory of the same name.
-    pub fn add(&self, hub: &Kubectl, chart: &str, version: &str) {
+    pub fn add(&self, hub: &Api, chart: &str, version: &str) {
         self.helm(hub, &format!("package {chart} --version {version} --app-version {version}"));
         self.helm(hub, "repo index .");
         let name = format!("{}-{version}.tgz", chart.rsplit('/').next().unwrap());
@@ -52,13 +51,13 @@ impl Charts {
 
     /// Runs helm as the hub's administrator, and returns its output with single spaces.
     #[track_caller]
-    pub fn helm(&self, hub: &Kubectl, line: &str) -> String {
+    pub fn helm(&self, hub: &Api, line: &str) -> String {
         self.output(hub, line).split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     /// Like `helm`, with the output as it is.
     #[track_caller]
-    pub fn output(&self, hub: &Kubectl, line: &str) -> String {
+    pub fn output(&self, hub: &Api, line: &str) -> String {
         let mut command = Command::new(&self.helm);
         command.env_clear().env("HOME", self.dir.path()).env("KUBECONFIG", &hub.kubeconfig);
         let output = command.current_dir(self.dir.path()).args(line.split(' ')).output().unwrap();
@@ -69,10 +68,8 @@ impl Charts {
 
 /// Applies manifests. Several threads may call it at once.
 #[track_caller]
-pub fn apply(hub: &Kubectl, manifests: &str) {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&file, manifests).unwrap();
-    hub.line(&format!("apply --server-side -f {}", file.path().display())).ok();
+pub fn apply(hub: &Api, manifests: &str) {
+    hub.kubectl_with("apply --server-side", manifests).ok();
 }
 
 /// A namespace, and a policy that places these kinds of the chart on `member1` and `member2`.
@@ -100,7 +97,7 @@ pub const ALL_KINDS: [&str; 4] = ["Deployment", "Service", "Job", "Pod"];
 /// Waits until the condition `Ready` of a HelmRelease's present spec contains a text. The condition
 /// reads `REASON: MESSAGE`.
 #[track_caller]
-pub fn shows_ready(hub: &Kubectl, namespace: &str, name: &str, text: &str) {
+pub fn shows_ready(hub: &Api, namespace: &str, name: &str, text: &str) {
     let ready = |field| format!(r#"{{.status.conditions[?(@.type=="Ready")].{field}}}"#);
     let [observed, reason, message] = ["observedGeneration", "reason", "message"].map(ready);
     let path = format!("{{.metadata.generation}},{observed},{reason}: {message}");
@@ -113,15 +110,9 @@ pub fn shows_ready(hub: &Kubectl, namespace: &str, name: &str, text: &str) {
 /// Waits until a JSONPath of an object is `wanted`. `object` is `KIND/NAME` or `KIND`. Many steps
 /// wait at once, and a kubectl for each poll would leave Helm no processor.
 #[track_caller]
-pub fn watch(
-    hub: &Kubectl,
-    namespace: &str,
-    object: &str,
-    path: &str,
-    wanted: impl Fn(&str) -> bool,
-) {
+pub fn watch(hub: &Api, namespace: &str, object: &str, path: &str, wanted: impl Fn(&str) -> bool) {
     let (kind, name) = object.split_once('/').unwrap_or((object, ""));
-    let mut command = kubectl::command(&hub.binary, &hub.kubeconfig);
+    let mut command = hub.kubectl_command();
     command.args([
         "get",
         kind,

@@ -1,7 +1,8 @@
 //! Manifests for HelmReleases and Kustomizations with an instance for each cluster.
 
+use kogge_testkit::Api;
+
 use super::charts::watch;
-use crate::common::Kubectl;
 
 fn selector(kind: &str, name: &str) -> String {
     let version = if kind == "HelmRelease" {
@@ -46,7 +47,7 @@ pub fn release((namespace, name): (&str, &str), chart: &str, more: &str) -> Stri
 
 /// Waits until `STATUS REASON: MESSAGE` of the condition `Ready` of `KIND/NAME` contains a text.
 #[track_caller]
-pub fn ready(hub: &Kubectl, namespace: &str, object: &str, text: &str) {
+pub fn ready(hub: &Api, namespace: &str, object: &str, text: &str) {
     let field = |name| format!(r#"{{.status.conditions[?(@.type=="Ready")].{name}}}"#);
     let path = format!("{} {}: {}", field("status"), field("reason"), field("message"));
     watch(hub, namespace, object, &path, |it| it.contains(text));

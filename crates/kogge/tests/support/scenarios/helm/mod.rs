@@ -4,8 +4,9 @@
 pub mod charts;
 pub mod instances;
 
+use kogge_testkit::Api;
+
 use self::charts::{ALL_KINDS, Charts, apply, namespace, shows_ready};
-use crate::common::Kubectl;
 
 fn release(version: &str, values: &str) -> String {
     format!(
@@ -25,16 +26,16 @@ spec:
     )
 }
 
-pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
+pub fn run(hub: &Api, members: &[Api; 2]) {
     let Some(charts) = Charts::or_skip(hub, "helm") else { return };
     let on_members = |object: &str, path: &str| {
         members
             .each_ref()
-            .map(|it| it.line(&format!("-n helm get {object} -o jsonpath={path}")).ok())
+            .map(|it| it.kubectl(format!("-n helm get {object} -o jsonpath={path}")).ok())
     };
     let ready = |text| shows_ready(hub, "kogge-system", "shop", text);
     let image = "{..containers[0].image}";
-    let password = || hub.line("-n helm get secret shop -o jsonpath={.data.password}").ok();
+    let password = || hub.kubectl("-n helm get secret shop -o jsonpath={.data.password}").ok();
 
     apply(hub, &(namespace("helm", &ALL_KINDS) + &release("1.0.0", "")));
     ready("helm/shop.v1 with chart shop@1.0.0: 1 test hook completed");
@@ -46,7 +47,7 @@ pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     let (first, migrations) = (password(), on_members("job/shop-migration", "{.metadata.uid}"));
 
     charts.publish(hub, "2.0.0");
-    hub.line("-n kogge-system annotate helmrepository helm reconcile.fluxcd.io/requestedAt=1").ok();
+    hub.annotate("-n kogge-system helmrepository helm", "reconcile.fluxcd.io/requestedAt=1");
     apply(hub, &release("2.0.0", ""));
     ready("TestSucceeded: Helm test succeeded for release helm/shop.v2");
     assert_eq!(on_members("deploy/shop", image), ["shop:2.0.0"; 2]);
@@ -61,10 +62,10 @@ pub fn run(hub: &Kubectl, members: &[Kubectl; 2]) {
     let history = charts.helm(hub, "history shop -n kogge-system");
     assert!(history.ends_with("deployed shop-2.0.0 2.0.0 Rollback to 2"), "{history}");
 
-    hub.line("-n kogge-system delete hr shop").ok();
+    hub.delete("-n kogge-system hr shop");
     for it in members.iter().chain([hub]) {
-        it.wait_gone(&["-n", "helm", "get", "deploy", "shop"]);
+        it.wait_gone(["-n", "helm", "get", "deploy", "shop"]);
     }
-    hub.wait_gone(&["-n", "kogge-system", "get", "helmchart", "kogge-system-shop"]);
-    assert_eq!(hub.line("get secrets -A -l owner=helm,name=shop -o name").ok(), "");
+    hub.wait_gone(["-n", "kogge-system", "get", "helmchart", "kogge-system-shop"]);
+    assert_eq!(hub.kubectl("get secrets -A -l owner=helm,name=shop -o name").ok(), "");
 }

@@ -223,7 +223,8 @@ fn simulated_kubelets_serve_streams_and_metrics() {
 fn a_real_control_plane_with_simulated_nodes_does_the_same() {
     let Some(binary) = kubectl::or_skip(Version::V1_37) else { return };
     let Some(control_plane) = kube::or_skip() else { return };
-    let cluster = Cluster::start(&control_plane, &Options::named("judge")).unwrap();
+    let cluster =
+        Cluster::start(&control_plane, &Options::named("judge").with_scheduler()).unwrap();
     let runtime = Runtime::new().unwrap();
     let kubeconfig = cluster.kubeconfig().to_owned();
     let text = fs::read_to_string(&kubeconfig).unwrap();

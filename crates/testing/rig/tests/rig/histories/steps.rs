@@ -3,15 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use kogge_model::{ObjectKey, object};
+use kogge_rig::{Dice, Rig};
+use kogge_testkit::Api;
 use serde_json::json;
 
-use super::{
-    Dice,
-    objects::{self, LIFE, NAMESPACE, TEMPLATES, key, velero},
-    pass,
-    promises::Promises,
-    rig::{Api, CLUSTERS, Rig},
-};
+use super::promises::Promises;
+use crate::objects::{self, CLUSTERS, LIFE, NAMESPACE, TEMPLATES, key, velero};
 
 #[derive(Default)]
 pub struct Story {
@@ -37,8 +34,8 @@ impl Story {
     }
 
     /// The policy arrives before its objects, or after them.
-    pub async fn begin(&mut self, rig: &Rig, dice: &mut Dice) {
-        let (hub, disk) = (rig.hub().unwrap(), rig.dir.path().join("backups"));
+    pub fn begin(&mut self, rig: &Rig, dice: &mut Dice) {
+        let (hub, disk) = (rig.hub(), rig.dir().join("backups"));
         std::fs::create_dir(&disk).unwrap();
         let location = json!({"provider": "kogge.dev/filesystem", "default": true,
             "objectStorage": {"bucket": disk}});
@@ -49,24 +46,24 @@ impl Story {
             objects::definition(),
             objects::definition_policy(&CLUSTERS),
         ] {
-            hub.apply(&object).await.unwrap();
+            hub.apply(&object);
         }
         if dice.below(2) == 0 {
             self.log.push("a policy for everything".to_owned());
-            hub.apply(&objects::catch_all()).await.unwrap();
+            hub.apply(objects::catch_all());
         }
-        pass(Duration::from_secs(3)).await;
+        rig.pass(Duration::from_secs(3));
         let policy_at = dice.pick(&[0, 0, TEMPLATES.len() - 1]);
         for (at, name) in TEMPLATES.into_iter().enumerate() {
             if at == policy_at {
-                pass(Duration::from_millis(dice.pick(&[0, 100]))).await;
-                self.change_policy(&hub, dice).await.unwrap();
+                rig.pass(Duration::from_millis(dice.pick(&[0, 100])));
+                self.change_policy(&hub, dice).unwrap();
             }
-            self.apply(&hub, name, dice).await.unwrap();
+            self.apply(&hub, name, dice).unwrap();
         }
     }
 
-    pub async fn step(&mut self, rig: &mut Rig, promises: &mut Promises, dice: &mut Dice) {
+    pub fn step(&mut self, rig: &mut Rig, promises: &mut Promises, dice: &mut Dice) {
         let (choice, cluster) = (dice.below(28), dice.pick(&CLUSTERS));
         if self.store.is_empty() || dice.below(6) == 0 {
             self.log.push("copy the store".to_owned());
@@ -75,10 +72,14 @@ impl Story {
         if dice.below(2) == 0 && rig.end_recovery() {
             self.log.push("end the recovery".to_owned());
         }
-        match (choice, rig.hub()) {
+        match (choice, rig.running_hub().is_some()) {
             (0..=2, _) => {
                 self.log.push(format!("stop or start the agent of {cluster}"));
-                rig.toggle_agent(cluster);
+                if rig.runs_agent(cluster) {
+                    rig.kill_agent(cluster);
+                } else {
+                    rig.start_agent(cluster);
+                }
             }
             (3, _) => {
                 self.log.push(format!("break or repair the pods of {cluster}"));
@@ -86,104 +87,114 @@ impl Story {
                     self.broken.insert(cluster);
                 }
             }
-            (4..=6, _) | (_, None) => {
+            (4..=6, _) | (_, false) => {
                 self.log.push("stop or start the hub".to_owned());
-                promises.excuse_recent_deletions();
-                rig.toggle_hub().await;
+                promises.excuse_recent_deletions(rig.now());
+                if rig.running_hub().is_some() {
+                    rig.kill_hub();
+                } else {
+                    rig.restart_hub();
+                }
             }
             (7, _) => {
                 let period = dice.pick(&[0, 1, 2, 3]);
                 self.log.push(format!("one of {period} writes fails"));
-                promises.excuse_recent_deletions();
+                promises.excuse_recent_deletions(rig.now());
                 rig.fail_writes(period);
             }
             (26, _) => {
                 self.log.push("recover the hub from the copy".to_owned());
                 promises.forget_deletions(&CLUSTERS);
-                rig.recover(self.store.clone()).await;
+                rig.recover(self.store.clone());
             }
             (27, _) if rig.is_working() => {
                 self.log.push(format!("remove {cluster}, and join it again"));
                 promises.forget_deletions(&[cluster]);
-                rig.rejoin(cluster, Duration::from_millis(dice.pick(&[100, 3_000]))).await;
+                rig.unjoin(cluster);
+                rig.pass(Duration::from_millis(dice.pick(&[100, 3_000])));
+                rig.hub().apply(objects::cluster(cluster, "gold", false));
+                rig.start_agent(cluster);
             }
-            (choice, Some(hub)) => {
-                if self.act(choice, (rig, &hub), promises, dice).await.is_none() {
+            (choice, true) => {
+                if self.act(choice, rig, promises, dice).is_none() {
                     self.log.push("(failed)".to_owned());
                 }
             }
         }
     }
 
-    async fn act(
+    fn act(
         &mut self,
         choice: usize,
-        (rig, hub): (&Rig, &Api),
+        rig: &Rig,
         promises: &mut Promises,
         dice: &mut Dice,
     ) -> Option<()> {
+        let hub = &rig.hub();
         let name = dice.pick(&["web", "web", "set", "pg", "key", "files"]);
         match choice {
-            8..=11 => self.apply(hub, name, dice).await,
-            12..=14 => self.change_policy(hub, dice).await,
+            8..=11 => self.apply(hub, name, dice),
+            12..=14 => self.change_policy(hub, dice),
             15..=17 => {
                 let (name, tier) = (dice.pick(&CLUSTERS), dice.pick(&["gold", "gold", "iron"]));
                 let is_tainted = dice.below(2) == 0;
                 self.log.push(format!("{name} has the tier {tier}, tainted: {is_tainted}"));
-                hub.apply(&objects::cluster(name, tier, is_tainted)).await.map(drop)
+                hub.try_apply(objects::cluster(name, tier, is_tainted)).ok().map(drop)
             }
             18..=22 => {
                 let orphan = if name == "web" { "Orphan" } else { "Background" };
                 let propagation = dice.pick(&["Background", "Foreground", orphan, orphan]);
                 self.log.push(format!("delete {name}: {propagation}"));
-                promises.delete(rig, name, (propagation, self.counter)).await?;
-                if dice.below(2) == 0 { Some(()) } else { self.apply(hub, name, dice).await }
+                promises.delete(rig, name, (propagation, self.counter))?;
+                if dice.below(2) == 0 { Some(()) } else { self.apply(hub, name, dice) }
             }
             23 => {
                 let clusters = some_clusters(dice);
                 self.log.push(format!("the definition is for {clusters:?}"));
-                hub.apply(&objects::definition_policy(&clusters)).await.map(drop)
+                hub.try_apply(objects::definition_policy(&clusters)).ok().map(drop)
             }
-            _ => self.back_up_or_restore(hub, promises).await,
+            _ => self.back_up_or_restore(rig, promises),
         }
     }
 
-    async fn apply(&mut self, hub: &Api, name: &str, dice: &mut Dice) -> Option<()> {
+    fn apply(&mut self, hub: &Api, name: &str, dice: &mut Dice) -> Option<()> {
         let content = (self.next(), dice.pick(&[0, 1, 1, 2, 4]));
-        let life = match hub.get(&key(name)).await {
+        let life = match hub.find(&key(name)) {
             Some(it) if object::is_deleting(&it) => return None,
             Some(it) => objects::life(&it),
             None => self.next(),
         };
         self.log.push(format!("apply {name}, life {life}, version and replicas {content:?}"));
-        hub.apply(&objects::template(name, life, content)).await.map(drop)
+        hub.try_apply(objects::template(name, life, content)).ok().map(drop)
     }
 
-    async fn change_policy(&mut self, hub: &Api, dice: &mut Dice) -> Option<()> {
+    fn change_policy(&mut self, hub: &Api, dice: &mut Dice) -> Option<()> {
         let (clusters, is_divided) = (some_clusters(dice), dice.below(2) == 0);
         let purge = dice.pick(&[None, None, Some("Gracefully"), Some("Directly")]);
         self.log.push(format!("policy: {clusters:?}, divided: {is_divided}, failover: {purge:?}"));
-        hub.apply(&objects::policy(&clusters, is_divided, purge)).await.map(drop)
+        hub.try_apply(objects::policy(&clusters, is_divided, purge)).ok().map(drop)
     }
 
     /// Makes a backup. If there is one already, deletes the namespace and restores it.
-    async fn back_up_or_restore(&mut self, hub: &Api, promises: &mut Promises) -> Option<()> {
+    fn back_up_or_restore(&mut self, rig: &Rig, promises: &mut Promises) -> Option<()> {
+        let hub = rig.hub();
         let name = format!("n{}", self.next());
         let Some(backup) = self.backup.take() else {
             self.log.push("back up".to_owned());
-            hub.apply(&velero("Backup", &name, json!({"includedNamespaces": [NAMESPACE]}))).await?;
+            hub.try_apply(velero("Backup", &name, json!({"includedNamespaces": [NAMESPACE]})))
+                .ok()?;
             self.backup = Some(name);
             return Some(());
         };
         self.log.push("delete the namespace, and restore it".to_owned());
         promises.request_all(self.counter);
-        hub.delete(&ObjectKey::of(&objects::namespace()), "Background").await?;
-        pass(Duration::from_secs(3)).await;
-        hub.apply(&velero("Restore", &name, json!({"backupName": backup}))).await?;
-        pass(Duration::from_secs(3)).await;
+        hub.remove(&ObjectKey::of(&objects::namespace()), "Background").ok()?;
+        rig.pass(Duration::from_secs(3));
+        hub.try_apply(velero("Restore", &name, json!({"backupName": backup}))).ok()?;
+        rig.pass(Duration::from_secs(3));
         for name in TEMPLATES {
             let life = json!({"metadata": {"annotations": {LIFE: self.next().to_string()}}});
-            hub.merge(&key(name), None, &life).await;
+            drop(hub.merge(&key(name), None, &life));
         }
         Some(())
     }

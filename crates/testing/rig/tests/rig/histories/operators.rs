@@ -2,40 +2,42 @@
 //! labels.
 
 use kogge_model::{ObjectKey, object};
+use kogge_rig::Rig;
+use kogge_testkit::Api;
 use serde_json::{Value, json};
 
 use super::{
-    objects::{self, DATABASE, NAMESPACE, key, plain, with_spec},
     promises::{Promises, Protection},
-    rig::{Api, CLUSTERS, Rig},
     steps::Story,
 };
+use crate::objects::{self, CLUSTERS, DATABASE, NAMESPACE, key, plain, with_spec};
 
-pub async fn run(rig: &Rig, story: &Story, promises: &mut Promises) {
+pub fn run(rig: &Rig, story: &Story, promises: &mut Promises) {
     for name in CLUSTERS {
-        let (api, is_broken) = (rig.cluster(name), story.broken.contains(name));
+        let api = &rig.cluster(name);
+        let is_broken = story.broken.contains(name);
         for template in ["web", "set", "pg", "files"] {
-            let Some(live) = api.get(&key(template)).await else { continue };
+            let Some(live) = api.find(&key(template)) else { continue };
             if object::is_deleting(&live) {
                 continue;
             }
             let status = json!({"status": status(&live, is_broken)});
             if template != "files" && live["status"] != status["status"] {
-                api.merge(&key(template), Some("status"), &status).await;
+                drop(api.merge(&key(template), Some("status"), &status));
             }
             let data = Protection::Data { template, life: objects::life(&live) };
             match template {
-                "web" => drop(ensure(api, &pods_of(&live)).await),
+                "web" => drop(ensure(api, &pods_of(&live))),
                 "files" => promises.protect(name, Some(live), data),
                 _ => {
                     let claim = owned(objects::claim(&format!("{template}-0")), &live);
-                    let claim = ensure(api, &claim).await;
+                    let claim = ensure(api, &claim);
                     let is_own = |it: &Value| {
                         it["metadata"]["ownerReferences"][0]["uid"] == object::uid(&live)
                     };
                     promises.protect(name, claim.filter(is_own), data);
                     if template == "pg" {
-                        copy_labels(name, api, &live, promises).await;
+                        copy_labels(name, api, &live, promises);
                     }
                 }
             }
@@ -44,7 +46,7 @@ pub async fn run(rig: &Rig, story: &Story, promises: &mut Promises) {
 }
 
 /// Creates objects with the labels of a database, and without an owner.
-async fn copy_labels(cluster: &'static str, api: &Api, database: &Value, promises: &mut Promises) {
+fn copy_labels(cluster: &'static str, api: &Api, database: &Value, promises: &mut Promises) {
     let all = match cluster {
         "asia" => Vec::new(),
         "eu" => vec![objects::claim("kept"), plain("v1", "Secret", NAMESPACE, "password")],
@@ -52,7 +54,7 @@ async fn copy_labels(cluster: &'static str, api: &Api, database: &Value, promise
     };
     for mut copy in all {
         copy["metadata"]["labels"] = database["metadata"]["labels"].clone();
-        promises.protect(cluster, ensure(api, &copy).await, Protection::Foreign);
+        promises.protect(cluster, ensure(api, &copy), Protection::Foreign);
     }
 }
 
@@ -68,9 +70,9 @@ fn owned(mut object: Value, owner: &Value) -> Value {
     object
 }
 
-async fn ensure(api: &Api, object: &Value) -> Option<Value> {
-    match api.get(&ObjectKey::of(object)).await {
-        None => api.apply(object).await,
+fn ensure(api: &Api, object: &Value) -> Option<Value> {
+    match api.find(&ObjectKey::of(object)) {
+        None => api.try_apply(object).ok(),
         found => found,
     }
 }

@@ -8,15 +8,13 @@ use kogge_model::{
     well_known::{APPROVE_FAILOVER, DEAD_AFTER},
 };
 use kogge_plan::{Impact, Loss, Move, Request};
+use kogge_rig::{Dice, Rig};
 use serde_json::{Value, json};
 
-use super::{
-    Dice,
-    capacity::{apply, deployment, seconds},
-    objects::{NAMESPACE, claim, namespace, plain, with_spec},
-    rig::Rig,
+use crate::{
+    capacity::{deployment, simulated},
+    objects::{NAMESPACE, claim, cluster_key, namespace, plain, with_spec},
 };
-use crate::state::kinds::cluster_key;
 
 /// The seeds to play, as `FIRST..END`.
 const SEEDS: &str = "KOGGE_LOSSES";
@@ -73,8 +71,8 @@ fn workload(name: &str, dice: &mut Dice) -> [Value; 2] {
     ]
 }
 
-async fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
-    let (rig, mut keys) = (Rig::simulating(&CLUSTERS).await, Vec::new());
+fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
+    let (rig, mut keys) = (simulated(&CLUSTERS), Vec::new());
     for (index, name) in CLUSTERS.into_iter().enumerate() {
         let region = REGIONS.get(index).copied().unwrap_or_else(|| dice.pick(&REGIONS));
         let mut patch = json!({"metadata": {"annotations": {DEAD_AFTER: "10s"}}});
@@ -83,30 +81,26 @@ async fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
         } else {
             patch["metadata"]["labels"]["region"] = region.into();
         }
-        rig.hub().unwrap().merge(&cluster_key(name), None, &patch).await.unwrap();
+        rig.hub().merge(&cluster_key(name), None, &patch).unwrap();
     }
-    apply(&rig, &namespace()).await;
+    rig.hub().apply(namespace());
     if dice.below(2) == 0 {
         let autoscaler = plain(&AUTOSCALER.api_version(), AUTOSCALER.name, "", "nodes");
-        apply(&rig, &with_spec(autoscaler, json!({"minAvailable": 1}))).await;
+        rig.hub().apply(with_spec(autoscaler, json!({"minAvailable": 1})));
     }
-    seconds(10).await;
+    rig.pass_seconds(10);
     for number in 0..WORKLOADS {
         let [policy, workload] = workload(&format!("w{number}"), dice);
-        apply(&rig, &policy).await;
-        apply(&rig, &workload).await;
+        rig.hub().apply(&policy);
+        rig.hub().apply(&workload);
         keys.push(ObjectKey::of(&workload));
-        seconds(2).await;
+        rig.pass_seconds(2);
     }
-    seconds(60).await;
+    rig.pass_seconds(60);
     // The dice stay as they are for the choices that follow.
     let (name, freeze) = (CLUSTERS[usize::try_from(dice.0 % 6).unwrap()], json!({"freezes": [{}]}));
-    rig.hub()
-        .unwrap()
-        .merge(&cluster_key(name), None, &json!({"spec": {"changes": freeze}}))
-        .await
-        .unwrap();
-    seconds(3).await;
+    rig.hub().merge(&cluster_key(name), None, &json!({"spec": {"changes": freeze}})).unwrap();
+    rig.pass_seconds(3);
     (rig, keys)
 }
 
@@ -116,11 +110,11 @@ struct State {
     ready: BTreeMap<&'static str, i64>,
 }
 
-async fn observe(rig: &Rig, keys: &[ObjectKey]) -> Vec<State> {
+fn observe(rig: &Rig, keys: &[ObjectKey]) -> Vec<State> {
     let mut all = Vec::new();
     for key in keys {
         let name = format!("{}-{}", key.name, key.kind.to_lowercase());
-        let binding = rig.hub().unwrap().get(&BINDING.key(NAMESPACE, &name)).await.unwrap();
+        let binding = rig.hub().find(&BINDING.key(NAMESPACE, &name)).unwrap();
         let target = |it: &Value| {
             (
                 object::text(it, "/name").to_owned(),
@@ -132,7 +126,7 @@ async fn observe(rig: &Rig, keys: &[ObjectKey]) -> Vec<State> {
             BTreeMap::new(),
         );
         for cluster in CLUSTERS {
-            let found = rig.cluster(cluster).get(key).await.unwrap_or_default();
+            let found = rig.cluster(cluster).find(key).unwrap_or_default();
             ready.insert(cluster, object::count(&found, "/status/readyReplicas"));
         }
         all.push(State { targets, ready });
@@ -140,49 +134,49 @@ async fn observe(rig: &Rig, keys: &[ObjectKey]) -> Vec<State> {
     all
 }
 
-async fn nodes(rig: &Rig, cluster: &str) -> i64 {
+fn nodes(rig: &Rig, cluster: &str) -> i64 {
     object::count(
-        &rig.cluster(cluster).get(&NODE_GROUP.key("", "default")).await.unwrap(),
+        &rig.cluster(cluster).find(&NODE_GROUP.key("", "default")).unwrap(),
         "/spec/desiredSize",
     )
 }
 
 /// Kills the clusters, and approves their failover if the guard holds it. Returns whether it did.
-async fn kill(rig: &mut Rig, lost: &[&'static str]) -> bool {
+fn kill(rig: &mut Rig, lost: &[&'static str]) -> bool {
     for name in lost {
-        rig.toggle_agent(name);
+        rig.kill_agent(name);
     }
-    seconds(45).await;
+    rig.pass_seconds(45);
     let mut was_held = false;
     for key in lost.iter().map(|it| cluster_key(it)) {
-        let cluster = rig.hub().unwrap().get(&key).await.unwrap();
+        let cluster = rig.hub().find(&key).unwrap();
         if let Some(hold) =
             kogge_plan::Hold::all_of(&cluster).into_iter().find(|it| it.subject == "failover")
         {
             let patch = json!({"metadata": {"annotations": {APPROVE_FAILOVER: hold.approval(&cluster).unwrap().value}}});
-            rig.hub().unwrap().merge(&key, None, &patch).await.unwrap();
+            rig.hub().merge(&key, None, &patch).unwrap();
             was_held = true;
         }
     }
-    seconds(45).await;
+    rig.pass_seconds(45);
     was_held
 }
 
 /// Returns the differences between the prediction and the outcome.
-async fn play(seed: u64) -> (Loss, Vec<String>) {
+fn play(seed: u64) -> (Loss, Vec<String>) {
     let mut dice = Dice(seed);
-    let (mut rig, keys) = start(&mut dice).await;
+    let (mut rig, keys) = start(&mut dice);
     let term = if dice.below(3) == 0 {
         dice.pick(&CLUSTERS).to_owned()
     } else {
         format!("region={}", dice.pick(&REGIONS))
     };
-    let loss = rig.predict(Request::Loss(vec![term])).await;
+    let loss = rig.predict(&Request::Loss(vec![term]));
     let (lost, living): (Vec<_>, Vec<_>) =
         CLUSTERS.into_iter().partition(|it| loss.clusters.iter().any(|name| name == it));
-    let (before, mut sizes, mut faults) = (observe(&rig, &keys).await, Vec::new(), Vec::new());
+    let (before, mut sizes, mut faults) = (observe(&rig, &keys), Vec::new(), Vec::new());
     for it in &living {
-        sizes.push(nodes(&rig, it).await);
+        sizes.push(nodes(&rig, it));
     }
     let mut compare = |subject: String, predicted: String, real: String| {
         faults.extend(
@@ -190,12 +184,8 @@ async fn play(seed: u64) -> (Loss, Vec<String>) {
                 .then(|| format!("seed {seed}, {subject}: predicted {predicted}, but got {real}")),
         );
     };
-    compare(
-        "the guard".into(),
-        loss.held.is_some().to_string(),
-        kill(&mut rig, &lost).await.to_string(),
-    );
-    for ((key, before), after) in keys.iter().zip(&before).zip(observe(&rig, &keys).await) {
+    compare("the guard".into(), loss.held.is_some().to_string(), kill(&mut rig, &lost).to_string());
+    for ((key, before), after) in keys.iter().zip(&before).zip(observe(&rig, &keys)) {
         let moved = Move::between(key, &before.targets, &after.targets);
         compare(
             format!("{key} on {:?}", before.targets),
@@ -227,7 +217,7 @@ async fn play(seed: u64) -> (Loss, Vec<String>) {
         compare(
             format!("the nodes of {name}"),
             bought.to_string(),
-            (nodes(&rig, name).await - size).to_string(),
+            (nodes(&rig, name) - size).to_string(),
         );
     }
     (loss, faults)
@@ -239,9 +229,7 @@ fn prediction_equals_the_outcome_of_a_real_loss() {
     let (first, end) = seeds.split_once("..").unwrap();
     let (mut faults, mut counts) = (Vec::new(), [0; 4]);
     for seed in first.parse().unwrap()..end.parse().unwrap() {
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let (loss, found) =
-            runtime.enable_all().start_paused(true).build().unwrap().block_on(Box::pin(play(seed)));
+        let (loss, found) = play(seed);
         let seen =
             [loss.moves.len(), loss.stranded.len(), loss.purchases.len(), loss.held.iter().len()];
         counts = std::array::from_fn(|at| counts[at] + seen[at]);

@@ -1,8 +1,10 @@
 //! The objects of a history.
 
+use kogge_api::kind::CLUSTER;
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 
+pub const CLUSTERS: [&str; 3] = ["asia", "eu", "us"];
 pub const NAMESPACE: &str = "shop";
 pub const DATABASE: &str = "Database";
 const POLICY: &str = "policy.karmada.io/v1alpha1";
@@ -82,6 +84,10 @@ pub fn definition() -> Value {
             "subresources": {"status": {}}, "schema": {"openAPIV3Schema": schema}}]});
     let kind = "CustomResourceDefinition";
     with_spec(plain("apiextensions.k8s.io/v1", kind, "", "databases.example.com"), spec)
+}
+
+pub fn cluster_key(name: &str) -> ObjectKey {
+    CLUSTER.key("", name)
 }
 
 pub fn cluster(name: &str, tier: &str, is_tainted: bool) -> Value {

@@ -2,18 +2,14 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use jiff::{SignedDuration, Timestamp};
 use kogge_engine::bindings;
 use kogge_model::{ObjectKey, object, well_known};
+use kogge_rig::Rig;
 use serde_json::Value;
-use tokio::time::Instant;
 
-use super::{
-    objects::{self, TEMPLATES, key},
-    operators::pods_of,
-    pass,
-    rig::{CLUSTERS, Rig},
-};
-use crate::state::kinds::cluster_key;
+use super::operators::pods_of;
+use crate::objects::{self, CLUSTERS, TEMPLATES, cluster_key, key};
 
 const FOREIGN: &str = "an object that kogge did not apply stays";
 const DATA: &str = "data stays without a request";
@@ -24,7 +20,7 @@ const GREEN: &str = "the hub is not greener than a cluster";
 pub const CHECKS: usize = 6;
 
 /// The time in which the hub stores a deletion.
-const UNSTORED: Duration = Duration::from_millis(1_500);
+const UNSTORED: SignedDuration = SignedDuration::from_millis(1_500);
 
 #[derive(Clone, Copy)]
 pub enum Protection {
@@ -47,7 +43,7 @@ pub struct Promises {
     /// earlier life than the clusters, so a deletion covers all lives up to its time.
     requested: BTreeMap<&'static str, usize>,
     /// The copies of deleted templates, with the time of the deletion.
-    doomed: Vec<(Place, Instant)>,
+    doomed: Vec<(Place, Timestamp)>,
     /// How often each promise was at stake.
     pub checked: BTreeMap<&'static str, usize>,
     /// The facts of the first breach of each promise.
@@ -56,6 +52,12 @@ pub struct Promises {
 
 fn copy(cluster: &'static str, live: &Value) -> Place {
     (cluster, ObjectKey::of(live), object::uid(live).to_owned())
+}
+
+/// Whether the cluster has this very object, and is not deleting it.
+fn has(rig: &Rig, cluster: &str, key: &ObjectKey, uid: &str) -> bool {
+    let live = rig.cluster(cluster).find(key);
+    live.is_some_and(|it| object::uid(&it) == uid && !object::is_deleting(&it))
 }
 
 /// The objects of a cluster that has left the fleet keep running, without this label.
@@ -82,8 +84,8 @@ impl Promises {
     }
 
     /// A hub that stops before it has stored a deletion leaves the data.
-    pub fn excuse_recent_deletions(&mut self) {
-        self.doomed.retain(|it| UNSTORED < it.1.elapsed());
+    pub fn excuse_recent_deletions(&mut self, now: Timestamp) {
+        self.doomed.retain(|(_, deleted)| now.duration_since(*deleted) > UNSTORED);
     }
 
     /// A recovery forgets the pending deletions of all clusters, and a removal those of its cluster.
@@ -95,7 +97,7 @@ impl Promises {
     }
 
     /// Deletes a template as a user.
-    pub async fn delete(
+    pub fn delete(
         &mut self,
         rig: &Rig,
         name: &'static str,
@@ -103,34 +105,34 @@ impl Promises {
     ) -> Option<()> {
         if propagation == "Orphan" {
             // An agent may be deleting pods that have just moved.
-            pass(Duration::from_secs(3)).await;
+            rig.pass(Duration::from_secs(3));
         }
-        let (hub, key) = (rig.hub()?, key(name));
-        let life = objects::life(&hub.get(&key).await.filter(|it| !object::is_deleting(it))?);
+        let (hub, key) = (rig.hub(), key(name));
+        let life = objects::life(&hub.find(&key).filter(|it| !object::is_deleting(it))?);
         let mut copies = Vec::new();
         for cluster in CLUSTERS {
-            let live = rig.cluster(cluster).get(&key).await.filter(|it| objects::life(it) == life);
+            let live = rig.cluster(cluster).find(&key).filter(|it| objects::life(it) == life);
             copies.extend(live.filter(is_managed).map(|it| (cluster, it)));
         }
         // The hub may have moved the object during these requests.
-        copies.retain(|it| rig.is_desired(it.0, &key));
-        hub.delete(&key, propagation).await?;
+        copies.retain(|it| rig.inside(|hub| hub.is_desired(it.0, &key)));
+        hub.remove(&key, propagation).ok()?;
         self.requested.insert(name, last_life);
         for (cluster, live) in copies {
-            self.doomed.extend(rig.is_working().then(|| (copy(cluster, &live), Instant::now())));
+            self.doomed.extend(rig.is_working().then(|| (copy(cluster, &live), rig.now())));
             if propagation == "Orphan" && !object::is_deleting(&live) {
-                let pods = rig.cluster(cluster).get(&ObjectKey::of(&pods_of(&live))).await;
+                let pods = rig.cluster(cluster).find(&ObjectKey::of(&pods_of(&live)));
                 self.protect(cluster, pods, Protection::Orphaned);
             }
         }
         // kubectl waits for the finalizers of the propagation.
         if propagation != "Background" {
-            pass(Duration::from_millis(600)).await;
+            rig.pass(Duration::from_millis(600));
         }
         Some(())
     }
 
-    pub async fn check_survivors(&mut self, rig: &Rig) {
+    pub fn check_survivors(&mut self, rig: &Rig) {
         for ((cluster, key, uid), protection) in self.protected.clone() {
             let promise = match protection {
                 Protection::Data { template, life }
@@ -142,20 +144,20 @@ impl Promises {
                 Protection::Foreign => FOREIGN,
                 Protection::Orphaned => ORPHANS,
             };
-            let stays = rig.cluster(cluster).has(&key, &uid).await;
+            let stays = has(rig, cluster, &key, &uid);
             self.check(promise, stays, || format!("{key} is gone from {cluster}"));
         }
     }
 
     /// Call it after a quiet time.
-    pub async fn check_status(&mut self, rig: &Rig) {
-        let hub = rig.hub().unwrap();
+    pub fn check_status(&mut self, rig: &Rig) {
+        let hub = rig.hub();
         for key in ["web", "pg"].map(key) {
-            let Some(template) = hub.get(&key).await.filter(is_green) else { continue };
-            let binding = hub.get(&bindings::key_for(&key)).await.unwrap_or_default();
+            let Some(template) = hub.find(&key).filter(is_green) else { continue };
+            let binding = hub.find(&bindings::key_for(&key)).unwrap_or_default();
             for target in object::items(&binding, "/spec/clusters") {
                 let cluster = object::text(target, "/name");
-                let live = rig.cluster(cluster).get(&key).await.unwrap_or_default();
+                let live = rig.cluster(cluster).find(&key).unwrap_or_default();
                 let version = |it: &Value| {
                     [it.pointer("/spec/template/spec/containers/0/image"), it.pointer("/spec/v")]
                         .map(Option::<&Value>::cloned)
@@ -168,23 +170,23 @@ impl Promises {
     }
 
     /// Call it after a quiet time in which everything runs.
-    pub async fn check_end(&mut self, rig: &Rig) {
+    pub fn check_end(&mut self, rig: &Rig) {
         for ((cluster, key, uid), _) in self.doomed.clone() {
-            let stays = rig.cluster(cluster).has(&key, &uid).await;
+            let stays = has(rig, cluster, &key, &uid);
             self.check(DELETED, !stays, || format!("{key} is still on {cluster}"));
         }
-        self.check_placement(rig).await;
+        self.check_placement(rig);
     }
 
     /// Call it after a quiet time in which everything runs.
-    pub async fn check_placement(&mut self, rig: &Rig) {
-        let (hub, mut allowed, mut open) = (rig.hub().unwrap(), Vec::new(), Vec::new());
-        let Some(policy) = hub.get(&ObjectKey::of(&objects::policy(&[], false, None))).await else {
+    pub fn check_placement(&mut self, rig: &Rig) {
+        let (hub, mut allowed, mut open) = (rig.hub(), Vec::new(), Vec::new());
+        let Some(policy) = hub.find(&ObjectKey::of(&objects::policy(&[], false, None))) else {
             return;
         };
         let named = object::items(&policy, "/spec/placement/clusterAffinity/clusterNames");
         for name in named {
-            let cluster = hub.get(&cluster_key(name.as_str().unwrap())).await.unwrap();
+            let cluster = hub.find(&cluster_key(name.as_str().unwrap())).unwrap();
             if object::label(&cluster, "tier") == Some("gold") {
                 open.extend(object::items(&cluster, "/spec/taints").is_empty().then_some(name));
                 allowed.push(object::name(&cluster).to_owned());
@@ -194,10 +196,10 @@ impl Promises {
         for (cluster, key) in
             forbidden.flat_map(|it| ["web", "set", "key"].map(|name| (it, key(name))))
         {
-            let live = rig.cluster(cluster).get(&key).await.filter(is_managed);
+            let live = rig.cluster(cluster).find(&key).filter(is_managed);
             let runs = live.is_some_and(|it| key.name != "set" || it["spec"]["replicas"] != 0);
             // After a failover the old copy runs until the new one is healthy.
-            let binding = hub.get(&bindings::key_for(&key)).await.unwrap_or_default();
+            let binding = hub.find(&bindings::key_for(&key)).unwrap_or_default();
             let tasks = object::items(&binding, "/spec/gracefulEvictionTasks");
             // If no cluster fits, the copies stay. One that has just failed does not fit yet.
             if open.iter().all(|name| tasks.iter().any(|it| it["fromCluster"] == **name)) {

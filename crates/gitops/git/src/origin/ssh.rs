@@ -390,6 +390,7 @@ impl Write for Input {
 #[cfg(test)]
 mod tests {
     use jiff::Timestamp;
+    use kogge_testkit::{programs, skip};
 
     use super::super::wire::Wire;
     use super::super::{Origin, Source};
@@ -442,12 +443,7 @@ mod tests {
     }
 
     fn has_git() -> bool {
-        let found =
-            Command::new("git").arg("--version").output().is_ok_and(|it| it.status.success());
-        if !found {
-            eprintln!("SKIPPED: git is not installed");
-        }
-        found
+        programs::has_one_of(&["git"])
     }
 
     #[test]
@@ -616,8 +612,7 @@ mod tests {
                 Command::new("ssh-keygen").args(format).args(arguments).arg(&file).status();
             status.is_ok_and(|it| it.success()).then(|| fs::read_to_string(file).unwrap())
         };
-        let Some(open) = made("open", "", &[]) else {
-            eprintln!("SKIPPED: ssh-keygen is not installed");
+        let Some(open) = skip::unless(made("open", "", &[]), "ssh-keygen is not installed") else {
             return;
         };
         assert_eq!(refusal(Some(open)), "");
@@ -642,10 +637,10 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         let file = place.path().join("key");
         let arguments = ["-q", "-t", "ed25519", "-a", "1", "-N", "a secret ", "-f"];
-        if Command::new("ssh-keygen").args(arguments).arg(&file).status().is_err() {
-            eprintln!("SKIPPED: ssh-keygen is not installed");
+        if !programs::has_one_of(&["ssh-keygen"]) {
             return;
         }
+        Command::new("ssh-keygen").args(arguments).arg(&file).status().unwrap();
         let found = loaded(&fs::read_to_string(file).unwrap(), Some("a secret "));
         assert!(found.contains("ssh-ed25519 AAAA"), "{found}");
         // The example of RFC 8410, section 10.3.
@@ -663,8 +658,7 @@ mod tests {
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBm/RAlphM3+hUG6wWfcO5bIUIaqMLa2ywxcOK1wMWbh";
         let (place, remote) = (tempfile::tempdir().unwrap(), Remote::new("ssh://h:2222/x"));
         let connector = Connector::new(remote.parsed().unwrap(), &remote).unwrap();
-        if Command::new("ssh-keygen").arg("-?").output().is_err() {
-            eprintln!("SKIPPED: ssh-keygen is not installed");
+        if !programs::has_one_of(&["ssh-keygen"]) {
             return;
         }
         for (names, alias) in [("h", "h"), ("h,[h]:2222", "[h]:2222"), ("other", "[h]:2222")] {

@@ -85,13 +85,9 @@ pub fn at(second: i64) -> Timestamp {
     Timestamp::from_second(1_700_000_000 + second).unwrap()
 }
 
-/// Whether git is installed. Prints a message if it is missing, since the test is then skipped.
+/// Whether git is installed. Otherwise the test counts as skipped.
 pub fn has_git() -> bool {
-    let found = Command::new("git").arg("--version").output().is_ok_and(|it| it.status.success());
-    if !found {
-        eprintln!("SKIPPED: git is not installed");
-    }
-    found
+    kogge_testkit::programs::has_one_of(&["git"])
 }
 
 /// Runs git in `dir` without the configuration of the current user.

@@ -1,22 +1,12 @@
 //! Renders small repositories and describes the objects as text.
 
-use std::process::Command;
-
 use kogge_git::{Options, RenderedObject, render};
 
 use super::Fixture;
 
-/// Whether kustomize or kubectl is installed. Prints a message if both are missing, since the test
-/// is then skipped.
+/// Whether kustomize or kubectl is installed. Otherwise the test counts as skipped.
 pub fn has_kustomize() -> bool {
-    let runs = |program: &str, arguments: &[&str]| {
-        Command::new(program).args(arguments).output().is_ok_and(|it| it.status.success())
-    };
-    let found = runs("kustomize", &["version"]) || runs("kubectl", &["version", "--client"]);
-    if !found {
-        eprintln!("SKIPPED: neither kustomize nor kubectl is installed");
-    }
-    found
+    kogge_testkit::programs::has_one_of(&["kustomize", "kubectl"])
 }
 
 /// A repository with one file.

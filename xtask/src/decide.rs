@@ -3,11 +3,11 @@
 //! The `kogge` binary decides, so that xtask does not depend on the hub.
 
 use std::path::{self, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use anyhow::Context as _;
 
-use crate::run;
+use crate::test;
 
 /// Print the placement decision for each recorded case, as one line of JSON
 ///
@@ -20,11 +20,11 @@ pub struct Args {
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
-    // `cargo xtask test` builds the same binary.
-    let mut kogge = run::cargo(&["run", "--quiet", "--package", "kogge", "--", "decide"]);
+    let mut kogge = Command::new(test::build()?);
+    kogge.arg("decide");
     for case in &args.cases {
         kogge.arg(path::absolute(case)?);
     }
-    let status = kogge.status().context("could not run cargo")?;
+    let status = kogge.status().context("could not run kogge")?;
     Ok(if status.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

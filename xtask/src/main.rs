@@ -10,7 +10,6 @@ mod fuzz;
 mod go;
 mod judge;
 mod kube;
-mod retry;
 mod run;
 mod schemas;
 mod soak;
@@ -43,8 +42,6 @@ enum Task {
     Decide(decide::Args),
     Soak(soak::Args),
     Fuzz(fuzz::Args),
-    #[command(hide = true)]
-    Retry(retry::Args),
 }
 
 fn main() -> ExitCode {
@@ -65,7 +62,6 @@ fn main() -> ExitCode {
         Task::Decide(args) => decide::run(&args),
         Task::Soak(args) => soak::run(&args),
         Task::Fuzz(args) => fuzz::run(&args),
-        Task::Retry(args) => retry::run(&args),
     };
     done.unwrap_or_else(|error| {
         eprintln!("error: {error:#}");

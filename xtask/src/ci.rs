@@ -1,5 +1,6 @@
 //! `cargo xtask ci`: the checks that a change must pass besides `cargo xtask test`.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use anyhow::ensure;
@@ -42,16 +43,35 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
         eprintln!("mdbook is not installed: the site of the manual is not built");
     }
     check_default_member()?;
+    check_shared_build()?;
     dist::check(&test::build()?)?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// The README's first command must find the binary. `cargo run` itself would build it a second
+/// `cargo run --release -- up` must find the binary. `cargo run` itself would build it a second
 /// time, without the features of the tests.
 fn check_default_member() -> anyhow::Result<()> {
     let metadata = run::output(&mut run::cargo(&["metadata", "--no-deps", "--format-version=1"]))?;
     let members = serde_json::from_str::<Value>(&metadata)?["workspace_default_members"].take();
     let is_kogge = members[0].as_str().is_some_and(|it| it.contains("/crates/kogge#"));
     ensure!(is_kogge && members[1].is_null(), "`cargo run` would run {members}, and not kogge");
+    Ok(())
+}
+
+/// `cargo xtask up` builds without the dev-dependencies. If one of those adds a feature to a crate,
+/// the tests compile that crate and all above it a second time.
+fn check_shared_build() -> anyhow::Result<()> {
+    let crates = |edges: &str| -> anyhow::Result<BTreeSet<String>> {
+        let mut tree = run::cargo(&["tree", "--workspace", "--prefix=none", "--format={p} {f}"]);
+        let printed = run::output(tree.args(["--edges", edges]))?;
+        Ok(printed.lines().map(|it| it.trim_end_matches(" (*)").to_owned()).collect())
+    };
+    let with_tests = crates("normal,build,dev")?;
+    let changed: Vec<String> = crates("normal,build")?.difference(&with_tests).cloned().collect();
+    ensure!(
+        changed.is_empty(),
+        "the tests add features to these crates; add the same in crates/testing/rig/Cargo.toml:\n{}",
+        changed.join("\n")
+    );
     Ok(())
 }

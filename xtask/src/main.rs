@@ -1,4 +1,6 @@
 //! `cargo xtask`: the chores of this repository that cargo does not cover.
+//!
+//! The package in `launcher` builds and starts this program.
 
 mod bench;
 mod ci;
@@ -26,6 +28,8 @@ use clap::Parser;
 #[derive(Parser)]
 #[command(name = "cargo xtask", about = "Chores of this repository")]
 enum Task {
+    /// Run `kogge up` from the build that the tests use too
+    Up,
     Test(test::Args),
     Ci(ci::Args),
     Tidy(tidy::Args),
@@ -46,6 +50,7 @@ enum Task {
 
 fn main() -> ExitCode {
     let done = match Task::parse() {
+        Task::Up => Err(anyhow::anyhow!("run this task as cargo xtask up")),
         Task::Test(args) => test::run(&args),
         Task::Ci(args) => ci::run(&args),
         Task::Tidy(args) => tidy::run(&args),

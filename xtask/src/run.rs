@@ -15,15 +15,7 @@ pub fn root() -> PathBuf {
 
 /// The cargo that runs us.
 pub fn cargo(arguments: &[&str]) -> Command {
-    let mut cargo = command(&env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments);
-    // These variables describe xtask. The build script of ring watches them, so cargo would build
-    // ring and all its dependents again.
-    for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(name);
-        }
-    }
-    cargo
+    command(&env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments)
 }
 
 pub fn command(program: &str, arguments: &[&str]) -> Command {

@@ -302,6 +302,17 @@ fn policy_that_selects_nothing_gets_a_warning_unless_its_objects_may_follow() {
     assert!(new.is_success && new.err.is_empty(), "{new:?}");
     apply("first", &secret("changed")).warns(warning);
 
+    let pair = |name: &str| {
+        format!(
+            "---\napiVersion: policy.karmada.io/v1alpha1\nkind: PropagationPolicy\n\
+             metadata: {{name: {name}}}\nspec: {{placement: {{}}, resourceSelectors: {}}}\n\
+             ---\n{{apiVersion: v1, kind: Secret, metadata: {{name: {name}}}}}\n",
+            secret(name)
+        )
+    };
+    let pairs = hub.kubectl_with("apply", ["a", "b", "c"].map(pair).concat());
+    assert!(pairs.is_success && pairs.err.is_empty(), "{pairs:?}");
+
     hub.apply("{apiVersion: v1, kind: Secret, metadata: {name: waits}}");
     wait_until(SOON, "the hub has noticed the Secret", || {
         let typo = apply("typo", &secret("wiats"));

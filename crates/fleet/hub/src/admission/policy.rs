@@ -272,12 +272,17 @@ fn selection(
     let mut parents = keys.iter().filter(is_parent);
     let is_used = selects_something
         || policies::names_parents(&policy.spec) && parents.any(|it| alone.has(cache, it));
-    let waits_for_policy = |key: &ObjectKey| {
+    let is_unbound = |key: &&ObjectKey| {
         policy.namespace.as_ref().is_none_or(|it| *it == key.namespace)
             && templates::is_template(cache, key)
             && cache.binding(key).is_none()
     };
-    let is_doubtful = !is_used && (!expects_objects || keys.iter().any(waits_for_policy));
+    // The binding of an object from the same file may still be on its way.
+    let has_no_policy = |key: &ObjectKey| {
+        cache.value(key).is_some_and(|object| policies::follow(&all, &object, None).0.is_none())
+    };
+    let mut unbound = keys.iter().filter(is_unbound).take(MAX_CHECKED);
+    let is_doubtful = !is_used && (!expects_objects || unbound.any(has_no_policy));
     is_doubtful.then(|| nothing.to_owned())
 }
 

@@ -15,7 +15,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use kogge_testkit::{kube, programs::KOGGE, skip};
 
 use self::{binaries::Targets, runner::Settings, tiers::Tier};
@@ -46,9 +46,9 @@ pub struct Args {
     /// Print the tests with their tiers, and run none
     #[arg(long)]
     list: bool,
-    /// Also print the output of tests that pass
-    #[arg(long)]
-    show_output: bool,
+    /// Run one test at a time without a time limit, and print its output at once
+    #[arg(long, alias = "nocapture")]
+    no_capture: bool,
     /// A run never stops at a failed test, so this changes nothing
     #[arg(long, hide = true)]
     no_fail_fast: bool,
@@ -82,6 +82,13 @@ impl Args {
 }
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
+    if let Some(flag) = args.names.iter().find(|it| it.starts_with('-')) {
+        bail!("{flag} is not the name of a test; cargo xtask test --help lists the flags");
+    }
+    // Cargo builds only the programs of the tests' own package.
+    if args.test.iter().any(|it| it == "real") {
+        build()?;
+    }
     let mut tests = binaries::build_and_list(&args.targets())?;
     if matches!(args.targets(), Targets::All) {
         tiers::check(&tests)?;
@@ -108,7 +115,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     for tier in args.tiers() {
         let own: Vec<_> = tests.iter().filter(|it| tiers::place(it).tier == tier).collect();
         if !own.is_empty() {
-            runs.push(runner::run(&own, &Settings { tier, shows_output: args.show_output })?);
+            runs.push(runner::run(&own, &Settings { tier, is_watched: args.no_capture })?);
         }
     }
     let has_doc_tests = !args.is_partial() && args.tiers().contains(&Tier::Ci);

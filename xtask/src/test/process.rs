@@ -1,7 +1,8 @@
 //! Runs one test in a process of its own, and measures it.
 
 use std::ffi::OsString;
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -16,11 +17,17 @@ use crate::run;
 /// A test that takes longer is killed. Its children then end by themselves.
 const TIME_LIMIT: Duration = Duration::from_mins(15);
 
+/// The time between two lines about a test that still runs.
+const REMINDER: Duration = Duration::from_mins(2);
+
 pub struct Running<'a> {
     pub test: &'a Test,
     child: Child,
     output: NamedTempFile,
+    /// Reads the output while the test runs, for a user who watches it. Such a test has no time limit.
+    watcher: Option<File>,
     stopwatch: Stopwatch,
+    next_reminder: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,9 +50,20 @@ pub struct Finished<'a> {
     pub output: String,
 }
 
+impl Finished<'_> {
+    pub fn is_over_limit(&self) -> bool {
+        self.time > TIME_LIMIT
+    }
+}
+
 impl<'a> Running<'a> {
-    pub fn start(test: &'a Test, variables: &[(&str, OsString)]) -> anyhow::Result<Self> {
+    pub fn start(
+        test: &'a Test,
+        variables: &[(&str, OsString)],
+        is_watched: bool,
+    ) -> anyhow::Result<Self> {
         let output = NamedTempFile::new()?;
+        let watcher = is_watched.then(|| output.reopen()).transpose()?;
         let mut command = Command::new(&test.program);
         command.args(["--exact", &test.name, "--nocapture"]).current_dir(&test.folder);
         // Cargo sets the first. Without the second, insta would run cargo.
@@ -54,7 +72,8 @@ impl<'a> Running<'a> {
         command.envs(variables.iter().map(|(name, value)| (name, value))).stdin(Stdio::null());
         command.stdout(output.as_file().try_clone()?).stderr(output.as_file().try_clone()?);
         let child = command.spawn().with_context(|| format!("could not start {test}"))?;
-        Ok(Self { test, child, output, stopwatch: Stopwatch::start() })
+        let stopwatch = Stopwatch::start();
+        Ok(Self { test, child, output, watcher, stopwatch, next_reminder: REMINDER })
     }
 
     /// Returns the result once the test has ended.
@@ -62,9 +81,16 @@ impl<'a> Running<'a> {
         let time = self.stopwatch.elapsed();
         // The process must stay until its times are read.
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        if waitid(WaitId::Pid(Pid::from_child(&self.child)), options)?.is_none() {
-            if time > TIME_LIMIT {
+        let has_ended = waitid(WaitId::Pid(Pid::from_child(&self.child)), options)?.is_some();
+        if let Some(watcher) = &mut self.watcher {
+            io::copy(watcher, &mut io::stderr())?;
+        }
+        if !has_ended {
+            if time > TIME_LIMIT && self.watcher.is_none() {
                 self.child.kill()?;
+            } else if time > self.next_reminder {
+                eprintln!("still running after {} min: {}", time.as_secs() / 60, self.test);
+                self.next_reminder += REMINDER;
             }
             return Ok(None);
         }
@@ -78,6 +104,14 @@ impl<'a> Running<'a> {
         }
         let verdict = verdict(status.success(), &output);
         Ok(Some(Finished { test: self.test, verdict, time, cpu, output }))
+    }
+}
+
+impl Drop for Running<'_> {
+    /// No test outlives a runner that ends with an error.
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 

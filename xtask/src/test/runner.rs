@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use kogge_testkit::{kube::SharedPlanes, wait::Stopwatch};
+use kogge_testkit::{kube::SharedPlanes, kubectl, wait::Stopwatch};
 
 use super::{
     bare::Bare,
@@ -28,7 +28,8 @@ const POLL: Duration = Duration::from_millis(5);
 
 pub struct Settings {
     pub tier: Tier,
-    pub shows_output: bool,
+    /// The user reads the output of each test while it runs.
+    pub is_watched: bool,
 }
 
 struct Runner<'a> {
@@ -41,9 +42,10 @@ struct Runner<'a> {
 
 pub fn run<'a>(tests: &[&'a Test], settings: &Settings) -> anyhow::Result<Run<'a>> {
     let bare = (settings.tier == Tier::Quick).then(Bare::new).transpose()?;
-    let variables = bare.as_ref().map(Bare::variables).unwrap_or_default();
-    let mut runner =
-        Runner { settings, slots: slots()?, variables, planes: SharedPlanes::default() };
+    let with_tools = || vec![("PATH", kubectl::path_with_helm())];
+    let variables = bare.as_ref().map_or_else(with_tools, Bare::variables);
+    let slots = if settings.is_watched { 1 } else { slots()? };
+    let mut runner = Runner { settings, slots, variables, planes: SharedPlanes::default() };
     eprintln!("\n{}: {} tests, {} at a time", settings.tier, tests.len(), runner.slots);
     let stopwatch = Stopwatch::start();
     let mut queue = tests.to_vec();
@@ -51,7 +53,7 @@ pub fn run<'a>(tests: &[&'a Test], settings: &Settings) -> anyhow::Result<Run<'a
     let mut results = runner.run_all(&queue)?;
     let failed: Vec<_> = results.iter_mut().filter(|it| it.verdict == Verdict::Failed).collect();
     if failed.len() <= MOST_SECOND_TRIES {
-        for first in failed {
+        for first in failed.into_iter().filter(|it| !it.is_over_limit()) {
             eprintln!("second try, alone: {}", first.test);
             if runner.run_all(&[first.test])?[0].verdict == Verdict::Passed {
                 first.verdict = Verdict::Flaky;
@@ -109,13 +111,13 @@ impl Runner<'_> {
     fn start<'a>(&mut self, test: &'a Test) -> anyhow::Result<Running<'a>> {
         let mut variables = self.variables.clone();
         if let Some(plane) = tiers::place(test).plane {
-            variables.extend(self.planes.lend(plane)?);
+            variables.extend(self.planes.lend(plane));
         }
-        Running::start(test, &variables)
+        Running::start(test, &variables, self.settings.is_watched)
     }
 
     fn print(&self, finished: &Finished<'_>) {
-        let shows_output = self.settings.shows_output || finished.verdict == Verdict::Failed;
+        let shows_output = finished.verdict == Verdict::Failed && !self.settings.is_watched;
         let mut text = String::new();
         // Thousands of lines for the unit tests would hide the others.
         if shows_output || finished.time >= Duration::from_secs(1) {

@@ -140,14 +140,16 @@ pub struct SharedPlanes(BTreeMap<Plane, Running>);
 
 impl SharedPlanes {
     /// Starts the servers unless they run, and returns the variable that lends them to a test.
-    /// `None` if the binary of the control plane is missing.
-    pub fn lend(&mut self, plane: Plane) -> anyhow::Result<Option<(&'static str, OsString)>> {
-        let Some(binary) = super::binary() else { return Ok(None) };
+    /// On `None` they could not start. The test then tries that itself, and reports the cause.
+    pub fn lend(&mut self, plane: Plane) -> Option<(&'static str, OsString)> {
+        let binary = super::binary()?;
         let running = match self.0.entry(plane) {
             Entry::Occupied(running) => running.into_mut(),
-            Entry::Vacant(place) => place.insert(plane.start(&binary)?),
+            Entry::Vacant(place) => {
+                place.insert(std::panic::catch_unwind(|| plane.start(&binary)).ok()?.ok()?)
+            }
         };
-        Ok(Some((plane.variable(), env::join_paths(&running.kubeconfigs)?)))
+        Some((plane.variable(), env::join_paths(&running.kubeconfigs).ok()?))
     }
 
     /// Stops all other servers.

@@ -6,9 +6,9 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use kogge_testkit::{
     browser,
     kubectl::{self, HELM_RELEASE, Version},
@@ -33,6 +33,8 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
     }
     Ok(if missing.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
+
+const NO_GO: &str = "its build needs Go 1.26, which is not installed";
 
 /// Installs a tool with the help of a temporary folder.
 type Recipe = fn(&Path) -> anyhow::Result<()>;
@@ -77,6 +79,7 @@ fn in_temporary_folder(recipe: Recipe) -> anyhow::Result<()> {
 fn newest_kubectl(dir: &Path) -> anyhow::Result<()> {
     let program = dir.join("kubectl");
     if !copy_from_path(&program, &["version", "--client"], Version::V1_37.release())? {
+        ensure!(run::exists("go", "version"), NO_GO);
         kube::compile("k8s.io/kubernetes/cmd/kubectl", &program)?;
     }
     install(&program, &Version::V1_37.cached())
@@ -96,6 +99,7 @@ fn oldest_kubectl(dir: &Path) -> anyhow::Result<()> {
 fn helm(dir: &Path) -> anyhow::Result<()> {
     let program = dir.join("helm");
     if !copy_from_path(&program, &["version"], HELM_RELEASE)? {
+        ensure!(run::exists("go", "version"), NO_GO);
         let package = format!("helm.sh/helm/v4/cmd/helm@v{HELM_RELEASE}");
         let mut go = run::command("go", &["install", "-trimpath", &package]);
         run::checked(go.env("GOBIN", dir).env("CGO_ENABLED", "0"))?;
@@ -108,12 +112,14 @@ fn helm(dir: &Path) -> anyhow::Result<()> {
 fn copy_from_path(copy: &Path, probe: &[&str], release: &str) -> anyhow::Result<bool> {
     let name = copy.file_name().context("a program has a name")?.to_string_lossy();
     let Some(found) = kubectl::on_path(&name) else { return Ok(false) };
-    let printed = run::output(&mut run::command(&name, probe)).unwrap_or_default();
-    if !names_release(&printed, release) {
-        return Ok(false);
-    }
     fs::copy(&found, copy).with_context(|| format!("could not copy {}", found.display()))?;
-    Ok(true)
+    // The copy of a wrapper may not work, although the wrapper does.
+    let printed = run::output(Command::new(copy).args(probe)).unwrap_or_default();
+    if names_release(&printed, release) {
+        return Ok(true);
+    }
+    fs::remove_file(copy)?;
+    Ok(false)
 }
 
 fn names_release(printed: &str, release: &str) -> bool {

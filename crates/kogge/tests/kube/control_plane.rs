@@ -90,7 +90,7 @@ fn a_killed_parent_leaves_no_process() {
 fn holds_a_cluster_for_its_parent() {
     let Some(report) = std::env::var_os(HOLD) else { return };
     let dir = Path::new(&report).with_file_name("cluster");
-    let options = Options { dir: Some(dir), ..Options::named("held") };
+    let options = Options { dir: Some(dir), ..Options::named("held").with_scheduler() };
     let mut cluster = Cluster::start(&kube::binary().unwrap(), &options).unwrap();
     let pids: Vec<String> = pids(&mut cluster).iter().map(u32::to_string).collect();
     fs::write(&report, pids.join(" ") + "\n").unwrap();

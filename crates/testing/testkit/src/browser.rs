@@ -36,7 +36,7 @@ pub fn script(name: &str, kogge: &Path) -> Option<Command> {
 
 /// Runs a script. Without Chromium the test counts as skipped.
 pub fn run(name: &str, kubeconfig: Option<&Path>) {
-    let Some(mut command) = skip::unless_given(script(name, &kogge_path()), MISSING) else {
+    let Some(mut command) = skip::unless(script(name, &kogge_path()), MISSING) else {
         return;
     };
     let printed = Printed::of(command.envs(kubeconfig.map(|it| ("KUBECONFIG", it))));

@@ -354,7 +354,7 @@ fn repositories_are_fetched_through_http_and_socks5_proxies() {
 #[test]
 fn ssh_connects_through_a_socks5_proxy() {
     let ssh = Command::new("ssh").arg("-V").output().ok();
-    let Some(_) = kogge_testkit::skip::unless_given(ssh, "ssh is not installed") else { return };
+    let Some(_) = kogge_testkit::skip::unless(ssh, "ssh is not installed") else { return };
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("ssh://localhost:{}/x", server.local_addr().unwrap().port());
     let greeting = std::thread::spawn(move || {

@@ -129,7 +129,7 @@ fn clients_cannot_name_series(port: &Port, api: &Api) {
 fn promtool_accepts(text: &str) {
     let mut promtool = Command::new("promtool");
     promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stderr(Stdio::piped());
-    let Some(mut child) = skip::unless_given(promtool.spawn().ok(), "promtool is missing") else {
+    let Some(mut child) = skip::unless(promtool.spawn().ok(), "promtool is missing") else {
         return;
     };
     child.stdin.take().expect("piped").write_all(text.as_bytes()).expect("written");

@@ -17,7 +17,7 @@ struct Repository(PathBuf);
 /// `None` without git or ssh-keygen.
 fn hub() -> Option<Sources> {
     let has = |program| Command::new(program).arg("-?").output().ok();
-    skip::unless_given(has("git").and(has("ssh-keygen")), "git or ssh-keygen is not installed")?;
+    skip::unless(has("git").and(has("ssh-keygen")), "git or ssh-keygen is not installed")?;
     Sources::start()
 }
 

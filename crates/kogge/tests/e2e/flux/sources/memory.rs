@@ -26,7 +26,7 @@ struct Scene {
 
 impl Scene {
     fn start() -> Option<Self> {
-        skip::unless_given(Command::new("git").arg("-v").output().ok(), "git is not installed")?;
+        skip::unless(Command::new("git").arg("-v").output().ok(), "git is not installed")?;
         let (files, repositories) = (Server::start(), TempDir::new().unwrap());
         let git = git::Server::start(repositories.path().to_owned(), None);
         let open = format!("--open-addresses={},{}", files.host(), git.address());

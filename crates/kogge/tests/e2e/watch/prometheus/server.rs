@@ -18,7 +18,7 @@ use super::files::{self, items, text};
 pub fn is_installed() -> bool {
     let runs = |program| Command::new(program).arg("--version").output().is_ok();
     let found = (runs("prometheus") && runs("promtool")).then_some(());
-    skip::unless_given(found, "it needs prometheus and promtool").is_some()
+    skip::unless(found, "it needs prometheus and promtool").is_some()
 }
 
 /// Runs promtool with a file as its last argument.

@@ -30,8 +30,8 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
     }
     // Without advisories, whose list is downloaded on every run.
     run::checked(&mut run::cargo(&["deny", "check", "licenses", "bans", "sources"]))?;
-    if run::exists("cargo-machete", "--version") {
-        run::checked(&mut run::command("cargo-machete", &[]))?;
+    if kogge_testkit::kubectl::on_path("cargo-machete").is_some() {
+        run::checked(&mut run::cargo(&["machete"]))?;
     } else {
         eprintln!("cargo-machete is not installed: unused dependencies are not checked");
     }

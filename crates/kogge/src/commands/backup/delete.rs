@@ -52,7 +52,9 @@ async fn delete(hub: &Hub, name: &str) -> anyhow::Result<()> {
     let request = hub.create(Kind::DeleteRequest, &request).await?;
     until_done(async || {
         let request = hub.get(Kind::DeleteRequest, object::name(&request)).await?;
-        if hub.get(Kind::Backup, name).await?.is_none() {
+        // The parts may go after their backup. The hub keeps the request until all are gone.
+        let is_open = request.as_ref().is_some_and(|it| it["status"]["phase"] != "Processed");
+        if !is_open && hub.get(Kind::Backup, name).await?.is_none() {
             return Ok(Some(()));
         }
         let request = request.unwrap_or_default();

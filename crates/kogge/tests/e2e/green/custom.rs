@@ -131,6 +131,9 @@ fn ready_on_one_cluster_is_not_ready() {
 #[test]
 fn stale_condition_on_one_cluster_is_not_ready() {
     let Some(it) = Custom::start("example.com", "Widget") else { return };
+    // A cluster that missed the first size would have the second as its generation 1.
+    it.report("member1", 1, "{}");
+    it.report("member2", 1, "{}");
     it.report("member3", 1, &ready(1));
     it.resize(2);
     it.report("member1", 2, &ready(2));

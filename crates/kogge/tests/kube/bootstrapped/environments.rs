@@ -19,7 +19,8 @@ fn clusters_that_differ_are_adopted_as_instances() {
     let Some(helm) = helm_or_skip() else { return };
     let dir = tempfile::tempdir().unwrap();
     let Some(fleet) = Hub::or_skip(&[]) else { return };
-    let (hub, git) = (&fleet.api, &dir.path().join("repository"));
+    let hub = &fleet.api;
+    let git = &dir.path().join("repository");
     create_repository(git);
     for name in CLUSTERS {
         let own = format!("shop\nimages: [{{name: nginx, newTag: {name}}}]");

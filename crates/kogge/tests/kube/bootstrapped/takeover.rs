@@ -13,7 +13,8 @@ fn clusters_of_flux_are_adopted_without_restarts() {
     let Some(helm) = helm_or_skip() else { return };
     let dir = tempfile::tempdir().unwrap();
     let Some(fleet) = Hub::or_skip(&[]) else { return };
-    let (hub, repository) = (&fleet.api, &dir.path().join("repository"));
+    let hub = &fleet.api;
+    let repository = &dir.path().join("repository");
     create_repository(repository);
     let real = start_clusters((&binary, &helm), repository, ["any"; 2]);
     let members = real.each_ref().map(|it| &it.0);

@@ -131,7 +131,8 @@ fn follower_beyond_the_compaction_ends_watches_and_rights() {
         .kubectl("create rolebinding reader --clusterrole=view --serviceaccount=default:reader")
         .ok();
     let token = rig.api.kubectl("create token reader").ok();
-    let (own, port) = (&rig.hubs[follower].api, rig.hubs[follower].port);
+    let own = &rig.hubs[follower].api;
+    let port = rig.hubs[follower].port;
     let as_reader = |line: &str| {
         let mut command =
             kubectl::command(&own.kubectl_binary, &own.kubeconfig.with_file_name("none"));

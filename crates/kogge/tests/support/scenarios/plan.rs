@@ -118,7 +118,8 @@ pub fn policy(clusters: &[&str], more: &str) -> String {
 }
 
 pub fn run(hub: &Api, members: &[Api; 2]) {
-    let (fleet, both) = (Planned { hub, members, namespace: "planned" }, ["member1", "member2"]);
+    let fleet = Planned { hub, members, namespace: "planned" };
+    let both = ["member1", "member2"];
     let text = fleet.check_apply(&(app("1", "hunter1") + &policy(&both, "") + MIRROR));
     assert_has(&text, "member1, member2\n  + create namespace/planned\n");
     assert_has(&hub.kogge("plan -f plan.yaml --exit-code").ok(), "No changes.");

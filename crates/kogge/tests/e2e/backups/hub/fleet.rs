@@ -57,7 +57,8 @@ fn restores_reach_another_cluster_and_the_hub(setup: &Vault, us: &Api) {
 }
 
 fn tenants_get_neither_files_nor_the_users_of_backups(setup: &Vault) {
-    let (hub, marker) = (&setup.hub.api, format!("get --raw {FILES}?name=velero-backup.json"));
+    let hub = &setup.hub.api;
+    let marker = format!("get --raw {FILES}?name=velero-backup.json");
     assert!(hub.kubectl(&marker).ok().contains("Completed"));
     hub.kubectl(format!("get --raw {FILES}?name=other")).fails("NotFound");
     hub.kubectl(format!("get --raw {FILES}?name=../all/velero-backup.json")).fails("BadRequest");

@@ -73,7 +73,8 @@ fn veleros_objects_outside_kogge_system_are_placed_unchanged() {
     let store = earlier.data().join("hub/store");
     tokio::runtime::Runtime::new().unwrap().block_on(write_earlier_store(&store));
     let setup = Vault::of(earlier.hub());
-    let (hub, eu) = (&setup.hub.api, setup.join("eu"));
+    let hub = &setup.hub.api;
+    let eu = setup.join("eu");
     hub.apply(POLICY);
     check_spec(&eu.api, "schedules.velero.io", &schedule_spec());
 

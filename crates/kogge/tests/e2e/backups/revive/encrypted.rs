@@ -105,7 +105,8 @@ fn author() -> Author {
 
 /// Adds a ConfigMap to Git. Returns its revisions on the clusters.
 fn commit_news(fleet: &Installation) -> [u64; 2] {
-    let (hub, repository) = (&fleet.hub.api, fleet.path("repository"));
+    let hub = &fleet.hub.api;
+    let repository = fleet.path("repository");
     let news = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: news, namespace: shop}\n";
     fs::write(repository.join("news.yaml"), news).unwrap();
     commit_all(&repository, "news", &author(), pulled::now()).unwrap();
@@ -120,7 +121,8 @@ fn commit_news(fleet: &Installation) -> [u64; 2] {
 
 /// Creates the shop on the hub, and a till on `asia` without the hub. Returns the robot's token.
 fn deploy(fleet: &Installation, asia: &Api) -> String {
-    let (hub, repository) = (&fleet.hub.api, fleet.path("repository"));
+    let hub = &fleet.hub.api;
+    let repository = fleet.path("repository");
     let web = deployment("web", 2);
     init_with(&repository, &[("web.yaml", &web)], "first", &author(), pulled::now()).unwrap();
     let objects = OBJECTS.replace("REPOSITORY", repository.to_str().unwrap());

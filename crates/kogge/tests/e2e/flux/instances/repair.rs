@@ -41,7 +41,8 @@ fn agent_repairs_instances_without_the_hub() {
     let mut running = start(&fleet.local_token("eu"));
     running.wait_log("eu is a member of the fleet", SOON);
 
-    let (hub, repository) = (&fleet.api, dir.path().join("site"));
+    let hub = &fleet.api;
+    let repository = dir.path().join("site");
     let files = [("site.yaml", config_map("site")), ("old.yaml", config_map("old"))];
     let files = files.each_ref().map(|it| (it.0, it.1.as_str()));
     init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();

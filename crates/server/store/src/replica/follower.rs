@@ -34,6 +34,14 @@ enum Next {
     TakeOver,
 }
 
+/// The result of an attempt to take over.
+enum Election {
+    Won,
+    /// Another replica has committed first.
+    Lost,
+    Failed,
+}
+
 struct Follower<'a> {
     common: &'a Common,
     tip: Tip,
@@ -59,8 +67,12 @@ pub(super) async fn follow(common: &Common, tip: Tip) -> Result<Tip, ReplicaErro
         match next {
             Next::Reopen => {}
             Next::Reload => it.reload().await?,
-            Next::TakeOver if it.take_over().await => return Ok(it.tip),
-            Next::TakeOver => sleep(POLL).await,
+            Next::TakeOver => match it.take_over().await {
+                Election::Won => return Ok(it.tip),
+                // Until this replica has read the winner's commit, it forwards to the old leader.
+                Election::Lost => {}
+                Election::Failed => sleep(POLL).await,
+            },
         }
     }
 }
@@ -227,9 +239,9 @@ impl Follower<'_> {
         Ok(())
     }
 
-    async fn take_over(&mut self) -> bool {
+    async fn take_over(&mut self) -> Election {
         if self.common.is_shutting_down.load(Ordering::Relaxed) {
-            return false;
+            return Election::Failed;
         }
         let Common { journal, me, keys, now, .. } = self.common;
         let (next, sent) = (self.tip.head.next(), Moment::now(*now));
@@ -239,12 +251,14 @@ impl Follower<'_> {
             Ok(()) => {
                 self.common.set_current(sent);
                 self.common.advance(&self.tip.head, Role::Leader);
-                return true;
+                Election::Won
             }
-            Err(Failed::Superseded { .. }) => {}
-            Err(Failed::Refused(reason) | Failed::Unknown(reason)) => self.log(reason),
+            Err(Failed::Superseded { .. }) => Election::Lost,
+            Err(Failed::Refused(reason) | Failed::Unknown(reason)) => {
+                self.log(reason);
+                Election::Failed
+            }
         }
-        false
     }
 
     async fn pause(&mut self, reason: String) -> Next {

@@ -49,6 +49,19 @@ async fn follower_takes_over_only_after_the_permit_has_ended() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn loser_of_an_election_follows_the_winner_at_once() {
+    let (leader, first) = pair().await;
+    let second = Node::start(&leader.link, "c", Keys::default()).await;
+    assert!(!second.leads_within(1_000).await);
+    leader.store.leave();
+    for node in [&first, &second] {
+        let mut standing = node.store.standing();
+        let next_term = standing.wait_for(|it| it.term == 2);
+        assert!(timeout(Duration::from_millis(50), next_term).await.is_ok());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn leader_that_leaves_is_replaced_at_once() {
     let (leader, follower) = pair().await;
     leader.store.leave();

@@ -71,6 +71,8 @@ pub(super) enum Effect {
     DeleteAdopted(String),
     /// Discards the reports of an agent that dialled the hub.
     DiscardReports,
+    /// Drops the last state of the deleted Cluster with this uid.
+    ForgetDeleted(String),
     StopAgent,
     /// Records in a Secret which server its credentials are for.
     RecordEndpoint(Unrecorded),
@@ -112,7 +114,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     } else if wanted.is_some() && is_reachable_again(seen) {
         effects.push(Effect::RenewConnections);
     }
-    effects.extend(seen.deleted.iter().flat_map(|it| clean_up(seen, it)));
+    effects.extend(seen.deleted.iter().flat_map(|it| handle_deletion(seen, it)));
     effects.extend(recovery::adoption(seen));
     if let Some(cluster) = &seen.cluster {
         let uid = seen.state.as_ref().map_or("", |it| it.uid.as_str());
@@ -153,11 +155,21 @@ fn is_approved(seen: &Observed) -> bool {
     seen.held.is_some() && approval.is_some_and(|it| it == "true")
 }
 
+fn handle_deletion(seen: &Observed, deleted: &Cluster) -> Vec<Effect> {
+    let uid = &deleted.metadata.uid;
+    let mut effects = match &seen.cluster {
+        // The Cluster was deleted after this run had read it. The next run cleans up.
+        Some(cluster) if cluster.metadata.uid == *uid => return Vec::new(),
+        // The cluster has joined again, and needs its Secret.
+        Some(_) => Vec::new(),
+        None => clean_up(deleted),
+    };
+    effects.push(Effect::ForgetDeleted(uid.clone()));
+    effects
+}
+
 /// Cleans up after a deleted Cluster. The event names everything that stays behind.
-fn clean_up(seen: &Observed, deleted: &Cluster) -> Vec<Effect> {
-    if seen.cluster.is_some() {
-        return Vec::new();
-    }
+fn clean_up(deleted: &Cluster) -> Vec<Effect> {
     let name = &deleted.metadata.name;
     if deleted.spec.sync_mode == SyncMode::Pull {
         let message = format!(

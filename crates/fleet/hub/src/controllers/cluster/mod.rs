@@ -172,6 +172,10 @@ impl ClusterController {
                     self.reports.forget_cluster(&key.name);
                 }
                 Effect::DiscardReports => self.reports.forget_cluster(&key.name),
+                Effect::ForgetDeleted(uid) => {
+                    let mut deleted = locks::lock(&self.deleted);
+                    deleted.retain(|_, it| object::uid(it) != uid);
+                }
                 Effect::RecordEndpoint(it) => self.record_endpoint(&it).await?,
                 Effect::StartAgent(access) => self.start(key, access).await?,
                 Effect::ApproveDeletions => {
@@ -205,7 +209,6 @@ impl ClusterController {
                 Effect::SetStatus(status) => self.set_status(stored, &status).await?,
             }
         }
-        locks::lock(&self.deleted).remove(&key.name);
         Ok(())
     }
 

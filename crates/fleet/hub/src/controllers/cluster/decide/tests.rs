@@ -181,10 +181,24 @@ fn check_clean_up(secret: Option<(&str, &str)>, removed: bool, part: &str) {
     let effects = decide(&gone).effects;
     let is_removal = |it: &Effect| matches!(it, Effect::RemoveSecret(_));
     assert_eq!(effects.iter().any(is_removal), removed, "{effects:?}");
-    let Some(Effect::RecordEvent { message, .. }) = effects.last() else { panic!("{effects:?}") };
+    let [.., Effect::RecordEvent { message, .. }, Effect::ForgetDeleted(_)] = &effects[..] else {
+        panic!("{effects:?}")
+    };
     assert!(message.contains("kogge-system") && message.contains(part), "{message}");
-    let back = Observed { cluster: Some(named("eu")), ..gone };
+    let mut successor = named("eu");
+    successor.metadata.uid = "another".into();
+    let back = Observed { cluster: Some(successor), ..gone };
     assert!(!decide(&back).effects.iter().any(is_removal), "it joined again");
+}
+
+#[test]
+fn deletion_during_a_run_is_left_to_the_next_run() {
+    let mut seen = cluster(Ok(()));
+    assert_eq!(play(&mut seen), []);
+    seen.deleted = seen.cluster.clone();
+    assert_eq!(play(&mut seen), []);
+    seen.cluster = None;
+    assert!(matches!(play(&mut seen).last(), Some(Effect::ForgetDeleted(_))));
 }
 
 #[test]
@@ -249,7 +263,7 @@ fn reports_of_a_dialling_agent_are_discarded_with_its_cluster() {
     seen.deleted = seen.cluster.take();
     let effects = play(&mut seen);
     assert!(
-        matches!(&effects[..], [Effect::DiscardReports, Effect::RecordEvent { .. }]),
+        matches!(&effects[..], [Effect::DiscardReports, Effect::RecordEvent { .. }, _]),
         "{effects:?}"
     );
 }

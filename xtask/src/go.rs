@@ -8,12 +8,21 @@ use anyhow::{Context as _, ensure};
 
 use crate::run;
 
+/// Fails if Go is missing for the build of a program.
+pub fn require(program: &str) -> anyhow::Result<()> {
+    ensure!(
+        run::exists("go", "version"),
+        "the build of {program} needs Go 1.26, which is not installed"
+    );
+    Ok(())
+}
+
 /// A writable copy of a Go module. `go install` refuses modules that replace others.
 pub struct Module(tempfile::TempDir);
 
 impl Module {
     pub fn copy(name: &str, version: &str) -> anyhow::Result<Self> {
-        ensure!(run::exists("go", "version"), "Go is not installed: {name} needs Go 1.26");
+        require(name)?;
         let module = Self(tempfile::tempdir_in(kogge_testkit::cache::root())?);
         let release = format!("{name}@{version}");
         let found = run::output(&mut module.go(&["mod", "download", "-json", &release]))?;

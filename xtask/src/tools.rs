@@ -8,14 +8,14 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use kogge_testkit::{
     browser,
     kubectl::{self, HELM_RELEASE, Version},
     s3,
 };
 
-use crate::{kube, run};
+use crate::{go, kube, run};
 
 /// Fetch kubectl 1.37, kubectl 1.33, helm, Playwright and moto for the tests, once
 #[derive(clap::Args)]
@@ -33,8 +33,6 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
     }
     Ok(if missing.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
-
-const NO_GO: &str = "its build needs Go 1.26, which is not installed";
 
 /// Installs a tool with the help of a temporary folder.
 type Recipe = fn(&Path) -> anyhow::Result<()>;
@@ -79,7 +77,7 @@ fn in_temporary_folder(recipe: Recipe) -> anyhow::Result<()> {
 fn newest_kubectl(dir: &Path) -> anyhow::Result<()> {
     let program = dir.join("kubectl");
     if !copy_from_path(&program, &["version", "--client"], Version::V1_37.release())? {
-        ensure!(run::exists("go", "version"), NO_GO);
+        go::require("kubectl")?;
         kube::compile("k8s.io/kubernetes/cmd/kubectl", &program)?;
     }
     install(&program, &Version::V1_37.cached())
@@ -99,7 +97,7 @@ fn oldest_kubectl(dir: &Path) -> anyhow::Result<()> {
 fn helm(dir: &Path) -> anyhow::Result<()> {
     let program = dir.join("helm");
     if !copy_from_path(&program, &["version"], HELM_RELEASE)? {
-        ensure!(run::exists("go", "version"), NO_GO);
+        go::require("helm")?;
         let package = format!("helm.sh/helm/v4/cmd/helm@v{HELM_RELEASE}");
         let mut go = run::command("go", &["install", "-trimpath", &package]);
         run::checked(go.env("GOBIN", dir).env("CGO_ENABLED", "0"))?;

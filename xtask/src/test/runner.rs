@@ -92,9 +92,12 @@ impl Runner<'_> {
                 let Some(finished) = running[index].finished()? else { continue };
                 running.remove(index);
                 self.print(&finished);
+                if tiers::place(finished.test).plane.is_some() {
+                    let unfinished = queue.iter().copied().chain(running.iter().map(|it| it.test));
+                    let needed = unfinished.filter_map(|it| tiers::place(it).plane);
+                    self.planes.retain(&needed.collect());
+                }
                 results.push(finished);
-                let unfinished = queue.iter().copied().chain(running.iter().map(|it| it.test));
-                self.planes.retain(&unfinished.filter_map(|it| tiers::place(it).plane).collect());
             }
         }
         Ok(results)

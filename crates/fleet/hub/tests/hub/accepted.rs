@@ -5,10 +5,10 @@ use std::sync::Arc;
 use http::{Method, Request};
 use http_body_util::{BodyExt as _, Full};
 use kogge_apiserver::User;
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{SOON, wait_until_async};
 use serde_json::{Value, json};
 
-use crate::common::{Fleet, SOON};
+use crate::local::LocalHub;
 
 const PROTECTED: &str = "resourcetemplate.karmada.io/deletion-protected";
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/shop/deployments";
@@ -41,7 +41,7 @@ impl Answer {
     }
 }
 
-impl Fleet {
+impl LocalHub {
     /// Starts a hub with the namespace `shop`.
     async fn with_shop() -> Self {
         let it = Self::start().await;
@@ -113,7 +113,7 @@ fn policy(name: &str, spec: &Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_write_of_an_unselected_object_causes_a_warning() {
-    let fleet = Fleet::with_shop().await;
+    let fleet = LocalHub::with_shop().await;
     let nowhere = "so it stays on the hub and runs nowhere";
     let none = json!({});
     fleet.post(DEPLOYMENTS, &deployment("created", &none)).await.warns(201, nowhere);
@@ -144,7 +144,7 @@ async fn every_write_of_an_unselected_object_causes_a_warning() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn protected_object_is_deleted_only_without_its_label() {
-    let fleet = Fleet::with_shop().await;
+    let fleet = LocalHub::with_shop().await;
     let label = json!({ PROTECTED: "Always" });
     fleet.post(DEPLOYMENTS, &deployment("bank", &label)).await;
     fleet.post(DEPLOYMENTS, &deployment("web", &json!({}))).await;
@@ -178,7 +178,7 @@ async fn protected_object_is_deleted_only_without_its_label() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn policy_with_an_unknown_cluster_is_accepted_with_a_warning() {
-    let fleet = Fleet::with_shop().await;
+    let fleet = LocalHub::with_shop().await;
     let typo = json!({"placement": {"clusterAffinity": {"clusterNames": ["member9"]}},
         "schedulePriority": {"priorityClassSource": "KubePriorityClass", "priorityClassName": "x"}});
     let taken = fleet.post(POLICIES, &policy("typo", &typo)).await;
@@ -203,7 +203,7 @@ async fn policy_with_an_unknown_cluster_is_accepted_with_a_warning() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn contradictions_are_refused_with_the_field_and_the_reason() {
-    let fleet = Fleet::with_shop().await;
+    let fleet = LocalHub::with_shop().await;
     let group = json!({"affinityName": "near", "clusterNames": ["eu"]});
     let both = json!({"placement": {"clusterAffinity": {}, "clusterAffinities": [group]}});
     let refused = fleet.post(POLICIES, &policy("both", &both)).await;

@@ -7,10 +7,10 @@ use http_body_util::Full;
 use kogge_apiserver::User;
 use kogge_hub::Hub;
 use kogge_store::{Change, Embedded, Expect, Op, Store};
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{SOON, wait_until_async};
 use serde_json::json;
 
-use crate::common::{Fleet, SOON, now};
+use crate::local::{LocalHub, now};
 
 /// A policy for all ConfigMaps with a field that is nested too deeply for any JSON parser.
 fn policy() -> String {
@@ -37,6 +37,6 @@ async fn hub_starts_with_a_policy_that_is_nested_too_deeply() {
     let key = "/policy.karmada.io/clusterpropagationpolicies/all";
     let op = Op { key: key.into(), expect: Expect::Absent, change: Change::Put(policy().into()) };
     store.txn(vec![op]).await.unwrap();
-    let fleet = Fleet::start_with(store, now).await;
+    let fleet = LocalHub::start_with(store, now).await;
     wait_until_async(SOON, "the policy selects", async || is_placed(&fleet.hub).await).await;
 }

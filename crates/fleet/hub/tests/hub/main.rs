@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod accepted;
-mod common;
 mod deep;
+mod local;
 mod rights;
 mod stays;

@@ -28,13 +28,13 @@ fn now() -> Timestamp {
 }
 
 /// A scripted hub. Tests send its messages and read the agent's reports.
-pub struct Hub {
+pub struct ScriptedHub {
     sender: Mutex<mpsc::UnboundedSender<Desired>>,
     receiver: Mutex<Option<mpsc::UnboundedReceiver<Desired>>>,
     pub reports: Mutex<Vec<Report>>,
 }
 
-impl Hub {
+impl ScriptedHub {
     fn new(id: &str) -> Arc<Self> {
         let (sender, receiver) = mpsc::unbounded_channel();
         let (sender, receiver) = (Mutex::new(sender), Mutex::new(Some(receiver)));
@@ -77,7 +77,7 @@ impl Hub {
     }
 }
 
-struct Link(Arc<Hub>);
+struct Link(Arc<ScriptedHub>);
 
 impl HubLink for Link {
     fn desired(&self) -> BoxStream<'static, Desired> {
@@ -97,7 +97,7 @@ impl HubLink for Link {
 
 /// An agent that runs until it is dropped.
 pub struct Agent {
-    pub hub: Arc<Hub>,
+    pub hub: Arc<ScriptedHub>,
     _stop: watch::Sender<()>,
     task: JoinHandle<()>,
 }
@@ -108,7 +108,7 @@ impl Agent {
     }
 
     pub fn start_for(hub: &str, client: Client) -> Self {
-        let hub = Hub::new(hub);
+        let hub = ScriptedHub::new(hub);
         let (stop, stopped) = watch::channel(());
         let config = kogge_agent::Config {
             cluster: "member1".into(),

@@ -3,11 +3,12 @@
 use futures::StreamExt as _;
 use kogge_client::{Client, DeleteOptions, Error};
 use kogge_hub::{GossipOptions, pull::GOSSIP_PATH};
+use kogge_testkit::SOON;
 use serde_json::json;
 
-use super::fleet::{CLUSTER, Fleet, SOON};
+use crate::local::{CLUSTER, LocalHub};
 
-async fn remove(fleet: &Fleet, cluster: &str) {
+async fn remove(fleet: &LocalHub, cluster: &str) {
     let clusters = fleet.resource(CLUSTER, "Cluster").await;
     fleet.admin.delete(&clusters, "", cluster, &DeleteOptions::default()).await.unwrap();
 }
@@ -19,7 +20,7 @@ async fn refusal(agent: &Client, path: &str) -> Error {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agent_of_a_removed_cluster_reads_nothing() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     fleet.cluster("eu", "eu-id").await;
     let (_serving, url) = fleet.listen().await;
     let gossip = GossipOptions {
@@ -52,7 +53,7 @@ async fn agent_of_a_removed_cluster_reads_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn open_stream_ends_when_its_cluster_leaves() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     fleet.cluster("eu", "eu-id").await;
     let policy = json!({"apiVersion": "policy.karmada.io/v1alpha1",
         "kind": "ClusterPropagationPolicy", "metadata": {"name": "all"},

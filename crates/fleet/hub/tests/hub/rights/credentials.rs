@@ -7,7 +7,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_apiserver::User;
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{SOON, wait_until_async};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -15,7 +15,7 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::fleet::{CLUSTER, Fleet, SOON};
+use crate::local::{CLUSTER, LocalHub};
 
 /// An HTTP server that answers 401 and keeps all requests.
 struct Server {
@@ -60,7 +60,7 @@ fn cluster(name: &str, server: &Server, namespace: &str, secret: &str) -> Value 
             "secretRef": {"namespace": namespace, "name": secret}}})
 }
 
-async fn patch(fleet: &Fleet, name: &str, spec: Value) {
+async fn patch(fleet: &LocalHub, name: &str, spec: Value) {
     let clusters = fleet.resource(CLUSTER, "Cluster").await;
     let patch = json!({ "spec": spec });
     fleet.admin.merge(&clusters, "", name, None, &patch).await.unwrap();
@@ -68,7 +68,7 @@ async fn patch(fleet: &Fleet, name: &str, spec: Value) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_gets_no_secret_of_another_namespace() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     let server = Server::start().await;
     fleet.create(&secret("default", "bank", "t0p-s3cret")).await.unwrap();
     fleet.create(&cluster("eu", &server, "default", "bank")).await.unwrap();
@@ -79,7 +79,7 @@ async fn cluster_gets_no_secret_of_another_namespace() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn token_is_sent_only_to_its_own_endpoint() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     let (first, second) = (Server::start().await, Server::start().await);
     fleet.create(&secret("kogge-system", "cluster-eu", "f1rst-token")).await.unwrap();
     fleet.create(&cluster("eu", &first, "kogge-system", "cluster-eu")).await.unwrap();
@@ -110,7 +110,7 @@ async fn token_is_sent_only_to_its_own_endpoint() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn user_must_be_able_to_read_a_secret_to_name_it_in_a_cluster_or_federation() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     let server = Server::start().await;
     fleet.create(&secret("kogge-system", "git", "g1t-token")).await.unwrap();
     let rbac = "rbac.authorization.k8s.io";
@@ -147,7 +147,7 @@ async fn user_must_be_able_to_read_a_secret_to_name_it_in_a_cluster_or_federatio
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tenant_cannot_give_its_namespace_more_rights_on_clusters() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}});
     fleet.create(&namespace).await.unwrap();
     let rbac = "rbac.authorization.k8s.io";
@@ -172,7 +172,7 @@ async fn tenant_cannot_give_its_namespace_more_rights_on_clusters() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clusters_of_the_last_release_keep_their_secrets() {
     let server = Server::start().await;
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     fleet.create(&secret("default", "old", "0ld-token")).await.unwrap();
     let mut older = cluster("eu", &server, "default", "old");
     // The hub sends nothing to a cluster that it does not dial.
@@ -184,7 +184,7 @@ async fn clusters_of_the_last_release_keep_their_secrets() {
     let namespaces = fleet.resource("v1", "Namespace").await;
     let older = json!({"metadata": {"annotations": {"kogge.dev/rights-recorded": null}}});
     fleet.admin.merge(&namespaces, "", "kube-system", None, &older).await.unwrap();
-    let fleet = Fleet::start_with(fleet.stop(), super::fleet::now).await;
+    let fleet = LocalHub::start_with(fleet.stop(), crate::local::now).await;
     wait_until_async(SOON, "its server gets it", async || {
         server.received("0ld-token").then_some(())
     })

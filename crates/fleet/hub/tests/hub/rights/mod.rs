@@ -3,7 +3,6 @@
 
 mod certificates;
 mod credentials;
-mod fleet;
 mod reports;
 mod requests;
 mod routes;

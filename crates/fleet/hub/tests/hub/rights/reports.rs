@@ -2,10 +2,10 @@
 
 use kogge_client::Client;
 use kogge_model::object;
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{SOON, wait_until_async};
 use serde_json::{Value, json};
 
-use super::fleet::{Fleet, SOON};
+use crate::local::LocalHub;
 
 async fn send(agent: &Client, cluster: &str, reports: &Value) {
     let path = format!("/kogge/v1/clusters/{cluster}/reports");
@@ -27,7 +27,7 @@ fn report(reason: &str, numbers: std::ops::Range<usize>) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flood_of_reports_causes_few_short_events() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     fleet.cluster("eu", "eu-id").await;
     fleet.cluster("us", "us-id").await;
     let autoscaler = json!({"apiVersion": "autoscaling/v1beta2", "kind": "ClusterAutoscaler",

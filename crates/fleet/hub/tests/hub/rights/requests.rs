@@ -6,13 +6,13 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_apiserver::User;
 use kogge_client::{DeleteOptions, Fault};
 use kogge_hub::pull::CLUSTERS;
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{SOON, wait_until_async};
 
-use super::fleet::{Fleet, SOON, answer, now, request, requests};
+use crate::local::{LocalHub, answer, now, request, requests};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn token_gives_one_certificate_even_if_the_request_is_created_again() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     fleet.cluster("victim", "victim-id").await;
     let holder = fleet.token("abcdef").await;
     holder.create(&requests(), &request("mine", "eu", "eu-id")).await.unwrap();
@@ -31,7 +31,7 @@ async fn token_gives_one_certificate_even_if_the_request_is_created_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_of_agents_are_limited_in_signer_size_and_rate() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     let holder = fleet.token("abcdef").await;
     let mut foreign = request("foreign", "eu", "eu-id");
     foreign["spec"]["signerName"] = "kubernetes.io/kube-apiserver-client".into();
@@ -54,7 +54,7 @@ async fn requests_of_agents_are_limited_in_signer_size_and_rate() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_is_readable_only_by_its_creator() {
-    let fleet = Fleet::start().await;
+    let fleet = LocalHub::start().await;
     let holder = fleet.token("abcdef").await;
     holder.create(&requests(), &request("mine", "eu", "eu-id")).await.unwrap();
     holder.get(&requests(), "", "mine").await.unwrap();
@@ -76,7 +76,8 @@ fn later() -> Timestamp {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unanswered_requests_are_removed_after_a_day() {
-    let fleet = Fleet::start_with(std::sync::Arc::new(kogge_store::Embedded::in_memory()), later);
+    let fleet =
+        LocalHub::start_with(std::sync::Arc::new(kogge_store::Embedded::in_memory()), later);
     let fleet = fleet.await;
     let mut foreign = request("foreign", "eu", "eu-id");
     foreign["spec"]["signerName"] = "example.com/signer".into();
@@ -85,7 +86,7 @@ async fn unanswered_requests_are_removed_after_a_day() {
     // The next start checks all stored requests.
     let store = fleet.stop();
     AHEAD.store(25, Ordering::Relaxed);
-    let fleet = Fleet::start_with(store, later).await;
+    let fleet = LocalHub::start_with(store, later).await;
     wait_until_async(SOON, "the request is gone", async || {
         let found = fleet.admin.get(&requests(), "", "foreign").await;
         found.is_err_and(|it| it.is_not_found()).then_some(())

@@ -2,14 +2,14 @@
 
 use kogge_apiserver::serve::Serving;
 use kogge_client::Client;
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{SOON, wait_until_async};
 use serde_json::{Value, json};
 
-use super::fleet::{Fleet, SOON};
+use crate::local::LocalHub;
 
 /// A hub, and a caller without roles. The caller is the agent of the cluster `eu`.
-async fn start() -> (Fleet, Client, Serving) {
-    let fleet = Fleet::start().await;
+async fn start() -> (LocalHub, Client, Serving) {
+    let fleet = LocalHub::start().await;
     fleet.cluster("eu", "eu-id").await;
     let (serving, url) = fleet.listen().await;
     let caller = fleet.agent(&url, "eu", "eu-id").await;
@@ -17,7 +17,7 @@ async fn start() -> (Fleet, Client, Serving) {
 }
 
 /// Gives the caller a right in a namespace, or everywhere if that is empty.
-async fn grant(fleet: &Fleet, namespace: &str, verb: &str, group: &str, resource: &str) {
+async fn grant(fleet: &LocalHub, namespace: &str, verb: &str, group: &str, resource: &str) {
     let version = "rbac.authorization.k8s.io/v1";
     let kind = if namespace.is_empty() { "ClusterRole" } else { "Role" };
     let name = format!("{verb}-{}", resource.replace('/', "-"));

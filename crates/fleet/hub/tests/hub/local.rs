@@ -16,12 +16,11 @@ use kogge_hub::{
 };
 use kogge_model::{Resource, object};
 use kogge_store::{Embedded, Store};
-use kogge_testkit::wait_until_async;
+use kogge_testkit::{SOON, wait_until_async};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 
-pub const SOON: Duration = Duration::from_mins(1);
 pub const CLUSTER: &str = "cluster.karmada.io/v1alpha1";
 
 #[expect(clippy::disallowed_methods, reason = "a test is its own main")]
@@ -29,7 +28,8 @@ pub fn now() -> Timestamp {
     Timestamp::now()
 }
 
-pub struct Fleet {
+/// The hub as a library, for tests that call its server as any user.
+pub struct LocalHub {
     /// Has every right.
     pub admin: Client,
     pub hub: Hub,
@@ -38,7 +38,7 @@ pub struct Fleet {
     dir: TempDir,
 }
 
-impl Fleet {
+impl LocalHub {
     pub async fn start() -> Self {
         Self::start_with(Arc::new(Embedded::in_memory()), now).await
     }

@@ -7,15 +7,9 @@
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
-#[allow(dead_code, reason = "tests use the rest of it")]
-#[path = "../tests/support/wire.rs"]
-mod wire;
-
 use std::{
     collections::BTreeMap,
     fs,
-    path::Path,
-    process::Command,
     time::{Duration, Instant},
 };
 
@@ -26,10 +20,8 @@ use kogge_client::{
     watch::{Scope, WatchEvent, watch},
 };
 use kogge_model::{Resource, object};
-use kogge_testkit::{Process, process::Leash};
+use kogge_testkit::{Api, Fleet, Wire};
 use serde_json::{Value, json};
-
-use self::wire::Wire;
 
 const TEMPLATES: usize = 2_000;
 const MEMBERS: [&str; 4] = ["member1", "member2", "member3", "member4"];
@@ -46,23 +38,23 @@ fn main() -> anyhow::Result<()> {
     // `cargo bench` itself adds `--bench`.
     let given = std::env::args().skip(1).find(|it| !it.starts_with('-'));
     let templates = given.map_or(Ok(TEMPLATES), |it| it.parse()).context("not a number")?;
-    tokio::runtime::Runtime::new()?.block_on(measure(templates))
+    let running = Fleet::start(&[&format!("--members={}", MEMBERS.len())]);
+    let wire = running.wire(DEAD);
+    running.hub.annotate(["cluster", DEAD], "kogge.dev/dead-after=2s");
+    tokio::runtime::Runtime::new()?.block_on(measure(&running, &wire, templates))
 }
 
-async fn measure(templates: usize) -> anyhow::Result<()> {
-    let dir = tempfile::tempdir()?;
-    let mut process = start(dir.path())?;
-    let kubeconfig = fs::read_to_string(dir.path().join("fleet/kubeconfig"))?;
-    let hub = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
+async fn client(api: &Api) -> anyhow::Result<Client> {
+    Ok(kogge_client::from_kubeconfig(&fs::read_to_string(&api.kubeconfig)?, None).await?)
+}
+
+async fn measure(running: &Fleet, wire: &Wire, templates: usize) -> anyhow::Result<()> {
     let mut members = Vec::new();
     for name in MEMBERS {
-        let direct =
-            fs::read_to_string(dir.path().join(format!("fleet/members/{name}/kubeconfig")))?;
-        members.push(kogge_client::from_kubeconfig(&direct, None).await?);
+        members.push(client(&running.member(name)).await?);
     }
-    let fleet = Fleet { hub, members };
+    let fleet = Clients { hub: client(&running.hub).await?, members };
     fleet.grow(templates).await?;
-    let wire = fleet.wire().await?;
     fleet.fill(templates).await?;
     tokio::time::sleep(REST).await;
 
@@ -81,30 +73,19 @@ async fn measure(templates: usize) -> anyhow::Result<()> {
     print("dead -> decided to run elsewhere", dead, &departed);
     print("dead -> applied elsewhere", dead, &there);
     print("dead -> available elsewhere", dead, &running);
-    fleet.events(templates, dead).await?;
-    process.kill()?;
-    Ok(())
-}
-
-fn start(dir: &Path) -> anyhow::Result<Process> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kogge"));
-    command.args(["up", "--port", "0", "--members", &MEMBERS.len().to_string(), "--data-dir"]);
-    command.arg(dir.join("fleet"));
-    let mut process = Process::spawn("up", command, &dir.join("up.log"), Leash::Watchdog)?;
-    process.wait_log("The fleet is ready", TIMEOUT);
-    Ok(process)
+    fleet.events(templates, dead).await
 }
 
 fn deployments() -> Resource {
     Resource::deployments()
 }
 
-struct Fleet {
+struct Clients {
     hub: Client,
     members: Vec<Client>,
 }
 
-impl Fleet {
+impl Clients {
     /// Gives each member nodes for all Deployments, and deletes the autoscaler, which would remove
     /// them.
     async fn grow(&self, templates: usize) -> anyhow::Result<()> {
@@ -124,21 +105,6 @@ impl Fleet {
             .await?;
         }
         Ok(())
-    }
-
-    /// Routes the hub's connections to the failing cluster through a wire. The hub declares the
-    /// cluster dead after two seconds of silence.
-    async fn wire(&self) -> anyhow::Result<Wire> {
-        let clusters = self.hub.resource("cluster.karmada.io/v1alpha1", "Cluster").await?;
-        let cluster = self.hub.get(&clusters, "", DEAD).await?;
-        let server = object::text(&cluster, "/spec/apiEndpoint");
-        let wire = Wire::to(server.trim_start_matches("https://"));
-        let by_wire = json!({
-            "metadata": {"annotations": {"kogge.dev/dead-after": "2s"}},
-            "spec": {"apiEndpoint": format!("https://{}", wire.address)},
-        });
-        self.hub.merge(&clusters, "", DEAD, None, &by_wire).await?;
-        Ok(wire)
     }
 
     /// Creates all Deployments on the failing cluster, then allows them on every cluster.

@@ -28,7 +28,7 @@ use kogge_model::{
     Resource,
     object::{name, text},
 };
-use kogge_testkit::{Process, kogge, manifests, process::Leash, usage};
+use kogge_testkit::{Hub, Setup, manifests, usage};
 use serde_json::{Value, json};
 
 const NAMESPACE: &str = "kogge-system";
@@ -59,7 +59,7 @@ fn main() -> anyhow::Result<()> {
 }
 
 struct Bench {
-    hub: Process,
+    hub: Hub,
     client: Client,
     repository: PathBuf,
     has_overlays: bool,
@@ -77,12 +77,8 @@ impl Bench {
         let files: Vec<_> = (0..applications).flat_map(|it| files(it, has_overlays)).collect();
         let files: Vec<(&str, &str)> = files.iter().map(|it| (&*it.0, &*it.1)).collect();
         init_with(&repository, &files, "first", &author(), jiff::Timestamp::now())?;
-        let mut command = kogge();
-        command.args(["hub", "--port", "0", "--data-dir"]).arg(dir.join("data"));
-        command.env("RUST_LOG", "info,kogge_git::render=debug");
-        let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog)?;
-        hub.wait_log("kogge join", TIMEOUT);
-        let kubeconfig = fs::read_to_string(dir.join("data/kubeconfig"))?;
+        let hub = Setup::new(&[]).env("RUST_LOG", "info,kogge_git::render=debug").hub();
+        let kubeconfig = fs::read_to_string(&hub.api.kubeconfig)?;
         let client = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
         let url = format!("file://{}", repository.display());
         let it = Self { hub, client, repository, has_overlays };
@@ -172,16 +168,16 @@ impl Bench {
     }
 
     fn usage(&self) -> anyhow::Result<Usage> {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.hub.pid()))?;
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.hub.process.pid()))?;
         // The user and system time of the hub and of kustomize, in ticks of 10 ms.
         let fields = stat.rsplit_once(')').context("no process name")?.1.split_whitespace();
         let ticks: u64 = fields.skip(11).take(4).filter_map(|it| it.parse::<u64>().ok()).sum();
-        let renders = self.hub.log().matches(": rendered ").count();
+        let renders = self.hub.process.log().matches(": rendered ").count();
         Ok(Usage { cpu: Duration::from_millis(10 * ticks), renders })
     }
 
     fn print_usage(&self, before: &Usage) -> anyhow::Result<()> {
-        let (now, (_, peak)) = (self.usage()?, usage::memory_mib(self.hub.pid())?);
+        let (now, (_, peak)) = (self.usage()?, usage::memory_mib(self.hub.process.pid())?);
         let (cpu, renders) = (now.cpu.saturating_sub(before.cpu), now.renders - before.renders);
         println!("    CPU {cpu:.1?}, {renders} renders, peak memory of the hub {peak} MiB");
         Ok(())

@@ -6,14 +6,12 @@
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
 use std::{
-    env, fs,
-    path::Path,
-    process::{Command, Output},
+    env,
     time::{Duration, Instant},
 };
 
-use anyhow::ensure;
-use kogge_testkit::{Process, process::Leash, wait_until};
+use anyhow::Context as _;
+use kogge_testkit::{Fleet, wait_until};
 use serde_json::{Value, json};
 
 const PATIENCE: Duration = Duration::from_mins(10);
@@ -22,48 +20,25 @@ fn main() -> anyhow::Result<()> {
     // `cargo bench` itself adds `--bench`.
     let mut given =
         env::args().skip(1).filter(|it| !it.starts_with('-')).map(|it| it.parse::<usize>());
-    let (clusters, workloads) =
-        (given.next().unwrap_or(Ok(100))?, given.next().unwrap_or(Ok(2000))?);
-    let dir = tempfile::tempdir()?;
-    let mut up = kogge();
-    up.args(["up", "--port=0", &format!("--members={clusters}"), "--data-dir"]).arg(dir.path());
-    let mut fleet = Process::spawn("up", up, &dir.path().join("up.log"), Leash::Watchdog)?;
-    fleet.wait_log("The fleet is ready", PATIENCE);
-    let (file, objects) = (
-        dir.path().join("objects.json"),
-        policies().into_iter().chain((0..workloads).map(deployment)),
-    );
-    fs::write(
-        &file,
-        json!({"apiVersion": "v1", "kind": "List", "items": objects.collect::<Value>()})
-            .to_string(),
-    )?;
-    let applied = run(dir.path(), &format!("apply -f {}", file.display()))?;
-    ensure!(applied.status.success(), "{}", String::from_utf8_lossy(&applied.stderr));
+    let clusters = given.next().unwrap_or(Ok(100))?;
+    let workloads = given.next().unwrap_or(Ok(2000))?;
+    let fleet = Fleet::start(&[&format!("--members={clusters}")]);
+    let objects: Value = policies().into_iter().chain((0..workloads).map(deployment)).collect();
+    fleet.hub.apply(json!({"apiVersion": "v1", "kind": "List", "items": objects}));
     wait_until(PATIENCE, "all workloads run", || {
-        let list: Value = serde_json::from_slice(
-            &run(dir.path(), "get deployments -n default -o json").ok()?.stdout,
-        )
-        .ok()?;
+        let list = fleet.hub.try_get("deployments -n default -o json").ok()?;
+        let list: Value = serde_json::from_str(&list).ok()?;
         let runs =
             |it: &&Value| it["spec"]["replicas"].as_u64() <= it["status"]["readyReplicas"].as_u64();
         (workloads <= list["items"].as_array()?.iter().filter(runs).count()).then_some(())
     });
     for line in ["check resilience", "plan --lose region=eu", "plan --lose member1"] {
-        let (start, output) = (Instant::now(), run(dir.path(), line)?);
-        let text = String::from_utf8_lossy(&output.stdout);
-        ensure!(!text.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
-        println!("{line}: {:.1?}\n  {}", start.elapsed(), text.lines().last().unwrap_or_default());
+        let start = Instant::now();
+        let printed = fleet.hub.kogge(line);
+        let summary = printed.out.lines().last().with_context(|| printed.err.clone())?;
+        println!("{line}: {:.1?}\n  {summary}", start.elapsed());
     }
     Ok(())
-}
-
-fn kogge() -> Command {
-    Command::new(env::var_os("KOGGE_BINARY").unwrap_or(env!("CARGO_BIN_EXE_kogge").into()))
-}
-
-fn run(dir: &Path, line: &str) -> std::io::Result<Output> {
-    kogge().args(line.split(' ')).arg("--kubeconfig").arg(dir.join("kubeconfig")).output()
 }
 
 fn policies() -> Vec<Value> {

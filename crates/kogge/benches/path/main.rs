@@ -20,9 +20,8 @@ use kogge_client::Client;
 use kogge_git::{Author, commit_all, init_with};
 use kogge_model::Resource;
 use kogge_testkit::{
-    Process, kogge,
+    Hub,
     kube::{self, Cluster, Options},
-    process::Leash,
     usage::{cpu_ms, memory_mib},
 };
 use serde_json::{Value, json};
@@ -58,19 +57,14 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
     let clusters = ["cluster1", "cluster2"].map(|name| {
         Cluster::start(binary, &Options::named(name).with_scheduler()).expect("a cluster starts")
     });
-    let mut process = start_hub(dir.path())?;
-    let kubeconfig = dir.path().join("data/kubeconfig");
+    // The repositories are local, so Kustomizations need the hub's own rights.
+    let mut hub = Hub::start(&["--default-service-account="]);
+    let kubeconfig = hub.api.kubeconfig.clone();
     let deployments = Resource::deployments();
     let config_maps = Resource::config_maps();
     let mut members = Vec::new();
     for (number, cluster) in clusters.iter().enumerate() {
-        let joined = kogge()
-            .args(["join", &format!("cluster{}", number + 1), "--kubeconfig"])
-            .arg(&kubeconfig)
-            .arg("--cluster-kubeconfig")
-            .arg(cluster.kubeconfig())
-            .output()?;
-        anyhow::ensure!(joined.status.success(), "{}", String::from_utf8_lossy(&joined.stderr));
+        hub.join(&format!("cluster{}", number + 1), cluster.kubeconfig());
         let client = client(cluster.kubeconfig()).await?;
         members.push(Member {
             deployments: Watched::start(client.clone(), deployments.clone()),
@@ -84,16 +78,16 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
     bench.without_a_hub().await?;
     tokio::time::sleep(SETTLE).await;
     bench.one_by_one().await?;
-    let before = cpu_ms(process.pid())?;
+    let before = cpu_ms(hub.process.pid())?;
     bench.all_at_once().await?;
-    println!("hub CPU for them: {:.0} ms", cpu_ms(process.pid())? - before);
-    let (memory, _) = memory_mib(process.pid())?;
+    println!("hub CPU for them: {:.0} ms", cpu_ms(hub.process.pid())? - before);
+    let (memory, _) = memory_mib(hub.process.pid())?;
     println!("hub memory with {DEPLOYMENTS} Deployments: {memory} MiB");
     bench.deleted_on_a_member().await?;
     tokio::time::sleep(SETTLE).await;
-    process.kill()?;
+    hub.process.kill()?;
     let started = Instant::now();
-    let mut process = start_hub(dir.path())?;
+    hub.restart();
     let bench = Bench { hub: client(&kubeconfig).await?, ..bench };
     bench.create("after-restart").await?;
     bench.on_members("after-restart").await?;
@@ -101,19 +95,7 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
     bench.commits(dir.path()).await?;
     bench.kustomizations(dir.path()).await?;
     tokio::time::sleep(SETTLE).await;
-    bench.many_without_a_hub().await?;
-    process.kill()?;
-    Ok(())
-}
-
-fn start_hub(dir: &Path) -> anyhow::Result<Process> {
-    let mut command = kogge();
-    command.args(["hub", "--port", "17643", "--data-dir"]).arg(dir.join("data"));
-    // The repositories are local, so Kustomizations need the hub's own rights.
-    command.arg("--default-service-account=");
-    let mut hub = Process::spawn("hub", command, &dir.join("hub.log"), Leash::Watchdog)?;
-    hub.wait_log("kogge join", TIMEOUT);
-    Ok(hub)
+    bench.many_without_a_hub().await
 }
 
 async fn client(kubeconfig: &Path) -> anyhow::Result<Client> {

@@ -56,7 +56,7 @@ fn marked_policy_checks_git_plans_and_restores() {
     hub.kogge(format!("plan -f {}", change.path().display())).fails("against the rule");
     hub.kubectl("delete configmap early").ok();
     hub.kogge("restore one --include-resources configmaps").fails("the restore had 1 error");
-    assert_eq!(hub.kubectl("get configmap early from-git --ignore-not-found").ok(), "");
+    assert_eq!(hub.get("configmap early from-git --ignore-not-found"), "");
     hub.kubectl(format!("delete {RULES}")).ok();
     hub.kogge("restore one --include-resources configmaps").ok();
 }

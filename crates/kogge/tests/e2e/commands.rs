@@ -1,13 +1,9 @@
 //! Arguments and output of commands. `apply` and `why` must accept the same input as kubectl.
 
-use std::{
-    fs,
-    os::unix::fs::symlink,
-    process::{Command, Output},
-};
+use std::{fs, os::unix::fs::symlink, process::Command};
 
 use kogge_testkit::{
-    Api, Fleet, Process, SOON, kogge,
+    Fleet, Printed, Process, SOON, kogge,
     kubectl::{self, Version},
     process::Leash,
     programs::kogge_path,
@@ -37,12 +33,6 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-fn run(fleet: &Api, args: &[&str]) -> Output {
-    let mut command = kogge();
-    command.args(args).arg("--kubeconfig").arg(&fleet.kubeconfig);
-    command.output().expect("kogge runs")
-}
-
 #[test]
 fn apply_and_why_behave_like_kubectl() {
     let Some(fleet) = Fleet::or_skip(&[]) else { return };
@@ -50,15 +40,15 @@ fn apply_and_why_behave_like_kubectl() {
 
     let file = fleet.dir().join("objects.yaml");
     fs::write(&file, OBJECTS).expect("written");
-    let output = run(hub, &["apply", "-f", file.to_str().expect("text")]);
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
-    assert!(!output.status.success(), "{out}{err}");
+    let Printed { out, err, is_success, .. } =
+        hub.kogge(["apply", "-f", file.to_str().expect("text")]);
+    assert!(!is_success, "{out}{err}");
     let applied = "configmap/first -n default applied\nconfigmap/fourth -n default applied\n";
     assert_eq!(out, applied, "{err}");
     for refused in ["Second_One", "unheard.example.com/third", "2 objects were not applied"] {
         assert!(err.contains(refused), "{refused}: {err}");
     }
-    hub.kubectl("get configmap first fourth").ok();
+    hub.get("configmap first fourth");
 
     let long = hub.why("deploy/web", "my-project");
     let verdict = |stderr: &str| stderr.lines().next().map(str::to_owned);
@@ -66,9 +56,7 @@ fn apply_and_why_behave_like_kubectl() {
         assert_eq!(verdict(&hub.why(object, "my-project")), verdict(&long), "{object}");
     }
     hub.why("cm.v1./first", "default");
-    let output = run(hub, &["why", "deploy.v9.apps/web", "-n", "my-project"]);
-    let stderr = text(&output.stderr);
-    assert!(stderr.contains("serves no kind named deploy.v9.apps"), "{stderr}");
+    hub.kogge("why deploy.v9.apps/web -n my-project").fails("serves no kind named deploy.v9.apps");
 }
 
 #[test]

@@ -5,12 +5,10 @@
 use std::time::{Duration, Instant};
 
 use kogge_testkit::{
-    Api, Fleet, SOON,
+    Api, Fleet, SOON, Wire,
     manifests::{NAMESPACE, deployment, policy},
     wait_until,
 };
-
-use crate::wire::Wire;
 
 /// The time limit from the death of a cluster until its workloads run elsewhere.
 const FAILOVER_TIME: Duration = Duration::from_secs(30);
@@ -83,9 +81,7 @@ impl Wired {
     #[track_caller]
     fn wait_places(&self, workload: &str, want: &str) {
         let args = ["get", "rb", workload, "-n", "shop", "-o", PLACES];
-        wait_until(SOON, &format!("{workload} runs on {want}"), || {
-            self.hub.try_get(args).ok().filter(|it| it.trim() == want)
-        });
+        self.hub.wait_for(args, &format!("is {want}"), |it| it.trim() == want);
     }
 
     #[track_caller]
@@ -97,12 +93,8 @@ impl Wired {
 /// Routes the hub's connections to a cluster through a wire. The hub declares the cluster dead
 /// after two seconds of silence.
 fn wire_to(fleet: &Fleet, name: &str) -> Wire {
-    let hub = &fleet.hub;
-    let server = hub.get(["cluster", name, "-o", "jsonpath={.spec.apiEndpoint}"]);
-    let wire = Wire::to(server.trim_start_matches("https://"));
-    hub.annotate(["cluster", name], "kogge.dev/dead-after=2s");
-    fleet.move_cluster(name, &wire.address);
-    hub.shows(condition(name, "Ready"), "ClusterReady");
+    let wire = fleet.wire(name);
+    fleet.hub.annotate(["cluster", name], "kogge.dev/dead-after=2s");
     wire
 }
 

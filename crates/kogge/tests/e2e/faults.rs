@@ -10,8 +10,6 @@ use kogge_git::{Author, commit_all, init_with};
 use kogge_rig::Rig;
 use kogge_testkit::{Api, Fleet, Hub, SOON, wait_until};
 
-use crate::wire::Wire;
-
 /// The reason and message of the condition Ready.
 const READY: &str = "jsonpath={.status.conditions[?(@.type=='Ready')].reason}: \
                      {.status.conditions[?(@.type=='Ready')].message}";
@@ -23,11 +21,7 @@ fn unreachable_member_keeps_its_workloads_and_catches_up() {
     let Some(fleet) = Fleet::or_skip(&[]) else { return };
     let hub = &fleet.hub;
     let ready = |name: &'static str| ["get", "cluster", name, "-o", READY];
-    let endpoint = ["get", "cluster", "member2", "-o", "jsonpath={.spec.apiEndpoint}"];
-    let server = hub.kubectl(endpoint).ok();
-    let wire = Wire::to(server.trim_start_matches("https://"));
-    fleet.move_cluster("member2", &wire.address);
-    hub.shows(ready("member2"), "ClusterReady");
+    let wire = fleet.wire("member2");
     hub.member("member2").shows(WEB, "1/1");
 
     wire.cut();

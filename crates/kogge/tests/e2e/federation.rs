@@ -69,7 +69,7 @@ fn real_clusters_join_and_leave_a_federation() {
             output.contains(&format!("kogge join {name} --cluster-kubeconfig FILE")),
             "{output}"
         );
-        hub.kubectl(["get", "cluster", name]).ok();
+        hub.get(["cluster", name]);
     }
 
     let clusters = ["cluster1", "cluster2"].map(|name| {
@@ -178,7 +178,7 @@ fn cluster_stays_until_its_workloads_can_leave() {
     hub.wait_gone(["get", "cluster", "cluster3"]);
     hub.member("member3").wait_gone(pinned);
     // The user's Secret stays. Only Secrets of `kogge join` are deleted.
-    hub.kubectl("get secret mine -n kogge-system").ok();
+    hub.get("secret mine -n kogge-system");
 
     // A cluster that joined by hand stays in the fleet, and an event reports it.
     hub.kubectl_with("apply", without(&two, "member2")).ok();

@@ -248,7 +248,7 @@ fn check_clusters_without_hub(fleet: &mut Hosts, rest: &[String]) {
         (cluster.get("nodes -o name").lines().count() == 1).then_some(())
     });
     let broken = fleet.member(&breaks);
-    let node = broken.api.kubectl("get nodes -o jsonpath={.items[0].metadata.name}").ok();
+    let node = broken.api.get("nodes -o jsonpath={.items[0].metadata.name}");
     let faults = broken.cluster.as_ref().expect("it runs").faults();
     faults.set_node_dead(&node, true);
     broken.api.shows(["get", "node", &node], "NotReady");
@@ -296,9 +296,9 @@ fn without_hub(fleet: &mut Hosts, cast: &Cast) {
     assert!(members < Duration::from_secs(5), "{up:?} {members:?} {whole:?}");
     let counted = |of: &str, what: &str| {
         let path = format!("jsonpath={{.status.nodeSummary.{what}}}");
-        fleet.hub.api.kubectl(["get", "cluster", of, "-o", &path]).ok()
+        fleet.hub.api.get(["cluster", of, "-o", &path])
     };
-    let nodes = fleet.member(&grows).api.kubectl("get nodes -o name").ok().lines().count();
+    let nodes = fleet.member(&grows).api.get("nodes -o name").lines().count();
     // Until the first report, a Cluster shows its state from before the hub was killed.
     wait_until(SOON, "the hub counts the new nodes", || {
         (counted(&grows, "totalNum") == nodes.to_string()).then_some(())

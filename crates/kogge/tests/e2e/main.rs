@@ -57,4 +57,4 @@ mod works;
 
 #[cfg(target_os = "linux")]
 use support::hosts;
-use support::{applications, pulled, scenarios, tour, wire};
+use support::{applications, pulled, scenarios, tour};

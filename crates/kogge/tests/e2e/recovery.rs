@@ -88,7 +88,7 @@ fn wait_adopted(hub: &Api, name: &str) {
 /// Applies the Cluster as the user had it. Then it no longer counts as adopted.
 #[track_caller]
 fn apply_cluster(hub: &Hub, name: &str) {
-    let id = hub.api.kubectl(["get", "cluster", name, "-o", "jsonpath={.spec.id}"]).ok();
+    let id = hub.api.get(["cluster", name, "-o", "jsonpath={.spec.id}"]);
     let cluster = json!({
         "apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
         "metadata": {"name": name}, "spec": {"id": id, "syncMode": "Pull", "region": "east"},
@@ -139,7 +139,7 @@ fn end_recovery(hub: &Hub, eu: &Agent, us: &Agent) {
     let before = eu.uid();
     create_objects(hub);
     hub.api.create("configmap late -n shop");
-    let placed = || hub.api.kubectl("get resourcebindings -A -o name").ok();
+    let placed = || hub.api.get("resourcebindings -A -o name");
     assert_eq!(placed(), "");
     hub.api.kogge("identity recovered").ok();
     hub.api.shows(WEB, "2/2");
@@ -211,7 +211,7 @@ fn restored_identity_brings_the_fleet_back() {
     fs::remove_dir_all(&data).expect("removed");
     hub.restart();
     eu.process.wait_log("restore its identity", SOON);
-    assert!(!hub.api.kubectl("get clusters").ok().contains("eu"));
+    assert!(!hub.api.get("clusters").contains("eu"));
     eu.check_repair();
 
     // The keys alone are not enough either, and the hub accepts no agent.
@@ -220,7 +220,7 @@ fn restored_identity_brings_the_fleet_back() {
     hub.restart();
     hub.process.wait_log("an agent was refused: the certificate of", SOON);
     eu.process.wait_log("which has the same keys and another store", SOON);
-    assert!(!hub.api.kubectl("get clusters").ok().contains("eu"));
+    assert!(!hub.api.get("clusters").contains("eu"));
     eu.check_repair();
     let before = eu.uid();
 

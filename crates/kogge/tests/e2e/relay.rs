@@ -152,7 +152,7 @@ fn status_returns_through_a_relay() {
     far.gate.cut();
     far.wait_connected("ThroughMember");
     let ready = "jsonpath={.status.conditions[?(@.type==\"Ready\")].status}";
-    assert_eq!(hub.api.kubectl(["get", "cluster", far.name, "-o", ready]).ok(), "True");
+    assert_eq!(hub.api.get(["cluster", far.name, "-o", ready]), "True");
 
     far.scale(3);
     hub.api.shows(far.deployment(), "3/3");

@@ -3,8 +3,6 @@
 
 use kogge_testkit::{Api, Fleet, SOON, wait_until};
 
-use crate::wire::Wire;
-
 /// A policy that places the workloads `lost` on a cluster that does not exist.
 const OBJECTS: &str = "
 apiVersion: v1
@@ -68,9 +66,7 @@ fn missing_workloads_and_changes_are_reported() {
     assert!(waits.is_err(), "{waits:?}");
 
     // If the API server of a cluster hangs, the missing change is reported.
-    let server = hub.kubectl("get cluster member2 -o jsonpath={.spec.apiEndpoint}").ok();
-    let wire = Wire::to(server.trim_start_matches("https://"));
-    fleet.move_cluster("member2", &wire.address);
+    let wire = fleet.wire("member2");
     wait_until(SOON, "member2 answers through the wire", || {
         Some(hub.why("deploy/web", "shop")).filter(|it| it.contains("is healthy on 2 of 2"))
     });

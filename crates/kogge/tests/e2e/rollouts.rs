@@ -67,7 +67,7 @@ fn undo_restores_the_content_that_clusters_had() {
             check_undo(&hub, kind);
         }
         check_pause(&hub);
-        let bindings = hub.kubectl("get resourcebindings -o name").ok();
+        let bindings = hub.get("resourcebindings -o name");
         assert!(!bindings.contains("replicaset") && !bindings.contains("revision"), "{bindings}");
         hub.kubectl("delete deploy/web sts/web ds/web").ok();
         hub.shows("get rs,controllerrevisions -l !kogge.dev/cluster -o yaml", "items: []");
@@ -76,8 +76,7 @@ fn undo_restores_the_content_that_clusters_had() {
 
 fn check_pods_for_one_cluster(hub: &Api) {
     hub.kubectl("run a --image=a -l kogge.dev/cluster=member1").fails("labels[kogge.dev/cluster]");
-    let node =
-        hub.kubectl("get nodes -l kogge.dev/cluster -o jsonpath={.items[0].metadata.name}").ok();
+    let node = hub.get("nodes -l kogge.dev/cluster -o jsonpath={.items[0].metadata.name}");
     hub.kubectl(format!("debug node/{node} --image=a")).fails("--context CLUSTER debug");
     hub.kubectl("debug tool --copy-to=copy --image=a").fails("--context CLUSTER debug");
     hub.kubectl("run input --image=a -i --attach=false --restart=Never").warns("keep waiting");
@@ -141,7 +140,5 @@ fn pod_of_an_older_release_starts_only_on_request() {
     hub.kubectl(remedy).ok();
     hub.shows("get pod old", "Running");
     fleet.restart();
-    assert!(
-        !hub.kubectl("get pod old -o jsonpath={.metadata.annotations}").ok().contains("unplaced")
-    );
+    assert!(!hub.get("pod old -o jsonpath={.metadata.annotations}").contains("unplaced"));
 }

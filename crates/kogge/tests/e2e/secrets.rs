@@ -41,7 +41,7 @@ const FAILURES: [(&str, &str); 13] = [
 fn all_fail(hub: &Api, failures: &[(String, &str)]) {
     let end = Deadline::after(SOON);
     loop {
-        let list = hub.kubectl("get gitrepositories,kustomizations,clusters -A -o json").ok();
+        let list = hub.get("gitrepositories,kustomizations,clusters -A -o json");
         let list: Value = serde_json::from_str(&list).expect("kubectl prints JSON");
         let mut missing = Vec::new();
         for (name, expected) in failures {

@@ -9,8 +9,6 @@ use insta::assert_snapshot;
 use kogge_testkit::{Api, Fleet};
 use serde_json::{Value, json};
 
-use crate::wire::Wire;
-
 const FOREIGN: &str = "
 current-context: member1
 contexts: [{name: member1, context: {cluster: other, future: kept}}]
@@ -140,9 +138,7 @@ fn get_lists_any_kind_and_names_the_clusters_that_fail() {
     hub.member("member3")
         .kubectl("delete clusterrolebinding kogge:cluster-admins --wait=false")
         .ok();
-    let server = hub.kubectl("get cluster member2 -o jsonpath={.spec.apiEndpoint}").ok();
-    let wire = Wire::to(server.trim_start_matches("https://"));
-    fleet.move_cluster("member2", &wire.address);
+    let wire = fleet.wire("member2");
     hub.shows("--context member2 get namespaces", "default");
     wire.fall_silent();
     let printed = hub.kogge("get deploy -A -o name --timeout 3s");

@@ -27,7 +27,7 @@ fn wait_condition(hub: &Api, kind: &str, text: &str) -> String {
 
 #[track_caller]
 fn assert_never_dead(hub: &Api) {
-    let events = hub.kubectl("get events -A").ok();
+    let events = hub.get("events -A");
     assert!(!events.contains("ClusterDead") && !events.contains("FailedOver"), "{events}");
 }
 

@@ -151,7 +151,7 @@ impl Tenants {
 
     #[track_caller]
     fn has(&self, object: &str, namespace: &str) {
-        self.api.kubectl(["get", object, "-n", namespace]).ok();
+        self.api.get([object, "-n", namespace]);
     }
 }
 

@@ -65,10 +65,8 @@ fn workloads(members: &[Api; 2]) -> String {
 }
 
 fn plan_and_risks_change_nothing(hub: &Api, karmada: &Api, member: &Api, adopt: &str) {
-    let state = || {
-        hub.kubectl("get clusters,ns,cpp -o name").ok()
-            + &member.kubectl("get ns,cm,secret -A -o yaml").ok()
-    };
+    let state =
+        || hub.get("clusters,ns,cpp -o name") + &member.kubectl("get ns,cm,secret -A -o yaml").ok();
     let before = state();
     let plan = hub.kogge(adopt).ok();
     assert!(plan.contains("take over on member1 (3), member2 (1)"), "{plan}");

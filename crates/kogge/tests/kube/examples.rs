@@ -57,7 +57,7 @@ fn create(hub: &Api, file: &Path, at: usize, dir: &Path) -> Result<(), String> {
 
 /// Returns `namespace/name: message` for each binding with an object that the member lacks.
 fn not_applied(hub: &Api) -> Vec<String> {
-    let bindings = hub.kubectl("get resourcebindings,clusterresourcebindings -A -o json").ok();
+    let bindings = hub.get("resourcebindings,clusterresourcebindings -A -o json");
     let bindings: Value = serde_json::from_str(&bindings).expect("kubectl prints JSON");
     let mut remaining = Vec::new();
     for binding in bindings["items"].as_array().into_iter().flatten() {

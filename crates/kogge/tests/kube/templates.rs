@@ -74,11 +74,7 @@ fn check_undo(hub: &Api, cluster: &Api) {
         hub.shows(format!("get deploy web {revisions}"), revision);
         cluster.shows(format!("get deploy web {revisions}"), revision);
     }
-    assert_eq!(
-        cluster.kubectl("get rs -o name").ok().lines().count(),
-        2,
-        "the first is used again"
-    );
+    assert_eq!(cluster.get("rs -o name").lines().count(), 2, "the first is used again");
 }
 
 #[test]

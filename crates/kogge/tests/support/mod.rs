@@ -8,7 +8,6 @@ pub mod hosts;
 pub mod pulled;
 pub mod scenarios;
 pub mod tour;
-pub mod wire;
 
 pub fn path(path: &std::path::Path) -> &str {
     path.to_str().expect("temporary paths are text")

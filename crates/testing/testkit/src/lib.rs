@@ -29,6 +29,7 @@ pub mod usage;
 pub mod velero;
 mod virtual_time;
 pub mod wait;
+mod wire;
 
 pub use api::Api;
 pub use fleet::{Fleet, Hub, Setup, agent};
@@ -37,3 +38,4 @@ pub use programs::{Printed, kogge};
 pub use tempfile::TempDir;
 pub use virtual_time::VirtualTime;
 pub use wait::{Deadline, SOON, wait_until, wait_until_async};
+pub use wire::Wire;

@@ -20,7 +20,7 @@ spec:
 fn access_questions_are_answered_for_the_whole_fleet() {
     let Some(fleet) = Fleet::or_skip(&["--members", "2"]) else { return };
     let hub = &fleet.hub;
-    let clusters = hub.kubectl("get clusters -o jsonpath={.items[*].metadata.name}").ok();
+    let clusters = hub.get("clusters -o jsonpath={.items[*].metadata.name}");
     let (first, second) = clusters.split_once(' ').expect("two clusters");
     default_roles_are_no_finding(hub);
 

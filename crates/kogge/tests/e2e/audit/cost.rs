@@ -81,7 +81,7 @@ fn rows_add_up_to_the_bill_and_gaps_are_named() {
 
     let sheet = format!("--from-literal=prices.yaml={PRICES}");
     hub.api.kubectl(["-n=kogge-system", "create", "configmap", "kogge-prices", &sheet]).ok();
-    let nodes = members.iter().map(|it| it.api.kubectl("get nodes -o=name").ok().lines().count());
+    let nodes = members.iter().map(|it| it.api.get("nodes -o=name").lines().count());
     let bill = 10_000 * nodes.sum::<usize>() as u64 + 2 * 7300;
     for args in ["--by=cluster", "--by=namespace", "--by=workload", "-n=default", "--sample=1s"] {
         let report = report(&hub, &[args]);

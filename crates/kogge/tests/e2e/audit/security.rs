@@ -77,7 +77,7 @@ fn the_printed_command_fixes_a_workload_in_all_clusters() {
     fs::write(&file, format!("{SHOP}---\n{POLICY}")).expect("written");
     hub.kubectl(["apply", "-f", file.to_str().expect("a path in UTF-8")]).ok();
 
-    let clusters = hub.kubectl("get clusters -o name").ok().lines().count();
+    let clusters = hub.get("clusters -o name").lines().count();
     let report = || check("--kubeconfig", &hub.kubeconfig).1;
     let breach = || problem(&report(), "pod-security", "Deployment default/web").cloned();
     let found = wait_until(SOON, "one problem covers all clusters", || {

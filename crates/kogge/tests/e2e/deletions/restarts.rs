@@ -21,7 +21,7 @@ fn meaning_of_deletions_survives_an_absent_agent_and_a_killed_hub() {
     hub.api.apply([NAMESPACE, &web, &claim("files"), &again, &many].concat());
     cluster.shows("get deploy web -n shop", "1/1");
     hub.api.shows("get rb s9-secret -n shop", "True True");
-    let pods = || cluster.kubectl("get pods -n shop -o name").ok();
+    let pods = || cluster.get("pods -n shop -o name");
     let (before, uid, _) = (pods(), cluster.uid("cm/again"), cluster.uid("pvc/files"));
     drop(first);
 
@@ -64,11 +64,11 @@ fn config_map_of_orphaned_pods_survives_a_restart_of_the_hub() {
     hub.process.kill().unwrap();
     hub.restart();
     hub.api.reports("eu", "DataLeft", "configmap/settings -n shop is kept because pod web-");
-    cluster.kubectl("get cm/settings -n shop").ok();
+    cluster.get("cm/settings -n shop");
     cluster.delete("rs --all -n shop");
     cluster.loses("cm/settings");
 }
 
 fn records(hub: &Hub) -> usize {
-    hub.api.kubectl("get cm -n kube-system").ok().matches("kogge-deletion-").count()
+    hub.api.get("cm -n kube-system").matches("kogge-deletion-").count()
 }

@@ -111,10 +111,10 @@ fn imported_applications_run_on_their_clusters() {
     hub.member("member1").shows("get cm web -n shop", "web");
     let values = "get cm cache -n cache -o jsonpath={.data.all}";
     hub.member("member3").shows(values, "default file parameter");
-    hub.kubectl("get cm draft -n shop").fails("NotFound");
-    hub.kubectl("get cm old -n shop").fails("NotFound");
-    hub.member("member1").kubectl("get cm cache -n cache").fails("NotFound");
-    hub.member("member2").kubectl("get cm web -n shop").fails("NotFound");
+    hub.lacks("cm draft -n shop");
+    hub.lacks("cm old -n shop");
+    hub.member("member1").lacks("cm cache -n cache");
+    hub.member("member2").lacks("cm web -n shop");
     hub.label("cluster member2", "tier=gold");
     hub.member("member2").shows("get cm web -n shop", "web");
     each_cluster_has_its_own_values(&hub);
@@ -130,5 +130,5 @@ fn each_cluster_has_its_own_values(hub: &Api) {
     for (name, env) in [("member1", "test"), ("member3", "live")] {
         hub.member(name).shows("get cm settings -n shop-2 -o jsonpath={.data.env}", env);
     }
-    hub.member("member2").kubectl("get cm settings -n shop-2").fails("NotFound");
+    hub.member("member2").lacks("cm settings -n shop-2");
 }

@@ -81,7 +81,7 @@ fn encrypted_files_are_applied_only_with_their_key() {
     let decryption = "decryption: {provider: sops, secretRef: {name: keys}}";
     it.hub.apply(kustomization("app", &[decryption]));
     it.reports("app", "Ready", "spec.decryption: Secret keys does not exist");
-    it.hub.kubectl("get secret db").fails("NotFound");
+    it.hub.lacks("secret db");
 
     it.hub.kubectl(format!("create secret generic keys --from-file {ENCRYPTED}/test.agekey")).ok();
     it.reports("app", "Ready", "True");

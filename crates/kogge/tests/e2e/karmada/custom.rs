@@ -196,7 +196,7 @@ fn kind_of_a_cluster_needs_no_definition_on_the_hub() {
     shop.hub.apply(policy("example.com/v1beta1", "Pool") + &pool("v1beta1", &json!({"a": 1})));
     has(&member1, ".spec.a", "1");
     shop.hub.shows(BINDING, "not on member2");
-    member2.kubectl("get crd pools.example.com").fails("NotFound");
+    member2.lacks("crd pools.example.com");
     shop.hub.kubectl("delete learntdefinition pools.example.com").fails("delete them first");
 
     let backups = tempfile::tempdir().unwrap();

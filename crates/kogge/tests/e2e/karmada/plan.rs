@@ -62,7 +62,7 @@ fn clusters_change_as_planned() {
 
         fleet.write(WIDGET);
         assert_has(&hub.kogge("plan -f plan.yaml").ok(), "2 clusters: 4 to create.");
-        hub.kubectl("get crd widgets.example.com").fails("NotFound");
+        hub.lacks("crd widgets.example.com");
         hub.delete("clusterpropagationpolicies --all");
         assert_has(&hub.kogge("plan -f plan.yaml").ok(), "one -n default: no policy selects");
         plan::run(hub, fleet.members);

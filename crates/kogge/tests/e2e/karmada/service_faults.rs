@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use kogge_testkit::{Api, Fleet, Hub, Process, agent};
+use kogge_testkit::{Api, Fleet, Hub, Process, Wire, agent};
 
 use crate::{
     pulled::{Member, POLICY},
@@ -10,7 +10,6 @@ use crate::{
         plan::assert_has,
         services::{self, DEFINITIONS, block, follow_guide, wait_copied},
     },
-    wire::Wire,
 };
 
 /// Reaches the derived Service, and must not reach the slices.

@@ -95,7 +95,7 @@ fn restored_object_obeys_the_present_policy(hub: &Api) {
     );
     let mapped = hub.kogge("restore strict --namespace-mappings strict:loose");
     assert!(mapped.out.contains("does not select it in namespace loose"), "{mapped:?}");
-    hub.kubectl("get -n loose cm/web").fails("NotFound");
+    hub.lacks("-n loose cm/web");
 }
 
 fn restore_writes_no_object_without_its_policy(hub: &Api) {
@@ -132,7 +132,7 @@ spec: {backupName: vault, resourceModifier: {kind: ConfigMap, name: damage}}";
         "get -n kogge-system restores.velero.io damaged -o yaml",
         "it was not restored, since",
     );
-    hub.kubectl("get -n vault cm/key").fails("NotFound");
+    hub.lacks("-n vault cm/key");
 }
 
 fn filtered_backup_keeps_a_secret_from_a_broader_policy(hub: &Api) {
@@ -152,7 +152,7 @@ fn filtered_backup_keeps_a_secret_from_a_broader_policy(hub: &Api) {
     for name in ["label", "kind"] {
         let restored = hub.kogge(format!("restore {name}"));
         assert!(restored.out.contains("create that policy, and restore again"), "{restored:?}");
-        hub.kubectl("get -n safe secret/key").fails("NotFound");
+        hub.lacks("-n safe secret/key");
     }
     apply(hub, &own);
     hub.kogge("restore kind --namespace-mappings safe:unsafe").fails("1 error");

@@ -48,7 +48,7 @@ impl Sources {
     }
 
     pub fn field(&self, object: &str, path: &str) -> String {
-        self.hub.kubectl(format!("get {object} -o jsonpath={{{path}}}")).ok()
+        self.hub.get(format!("{object} -o jsonpath={{{path}}}"))
     }
 }
 
@@ -88,7 +88,8 @@ fn no_owner_takes_an_object_that_another_one_renders() {
     ]);
     running.restart();
     fleet.shows("kustomization/staging", "Ready=True");
-    assert_eq!(fleet.field("-n shop cm/web", "['metadata.uid','data.value']"), format!("{uid} 8"));
+    assert_eq!(fleet.field("-n shop cm/web", ".data.value"), "8");
+    assert_eq!(fleet.field("-n shop cm/web", ".metadata.uid"), uid);
 }
 
 fn second_environment_stops_and_names_both(fleet: &Sources) {
@@ -180,7 +181,7 @@ fn refused_policy_in_a_new_namespace_stops_the_revision(fleet: &Sources) {
     fleet.repository("new", &[("new/a.yaml", &[class, &namespace("new"), &invalid].concat())]);
     fleet.follow("new", "new");
     fleet.shows("kustomization/new", "Ready=False ReconciliationFailed: PropagationPolicy new/own");
-    fleet.hub.kubectl("get ingressclass early").fails("NotFound");
+    fleet.hub.lacks("ingressclass early");
 }
 
 fn encrypted_file_of_a_config_map_is_refused(fleet: &Sources) {

@@ -45,7 +45,7 @@ pub fn apply_writes_no_object_without_its_policy(hub: &Api) {
     ] {
         let line = format!("apply -f {objects} -f {}", file(hub, "policy.yaml", &text));
         hub.kogge(&line).fails("The other objects were left out");
-        hub.kubectl("get -n refused cm/web").fails("NotFound");
+        hub.lacks("-n refused cm/web");
     }
     hub.kogge(format!("apply -f {objects} -f {}", file(hub, "policy.yaml", &good))).ok();
     runs_on(hub, "-n refused cm/web", &["member1"]);

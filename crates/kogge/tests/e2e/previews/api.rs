@@ -120,7 +120,7 @@ fn write_in_another_version_loses_no_field() {
     apply(&pool("v1", "new", &json!({"nodes": 1}))).ok();
     let shows = |name: &str, text: &str| {
         let fields = r"{.spec}{.metadata.annotations.kogge\.dev/written-as}";
-        assert_eq!(hub.kubectl(format!("get pool {name} -o jsonpath={fields}")).ok(), text);
+        assert_eq!(hub.get(format!("pool {name} -o jsonpath={fields}")), text);
     };
     // kubectl prefers v1, which lacks `maxNodes`.
     hub.kubectl("label pool old a=b").ok();

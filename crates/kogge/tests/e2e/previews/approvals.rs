@@ -76,7 +76,7 @@ fn held_prune_is_listed() {
 
 fn federation(hub: &Api, members: &[&str]) -> String {
     let member = |name: &&str| {
-        let url = hub.kubectl(format!("get cluster {name} -o jsonpath={{.spec.apiEndpoint}}")).ok();
+        let url = hub.get(format!("cluster {name} -o jsonpath={{.spec.apiEndpoint}}"));
         format!("{{name: {name}, url: '{url}'}}")
     };
     let members: Vec<String> = members.iter().map(member).collect();

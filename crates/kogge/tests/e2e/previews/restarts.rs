@@ -73,7 +73,7 @@ fn removal_of_a_cluster_survives_a_crash() {
     hub.restart();
     let mut running = start(&["agent".into(), "--gossip-address=127.0.0.1:0".into()]);
     assert!(running.wait_exit(SOON).unwrap().is_some(), "{}", running.log_tail(9));
-    hub.api.kubectl("get cluster eu").fails("NotFound");
+    hub.api.lacks("cluster eu");
 }
 
 /// Without a dialling agent, the start of a hub takes five seconds.
@@ -91,6 +91,6 @@ fn start_of_the_hub_does_not_count_as_silence() {
     hub.restart();
     hub.api.shows("get cluster eu -o yaml", "AgentSilent");
     let since = "-o jsonpath={.status.conditions[?(@.type==\"Ready\")].lastTransitionTime}";
-    let since: Timestamp = hub.api.kubectl(format!("get cluster eu {since}")).ok().parse().unwrap();
+    let since: Timestamp = hub.api.get(format!("cluster eu {since}")).parse().unwrap();
     assert!(since.duration_since(started).as_secs() >= 14, "{started} {since}");
 }

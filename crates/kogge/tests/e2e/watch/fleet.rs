@@ -173,7 +173,7 @@ fn other_workloads_and_quotas_have_series(api: &Api) {
     for suffix in ["", "_ready", "_available", "_updated"] {
         wait_value(api, &of("statefulset", "db", &format!("status_replicas{suffix}")), 2);
     }
-    let nodes = api.member("member3").kubectl("get nodes -o=name").ok().lines().count();
+    let nodes = api.member("member3").get("nodes -o=name").lines().count();
     for family in [
         "status_desired_number_scheduled",
         "status_current_number_scheduled",

@@ -52,18 +52,18 @@ fn clusters_that_differ_are_adopted_as_instances() {
     assert_eq!(workloads(members), before);
     for member in members {
         flux_is_stopped(member);
-        let revisions = member.kubectl("get secrets -n cert-manager -l owner=helm -o name").ok();
+        let revisions = member.get("secrets -n cert-manager -l owner=helm -o name");
         assert_eq!(revisions.trim(), "secret/sh.helm.release.v1.cache.v1");
         let owned = "get deploy -n shop -l kustomize.toolkit.fluxcd.io/name=apps -o name";
         assert_eq!(member.kubectl(owned).ok().trim(), "deployment.apps/web");
     }
     let field = |name: &str, path: &str| {
-        hub.kubectl(format!("get ks {name} -n flux-system -o jsonpath={{.spec.{path}}}")).ok()
+        hub.get(format!("ks {name} -n flux-system -o jsonpath={{.spec.{path}}}"))
     };
     assert_eq!(field("flux-system", "path"), "./clusters/${MEMBER-CLUSTER-NAME}");
     assert_eq!(field("flux-system.staging", "interval"), "5m");
     assert_eq!(field("apps.production", "suspend"), "true");
-    assert_eq!(hub.kubectl("get deploy -A -o name").ok(), "");
+    assert_eq!(hub.get("deploy -A -o name"), "");
     commits_reach_their_own_clusters(hub, members, git);
 }
 

@@ -31,7 +31,7 @@ fn clusters_of_flux_are_adopted_without_restarts() {
         .ok();
     assert_eq!(workloads(members), before);
     members.into_iter().for_each(flux_is_stopped);
-    assert_eq!(hub.kubectl("get deploy -n flux-system -o name").ok(), "");
+    assert_eq!(hub.get("deploy -n flux-system -o name"), "");
     let needed = "crd/issuers.example.com secret/cache-values";
     let on_cluster = members[0].kubectl(format!("get {needed} -n cert-manager -o yaml")).ok();
     assert!(!on_cluster.contains("kogge"), "only the hub needs these: {on_cluster}");
@@ -61,7 +61,7 @@ pub fn workloads(members: [&Api; 2]) -> String {
 
 fn plan_and_risks_change_nothing(hub: &Api, member: &Api, git: &Path, adopt: &str) {
     let state = || {
-        hub.kubectl("get clusters,ns,cpp -o name").ok()
+        hub.get("clusters,ns,cpp -o name")
             + &member.kubectl("get ns,cm,secret,kustomizations,helmreleases -A -o yaml").ok()
     };
     let before = state();
@@ -106,5 +106,5 @@ fn commits_reach_their_own_clusters([production, staging]: [&Api; 2], git: &Path
     let cache =
         "get deploy cache -n cert-manager -o jsonpath={.spec.replicas}/{..annotations.revision}";
     staging.shows(cache, "1/2");
-    staging.kubectl("get ns shop-production").fails("NotFound");
+    staging.lacks("ns shop-production");
 }

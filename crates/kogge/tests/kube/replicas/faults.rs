@@ -3,7 +3,7 @@
 use std::fs;
 
 use kogge_testkit::{
-    Process, SOON, kubectl,
+    Process, SOON, Wire, kubectl,
     manifests::{deployment, policy},
     process::Leash,
     wait_until,
@@ -13,7 +13,6 @@ use super::{
     fleet::Clusters,
     rig::{Rig, copy},
 };
-use crate::support::wire::Wire;
 
 #[test]
 fn deposed_leader_writes_to_no_cluster() {
@@ -21,7 +20,7 @@ fn deposed_leader_writes_to_no_cluster() {
     let fleet = Clusters::join(&rig, 0);
     let cluster = &fleet.members[0].api;
     for (is_stopped, name, replicas) in [(false, "one", 3), (true, "two", 4)] {
-        let (leader, follower) = (rig.leader(), rig.follower());
+        let leader = rig.leader();
         // Without etcd it cannot learn that it was deposed, and its agent sees the changes as drift.
         rig.hubs[leader].wires.iter().for_each(Wire::fall_silent);
         if is_stopped {
@@ -34,7 +33,7 @@ fn deposed_leader_writes_to_no_cluster() {
                 .unwrap()
         };
         let before = generation();
-        wait_until(SOON, "another hub leads", || {
+        let successor = wait_until(SOON, "another hub leads", || {
             (0..3).find(|it| *it != leader && rig.hubs[*it].answers("/leader"))
         });
         let changes = format!(
@@ -43,7 +42,8 @@ fn deposed_leader_writes_to_no_cluster() {
             policy(name).divided(),
             deployment(name, 1)
         );
-        rig.hubs[follower].api.apply(&changes);
+        // The third hub may still forward to the old leader for a moment.
+        rig.hubs[successor].api.apply(&changes);
         cluster.shows("get deploy web -n shop", &format!("{replicas}/{replicas}"));
         cluster.shows(format!("get deploy {name} -n shop"), "1/1");
         rig.hubs[leader].process().signal("CONT").unwrap();
@@ -63,11 +63,8 @@ fn lost_quorum_refuses_requests_and_moves_nothing() {
     (0..2).for_each(|it| rig.etcd.members[it].process = None);
     assert!(rig.hubs[leader].failure().contains("the leader could not write to etcd for 10 s"));
     assert!(!rig.hubs[follower].answers("/readyz") && rig.hubs[follower].answers("/livez"));
-    // kubectl repeats a request ten times, which takes a minute.
-    rig.hubs[follower]
-        .api
-        .kubectl("get --raw /api/v1/namespaces")
-        .fails("cannot read the newest state from etcd");
+    let refusal = rig.hubs[follower].api.try_get("namespaces").unwrap_err();
+    assert!(refusal.contains("cannot read the newest state from etcd"), "{refusal}");
     rig.etcd.start();
     rig.start();
     fleet.check_delivery(&rig, "back");

@@ -5,14 +5,13 @@ use std::{env, time::Duration};
 use Fault::{
     CutLeader, KillEtcdLeader, KillFollower, KillLeader, LoseAnswer, StopLeader, TerminateLeader,
 };
-use kogge_testkit::{SOON, wait_until};
+use kogge_testkit::{SOON, Wire, wait_until};
 
 use super::{
     fleet::Clusters,
     load::{Call, Load},
     rig::Rig,
 };
-use crate::support::wire::Wire;
 
 /// The number of random faults. With it, the test also checks the promised times.
 const SOAK: &str = "KOGGE_HUB_FAULTS";

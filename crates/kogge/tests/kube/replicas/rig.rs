@@ -8,14 +8,11 @@ use std::{
 
 use kogge_store::encryption::Keys;
 use kogge_testkit::{
-    Api, Process, SOON, kogge, kubectl::path_with_helm, ports, process::Leash, wait_until,
+    Api, Process, SOON, Wire, kogge, kubectl::path_with_helm, ports, process::Leash, wait_until,
 };
 use tempfile::TempDir;
 
-use crate::support::{
-    etcd::{Etcd, http},
-    wire::Wire,
-};
+use crate::support::etcd::{Etcd, http};
 
 pub struct Rig {
     pub hubs: Vec<Replica>,

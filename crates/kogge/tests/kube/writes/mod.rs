@@ -99,7 +99,7 @@ const KINDS: &str = "secrets,configmaps,services,deployments,statefulsets,cronjo
 
 /// Returns the objects in a namespace, without fields that differ between two clusters or owners.
 pub fn contents(api: &Api, namespace: &str) -> BTreeMap<String, Value> {
-    let list = api.kubectl(["get", KINDS, "-n", namespace, "-o", "json"]).ok();
+    let list = api.get([KINDS, "-n", namespace, "-o", "json"]);
     let list: Value = serde_json::from_str(&list).expect("kubectl prints JSON");
     let items = list["items"].as_array().cloned().unwrap_or_default();
     let key = |it: &Value| format!("{} {}", it["kind"], it["metadata"]["name"]);

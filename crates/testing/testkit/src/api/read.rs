@@ -42,6 +42,15 @@ impl Api {
         self.block_on(async { self.session(query.context.as_deref()).await?.print(&query).await })
     }
 
+    /// Checks that an object does not exist now.
+    #[track_caller]
+    pub fn lacks(&self, object: impl Words) {
+        let words = object.words();
+        let answer = self.try_get(&words);
+        let is_missing = answer.as_ref().is_err_and(|it| it.contains(NOT_FOUND));
+        assert!(is_missing, "{} must not exist: {answer:?}", words.join(" "));
+    }
+
     /// Returns an object. `None` if it does not exist, or the request fails.
     pub fn find(&self, key: &ObjectKey) -> Option<Value> {
         self.block_on(async {

@@ -10,7 +10,10 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 pub use self::setup::Setup;
-use crate::{Api, Printed, Process, SOON, kogge, process::Leash};
+use crate::{Api, Printed, Process, SOON, Wire, kogge, process::Leash};
+
+/// The reason of a Cluster's condition `Ready`, and its taints.
+const READINESS: &str = "jsonpath={.status.conditions[?(@.type=='Ready')].reason}{.spec.taints[*]}";
 
 /// `kogge up`: a hub that dials its simulated clusters `member1`, `member2` and so on, with the
 /// sample's Git repository.
@@ -64,7 +67,21 @@ impl Fleet {
     pub fn move_cluster(&self, name: &str, address: &str) {
         let endpoint = json!({"spec": {"apiEndpoint": format!("https://{address}")}});
         self.hub.patch(["cluster", name], endpoint);
+        // Otherwise a later wait could take the state of the old address for that of the new one.
+        self.hub.shows(["get", "cluster", name, "-o", READINESS], "EndpointChanged");
         self.hub.annotate(format!("secret cluster-{name} -n kogge-system"), "kogge.dev/endpoint-");
+    }
+
+    /// Routes the hub's connections to a cluster through a wire, and waits until the cluster takes
+    /// workloads again.
+    #[track_caller]
+    pub fn wire(&self, name: &str) -> Wire {
+        let server = self.hub.get(["cluster", name, "-o", "jsonpath={.spec.apiEndpoint}"]);
+        let wire = Wire::to(server.trim_start_matches("https://"));
+        self.move_cluster(name, &wire.address);
+        let readiness = ["get", "cluster", name, "-o", READINESS];
+        self.hub.wait_for(readiness, "is ready, without a taint", |it| it == "ClusterReady");
+        wire
     }
 
     /// A directory for the test's own files.

@@ -53,7 +53,7 @@ fn restores_reach_another_cluster_and_the_hub(setup: &Vault, us: &Api) {
     setup.hub.api.delete("configmap menu -n default");
     setup.apply("Restore hub", &json!({}), &json!({"backupName": "all"})).ok();
     setup.ends("restore hub", "Completed");
-    setup.hub.api.kubectl("get configmap menu -n default").ok();
+    setup.hub.api.get("configmap menu -n default");
 }
 
 fn tenants_get_neither_files_nor_the_users_of_backups(setup: &Vault) {

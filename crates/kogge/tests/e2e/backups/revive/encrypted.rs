@@ -171,7 +171,7 @@ fn hub_objects(hub: &Api) -> Vec<Value> {
 
 fn revision(hub: &Api, object: &str) -> u64 {
     let path = "jsonpath={.metadata.resourceVersion}";
-    hub.kubectl(["get", object, "-n", "shop", "-o", path]).ok().parse().unwrap()
+    hub.get([object, "-n", "shop", "-o", path]).parse().unwrap()
 }
 
 fn user_of(admin: &Api, token: &str) -> String {

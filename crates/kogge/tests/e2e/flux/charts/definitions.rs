@@ -102,7 +102,7 @@ fn objects_that_an_earlier_release_has_placed_stay_templates() {
     apply(&hub, &RELEASE.replace("first", "second")).unwrap();
     hub.member("member1").shows(field, "second");
     let traces = "jsonpath={.items[*].metadata.finalizers}{.items[*].status.conditions}";
-    assert_eq!(hub.kubectl(["get", "helmreleases,helmrepositories", "-o", traces]).ok(), "");
+    assert_eq!(hub.get(["helmreleases,helmrepositories", "-o", traces]), "");
     assert_eq!(server.requests(), []);
 
     let switch = |name| {

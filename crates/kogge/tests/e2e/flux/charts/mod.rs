@@ -61,7 +61,7 @@ impl Charted {
 
     #[track_caller]
     fn status(&self, object: &str, field: &str) -> String {
-        self.api.kubectl(["get", object, "-o", &format!("jsonpath={{.status.{field}}}")]).ok()
+        self.api.get([object, "-o", &format!("jsonpath={{.status.{field}}}")])
     }
 
     /// Requests a reconcile as `flux reconcile` does, and waits for it.

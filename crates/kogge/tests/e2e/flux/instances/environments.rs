@@ -74,7 +74,7 @@ pub(super) fn each_cluster_runs_its_own_directory(fleet: &Instances) {
     assert_eq!(fleet.on_members("-n env service/source-controller", ".kind"), [""; 2]);
     let owner = r".metadata.labels.kustomize\.toolkit\.fluxcd\.io/name";
     assert_eq!(fleet.on_members("-n env configmap/app", owner), ["apps"; 2]);
-    hub.kubectl("get namespace env").fails("NotFound");
+    hub.lacks("namespace env");
 
     fleet.members[0].delete("-n env configmap app");
     let repository = fleet.running.dir().join("clusters");

@@ -26,7 +26,7 @@ pub(super) fn add_on_follows_the_labels_of_clusters(fleet: &Instances) {
     apply(hub, &(add_on("dns", "values: {cart: true}") + &selected + &values));
     ready(hub, HOME, "hr/dns", "True ReconciliationSucceeded: 1 of 1 cluster");
     assert_eq!(fleet.on_members(dns, ".data.greeting"), ["member1 on aws", ""]);
-    hub.kubectl(format!("get {dns}")).fails("NotFound");
+    hub.lacks(dns);
 
     hub.label("cluster member2", "dns=true");
     ready(hub, HOME, "hr/dns", "cluster member2 has no label cloud");

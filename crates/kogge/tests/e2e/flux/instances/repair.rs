@@ -80,7 +80,7 @@ fn agent_repairs_instances_without_the_hub() {
     returns(member, by, "git");
     member.delete("configmap site");
     returns(member, by, "git");
-    member.kubectl("get configmap old").fails("NotFound");
+    member.lacks("configmap old");
 
     fleet.restart();
     let hub = &fleet.api;
@@ -96,5 +96,5 @@ fn agent_repairs_instances_without_the_hub() {
     hub.delete("-n kogge-system ks site");
     hub.wait_gone(["-n", HOME, "get", "ks", "site.eu"]);
     assert!(!member.kubectl("-n kogge-system get secrets").ok().contains("applied-"));
-    member.kubectl("get configmap site").fails("NotFound");
+    member.lacks("configmap site");
 }

@@ -78,7 +78,7 @@ impl Notified {
 
     /// The names of the GitRepositories that were asked to fetch.
     fn requested(&self) -> Vec<String> {
-        let all = self.api.kubectl("get gitrepositories -A -o json").ok();
+        let all = self.api.get("gitrepositories -A -o json");
         let all: Value = serde_json::from_str(&all).expect("JSON");
         let all = all["items"].as_array().expect("a list").iter().map(|it| &it["metadata"]);
         all.filter(|it| it["annotations"]["reconcile.fluxcd.io/requestedAt"].is_string())

@@ -130,7 +130,7 @@ fn object_that_moves_within_an_include_is_handed_over() {
         hub.api.apply(&object);
         hub.reports(&format!("ks/{name}"), "Ready=True");
     }
-    let uid = || hub.api.kubectl("get configmap moves -o jsonpath={.metadata.uid}").ok();
+    let uid = || hub.api.get("configmap moves -o jsonpath={.metadata.uid}");
     let before = uid();
     for (from, to) in [("old", "new"), ("new", "old")] {
         shared.git(&format!("mv {from}/moves.yaml {to}"));

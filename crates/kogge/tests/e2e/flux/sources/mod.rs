@@ -96,7 +96,7 @@ impl Sources {
 
     #[track_caller]
     fn get(&self, object: &str, path: &str) -> String {
-        self.api.kubectl(format!("get {object} -n kogge-system -o jsonpath={{{path}}}")).ok()
+        self.api.get(format!("{object} -n kogge-system -o jsonpath={{{path}}}"))
     }
 
     /// Waits until the ConfigMap `name` has the value.

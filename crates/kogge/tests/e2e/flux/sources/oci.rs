@@ -46,7 +46,7 @@ fn artifacts_are_selected_pulled_once_and_applied() {
     hub.reports("ks/shop", &format!("latest@{first}"));
     hub.api.shows("get ks/shop -n kogge-system -o yaml", "AppliedOriginRevision: main@sha1:1");
     assert!(hub.get("ocirepo/shop", ".status.artifact.metadata").contains("main@sha1:1"));
-    hub.api.kubectl("get configmap extra").fails("NotFound");
+    hub.api.lacks("configmap extra");
 
     request_fetch(&hub, "1");
     hub.api.shows("get ocirepo/shop -n kogge-system -o yaml", r#"lastHandledReconcileAt: "1""#);

@@ -20,7 +20,7 @@ impl Sources {
         let ready =
             "jsonpath={range .status.conditions[?(@.type=='Ready')]}{.status} {.message}{end}";
         wait_until(SOON, "the object is ready or fails", || {
-            let found = self.api.kubectl(["get", kind, name, "-o", ready]).ok();
+            let found = self.api.get([kind, name, "-o", ready]);
             (found.starts_with("True") || found.starts_with("False")).then_some(found)
         })
     }

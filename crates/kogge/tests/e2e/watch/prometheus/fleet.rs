@@ -2,13 +2,13 @@
 
 use std::{fs, process::Command};
 
-use kogge_testkit::{Api, Fleet, Process, SOON, Setup, agent, ports};
+use kogge_testkit::{Api, Fleet, Process, SOON, Setup, Wire, agent, ports};
 
 use super::{
     files,
     server::{Prometheus, Targets, lint},
 };
-use crate::{pulled::Member, wire::Wire};
+use crate::pulled::Member;
 
 /// A pod that discovery finds.
 const EXPORTER: &str = "
@@ -60,14 +60,7 @@ fn free_address() -> String {
 }
 
 fn endpoint(hub: &Api, cluster: &str) -> String {
-    hub.kubectl(format!("get cluster {cluster} -o jsonpath={{.spec.apiEndpoint}}")).ok()
-}
-
-/// Routes the hub's connections to a cluster through a wire.
-fn wire_to(fleet: &Fleet, cluster: &str) -> Wire {
-    let wire = Wire::to(endpoint(&fleet.hub, cluster).trim_start_matches("https://"));
-    fleet.move_cluster(cluster, &wire.address);
-    wire
+    hub.get(format!("cluster {cluster} -o jsonpath={{.spec.apiEndpoint}}"))
 }
 
 fn config_map(name: &str, rest: &str) -> String {
@@ -92,7 +85,7 @@ impl Scraped {
         let line = format!("{join} --gossip-address=127.0.0.1:0 --status-address={status}");
         let args: Vec<_> = line.split_whitespace().skip(1).map(str::to_owned).collect();
         let mut agent = agent(&dir.join("agent"), &member.api.kubeconfig, &args);
-        let to_members = ["member2", "member3"].map(|it| wire_to(&running, it));
+        let to_members = ["member2", "member3"].map(|it| running.wire(it));
         agent.wait_log("gossip started", SOON);
         let edge = (agent, member);
         Some(Self {
@@ -192,7 +185,7 @@ impl Scraped {
     /// Runs `during` while member3 refuses the hub's token, and has the mark of an adopted cluster.
     pub fn with_estranged_member3(&self, during: impl FnOnce()) {
         let secret = "secret cluster-member3 -n kogge-system";
-        let good = self.hub.kubectl(format!("get {secret} -o jsonpath={{.data.token}}")).ok();
+        let good = self.hub.get(format!("{secret} -o jsonpath={{.data.token}}"));
         let set = |token: &str, mark: &str| {
             let patch = format!(r#"{{"data":{{"token":"{token}"}}}}"#);
             self.hub.patch(secret, &patch);

@@ -136,7 +136,10 @@ impl Interpreter {
 
     /// Returns the object with this share of the replicas.
     pub fn revise(&self, object: &Value, replicas: u32) -> Answer<Value> {
-        let read = |[revised, _]: [Value; 2]| check_revised(&revised, object).map(|()| revised);
+        let read = |[mut revised, _]: [Value; 2]| {
+            values::restore_integers(&mut revised, object);
+            check_revised(&revised, object).map(|()| revised)
+        };
         self.calls(Operation::Revise, &[object, &replicas.into()], read).next()
     }
 

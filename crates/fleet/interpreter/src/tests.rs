@@ -136,6 +136,16 @@ fn results_of_the_wrong_form_are_errors() {
     assert_eq!(nameless.is_healthy(&json!({})), None);
 }
 
+#[test]
+fn revision_keeps_large_integers_that_it_does_not_touch() {
+    let script = interpreter(Operation::Revise, "it.spec.size = more return it");
+    let object = |size: u32| {
+        let spec = json!({"size": size, "ids": [9_007_199_254_740_993_u64, i64::MIN + 1]});
+        json!({"metadata": {"name": "a"}, "spec": spec})
+    };
+    assert_eq!(script.revise(&object(1), 2), Some(Ok(object(2))));
+}
+
 /// `cargo xtask judge karmada` names the folder with the interpreters that Karmada ships.
 #[test]
 fn karmadas_own_scripts_give_the_results_of_its_tests() {

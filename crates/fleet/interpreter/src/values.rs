@@ -98,3 +98,22 @@ impl Converter {
         }
     }
 }
+
+/// Lua has only floats, which round integers above 2^53. Restores those that a script has left at
+/// their place in the `input`.
+pub(crate) fn restore_integers(result: &mut Json, input: &Json) {
+    match (result, input) {
+        (Json::Number(rounded), Json::Number(exact)) if rounded.as_f64() == exact.as_f64() => {
+            rounded.clone_from(exact);
+        }
+        (Json::Array(items), Json::Array(before)) => {
+            items.iter_mut().zip(before).for_each(|(item, before)| restore_integers(item, before));
+        }
+        (Json::Object(fields), Json::Object(before)) => {
+            for (name, value) in fields {
+                restore_integers(value, before.get(name).unwrap_or(&Json::Null));
+            }
+        }
+        _ => {}
+    }
+}

@@ -100,7 +100,7 @@ async fn try_delete(
     propagation: Propagation,
 ) -> Result<EffectResult, Error> {
     let resource = client.resource_of_kind(&key.group, &key.kind).await?;
-    if let Some(message) = users::of(client, &resource, key).await? {
+    if let Some(message) = users::of(client, key).await? {
         return Ok(EffectResult::InUse { message });
     }
     let options = DeleteOptions {

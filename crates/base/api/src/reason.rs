@@ -87,3 +87,15 @@ pub const UNINSTALL_SUCCEEDED: &str = "UninstallSucceeded";
 pub const INSTANCE_FAILED: &str = "InstanceFailed";
 /// The hub cannot write the instance of a cluster, so only the parent reports that.
 pub const INSTANCE_NOT_WRITTEN: &str = "InstanceNotWritten";
+
+// The waits at the gate of a cluster.
+pub const WAITING_FOR_WINDOW: &str = "WaitingForWindow";
+pub const CLUSTER_NOT_ACCEPTED: &str = "ClusterNotAccepted";
+/// A removal waits for the next owner, for a dependent, or for a finalizer.
+pub const REMOVAL_WAITS: &str = "RemovalWaits";
+
+/// Whether a Kustomization or a HelmRelease that is not ready for this reason has not failed.
+pub fn is_wait(reason: &str) -> bool {
+    [DEPENDENCY_NOT_READY, WAITING_FOR_WINDOW, CLUSTER_NOT_ACCEPTED, REMOVAL_WAITS]
+        .contains(&reason)
+}

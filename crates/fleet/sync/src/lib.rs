@@ -4,7 +4,8 @@
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
 //! `env`, `cluster_fields` (with `pod`), `steered` (with `pointer`). Then back: `admission`, `drift`
 //! (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`, `inventory`, `prune`
-//! and `diff`. `applied` has the objects of an instance, which are no works.
+//! and `diff`. `applied` has the objects of an instance, which are no works, and `gate` decides
+//! whether they may change now.
 
 pub mod admission;
 pub mod applied;
@@ -16,6 +17,7 @@ pub mod drift;
 pub mod env;
 pub mod fault;
 pub mod fields;
+pub mod gate;
 pub mod health;
 pub mod inventory;
 pub mod node_ports;

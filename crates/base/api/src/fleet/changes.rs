@@ -62,6 +62,40 @@ pub struct ChangeState {
     pub next_check: Option<Timestamp>,
 }
 
+impl ChangeState {
+    /// Whether a freeze closes the cluster, and not only its windows.
+    pub fn is_frozen(&self) -> bool {
+        self.is_closed && self.reason != OUTSIDE_WINDOW
+    }
+}
+
+const OUTSIDE_WINDOW: &str = "OutsideWindow";
+
+/// The times of a cluster for its agent, which reads them by its own clock.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct AgentTimes {
+    changes: ChangeTimes,
+    open_until: Option<String>,
+}
+
+impl AgentTimes {
+    /// The key in each message about an autoscaler. Older agents ignore it.
+    pub const KEY: &str = "clusterTimes";
+
+    /// `None` for a cluster without freezes.
+    pub fn of(changes: &ChangeTimes, cluster: &ObjectMeta) -> Option<Self> {
+        let open_until = cluster.annotations.get(OPEN_UNTIL).cloned();
+        (!changes.freezes.is_empty()).then(|| Self { changes: changes.clone(), open_until })
+    }
+
+    pub fn state(&self, now: Timestamp) -> ChangeState {
+        let opening = self.open_until.iter().map(|it| (OPEN_UNTIL.to_owned(), it.clone()));
+        let cluster = ObjectMeta { annotations: opening.collect(), ..ObjectMeta::default() };
+        self.changes.state(&cluster, now)
+    }
+}
+
 /// A field below `changes`, and the reason why it is wrong.
 type Fault = (String, String);
 
@@ -189,7 +223,7 @@ impl Parsed<'_> {
                 (true, "Freeze", format!("changes are frozen{}{why}", until(*end)))
             }
             None if closes.is_none() && !self.windows.is_empty() => {
-                (true, "OutsideWindow", format!("no window is open{}", until(opens)))
+                (true, OUTSIDE_WINDOW, format!("no window is open{}", until(opens)))
             }
             None if closes.is_none() => (false, "Open", "no freeze applies".to_owned()),
             None => (false, "InWindow", format!("a window is open{}", until(closes))),

@@ -16,8 +16,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt as _};
 use jiff::Timestamp;
+use kogge_api::fleet::AgentTimes;
 use kogge_autoscale::{Observed, Plan, Spec, decide, fleet::Outlook, is_marked};
 use kogge_client::Client;
+use kogge_sync::gate::{self, Change, Standing};
 use serde_json::Value;
 use tokio::{
     sync::watch as channel,
@@ -220,11 +222,23 @@ impl NodeScaler {
                     let summary = report::groups_forbidden(&self.cluster, &nodes, why);
                     self.report(name, spec.max_available, summary);
                 }
-                (Ok(spec), _) => drop(specs.insert(name.clone(), spec)),
+                (Ok(mut spec), _) => {
+                    spec.evictions_wait = self.why_evictions_wait(message);
+                    specs.insert(name.clone(), spec);
+                }
             }
         }
         let (now, others) = ((self.now)(), self.view.others());
         Some(Observed { now, autoscalers: specs, nodes, pods, objects, others, memory })
+    }
+
+    /// Asks the gate, with the times that the hub has last sent.
+    fn why_evictions_wait(&self, message: &Value) -> Option<String> {
+        let times: AgentTimes =
+            serde_json::from_value(message.get(AgentTimes::KEY)?.clone()).ok()?;
+        let times = Some(times.state((self.now)()));
+        let standing = Standing { cluster: self.cluster.clone(), times, ..Standing::default() };
+        gate::decide(&standing, Change::Eviction).err().map(|it| it.message)
     }
 
     async fn apply(&mut self, specs: &BTreeMap<String, Spec>, plan: Plan) {

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use jiff::SignedDuration;
-use kogge_api::nodes::InstanceState;
+use kogge_api::{nodes::InstanceState, reason};
 use kogge_model::{Eviction, Pod, ResourceName, Resources, well_known::KUBE_SYSTEM};
 use kogge_scheduling::Prepared;
 
@@ -170,6 +170,9 @@ fn hold<'a>(
     }
     if !has_to_move(pod) {
         return None;
+    }
+    if let Some(why) = &spec.evictions_wait {
+        return Some((reason::WAITING_FOR_WINDOW, format!("runs on it, and {why}")));
     }
     let budgets = budgets.of(pod);
     match budgets[..] {

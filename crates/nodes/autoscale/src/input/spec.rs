@@ -20,6 +20,8 @@ pub struct Spec {
     pub(crate) min_pods: usize,
     pub(crate) max_pods: Option<usize>,
     pub(crate) scale_down: bool,
+    /// The gate's message while the cluster is frozen. Only empty nodes go then.
+    pub evictions_wait: Option<String>,
     pub(crate) unneeded_time: SignedDuration,
     pub(crate) provision_time: SignedDuration,
     pub only_reports: bool,
@@ -67,6 +69,7 @@ impl Spec {
             min_pods: spec.min_pods as usize,
             max_pods: spec.max_pods.map(|it| it as usize),
             scale_down: spec.scale_down_unneeded_workloads,
+            evictions_wait: None,
             only_reports: spec.mode == Some(Mode::Report),
             expander: spec.expander.unwrap_or_default(),
             prefers_spot: spec.prefer_spot.unwrap_or(false),

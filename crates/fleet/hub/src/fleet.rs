@@ -4,19 +4,20 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use kogge_agent::link::Outcome;
-use kogge_api::{fleet, flux::InstanceStage, kind::CLUSTER, policy::Placement};
+use kogge_api::{fleet, flux::InstanceStage, kind::CLUSTER, policy::Placement, rollout::Phase};
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
 use kogge_flux::{Copies, Fleet, Staged};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
-use kogge_sync::{health::State, status::is_aggregated};
+use kogge_sync::{gate::Standing, health::State, status::is_aggregated};
 use serde_json::Value;
 
 use crate::{
     access::ClusterApi,
     context::{Context, Shared},
+    pull::adopt,
     reports::{ObjectReport, Reports, copy::on_cluster},
     state::{
         kinds::stored_cluster,
@@ -45,11 +46,15 @@ impl Fleet for HubState {
         self.policies.clusters()
     }
 
-    fn is_closed(&self, cluster: &str) -> bool {
-        let is_closed = |it: Arc<fleet::Cluster>| {
-            it.spec.changes.state(&it.metadata, (self.hub.now)()).is_closed
-        };
-        stored_cluster(&self.hub.cache, cluster).is_some_and(is_closed)
+    fn standing(&self, cluster: &str) -> Standing {
+        let stored = stored_cluster(&self.hub.cache, cluster);
+        let times = stored.map(|it| it.spec.changes.state(&it.metadata, (self.hub.now)()));
+        Standing {
+            cluster: cluster.to_owned(),
+            is_recovering: self.hub.recovery.is_active(),
+            unaccepted: adopt::pending(&self.hub, cluster),
+            times,
+        }
     }
 
     fn placement(&self, object: &Value) -> Option<Placement> {
@@ -79,7 +84,11 @@ impl Fleet for HubState {
         let newest = rollout.revision(rollout.status.revision);
         Some(Staged {
             parent: Some(version.object()),
-            stage: InstanceStage { revision: number, sources: version.sources.clone() },
+            stage: InstanceStage {
+                revision: number,
+                sources: version.sources.clone(),
+                is_undo: rollout.status.phase == Phase::Undone,
+            },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
             is_behind: newest.is_none_or(|it| !it.has_same(revision, &key)),
             explanation,

@@ -8,14 +8,13 @@ use std::{
     time::Duration,
 };
 
-use kogge_client::Client;
 use kogge_model::locks;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::Instant,
 };
 
-use crate::place::Place;
+use crate::{place::Place, reader::Reader};
 
 /// The attempts, and the runs of Helm, that one cluster may have at the same time.
 const IN_CLUSTER: usize = 4;
@@ -27,7 +26,7 @@ type Id = (Place, Option<String>, String);
 
 pub(crate) struct Clients {
     pub started: Instant,
-    all: Mutex<BTreeMap<Id, (Client, Instant)>>,
+    all: Mutex<BTreeMap<Id, (Reader, Instant)>>,
     limits: Mutex<BTreeMap<(Place, bool), Arc<Semaphore>>>,
 }
 
@@ -62,14 +61,14 @@ impl Clients {
             .clone()
     }
 
-    pub fn find(&self, id: &Id) -> Option<Client> {
+    pub fn find(&self, id: &Id) -> Option<Reader> {
         let mut all = locks::lock(&self.all);
         let (client, used) = all.get_mut(id)?;
         *used = Instant::now();
         Some(client.clone())
     }
 
-    pub fn keep(&self, id: Id, client: Client) -> Client {
+    pub fn keep(&self, id: Id, client: Reader) -> Reader {
         let mut all = locks::lock(&self.all);
         all.retain(|_, it| it.1.elapsed() < KEPT);
         all.insert(id, (client.clone(), Instant::now()));

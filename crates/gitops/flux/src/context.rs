@@ -12,6 +12,7 @@ use kogge_engine::{Engine, links::Links};
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
+use kogge_sync::gate::Standing;
 use serde_json::Value;
 
 use crate::{clients::Clients, creations::Creations, kinds, tenancy::Tenants};
@@ -36,8 +37,8 @@ pub struct Staged {
 pub trait Fleet: Send + Sync {
     fn clusters(&self) -> Arc<Vec<Cluster>>;
 
-    /// Whether a freeze or a window keeps changes off a cluster now.
-    fn is_closed(&self, cluster: &str) -> bool;
+    /// The facts that keep changes off a cluster now.
+    fn standing(&self, cluster: &str) -> Standing;
 
     /// The placement that a new object would get, if a policy selects it.
     fn placement(&self, object: &Value) -> Option<Placement>;

@@ -3,7 +3,7 @@
 //!
 //! Reading order: `source` and `charts` fetch into `artifacts`, and `generator` combines these.
 //! `kustomization` and `release` apply them, with the rights of `tenancy` and the `rules` that both
-//! share. `notification` has webhooks and alerts, and `preview` renders for plans.
+//! share. `removal` orders the end of instances. `notification` has webhooks and alerts, and `preview` renders for plans.
 //! [`Fleet`] is all that they need of policies and
 //! clusters.
 //!
@@ -22,7 +22,9 @@ mod kustomization;
 mod notification;
 mod place;
 pub mod preview;
+mod reader;
 mod release;
+mod removal;
 mod rules;
 mod source;
 mod system_objects;

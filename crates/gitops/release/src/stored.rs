@@ -199,7 +199,7 @@ impl Stored {
     }
 
     /// The HelmRelease for which this revision was made, as `NAMESPACE/NAME`.
-    pub(crate) fn maker(&self) -> Option<String> {
+    pub fn maker(&self) -> Option<String> {
         self.objects().first().and_then(origin).map(|it| format!("{}/{}", it.0, it.1))
     }
 

@@ -15,6 +15,7 @@ mod clusters;
 mod dice;
 mod disk;
 mod hub;
+pub mod instances;
 mod repository;
 mod rig;
 mod sockets;

@@ -23,6 +23,8 @@ pub const INSTANCE_HOME: &str = "kogge.dev/instance-home";
 pub const INSTANCE_OF: &str = "kogge.dev/instance-of";
 /// The annotation with an [`InstanceStage`], as JSON.
 pub const INSTANCE_STAGE: &str = "kogge.dev/instance-stage";
+/// With `true`, the last policy of an instance's parent had `preserveResourcesOnDeletion`.
+pub const INSTANCE_PRESERVED: &str = "kogge.dev/instance-preserved";
 
 /// Labels of a cluster, as an instance has last seen them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
@@ -42,6 +44,9 @@ pub struct InstanceStage {
     pub revision: u32,
     /// The artifacts that replace the newest ones of their sources, by [`InstanceStage::id`].
     pub sources: BTreeMap<String, Artifact>,
+    /// The rollout was undone, so this revision also reaches a closed cluster.
+    #[serde(rename = "undo", skip_serializing_if = "std::ops::Not::not")]
+    pub is_undo: bool,
 }
 
 impl InstanceStage {

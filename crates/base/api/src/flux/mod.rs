@@ -34,7 +34,8 @@ pub use helm_release::{
 };
 pub use helm_repository::{HelmRepository, HelmRepositorySpec};
 pub use instance::{
-    ClusterLabels, INSTANCE_HOME, INSTANCE_OF, INSTANCE_STAGE, INSTANCES, Instance, InstanceStage,
+    ClusterLabels, INSTANCE_HOME, INSTANCE_OF, INSTANCE_PRESERVED, INSTANCE_STAGE, INSTANCES,
+    Instance, InstanceStage,
 };
 pub use kustomization::{
     Dependency, HAS_SECRETS, Inventory, InventoryEntry, Kustomization, KustomizationSpec,

@@ -110,7 +110,7 @@ pub(crate) fn is_reapplied(cluster: &Value) -> bool {
 
 /// Returns why an adopted cluster receives no desired state yet, if it is not accepted. Nothing has
 /// been placed on it yet, so the agent would delete its workloads.
-pub(super) fn pending(hub: &Context, name: &str) -> Option<String> {
+pub(crate) fn pending(hub: &Context, name: &str) -> Option<String> {
     stored_cluster(&hub.cache, name).is_some_and(|it| is_adopted(&it)).then(|| message(name))
 }
 

@@ -149,5 +149,8 @@ fn named(object: &Value) -> Vec<ObjectKey> {
 async fn outage(hub: &Context, metadata: &ObjectMeta) -> Option<Unavailable> {
     let writer = Writer { metadata, account: None, kube_config: &Value::Null };
     let identity = hub.tenants.identity_in(&metadata.namespace, None);
-    hub.clients.open(hub, writer, &identity).await.err()
+    hub.clients
+        .open(hub, writer, &identity, &super::open::standing(hub, &writer.place()))
+        .await
+        .err()
 }

@@ -4,8 +4,10 @@
 //! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
 //! an instance applies are on the hub, so each key chooses its server.
 //!
-//! Reading order: this file, `open` with `kubeconfig`, `inputs`, `credentials`, `children`, `repair`.
+//! Reading order: this file, `open` with `kubeconfig`, `admitted` (the gate), `inputs`, `credentials`,
+//! `children`, `repair`.
 
+mod admitted;
 mod children;
 pub(crate) mod credentials;
 pub(crate) mod inputs;
@@ -17,15 +19,17 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use kogge_api::{Kind, ObjectMeta, flux::Instance};
-use kogge_client::{Client, Error, Fault};
+use kogge_client::{Error, Fault};
+use kogge_content::Goes;
 use kogge_engine::cache::{Cache, Object};
 use kogge_model::{
     ObjectKey, Resource, object,
     well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
+use kogge_sync::gate::Standing;
 use serde_json::Value;
 
-pub(crate) use self::open::Unavailable;
+pub(crate) use self::{admitted::Admitted, open::Unavailable};
 pub(crate) use crate::{
     clients::Clients,
     place::{Place, Writer},
@@ -33,6 +37,7 @@ pub(crate) use crate::{
 use crate::{
     context::{Fleet, Shared},
     kinds,
+    reader::Reader,
     tenancy::Identity,
 };
 
@@ -49,11 +54,13 @@ pub(crate) struct Destination {
     pub place: Place,
     pub identity: Identity,
     /// Has the rights of `identity` at the place.
-    pub client: Client,
+    pub client: Reader,
     /// The reason why all requests would fail.
     pub unavailable: Option<Unavailable>,
     /// Has the rights of the agent or of the kubeconfig.
-    own: Client,
+    own: Reader,
+    /// The facts at the start of the attempt, so a freeze lets no attempt end half done.
+    standing: Standing,
     loaded: Cache,
 }
 
@@ -61,9 +68,10 @@ impl Destination {
     pub async fn open(hub: &Shared, writer: Writer<'_>) -> Self {
         let place = writer.place();
         let identity = hub.tenants.identity_in(&writer.metadata.namespace, writer.account);
+        let standing = open::standing(hub, &place);
         let opened = match &place {
-            Place::Hub => Ok([hub.tenants.client(&identity), hub.client.clone()]),
-            _ => hub.clients.open(hub, writer, &identity).await,
+            Place::Hub => Ok([hub.tenants.client(&identity).into(), hub.client.clone().into()]),
+            _ => hub.clients.open(hub, writer, &identity, &standing).await,
         };
         let ([client, own], unavailable) = match opened {
             Ok(clients) => (clients, None),
@@ -76,13 +84,14 @@ impl Destination {
             client,
             unavailable,
             own,
+            standing,
             loaded: Cache::default(),
         }
     }
 
     /// Gives all writes one request id.
     pub fn for_request(self, id: &str) -> Self {
-        Self { client: self.client.for_request(Some(id)), ..self }
+        Self { client: self.client.for_request(id), ..self }
     }
 
     pub fn is_remote(&self) -> bool {
@@ -102,15 +111,39 @@ impl Destination {
         (!self.is_remote()).then_some(&*self.hub.fleet)
     }
 
-    /// The client that writes an object. Only the hub may write an instance, so the caller has to
-    /// check the rights to one.
-    pub fn client_for(&self, key: &ObjectKey) -> &Client {
-        if self.is_child(key) { &self.hub.client } else { &self.client }
+    /// Returns an object as an apply would leave it.
+    pub async fn dry_run(
+        &self,
+        resource: &Resource,
+        manifest: &Value,
+        manager: &str,
+    ) -> Result<Value, Error> {
+        if self.is_child(&ObjectKey::of(manifest)) {
+            return Reader::from(self.hub.client.clone())
+                .dry_run(resource, manifest, manager)
+                .await;
+        }
+        self.client.dry_run(resource, manifest, manager).await
     }
 
-    fn server_of(&self, group: &str, kind: &str) -> &Client {
+    /// The reason why a Namespace or a definition must stay on its cluster. An object whose content
+    /// cannot be read stays too. On the hub, the agents make this check.
+    pub async fn reason_to_keep(&self, key: &ObjectKey, goes: Goes<'_>) -> Option<String> {
+        if self.is_on_hub(key) {
+            return None;
+        }
+        match self.own.reason_to_keep(key, goes).await {
+            Ok(found) => found,
+            Err(error) if error.is_not_found() => None,
+            Err(error) => {
+                Some(format!("{key} is kept because its content is unknown: {}", error.fault))
+            }
+        }
+    }
+
+    fn server_of(&self, group: &str, kind: &str) -> Reader {
         let is_on_hub = self.is_on_hub(&ObjectKey::new(group, kind, "", ""));
-        if is_on_hub { &self.hub.client } else { &self.own }
+        if is_on_hub { self.hub.client.clone().into() } else { self.own.clone() }
     }
 
     pub async fn resource(&self, api_version: &str, kind: &str) -> Result<Resource, Error> {

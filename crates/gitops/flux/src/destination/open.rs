@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use kogge_api::{condition, reason};
-use kogge_client::Client;
 use kogge_engine::cache::Object;
 use kogge_fetch::Access;
 use kogge_model::{ObjectKey, well_known::INACTIVE};
+use kogge_sync::gate::{self, Change, Standing};
 
 use super::{Clients, Place, Writer, kubeconfig};
-use crate::{context::Context, tenancy::Identity};
+use crate::{context::Context, reader::Reader, tenancy::Identity};
 
 /// The time after the hub's start in which agents connect again.
 const CONNECTING: Duration = Duration::from_secs(30);
@@ -35,8 +35,19 @@ impl Unavailable {
     }
 
     /// A client whose requests fail with this message.
-    pub(super) fn client(&self) -> Client {
-        kogge_client::unreachable(self.message.clone())
+    pub(super) fn client(&self) -> Reader {
+        kogge_client::unreachable(self.message.clone()).into()
+    }
+}
+
+pub(super) fn standing(hub: &Context, place: &Place) -> Standing {
+    match place {
+        // The agents decide about the templates.
+        Place::Hub => Standing::default(),
+        Place::Cluster(name) => hub.fleet.standing(name),
+        Place::KubeConfig { .. } => {
+            Standing { is_recovering: hub.recovery.is_active(), ..Standing::default() }
+        }
     }
 }
 
@@ -47,13 +58,11 @@ impl Clients {
         hub: &Context,
         writer: Writer<'_>,
         identity: &Identity,
-    ) -> Result<[Client; 2], Unavailable> {
-        if hub.recovery.is_active() {
-            let message = "the hub recovers, and changes no cluster until that ends".to_owned();
-            return Err(Unavailable {
-                is_pause: true,
-                ..Unavailable::new(reason::PROGRESSING, message)
-            });
+        standing: &Standing,
+    ) -> Result<[Reader; 2], Unavailable> {
+        if let Err(wait) = gate::decide(standing, Change::Repair) {
+            let is_pause = standing.is_recovering;
+            return Err(Unavailable { is_pause, ..Unavailable::new(wait.reason, wait.message) });
         }
         let Place::Cluster(name) = writer.place() else {
             return self.of_kubeconfig(hub, writer, identity).await;
@@ -72,9 +81,10 @@ impl Clients {
         Ok([identity, &Identity::Hub].map(|it| self.of_cluster(hub, &name, it)))
     }
 
-    pub fn of_cluster(&self, hub: &Context, name: &str, identity: &Identity) -> Client {
+    pub fn of_cluster(&self, hub: &Context, name: &str, identity: &Identity) -> Reader {
         let id = (Place::Cluster(name.to_owned()), identity.user(), String::new());
-        self.find(&id).unwrap_or_else(|| self.keep(id, hub.fleet.client(name, identity.user())))
+        self.find(&id)
+            .unwrap_or_else(|| self.keep(id, hub.fleet.client(name, identity.user()).into()))
     }
 
     async fn of_kubeconfig(
@@ -82,7 +92,7 @@ impl Clients {
         hub: &Context,
         writer: Writer<'_>,
         identity: &Identity,
-    ) -> Result<[Client; 2], Unavailable> {
+    ) -> Result<[Reader; 2], Unavailable> {
         if let Some(why) = writer.metadata.annotations.get(INACTIVE) {
             let message =
                 format!("it reaches no cluster until you remove its annotation {INACTIVE} ({why})");
@@ -105,7 +115,7 @@ impl Clients {
             }
             let client = Box::pin(kubeconfig::connect(&text, id.1.as_deref(), access)).await;
             let refused = |it| Unavailable::new(reason::AUTHENTICATION_FAILED, failed(it));
-            client.map(|it| self.keep(id, it)).map_err(refused)
+            client.map(|it| self.keep(id, it.into())).map_err(refused)
         };
         Ok([open(identity.user()).await?, open(None).await?])
     }

@@ -5,7 +5,7 @@ use kogge_client::{DeleteOptions, Error};
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
 use kogge_sync::applied::{AppliedSet, DIGEST, secret_name};
 
-use super::{Destination, Place};
+use super::{Admitted, Destination, Place};
 
 impl Destination {
     /// An empty set. `None` unless the owner is an instance.
@@ -25,13 +25,30 @@ impl Destination {
         })
     }
 
+    /// Whether the agent repairs exactly these objects.
+    pub async fn has_published(&self, set: &AppliedSet) -> bool {
+        self.published(&set.owner).await.is_ok_and(|it| it == Some(set.digest()))
+    }
+
+    /// The digest of the set that the agent has for an owner.
+    async fn published(&self, owner: &ObjectKey) -> Result<Option<String>, Error> {
+        let name = secret_name(owner);
+        match self.own.get_metadata(&Resource::secrets(), SYSTEM_NAMESPACE, &name).await {
+            Ok(it) => Ok(Some(object::annotation(&it, DIGEST).unwrap_or_default().to_owned())),
+            Err(error) if is_absent(&error) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Admitted {
     /// Ends the repair of an owner's objects.
     pub async fn withdraw(&self, owner: &ObjectKey) -> Result<(), Error> {
-        if !matches!(self.place, Place::Cluster(_)) {
+        if !matches!(self.to.place, Place::Cluster(_)) {
             return Ok(());
         }
         let (name, options) = (secret_name(owner), DeleteOptions::default());
-        match self.own.delete(&Resource::secrets(), SYSTEM_NAMESPACE, &name, &options).await {
+        match self.own().delete(&Resource::secrets(), SYSTEM_NAMESPACE, &name, &options).await {
             Err(error) if is_absent(&error) => Ok(()),
             done => done,
         }
@@ -39,12 +56,10 @@ impl Destination {
 
     /// Withdraws the owner's set unless it equals `next`. Returns whether the agent has `next`.
     pub async fn keep_only(&self, next: &AppliedSet) -> Result<bool, Error> {
-        let name = secret_name(&next.owner);
-        match self.own.get_metadata(&Resource::secrets(), SYSTEM_NAMESPACE, &name).await {
-            Ok(it) if object::annotation(&it, DIGEST) == Some(&next.digest()) => Ok(true),
-            Ok(_) => self.withdraw(&next.owner).await.map(|()| false),
-            Err(error) if is_absent(&error) => Ok(false),
-            Err(error) => Err(error),
+        match self.to.published(&next.owner).await? {
+            Some(digest) if digest == next.digest() => Ok(true),
+            Some(_) => self.withdraw(&next.owner).await.map(|()| false),
+            None => Ok(false),
         }
     }
 
@@ -62,9 +77,10 @@ impl Destination {
     }
 
     async fn create(&self, owner: &ObjectKey, secret: &serde_json::Value) -> Result<(), Error> {
-        self.own.create(&Resource::secrets(), secret).await?;
+        self.own().create(&Resource::secrets(), secret).await?;
         // The sweep after a suspension or a deletion may have come before the Secret.
-        let is_active = self.hub.cache.value(owner).is_some_and(|it| it["spec"]["suspend"] != true);
+        let is_active =
+            self.to.hub.cache.value(owner).is_some_and(|it| it["spec"]["suspend"] != true);
         if is_active { Ok(()) } else { self.withdraw(owner).await }
     }
 }

@@ -1,6 +1,6 @@
 //! Decides which clusters have an instance of a parent, and which instances go. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::{
     ObjectKey, command, object,
@@ -21,8 +21,18 @@ pub(super) struct Observed<'a> {
     pub clusters: &'a [Cluster],
     /// By cluster.
     pub instances: &'a BTreeMap<String, Value>,
+    /// The clusters with an instance that the policy no longer selects.
+    pub dropped: &'a BTreeMap<String, Dropped>,
     /// The hub may lack clusters, labels or policies.
     pub is_recovering: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Dropped {
+    /// The ids of the objects that other instances have there.
+    pub taken: BTreeSet<String>,
+    /// The gate's message, if the cluster takes no removal now.
+    pub waits: Option<String>,
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -35,7 +45,7 @@ pub(super) struct Plan {
     pub held: Option<String>,
     /// The message about a policy for which no instance may be written.
     pub refusal: Option<String>,
-    /// By cluster: the reason why a staged rollout gives it an older version.
+    /// By cluster: the reason why a staged rollout or the gate leaves it an older version.
     pub behind: BTreeMap<String, String>,
     /// The explanation of `clusters`.
     pub message: String,
@@ -56,19 +66,52 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     let selected =
         seen.clusters.iter().filter(|it| instances::selects(policy, it, has_it(&it.name)));
     let mut clusters: Vec<String> = selected.map(|it| it.name.clone()).collect();
-    if clusters.is_empty() {
-        return stay(format!("{policy} selects no cluster"));
-    }
-    let message = format!("{policy} selects {}", count(clusters.len(), "cluster"));
     let mut leaving: Vec<String> = present();
     leaving.retain(|it| has_it(it) && !clusters.contains(it));
+    let (mut removed, mut given_up): (Vec<_>, Vec<_>) =
+        leaving.into_iter().partition(|it| is_succeeded(seen, it));
+    let mut plan = if clusters.is_empty() {
+        clusters = std::mem::take(&mut given_up);
+        stay(format!("{policy} selects no cluster"))
+    } else {
+        let message = format!("{policy} selects {}", count(clusters.len(), "cluster"));
+        Plan { message, ..Plan::default() }
+    };
+    plan.held = why_held(seen, &given_up).filter(|_| !is_approved(seen.parent));
+    if plan.held.is_some() { &mut clusters } else { &mut removed }.append(&mut given_up);
     let is_paused = seen.is_recovering || seen.parent["spec"]["suspend"] == true;
-    let held = why_held(seen, &leaving).filter(|_| !is_approved(seen.parent));
-    if is_paused || held.is_some() {
-        clusters.append(&mut leaving);
-        clusters.sort();
+    for cluster in removed {
+        // A deletion cannot be taken back, and the label may return before the cluster opens. An
+        // approval counts only once, so it does not wait.
+        let waits = seen.dropped.get(&cluster).and_then(|it| it.waits.clone());
+        match waits.filter(|_| !is_approved(seen.parent)) {
+            None if !is_paused => plan.removed.push(cluster),
+            waits => {
+                plan.behind.extend(waits.map(|why| (cluster.clone(), why)));
+                clusters.push(cluster);
+            }
+        }
     }
-    Plan { clusters, removed: leaving, held, message, ..Plan::default() }
+    clusters.sort();
+    Plan { clusters, ..plan }
+}
+
+/// The objects of a cluster's instance that no other instance has.
+fn untaken(seen: &Observed<'_>, cluster: &str) -> Vec<ObjectKey> {
+    let is_taken = |id: &&str| seen.dropped.get(cluster).is_some_and(|it| it.taken.contains(*id));
+    let ids = entries(&seen.instances[cluster]).iter().map(|it| object::text(it, "/id"));
+    ids.filter(|id| !is_taken(id)).filter_map(Id::parse).map(|it| it.key()).collect()
+}
+
+/// Whether other instances have all data of a cluster's instance, and most of its objects. Unrelated
+/// instances often share a few.
+fn is_succeeded(seen: &Observed<'_>, cluster: &str) -> bool {
+    let left = untaken(seen, cluster);
+    2 * left.len() < entries(&seen.instances[cluster]).len() && !left.iter().any(may_have_data)
+}
+
+fn entries(instance: &Value) -> &[Value] {
+    object::items(instance, "/status/inventory/entries")
 }
 
 fn refusal(policy: &Policy) -> Option<String> {
@@ -82,8 +125,7 @@ fn refusal(policy: &Policy) -> Option<String> {
 }
 
 fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
-    let mut all = leaving.iter().map(|it| &seen.instances[it]);
-    let why = match all.find_map(first_with_data) {
+    let why = match leaving.iter().flat_map(|it| untaken(seen, it)).find(may_have_data) {
         Some(key) => format!("that could delete {key}"),
         None if 1 < leaving.len() && seen.instances.len() < 2 * leaving.len() => {
             "these are most of its clusters".to_owned()
@@ -108,11 +150,6 @@ pub(crate) fn approval(ObjectKey { kind, namespace, name, .. }: &ObjectKey) -> S
         .to_string()
 }
 
-fn first_with_data(instance: &Value) -> Option<ObjectKey> {
-    let entries = object::items(instance, "/status/inventory/entries").iter();
-    entries.filter_map(|it| Some(Id::parse(object::text(it, "/id"))?.key())).find(may_have_data)
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -123,13 +160,29 @@ mod tests {
 
     /// The clusters `a`, `b` and `c` each have an instance with one object.
     fn plan(placement: Option<Value>, id: &str, parent: &Value) -> Plan {
+        plan_with(placement, id, parent, &BTreeMap::new())
+    }
+
+    fn plan_with(
+        placement: Option<Value>,
+        id: &str,
+        parent: &Value,
+        dropped: &BTreeMap<String, Dropped>,
+    ) -> Plan {
         let cluster = |name: &str| Cluster { name: name.into(), ready: true, ..Cluster::default() };
         let instance = json!({"status": {"inventory": {"entries": [{"id": id}]}}});
         let instances = ["a", "b", "c"].map(|it| (it.to_owned(), instance.clone())).into();
         let spec = placement.map(|it| serde_json::from_value(json!({"placement": it})).unwrap());
         let policy = spec.map(|spec| Policy { namespace: None, name: "dns".into(), spec });
         let (policy, clusters) = (policy.as_ref(), &["a", "b", "c", "d"].map(cluster));
-        decide(&Observed { parent, policy, clusters, instances: &instances, is_recovering: false })
+        decide(&Observed {
+            parent,
+            policy,
+            clusters,
+            instances: &instances,
+            dropped,
+            is_recovering: false,
+        })
     }
 
     fn only(names: &[&str]) -> Option<Value> {
@@ -155,6 +208,25 @@ mod tests {
             assert_eq!((clusters.concat(), removed.len(), held.is_some()), ("abc".into(), 0, true));
             assert_eq!(plan(only(stay), id, &approved).clusters, stay, "{id}");
         }
+    }
+
+    #[test]
+    fn instance_goes_without_an_approval_once_another_one_has_its_data() {
+        let claim = "shop_a__PersistentVolumeClaim";
+        let taken = Dropped { taken: [claim.to_owned()].into(), waits: None };
+        let dropped = [("c".to_owned(), taken)].into();
+        for stay in [&["a", "b"][..], &["x"]] {
+            let plan = plan_with(only(stay), claim, &json!({}), &dropped);
+            assert_eq!((plan.clusters.concat(), plan.removed.concat()), ("ab".into(), "c".into()));
+            assert_eq!(plan.held, None);
+        }
+    }
+
+    #[test]
+    fn instance_stays_on_a_closed_cluster() {
+        let closed = Dropped { waits: Some("frozen".into()), ..Dropped::default() };
+        let plan = plan_with(only(&["a", "b"]), MAP, &json!({}), &[("c".into(), closed)].into());
+        assert_eq!((plan.clusters.concat(), &*plan.behind["c"]), ("abc".into(), "frozen"));
     }
 
     #[test]

@@ -14,7 +14,10 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
-use kogge_sync::applied;
+use kogge_sync::{
+    applied,
+    gate::{self, Change},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -31,10 +34,14 @@ pub(crate) struct DepartedController(pub Shared);
 impl DepartedController {
     async fn sweep(&self, cluster: &str) -> Result<Requeue, Error> {
         let (hub, secrets) = (&self.0, Resource::secrets());
+        let Ok(pass) = gate::decide(&hub.fleet.standing(cluster), Change::Repair) else {
+            return Ok(Some(NEXT_SWEEP));
+        };
         if hub.fleet.outage(cluster).await.is_some() {
             return Ok(Some(NEXT_SWEEP));
         }
-        let client = hub.clients.of_cluster(hub, cluster, &Identity::Hub);
+        let reader = hub.clients.of_cluster(hub, cluster, &Identity::Hub);
+        let client = reader.writing(pass);
         let stored = match client.list(&secrets, SYSTEM_NAMESPACE, applied::LABEL).await {
             Err(error) if error.is_forbidden() => return Ok(None),
             listed => listed?,

@@ -75,7 +75,7 @@ fn has_followed(instance: &Value, hash: &str, age: Duration) -> bool {
 }
 
 /// Whether an object may hold data or define a kind. Further instances count as such.
-pub(super) fn may_have_data(key: &ObjectKey) -> bool {
+pub(crate) fn may_have_data(key: &ObjectKey) -> bool {
     match (key.group.as_str(), key.kind.as_str()) {
         ("", kind) => ["Namespace", "PersistentVolume", "PersistentVolumeClaim"].contains(&kind),
         ("apps", kind) => kind == "StatefulSet",

@@ -6,12 +6,13 @@
 //!
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
 //! `children` (the result of an instance), `labels` (the guard), `stages` (staged rollouts),
-//! `departed` (clusters that have left), `triggers`.
+//! `leaving` (instances that give their objects up), `departed` (clusters that have left), `triggers`.
 
 pub(crate) mod children;
 mod decide;
 pub(crate) mod departed;
 pub(crate) mod labels;
+pub(crate) mod leaving;
 mod manifest;
 mod parent;
 pub mod stages;
@@ -57,6 +58,6 @@ fn has_results(object: &Value) -> bool {
         || !object::text(object, "/status/storageNamespace").is_empty()
 }
 
-fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
+pub(crate) fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
     ObjectKey { name: Instance::name_on_hub(&plain.name, cluster), ..plain.clone() }
 }

@@ -9,20 +9,26 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{Condition, Kind, condition, flux::Instance, set_condition};
+use kogge_api::{
+    Condition, Kind, condition,
+    flux::{INSTANCE_PRESERVED, Instance},
+    set_condition,
+};
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
 use kogge_model::{
     ObjectKey, locks, object,
     well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
 };
+use kogge_placement::{Policy, instances::selects};
+use kogge_sync::gate::{self, Change};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
-    decide::{Observed, Plan, decide},
+    decide::{Dropped, Observed, Plan, decide},
     departed::delete,
-    has_instances, has_results, is_asked, key_on, stages, status,
+    has_instances, has_results, is_asked, key_on, leaving, stages, status,
     triggers::Targets,
 };
 use crate::{context::Shared, destination::Place};
@@ -111,9 +117,19 @@ impl Parents {
         let (policy, clusters) =
             (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
         let (policy, is_recovering) = (policy.as_ref(), self.hub.recovery.is_active());
-        let mut plan =
-            decide(&Observed { parent, policy, clusters: &clusters, instances, is_recovering });
+        let dropped = &self.dropped(policy, instances);
+        let mut plan = decide(&Observed {
+            parent,
+            policy,
+            clusters: &clusters,
+            instances,
+            dropped,
+            is_recovering,
+        });
         let written = self.write_all(parent, &mut plan, instances).await?;
+        if let Some(policy) = policy {
+            self.record_preservation(policy, written.values().flatten()).await?;
+        }
         for cluster in &plan.removed {
             delete(&self.hub, &key_on(cluster, key), false).await?;
             let message = format!("deleted the instance of cluster {cluster}");
@@ -124,7 +140,43 @@ impl Parents {
                 .await?;
         }
         self.report(key, parent, &plan, &written).await?;
-        Ok((is_recovering || written.values().any(Result::is_err)).then_some(RETRY))
+        let waits = is_recovering || !dropped.is_empty() || written.values().any(Result::is_err);
+        Ok(waits.then_some(RETRY))
+    }
+
+    fn dropped(
+        &self,
+        policy: Option<&Policy>,
+        instances: &BTreeMap<String, Value>,
+    ) -> BTreeMap<String, Dropped> {
+        let mut all = BTreeMap::new();
+        let Some(policy) = policy else { return all };
+        for cluster in self.hub.fleet.clusters().iter() {
+            let has_it = instances.get(&cluster.name).is_some_and(|it| !object::is_deleting(it));
+            if has_it && !selects(policy, cluster, true) {
+                let standing = self.hub.fleet.standing(&cluster.name);
+                let waits = gate::decide(&standing, Change::Removal).err().map(|it| it.message);
+                let taken = leaving::taken_on(&self.hub, &cluster.name);
+                all.insert(cluster.name.clone(), Dropped { taken, waits });
+            }
+        }
+        all
+    }
+
+    /// Stores `preserveResourcesOnDeletion` in the instances, since the policy may be deleted first.
+    async fn record_preservation(
+        &self,
+        policy: &Policy,
+        instances: impl Iterator<Item = &Value>,
+    ) -> Result<(), Error> {
+        let wanted = preserves(policy).then_some("true");
+        let patch = json!({"metadata": {"annotations": {INSTANCE_PRESERVED: wanted}}});
+        for instance in instances.filter(|it| !it.is_null() && !object::is_deleting(it)) {
+            if object::annotation(instance, INSTANCE_PRESERVED) != wanted {
+                self.merge(&ObjectKey::of(instance), &patch).await?;
+            }
+        }
+        Ok(())
     }
 
     /// The instances that a parent has after all stages and approvals, by cluster. Also returns the
@@ -136,8 +188,15 @@ impl Parents {
         let (policy, clusters) =
             (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
         let (policy, instances) = (policy.as_ref(), &self.instances(&ObjectKey::of(parent)));
-        let seen =
-            Observed { parent, policy, clusters: &clusters, instances, is_recovering: false };
+        let dropped = &self.dropped(policy, instances);
+        let seen = Observed {
+            parent,
+            policy,
+            clusters: &clusters,
+            instances,
+            dropped,
+            is_recovering: false,
+        };
         let mut approved = parent.clone();
         approved["metadata"]["annotations"][APPROVE_DELETIONS] = "true".into();
         let (plan, later) = (decide(&seen), decide(&Observed { parent: &approved, ..seen }));
@@ -214,8 +273,11 @@ impl Parents {
     /// Deletes the instances, and lets the parent go. It waits for no cluster.
     async fn finish(&self, key: &ObjectKey, parent: &Value) -> Result<Option<Requeue>, Error> {
         let policy = self.hub.fleet.instance_policy(parent);
-        let keeps_objects = parent["spec"]["suspend"] == true
-            || policy.is_some_and(|it| it.spec.preserve_resources_on_deletion == Some(true));
+        if let Some(policy) = &policy {
+            self.record_preservation(policy, stages::instances(&self.hub.cache, key).iter())
+                .await?;
+        }
+        let keeps_objects = parent["spec"]["suspend"] == true;
         for instance in stages::instances(&self.hub.cache, key) {
             delete(&self.hub, &ObjectKey::of(&instance), keeps_objects).await?;
         }
@@ -240,4 +302,8 @@ impl Parents {
             .await
             .map(drop)
     }
+}
+
+fn preserves(policy: &Policy) -> bool {
+    policy.spec.preserve_resources_on_deletion == Some(true)
 }

@@ -11,7 +11,7 @@ use kogge_api::{
     Condition, ObjectMeta, condition,
     flux::{Artifact, INSTANCE_OF, INSTANCES, Instance, InstanceStage},
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
-    set_condition,
+    reason, set_condition,
 };
 use kogge_engine::cache::{Cache, Changed, Object};
 use kogge_model::{
@@ -21,7 +21,7 @@ use kogge_model::{
         APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, REQUESTED_AT,
     },
 };
-use kogge_sync::inventory::Id;
+use kogge_sync::{gate::Change, inventory::Id};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -29,7 +29,7 @@ use super::{has_instances, key_on};
 use crate::{artifacts::sources::artifact_changed, kinds};
 
 /// The annotations with which users ask for a run. An instance gets each value once.
-pub(super) const REQUESTS: [&str; 3] =
+pub const REQUESTS: [&str; 3] =
     [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
 
 /// The labels and annotations that only concern a parent itself.
@@ -139,7 +139,7 @@ fn rate(instance: &Value, revision: u32, revisions: &str) -> Health {
         "True" if has_run => Health::Ready,
         "True" => waits(),
         _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
-        "False" => Health::Unready(why),
+        "False" if ready["reason"] != reason::WAITING_FOR_WINDOW => Health::Unready(why),
         _ => Health::Waiting(why),
     }
 }
@@ -162,11 +162,18 @@ pub(super) fn is_handled(instance: &Value) -> bool {
         .is_none_or(|it| reported(instance).starts_with(&message(it.revision, "")))
 }
 
+/// The kind of change that a new version of an object is. An undo counts until it has run.
+pub(crate) fn change_of(owner: &Value) -> Change {
+    let ready = object::condition(owner, condition::READY);
+    let is_settled = ready
+        .is_some_and(|it| it["status"] == "True" || it["reason"] == reason::WAITING_FOR_WINDOW);
+    let is_undo = InstanceStage::of(owner).is_some_and(|it| it.is_undo);
+    if is_undo && !(is_settled && is_handled(owner)) { Change::Undo } else { Change::Version }
+}
+
 /// The revisions of the artifacts that an object gets from its sources.
 pub(crate) fn revisions(cache: &Cache, reader: &Value) -> String {
-    let Some(InstanceStage { sources, .. }) = InstanceStage::of(reader) else {
-        return String::new();
-    };
+    let InstanceStage { sources, .. } = InstanceStage::of(reader).unwrap_or_default();
     let revision = |key: &ObjectKey| match sources.get(&InstanceStage::id(key)) {
         Some(pinned) => pinned.revision.clone(),
         None => text(&cache.value(key).unwrap_or_default(), "/status/artifact/revision").to_owned(),

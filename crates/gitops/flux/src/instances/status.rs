@@ -19,8 +19,6 @@ const MAX_QUOTED: usize = 500;
 const MOST_NAMED: usize = 5;
 /// The fields that a parent has if all its instances agree on them.
 const REVISIONS: [&str; 2] = ["lastAppliedRevision", "lastAttemptedRevision"];
-/// With these reasons an instance waits, and has not failed.
-const WAITS: [&str; 2] = [reason::DEPENDENCY_NOT_READY, reason::SOURCE_NOT_READY];
 
 /// By cluster: the instance, or the reason why it could not be written. Null stands for an instance
 /// that a staged rollout holds back.
@@ -119,9 +117,9 @@ fn fault(instance: &Result<Value, String>) -> Option<(bool, String)> {
             None
         }
         Some(ready) if ready["status"] != "True" => {
-            let has_failed = is_current
-                && ready["status"] == "False"
-                && !WAITS.contains(&object::text(ready, "/reason"));
+            let why = object::text(ready, "/reason");
+            let is_wait = reason::is_wait(why) || why == reason::SOURCE_NOT_READY;
+            let has_failed = is_current && ready["status"] == "False" && !is_wait;
             Some((has_failed, object::text(ready, "/message").to_owned()))
         }
         _ => waits("its instance has not reported yet"),
@@ -161,7 +159,7 @@ mod tests {
             "False [v2] 1 of 2 clusters; b: InstallFailed",
         );
         check(
-            Ok(instance("False", WAITS[0], 2)),
+            Ok(instance("False", reason::DEPENDENCY_NOT_READY, 2)),
             "Unknown [v2] 1 of 2 clusters; b: DependencyNotReady",
         );
         check(Err("no label".into()), "False [] 1 of 2 clusters; b: no label");

@@ -95,16 +95,15 @@ fn of_cluster(
     known: &BTreeSet<ObjectKey>,
     change: &Changed,
 ) -> Vec<ObjectKey> {
-    let is_ready = |version: &Option<Object>| {
+    let state = |version: &Option<Object>| {
         let cluster = version.as_ref()?.shared::<Cluster>()?;
-        Some(
-            find_condition(&cluster.status.conditions, condition::READY)
-                .is_some_and(Condition::is_true),
-        )
+        let holds =
+            |it| find_condition(&cluster.status.conditions, it).is_some_and(Condition::is_true);
+        Some([condition::READY, condition::FROZEN].map(holds))
     };
     let suffix = Instance::name_on_hub("", &change.key.name);
     let mut keys = Vec::new();
-    if !change.is_status_only() || is_ready(&change.object) != is_ready(&change.previous) {
+    if !change.is_status_only() || state(&change.object) != state(&change.previous) {
         if change.previous.is_some() {
             keys = hub.cache.keys(|it| it.0 == kind.group && it.1 == kind.name);
             keys.retain(|it| it.name.ends_with(&suffix));

@@ -159,7 +159,7 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     // Every new source lacks an artifact at first. It reports a failed fetch itself.
     let awaits_source =
         matches!(attempt.outcome, Outcome::Blocked { reason: reason::ARTIFACT_FAILED, .. });
-    let is_warning = holds == ConditionStatus::False && reason != reason::DEPENDENCY_NOT_READY;
+    let is_warning = holds == ConditionStatus::False && !reason::is_wait(reason);
     let event = (has_changed && !awaits_source).then(|| (is_warning, reason, message.clone()));
     let ready =
         Condition::new(condition::READY, holds, reason, message.as_str()).observed(generation);

@@ -5,13 +5,14 @@
 //! and `takeover` those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
 //! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide which changes start an attempt, and `decide` the time until the next one.
-//! `sandbox` and `masking` serve plans.
+//! `removal` prunes, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
 
 mod apply;
 mod build;
 mod changes;
 mod children;
 mod decide;
+mod deletion;
 mod dependencies;
 mod health;
 mod history;
@@ -51,6 +52,7 @@ use kogge_model::{
     ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
 };
+use kogge_sync::gate::Change;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -85,6 +87,8 @@ const API_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
 
 /// The longest wait until objects are checked for health after a recovery.
 const AFTER_RECOVERY: Duration = Duration::from_secs(15);
+/// The time between two attempts on a closed cluster. Its opening starts one at once.
+const WHILE_CLOSED: Duration = Duration::from_mins(5);
 
 pub struct KustomizationController {
     hub: Shared,
@@ -236,15 +240,27 @@ impl KustomizationController {
         (revision, done): (&str, &Done),
         (rules, is_unchanged): (Arc<HealthRules>, bool),
     ) -> Result<Attempt, Error> {
-        if let Some(set) = &done.unpublished {
-            applier.to.publish(set).await;
+        if let (Some(set), Ok(admitted)) = (&done.unpublished, applier.to.admit(Change::Repair)) {
+            admitted.publish(set).await;
         }
-        let pruned = self.plan_prune(applier, kustomization, &done.entries, is_unchanged).await?;
-        if let Err(error) = self.prune(applier, &pruned, object, revision).await {
+        let mut pruned =
+            self.plan_prune(applier, kustomization, &done.entries, is_unchanged).await?;
+        let is_idle = pruned.delete.is_empty() && pruned.hand_over.is_empty();
+        let admitted = match applier.to.admit(if is_idle {
+            Change::Repair
+        } else {
+            applier.change()
+        }) {
+            Ok(admitted) => admitted,
+            Err(wait) => {
+                return Ok(partly(kustomization, done, failure(revision, Refused::Waits(wait))));
+            }
+        };
+        if let Err(error) = self.prune((applier, &admitted), &mut pruned, object, revision).await {
             let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());
             return Ok(partly(kustomization, done, attempt));
         }
-        let has_pruned_all = pruned.keep.len() == done.entries.len();
+        let has_pruned_all = pruned.keep.len() == done.entries.len() + pruned.kept.len();
         let attempt = match (pruned.forbidden, pruned.held) {
             (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
             (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),
@@ -315,6 +331,10 @@ fn failure(revision: &str, refused: Refused) -> Attempt {
         Refused::Conflict(message) => Attempt::failed(revision, reason::OBJECT_CONFLICT, message),
         Refused::Held(message) => Attempt::failed(revision, condition::PRUNE_HELD, message),
         Refused::NotYet(message) => Attempt::blocked(revision, reason, message),
+        Refused::Waits(wait) => Attempt {
+            recheck: Some(WHILE_CLOSED),
+            ..Attempt::blocked(revision, wait.reason, wait.message)
+        },
         Refused::Recreates(message) => Attempt::of(revision, Outcome::Waiting(message)),
     }
 }
@@ -368,10 +388,6 @@ impl Controller for KustomizationController {
             return Ok(Some(Clients::NEXT_TURN));
         };
         if it.metadata.deletion_timestamp.is_some() {
-            let is_closed = matches!(Place::of(&owner), Place::Cluster(name) if self.hub.fleet.is_closed(&name));
-            if is_closed && !it.spec.suspend {
-                return Ok(Some(Clients::NEXT_TRY));
-            }
             return self.finish(key, &it, &owner).await;
         }
         if it.spec.suspend {

@@ -34,6 +34,8 @@ pub(super) enum Fate {
     HandedOver(ObjectKey),
     /// The object stays until this Kustomization can be built.
     Waits(ObjectKey),
+    /// A Namespace stays while it has content. The text names an object in it.
+    Kept(String),
     Deleted,
 }
 
@@ -56,6 +58,8 @@ pub(super) struct Pruned {
     pub delete: Vec<InventoryEntry>,
     pub hand_over: Vec<(InventoryEntry, ObjectKey)>,
     pub keep: Vec<InventoryEntry>,
+    /// The reason for each Namespace or definition that stays because of its content.
+    pub kept: Vec<String>,
     /// Why the deletions wait for approval, and the command that approves them.
     pub held: Option<String>,
     /// The ids of the objects whose deletion waits for approval.
@@ -94,6 +98,10 @@ pub(super) fn plan(
             Fate::Waits(other) => {
                 plan.keep.push(entry);
                 plan.waits_for = Some(other);
+            }
+            Fate::Kept(why) => {
+                plan.keep.push(entry);
+                plan.kept.push(why);
             }
             Fate::Deleted => plan.delete.push(entry),
         }

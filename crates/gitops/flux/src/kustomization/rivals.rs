@@ -21,6 +21,7 @@ use super::{
 use crate::{
     context::Fleet,
     destination::Destination,
+    instances::leaving::yields,
     rules::{
         ownership::{check_on_cluster, conflict, fingerprint, overwrites, release_of, reserve},
         sharers::{self, Change},
@@ -121,11 +122,14 @@ impl<'a> Rivals<'a> {
         })
     }
 
-    /// Whether an owner is deleted, or left this Kustomization and is about to be pruned.
+    /// Whether an owner is deleted, has lost its cluster, or left this Kustomization and is about to
+    /// be pruned.
     fn is_leaving(&self, other: &ObjectKey) -> bool {
         self.controller.hub.cache.value(other).is_none_or(|stored| {
             let has_left = self.items.iter().all(|it| it.key != *other);
-            object::is_deleting(&stored) || (has_left && owner(&stored).as_ref() == Some(self.me))
+            object::is_deleting(&stored)
+                || (has_left && owner(&stored).as_ref() == Some(self.me))
+                || yields(&self.controller.hub, other, self.me)
         })
     }
 }

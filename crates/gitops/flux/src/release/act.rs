@@ -15,9 +15,10 @@ use serde_json::Value;
 
 use super::{
     ReleaseController, Stop, Subject, chart::Origin, children, inputs::Inputs, objects, rivals,
+    windows::admit,
 };
 use crate::{
-    destination::Destination,
+    destination::{Admitted, Destination},
     rules::{HealthRules, Observed},
 };
 
@@ -30,6 +31,7 @@ impl ReleaseController {
         inputs: Option<Inputs>,
         storage: &Storage,
     ) -> Result<Requeue, Stop> {
+        let admitted = admit(subject, plan.action)?;
         if let Some(Action::Rollback(version)) = plan.action {
             self.check_rollback(subject, version).await?;
         }
@@ -40,7 +42,7 @@ impl ReleaseController {
             None => None,
         };
         if plan.action.is_some_and(|it| it != Action::Test && it != Action::CorrectDrift) {
-            let withdrawn = subject.to.withdraw(&subject.key).await;
+            let withdrawn = admitted.withdraw(&subject.key).await;
             withdrawn.map_err(|it| Obstacle::new(reason::CLUSTER_NOT_REACHABLE, it.chain()))?;
         }
         if matches!(plan.action, Some(Action::Uninstall | Action::UninstallFailed)) {
@@ -54,29 +56,37 @@ impl ReleaseController {
         let wanted = inputs.as_ref().map(|it| it.wanted.clone()).unwrap_or_default();
         let mut done = Finished::new(action, wanted, storage);
         if let Some(program) = program {
-            self.start_helm(subject, program, done, inputs, storage).await;
+            self.start_helm((subject, admitted), program, done, inputs, storage).await;
             return Ok(None);
         }
         done.result = match (action, &storage.latest, &inputs) {
             (Action::Leave, ..) => Ok(Vec::new()),
-            (Action::TakeOver, Some(stored), _) => self.create_missing(subject, stored).await,
-            (Action::CorrectDrift, Some(stored), Some(inputs)) => {
-                self.drift(subject, stored, &inputs.ignored, true).await
+            (Action::TakeOver, Some(stored), _) => {
+                self.create_missing(subject, &admitted, stored).await
             }
-            _ => self.unlock(subject).await.map(|()| Vec::new()).map_err(|it| it.chain()),
+            (Action::CorrectDrift, Some(stored), Some(inputs)) => {
+                self.drift(subject, stored, &inputs.ignored, Some(&admitted)).await
+            }
+            _ => {
+                self.unlock(subject, &admitted).await.map(|()| Vec::new()).map_err(|it| it.chain())
+            }
         };
         self.record(subject, &done).await
     }
 
-    async fn unlock(&self, subject: &Subject) -> Result<(), kogge_client::Error> {
+    async fn unlock(
+        &self,
+        subject: &Subject,
+        admitted: &Admitted,
+    ) -> Result<(), kogge_client::Error> {
         let Some(secret) = Storage::unlocked(&self.secrets(subject).await?) else { return Ok(()) };
         let secret = objects::typed(secret, &Resource::secrets());
-        subject.to.client.update(&Resource::secrets(), &secret).await.map(drop)
+        admitted.client().update(&Resource::secrets(), &secret).await.map(drop)
     }
 
     async fn start_helm(
         &self,
-        subject: &Subject,
+        (subject, admitted): (&Subject, Admitted),
         program: Program,
         done: Finished,
         inputs: Option<Inputs>,
@@ -104,17 +114,20 @@ impl ReleaseController {
             was_applied_on_server: self.was_applied_on_server(subject, done.action, storage).await,
             is_recovering: self.hub.recovery.is_active(),
             access: self.hub.tenants.access(&subject.key.namespace),
-            client: subject.to.client.for_request(Some(&request)),
+            client: admitted.client().for_request(Some(&request)),
             judge: judge(subject.to.clone(), health),
-            guard: self.renders.guard(subject, &done.wanted, storage.latest.as_ref()),
+            guard: self.renders.guard(subject, admitted, &done.wanted, storage.latest.as_ref()),
         };
         let (to, place) = (subject.to.clone(), self.hub.clients.runs(&subject.to.place));
+        let claim = subject.claim.clone();
         self.runs.start((&subject.key, place), &subject.it, done, move |rendering| async move {
             let run = async {
                 let job = prepare(&to, job, origin).await?;
                 helm::run(&program, &job, || drop(rendering)).await
             };
-            run.await.map_err(|error| helm::shortened(&secrets.hide(&error)))
+            let result = run.await;
+            drop(claim);
+            result.map_err(|error| helm::shortened(&secrets.hide(&error)))
         });
     }
 

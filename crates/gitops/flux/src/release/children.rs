@@ -24,7 +24,10 @@ use super::{
     objects::{APPLY, entry},
     status::entries,
 };
-use crate::instances::{children::make_instances, departed};
+use crate::{
+    instances::{children::make_instances, departed, leaving::yields},
+    rules::ownership::release_of,
+};
 
 /// The instances for these objects, if the release may write them.
 pub(super) async fn prepare(
@@ -41,8 +44,10 @@ pub(super) async fn prepare(
     for mut child in objects {
         let key = ObjectKey::of(&child);
         let has_other_writer = |live: Value| {
+            let is_free =
+                || release_of(&live).is_none_or(|it| to.has_owner(&it) && yields(&to.hub, &it, me));
             object::label(&live, KUSTOMIZATION_NAME).is_some()
-                || origin(&live).is_some() && !is_own(subject, &live)
+                || !is_own(subject, &live) && !is_free()
         };
         if to.is_foreign(&key) || to.value(&key).is_some_and(has_other_writer) {
             return Err(format!("the chart has {key}, which another owner has made on the hub"));

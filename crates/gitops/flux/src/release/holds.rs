@@ -1,4 +1,5 @@
-//! Holds an action by which the changed labels of a cluster would delete data.
+//! Holds an action that needs an approval: the changed labels of a cluster would delete data, or a
+//! definition leaves the chart while the cluster has objects of its kind.
 //!
 //! The deletions of an upgrade are known only after its render. The result is kept, so that Helm
 //! does not run again while the upgrade waits.
@@ -16,7 +17,11 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use super::{Subject, children, rivals};
-use crate::instances::{approval, labels};
+use crate::{
+    destination::Admitted,
+    instances::{approval, labels},
+    removal::is_approved,
+};
 
 /// The findings of the renders since the start of the hub, by HelmRelease.
 #[derive(Clone, Default)]
@@ -32,15 +37,21 @@ struct Found {
 
 impl Renders {
     /// The guard runs on a thread that may block.
-    pub fn guard(&self, subject: &Subject, wanted: &Wanted, before: Option<&Stored>) -> Guard {
+    pub fn guard(
+        &self,
+        subject: &Subject,
+        admitted: Admitted,
+        wanted: &Wanted,
+        before: Option<&Stored>,
+    ) -> Guard {
         let (this, subject, wanted) = (self.clone(), subject.clone(), wanted.clone());
-        let before = before.filter(|_| is_guarded(&subject)).map(removable).unwrap_or_default();
+        let before = before.filter(|_| subject.to.is_remote()).map(removable).unwrap_or_default();
         let runtime = Handle::current();
         Arc::new(move |rendered| {
             let Subject { key, it: release, to, .. } = &subject;
             let kept: BTreeSet<_> = keys(&rendered, release.target_namespace()).collect();
             let deleted: Vec<_> = before.difference(&kept).cloned().collect();
-            if let Some(obstacle) = hold(&subject, deleted.clone()) {
+            if let Some(obstacle) = runtime.block_on(hold_upgrade(&subject, deleted.clone())) {
                 locks::lock(&this.0).entry(key.clone()).or_default().held =
                     Some((wanted.clone(), deleted));
                 return Err(obstacle.message);
@@ -57,29 +68,28 @@ impl Renders {
                     .insert(carried.digest());
                 objects.push(secret);
             }
-            runtime.block_on(rivals::guard(&subject, objects.clone()))?;
+            runtime.block_on(rivals::guard(&subject, &admitted, objects.clone()))?;
             Ok(objects)
         })
     }
 
     /// The reason why an action on the revision `stored` has to wait.
-    pub fn hold(
+    pub async fn hold(
         &self,
         subject: &Subject,
         (action, wanted): (Action, &Wanted),
         stored: &Stored,
     ) -> Option<Obstacle> {
-        let deleted = match action {
+        match action {
             Action::Uninstall | Action::UninstallFailed if is_guarded(subject) => {
-                removable(stored).into_iter().collect()
+                hold(subject, why_labels_hold(subject, removable(stored)))
             }
             Action::Upgrade => {
-                let all = locks::lock(&self.0);
-                all.get(&subject.key)?.held.as_ref().filter(|it| it.0 == *wanted)?.1.clone()
+                let held = locks::lock(&self.0).get(&subject.key)?.held.clone();
+                hold_upgrade(subject, held.filter(|it| it.0 == *wanted)?.1).await
             }
-            _ => return None,
-        };
-        hold(subject, deleted)
+            _ => None,
+        }
     }
 
     /// Whether the last run has ended because it is held.
@@ -109,11 +119,11 @@ impl Renders {
 /// Removes an approval that is used or not needed. With `may_end`, a settled release ends the guard.
 pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) -> Result<(), Error> {
     let (Subject { key, to, .. }, is_settled) = (subject, plan.is_settled());
-    let Some(labels) = &mut plan.status.cluster_labels else { return Ok(()) };
-    if is_settled && may_end {
+    if let Some(labels) = plan.status.cluster_labels.as_mut().filter(|_| is_settled && may_end) {
         labels.changed_at = None;
     }
-    if is_approved(subject) && (is_settled || labels.changed_at.is_none()) {
+    let is_unguarded = plan.status.cluster_labels.as_ref().is_none_or(|it| it.changed_at.is_none());
+    if to.is_remote() && is_approved(&subject.object) && (is_settled || is_unguarded) {
         let gone = json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}});
         let resource = HELM_RELEASE.resource();
         to.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone).await?;
@@ -121,18 +131,26 @@ pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) ->
     Ok(())
 }
 
-fn is_approved(subject: &Subject) -> bool {
-    object::annotation(&subject.object, APPROVE_DELETIONS) == Some("true")
-}
-
 fn is_guarded(subject: &Subject) -> bool {
     let labels = subject.it.status.cluster_labels.as_ref();
-    !is_approved(subject) && labels.is_some_and(|it| it.changed_at.is_some())
+    !is_approved(&subject.object) && labels.is_some_and(|it| it.changed_at.is_some())
 }
 
-fn hold(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obstacle> {
-    let seen = (&subject.it.metadata, subject.it.status.cluster_labels.as_ref());
-    let why = labels::why_held(seen, deleted).filter(|_| !is_approved(subject))?;
+async fn hold_upgrade(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obstacle> {
+    let content = rivals::defined_content(subject, &deleted).await;
+    let content = content.map(|it| format!("the chart no longer has a definition: {it}"));
+    hold(subject, why_labels_hold(subject, deleted).or(content))
+}
+
+fn why_labels_hold(
+    subject: &Subject,
+    deleted: impl IntoIterator<Item = ObjectKey>,
+) -> Option<String> {
+    labels::why_held((&subject.it.metadata, subject.it.status.cluster_labels.as_ref()), deleted)
+}
+
+fn hold(subject: &Subject, why: Option<String>) -> Option<Obstacle> {
+    let why = why.filter(|_| !is_approved(&subject.object))?;
     let message = format!("{why}; to go on, run: {}", approval(&subject.key));
     Some(Obstacle::new(condition::PRUNE_HELD, message))
 }

@@ -3,7 +3,7 @@
 use kogge_api::{
     Condition, condition, find_condition,
     flux::{Dependency, HelmRelease, ValuesReference},
-    kind::HELM_RELEASE,
+    kind::{GIT_REPOSITORY, HELM_RELEASE},
     reason,
 };
 use kogge_cel::Expression;
@@ -14,9 +14,15 @@ use kogge_release::{
 };
 use serde_json::Value;
 
-use super::{KIND, ReleaseController, Stop, Subject, chart::Origin, key_of};
+use super::{
+    KIND, ReleaseController, Stop, Subject,
+    chart::{Origin, source_of},
+    key_of,
+};
 use crate::{
+    artifacts::sources::pinned,
     destination,
+    instances::leaving,
     rules::{HealthRules, IgnoreRules},
     source::Unsupported,
     tenancy::{self, Action},
@@ -106,6 +112,52 @@ impl ReleaseController {
         };
         let namespaces = [release.metadata.namespace.as_str(), &release.status.storage_namespace];
         self.check_access(subject).is_err() && namespaces.into_iter().any(is_going)
+    }
+
+    /// Holds an upgrade while a ready dependency has yet to notice its own change. One commit may have
+    /// brought both.
+    pub(super) async fn await_upgrades(&self, subject: &Subject) -> Option<Obstacle> {
+        for (key, dependency) in dependencies(&subject.it) {
+            let has_expression = dependency.ready_expr.as_ref().is_some_and(|it| !it.is_empty());
+            let Some(other) = self.hub.cache.value(&key).filter(|_| !has_expression) else {
+                continue;
+            };
+            if other["spec"]["suspend"] != true && !self.is_current(subject, other).await {
+                let message = format!(
+                    "dependency '{}/{}' has not run its new version yet",
+                    key.namespace, key.name
+                );
+                return Some(Obstacle::new(reason::DEPENDENCY_NOT_READY, message));
+            }
+        }
+        None
+    }
+
+    async fn is_current(&self, subject: &Subject, dependency: Value) -> bool {
+        let parent = leaving::parent_of(&dependency).and_then(|it| self.hub.cache.value(&it));
+        let is_passed_on = parent
+            .is_none_or(|it| it["metadata"]["generation"] == it["status"]["observedGeneration"]);
+        let Ok(other) = serde_json::from_value::<HelmRelease>(dependency) else { return true };
+        let repository = |it: &HelmRelease| self.repository_of(it).map(|(key, _)| key);
+        let is_built = self.repository_of(&other).is_none_or(|(_, is_built)| is_built)
+            || repository(&other) != repository(&subject.it);
+        let wanted = self.chart(&other).await.map(|(chart, _)| chart.version);
+        is_passed_on
+            && is_built
+            && wanted.is_ok_and(|it| it == other.status.last_attempted_revision)
+    }
+
+    /// The GitRepository with the chart of a release, and whether the HelmChart has read its newest
+    /// revision. `None` if a staged rollout chooses the chart.
+    fn repository_of(&self, release: &HelmRelease) -> Option<(ObjectKey, bool)> {
+        let key = source_of(release).filter(|it| pinned(it, &release.metadata).is_none())?;
+        let chart = self.hub.cache.value(&key)?;
+        let reference =
+            Some(&chart["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
+        let key = GIT_REPOSITORY.key(&key.namespace, object::text(reference, "/name"));
+        let newest = &self.hub.cache.value(&key)?["status"]["artifact"]["revision"];
+        let is_built = chart["status"]["observedSourceArtifactRevision"] == *newest;
+        Some((key, is_built))
     }
 
     fn check_dependency(

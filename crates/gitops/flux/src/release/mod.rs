@@ -4,7 +4,7 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart`, `act`, `runs` with `slots`,
-//! `rivals`, `holds`, `windows`, `children`, `unplaced`, `objects`, `hooks`, `status`.
+//! `rivals`, `succession`, `holds`, `windows`, `children`, `unplaced`, `objects`, `hooks`, `status`.
 
 mod act;
 mod chart;
@@ -17,6 +17,7 @@ mod rivals;
 mod runs;
 mod slots;
 mod status;
+mod succession;
 mod triggers;
 mod unplaced;
 mod windows;
@@ -49,6 +50,7 @@ use self::{
     holds::Renders,
     inputs::Inputs,
     runs::{Progress, Runs},
+    succession::{Claim, Claims},
 };
 use super::charts::Charts;
 use crate::{
@@ -56,6 +58,7 @@ use crate::{
     context::Shared,
     destination::{Clients, Destination, Place, Writer},
     instances::{Parents, labels, stages},
+    removal,
 };
 
 const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
@@ -65,6 +68,8 @@ const KIND: &str = "HelmRelease";
 const WHILE_RUNNING: Duration = Duration::from_secs(3);
 /// The longest time until a missing prerequisite or the end of a recovery is noticed.
 const WHILE_BLOCKED: Duration = Duration::from_secs(10);
+/// The wait while another HelmRelease works on the same release.
+const WHILE_CLAIMED: Duration = Duration::from_millis(500);
 
 pub(crate) struct ReleaseController {
     hub: Shared,
@@ -73,6 +78,7 @@ pub(crate) struct ReleaseController {
 
     parents: Parents,
     runs: Runs,
+    claims: Claims,
     renders: Renders,
     waits: Mutex<BTreeMap<ObjectKey, Wait>>,
 }
@@ -84,6 +90,7 @@ struct Subject {
     object: Value,
     it: HelmRelease,
     to: Destination,
+    claim: Claim,
 }
 
 /// The reason why a reconcile ends early.
@@ -115,6 +122,7 @@ impl ReleaseController {
             charts,
             parents,
             runs,
+            claims: Claims::default(),
             renders: Renders::default(),
             waits: Mutex::default(),
         }
@@ -162,6 +170,9 @@ impl ReleaseController {
         );
         let inputs = self.inputs(subject).await?;
         let mut storage = self.storage(subject).await?;
+        if let Some(stored) = &storage.latest {
+            succession::check_maker(subject, stored)?;
+        }
         let carried = storage.latest.as_ref().map(Carried::of).unwrap_or_default();
         let carried = Some(carried).filter(|it| self.renders.has_rendered(subject, it));
         if let Some(stored) = storage.latest.as_mut().filter(|_| carried.is_none()) {
@@ -173,7 +184,7 @@ impl ReleaseController {
             && subject.it.spec.drift_detection.mode != DriftMode::Disabled
             && let Some(stored) = &storage.latest
         {
-            let drift = self.drift(subject, stored, &inputs.ignored, false).await;
+            let drift = self.drift(subject, stored, &inputs.ignored, None).await;
             let drift = drift.map_err(|why| state_error(&why))?;
             plan = self.decide(subject, Some(&inputs), &storage, &drift);
         }
@@ -184,9 +195,7 @@ impl ReleaseController {
             let missed = self.missed_hooks(subject, stored).await?;
             self.set_finding(subject, &mut plan.status, hooks::HOOKS_RAN, missed);
         }
-        let next = plan.action.zip(storage.latest.as_ref());
-        let held = next.and_then(|it| self.renders.hold(subject, (it.0, &inputs.wanted), it.1));
-        let held = held.or(self.await_windows(subject, plan.action, storage.latest.as_ref()).await);
+        let held = self.why_held(subject, plan.action, &inputs, storage.latest.as_ref()).await;
         let is_own =
             |it: &&Stored| plan.status.history.first().is_some_and(|own| own.version == it.version);
         if let Some(stored) = storage.latest.as_ref().filter(is_own)
@@ -205,21 +214,50 @@ impl ReleaseController {
         self.apply(subject, plan, Some(inputs), &storage).await
     }
 
+    /// The reason why an action has to wait.
+    async fn why_held(
+        &self,
+        subject: &Subject,
+        action: Option<Action>,
+        inputs: &Inputs,
+        stored: Option<&Stored>,
+    ) -> Option<Obstacle> {
+        if let Err(closed) = windows::admit(subject, action) {
+            return Some(closed);
+        }
+        if let Some((action, stored)) = action.zip(stored)
+            && let Some(held) = self.renders.hold(subject, (action, &inputs.wanted), stored).await
+        {
+            return Some(held);
+        }
+        if action == Some(Action::Upgrade)
+            && let Some(early) = self.await_upgrades(subject).await
+        {
+            return Some(early);
+        }
+        self.await_windows(subject, action, stored).await
+    }
+
     /// Uninstalls the release of a deleted HelmRelease, and then lets the object go.
     async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
-        let is_suspended = subject.it.spec.suspend;
-        if !is_suspended && let Some(storage) = self.last_storage(subject).await? {
+        let keeps_objects = removal::keeps_objects(&self.hub, &subject.object);
+        if !keeps_objects && let Some(storage) = self.last_storage(subject).await? {
             let plan = self.decide(subject, None, &storage, &[]);
-            if plan.action.is_some() || plan.wait.is_some() {
-                self.check_removal(subject)?;
+            let uninstalls = plan.action.is_some() || plan.wait.is_some();
+            if uninstalls {
+                windows::admit(subject, Some(Action::Uninstall))?;
+            }
+            succession::await_successor(subject, uninstalls)?;
+            if uninstalls {
+                removal::check(&self.hub, &subject.object).map_err(windows::obstacle)?;
                 return self.apply(subject, plan, None, &storage).await;
             }
         }
-        if !is_suspended {
+        if !keeps_objects {
             children::write(subject, &Carried::default(), &mut subject.it.status.clone()).await?;
         }
         // The hub suspends the instances of a cluster that has left.
-        if !is_suspended || matches!(subject.to.place, Place::Cluster(_)) {
+        if !keeps_objects || matches!(subject.to.place, Place::Cluster(_)) {
             self.delete_chart(&subject.it).await?;
         }
         self.let_go(subject).await?;
@@ -354,6 +392,9 @@ impl Controller for ReleaseController {
         {
             return Ok(None);
         }
+        let Some(claim) = self.claims.claim(key, &place, Target::present(&it)) else {
+            return Ok(Some(WHILE_CLAIMED));
+        };
         let Some(_turn) = self.hub.clients.turn(&place) else {
             return Ok(Some(Clients::NEXT_TURN));
         };
@@ -361,7 +402,7 @@ impl Controller for ReleaseController {
         if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
             return Ok(Some(Clients::NEXT_TRY));
         }
-        let mut subject = Subject { key: key.clone(), object, it, to };
+        let mut subject = Subject { key: key.clone(), object, it, to, claim };
         match self.step(&mut subject, progress).await {
             Ok(again) if self.hub.recovery.is_active() => Ok(again.map(|it| it.min(WHILE_BLOCKED))),
             Ok(again) => Ok(again),
@@ -369,7 +410,12 @@ impl Controller for ReleaseController {
             Err(Stop::Blocked(obstacle)) => {
                 let plan = kogge_release::blocked(&subject.it, &obstacle, (self.hub.now)());
                 self.write(&subject, &plan).await?;
-                Ok(Some(WHILE_BLOCKED))
+                let is_removal = obstacle.reason == reason::REMOVAL_WAITS;
+                Ok(Some(if is_removal {
+                    removal::pause(&self.hub, &subject.object)
+                } else {
+                    WHILE_BLOCKED
+                }))
             }
         }
     }

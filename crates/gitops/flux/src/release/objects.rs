@@ -11,14 +11,15 @@ use kogge_model::{
     well_known::{DEFINITION_GROUP, HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE},
 };
 use kogge_release::{GROUP, Stored, crds::Policy, origin};
-use kogge_sync::inventory::Id;
+use kogge_sync::{gate::Change, inventory::Id};
 use serde_json::Value;
 use tokio::time::sleep;
 
 use super::{ReleaseController, Subject, children, rivals::is_taken, triggers::mentions};
 use crate::{
-    destination::Destination,
+    destination::{Admitted, Destination},
     kinds::DEFINITION,
+    reader::Reader,
     rules::{IgnoreRules, Owner, preserving, without},
 };
 
@@ -73,6 +74,7 @@ impl ReleaseController {
     pub(super) async fn create_missing(
         &self,
         subject: &Subject,
+        admitted: &Admitted,
         stored: &Stored,
     ) -> Result<Vec<String>, String> {
         let mut created = Vec::new();
@@ -80,20 +82,20 @@ impl ReleaseController {
             let (resource, it) = it.map_err(|it| it.chain())?;
             let failed = |error| explain(&it, &error);
             if live(&subject.to.client, &resource, &it).await.map_err(failed)?.is_none() {
-                subject.to.client.apply(&resource, &it, APPLY).await.map_err(failed)?;
+                admitted.client().apply(&resource, &it, APPLY).await.map_err(failed)?;
                 created.push(name(&it));
             }
         }
         Ok(created)
     }
 
-    /// Returns a line for each object that differs from a revision. With `corrects`, applies it.
+    /// Returns a line for each object that differs from a revision. With a `corrector`, applies it.
     pub(super) async fn drift(
         &self,
         subject: &Subject,
         stored: &Stored,
         ignored: &IgnoreRules,
-        corrects: bool,
+        corrector: Option<&Admitted>,
     ) -> Result<Vec<String>, String> {
         let mut lines = Vec::new();
         for it in resolve(subject, stored).await {
@@ -101,10 +103,14 @@ impl ReleaseController {
             let failed = |error| explain(&it, &error);
             let found = correction(subject, &resource, &it, &ignored.paths(&it)).await;
             let Some((manifest, exists)) = found.map_err(failed)? else { continue };
-            if corrects {
-                subject.to.client.apply(&resource, &manifest, APPLY).await.map_err(failed)?;
+            if let Some(admitted) = corrector {
+                admitted.client().apply(&resource, &manifest, APPLY).await.map_err(failed)?;
             }
-            let words = if corrects { ["created", "configured"] } else { ["removed", "changed"] };
+            let words = if corrector.is_some() {
+                ["created", "configured"]
+            } else {
+                ["removed", "changed"]
+            };
             lines.push(format!("{} {}", name(&it), words[usize::from(exists)]));
         }
         Ok(first_few(lines))
@@ -134,8 +140,10 @@ pub(super) async fn publish(
             set.add(manifest, paths);
         }
     }
-    if !to.keep_only(&set).await? {
-        to.publish(&set).await;
+    if let Ok(admitted) = to.admit(Change::Repair)
+        && !admitted.keep_only(&set).await?
+    {
+        admitted.publish(&set).await;
     }
     Ok(())
 }
@@ -170,13 +178,13 @@ async fn correction(
         return Ok(None);
     }
     let manifest = preserving(released, &live, ignored, &OWNER);
-    let after = client.apply(resource, &manifest, Apply { dry_run: true, ..APPLY }).await?;
+    let after = client.dry_run(resource, &manifest, MANAGER).await?;
     let content = |it| without(without_status(it), ignored);
     Ok((content(after) != content(live)).then_some((manifest, true)))
 }
 
 async fn live(
-    client: &Client,
+    client: &Reader,
     resource: &Resource,
     manifest: &Value,
 ) -> Result<Option<Value>, Error> {

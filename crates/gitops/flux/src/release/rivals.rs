@@ -12,19 +12,23 @@ use kogge_api::{
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
+use kogge_engine::events::Event;
 use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
 };
-use kogge_release::{Obstacle, Stored, helm::Shared};
+use kogge_release::{Obstacle, Stored, Target, helm::Shared};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
-    destination::Destination,
+    destination::{Admitted, Destination},
+    removal::is_approved,
     rules::{
-        ownership::{check_on_cluster, fingerprint, inventory_of, release_of, reserve},
+        ownership::{
+            check_on_cluster, fingerprint, inventory_of, predecessors, release_of, reserve,
+        },
         released::{self, released_by},
         sharers::{self, Change},
     },
@@ -46,35 +50,107 @@ impl ReleaseController {
     }
 }
 
-/// Checks the objects that Helm has rendered.
-pub(super) async fn guard(subject: &Subject, rendered: Vec<Value>) -> Result<(), String> {
+/// Checks the objects that Helm has rendered, and ends the repair for the owners that lose some.
+pub(super) async fn guard(
+    subject: &Subject,
+    admitted: &Admitted,
+    rendered: Vec<Value>,
+) -> Result<(), String> {
     let Subject { key: me, to, it, .. } = subject;
     let manifests = located(to, rendered, it.target_namespace()).await;
     load(to, &manifests).await?;
     reserve(to, me, manifests.values())?;
-    check(to, me, &manifests)
+    check(to, me, &manifests)?;
+    for other in predecessors(to, me, manifests.into_keys()) {
+        admitted.withdraw(&other).await.map_err(|it| it.chain())?;
+    }
+    Ok(())
 }
 
-/// Returns the test for objects of the release that another owner has too, and whether
-/// `uninstalled` has one. Other actions pass no revision, since the answer reads all releases.
+/// Returns the test for objects of the release that must stay, and whether `uninstalled` has one.
+/// Other actions pass no revision, since the answer reads all releases.
 pub(super) async fn shared(subject: &Subject, uninstalled: Option<&Stored>) -> (Shared, bool) {
-    let (to, me, others) = (subject.to.clone(), subject.key.clone(), OnceLock::new());
+    let keeper = Arc::new(Keeper {
+        subject: subject.clone(),
+        is_uninstall: uninstalled.is_some(),
+        others: OnceLock::new(),
+    });
+    let mut has_any = false;
+    if let Some(stored) = uninstalled {
+        let own = located(&subject.to, stored.objects(), &stored.namespace).await;
+        // Helm meets the same error, and reports it.
+        let _ = load(&subject.to, &own).await;
+        for (key, manifest) in own {
+            has_any = has_any || keeper.keeps(&subject.to.value(&key).unwrap_or(manifest)).await;
+        }
+    }
     let is_shared: Shared = Arc::new(move |live| {
+        let keeper = keeper.clone();
+        Box::pin(async move { keeper.keeps(&live).await })
+    });
+    (is_shared, has_any)
+}
+
+/// Decides about the deletions of one run of Helm.
+struct Keeper {
+    subject: Subject,
+    is_uninstall: bool,
+    others: OnceLock<BTreeSet<String>>,
+}
+
+impl Keeper {
+    async fn keeps(&self, live: &Value) -> bool {
+        let Subject { key: me, to, object: release, .. } = &self.subject;
+        let key = ObjectKey::of(live);
         // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
-        let (key, id) = (ObjectKey::of(live), Id::of(live).to_string());
-        object::annotation(live, HELM_HOOK).is_none()
-            && !key.name.starts_with(HELM_REVISION_PREFIX)
+        let is_shared = !is_hook_or_revision(live)
             && (to.is_copy(live)
                 // Flux on the cluster has installed this object, and would act on its deletion.
                 || to.is_child(&key)
-                || others.get_or_init(|| objects_of_others(&to, &me)).contains(&id))
-    });
-    let Some(stored) = uninstalled else { return (is_shared, false) };
-    let own = located(&subject.to, stored.objects(), &stored.namespace).await;
-    // Helm meets the same error, and reports it.
-    let _ = load(&subject.to, &own).await;
-    let has_any = own.into_iter().any(|(key, it)| is_shared(&subject.to.value(&key).unwrap_or(it)));
-    (is_shared, has_any)
+                || self.others.get_or_init(|| objects_of_others(to, me)).contains(&Id::of(live).to_string()));
+        let is_approved = key.is_definition() && !self.is_uninstall && is_approved(release);
+        if is_shared || is_approved {
+            return is_shared;
+        }
+        let Some(why) = to.reason_to_keep(&key, &|it| self.goes(it)).await else { return false };
+        to.hub.events.record(Event::about(release, false, "Kept", why));
+        true
+    }
+
+    /// Whether this run deletes an object, maybe after its Namespace or its definition.
+    fn goes(&self, live: &Value) -> bool {
+        let Subject { key: me, to, it, .. } = &self.subject;
+        let target = Target::present(it);
+        let is_own = release_of(&to.with_hub_names(live.clone())).as_ref() == Some(me)
+            || object::name(live).starts_with(&target.revision_prefix())
+            || object::annotation(live, HELM_HOOK).is_some();
+        self.is_uninstall && is_own
+    }
+}
+
+fn is_hook_or_revision(live: &Value) -> bool {
+    object::annotation(live, HELM_HOOK).is_some()
+        || object::name(live).starts_with(HELM_REVISION_PREFIX)
+}
+
+/// The reason why an upgrade that deletes these objects would take others of a defined kind along.
+pub(super) async fn defined_content(subject: &Subject, deleted: &[ObjectKey]) -> Option<String> {
+    let Subject { key: me, to, .. } = subject;
+    for key in deleted.iter().filter(|it| it.is_definition()) {
+        let id = Id {
+            group: key.group.clone(),
+            kind: key.kind.clone(),
+            namespace: String::new(),
+            name: key.name.clone(),
+        };
+        if to.is_remote()
+            && !objects_of_others(to, me).contains(&id.to_string())
+            && let Some(why) = to.reason_to_keep(key, &|_| false).await
+        {
+            return Some(why);
+        }
+    }
+    None
 }
 
 /// Whether another HelmRelease or a template has taken an object. Correcting its drift would take

@@ -3,6 +3,8 @@
 use kogge_api::{
     condition, find_condition,
     flux::{DriftMode, HelmRelease},
+    kind::HELM_CHART,
+    reason,
 };
 use kogge_engine::{
     bindings,
@@ -28,6 +30,10 @@ pub(super) fn affected_keys(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
         keys.extend(find(all(), "", |_| true));
     } else if key.group == source::GROUP {
         keys.extend(find(all(), &key.name, |it| chart::source_of(it).as_ref() == Some(key)));
+        if HELM_CHART.matches(key) && change.is_status_only() {
+            // An upgrade may wait for the chart of a dependency.
+            keys.extend(find(all(), reason::DEPENDENCY_NOT_READY, |_| true));
+        }
     } else if key.group == GROUP {
         keys.extend(find(all(), &key.name, |release| dependencies(release).any(|it| it.0 == *key)));
         keys.extend(change.changes_more_than_status().then(|| key.clone()));

@@ -1,14 +1,15 @@
 //! Holds the actions of Helm that would reach a cluster which takes no changes now.
 
+use kogge_api::reason;
 use kogge_model::text::list;
 use kogge_placement::audit::fits_any;
 use kogge_release::{Action, Obstacle, Stored, Target};
+use kogge_sync::gate::{Change, Wait};
 use serde_json::json;
 
 use super::{ReleaseController, Subject};
-use crate::destination::Place;
+use crate::{destination::Admitted, instances::stages};
 
-const REASON: &str = "WaitingForWindow";
 const MOST_NAMED: usize = 5;
 
 impl ReleaseController {
@@ -26,9 +27,9 @@ impl ReleaseController {
             Action::Upgrade => !spec.upgrade.disable_wait || !spec.upgrade.disable_hooks,
             _ => false,
         };
+        let is_closed = |name: &str| fleet.standing(name).times.is_some_and(|it| it.is_closed);
         let all = fleet.clusters();
-        let mut closed: Vec<_> =
-            all.iter().filter(|it| is_whole && fleet.is_closed(&it.name)).collect();
+        let mut closed: Vec<_> = all.iter().filter(|it| is_whole && is_closed(&it.name)).collect();
         if let Some(stored) =
             stored.filter(|_| !closed.is_empty() && action == Some(Action::Upgrade))
         {
@@ -46,17 +47,25 @@ impl ReleaseController {
             "the release waits until {names} can take changes, since Helm runs its hooks and waits on all its clusters; \
              for separate windows, give it an instance for each cluster"
         );
-        (!closed.is_empty()).then(|| Obstacle::new(REASON, message))
+        (!closed.is_empty()).then(|| Obstacle::new(reason::WAITING_FOR_WINDOW, message))
     }
+}
 
-    /// An instance stays on its cluster until that takes changes.
-    pub(super) fn check_removal(&self, subject: &Subject) -> Result<(), Obstacle> {
-        match &subject.to.place {
-            Place::Cluster(name) if self.hub.fleet.is_closed(name) => Err(Obstacle::new(
-                REASON,
-                format!("the uninstall waits until {name} can take changes"),
-            )),
-            _ => Ok(()),
+/// Asks the gate of the release's cluster for an action.
+pub(super) fn admit(subject: &Subject, action: Option<Action>) -> Result<Admitted, Obstacle> {
+    let change = match action {
+        Some(Action::Install | Action::Upgrade | Action::Test) => {
+            stages::change_of(&subject.object)
         }
-    }
+        Some(Action::Rollback(_)) => Change::Undo,
+        Some(Action::Uninstall | Action::UninstallFailed) => Change::Removal,
+        None | Some(Action::Leave | Action::Unlock | Action::TakeOver | Action::CorrectDrift) => {
+            Change::Repair
+        }
+    };
+    subject.to.admit(change).map_err(obstacle)
+}
+
+pub(super) fn obstacle(wait: Wait) -> Obstacle {
+    Obstacle::new(wait.reason, wait.message)
 }

@@ -5,6 +5,8 @@
 //! A Kustomization and a release may add fields to each other's objects, but change none.
 //! [`reserve`] covers objects that have no owner yet, and `sharers` all that involve a release.
 
+use std::collections::BTreeSet;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::{
     flux::{HAS_SECRETS, Instance},
@@ -20,7 +22,7 @@ use kogge_model::{
 use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
-use crate::{context::Fleet, destination::Destination};
+use crate::{context::Fleet, destination::Destination, instances::leaving::yields};
 
 /// The field manager of everything that comes from Git.
 pub(crate) const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
@@ -189,11 +191,29 @@ pub(crate) fn check_on_cluster<'a>(
         };
         let owners = release_of(&live).into_iter().chain(kustomization_of(&live));
         let mut rivals = owners.filter(|it| it != me && counts(it) && to.has_owner(it));
-        if let Some(other) = rivals.find(|it| overwrites(&to.hub.cache, it, manifest, &live)) {
+        let objects = |other: &ObjectKey| {
+            overwrites(&to.hub.cache, other, manifest, &live) && !yields(&to.hub, other, me)
+        };
+        if let Some(other) = rivals.find(objects) {
             return Err(conflict(to, &key, [me, &other]));
         }
     }
     Ok(())
+}
+
+/// The leaving instances from which `me` takes some of these loaded objects. Their agent must stop
+/// its repair, or it would revert the new owner's changes.
+pub(crate) fn predecessors(
+    to: &Destination,
+    me: &ObjectKey,
+    keys: impl Iterator<Item = ObjectKey>,
+) -> BTreeSet<ObjectKey> {
+    let all = keys.filter(|it| !to.is_on_hub(it) && !it.is_namespace());
+    let owners =
+        all.filter_map(|it| to.value(&it)).flat_map(|it| [release_of(&it), kustomization_of(&it)]);
+    let mut owners: BTreeSet<ObjectKey> = owners.flatten().collect();
+    owners.retain(|it| it != me && to.has_owner(it) && yields(&to.hub, it, me));
+    owners
 }
 
 /// `Kustomization infra/app`

@@ -186,7 +186,7 @@ pub fn blocked(release: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Pl
         draft.set(condition::RECONCILING, true, reason::PROGRESSING, "Fulfilling prerequisites");
     }
     if is_new && reason != reason::SOURCE_NOT_READY {
-        draft.event(reason != reason::DEPENDENCY_NOT_READY, reason, message);
+        draft.event(!reason::is_wait(reason), reason, message);
     }
     draft.plan(None)
 }

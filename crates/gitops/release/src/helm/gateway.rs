@@ -7,6 +7,7 @@ use std::{convert::Infallible, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::{
     Method, Request, Response, StatusCode, Uri,
     header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT},
@@ -31,8 +32,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 pub(super) type Body = UnsyncBoxBody<Bytes, BoxError>;
 
-/// Whether another owner has a live object too. Helm cannot delete such an object.
-pub type Shared = Arc<dyn Fn(&Value) -> bool + Send + Sync>;
+/// Whether another owner has a live object too, or content in it. Helm cannot delete such an object.
+pub type Shared = Arc<dyn Fn(Value) -> BoxFuture<'static, bool> + Send + Sync>;
 
 /// Closes when it is dropped.
 pub(super) struct Gateway {
@@ -145,7 +146,10 @@ impl Route {
 
     async fn is_shared(&self, uri: &str) -> Result<bool, StatusCode> {
         match self.client.raw(uri.split('?').next().unwrap_or_default()).await {
-            Ok(live) => Ok(serde_json::from_str(&live).is_ok_and(|it| (self.is_shared)(&it))),
+            Ok(live) => match serde_json::from_str(&live) {
+                Ok(live) => Ok((self.is_shared)(live).await),
+                Err(_) => Ok(false),
+            },
             // The deletion then gets the API server's own answer.
             Err(error) if error.is_not_found() || error.is_forbidden() => Ok(false),
             Err(_) => Err(StatusCode::BAD_GATEWAY),

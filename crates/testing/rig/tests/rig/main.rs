@@ -2,8 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod capacity;
+mod gate;
 mod git;
 mod histories;
+mod instance_histories;
 mod losses;
 mod maintenance;
 mod objects;

@@ -1,9 +1,13 @@
 //! Applies rendered objects to the hub or to a cluster.
 //!
 //! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
-//! one object. The rules are in `marks`, `memory`, `rivals` and `takeover`.
+//! one object. `admission` asks the gate, `sequence` orders the writes, and `repair` has the agent's
+//! set. The rules are in `marks`, `memory`, `rivals` and `takeover`.
 
+mod admission;
 mod recreate;
+mod repair;
+mod sequence;
 
 use std::{borrow::Cow, collections::BTreeSet};
 
@@ -15,7 +19,7 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_sync::{applied::AppliedSet, order};
+use kogge_sync::{applied::AppliedSet, gate::Wait};
 use serde_json::{Value, json};
 
 use super::{
@@ -31,7 +35,10 @@ use super::{
 };
 pub(super) use crate::rules::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
-use crate::{context::Shared, destination::Destination};
+use crate::{
+    context::Shared,
+    destination::{Admitted, Destination},
+};
 
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
@@ -48,6 +55,8 @@ pub(super) enum Refused {
     Held(String),
     /// A retry may succeed.
     NotYet(String),
+    /// The cluster takes no new version now.
+    Waits(Wait),
     /// An object was deleted and is about to be created again.
     Recreates(String),
 }
@@ -107,42 +116,25 @@ impl Applier<'_> {
         let (mut items, late) = self.resolve(rendered).await?;
         self.check_rights(&items)?;
         self.load(&items).await?;
+        let admitted = self.admit(&items, !late.is_empty()).await.map_err(Refused::Waits)?;
         self.prepare_children(&items).await?;
-        items.sort_by(|a, b| order::compare(&a.value, &b.value));
-        items.sort_by_key(|it| order::phase(&it.value));
+        sequence::sort(&mut items);
         self.check_owners(&items, done).await?;
-        for item in &items {
-            if let Need::Apply(mode) = self.need(item) {
-                self.try_out(item, mode, &items).await?;
-            }
-        }
-        let mut is_published = false;
-        if let Some(set) = self.applied_set(&items) {
-            let kept = if late.is_empty() {
-                self.to.keep_only(&set).await
-            } else {
-                self.to.withdraw(self.me).await.map(|()| false)
-            };
-            is_published = kept.map_err(|it| self.refused_by_cluster(&it))?;
+        let early = self.try_out_all(&items).await?;
+        let kept = self.end_repairs(&admitted, &items, late.is_empty()).await;
+        let is_published = kept.map_err(|it| self.refused_by_cluster(&it))?;
+        if !early.is_empty() {
+            self.put_definitions(&admitted, &early, &items, done).await?;
         }
         for item in &items {
-            self.put(item, done).await?;
+            self.put(&admitted, item, done).await?;
         }
         for item in self.served_now(late).await? {
-            self.put(&item, done).await?;
+            self.put(&admitted, &item, done).await?;
             items.push(item);
         }
         done.unpublished = if is_published { None } else { self.applied_set(&items) };
         Ok(())
-    }
-
-    fn applied_set(&self, items: &[Item]) -> Option<AppliedSet> {
-        let mut set = self.to.applied_set(self.me, MANAGER, marks::exemptions())?;
-        for item in items.iter().filter(|it| !self.to.is_on_hub(&it.key)) {
-            set.add(item.value.clone(), item.ignored.clone());
-        }
-        set.objects.sort_by_cached_key(|it| ObjectKey::of(&it.manifest));
-        Some(set)
     }
 
     fn refused_by_cluster(&self, error: &Error) -> Refused {
@@ -217,9 +209,11 @@ impl Applier<'_> {
             return Ok(());
         }
         let payload = self.payload(item).await;
-        let Err(error) = self.send(item, &payload, true).await else { return Ok(()) };
+        let Err(error) = self.to.dry_run(&item.resource, &payload, MANAGER).await else {
+            return Ok(());
+        };
         if self.may_recreate(item, mode, &error).await {
-            return self.check_guard(item);
+            return self.check_guard(item).await;
         }
         Err(refused(&item.place, &item.value, &error))
     }
@@ -230,21 +224,20 @@ impl Applier<'_> {
             return Cow::Borrowed(&item.value);
         }
         // A value from the cache could be older, and would revert the last change.
-        let client = if self.to.is_on_hub(&item.key) { &self.hub.client } else { &self.to.client };
-        let live = client.get(&item.resource, &item.key.namespace, &item.key.name).await;
+        let ObjectKey { namespace, name, .. } = &item.key;
+        let live = if self.to.is_on_hub(&item.key) {
+            self.hub.client.get(&item.resource, namespace, name).await
+        } else {
+            self.to.client.get(&item.resource, namespace, name).await
+        };
         match live.ok().or_else(|| self.to.value(&item.key)) {
             Some(live) => Cow::Owned(preserving(&item.value, &live, &item.ignored, &OWNER)),
             None => Cow::Borrowed(&item.value),
         }
     }
 
-    async fn send(&self, item: &Item, value: &Value, dry_run: bool) -> Result<Value, Error> {
-        let mode = Apply { manager: MANAGER, force: true, dry_run };
-        self.to.client_for(&item.key).apply(&item.resource, value, mode).await
-    }
-
     /// Applies one object if it needs that.
-    async fn put(&self, item: &Item, done: &mut Done) -> Result<(), Refused> {
+    async fn put(&self, admitted: &Admitted, item: &Item, done: &mut Done) -> Result<(), Refused> {
         let key = &item.key;
         match self.need(item) {
             // A Job that has expired: nothing waits for it.
@@ -253,7 +246,7 @@ impl Applier<'_> {
                 return Ok(());
             }
             Need::Nothing => {}
-            Need::Apply(mode) => self.write(item, mode, done).await?,
+            Need::Apply(mode) => self.write(admitted, item, mode, done).await?,
             Need::LeaveAlone => {
                 self.memory.forget(self.me, key);
                 done.entries.push(entry(&item.value));
@@ -273,7 +266,13 @@ impl Applier<'_> {
         Ok(())
     }
 
-    async fn write(&self, item: &Item, mode: Mode, done: &mut Done) -> Result<(), Refused> {
+    async fn write(
+        &self,
+        admitted: &Admitted,
+        item: &Item,
+        mode: Mode,
+        done: &mut Done,
+    ) -> Result<(), Refused> {
         let key = &item.key;
         let old = self.to.get(key);
         if let Some(change) = self.memory.read(self.me, key, |it| drift(it, old.as_ref(), self.me))
@@ -289,17 +288,18 @@ impl Applier<'_> {
         let (payload, mut taken) = (self.payload(item).await, None);
         if !mode.merge {
             taken = self
-                .take_over(item)
+                .take_over(admitted, item)
                 .await
                 .map_err(|error| refused(&item.place, &item.value, &error))?;
         }
-        let live = match self.send(item, &payload, false).await {
+        let options = Apply { manager: MANAGER, force: true, dry_run: false };
+        let live = match admitted.client_for(key).apply(&item.resource, &payload, options).await {
             Ok(live) => self.to.record(key, live),
             Err(error) => {
                 let recreates = self.may_recreate(item, mode, &error).await;
                 return Err(if recreates {
-                    self.check_guard(item)?;
-                    self.delete_to_recreate(item, &error).await
+                    self.check_guard(item).await?;
+                    self.delete_to_recreate(admitted, item, &error).await
                 } else {
                     refused(&item.place, &item.value, &error)
                 });
@@ -332,8 +332,12 @@ impl Applier<'_> {
     }
 
     /// Makes Git the owner of fields that kubectl set. Returns the object before that.
-    async fn take_over(&self, item: &Item) -> Result<Option<(Value, Takeover)>, Error> {
-        let (client, key) = (self.to.client_for(&item.key), &item.key);
+    async fn take_over(
+        &self,
+        admitted: &Admitted,
+        item: &Item,
+    ) -> Result<Option<(Value, Takeover)>, Error> {
+        let (client, key) = (admitted.client_for(&item.key), &item.key);
         if self.to.value(key).is_none_or(|it| take_over(&it).is_none()) {
             return Ok(None);
         }

@@ -4,8 +4,9 @@ use kogge_client::{DeleteOptions, Error, Fault};
 use kogge_model::{object, well_known::APPROVE_DELETIONS};
 use kogge_sync::secrets::without_values_of;
 
-use super::{Applier, Mode, Refused};
+use super::{Applier, MANAGER, Mode, Refused};
 use crate::{
+    destination::Admitted,
     instances::{approval, labels},
     kustomization::{item::Item, resolve::refused},
 };
@@ -23,26 +24,32 @@ impl Applier<'_> {
         }
         let mut trial = item.value.clone();
         trial["metadata"]["name"] = TRIAL.into();
-        self.send(item, &trial, true).await.is_ok()
+        self.to.dry_run(&item.resource, &trial, MANAGER).await.is_ok()
     }
 
-    /// Refuses to create an object with data again after a change of the cluster's labels.
-    pub(super) fn check_guard(&self, item: &Item) -> Result<(), Refused> {
+    /// Refuses to create an object with data again after a change of the cluster's labels, and a
+    /// Namespace or a definition with content.
+    pub(super) async fn check_guard(&self, item: &Item) -> Result<(), Refused> {
         let metadata = &self.kustomization.metadata;
         let is_approved =
             metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
         let why = labels::why_held((metadata, self.labels.as_ref()), [item.key.clone()]);
+        let why = why.or(self.to.reason_to_keep(&item.key, &|_| false).await);
         why.filter(|_| !is_approved).map_or(Ok(()), |why| {
             Err(Refused::Held(format!("{why}; to create it again, run: {}", approval(self.me))))
         })
     }
 
-    pub(super) async fn delete_to_recreate(&self, item: &Item, why: &Error) -> Refused {
+    pub(super) async fn delete_to_recreate(
+        &self,
+        admitted: &Admitted,
+        item: &Item,
+        why: &Error,
+    ) -> Refused {
         let (key, place) = (&item.key, &item.place);
         let uid = self.to.value(key).map(|it| object::uid(&it).to_owned());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
-        let deleted = self
-            .to
+        let deleted = admitted
             .client_for(key)
             .delete(&item.resource, &key.namespace, &key.name, &options)
             .await;

@@ -3,6 +3,7 @@
 
 mod environments;
 mod examples;
+mod gate;
 mod nested;
 mod operations;
 mod plans;

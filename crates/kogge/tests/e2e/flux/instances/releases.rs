@@ -100,6 +100,8 @@ pub(super) fn failed_cluster_holds_only_its_own_dependents(fleet: &Instances) {
     );
     apply(hub, &(policy(KIND, "twin", "clusterNames: [member1]") + &twin));
     ready(hub, HOME, "hr/twin", "twin.member1 and HelmRelease kogge-system/cni.member1 both have");
+    // The removal of another step would take it for its successor.
+    hub.delete(format!("-n {HOME} hr twin"));
 }
 
 pub(super) fn release_that_runs_for_the_fleet_stays_there(fleet: &Instances) {

@@ -43,7 +43,7 @@ fn releases_wait_for_a_frozen_cluster_and_a_drain_names_its_instances() {
     apply(&fleet.hub, &release("all", 2));
     fleet.hub.delete("-n kogge-system helmrelease own --wait=false");
     ready("all", "WaitingForWindow: the release waits until member2");
-    ready("own.member2", "WaitingForWindow: the uninstall waits");
+    ready("own.member2", "WaitingForWindow: the removal waits");
     assert_eq!(fleet.on_members("deploy/own -n own", ".metadata.name"), ["", "own"]);
 
     assert_eq!((run("cordon member2").0, run("unfreeze member2").0), (0, 0));

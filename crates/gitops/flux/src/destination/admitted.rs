@@ -1,0 +1,39 @@
+//! Asks the gate of a cluster for a client that writes.
+
+use kogge_client::Client;
+use kogge_model::ObjectKey;
+use kogge_sync::gate::{self, Change, Pass, Wait};
+
+use super::Destination;
+
+/// A destination whose gate has let a change through.
+#[derive(Clone)]
+pub(crate) struct Admitted {
+    pub(super) to: Destination,
+    pass: Pass,
+}
+
+impl Destination {
+    pub fn admit(&self, change: Change) -> Result<Admitted, Wait> {
+        let pass = gate::decide(&self.standing, change)?;
+        Ok(Admitted { to: self.clone(), pass })
+    }
+}
+
+impl Admitted {
+    /// Has the rights of the Kustomization or the HelmRelease.
+    pub fn client(&self) -> &Client {
+        self.to.client.writing(self.pass)
+    }
+
+    /// The client that writes an object. Only the hub may write an instance, so the caller has to
+    /// check the rights to one.
+    pub fn client_for(&self, key: &ObjectKey) -> &Client {
+        if self.to.is_child(key) { &self.to.hub.client } else { self.client() }
+    }
+
+    /// Has the rights of the agent or of the kubeconfig.
+    pub(super) fn own(&self) -> &Client {
+        self.to.own.writing(self.pass)
+    }
+}

@@ -1,0 +1,75 @@
+//! Finds the instances that are on their way out. Any other owner may take their objects over.
+
+use std::collections::BTreeSet;
+
+use kogge_api::{
+    flux::{INSTANCE_OF, Instance},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{
+        HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+    },
+};
+use kogge_placement::instances::selects;
+use serde_json::Value;
+
+use crate::{context::Context, place::Place};
+
+/// The longest chain of instances that have written each other. It also ends a circle.
+const MAX_DEPTH: usize = 10;
+
+/// Whether an owner is deleted, or will be: its parent is deleted or has given up its cluster, or
+/// the same holds for the instance that has written it.
+pub(crate) fn is_leaving(hub: &Context, owner: &Value) -> bool {
+    let writers = std::iter::successors(Some(owner.clone()), |it| hub.cache.value(&writer(it)?));
+    writers.take(MAX_DEPTH).any(|it| object::is_deleting(&it) || is_dropped(hub, &it))
+}
+
+/// Whether `me` may take the objects of `other`. Two leaving owners would take them in turns.
+pub(crate) fn yields(hub: &Context, other: &ObjectKey, me: &ObjectKey) -> bool {
+    let leaves = |key| hub.cache.value(key).is_none_or(|it| is_leaving(hub, &it));
+    leaves(other) && !leaves(me)
+}
+
+/// The Kustomizations and the HelmReleases of a place.
+pub(crate) fn owners_at(hub: &Context, place: &Place) -> Vec<Value> {
+    let all = [KUSTOMIZATION, HELM_RELEASE].map(|it| hub.cache.all(it.group, it.name)).concat();
+    all.iter().filter(|(key, it)| place.is_of(key, it)).map(|(_, it)| it.value()).collect()
+}
+
+/// The ids of the objects that the staying instances of a cluster have.
+pub(super) fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
+    let mut owners = owners_at(hub, &Place::Cluster(cluster.to_owned()));
+    owners.retain(|it| !is_leaving(hub, it));
+    let entries = owners.iter().flat_map(|it| object::items(it, "/status/inventory/entries"));
+    entries.map(|it| object::text(it, "/id").to_owned()).collect()
+}
+
+/// The parent of an instance that a policy has made.
+pub(crate) fn parent_of(instance: &Value) -> Option<ObjectKey> {
+    let name = object::annotation(instance, INSTANCE_OF)?.to_owned();
+    Some(ObjectKey { name, ..ObjectKey::of(instance) })
+}
+
+/// The instance whose result has this one.
+fn writer(instance: &Value) -> Option<ObjectKey> {
+    let cluster = Instance::of(instance)?.cluster;
+    let label = |name| object::label(instance, name);
+    if let Some(name) = label(KUSTOMIZATION_NAME) {
+        let name = Instance::name_on_hub(name, cluster);
+        return Some(KUSTOMIZATION.key(label(KUSTOMIZATION_NAMESPACE)?, &name));
+    }
+    Some(HELM_RELEASE.key(label(HELM_RELEASE_NAMESPACE)?, label(HELM_RELEASE_NAME)?))
+}
+
+fn is_dropped(hub: &Context, instance: &Value) -> bool {
+    let parent = parent_of(instance).and_then(|it| hub.cache.value(&it));
+    let Some((own, parent)) = Instance::of(instance).zip(parent) else { return false };
+    let clusters = hub.fleet.clusters();
+    let cluster = clusters.iter().find(|it| it.name == own.cluster);
+    let policy = hub.fleet.instance_policy(&parent).filter(|_| parent["spec"]["suspend"] != true);
+    object::is_deleting(&parent)
+        || policy.zip(cluster).is_some_and(|(policy, cluster)| !selects(&policy, cluster, true))
+}

@@ -1,0 +1,275 @@
+//! Removes the objects of a deleted Kustomization, and then lets it go.
+
+use std::time::Duration;
+
+use kogge_api::{
+    flux::{InventoryEntry, Kustomization},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_client::Error;
+use kogge_engine::runner::Requeue;
+use kogge_model::{ObjectKey, duration, object, well_known::FLUX_FINALIZER};
+use kogge_sync::gate::{self, Wait};
+use serde_json::Value;
+
+use super::{
+    KustomizationController,
+    apply::Applier,
+    decide::{Attempt, PRUNE_FAILED, timeout},
+    inventory::{self, entries},
+    owner,
+    prune::{Elsewhere, Fate, Pruned, deletes_objects, fate},
+    removal::removable,
+};
+use crate::{
+    destination::{Clients, Destination, Place},
+    removal,
+    rules::ownership::named,
+    tenancy::Identity,
+};
+
+/// The time between two checks whether the objects are deleted.
+const DELETION_CHECK: Duration = Duration::from_secs(1);
+/// The time between two checks whether the ServiceAccount has its rights again.
+const RIGHTS_CHECK: Duration = Duration::from_secs(15);
+
+/// The reason why a removal ends early.
+enum Stop {
+    Waits(Wait),
+    Failed(Error),
+}
+
+impl From<Wait> for Stop {
+    fn from(wait: Wait) -> Self {
+        Self::Waits(wait)
+    }
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl KustomizationController {
+    /// Deletes the objects if the deletion policy requires it, then removes the finalizer.
+    pub(super) async fn finish(
+        &self,
+        me: &ObjectKey,
+        kustomization: &Kustomization,
+        object: &Value,
+    ) -> Result<Requeue, Error> {
+        if !kustomization.metadata.finalizers.iter().any(|it| it == FLUX_FINALIZER) {
+            return Ok(None);
+        }
+        if deletes_objects(&kustomization.spec)
+            && !removal::keeps_objects(&self.hub, object)
+            && let Some(again) = self.remove_all(me, kustomization, object).await?
+        {
+            return Ok(Some(again));
+        }
+        self.set_finalizers(me, object, |all| all.retain(|it| it != FLUX_FINALIZER)).await?;
+        Ok(None)
+    }
+
+    /// Deletes all objects of a Kustomization. Returns the time until the next check if it has to
+    /// stay.
+    async fn remove_all(
+        &self,
+        me: &ObjectKey,
+        kustomization: &Kustomization,
+        object: &Value,
+    ) -> Result<Requeue, Error> {
+        let request = kogge_apiserver::request_id::generate();
+        let to = Destination::open(&self.hub, kustomization.into()).await.for_request(&request);
+        if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
+            return Ok(Some(Clients::NEXT_TRY));
+        }
+        if to.is_remote() && entries(kustomization).is_empty() {
+            return Ok(None);
+        }
+        let applier = self.applier(me, kustomization, to.clone(), "");
+        let error = match self.delete_objects(&applier, kustomization, (object, &request)).await {
+            Err(Stop::Waits(wait)) => {
+                let attempt = Attempt::blocked("", wait.reason, wait.message);
+                self.report_attempt(me, kustomization, object, (&attempt, &request)).await?;
+                return Ok(Some(removal::pause(&self.hub, object)));
+            }
+            Err(Stop::Failed(error)) if to.is_remote() => error,
+            Err(Stop::Failed(error)) => return Err(error),
+            Ok(again) => return Ok(again),
+        };
+        if to.gives_up(&kustomization.metadata, error.is_forbidden()).await {
+            let message = format!("the objects stay on {}: {}", to.place, error.fault);
+            self.report(object, "", vec![(true, PRUNE_FAILED, message)]);
+            return Ok(None);
+        }
+        let attempt = Attempt::failed("", PRUNE_FAILED, error.chain());
+        self.report_attempt(me, kustomization, object, (&attempt, &request)).await?;
+        Ok(Some(Clients::NEXT_TRY))
+    }
+
+    async fn delete_objects(
+        &self,
+        applier: &Applier<'_>,
+        kustomization: &Kustomization,
+        (object, request): (&Value, &str),
+    ) -> Result<Requeue, Stop> {
+        let Applier { me, to, .. } = applier;
+        let admitted = to.admit(gate::Change::Removal)?;
+        admitted.withdraw(me).await?;
+        removal::check(&self.hub, object)?;
+        to.load(entries(kustomization).iter().filter_map(inventory::key).collect()).await?;
+        // A user deleted this Kustomization, so it does not wait for others that cannot be built.
+        let elsewhere = Elsewhere {
+            unknown: None,
+            ..self.elsewhere((me, to), kustomization, entries(kustomization)).await
+        };
+        let mut plan = last_prune(applier, kustomization, &elsewhere);
+        let missing = applier.cannot_prune(&plan).await?;
+        if !to.is_remote() && self.lost_its_rights(&to.identity, missing.is_some()) {
+            if !plan.delete.is_empty() {
+                self.report(object, "", vec![(true, PRUNE_FAILED, orphaned(&to.identity, &plan))]);
+            }
+            return Ok(None);
+        }
+        if let Some(message) = missing {
+            let attempt = Attempt::failed("", PRUNE_FAILED, message);
+            self.report_attempt(me, kustomization, object, (&attempt, request)).await?;
+            return Ok(Some(RIGHTS_CHECK));
+        }
+        let is_instance = matches!(to.place, Place::Cluster(_));
+        let is_patient = is_instance
+            && !removal::is_approved(object)
+            && !to.gives_up(&kustomization.metadata, false).await;
+        let first = if is_patient { postpone(to, kustomization, &mut plan) } else { None };
+        let revision = &kustomization.status.last_applied_revision;
+        self.prune((applier, &admitted), &mut plan, object, revision).await?;
+        if let Some(child) = first {
+            return Err(removal::wait(object, &format!("for that of {}", named(&child))).into());
+        }
+        let deleted_now = plan.delete.len() > plan.kept.len();
+        if kustomization.spec.deletion_policy.as_deref() == Some("WaitForTermination") {
+            let is_waiting = self.is_terminating(to, kustomization, deleted_now, object);
+            return Ok(is_waiting.then_some(DELETION_CHECK));
+        }
+        if !is_patient {
+            return Ok(None);
+        }
+        to.load(plan.delete.iter().filter_map(inventory::key).collect()).await?;
+        match ending(to, me, kustomization) {
+            Some(why) => Err(removal::wait(object, &why).into()),
+            None => Ok(None),
+        }
+    }
+
+    /// Whether the objects can no longer be deleted: the ServiceAccount does not exist, or its
+    /// rights are deleted with its namespace. As in Flux, the Kustomization is then deleted without
+    /// them.
+    fn lost_its_rights(&self, identity: &Identity, is_forbidden: bool) -> bool {
+        let Some((namespace, _)) = identity.service_account() else { return false };
+        let namespace = self.hub.cache.value(&ObjectKey::new("", "Namespace", "", namespace));
+        let is_deleting = namespace.is_none_or(|it| object::is_deleting(&it));
+        !self.hub.tenants.exists(identity) || is_forbidden && is_deleting
+    }
+
+    /// Whether the Kustomization has to wait: objects are still on the hub or on clusters, and the
+    /// timeout has not passed.
+    fn is_terminating(
+        &self,
+        to: &Destination,
+        kustomization: &Kustomization,
+        deleted_now: bool,
+        object: &Value,
+    ) -> bool {
+        let keys = entries(kustomization).iter().filter_map(inventory::key);
+        let remaining: Vec<String> = keys
+            .filter_map(|key| {
+                if let Some(live) = to.value(&key) {
+                    return object::is_deleting(&live).then(|| key.to_string());
+                }
+                let clusters = to.fleet()?.running_on(&key).join(", ");
+                (!clusters.is_empty()).then(|| format!("{key} on {clusters}"))
+            })
+            .collect();
+        if remaining.is_empty() && !deleted_now {
+            return false;
+        }
+        let (now, longest) = ((self.hub.now)(), timeout(&kustomization.spec));
+        let since = kustomization.metadata.deletion_timestamp.unwrap_or(now);
+        // A deletion time in the future counts as now.
+        if Duration::try_from(now.duration_since(since)).unwrap_or_default() < longest {
+            return true;
+        }
+        let message = format!(
+            "not deleted within {}: {}",
+            duration::format_millis(longest),
+            remaining.join(", ")
+        );
+        self.report(object, "", vec![(true, "TerminationTimeout", message)]);
+        false
+    }
+}
+
+/// Leaves only the Kustomizations and the HelmReleases in a plan while one of them exists, since
+/// they may need the other objects for their own removal. Returns such an instance.
+fn postpone(
+    to: &Destination,
+    kustomization: &Kustomization,
+    plan: &mut Pruned,
+) -> Option<ObjectKey> {
+    let is_writer = |key: &ObjectKey| {
+        to.is_child(key) && (KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key))
+    };
+    let goes = |entry: &&InventoryEntry| {
+        let live = removable(to, entry);
+        plan.delete.contains(entry) || live.is_some_and(|it| object::is_deleting(&it))
+    };
+    let first =
+        entries(kustomization).iter().filter(goes).filter_map(inventory::key).find(is_writer)?;
+    plan.delete.retain(|entry| inventory::key(entry).is_some_and(|key| is_writer(&key)));
+    Some(first)
+}
+
+/// Names an object of a Kustomization that is deleted, and has not ended yet.
+fn ending(to: &Destination, me: &ObjectKey, kustomization: &Kustomization) -> Option<String> {
+    let mut all = entries(kustomization).iter().filter_map(|it| to.value(&inventory::key(it)?));
+    let live = all.find(|it| object::is_deleting(it) && owner(it).as_ref() == Some(me))?;
+    let finalizers = kogge_model::json::strings(&live["metadata"]["finalizers"]);
+    let cause = match finalizers.first() {
+        Some(name) => format!(", which has the finalizer {name}"),
+        None => String::new(),
+    };
+    Some(format!("for the end of {}{cause}", ObjectKey::of(&live)))
+}
+
+/// Plans the removal of everything that the Kustomization owns. A user deleted it, so even many
+/// deletions need no approval.
+fn last_prune(
+    applier: &Applier<'_>,
+    kustomization: &Kustomization,
+    elsewhere: &Elsewhere,
+) -> Pruned {
+    let mut plan = Pruned::default();
+    for entry in entries(kustomization) {
+        // An object that is being deleted needs no second deletion.
+        let live = removable(&applier.to, entry).filter(|it| !object::is_deleting(it));
+        match fate(&entry.id, live.as_ref(), applier.me, elsewhere) {
+            Fate::Deleted => plan.delete.push(entry.clone()),
+            Fate::HandedOver(other) => plan.hand_over.push((entry.clone(), other)),
+            Fate::Ignored | Fate::Waits(_) | Fate::Kept(_) => {}
+        }
+    }
+    plan
+}
+
+fn orphaned(identity: &Identity, plan: &Pruned) -> String {
+    let (namespace, name) = identity.service_account().unwrap_or_default();
+    let remaining: Vec<String> =
+        plan.delete.iter().filter_map(inventory::key).map(|it| it.to_string()).collect();
+    format!(
+        "ServiceAccount {namespace}/{name} or its rights no longer exist, so these objects stay: \
+         {}",
+        remaining.join(", ")
+    )
+}

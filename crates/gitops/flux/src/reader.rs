@@ -1,0 +1,84 @@
+//! The only kind of client that these controllers have for a cluster.
+
+use kogge_client::{Access, Apply, Client, Error};
+use kogge_model::{ObjectKey, Resource};
+use kogge_sync::gate::Pass;
+use serde_json::Value;
+
+/// A client that changes nothing, unless its user has a [`Pass`] of the cluster's gate.
+#[derive(Clone)]
+pub(crate) struct Reader(Client);
+
+impl From<Client> for Reader {
+    fn from(client: Client) -> Self {
+        Self(client)
+    }
+}
+
+impl Reader {
+    pub fn writing(&self, _: Pass) -> &Client {
+        &self.0
+    }
+
+    pub fn for_request(&self, id: &str) -> Self {
+        Self(self.0.for_request(Some(id)))
+    }
+
+    pub async fn resource(&self, api_version: &str, kind: &str) -> Result<Resource, Error> {
+        self.0.resource(api_version, kind).await
+    }
+
+    pub async fn resource_of_kind(&self, group: &str, kind: &str) -> Result<Resource, Error> {
+        self.0.resource_of_kind(group, kind).await
+    }
+
+    pub async fn get(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Value, Error> {
+        self.0.get(resource, namespace, name).await
+    }
+
+    pub async fn get_metadata(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Value, Error> {
+        self.0.get_metadata(resource, namespace, name).await
+    }
+
+    pub async fn list(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        labels: &str,
+    ) -> Result<Vec<Value>, Error> {
+        self.0.list(resource, namespace, labels).await
+    }
+
+    pub async fn can_i(&self, access: Access<'_>) -> Result<bool, Error> {
+        self.0.can_i(access).await
+    }
+
+    /// Returns the object as a forced apply would leave it.
+    pub async fn dry_run(
+        &self,
+        resource: &Resource,
+        manifest: &Value,
+        manager: &str,
+    ) -> Result<Value, Error> {
+        self.0.apply(resource, manifest, Apply { manager, force: true, dry_run: true }).await
+    }
+
+    /// See [`kogge_content::reason_to_keep`].
+    pub async fn reason_to_keep(
+        &self,
+        key: &ObjectKey,
+        goes: kogge_content::Goes<'_>,
+    ) -> Result<Option<String>, Error> {
+        kogge_content::reason_to_keep(&self.0, key, goes).await
+    }
+}

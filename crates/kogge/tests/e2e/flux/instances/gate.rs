@@ -1,0 +1,237 @@
+//! The gate, the next owner and the order of removals, for HelmReleases with instances. Each step has
+//! its own repository and namespace.
+
+use std::thread;
+
+use kogge_rig::{
+    Repository,
+    instances::{READY, claim, config_map, definition, freeze, kustomization, policy},
+};
+use kogge_testkit::{Api, Fleet, kubectl::helm_or_skip};
+
+const FIRST: &str = "clusterNames: [member1]";
+
+/// A repository whose name is also that of its source, and of the namespace of its releases.
+struct Case {
+    name: &'static str,
+    hub: Api,
+    cluster: Api,
+    repository: Repository,
+}
+
+impl Case {
+    /// `charts` has the name and the templates of each chart.
+    fn new(fleet: &Fleet, name: &'static str, charts: &[(&str, String)]) -> Self {
+        let repository = Repository::with(&[("README", name)]);
+        let case =
+            Self { name, hub: fleet.hub.clone(), cluster: fleet.member("member1"), repository };
+        case.commit(charts);
+        case.hub.apply(case.repository.source("kogge-system", name, "1s"));
+        case
+    }
+
+    fn commit(&self, charts: &[(&str, String)]) {
+        let mut files = Vec::new();
+        for (name, templates) in charts {
+            let chart = format!("{{apiVersion: v2, name: {name}, version: 1.0.0}}");
+            files.push((format!("{name}/Chart.yaml"), chart));
+            files.push((format!("{name}/templates/all.yaml"), templates.clone()));
+        }
+        self.repository.commit(&files);
+    }
+
+    /// A HelmRelease whose release has the name of its chart.
+    fn release(&self, name: &str, chart: &str, more: &str) -> String {
+        let case = self.name;
+        format!(
+            "---
+apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {{name: {name}, namespace: kogge-system}}
+spec: {{interval: 1h, releaseName: {chart}, targetNamespace: {case}, storageNamespace: {case},
+  install: {{createNamespace: true, disableWait: true}}, upgrade: {{disableWait: true}},
+  chart: {{spec: {{chart: {chart}, reconcileStrategy: Revision,
+  sourceRef: {{kind: GitRepository, name: {case}}}}}}}, {more}}}
+"
+        )
+    }
+
+    #[track_caller]
+    fn shows_ready(&self, name: &str, text: &str) {
+        self.hub.shows(["get", "helmrelease", name, "-n", "kogge-system", "-o", READY], text);
+    }
+
+    #[track_caller]
+    fn shows_value(&self, map: &str, value: &str) {
+        let line = format!("get cm {map} -n {} -o jsonpath=<{{.data.value}}>", self.name);
+        self.cluster.shows(line, &format!("<{value}>"));
+    }
+
+    fn delete(&self, name: &str) {
+        self.hub.delete(format!("helmrelease {name} -n kogge-system --wait=false"));
+    }
+
+    #[track_caller]
+    fn wait_gone(&self, name: &str) {
+        self.hub.wait_gone(["get", "helmrelease", name, "-n", "kogge-system"]);
+    }
+
+    /// The uid of an object on the cluster, with the time of its deletion.
+    #[track_caller]
+    fn uid(&self, object: &str) -> String {
+        let template = "{.metadata.uid}{.metadata.deletionTimestamp}";
+        self.cluster.get(format!("{object} -n {} -o jsonpath={template}", self.name))
+    }
+}
+
+/// A volume claim, and a ConfigMap with the value `tag`.
+fn add_on(namespace: &str) -> String {
+    claim(namespace, "data") + &config_map(namespace, "settings", "{{ .Values.tag }}")
+}
+
+fn renamed_release_keeps_its_volume(fleet: &Fleet) {
+    let case = Case::new(fleet, "renamed", &[("addon", add_on("renamed"))]);
+    let commit = |name: &str, tag: &str| {
+        let release = case.release(name, "addon", &format!("values: {{tag: {tag}}}"));
+        case.repository.commit(&[("fleet/all.yaml", policy(name, FIRST, "") + &release)]);
+    };
+    commit("old", "a");
+    case.hub.apply(kustomization("renamed", "renamed", "fleet", ""));
+    case.shows_value("settings", "a");
+    case.shows_ready("old", "1 of 1");
+    let before = case.uid("pvc data");
+    commit("new", "b");
+    case.shows_value("settings", "b");
+    case.wait_gone("old.member1");
+    case.shows_ready("new", "1 of 1");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
+fn preserved_release_stays_if_its_policy_goes_first(fleet: &Fleet) {
+    let case = Case::new(fleet, "preserved", &[("addon", add_on("preserved"))]);
+    let policy = policy("preserved", FIRST, "preserveResourcesOnDeletion: true");
+    case.hub.apply(policy + &case.release("preserved", "addon", ""));
+    case.shows_ready("preserved", "1 of 1");
+    let before = case.uid("pvc data");
+    case.hub.delete("clusterpropagationpolicy preserved");
+    case.delete("preserved");
+    case.wait_gone("preserved.member1");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
+fn definition_in_use_leaves_a_chart_only_after_an_approval(fleet: &Fleet) {
+    let rest = config_map("defined", "operator", 1);
+    let case = Case::new(fleet, "defined", &[("operator", definition("Table", "size") + &rest)]);
+    case.hub.apply(policy("defined", FIRST, "") + &case.release("defined", "operator", ""));
+    case.shows_ready("defined", "1 of 1");
+    case.cluster.apply(
+        "{apiVersion: example.com/v1, kind: Table, metadata: {name: a, namespace: defined}}",
+    );
+    let before = case.uid("table a");
+    case.commit(&[("operator", rest)]);
+    case.shows_ready("defined.member1", "PruneHeld: the chart no longer has a definition");
+    assert_eq!(case.uid("table a"), before);
+    case.hub.annotate("helmrelease defined -n kogge-system", "kogge.dev/approve-deletions=true");
+    case.cluster.wait_gone("get crd tables.example.com");
+}
+
+fn uninstall_leaves_a_definition_in_use(fleet: &Fleet) {
+    let case = Case::new(fleet, "used", &[("operator", definition("Queue", "size"))]);
+    case.hub.apply(policy("used", FIRST, "") + &case.release("used", "operator", ""));
+    case.shows_ready("used", "1 of 1");
+    case.cluster
+        .apply("{apiVersion: example.com/v1, kind: Queue, metadata: {name: a, namespace: used}}");
+    let before = case.uid("queue a");
+    case.delete("used");
+    case.wait_gone("used.member1");
+    assert_eq!(case.uid("queue a"), before);
+}
+
+fn dependent_is_upgraded_last_and_removed_first(fleet: &Fleet) {
+    let held = |name: &str, version: u32| {
+        let map = config_map("ordered", name, version);
+        map.replace("namespace: ordered", "namespace: ordered, finalizers: [example.com/held]")
+    };
+    let base = |version| config_map("ordered", "base", version);
+    let case = Case::new(fleet, "ordered", &[("base", base(1)), ("app", held("app", 1))]);
+    case.hub.apply(policy("base", FIRST, "") + &case.release("base", "base", ""));
+    case.hub
+        .apply(policy("app", FIRST, "") + &case.release("app", "app", "dependsOn: [{name: base}]"));
+    case.shows_ready("app", "1 of 1");
+    case.commit(&[("base", base(2)), ("app", held("app", 2))]);
+    case.shows_value("app", "2");
+    let revision = |map: &str| -> u64 {
+        let line = format!("cm {map} -n ordered -o jsonpath={{.metadata.resourceVersion}}");
+        case.cluster.get(line).parse().unwrap()
+    };
+    case.shows_value("base", "2");
+    assert!(revision("base") < revision("app"));
+
+    case.shows_ready("app", "1 of 1");
+    case.delete("base");
+    case.delete("app");
+    case.cluster.shows("get cm app -n ordered -o json", "deletionTimestamp");
+    case.shows_ready("base.member1", "app.member1, which depends on this one");
+    case.shows_value("base", "2");
+    case.cluster.patch("cm app -n ordered", r#"{"metadata": {"finalizers": null}}"#);
+    case.wait_gone("base.member1");
+    case.cluster.lacks("cm base -n ordered");
+}
+
+#[test]
+fn renames_and_removals_delete_no_data_of_others() {
+    let Some(_) = helm_or_skip() else { return };
+    let Some(fleet) = Fleet::or_skip(&["--members=1"]) else { return };
+    let steps: [fn(&Fleet); 5] = [
+        renamed_release_keeps_its_volume,
+        preserved_release_stays_if_its_policy_goes_first,
+        definition_in_use_leaves_a_chart_only_after_an_approval,
+        uninstall_leaves_a_definition_in_use,
+        dependent_is_upgraded_last_and_removed_first,
+    ];
+    thread::scope(|scope| {
+        for step in &steps {
+            scope.spawn(|| step(&fleet));
+        }
+    });
+}
+
+/// Labels and freezes concern all instances of a cluster, so this has its own fleet.
+#[test]
+fn label_moves_a_release_to_the_next_parent_and_a_freeze_holds_its_values() {
+    let Some(_) = helm_or_skip() else { return };
+    let Some(fleet) = Fleet::or_skip(&["--members=1"]) else { return };
+    let case = Case::new(&fleet, "moved", &[("addon", add_on("moved"))]);
+    let parent = |track: &str, more: &str| {
+        let affinity = format!("labelSelector: {{matchLabels: {{track: {track}}}}}");
+        policy(track, &affinity, "") + &case.release(track, "addon", more)
+    };
+    let values = |tag: &str| {
+        let map = config_map("kogge-system", "values", tag);
+        case.hub.apply(map.replace(
+            "name: values,",
+            "name: values, labels: {reconcile.fluxcd.io/watch: Enabled},",
+        ));
+    };
+    values("b");
+    case.hub.label("cluster member1", "track=v1");
+    case.hub.apply(parent("v1", "values: {tag: a}"));
+    case.hub.apply(parent(
+        "v2",
+        "valuesFrom: [{kind: ConfigMap, name: values, valuesKey: value, targetPath: tag}]",
+    ));
+    case.shows_ready("v1", "1 of 1");
+    let before = case.uid("pvc data");
+    case.hub.label("cluster member1", "track=v2");
+    case.shows_value("settings", "b");
+    case.wait_gone("v1.member1");
+    assert_eq!(case.uid("pvc data"), before);
+
+    case.hub.patch("cluster member1", freeze(true));
+    case.hub.shows("get cluster member1 -o wide", "Freeze");
+    values("c");
+    case.shows_ready("v2.member1", "WaitingForWindow: the new version waits until member1");
+    case.shows_value("settings", "b");
+    case.hub.patch("cluster member1", freeze(false));
+    case.shows_value("settings", "c");
+}

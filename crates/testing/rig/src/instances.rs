@@ -1,0 +1,95 @@
+//! Manifests for tests of instances. All objects of the hub are in `kogge-system`.
+
+/// The output format for the reason and the message of the condition `Ready`.
+pub const READY: &str = concat!(
+    "jsonpath={.status.conditions[?(@.type=='Ready')].reason}: ",
+    "{.status.conditions[?(@.type=='Ready')].message}"
+);
+
+/// A Kustomization of a GitRepository. `more` has further fields of its spec, in YAML's flow style.
+pub fn kustomization(name: &str, source: &str, path: &str, more: &str) -> String {
+    format!(
+        "---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {{name: {name}, namespace: kogge-system}}
+spec: {{interval: 10m, prune: true, path: {path}, sourceRef: {{kind: GitRepository, name: {source}}}, {more}}}
+"
+    )
+}
+
+/// A policy that gives the Kustomization or the HelmRelease of its name an instance on each cluster
+/// of `affinity`. `more` has further fields of its spec.
+pub fn policy(name: &str, affinity: &str, more: &str) -> String {
+    format!(
+        "---
+apiVersion: policy.karmada.io/v1alpha1
+kind: ClusterPropagationPolicy
+metadata: {{name: {name}}}
+spec: {{placement: {{clusterAffinity: {{{affinity}}}}}, resourceSelectors: [
+  {{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: {name}}},
+  {{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: {name}}}], {more}}}
+"
+    )
+}
+
+pub fn namespace(name: &str) -> String {
+    format!("---\n{{apiVersion: v1, kind: Namespace, metadata: {{name: {name}}}}}\n")
+}
+
+/// A ConfigMap with the key `value`.
+pub fn config_map(namespace: &str, name: &str, value: impl std::fmt::Display) -> String {
+    format!(
+        "---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{name: {name}, namespace: {namespace}}}
+data: {{value: '{value}'}}
+"
+    )
+}
+
+pub fn claim(namespace: &str, name: &str) -> String {
+    format!(
+        "---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {{name: {name}, namespace: {namespace}}}
+spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}}}
+"
+    )
+}
+
+/// The definition of a kind in the group `example.com`, whose spec has one integer.
+pub fn definition(kind: &str, field: &str) -> String {
+    let plural = kind.to_lowercase() + "s";
+    format!(
+        "---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {{name: {plural}.example.com}}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {{kind: {kind}, plural: {plural}}}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    schema:
+      openAPIV3Schema:
+        type: object
+        properties:
+          spec: {{type: object, properties: {{{field}: {{type: integer}}}}}}
+"
+    )
+}
+
+/// The patch of a Cluster that begins a freeze without an end, or removes it.
+pub fn freeze(is_frozen: bool) -> &'static str {
+    if is_frozen {
+        r#"{"spec": {"changes": {"freezes": [{"from": "2000-01-01", "reason": "sale"}]}}}"#
+    } else {
+        r#"{"spec": {"changes": null}}"#
+    }
+}

@@ -6,8 +6,12 @@
 use kogge_api::flux::{INSTANCE_HOME, INSTANCE_OF, Instance};
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
 use kogge_engine::HUB_USER;
-use kogge_model::{object, well_known::CLUSTER_LABEL};
-use serde_json::Value;
+use kogge_flux::stages::REQUESTS;
+use kogge_model::{
+    object,
+    well_known::{APPROVE_DELETIONS, CLUSTER_LABEL, LAST_APPLIED},
+};
+use serde_json::{Map, Value};
 
 use super::handover::has_every_right;
 use crate::context::Context;
@@ -30,6 +34,7 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
             Instance::of(old)
                 .filter(|_| fixed_spec(old) != fixed_spec(new) && !is_free())
                 .map(fixed)
+                .or_else(|| changed_mark(old, new).filter(|_| !has_every_right(&request.user, hub)))
         }
         _ => Some(format!(
             "only the hub sets {INSTANCE_HOME}, {INSTANCE_OF} and {CLUSTER_LABEL} of an instance; \
@@ -44,6 +49,23 @@ fn marks(object: &Value) -> [Option<&str>; 3] {
     [annotation(INSTANCE_HOME), annotation(INSTANCE_OF), object::label(object, CLUSTER_LABEL)]
 }
 
+/// The message about a label or an annotation that users may not change. One of them could lift a
+/// stage, or name another writer.
+fn changed_mark(old: &Value, new: &Value) -> Option<String> {
+    let is_free =
+        |name: &str| REQUESTS.contains(&name) || [APPROVE_DELETIONS, LAST_APPLIED].contains(&name);
+    ["labels", "annotations"].into_iter().find_map(|field| {
+        let [old, new] = [old, new].map(|it| &it["metadata"][field]);
+        let mut names = [old, new].into_iter().filter_map(Value::as_object).flat_map(Map::keys);
+        let name =
+            names.find(|it| old[it] != new[it] && !(field == "annotations" && is_free(it)))?;
+        Some(format!(
+            "metadata.{field}: {name} of an instance cannot be changed; users can only suspend an \
+             instance, request a run, and approve its deletions"
+        ))
+    })
+}
+
 fn fixed_spec(object: &Value) -> Value {
     let mut spec = object["spec"].clone();
     spec.as_object_mut().map(|it| it.remove("suspend"));
@@ -56,4 +78,26 @@ fn fixed(instance: Instance<'_>) -> String {
          change {0} itself, or write an override policy for {1}",
         instance.name, instance.cluster
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn users_change_only_requests_and_approvals() {
+        let stage = "kogge.dev/instance-stage";
+        let old = json!({"metadata": {"annotations": {stage: "{}"}}});
+        let is_refused =
+            |metadata: Value| changed_mark(&old, &json!({"metadata": metadata})).is_some();
+        assert!(!is_refused(json!({"annotations": {stage: "{}", REQUESTS[0]: "now"}})));
+        assert!(!is_refused(json!({"annotations": {stage: "{}", APPROVE_DELETIONS: "true"}})));
+        assert!(is_refused(json!({})));
+        assert!(is_refused(json!({"annotations": {stage: r#"{"undo":true}"#}})));
+        assert!(is_refused(
+            json!({"annotations": {stage: "{}"}, "labels": {APPROVE_DELETIONS: "a"}})
+        ));
+    }
 }

@@ -40,7 +40,6 @@ fn main() -> anyhow::Result<()> {
     let templates = given.map_or(Ok(TEMPLATES), |it| it.parse()).context("not a number")?;
     let running = Fleet::start(&[&format!("--members={}", MEMBERS.len())]);
     let wire = running.wire(DEAD);
-    running.hub.annotate(["cluster", DEAD], "kogge.dev/dead-after=2s");
     tokio::runtime::Runtime::new()?.block_on(measure(&running, &wire, templates))
 }
 
@@ -55,6 +54,8 @@ async fn measure(running: &Fleet, wire: &Wire, templates: usize) -> anyhow::Resu
     }
     let fleet = Clients { hub: client(&running.hub).await?, members };
     fleet.grow(templates).await?;
+    let quick = json!({"metadata": {"annotations": {"kogge.dev/dead-after": "2s"}}});
+    fleet.hub.merge(&kogge_api::kind::CLUSTER.resource(), "", DEAD, None, &quick).await?;
     fleet.fill(templates).await?;
     tokio::time::sleep(REST).await;
 

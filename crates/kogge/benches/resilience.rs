@@ -11,7 +11,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use kogge_testkit::{Fleet, wait_until};
+use kogge_testkit::{Setup, wait_until};
 use serde_json::{Value, json};
 
 const PATIENCE: Duration = Duration::from_mins(10);
@@ -22,7 +22,9 @@ fn main() -> anyhow::Result<()> {
         env::args().skip(1).filter(|it| !it.starts_with('-')).map(|it| it.parse::<usize>());
     let clusters = given.next().unwrap_or(Ok(100))?;
     let workloads = given.next().unwrap_or(Ok(2000))?;
-    let fleet = Fleet::start(&[&format!("--members={clusters}")]);
+    let mut setup = Setup::new(&[&format!("--members={clusters}")]);
+    setup.patience = PATIENCE;
+    let fleet = setup.fleet();
     let objects: Value = policies().into_iter().chain((0..workloads).map(deployment)).collect();
     fleet.hub.apply(json!({"apiVersion": "v1", "kind": "List", "items": objects}));
     wait_until(PATIENCE, "all workloads run", || {

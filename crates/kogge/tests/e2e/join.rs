@@ -113,9 +113,9 @@ fn check(join: &mut Command, fault: Option<&str>) {
 #[track_caller]
 fn check_undone(hub: &Hub, member: &Member) {
     assert_eq!(hub.api.get("clusters -o name"), "");
-    assert!(hub.api.kubectl("get secret cluster-eu -n kogge-system").result().is_err());
-    assert!(member.api.kubectl("get clusterrolebinding kogge").result().is_err());
-    assert!(member.api.kubectl("get namespace kogge-system").result().is_err());
+    hub.api.lacks("secret cluster-eu -n kogge-system");
+    member.api.lacks("clusterrolebinding kogge");
+    member.api.lacks("namespace kogge-system");
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn the_hub_gets_the_server_name_and_the_proxy_of_a_kubeconfig() {
     *trusted = STANDARD.encode([&own, authority.certificate_pem().as_bytes()].concat()).into();
     let mut join = join_with(&hub, dir.path(), &hidden);
     let binary = hub.api.kubectl_binary.clone();
-    Api::at(dir.path().join("given")).with_kubectl(&binary).get("namespaces");
+    Api::at(dir.path().join("given")).with_kubectl(&binary).kubectl("get namespaces").ok();
     check(&mut join, None);
     assert_eq!(ready(&hub.api, "eu"), "True");
 }

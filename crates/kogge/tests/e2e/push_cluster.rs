@@ -1,11 +1,7 @@
 //! A push cluster that the hub can no longer reach: first other members still can, then no member.
 #![cfg(target_os = "linux")]
 
-use kogge_testkit::{
-    SOON,
-    manifests::{NAMESPACE, deployment, policy},
-    wait_until,
-};
+use kogge_testkit::manifests::{NAMESPACE, deployment, policy};
 
 use crate::hosts::Hosts;
 
@@ -13,16 +9,15 @@ use crate::pulled;
 
 const WEB: [&str; 5] = ["get", "deployment", "web", "-n", "shop"];
 
-fn condition(kind: &str) -> [String; 5] {
-    let path = format!(
+fn condition(kind: &str) -> String {
+    format!(
         "jsonpath={{range .status.conditions[?(@.type==\"{kind}\")]}}{{.status}} {{.reason}} {{.message}}{{end}}"
-    );
-    ["get", "cluster", "far", "-o", &path].map(str::to_owned)
+    )
 }
 
 #[track_caller]
 fn wait_condition(fleet: &Hosts, kind: &str, text: &str) -> String {
-    fleet.hub.api.shows(condition(kind).each_ref().map(String::as_str), text)
+    fleet.hub.api.shows(["get", "cluster", "far", "-o", &condition(kind)], text)
 }
 
 #[test]
@@ -46,26 +41,24 @@ fn push_cluster_is_relayed_and_declared_dead_by_members() {
     wait_condition(&fleet, "Ready", "True");
     pulled::admit_admins(&far.api);
     fleet.hub.api.shows("exec deploy/web -n shop -- hostname", "web-");
-    let dead = condition("Dead");
-    let dead = || fleet.hub.api.kubectl(dead.each_ref().map(String::as_str)).ok();
-    assert!(!dead().starts_with("True"), "{}", dead());
+    let dead = fleet.hub.api.get(["cluster", "far", "-o", &condition("Dead")]);
+    assert!(!dead.starts_with("True"), "{dead}");
     fleet.reconnect(&fleet.hub_host, &host);
-    let connected = condition("Connected");
-    wait_until(SOON, "the hub is connected directly", || {
-        let output = fleet.hub.api.kubectl(connected.each_ref().map(String::as_str)).ok();
-        output.is_empty().then_some(())
-    });
+    let connected = ["get", "cluster", "far", "-o", &condition("Connected")];
+    fleet.hub.api.wait_for(connected, "shows a direct connection", str::is_empty);
 
     // No member reaches the cluster: they declare it dead, and its workload moves.
     let wider = r#"{"spec":{"placement":{"clusterAffinity":{"clusterNames":["far","c01"]}}}}"#;
-    let args = ["patch", "propagationpolicy", "web", "-n", "shop", "--type=merge", "-p", wider];
-    fleet.hub.api.kubectl(args).ok();
+    fleet.hub.api.patch("propagationpolicy web -n shop", wider);
     let others: Vec<_> = fleet.members.iter().map(|it| &it.host).chain([&fleet.hub_host]).collect();
     for other in &others {
         fleet.cut(other, &host);
     }
     let message = wait_condition(&fleet, "Dead", "True DeclaredByObservers");
     assert!(["c01", "c02", "c03"].iter().all(|it| message.contains(it)), "{message}");
+    // A failure prints the clusters' taints and conditions, and the binding.
+    let state = "get clusters,resourcebindings -n shop -o json";
+    fleet.hub.api.shows(state, r#""clusterName": "c01""#);
     fleet.member("c01").api.shows(WEB, "2/2");
     for other in &others {
         fleet.reconnect(other, &host);

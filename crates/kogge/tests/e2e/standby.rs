@@ -193,7 +193,8 @@ fn both_agents_end_when_their_cluster_leaves() {
     fleet.hub.api.kogge("unjoin eu").ok();
     assert_ends(&mut fleet.leader, true);
     assert_ends(&mut fleet.standby, true);
-    assert!(fleet.hub.api.kubectl("get cluster eu").result().is_err(), "nobody joins again");
+    // Nobody joins again.
+    fleet.hub.api.lacks("cluster eu");
 
     let is_listed_as_removed = || fleet.hub.api.kogge("gossip").ok().contains("Removed");
     wait_until(SOON, "eu is removed", || is_listed_as_removed().then_some(()));

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
+    time::Duration,
 };
 
 use tempfile::TempDir;
@@ -23,6 +24,8 @@ pub struct Setup {
     pub args: Vec<String>,
     /// 0 stands for a free port. A hub keeps the port of its first start.
     pub port: u16,
+    /// The longest wait for the start.
+    pub patience: Duration,
     data: PathBuf,
     environment: Vec<(String, OsString)>,
     /// The command line before kogge's own.
@@ -39,6 +42,7 @@ impl Setup {
         Self {
             args: args.iter().map(|it| (*it).to_owned()).collect(),
             port: 0,
+            patience: SOON,
             environment: vec![("PATH".to_owned(), kubectl::path_with_helm())],
             wrapper: Vec::new(),
             place: None,
@@ -131,14 +135,14 @@ impl Setup {
     #[track_caller]
     pub(super) fn run_fleet(&mut self) -> Process {
         let mut process = self.spawn("up");
-        process.wait_log("The fleet is ready", SOON);
+        process.wait_log("The fleet is ready", self.patience);
         process
     }
 
     #[track_caller]
     pub(super) fn run_hub(&mut self) -> Process {
         let mut process = self.spawn("hub");
-        process.wait_log("kogge token create", SOON);
+        process.wait_log("kogge token create", self.patience);
         self.port = self.api().port();
         process
     }

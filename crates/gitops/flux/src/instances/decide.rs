@@ -55,7 +55,11 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     let present = || seen.instances.keys().cloned().collect();
     let stay = |why: String| Plan {
         clusters: present(),
-        message: format!("{why}, so the instances stay where they are"),
+        message: if seen.instances.is_empty() {
+            why
+        } else {
+            format!("{why}, so the instances stay where they are")
+        },
         ..Plan::default()
     };
     let Some(policy) = seen.policy else { return stay("no policy selects it".to_owned()) };
@@ -78,7 +82,11 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         Plan { message, ..Plan::default() }
     };
     plan.held = why_held(seen, &given_up).filter(|_| !is_approved(seen.parent));
-    if plan.held.is_some() { &mut clusters } else { &mut removed }.append(&mut given_up);
+    if plan.held.is_some() {
+        clusters.append(&mut given_up);
+    } else {
+        removed.append(&mut given_up);
+    }
     let is_paused = seen.is_recovering || seen.parent["spec"]["suspend"] == true;
     for cluster in removed {
         // A deletion cannot be taken back, and the label may return before the cluster opens. An
@@ -104,10 +112,11 @@ fn untaken(seen: &Observed<'_>, cluster: &str) -> Vec<ObjectKey> {
 }
 
 /// Whether other instances have all data of a cluster's instance, and most of its objects. Unrelated
-/// instances often share a few.
+/// instances often share a few. An instance that has applied nothing has nothing to lose.
 fn is_succeeded(seen: &Observed<'_>, cluster: &str) -> bool {
     let left = untaken(seen, cluster);
-    2 * left.len() < entries(&seen.instances[cluster]).len() && !left.iter().any(may_have_data)
+    let has_most = 2 * left.len() < entries(&seen.instances[cluster]).len();
+    left.is_empty() || has_most && !left.iter().any(may_have_data)
 }
 
 fn entries(instance: &Value) -> &[Value] {

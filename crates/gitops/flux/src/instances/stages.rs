@@ -162,13 +162,23 @@ pub(super) fn is_handled(instance: &Value) -> bool {
         .is_none_or(|it| reported(instance).starts_with(&message(it.revision, "")))
 }
 
-/// The kind of change that a new version of an object is. An undo counts until it has run.
+/// The kind of change that a new version of an object is. An undo counts only for an instance that has
+/// run a later revision, and only until the earlier one is applied.
 pub(crate) fn change_of(owner: &Value) -> Change {
-    let ready = object::condition(owner, condition::READY);
-    let is_settled = ready
-        .is_some_and(|it| it["status"] == "True" || it["reason"] == reason::WAITING_FOR_WINDOW);
-    let is_undo = InstanceStage::of(owner).is_some_and(|it| it.is_undo);
-    if is_undo && !(is_settled && is_handled(owner)) { Change::Undo } else { Change::Version }
+    let Some(stage) = InstanceStage::of(owner).filter(|it| it.is_undo) else {
+        return Change::Version;
+    };
+    let last: Option<u32> = reported(owner).split(' ').nth(1).and_then(|it| it.parse().ok());
+    let is_after_apply = [reason::WAITING_FOR_WINDOW, reason::HEALTH_CHECK_FAILED];
+    let has_failed = object::condition(owner, condition::READY).is_some_and(|it| {
+        it["status"] == "False" && !is_after_apply.contains(&text(it, "/reason"))
+    });
+    let has_objects = !items(owner, "/status/inventory/entries").is_empty();
+    if has_objects && (last > Some(stage.revision) || has_failed) {
+        Change::Undo
+    } else {
+        Change::Version
+    }
 }
 
 /// The revisions of the artifacts that an object gets from its sources.
@@ -237,4 +247,32 @@ fn source_keys(reader: &Value) -> Vec<ObjectKey> {
         Some(ObjectKey::new(kinds::group_and_version(kind)?.0, kind, namespace, name))
     };
     single.into_iter().flatten().chain(items(reader, "/spec/sources")).filter_map(key).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The instance has reported the revision `last`, and an undo gives it revision 1.
+    #[track_caller]
+    fn check(last: u32, ready: (&str, &str), objects: usize, want: Change) {
+        let annotations = json!({"kogge.dev/instance-home": "shop",
+            "kogge.dev/instance-stage": r#"{"revision": 1, "undo": true}"#});
+        let conditions = json!([{"type": "Staged", "message": message(last, "main")},
+            {"type": "Ready", "status": ready.0, "reason": ready.1}]);
+        let instance = json!({
+            "metadata": {"name": "a.eu", "labels": {"kogge.dev/cluster": "eu"}, "annotations": annotations},
+            "status": {"conditions": conditions, "inventory": {"entries": vec![json!({}); objects]}}});
+        assert_eq!(change_of(&instance), want);
+    }
+
+    #[test]
+    fn undo_passes_only_until_it_is_applied() {
+        check(2, ("True", ""), 1, Change::Undo);
+        check(1, ("False", reason::DEPENDENCY_NOT_READY), 1, Change::Undo);
+        check(1, ("True", ""), 1, Change::Version);
+        check(1, ("False", reason::HEALTH_CHECK_FAILED), 1, Change::Version);
+        check(1, ("False", reason::WAITING_FOR_WINDOW), 1, Change::Version);
+        check(1, ("False", reason::ARTIFACT_FAILED), 0, Change::Version);
+    }
 }

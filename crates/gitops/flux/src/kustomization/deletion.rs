@@ -144,9 +144,11 @@ impl KustomizationController {
             && !to.gives_up(&kustomization.metadata, false).await;
         let first = if is_patient { postpone(to, kustomization, &mut plan) } else { None };
         let revision = &kustomization.status.last_applied_revision;
-        self.prune((applier, &admitted), &mut plan, object, revision).await?;
+        self.prune(applier, &admitted, &mut plan, object, revision).await?;
         if let Some(child) = first {
-            return Err(removal::wait(object, &format!("for that of {}", named(&child))).into());
+            return Err(
+                removal::wait(object, &format!("for the removal of {}", named(&child))).into()
+            );
         }
         let deleted_now = plan.delete.len() > plan.kept.len();
         if kustomization.spec.deletion_policy.as_deref() == Some("WaitForTermination") {

@@ -104,6 +104,8 @@ pub struct KustomizationController {
     triggers: Triggers,
     /// Revisions that wait for their objects to be healthy, and since when.
     waiting: Mutex<BTreeMap<ObjectKey, (String, Instant)>>,
+    /// The Kustomizations whose directory has lost data that is not pruned yet, and since when.
+    prunes_since: Mutex<BTreeMap<ObjectKey, jiff::Timestamp>>,
 }
 
 impl KustomizationController {
@@ -119,6 +121,7 @@ impl KustomizationController {
             changes: PendingChanges::default(),
             triggers: Triggers::default(),
             waiting: Mutex::default(),
+            prunes_since: Mutex::default(),
         }
     }
 
@@ -256,9 +259,12 @@ impl KustomizationController {
                 return Ok(partly(kustomization, done, failure(revision, Refused::Waits(wait))));
             }
         };
-        if let Err(error) = self.prune((applier, &admitted), &mut pruned, object, revision).await {
+        if let Err(error) = self.prune(applier, &admitted, &mut pruned, object, revision).await {
             let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());
             return Ok(partly(kustomization, done, attempt));
+        }
+        if pruned.waits_for.is_none() && pruned.held.is_none() {
+            locks::lock(&self.prunes_since).remove(applier.me);
         }
         let has_pruned_all = pruned.keep.len() == done.entries.len() + pruned.kept.len();
         let attempt = match (pruned.forbidden, pruned.held) {
@@ -375,6 +381,7 @@ impl Controller for KustomizationController {
         }
         let Some(owner) = self.hub.cache.value(key) else {
             locks::lock(&self.waiting).remove(key);
+            locks::lock(&self.prunes_since).remove(key);
             self.triggers.await_health(key, &[]);
             self.memory.forget_all(key);
             self.hub.creations.release(key);

@@ -8,7 +8,7 @@ use kogge_api::{
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::{
-    ObjectKey, object,
+    ObjectKey, locks, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use kogge_sync::order;
@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use super::{
     KustomizationController,
     apply::{Applier, MANAGER},
+    build::BROKEN_GRACE,
     changes::Change,
     inventory,
     prune::{self, Fate, Pruned, fate, left_git},
@@ -24,6 +25,7 @@ use super::{
 use crate::{
     destination::{Admitted, Destination, Place},
     instances::labels,
+    removal,
     rules::ownership::named,
 };
 
@@ -61,7 +63,8 @@ impl KustomizationController {
     ) -> Result<Pruned, Error> {
         let (departed, me) = (left_git(kustomization, rendered), applier.me);
         applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
-        let elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
+        let mut elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
+        elsewhere.unknown = elsewhere.unknown.or(self.heir(me, rendered, &departed));
         let fates = departed.into_iter().map(|entry| {
             let live = removable(&applier.to, &entry);
             let fate = fate(&entry.id, live.as_ref(), me, &elsewhere);
@@ -88,11 +91,37 @@ impl KustomizationController {
         })
     }
 
+    /// An owner that has not run yet, and may have data that has left an instance's directory.
+    fn heir(
+        &self,
+        me: &ObjectKey,
+        rendered: &[InventoryEntry],
+        departed: &[InventoryEntry],
+    ) -> Option<ObjectKey> {
+        let mut waits = locks::lock(&self.prunes_since);
+        if !departed.iter().filter_map(inventory::key).any(|it| removal::holds_data(&it)) {
+            waits.remove(me);
+            return None;
+        }
+        let now = (self.hub.now)();
+        let since = *waits.entry(me.clone()).or_insert(now);
+        drop(waits);
+        let owner =
+            self.hub.cache.value(me).filter(|_| now.duration_since(since) < BROKEN_GRACE)?;
+        removal::heir(
+            &self.hub,
+            &owner,
+            &rendered.iter().filter_map(inventory::key).collect(),
+            since,
+        )
+    }
+
     /// Deletes the objects that left Git, and gives others to the Kustomizations that have them. A
     /// Namespace or a definition with content stays in the inventory, so a later attempt deletes it.
     pub(super) async fn prune(
         &self,
-        (applier, admitted): (&Applier<'_>, &Admitted),
+        applier: &Applier<'_>,
+        admitted: &Admitted,
         plan: &mut Pruned,
         object: &Value,
         revision: &str,

@@ -77,7 +77,8 @@ impl Renders {
     pub async fn hold(
         &self,
         subject: &Subject,
-        (action, wanted): (Action, &Wanted),
+        action: Action,
+        wanted: &Wanted,
         stored: &Stored,
     ) -> Option<Obstacle> {
         match action {

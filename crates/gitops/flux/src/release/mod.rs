@@ -226,7 +226,7 @@ impl ReleaseController {
             return Some(closed);
         }
         if let Some((action, stored)) = action.zip(stored)
-            && let Some(held) = self.renders.hold(subject, (action, &inputs.wanted), stored).await
+            && let Some(held) = self.renders.hold(subject, action, &inputs.wanted, stored).await
         {
             return Some(held);
         }

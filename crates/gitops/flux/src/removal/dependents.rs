@@ -24,5 +24,5 @@ pub(super) fn awaited(hub: &Context, owner: &Value, neighbours: &[Value]) -> Opt
         .iter()
         .filter(|it| dependencies(it).contains(&me) && !needed.contains(&ObjectKey::of(it)));
     let found = dependents.find(|it| is_early || is_leaving(hub, it))?;
-    Some(format!("for that of {}, which depends on this one", named(&ObjectKey::of(found))))
+    Some(format!("for the removal of {}, which depends on this one", named(&ObjectKey::of(found))))
 }

@@ -1,7 +1,8 @@
 //! The order in which a deleted instance removes its objects from its cluster.
 //!
 //! The instance first waits for the owners that may take its objects over (`successors`), and then
-//! for the instances that depend on it and are deleted too (`dependents`).
+//! for the instances that depend on it and are deleted too (`dependents`). A prune of data
+//! waits for successors as well.
 
 mod dependents;
 mod successors;
@@ -13,17 +14,21 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_api::{
+    condition,
     flux::{INSTANCE_PRESERVED, Instance},
     reason,
 };
 use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
-use kogge_sync::gate::Wait;
+use kogge_sync::{gate::Wait, inventory::Id};
 use serde_json::Value;
 
+use self::successors::Search;
 use crate::{
     context::Context,
-    instances::{approval, leaving},
+    instances::{approval, labels::may_have_data, leaving},
+    kinds,
     place::Place,
+    rules::ownership::named,
 };
 
 /// Whether a deleted Kustomization or HelmRelease leaves its objects running.
@@ -44,11 +49,71 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
     if is_approved(owner) {
         return Ok(());
     }
-    let mut neighbours = leaving::owners_at(hub, &Place::Cluster(instance.cluster.to_owned()));
-    neighbours.retain(|it| object::uid(it) != object::uid(owner));
-    let why = successors::awaited(hub, owner, &neighbours)
-        .or_else(|| dependents::awaited(hub, owner, &neighbours));
-    why.map_or(Ok(()), |why| Err(wait(owner, &why)))
+    let neighbours = neighbours(hub, owner, instance.cluster);
+    let entries = object::items(owner, "/status/inventory/entries").iter();
+    let mut keys = entries.filter_map(|it| Id::parse(object::text(it, "/id"))).map(|it| it.key());
+    let search = Search {
+        hub,
+        owner,
+        cluster: instance.cluster,
+        since: time(owner, "/metadata/deletionTimestamp"),
+        waited: since_deletion(hub, owner),
+        // Further instances wait by themselves.
+        deletes_data: keys.any(|it| holds_data(&it) && !kinds::is_served(&it.group, &it.kind)),
+    };
+    // A dependent of a deleted instance will never run.
+    let me = ObjectKey::of(owner);
+    if let Some(other) =
+        search.awaited(neighbours.iter().filter(|it| !dependencies(it).contains(&me)))
+    {
+        let name = named(&ObjectKey::of(&other));
+        let why = match Instance::of(&other) {
+            Some(_) => format!("until {name} has run, since it may take objects over"),
+            None => format!(
+                "for {name}, which may take objects over once it has an instance on {}; check its policy",
+                instance.cluster
+            ),
+        };
+        return Err(wait(owner, &why));
+    }
+    dependents::awaited(hub, owner, &neighbours).map_or(Ok(()), |why| Err(wait(owner, &why)))
+}
+
+/// The owner to which data that has left an instance's directory may have moved. `since` is the
+/// start of this wait, and `rendered` has the instance's present objects.
+pub(crate) fn heir(
+    hub: &Context,
+    owner: &Value,
+    rendered: &BTreeSet<ObjectKey>,
+    since: Timestamp,
+) -> Option<ObjectKey> {
+    let cluster = Instance::of(owner)?.cluster;
+    let waited = Duration::try_from((hub.now)().duration_since(since)).unwrap_or_default();
+    let search = Search { hub, owner, cluster, since, waited, deletes_data: true };
+    // A renamed instance in the result runs only after the prune of the old one, which then waits for
+    // it. An owner with a conflict waits for the prune too.
+    let may_be_heir = |other: &&Value| {
+        !rendered.contains(&ObjectKey::of(other)) && ready_reason(other) != reason::OBJECT_CONFLICT
+    };
+    let neighbours = neighbours(hub, owner, cluster);
+    search.awaited(neighbours.iter().filter(may_be_heir)).map(|it| ObjectKey::of(&it))
+}
+
+/// Whether the deletion of an object may destroy data. Namespaces and definitions stay while they have
+/// content.
+pub(crate) fn holds_data(key: &ObjectKey) -> bool {
+    may_have_data(key) && !key.is_namespace() && !key.is_definition()
+}
+
+/// The other instances of a cluster.
+fn neighbours(hub: &Context, owner: &Value, cluster: &str) -> Vec<Value> {
+    let mut all = leaving::owners_at(hub, &Place::Cluster(cluster.to_owned()));
+    all.retain(|it| object::uid(it) != object::uid(owner));
+    all
+}
+
+fn ready_reason(owner: &Value) -> &str {
+    object::condition(owner, condition::READY).map_or("", |it| object::text(it, "/reason"))
 }
 
 pub(crate) fn is_approved(owner: &Value) -> bool {
@@ -58,7 +123,9 @@ pub(crate) fn is_approved(owner: &Value) -> bool {
 /// A wait that an approval ends. `why` completes "the removal waits".
 pub(crate) fn wait(owner: &Value, why: &str) -> Wait {
     let command = approval(&ObjectKey::of(owner));
-    let message = format!("the removal waits {why}; to go on without that, run: {command}");
+    let message = format!(
+        "the removal waits {why}; to delete its objects and their data without this wait, run: {command}"
+    );
     Wait { reason: reason::REMOVAL_WAITS, message }
 }
 

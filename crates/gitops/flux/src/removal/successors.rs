@@ -1,31 +1,35 @@
-//! Finds an owner that may take the objects of a deleted instance over, and has not run yet.
+//! Finds an owner that may take objects over from an instance, and has not run yet.
 //!
 //! The objects of an owner are known only after its render. So a removal waits for all that the
 //! same commit or apply has brought: new parents, new instances, and the Kustomizations that have
 //! yet to apply their source's revision, since these may write further ones.
 //!
-//! A new owner that fails holds a removal only if it is a likely successor. Otherwise each broken
+//! An owner that fails holds a removal only if it is a likely successor. Otherwise each broken
 //! add-on, also that of a tenant, would hold all removals on its cluster.
 
 use std::time::Duration;
 
-use jiff::SignedDuration;
-use kogge_api::{condition, flux::Instance, kind::KUSTOMIZATION, reason};
+use jiff::{SignedDuration, Timestamp};
+use kogge_api::{
+    condition,
+    flux::{HelmRelease, Instance},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+    reason,
+};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::instances::selects;
-use kogge_sync::inventory::Id;
+use kogge_release::Target;
+use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{dependencies, since_deletion, time};
+use super::{ready_reason, time};
 use crate::{
     context::Context,
-    instances::{is_parent, key_on, labels::may_have_data, leaving, stages},
-    kinds,
+    instances::{is_parent, key_on, leaving, stages},
     place::Place,
-    rules::ownership::named,
 };
 
-/// An object that was created at most this long before a deletion may have come with it.
+/// An object that was created at most this long before a removal may have come with it.
 const TOGETHER: SignedDuration = SignedDuration::from_mins(5);
 /// The time in which an older parent follows a changed label.
 const FOLLOWING: Duration = Duration::from_secs(15);
@@ -35,38 +39,36 @@ const STARTING: Duration = Duration::from_secs(30);
 /// for a broken dependency.
 const CATCHING_UP: Duration = Duration::from_mins(10);
 
-/// The reason for a wait. `neighbours` are the other instances of the cluster.
-pub(super) fn awaited(hub: &Context, owner: &Value, neighbours: &[Value]) -> Option<String> {
-    let search = Search {
-        hub,
-        owner,
-        cluster: Instance::of(owner)?.cluster,
-        waited: since_deletion(hub, owner),
-    };
-    let roots = leaving::owners_at(hub, &Place::Hub);
-    let found = neighbours.iter().find(|it| search.awaits_instance(it));
-    let found = found.or_else(|| roots.iter().find(|it| search.awaits_root(it)))?;
-    Some(format!("until {} has run, since it may take objects over", named(&ObjectKey::of(found))))
-}
-
-struct Search<'a> {
-    hub: &'a Context,
-    owner: &'a Value,
-    cluster: &'a str,
-    waited: Duration,
+/// An instance that is about to delete objects.
+pub(super) struct Search<'a> {
+    pub hub: &'a Context,
+    pub owner: &'a Value,
+    pub cluster: &'a str,
+    /// The start of the removal.
+    pub since: Timestamp,
+    /// The time for which this process of the hub has known of the removal.
+    pub waited: Duration,
+    pub deletes_data: bool,
 }
 
 impl Search<'_> {
+    /// Returns the awaited owner. `neighbours` are the instances of the cluster that may be one.
+    pub fn awaited<'a>(&self, mut neighbours: impl Iterator<Item = &'a Value>) -> Option<Value> {
+        let instance = neighbours.find(|it| self.awaits_instance(it)).cloned();
+        let root = || {
+            leaving::owners_at(self.hub, &Place::Hub).into_iter().find(|it| self.awaits_root(it))
+        };
+        instance.or_else(root)
+    }
+
     fn awaits_instance(&self, other: &Value) -> bool {
-        // The cluster has just opened, and a suspended instance keeps its last reason.
+        // The cluster has just opened. A suspended instance only keeps its last reason.
         let is_due =
             ready_reason(other) == reason::WAITING_FOR_WINDOW && other["spec"]["suspend"] != true;
         let is_awaited = is_due
             || !has_applied(other) && self.awaits_first_run(other)
             || self.is_catching_up(other);
-        is_awaited
-            && !dependencies(other).contains(&ObjectKey::of(self.owner))
-            && !leaving::is_leaving(self.hub, other)
+        is_awaited && !leaving::is_leaving(self.hub, other)
     }
 
     /// `other` is a parent, or runs for the fleet.
@@ -78,9 +80,11 @@ impl Search<'_> {
             let is_awaited = self.waited < FOLLOWING || self.is_likely_successor(other);
             return is_awaited && self.lacks_instance(other);
         }
-        // Its policy may still arrive.
+        // Its policy may still arrive, or may still have the name from before a rename.
         let is_undecided = ready_reason(other).is_empty() && other["spec"]["suspend"] != true;
-        is_undecided && self.waited < FOLLOWING || self.is_catching_up(other)
+        is_undecided && self.waited < FOLLOWING
+            || self.is_new(other) && self.is_twin(other)
+            || self.is_catching_up(other)
     }
 
     fn awaits_first_run(&self, other: &Value) -> bool {
@@ -91,24 +95,43 @@ impl Search<'_> {
             || self.is_likely_successor(other)
     }
 
-    /// Whether a new owner of the same team has the same origin. If data is at stake, any origin counts.
+    /// A twin is one, and so is an owner of the same team with two of three signs: it is new, it has
+    /// the same origin, or data is at stake.
     fn is_likely_successor(&self, other: &Value) -> bool {
-        let deleted = time(self.owner, "/metadata/deletionTimestamp");
-        let is_new = deleted.duration_since(time(other, "/metadata/creationTimestamp")) <= TOGETHER;
-        let are_releases = [self.owner, other].iter().all(|it| it["kind"] != KUSTOMIZATION.name);
+        let are_releases = [self.owner, other].iter().all(|it| it["kind"] == HELM_RELEASE.name);
         let is_elsewhere = are_releases
             && other["spec"]["targetNamespace"] != self.owner["spec"]["targetNamespace"];
-        is_new
-            && !is_elsewhere
-            && home(other) == home(self.owner)
-            && (has_data(self.owner) || self.origin(other) == self.origin(self.owner))
+        let signs =
+            [self.is_new(other), self.origin(other) == self.origin(self.owner), self.deletes_data];
+        self.is_twin(other)
+            || !is_elsewhere
+                && home(other) == home(self.owner)
+                && signs.iter().filter(|it| **it).count() >= 2
+    }
+
+    /// Whether another owner has the same release, or the same directory of the same source.
+    fn is_twin(&self, other: &Value) -> bool {
+        if other["kind"] != self.owner["kind"] {
+            return false;
+        }
+        if other["kind"] == HELM_RELEASE.name {
+            let target = |owner| HelmRelease::deserialize(owner).ok().map(|it| Target::wanted(&it));
+            return target(other) == target(self.owner);
+        }
+        home(other) == home(self.owner)
+            && self.origin(other) == self.origin(self.owner)
+            && other["spec"]["path"] == self.owner["spec"]["path"]
+    }
+
+    fn is_new(&self, other: &Value) -> bool {
+        self.since.duration_since(time(other, "/metadata/creationTimestamp")) <= TOGETHER
     }
 
     /// The source of a Kustomization, or the chart of a release.
     fn origin<'a>(&self, owner: &'a Value) -> [&'a str; 3] {
         let suffix = Instance::name_on_hub("", self.cluster);
-        let fields = ["sourceRef/name", "chartRef/name", "chart/spec/chart"];
-        fields.map(|it| object::text(owner, &format!("/spec/{it}")).trim_end_matches(&suffix))
+        let fields = ["/spec/sourceRef/name", "/spec/chartRef/name", "/spec/chart/spec/chart"];
+        fields.map(|it| object::text(owner, it).trim_end_matches(&suffix))
     }
 
     fn lacks_instance(&self, parent: &Value) -> bool {
@@ -139,21 +162,6 @@ impl Search<'_> {
 /// The namespace of the object that a user has written.
 fn home(owner: &Value) -> &str {
     Instance::of(owner).map_or(object::namespace(owner), |it| it.home)
-}
-
-/// Namespaces and definitions stay while they have content, and further instances wait by themselves.
-fn has_data(owner: &Value) -> bool {
-    let entries = object::items(owner, "/status/inventory/entries").iter();
-    entries.filter_map(|it| Id::parse(object::text(it, "/id"))).map(|it| it.key()).any(|key| {
-        may_have_data(&key)
-            && !(key.is_namespace()
-                || key.is_definition()
-                || kinds::is_served(&key.group, &key.kind))
-    })
-}
-
-fn ready_reason(owner: &Value) -> &str {
-    object::condition(owner, condition::READY).map_or("", |it| object::text(it, "/reason"))
 }
 
 /// Whether an owner has written all its objects once. They need not be healthy.

@@ -139,12 +139,46 @@ fn rename_with_a_typo_deletes_nothing() {
     shop.add("app", "");
     let before = shop.uid("pvc data");
     shop.hub.apply(policy("next", "", "") + &kustomization("next", "shop", "typo", ""));
+    shop.rig.pass_seconds(400);
     shop.delete("app");
-    shop.rig.pass_seconds(900);
+    shop.rig.pass_seconds(700);
     shop.shows_ready("app.member1", "until Kustomization kogge-system/next.member1 has run");
 
     shop.hub.apply(kustomization("next", "shop", "app", ""));
     shop.wait_gone("app.member1");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
+fn data_moves_to_a_kustomization_that_the_same_commit_creates() {
+    let parent = |name| policy(name, "", "") + &kustomization(name, "shop", name, "");
+    let rest = config_map("default", "settings", 1);
+    let shop = Shop::with(&[("fleet", parent("app")), ("app", claim("default", "data") + &rest)]);
+    shop.hub.apply(kustomization("fleet", "shop", "fleet", ""));
+    shop.shows_ready("app.member1", "ReconciliationSucceeded");
+    let before = shop.uid("pvc data");
+    shop.repository.commit(&[
+        ("fleet/all.yaml", parent("app") + &parent("db")),
+        ("app/all.yaml", rest),
+        ("db/all.yaml", claim("default", "data")),
+    ]);
+    shop.shows_ready("db.member1", "ReconciliationSucceeded");
+    shop.rig.pass_seconds(60);
+    assert_eq!(shop.uid("pvc data"), before);
+
+    shop.commit("db", &config_map("default", "rest", 1));
+    shop.cluster.wait_gone("get pvc data");
+}
+
+#[test]
+fn rename_that_its_policy_has_missed_deletes_nothing() {
+    let shop = Shop::with(&[("app", claim("default", "data"))]);
+    shop.add("app", "");
+    let before = shop.uid("pvc data");
+    shop.hub.apply(kustomization("next", "shop", "app", ""));
+    shop.delete("app");
+    shop.rig.pass_seconds(120);
+    shop.shows_ready("app.member1", "check its policy");
     assert_eq!(shop.uid("pvc data"), before);
 }
 

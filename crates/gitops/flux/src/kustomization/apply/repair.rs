@@ -36,13 +36,12 @@ impl Applier<'_> {
         let mut set = self.to.applied_set(self.me, MANAGER, marks::exemptions())?;
         // The repair for a leaving instance must not revert the changes of the next owner.
         let is_leaving = self.hub.cache.value(self.me).is_some_and(|it| is_leaving(self.hub, &it));
-        let is_taken = |it: &Item| {
-            let other = self.to.value(&it.key).and_then(|live| owner(&live));
-            other.is_some_and(|other| other != *self.me) && !matches!(self.need(it), Need::Apply(_))
+        let is_taken = |item: &Item| {
+            let other = self.to.value(&item.key).and_then(|live| owner(&live));
+            other.is_some_and(|it| it != *self.me) && !matches!(self.need(item), Need::Apply(_))
         };
-        for item in
-            items.iter().filter(|it| !(self.to.is_on_hub(&it.key) || is_leaving && is_taken(it)))
-        {
+        let on_cluster = items.iter().filter(|it| !self.to.is_on_hub(&it.key));
+        for item in on_cluster.filter(|it| !(is_leaving && is_taken(it))) {
             set.add(item.value.clone(), item.ignored.clone());
         }
         set.objects.sort_by_cached_key(|it| ObjectKey::of(&it.manifest));

@@ -99,6 +99,13 @@ fn a_few_keep_the_promises() {
 }
 
 #[test]
+fn instance_that_never_ran_goes_when_the_label_returns() {
+    let history =
+        vec![(Step::ChangeLabel(1), 12), (Step::ChangeLabel(0), 0), (Step::ChangeLabel(0), 12)];
+    assert_eq!(play(&history).broken, BTreeMap::new());
+}
+
+#[test]
 fn many_keep_the_promises() {
     let given = env::var(SEEDS).ok();
     let (first, end) = given.as_deref().unwrap_or("5..25").split_once("..").expect("FIRST..END");

@@ -361,9 +361,12 @@ fn a_program_is_ended_with_its_child_processes() {
     let mut options = built_by(directory.path(), "sleep 4242 & wait");
     options.timeout = Duration::from_secs(1);
     assert!(refused(&fixture, "k", &options).contains("longer than 1 s"));
-    let processes = fs::read_dir("/proc").unwrap().flatten();
-    let mut commands = processes.filter_map(|it| fs::read(it.path().join("cmdline")).ok());
-    assert!(!commands.any(|it| it == b"sleep\x004242\0"));
+    // A killed process ends only when it next gets a core.
+    kogge_testkit::wait_until(kogge_testkit::SOON, "the child process has ended", || {
+        let processes = fs::read_dir("/proc").unwrap().flatten();
+        let mut commands = processes.filter_map(|it| fs::read(it.path().join("cmdline")).ok());
+        commands.all(|it| it != b"sleep\x004242\0").then_some(())
+    });
 }
 
 #[test]

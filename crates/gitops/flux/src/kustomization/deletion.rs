@@ -158,7 +158,11 @@ impl KustomizationController {
         if !is_patient {
             return Ok(None);
         }
-        to.load(plan.delete.iter().filter_map(inventory::key).collect()).await?;
+        match to.load(plan.delete.iter().filter_map(inventory::key).collect()).await {
+            // The rights of its ServiceAccount were among the objects.
+            Err(error) if error.is_forbidden() => return Ok(None),
+            loaded => loaded?,
+        }
         match ending(to, me, kustomization) {
             Some(why) => Err(removal::wait(object, &why).into()),
             None => Ok(None),

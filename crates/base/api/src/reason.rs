@@ -90,12 +90,19 @@ pub const INSTANCE_NOT_WRITTEN: &str = "InstanceNotWritten";
 
 // The waits at the gate of a cluster.
 pub const WAITING_FOR_WINDOW: &str = "WaitingForWindow";
+/// A staged rollout has not given the cluster its newest revision.
+pub const WAITING_FOR_STAGE: &str = "WaitingForStage";
+pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";
 pub const CLUSTER_NOT_ACCEPTED: &str = "ClusterNotAccepted";
 /// A removal waits for the next owner, for a dependent, or for a finalizer.
 pub const REMOVAL_WAITS: &str = "RemovalWaits";
 
 /// Whether a Kustomization or a HelmRelease that is not ready for this reason has not failed.
 pub fn is_wait(reason: &str) -> bool {
-    [DEPENDENCY_NOT_READY, WAITING_FOR_WINDOW, CLUSTER_NOT_ACCEPTED, REMOVAL_WAITS]
-        .contains(&reason)
+    reason == DEPENDENCY_NOT_READY || is_at_gate(reason)
+}
+
+/// Whether a change waits at the gate of a cluster for this reason.
+pub fn is_at_gate(reason: &str) -> bool {
+    [WAITING_FOR_WINDOW, WAITING_FOR_STAGE, CLUSTER_NOT_ACCEPTED, REMOVAL_WAITS].contains(&reason)
 }

@@ -11,13 +11,16 @@ use kogge_flux::{Copies, Fleet, Staged};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
-use kogge_sync::{gate::Standing, health::State, status::is_aggregated};
+use kogge_sync::{
+    gate::{Request, Standing},
+    health::State,
+    status::is_aggregated,
+};
 use serde_json::Value;
 
 use crate::{
     access::ClusterApi,
     context::{Context, Shared},
-    pull::adopt,
     reports::{ObjectReport, Reports, copy::on_cluster},
     state::{
         kinds::stored_cluster,
@@ -47,14 +50,7 @@ impl Fleet for HubState {
     }
 
     fn standing(&self, cluster: &str) -> Standing {
-        let stored = stored_cluster(&self.hub.cache, cluster);
-        let times = stored.map(|it| it.spec.changes.state(&it.metadata, (self.hub.now)()));
-        Standing {
-            cluster: cluster.to_owned(),
-            is_recovering: self.hub.recovery.is_active(),
-            unaccepted: adopt::pending(&self.hub, cluster),
-            times,
-        }
+        self.hub.standing(cluster)
     }
 
     fn placement(&self, object: &Value) -> Option<Placement> {
@@ -73,25 +69,28 @@ impl Fleet for HubState {
         let key = ObjectKey::of(parent);
         let rollout =
             self.hub.rollouts.of(&key, Some(parent)).filter(|it| !it.passes(&cluster.name))?;
-        let stage = &rollout.spec.stages[rollout.spec.stage_of(cluster)?].name;
-        let number = rollout.status.revision_on(stage, &cluster.name);
-        let explanation = rollout.explain(stage, number);
+        let number = rollout.revision_on(cluster)?;
+        let request =
+            Request { stage: rollout.stage(cluster, (self.hub.now)()), ..Request::default() };
+        let wait = self.hub.wait_of(&cluster.name, request);
         let revision = rollout.revision(number);
         let Some((revision, version)) = revision.and_then(|it| Some((it, it.objects.get(&key)?)))
         else {
-            return Some(Staged { explanation, ..Staged::default() });
+            return Some(Staged { wait: Some(wait), ..Staged::default() });
         };
         let newest = rollout.revision(rollout.status.revision);
+        let content = version.object();
+        let is_behind = newest.is_none_or(|it| !it.has_same(revision, &key))
+            || content != kogge_flux::stages::content(parent);
         Some(Staged {
-            parent: Some(version.object()),
+            parent: Some(content),
             stage: InstanceStage {
                 revision: number,
                 sources: version.sources.clone(),
                 is_undo: rollout.status.phase == Phase::Undone,
             },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
-            is_behind: newest.is_none_or(|it| !it.has_same(revision, &key)),
-            explanation,
+            wait: is_behind.then_some(wait),
         })
     }
 
@@ -136,7 +135,7 @@ impl Fleet for HubState {
             }
             if let Some(why) = staging.as_ref().and_then(|it| it.copies.get(cluster)?.waits.clone())
             {
-                return Err(why);
+                return Err(why.message);
             }
             let mut sent = template.clone();
             if let Some(spec) = overridden_spec(hub, key, cluster) {

@@ -23,6 +23,7 @@ mod records;
 mod reports;
 mod routes;
 mod sandbox;
+mod standing;
 mod state;
 mod view;
 mod works;

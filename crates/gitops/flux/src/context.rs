@@ -12,7 +12,7 @@ use kogge_engine::{Engine, links::Links};
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
-use kogge_sync::gate::Standing;
+use kogge_sync::gate::{Standing, Wait};
 use serde_json::Value;
 
 use crate::{clients::Clients, creations::Creations, kinds, tenancy::Tenants};
@@ -27,10 +27,8 @@ pub struct Staged {
     pub parent: Option<Value>,
     pub stage: InstanceStage,
     pub overrides: Vec<OverridePolicy>,
-    /// The newest revision has another version of the parent, its overrides or its sources.
-    pub is_behind: bool,
-    /// The state of the rollout, for messages.
-    pub explanation: String,
+    /// The gate's answer, if the hub has a newer version of the parent, its overrides or its sources.
+    pub wait: Option<Wait>,
 }
 
 /// The policies and the clusters of a hub.

@@ -133,5 +133,8 @@ async fn run(
         remarks::describe(&reader, &sandbox, &rendered, &mut plan);
     }
     charts::describe(&reader, preview, &mut plan);
+    if !is_approval {
+        remarks::add_waits(&reader, &mut plan);
+    }
     Ok(plan)
 }

@@ -8,7 +8,7 @@ use kogge_engine::{bindings, cache::Object};
 use kogge_model::ObjectKey;
 use kogge_model::omissions;
 use kogge_plan::{Action, Change, Plan, Remark, list};
-use kogge_sync::prune::too_many;
+use kogge_sync::{gate, prune::too_many};
 
 use super::reader::Reader;
 use crate::{
@@ -155,6 +155,20 @@ fn endpoints(reader: &Reader, sandbox: &Sandbox) -> Vec<Remark> {
         (is_affected && reader.sees_placement(&template)).then(|| Remark::new(&template, message))
     });
     remarks.collect()
+}
+
+/// The gate's answer for each cluster that takes no changes now. The plan shows the final state.
+pub(super) fn add_waits(reader: &Reader, plan: &mut Plan) {
+    let mut waits = Vec::new();
+    for equal in &plan.clusters {
+        let only_deletes = equal.changes.iter().all(|it| it.action == Action::Delete);
+        let change = if only_deletes { gate::Change::Removal } else { gate::Change::Version };
+        for name in equal.names.iter().filter(|_| !equal.changes.is_empty()) {
+            let wait = gate::decide(&reader.copy.hub.standing(name), change).err();
+            waits.extend(wait.map(|it| Remark::new(name, it.message)));
+        }
+    }
+    plan.warnings.extend(waits);
 }
 
 /// Names the clusters on which changes would wait.

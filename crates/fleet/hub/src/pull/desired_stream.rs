@@ -10,6 +10,7 @@ use kogge_agent::{
 };
 use kogge_apiserver::serve::Draining;
 use kogge_engine::recovery::Position;
+use kogge_sync::gate::{self, Change};
 use tokio::time::{Interval, MissedTickBehavior};
 
 use super::{
@@ -34,20 +35,22 @@ pub(crate) fn lines(
     (name, id, known): (&str, &str, Option<&str>),
     draining: Option<Draining>,
 ) -> impl Stream<Item = Bytes> + Send + use<> {
-    let recovery = hub.recovery.get().map(|it| it.message());
-    let is_recovering = recovery.is_some();
-    let adoption = adopt::pending(&hub, name).filter(|_| recovery.is_none());
+    let standing = hub.standing(name);
+    let (desired, pause_reason) = match gate::decide(&standing, Change::Repair) {
+        Ok(pass) => {
+            let (first, changes) = hub.works.open(name, pass);
+            let first = futures::stream::iter(without_known(first, known));
+            (first.chain(changes.map(HubMessage::Desired)).boxed(), None)
+        }
+        Err(wait) => {
+            let why = hub.recovery.get().map_or(wait.message, |it| it.message());
+            (futures::stream::pending().boxed(), Some(why))
+        }
+    };
     let stream = DesiredStream {
         name: name.to_owned(),
         id: id.to_owned(),
-        desired: if is_recovering || adoption.is_some() {
-            futures::stream::pending().boxed()
-        } else {
-            let (first, changes) = hub.works.open(name);
-            futures::stream::iter(without_known(first, known))
-                .chain(changes.map(HubMessage::Desired))
-                .boxed()
-        },
+        desired,
         hub,
         reports,
         positions,
@@ -56,9 +59,9 @@ pub(crate) fn lines(
         // Each heartbeat checks the credential too.
         draining: draining.map(|it| it.checked_every(HUB_HEARTBEAT * (2 * SLOWEST_PACE).into())),
         is_ended: false,
-        is_recovering,
-        is_adopted: adoption.is_some(),
-        pause_reason: recovery.or(adoption),
+        is_recovering: standing.is_recovering,
+        is_adopted: standing.unaccepted.is_some() && !standing.is_recovering,
+        pause_reason,
         facts: FactUpdates::default(),
         last_position: None,
     };

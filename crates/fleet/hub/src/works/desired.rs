@@ -7,9 +7,13 @@ use std::{
 };
 
 use kogge_agent::link::{Data, Handling, Mode, Propagation, Work};
-use kogge_api::work::{BindingSpec, EvictionTask, Suspension};
+use kogge_api::{
+    reason,
+    work::{BindingSpec, EvictionTask, Suspension},
+};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::webster::{Party, Tie, divide};
+use kogge_sync::gate::Wait;
 use serde_json::Value;
 
 use super::render::{self, Labels, Variant};
@@ -54,9 +58,14 @@ pub(crate) struct StagedCopy {
     /// The template, its namespace and its dependencies.
     pub objects: Vec<ObjectKey>,
     /// The reason why the copy differs from the hub's present objects.
-    pub waits: Option<String>,
+    pub waits: Option<Wait>,
+}
+
+impl StagedCopy {
     /// The reason why a quota keeps the revision off the cluster.
-    pub quota_refusal: Option<String>,
+    pub fn quota_refusal(&self) -> Option<&str> {
+        self.waits.as_ref().filter(|it| it.reason == reason::QUOTA_EXCEEDED).map(|it| &*it.message)
+    }
 }
 
 /// A template with its placement, at one instant.
@@ -89,7 +98,7 @@ impl Placed<'_> {
 impl DesiredObjects {
     /// Whether a quota holds back the revision of a cluster's stage.
     pub fn awaits_quota(&self) -> bool {
-        self.staging.iter().flat_map(|it| it.copies.values()).any(|it| it.quota_refusal.is_some())
+        self.staging.iter().flat_map(|it| it.copies.values()).any(|it| it.quota_refusal().is_some())
     }
 
     /// Changes the handling of the works. Clusters that share a work still share it afterwards.

@@ -31,10 +31,11 @@ use std::{
 use futures::{StreamExt as _, stream::BoxStream};
 use kogge_agent::link::{Data, Desired, Propagation, Work};
 use kogge_model::{ObjectKey, locks};
+use kogge_sync::gate::{self, Change, Pass, Standing};
 use serde_json::Value;
 use tokio::{
     sync::watch,
-    time::{Instant, timeout_at},
+    time::{Instant, sleep, timeout_at},
 };
 
 pub(crate) use self::desired::DesiredObjects;
@@ -47,6 +48,8 @@ use self::{
 
 /// The longest time in which other work waits for the first delivery.
 const LONGEST_START: Duration = Duration::from_secs(30);
+/// The time after which the agent of a cluster that gets nothing opens a new stream.
+const NEXT_QUESTION: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub(crate) struct Works {
@@ -305,14 +308,23 @@ impl Works {
         }
     }
 
-    /// The stream for one cluster's agent: the whole set, then its changes.
-    pub fn listen(&self, cluster: &str) -> BoxStream<'static, Desired> {
-        let (first, changes) = self.open(cluster);
+    /// The stream for one cluster's agent: the whole set, then its changes. Without a pass of the gate
+    /// it is silent, and ends when the agent should ask again.
+    pub fn listen(&self, standing: &Standing) -> BoxStream<'static, Desired> {
+        let Ok(pass) = gate::decide(standing, Change::Repair) else {
+            let mut inner = self.lock();
+            return if inner.is_paused {
+                inner.paused_streams.open()
+            } else {
+                futures::stream::pending().take_until(sleep(NEXT_QUESTION)).boxed()
+            };
+        };
+        let (first, changes) = self.open(&standing.cluster, pass);
         futures::stream::iter(first).chain(changes).boxed()
     }
 
-    /// The two parts of [`Works::listen`].
-    pub fn open(&self, cluster: &str) -> (Vec<Desired>, BoxStream<'static, Desired>) {
+    /// The two parts of [`Works::listen`]. The works have the versions that the gate has let through.
+    pub fn open(&self, cluster: &str, _: Pass) -> (Vec<Desired>, BoxStream<'static, Desired>) {
         let mut inner = self.lock();
         if inner.is_paused {
             return (Vec::new(), inner.paused_streams.open());

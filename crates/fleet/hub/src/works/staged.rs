@@ -9,6 +9,7 @@ use kogge_agent::link::Work;
 use kogge_api::work::BindingSpec;
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
+use kogge_sync::gate::Wait;
 use serde_json::Value;
 
 use super::{
@@ -17,7 +18,7 @@ use super::{
 };
 use crate::state::{
     overrides::Overrides,
-    rollouts::{Rollout, revision::Revision},
+    rollouts::{Rollout, revision::Revision, runs_once},
 };
 
 pub(crate) type Rendered = (DesiredObjects, OverriddenWorks);
@@ -49,6 +50,10 @@ pub(crate) struct StagingInput<'a> {
     pub has_copy: &'a dyn Fn(&str) -> bool,
     /// Returns a message if a version of the template does not fit into its quota.
     pub quota_refusal: &'a dyn Fn(&Value) -> Option<String>,
+    /// Whether a cluster lacks the present version of an object that the template reads.
+    pub reads_waiting_object: &'a dyn Fn(&Cluster) -> bool,
+    /// Asks the gate why a cluster has an older revision. The text is the refusal of a quota.
+    pub wait: &'a dyn Fn(&Cluster, Option<String>) -> Wait,
     pub render: &'a dyn Fn(&Content<'_>, &BindingSpec) -> Rendered,
 }
 
@@ -60,8 +65,8 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         if copies.contains_key(name) || rollout.passes(name) {
             continue;
         }
-        let stage = input.stage_of(name);
-        let revision = stage.map_or(0, |it| rollout.status.revision_on(it, name));
+        let cluster = input.cluster(name);
+        let revision = cluster.and_then(|it| rollout.revision_on(it)).unwrap_or(0);
         let newest = rendered.0.by_cluster.get(name).cloned().unwrap_or_default();
         // An undo must not delete a volume claim that the newest revision has added.
         rendered.0.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
@@ -75,12 +80,11 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         }
         let works = rendered.0.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
-        let waits = stage.filter(|_| is_behind).map(|it| rollout.explain(it, revision));
+        let waiting = cluster.filter(|_| is_behind || quota_refusal.is_some());
         let copy = StagedCopy {
             revision,
             objects: works.iter().map(|it| it.key.clone()).collect(),
-            waits: quota_refusal.clone().or(waits),
-            quota_refusal,
+            waits: waiting.map(|it| (input.wait)(it, quota_refusal)),
         };
         copies.insert(name.clone(), copy);
     }
@@ -140,10 +144,20 @@ impl StagingInput<'_> {
     }
 
     /// `None` for a cluster that is leaving the fleet.
-    fn stage_of(&self, cluster: &str) -> Option<&str> {
-        let at = self.clusters.binary_search_by(|it| it.name.as_str().cmp(cluster)).ok()?;
-        let spec = &self.rollout.spec;
-        Some(&spec.stages[spec.stage_of(&self.clusters[at])?].name)
+    fn cluster(&self, name: &str) -> Option<&Cluster> {
+        let at = self.clusters.binary_search_by(|it| it.name.as_str().cmp(name)).ok()?;
+        Some(&self.clusters[at])
+    }
+
+    /// Whether the template stays off a cluster whose revision lacks it.
+    fn is_withheld(&self, cluster: &str) -> bool {
+        let is_selected = self.template.is_some_and(|it| self.rollout.selects(it));
+        // Workloads outside of the rollout may need a dependency that is new in it.
+        if !runs_once(self.key) {
+            return is_selected;
+        }
+        let reads_waiting_object = || self.cluster(cluster).is_some_and(self.reads_waiting_object);
+        !(self.has_copy)(cluster) && (is_selected || reads_waiting_object())
     }
 
     /// Returns the works for a stage with this revision, and the refusal of a quota. After a
@@ -199,8 +213,7 @@ impl StagingInput<'_> {
     /// that it has, unless the rollout itself has created it.
     fn withhold(&self, cluster: &str, revision: u32, (wanted, overridden): &mut Rendered) {
         let rollout = self.rollout;
-        // Workloads outside of the rollout may need a dependency that is new in it.
-        if !self.template.is_some_and(|it| rollout.selects(it)) {
+        if !self.is_withheld(cluster) {
             return;
         }
         let newest = rollout.revision(rollout.status.revision);

@@ -14,6 +14,10 @@ fn key() -> ObjectKey {
     ObjectKey::of(&template())
 }
 
+fn open(cluster: &str) -> Standing {
+    Standing { cluster: cluster.to_owned(), ..Standing::default() }
+}
+
 /// Returns all messages that a stream has ready.
 fn drain(stream: &mut BoxStream<'static, Desired>) -> Vec<Desired> {
     std::iter::from_fn(|| stream.next().now_or_never().flatten()).collect()
@@ -43,7 +47,7 @@ fn removed(asked: bool, propagation: Propagation) -> Desired {
 fn placed(first: DesiredObjects) -> (Works, BoxStream<'static, Desired>) {
     let works = Works::new("hub".into(), false);
     works.set(&key(), first, None);
-    let mut eu = works.listen("eu");
+    let mut eu = works.listen(&open("eu"));
     drain(&mut eu);
     (works, eu)
 }
@@ -58,7 +62,7 @@ fn removal_by_failover_needs_no_approval() {
     works.repeat_evictions("eu");
     assert_eq!(drain(&mut eu), [asked]);
     // Without a failure the agent's guard decides about the deletion.
-    let mut us = works.listen("us");
+    let mut us = works.listen(&open("us"));
     drain(&mut us);
     works.set(&key(), on("eu"), None);
     assert_eq!(drain(&mut us), [removed(false, Propagation::Background)]);
@@ -83,8 +87,8 @@ fn preserved_copy_is_released_even_if_its_agent_is_away() {
     drop(eu);
     works.set(&key(), preserved(), None);
     works.set(&key(), DesiredObjects::default(), Some(Propagation::Background));
-    assert!(drain(&mut works.listen("eu")).contains(&released));
-    assert!(!drain(&mut works.listen("eu")).contains(&released), "it was released already");
+    assert!(drain(&mut works.listen(&open("eu"))).contains(&released));
+    assert!(!drain(&mut works.listen(&open("eu"))).contains(&released), "it was released already");
     // The policy no longer preserves the copy.
     let (works, mut eu) = placed(preserved());
     works.set(&key(), on("eu"), None);
@@ -153,7 +157,7 @@ fn object_that_is_created_again_waits_for_the_deletion_of_the_old_one() {
     works.set(&key(), with_uid("2"), None);
     let deleted = removed(true, Propagation::Background);
     assert_eq!(drain(&mut eu), std::slice::from_ref(&deleted));
-    assert_eq!(drain(&mut works.listen("eu"))[1..], [deleted]);
+    assert_eq!(drain(&mut works.listen(&open("eu")))[1..], [deleted]);
     assert_ne!(works.hash("eu", &key()), reported);
     assert!(works.confirm_deletion("eu", &key()) && works.deletions(&key()).is_empty());
     assert!(matches!(&drain(&mut eu)[..], [Desired::Put(it)] if it.handling.uid == "2"));
@@ -181,7 +185,7 @@ fn stored_deletion_is_sent_only_with_the_complete_set() {
     before.record_deletion(&key(), &last, Vec::new);
     let works = Works::new("hub".into(), false);
     works.restore_deletions(&key(), before.deletions(&key()));
-    let mut eu = works.listen("eu");
+    let mut eu = works.listen(&open("eu"));
     assert_eq!(drain(&mut eu).len(), 1, "a suspension may still hold it");
     works.finish_set("eu", works.begin_set("eu").expect("it has not begun"));
     assert_eq!(drain(&mut eu)[0], removed(true, Propagation::Orphan));
@@ -209,19 +213,19 @@ fn strongest_of_several_desired_works_wins() {
 fn set_is_complete_once_everything_was_placed_with_its_cluster_ready() {
     let works = Works::new("hub".into(), false);
     let ends = |messages: Vec<Desired>| messages.last() == Some(&Desired::Complete);
-    let mut eu = works.listen("eu");
+    let mut eu = works.listen(&open("eu"));
     works.all_rendered();
-    assert!(!ends(drain(&mut eu)) && !ends(drain(&mut works.listen("eu"))));
+    assert!(!ends(drain(&mut eu)) && !ends(drain(&mut works.listen(&open("eu")))));
     let first = works.begin_set("eu").expect("it has not begun");
     assert_eq!(works.begin_set("eu"), None);
     works.finish_set("eu", first);
-    assert!(ends(drain(&mut eu)) && ends(drain(&mut works.listen("eu"))));
+    assert!(ends(drain(&mut eu)) && ends(drain(&mut works.listen(&open("eu")))));
     // The cluster leaves, and joins again with its earlier workloads.
     works.leave("eu");
-    assert!(!ends(drain(&mut works.listen("eu"))));
+    assert!(!ends(drain(&mut works.listen(&open("eu")))));
     let second = works.begin_set("eu").expect("it is a new join");
     works.finish_set("eu", first);
-    assert!(!ends(drain(&mut works.listen("eu"))), "that was the earlier join");
+    assert!(!ends(drain(&mut works.listen(&open("eu")))), "that was the earlier join");
     works.finish_set("eu", second);
-    assert!(ends(drain(&mut works.listen("eu"))));
+    assert!(ends(drain(&mut works.listen(&open("eu")))));
 }

@@ -1,8 +1,9 @@
 //! Asks the gate of a cluster for a client that writes.
 
+use kogge_api::condition;
 use kogge_client::Client;
 use kogge_model::ObjectKey;
-use kogge_sync::gate::{self, Change, Pass, Wait};
+use kogge_sync::gate::{self, Change, Deletion, Pass, Request, Wait};
 
 use super::Destination;
 
@@ -14,9 +15,15 @@ pub(crate) struct Admitted {
 }
 
 impl Destination {
-    pub fn admit(&self, change: Change) -> Result<Admitted, Wait> {
-        let pass = gate::decide(&self.standing, change)?;
+    pub fn admit(&self, request: impl Into<Request>) -> Result<Admitted, Wait> {
+        let pass = gate::decide(&self.standing, request)?;
         Ok(Admitted { to: self.clone(), pass })
+    }
+
+    /// The wait of a version that deletes objects, if it needs an approval.
+    pub fn hold(&self, deletion: Deletion) -> Option<Wait> {
+        let request = Request { deletion: Some(deletion), ..Change::Repair.into() };
+        self.admit(request).err().filter(|it| it.reason == condition::PRUNE_HELD)
     }
 }
 

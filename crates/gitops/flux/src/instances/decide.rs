@@ -8,10 +8,11 @@ use kogge_model::{
     well_known::APPROVE_DELETIONS,
 };
 use kogge_placement::{Cluster, Policy, instances};
-use kogge_sync::inventory::Id;
+use kogge_sync::{
+    gate::{Wait, may_have_data},
+    inventory::Id,
+};
 use serde_json::Value;
-
-use super::labels::may_have_data;
 
 const MOST_NAMED: usize = 5;
 
@@ -31,8 +32,8 @@ pub(super) struct Observed<'a> {
 pub(super) struct Dropped {
     /// The ids of the objects that other instances have there.
     pub taken: BTreeSet<String>,
-    /// The gate's message, if the cluster takes no removal now.
-    pub waits: Option<String>,
+    /// The gate's answer, if the cluster takes no removal now.
+    pub waits: Option<Wait>,
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -45,8 +46,8 @@ pub(super) struct Plan {
     pub held: Option<String>,
     /// The message about a policy for which no instance may be written.
     pub refusal: Option<String>,
-    /// By cluster: the reason why a staged rollout or the gate leaves it an older version.
-    pub behind: BTreeMap<String, String>,
+    /// By cluster: the gate's answer, if the cluster keeps an older version.
+    pub behind: BTreeMap<String, Wait>,
     /// The explanation of `clusters`.
     pub message: String,
 }
@@ -233,9 +234,10 @@ mod tests {
 
     #[test]
     fn instance_stays_on_a_closed_cluster() {
-        let closed = Dropped { waits: Some("frozen".into()), ..Dropped::default() };
+        let wait = Wait { reason: "WaitingForWindow", message: "frozen".into() };
+        let closed = Dropped { waits: Some(wait.clone()), ..Dropped::default() };
         let plan = plan_with(only(&["a", "b"]), MAP, &json!({}), &[("c".into(), closed)].into());
-        assert_eq!((plan.clusters.concat(), &*plan.behind["c"]), ("abc".into(), "frozen"));
+        assert_eq!((plan.clusters.concat(), &plan.behind["c"]), ("abc".into(), &wait));
     }
 
     #[test]

@@ -12,8 +12,8 @@ use kogge_api::{
     flux::{ClusterLabels, Instance},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
-use kogge_model::{ObjectKey, duration, object, well_known::DEFINITION_GROUP};
-use kogge_sync::{canonical, ownership::is_custom};
+use kogge_model::{duration, object};
+use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 use crate::context::Context;
@@ -37,16 +37,10 @@ pub(crate) fn observe(
     Some(ClusterLabels { hash, changed_at })
 }
 
-/// The reason why the deletion of these objects needs an approval.
-pub(crate) fn why_held(
-    (metadata, labels): (&ObjectMeta, Option<&ClusterLabels>),
-    deleted: impl IntoIterator<Item = ObjectKey>,
-) -> Option<String> {
-    let (cluster, time) = (Instance::of_metadata(metadata)?.cluster, labels?.changed_at?);
-    let key = deleted.into_iter().find(may_have_data)?;
-    Some(format!(
-        "the labels of {cluster} have changed at {time}, and the next step would delete {key}"
-    ))
+/// The cause of an instance's deletions that no person may have meant, while the guard lasts.
+pub(crate) fn unasked(metadata: &ObjectMeta, labels: Option<&ClusterLabels>) -> Option<String> {
+    let cluster = Instance::of_metadata(metadata)?.cluster;
+    Some(format!("the labels of {cluster} have changed at {}", labels?.changed_at?))
 }
 
 /// Whether the guard ends if the run that starts now holds nothing.
@@ -72,15 +66,6 @@ fn has_followed(instance: &Value, hash: &str, age: Duration) -> bool {
         && instance["status"]["clusterLabels"]["hash"] == hash
         && instance["status"]["observedGeneration"] == instance["metadata"]["generation"]
         && object::is_true(instance, condition::READY)
-}
-
-/// Whether an object may hold data or define a kind. Further instances count as such.
-pub(crate) fn may_have_data(key: &ObjectKey) -> bool {
-    match (key.group.as_str(), key.kind.as_str()) {
-        ("", kind) => ["Namespace", "PersistentVolume", "PersistentVolumeClaim"].contains(&kind),
-        ("apps", kind) => kind == "StatefulSet",
-        (group, _) => group == DEFINITION_GROUP || is_custom(group),
-    }
 }
 
 #[cfg(test)]

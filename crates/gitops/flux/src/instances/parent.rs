@@ -155,7 +155,7 @@ impl Parents {
             let has_it = instances.get(&cluster.name).is_some_and(|it| !object::is_deleting(it));
             if has_it && !selects(policy, cluster, true) {
                 let standing = self.hub.fleet.standing(&cluster.name);
-                let waits = gate::decide(&standing, Change::Removal).err().map(|it| it.message);
+                let waits = gate::decide(&standing, Change::Removal).err();
                 let taken = leaving::taken_on(&self.hub, &cluster.name);
                 all.insert(cluster.name.clone(), Dropped { taken, waits });
             }

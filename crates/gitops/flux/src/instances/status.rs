@@ -56,11 +56,11 @@ pub(super) fn conditions(object: &Value) -> Vec<Condition> {
     Vec::deserialize(&object["status"]["conditions"]).unwrap_or_default()
 }
 
-fn ready(plan: &Plan, instances: &Instances) -> (ConditionStatus, &'static str, String) {
+fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str, String) {
     let state = |cluster: &String, instance| {
         let (own, behind) = (fault(instance), plan.behind.get(cluster));
         let has_failed = own.as_ref().is_some_and(|it| it.0);
-        behind.filter(|_| !has_failed).map(|why| (false, why.clone())).or(own)
+        behind.filter(|_| !has_failed).map(|wait| (false, wait.message.clone())).or(own)
     };
     let mut unready: Vec<_> =
         instances.iter().filter_map(|it| Some((it.0, state(it.0, it.1)?))).collect();
@@ -95,8 +95,15 @@ fn ready(plan: &Plan, instances: &Instances) -> (ConditionStatus, &'static str, 
     } else if *has_failed {
         failed(reason::INSTANCE_FAILED, &message)
     } else {
-        (ConditionStatus::Unknown, reason::PROGRESSING, format!("{sum}; {message}"))
+        let own = instances[*cluster].as_ref().ok().and_then(reason_at_gate);
+        let why = plan.behind.get(*cluster).map(|it| it.reason).or(own);
+        (ConditionStatus::Unknown, why.unwrap_or(reason::PROGRESSING), format!("{sum}; {message}"))
     }
+}
+
+fn reason_at_gate(instance: &Value) -> Option<&str> {
+    let why = object::text(object::condition(instance, condition::READY)?, "/reason");
+    reason::is_at_gate(why).then_some(why)
 }
 
 /// Returns whether an instance that is not ready has failed, and its message.
@@ -111,6 +118,9 @@ fn fault(instance: &Result<Value, String>) -> Option<(bool, String)> {
             .is_none_or(|it| status["lastHandledReconcileAt"] == it);
     let waits = |why: &str| Some((false, why.to_owned()));
     match object::condition(instance, condition::READY) {
+        Some(ready) if object::is_deleting(instance) && reason_at_gate(instance).is_some() => {
+            waits(object::text(ready, "/message"))
+        }
         _ if object::is_deleting(instance) => waits("its instance is being deleted"),
         _ if instance["spec"]["suspend"] == true => waits("its instance is suspended"),
         Some(ready) if is_current && ready["status"] == "True" && stages::is_handled(instance) => {

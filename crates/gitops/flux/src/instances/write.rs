@@ -39,17 +39,17 @@ impl Parents {
         plan: &mut Plan,
         instances: &BTreeMap<String, Value>,
     ) -> Result<status::Instances, Error> {
-        let (content, clusters) = (stages::content(parent), self.hub.fleet.clusters());
+        let clusters = self.hub.fleet.clusters();
         let mut targets = Targets::of_parent(&self.hub);
         let (mut writes, mut withheld) = (Vec::new(), status::Instances::new());
         for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
             let (name, staged) = (&cluster.name, self.hub.fleet.staged(parent, cluster));
             let stored = instances.get(name);
-            if let Some(it) = &staged
-                && (it.is_behind || it.parent.as_ref() != Some(&content))
-            {
-                let start = if stored.is_some() { "" } else { "no instance yet; " };
-                plan.behind.insert(name.clone(), format!("{start}{}", it.explanation));
+            if let Some(mut wait) = staged.as_ref().and_then(|it| it.wait.clone()) {
+                if stored.is_none() {
+                    wait.message.insert_str(0, "no instance yet; ");
+                }
+                plan.behind.entry(name.clone()).or_insert(wait);
             }
             let is_withheld = staged.as_ref().is_some_and(|it| it.parent.is_none());
             if is_withheld && stored.is_none() {

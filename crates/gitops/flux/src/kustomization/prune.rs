@@ -8,10 +8,16 @@ use kogge_api::{
     flux::{InventoryEntry, Kustomization, KustomizationSpec},
 };
 use kogge_model::{ObjectKey, command, well_known::APPROVE_DELETIONS};
-use kogge_sync::prune::{Desired, Hold, Prune, prune};
+use kogge_sync::{
+    gate::Deletion,
+    prune::{Desired, Hold, Prune, prune},
+};
 use serde_json::Value;
 
-use super::{inventory::entries, marks, owner};
+use super::{
+    inventory::{entries, key},
+    marks, owner,
+};
 
 /// Other Kustomizations that have the objects that left one.
 #[derive(Debug, Default)]
@@ -110,13 +116,20 @@ pub(super) fn plan(
     let owned = wanted.iter().cloned().chain(plan.delete.iter().map(|it| it.id.clone())).collect();
     let whole = Desired { ids: &wanted, complete: true };
     if let Prune::Hold { why, waiting } = prune(&owned, &whole, is_approved(kustomization, &plan)) {
-        plan.held =
-            Some(held(kustomization, &reason(kustomization, why, waiting.len()), waiting.len()));
-        plan.held_ids = ids(&plan.delete).into_iter().collect();
-        plan.keep.append(&mut plan.delete);
+        plan = hold(plan, held(kustomization, why, waiting.len()));
     }
     plan.keep.sort();
     plan
+}
+
+/// The deletions of a plan, for the gate.
+pub(super) fn deletion(kustomization: &Kustomization, plan: &Pruned) -> Deletion {
+    Deletion {
+        keys: plan.delete.iter().filter_map(key).collect(),
+        is_approved: is_approved(kustomization, plan),
+        advice: advice(kustomization, plan.delete.len()),
+        ..Deletion::default()
+    }
 }
 
 fn is_approved(kustomization: &Kustomization, plan: &Pruned) -> bool {
@@ -155,14 +168,14 @@ pub(super) fn is_unchanged(kustomization: &Kustomization, revision: &str, is_fir
 /// Holds all deletions. Git has not changed, so the objects are missing because a new release of
 /// kogge renders it differently.
 pub(super) fn hold_unchanged(kustomization: &Kustomization, plan: Pruned) -> Pruned {
-    let why = reason(kustomization, Hold::TooMany, plan.delete.len());
-    hold(kustomization, plan, &why)
+    let message = held(kustomization, Hold::TooMany, plan.delete.len());
+    if is_approved(kustomization, &plan) { plan } else { hold(plan, message) }
 }
 
-/// Holds all deletions, unless they are approved.
-pub(super) fn hold(kustomization: &Kustomization, mut plan: Pruned, why: &str) -> Pruned {
-    if !is_approved(kustomization, &plan) && plan.held.is_none() && !plan.delete.is_empty() {
-        plan.held = Some(held(kustomization, why, plan.delete.len()));
+/// Holds all deletions.
+pub(super) fn hold(mut plan: Pruned, message: String) -> Pruned {
+    if !plan.delete.is_empty() {
+        plan.held = Some(message);
         plan.held_ids = ids(&plan.delete).into_iter().collect();
         plan.keep.append(&mut plan.delete);
         plan.keep.sort();
@@ -170,18 +183,19 @@ pub(super) fn hold(kustomization: &Kustomization, mut plan: Pruned, why: &str) -
     plan
 }
 
-fn reason(kustomization: &Kustomization, why: Hold, count: usize) -> String {
-    match why {
+fn held(kustomization: &Kustomization, why: Hold, count: usize) -> String {
+    let why = match why {
         Hold::Empty => "the render is empty, so nothing is pruned".to_owned(),
         _ => {
             format!("{count} of {} objects would be deleted at once", entries(kustomization).len())
         }
-    }
+    };
+    format!("{why}; {}", advice(kustomization, count))
 }
 
-fn held(kustomization: &Kustomization, why: &str, count: usize) -> String {
+fn advice(kustomization: &Kustomization, count: usize) -> String {
     format!(
-        "{why}; {count} objects stay; to list them, run: {first}; to delete them, run: {second}",
+        "{count} objects stay; to list them, run: {first}; to delete them, run: {second}",
         first = command!(
             "kogge approve kustomization/{} -n {} --dry-run",
             kustomization.metadata.name,

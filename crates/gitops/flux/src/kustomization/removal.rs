@@ -11,7 +11,7 @@ use kogge_model::{
     ObjectKey, locks, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_sync::order;
+use kogge_sync::{gate::Deletion, order};
 use serde_json::{Value, json};
 
 use super::{
@@ -73,14 +73,13 @@ impl KustomizationController {
         let mut fates: Vec<_> = fates.collect();
         keep_used_namespaces(&applier.to, &mut fates).await;
         let plan = prune::plan(kustomization, rendered, fates);
-        let deleted = plan.delete.iter().filter_map(inventory::key);
-        let plan =
-            match labels::why_held((&kustomization.metadata, applier.labels.as_ref()), deleted) {
-                Some(why) => prune::hold(kustomization, plan, &why),
-                None => plan,
-            };
-        let plan = match defined_content(&applier.to, &plan.delete).await {
-            Some(why) => prune::hold(kustomization, plan, &why),
+        let deletion = Deletion {
+            unasked: labels::unasked(&kustomization.metadata, applier.labels.as_ref()),
+            content: defined_content(&applier.to, &plan.delete).await,
+            ..prune::deletion(kustomization, &plan)
+        };
+        let plan = match applier.to.hold(deletion) {
+            Some(wait) => prune::hold(plan, wait.message),
             None => plan,
         };
         let plan = if is_unchanged { prune::hold_unchanged(kustomization, plan) } else { plan };

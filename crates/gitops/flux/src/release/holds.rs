@@ -9,18 +9,20 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_api::{condition, kind::HELM_RELEASE};
+use kogge_api::kind::HELM_RELEASE;
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
 use kogge_release::{Action, Carried, Obstacle, Plan, Stored, Wanted, helm::Guard};
+use kogge_sync::gate::Deletion;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use super::{Subject, children, rivals};
+use super::{Subject, children, rivals, windows};
 use crate::{
     destination::Admitted,
     instances::{approval, labels},
     removal::is_approved,
+    rules::ownership::named,
 };
 
 /// The findings of the renders since the start of the hub, by HelmRelease.
@@ -82,8 +84,8 @@ impl Renders {
         stored: &Stored,
     ) -> Option<Obstacle> {
         match action {
-            Action::Uninstall | Action::UninstallFailed if is_guarded(subject) => {
-                hold(subject, why_labels_hold(subject, removable(stored)))
+            Action::Uninstall | Action::UninstallFailed => {
+                hold(subject, removable(stored).into_iter().collect(), None)
             }
             Action::Upgrade => {
                 let held = locks::lock(&self.0).get(&subject.key)?.held.clone();
@@ -132,28 +134,25 @@ pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) ->
     Ok(())
 }
 
-fn is_guarded(subject: &Subject) -> bool {
-    let labels = subject.it.status.cluster_labels.as_ref();
-    !is_approved(&subject.object) && labels.is_some_and(|it| it.changed_at.is_some())
-}
-
 async fn hold_upgrade(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obstacle> {
     let content = rivals::defined_content(subject, &deleted).await;
     let content = content.map(|it| format!("the chart no longer has a definition: {it}"));
-    hold(subject, why_labels_hold(subject, deleted).or(content))
+    hold(subject, deleted, content)
 }
 
-fn why_labels_hold(
-    subject: &Subject,
-    deleted: impl IntoIterator<Item = ObjectKey>,
-) -> Option<String> {
-    labels::why_held((&subject.it.metadata, subject.it.status.cluster_labels.as_ref()), deleted)
-}
-
-fn hold(subject: &Subject, why: Option<String>) -> Option<Obstacle> {
-    let why = why.filter(|_| !is_approved(&subject.object))?;
-    let message = format!("{why}; to go on, run: {}", approval(&subject.key));
-    Some(Obstacle::new(condition::PRUNE_HELD, message))
+fn hold(subject: &Subject, keys: Vec<ObjectKey>, content: Option<String>) -> Option<Obstacle> {
+    let Subject { key, it: release, to, object: stored, predecessor, .. } = subject;
+    let takeover =
+        predecessor.as_ref().map(|it| format!("it takes the release over from {}", named(it)));
+    let deletion = Deletion {
+        keys,
+        unasked: labels::unasked(&release.metadata, release.status.cluster_labels.as_ref())
+            .or(takeover),
+        content,
+        is_approved: is_approved(stored),
+        advice: format!("to go on, run: {}", approval(key)),
+    };
+    to.hold(deletion).map(windows::obstacle)
 }
 
 /// Whether Helm leaves an object that has left its chart.

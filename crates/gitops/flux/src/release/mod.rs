@@ -91,6 +91,8 @@ struct Subject {
     it: HelmRelease,
     to: Destination,
     claim: Claim,
+    /// The instance that has the release so far. Nobody has deleted it, so its data needs an approval.
+    predecessor: Option<ObjectKey>,
 }
 
 /// The reason why a reconcile ends early.
@@ -402,7 +404,7 @@ impl Controller for ReleaseController {
         if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
             return Ok(Some(Clients::NEXT_TRY));
         }
-        let mut subject = Subject { key: key.clone(), object, it, to, claim };
+        let mut subject = Subject { key: key.clone(), object, it, to, claim, predecessor: None };
         match self.step(&mut subject, progress).await {
             Ok(again) if self.hub.recovery.is_active() => Ok(again.map(|it| it.min(WHILE_BLOCKED))),
             Ok(again) => Ok(again),

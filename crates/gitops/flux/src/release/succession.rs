@@ -7,7 +7,6 @@ use std::{
     sync::{Arc, Mutex, Weak},
 };
 
-use jiff::Timestamp;
 use kogge_api::{
     condition,
     flux::{HelmRelease, Instance},
@@ -74,11 +73,7 @@ pub(super) fn check_maker(subject: &mut Subject, stored: &Stored) -> Result<(), 
         );
         return Err(Obstacle::new(reason::OBJECT_CONFLICT, message));
     }
-    // Nobody has deleted the other one, so the upgrade must not delete its data.
-    if let Some(labels) = &mut it.status.cluster_labels {
-        labels.changed_at =
-            labels.changed_at.or(Timestamp::from_second((to.hub.now)().as_second()).ok());
-    }
+    subject.predecessor = Some(key);
     Ok(())
 }
 

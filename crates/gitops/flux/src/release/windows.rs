@@ -1,10 +1,10 @@
 //! Holds the actions of Helm that would reach a cluster which takes no changes now.
 
 use kogge_api::reason;
-use kogge_model::text::list;
+use kogge_model::{command, text::list};
 use kogge_placement::audit::fits_any;
 use kogge_release::{Action, Obstacle, Stored, Target};
-use kogge_sync::gate::{Change, Wait};
+use kogge_sync::gate::{self, Change, Wait};
 use serde_json::json;
 
 use super::{ReleaseController, Subject};
@@ -27,7 +27,9 @@ impl ReleaseController {
             Action::Upgrade => !spec.upgrade.disable_wait || !spec.upgrade.disable_hooks,
             _ => false,
         };
-        let is_closed = |name: &str| fleet.standing(name).times.is_some_and(|it| it.is_closed);
+        let wait = |name: &str| gate::decide(&fleet.standing(name), Change::Version).err();
+        let is_closed =
+            |name: &str| wait(name).is_some_and(|it| it.reason == reason::WAITING_FOR_WINDOW);
         let all = fleet.clusters();
         let mut closed: Vec<_> = all.iter().filter(|it| is_whole && is_closed(&it.name)).collect();
         if let Some(stored) =
@@ -43,11 +45,12 @@ impl ReleaseController {
             closed.retain(|it| fits_any(&placement, std::slice::from_ref(it)));
         }
         let names = list(closed.iter().map(|it| &it.name), MOST_NAMED);
+        let unfreeze = command!("kogge unfreeze {} --for 30m", closed.first()?.name);
         let message = format!(
             "the release waits until {names} can take changes, since Helm runs its hooks and waits on all its clusters; \
-             for separate windows, give it an instance for each cluster"
+             for separate windows, give it an instance for each cluster; to let changes in now, run: {unfreeze}"
         );
-        (!closed.is_empty()).then(|| Obstacle::new(reason::WAITING_FOR_WINDOW, message))
+        Some(Obstacle::new(reason::WAITING_FOR_WINDOW, message))
     }
 }
 

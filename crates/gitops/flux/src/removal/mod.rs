@@ -19,13 +19,16 @@ use kogge_api::{
     reason,
 };
 use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
-use kogge_sync::{gate::Wait, inventory::Id};
+use kogge_sync::{
+    gate::{Wait, may_have_data},
+    inventory::Id,
+};
 use serde_json::Value;
 
 use self::successors::Search;
 use crate::{
     context::Context,
-    instances::{approval, labels::may_have_data, leaving},
+    instances::{approval, leaving},
     kinds,
     place::Place,
     rules::ownership::named,

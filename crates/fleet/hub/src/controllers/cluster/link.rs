@@ -3,23 +3,23 @@
 use futures::stream::BoxStream;
 use kogge_agent::link::{Desired, HubLink, Report};
 
-use crate::{reports::Reports, works::Works};
+use crate::{context::Shared, reports::Reports};
 
 pub(crate) struct ClusterLink {
     cluster: String,
-    works: Works,
+    hub: Shared,
     reports: Reports,
 }
 
 impl ClusterLink {
-    pub fn new(cluster: &str, works: Works, reports: Reports) -> Self {
-        Self { cluster: cluster.to_owned(), works, reports }
+    pub fn new(cluster: &str, hub: Shared, reports: Reports) -> Self {
+        Self { cluster: cluster.to_owned(), hub, reports }
     }
 }
 
 impl HubLink for ClusterLink {
     fn desired(&self) -> BoxStream<'static, Desired> {
-        self.works.listen(&self.cluster)
+        self.hub.works.listen(&self.hub.standing(&self.cluster))
     }
 
     fn report(&self, report: Report) {

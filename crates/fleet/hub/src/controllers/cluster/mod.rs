@@ -264,7 +264,7 @@ impl ClusterController {
             return Ok(());
         }
         let (stop, stopped) = watch::channel(());
-        let link = ClusterLink::new(cluster, self.hub.works.clone(), self.reports.clone());
+        let link = ClusterLink::new(cluster, self.hub.clone(), self.reports.clone());
         let config = kogge_agent::Config {
             cluster: cluster.to_owned(),
             client: client.clone(),

@@ -51,6 +51,9 @@ pub(crate) struct Observed {
     pub replicas: Replicas,
     pub binding: Option<ResourceBinding>,
     pub peers: Peers,
+    /// The clusters that the policy has given up, and that take no removal now. Each has the gate's
+    /// message.
+    pub closed: BTreeMap<String, String>,
 }
 
 impl Observed {

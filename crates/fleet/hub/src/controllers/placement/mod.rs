@@ -8,6 +8,7 @@
 //! for full clusters. `size` has the replicas and requests, and `observe` reads the input.
 
 mod binding;
+mod closed;
 mod decide;
 mod explain;
 pub(crate) mod handover;
@@ -358,6 +359,9 @@ impl Controller for PlacementController {
         }
         if seen.replicas.custom.fault().is_some() {
             return Ok(Some(interpreters::RETRY));
+        }
+        if !seen.closed.is_empty() {
+            return Ok(Some(closed::CHECK));
         }
         let spec = plan.spec().or(seen.binding.as_ref().map(|it| &it.spec));
         Ok(spec.filter(|_| seen.policy.is_some()).and_then(|it| spill::next_check(&seen, it)))

@@ -15,7 +15,7 @@ use kogge_sync::health::State;
 use serde_json::Value;
 
 use super::{
-    binding,
+    binding, closed,
     decide::Observed,
     lazy, place,
     size::{self, Custom, Size},
@@ -99,7 +99,9 @@ fn read(
         replicas: Replicas { now: (hub.now)(), ..Replicas::default() },
         binding,
         peers: policies.peers.of(&key.namespace),
+        closed: BTreeMap::new(),
     };
+    seen.closed = closed::observe(hub, &seen);
     if let Some(template) =
         seen.template.as_ref().filter(|_| seen.policy.is_some() || seen.binding.is_some())
     {

@@ -24,6 +24,7 @@ use super::{
         PLACED_TEMPLATE, annotation, group, has_placement, last_placement, last_policy, previous,
         returns, tasks,
     },
+    closed,
     decide::Observed,
     handover, rebalance, size, spill,
 };
@@ -81,6 +82,7 @@ pub(super) fn place(seen: &Observed, template: &Value, policy: &Policy) -> Decis
     if kogge_sync::status::is_finished(template) {
         add_no_cluster(&mut decided, &previous(seen.binding.as_ref()), &policy.spec.placement);
     }
+    closed::keep(seen, &mut decided);
     decided
 }
 

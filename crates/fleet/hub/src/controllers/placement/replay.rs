@@ -119,6 +119,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
         available_replicas,
         binding,
         peers,
+        closed: BTreeMap::new(),
     })
 }
 

@@ -154,7 +154,7 @@ impl RolloutController {
         {
             return rated(Rating::Failed, why);
         }
-        if let Some(why) = &copy.quota_refusal {
+        if let Some(why) = copy.quota_refusal() {
             return rated(Rating::Unknown, why);
         }
         let rules = self.hub.health_rules.get(&self.hub.cache);

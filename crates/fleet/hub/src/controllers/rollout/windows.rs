@@ -18,6 +18,7 @@ use kogge_client::Error;
 use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, text::list};
 use kogge_placement::Cluster;
+use kogge_sync::gate::{self, Change, Request, Stage, Standing};
 use serde_json::json;
 
 use super::RolloutController;
@@ -54,14 +55,14 @@ impl RolloutController {
                 .any(|it| is_parent_kind(&it.group, &it.kind))
         };
         for (stage, clusters) in rollout.spec.stages.iter().zip(stages) {
-            let of_stage =
-                Some(stage.changes.state(&rollout.metadata, now)).filter(|it| it.is_closed);
+            let times = stage.changes.state(&rollout.metadata, now);
+            let stage = Stage { rollout: rollout.key.clone(), times, not_reached: None };
             for Cluster { name, .. } in clusters {
-                let own = || self.change_state(name, now).filter(|it| it.is_closed);
-                if let Some(state) = of_stage.clone().or_else(own)
+                let request = Request { stage: Some(stage.clone()), ..Change::Version.into() };
+                if let Err(wait) = gate::decide(&self.hub.standing(name), request)
                     && (self.hub.cache.templates_on(name).iter().any(is_own) || has_parents())
                 {
-                    closed.insert(name.clone(), state.message);
+                    closed.insert(name.clone(), wait.message);
                 }
             }
         }
@@ -85,8 +86,12 @@ impl RolloutController {
             }
             Some(_) if states.is_empty() => self.hub.delete(&resource, "", FOR_WINDOWS).await?,
             Some(rollout) => {
-                let closed: Vec<&str> =
-                    states.iter().filter(|it| it.1.is_closed).map(|it| *it.0).collect();
+                let is_closed = |name: &&str| {
+                    let standing =
+                        Standing { times: states.get(name).cloned(), ..Standing::default() };
+                    gate::decide(&standing, Change::Version).is_err()
+                };
+                let closed: Vec<&str> = states.keys().copied().filter(is_closed).collect();
                 let status = hold(&rollout, &closed, states.len(), now);
                 if status != rollout.status {
                     let is_new = status.revision != rollout.status.revision;

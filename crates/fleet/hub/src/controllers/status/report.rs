@@ -67,7 +67,7 @@ fn item(key: &ObjectKey, target: &Target, judged: &Judged) -> AggregatedStatusIt
     if let Some(why) = &target.rollout_wait
         && (health.state == State::Current || is_withheld)
     {
-        health = Health::new(State::Pending, why);
+        health = Health::new(State::Pending, &why.message);
     }
     // Staging takes a status, or `Healthy`, as the proof that a cluster has a copy.
     let is_awaited = is_custom(key) && judged.health.is_some();
@@ -222,7 +222,12 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
     for (cluster, why) in refused.take(MAX_REFUSALS) {
         message.push_str(&format!("; {cluster}: {why}"));
     }
-    Condition::new(condition::FULLY_APPLIED, False, "FullyAppliedFailed", message)
+    let waits: Option<Vec<_>> = missing.iter().map(|it| it.rollout_wait.as_ref()).collect();
+    let Some([wait, ..]) = waits.as_deref() else {
+        return Condition::new(condition::FULLY_APPLIED, False, "FullyAppliedFailed", message);
+    };
+    let message = format!("{message}; {}", truncated(&wait.message));
+    Condition::new(condition::FULLY_APPLIED, False, wait.reason, message)
 }
 
 /// Returns why a reachable cluster refuses the newest version or a dependency, with the reason of

@@ -30,8 +30,8 @@ pub(super) struct Target {
     pub is_autoscaled: bool,
     /// The policy suspends changes there.
     pub is_suspended: bool,
-    /// The reason why a staged rollout keeps the newest version from the cluster.
-    pub rollout_wait: Option<String>,
+    /// The gate's answer, if the cluster has an older revision.
+    pub rollout_wait: Option<kogge_sync::gate::Wait>,
     /// The report is the stored one, since none has arrived after the start of the hub or the
     /// agent.
     pub is_stored: bool,

@@ -28,7 +28,7 @@ use crate::{
     reports::{Reports, is_silent},
     state::{
         interpreters,
-        kinds::cluster_key,
+        kinds::{cluster_key, is_cluster},
         policies::Policies,
         services,
         templates::{self, namespace_of},
@@ -202,6 +202,13 @@ impl Controller for WorksController {
             // Without its autoscaler, a workload on a cluster gets its replicas from the hub again.
             let scaled_workloads = templates.iter().flat_map(|it| autoscalers.targets(it));
             return templates.iter().chain(scaled_workloads).cloned().collect();
+        }
+        if is_cluster(&change.key)
+            && change.object.as_ref().is_some_and(|it| it.mentions(r#""changes":"#))
+        {
+            // The message of a wait has the cluster's times.
+            let placed = self.hub.cache.templates_on(&change.key.name).into_iter();
+            return placed.filter(|it| self.hub.works.staging(it).is_some()).collect();
         }
         if ignored::have_changed(change) {
             return templates::all(&self.hub.cache);

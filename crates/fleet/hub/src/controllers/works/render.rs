@@ -7,14 +7,21 @@ use kogge_agent::link::Marks;
 use kogge_api::work::{BindingSpec, ResourceBinding};
 use kogge_interpreter::Operation;
 use kogge_model::{ObjectKey, object};
-use kogge_placement::reserved::allows_overwrite;
-use kogge_sync::{node_ports, ownership::is_custom, strip::strip};
+use kogge_placement::{Cluster, reserved::allows_overwrite};
+use kogge_sync::{
+    gate::{Change, Request},
+    node_ports,
+    ownership::is_custom,
+    strip::strip,
+};
 use serde_json::Value;
 
 use super::{WorksController, admitted, grown::Grown, ignored, namespace_of};
 use crate::{
     state::{
-        interpreters, marks, overrides, services,
+        interpreters, marks, overrides,
+        rollouts::revision::Version,
+        services,
         templates::{self, recorded_policy},
     },
     works::{
@@ -97,9 +104,30 @@ impl WorksController {
             dependent_overrides: &dependent_overrides.unwrap_or_default(),
             has_copy: &|cluster| has_copy(&stored, cluster),
             quota_refusal: &|it| admitted::refusal(capacity.as_ref()?, it, binding),
+            reads_waiting_object: &|cluster| {
+                let needed = template.and_then(|it| interpreters::dependencies(&self.hub, it).ok());
+                needed.iter().flatten().any(|it| self.waits_on(cluster, it))
+            },
+            wait: &|cluster, over_limit| {
+                let change = if template.is_some() { Change::Version } else { Change::Removal };
+                let stage = rollout.stage(cluster, (self.hub.now)());
+                self.hub
+                    .wait_of(&cluster.name, Request { change, over_limit, stage, deletion: None })
+            },
             render: &|content, spec| self.render(content, spec, terms),
         };
         staged::apply(&input, rendered);
+    }
+
+    /// Whether a cluster's revision has another version of an object than the hub, or none yet.
+    fn waits_on(&self, cluster: &Cluster, key: &ObjectKey) -> bool {
+        let Some(present) = self.hub.cache.value(key) else { return false };
+        let Some(rollout) = self.hub.rollouts.of(key, Some(&present)) else { return false };
+        let revision = rollout.revision_on(cluster).and_then(|it| rollout.revision(it));
+        match revision.and_then(|it| it.objects.get(key)) {
+            Some(version) => version.differs_from(&Version::of(self.hub.written.of(&present))),
+            None => self.policies.select(&present).is_some(),
+        }
     }
 
     fn dependent_overrides(&self, template: &Value, binding: &ResourceBinding) -> Vec<ObjectKey> {

@@ -24,7 +24,7 @@ use super::policies::GROUP;
 const KIND: &str = "FederatedResourceQuota";
 
 /// Karmada's reason of the condition `Scheduled`.
-pub(crate) const QUOTA_EXCEEDED: &str = "QuotaExceeded";
+pub(crate) const QUOTA_EXCEEDED: &str = kogge_api::reason::QUOTA_EXCEEDED;
 
 /// The annotation of a binding that is smaller than its template needs. Its value is
 /// [`HELD_REQUESTS`] if the pod template waits, and otherwise `replicas`.

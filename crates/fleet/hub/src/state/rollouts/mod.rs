@@ -8,13 +8,18 @@ use std::{
     sync::{Arc, RwLock},
 };
 
+use jiff::Timestamp;
 use kogge_api::{
     Object, ObjectMeta,
     rollout::{CLUSTER_KIND, FOR_WINDOWS, GROUP, KIND, Phase, RolloutStatus},
 };
 use kogge_engine::{bindings, cache::Cache};
-use kogge_model::{ObjectKey, locks};
-use kogge_placement::stages::RolloutSpec;
+use kogge_model::{
+    ObjectKey, locks, object,
+    well_known::{HELM_HOOK, HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
+};
+use kogge_placement::{Cluster, stages::RolloutSpec};
+use kogge_sync::gate;
 use serde_json::Value;
 
 use self::revision::Revision;
@@ -62,7 +67,8 @@ impl Rollout {
 
     /// Whether the rollout may select an object with this key.
     pub fn covers(&self, key: &ObjectKey) -> bool {
-        ["", key.namespace.as_str()].contains(&self.key.namespace.as_str()) && may_be_staged(key)
+        let is_kind = may_be_staged(key) || self.is_for_windows() && runs_once(key);
+        is_kind && ["", key.namespace.as_str()].contains(&self.key.namespace.as_str())
     }
 
     /// A change of the template's labels is staged too. So the rollout selects a template as long as
@@ -75,8 +81,10 @@ impl Rollout {
     }
 
     fn matches(&self, template: &Value) -> bool {
-        self.is_for_windows()
-            || self.spec.selects(&policies::template(template, &policies::labels(template)))
+        if self.is_for_windows() {
+            return !runs_once(&ObjectKey::of(template)) || is_from_git_or_helm(template);
+        }
+        self.spec.selects(&policies::template(template, &policies::labels(template)))
     }
 
     /// The revisions that the stages run, and the stable one, which an undo restores.
@@ -87,13 +95,25 @@ impl Rollout {
             .filter_map(|it| self.revision(it))
     }
 
-    /// The reason why a cluster of a stage has an older revision.
-    pub fn explain(&self, stage: &str, revision: u32) -> String {
+    /// The number of the revision that a cluster runs.
+    pub fn revision_on(&self, cluster: &Cluster) -> Option<u32> {
+        let stage = &self.spec.stages[self.spec.stage_of(cluster)?];
+        Some(self.status.revision_on(&stage.name, &cluster.name))
+    }
+
+    /// The stage of a cluster that has an older revision, for the gate. The rollout for windows has none.
+    pub fn stage(&self, cluster: &Cluster, now: Timestamp) -> Option<gate::Stage> {
+        let at = self.spec.stage_of(cluster).filter(|_| !self.is_for_windows())?;
+        let stage = &self.spec.stages[at];
+        Some(gate::Stage {
+            rollout: self.key.clone(),
+            times: stage.changes.state(&self.metadata, now),
+            not_reached: Some(self.explain(&stage.name, self.revision_on(cluster)?)),
+        })
+    }
+
+    fn explain(&self, stage: &str, revision: u32) -> String {
         let Self { key, status, .. } = self;
-        if self.is_for_windows() {
-            return "the cluster takes no changes now; its condition Frozen has the reason"
-                .to_owned();
-        }
         let state = match status.phase {
             Phase::WaitingForWindow | Phase::Complete => "waits for a window",
             Phase::Stopped => "has stopped",
@@ -103,7 +123,18 @@ impl Rollout {
         };
         let has_turn = status.revision_of(stage) == revision;
         let subject = if has_turn { "stage" } else { "this cluster of stage" };
-        format!("{} {} {state}, and {subject} {stage} runs revision {revision}", key.kind, key.name)
+        let verb = match status.phase {
+            Phase::WaitingForApproval => Some("approve"),
+            Phase::Stopped | Phase::Undone => Some("retry"),
+            _ => None,
+        };
+        let advice = verb.map(|it| format!("; to go on, run: {}", gate::rollout_command(it, key)));
+        format!(
+            "{} {} {state}, and {subject} {stage} runs revision {revision}{}",
+            key.kind,
+            key.name,
+            advice.unwrap_or_default()
+        )
     }
 
     /// The objects of all its revisions. A key may come several times.
@@ -124,11 +155,22 @@ pub(crate) fn windows_key() -> ObjectKey {
     ObjectKey::new(GROUP, CLUSTER_KIND, "", FOR_WINDOWS)
 }
 
-/// Jobs and Pods run once and cannot be changed. Objects of every revision need their Namespace.
+/// Objects of every revision need their Namespace.
 pub(crate) fn may_be_staged(key: &ObjectKey) -> bool {
-    let kind = (key.group.as_str(), key.kind.as_str());
-    let runs_once = matches!(kind, ("batch", "Job") | ("", "Pod" | "Namespace"));
-    bindings::may_be_placed(key) && !runs_once || policies::is_parent_kind(kind.0, kind.1)
+    bindings::may_be_placed(key) && !runs_once(key) && !key.is_namespace()
+        || policies::is_parent_kind(&key.group, &key.kind)
+}
+
+/// Jobs and Pods cannot be changed or undone. So they are in no stage, and only closed clusters hold some.
+pub(crate) fn runs_once(key: &ObjectKey) -> bool {
+    matches!((key.group.as_str(), key.kind.as_str()), ("batch", "Job") | ("", "Pod"))
+}
+
+fn is_from_git_or_helm(template: &Value) -> bool {
+    [KUSTOMIZATION_NAME, HELM_RELEASE_NAME].iter().any(|it| object::label(template, it).is_some())
+        || [HELM_HOOK, "meta.helm.sh/release-name"]
+            .iter()
+            .any(|it| object::annotation(template, it).is_some())
 }
 
 pub(crate) fn is_rollout(group: &str, kind: &str) -> bool {

@@ -64,7 +64,7 @@ impl Version {
 
     /// An object that was deleted and created again differs, even with the same content. Sources
     /// that only one version has do not count, since the rollout's progress adds and removes them.
-    fn differs_from(&self, other: &Self) -> bool {
+    pub fn differs_from(&self, other: &Self) -> bool {
         let is_replaced = !self.uid.is_empty() && !other.uid.is_empty() && self.uid != other.uid;
         let has_other_files = |(id, own): (&String, &Artifact)| {
             other.sources.get(id).is_some_and(|it| it.digest != own.digest)

@@ -2,7 +2,7 @@
 
 use kogge_client::{DeleteOptions, Error, Fault};
 use kogge_model::{object, well_known::APPROVE_DELETIONS};
-use kogge_sync::secrets::without_values_of;
+use kogge_sync::{gate::Deletion, secrets::without_values_of};
 
 use super::{Applier, MANAGER, Mode, Refused};
 use crate::{
@@ -33,11 +33,14 @@ impl Applier<'_> {
         let metadata = &self.kustomization.metadata;
         let is_approved =
             metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
-        let why = labels::why_held((metadata, self.labels.as_ref()), [item.key.clone()]);
-        let why = why.or(self.to.reason_to_keep(&item.key, &|_| false).await);
-        why.filter(|_| !is_approved).map_or(Ok(()), |why| {
-            Err(Refused::Held(format!("{why}; to create it again, run: {}", approval(self.me))))
-        })
+        let deletion = Deletion {
+            keys: vec![item.key.clone()],
+            unasked: labels::unasked(metadata, self.labels.as_ref()),
+            content: self.to.reason_to_keep(&item.key, &|_| false).await,
+            is_approved,
+            advice: format!("to create it again, run: {}", approval(self.me)),
+        };
+        self.to.hold(deletion).map_or(Ok(()), |it| Err(Refused::Held(it.message)))
     }
 
     pub(super) async fn delete_to_recreate(

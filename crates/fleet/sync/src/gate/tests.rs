@@ -1,0 +1,77 @@
+use super::*;
+
+fn times(reason: &'static str) -> ChangeState {
+    ChangeState { is_closed: reason != "Open", reason, message: "sale".into(), next_check: None }
+}
+
+fn standing(reason: &'static str) -> Standing {
+    Standing { cluster: "eu".into(), times: Some(times(reason)), ..Standing::default() }
+}
+
+fn answer(standing: &Standing, request: Request) -> String {
+    decide(standing, request)
+        .map_or_else(|it| format!("{}: {}", it.reason, it.message), |_| "go".into())
+}
+
+/// `want` has the answers to a repair, an undo, a version, a removal and an eviction.
+#[track_caller]
+fn check(standing: &Standing, want: [&str; 5]) {
+    let all = [Change::Repair, Change::Undo, Change::Version, Change::Removal, Change::Eviction];
+    assert_eq!(all.map(|it| decide(standing, it).map_or_else(|it| it.reason, |_| "go")), want);
+}
+
+#[test]
+fn closed_cluster_takes_only_repairs_and_undos() {
+    let waits = reason::WAITING_FOR_WINDOW;
+    check(&Standing::default(), ["go"; 5]);
+    check(&standing("Open"), ["go"; 5]);
+    check(&standing("Freeze"), ["go", "go", waits, waits, waits]);
+    check(&standing("OutsideWindow"), ["go", "go", waits, waits, "go"]);
+}
+
+#[test]
+fn nothing_passes_before_an_acceptance_or_during_a_recovery() {
+    let adopted = Standing { unaccepted: Some("accept it".into()), ..Standing::default() };
+    check(&adopted, ["ClusterNotAccepted"; 5]);
+    check(&Standing { is_recovering: true, ..adopted }, ["Progressing"; 5]);
+}
+
+#[test]
+fn wait_names_the_command_for_the_first_obstacle() {
+    let staged = |own, of_stage| {
+        let rollout = ObjectKey::new("kogge.dev", "StagedRollout", "shop", "web");
+        let stage = Stage { rollout, times: times(of_stage), not_reached: Some("not yet".into()) };
+        answer(&standing(own), Request { stage: Some(stage), ..Request::default() })
+    };
+    assert!(staged("Freeze", "Freeze").ends_with("run: kogge unfreeze eu --for 30m"));
+    assert!(
+        staged("Open", "Freeze").ends_with("run: kogge rollout unfreeze web -n shop --for 30m")
+    );
+    assert_eq!(staged("Open", "Open"), "WaitingForStage: not yet");
+}
+
+#[test]
+fn version_past_a_limit_is_refused_on_any_cluster() {
+    let request = Request { over_limit: Some("2 of 1 CPU".into()), ..Request::default() };
+    assert_eq!(answer(&standing("Freeze"), request), "QuotaExceeded: 2 of 1 CPU");
+}
+
+#[test]
+fn data_that_nobody_has_asked_for_and_content_need_an_approval() {
+    let deleted = |kind, unasked: Option<&str>, content: Option<&str>, is_approved| {
+        let deletion = Deletion {
+            keys: vec![ObjectKey::new("", kind, "", "a")],
+            unasked: unasked.map(Into::into),
+            content: content.map(Into::into),
+            is_approved,
+            advice: "approve it".into(),
+        };
+        answer(&Standing::default(), Request { deletion: Some(deletion), ..Request::default() })
+    };
+    let label = Some("a label has changed");
+    assert!(deleted("PersistentVolume", label, None, false).starts_with("PruneHeld: a label"));
+    assert_eq!(deleted("PersistentVolume", label, None, true), "go");
+    assert_eq!(deleted("PersistentVolume", None, None, false), "go");
+    assert_eq!(deleted("ConfigMap", label, None, false), "go");
+    assert_eq!(deleted("Namespace", None, Some("in use"), false), "PruneHeld: in use; approve it");
+}

@@ -51,6 +51,8 @@ pub struct Apply<'a> {
 pub struct DeleteOptions {
     /// Delete only the object with this uid.
     pub uid: Option<String>,
+    /// Delete the object only if it has not changed since this version.
+    pub resource_version: Option<String>,
     /// `Background` (if none is given), `Foreground` or `Orphan`.
     pub propagation: Option<&'static str>,
     pub grace_period_seconds: Option<u32>,
@@ -305,6 +307,9 @@ impl Client {
         });
         if let Some(uid) = &options.uid {
             body["preconditions"] = json!({"uid": uid});
+        }
+        if let Some(version) = &options.resource_version {
+            body["preconditions"]["resourceVersion"] = version.as_str().into();
         }
         if let Some(seconds) = options.grace_period_seconds {
             body["gracePeriodSeconds"] = seconds.into();

@@ -41,6 +41,10 @@ impl Resource {
         Self::new("", "v1", "ConfigMap", "configmaps", true)
     }
 
+    pub fn pod_autoscalers() -> Self {
+        Self::new("autoscaling", "v2", "HorizontalPodAutoscaler", "horizontalpodautoscalers", true)
+    }
+
     pub fn secrets() -> Self {
         Self::new("", "v1", "Secret", "secrets", true)
     }

@@ -11,10 +11,8 @@ use kogge_client::{
     Client, Fault,
     watch::{Scope, WatchEvent, watch},
 };
-use kogge_model::{
-    ObjectKey, Resource,
-    object::{self, group_of},
-};
+use kogge_model::{ObjectKey, Resource, object};
+use kogge_sync::cluster_fields::scale_target;
 use serde_json::Value;
 use tokio::sync::watch as channel;
 
@@ -23,8 +21,7 @@ pub(crate) type Autoscaled = Option<Arc<BTreeSet<ObjectKey>>>;
 
 /// Keeps `autoscaled` up to date. Never returns.
 pub(crate) async fn follow(client: &Client, autoscaled: &channel::Sender<Autoscaled>) {
-    let kind = "HorizontalPodAutoscaler";
-    let resource = Resource::new("autoscaling", "v2", kind, "horizontalpodautoscalers", true);
+    let resource = Resource::pod_autoscalers();
     let mut targets = BTreeMap::new();
     let mut events = std::pin::pin!(watch(client.clone(), resource, Scope::default()));
     while let Some(event) = events.next().await {
@@ -49,10 +46,10 @@ type Targets = BTreeMap<(String, String), ObjectKey>;
 fn update(targets: &mut Targets, event: WatchEvent) -> bool {
     match event {
         WatchEvent::Reset { items, .. } => {
-            *targets = items.iter().filter_map(|it| Some((id(it), target(it)?))).collect();
+            *targets = items.iter().filter_map(|it| Some((id(it), scale_target(it)?))).collect();
         }
         WatchEvent::Applied(it) => {
-            if let Some(target) = target(&it) {
+            if let Some(target) = scale_target(&it) {
                 targets.insert(id(&it), target);
             }
         }
@@ -69,14 +66,6 @@ fn update(targets: &mut Targets, event: WatchEvent) -> bool {
 
 fn id(autoscaler: &Value) -> (String, String) {
     (object::namespace(autoscaler).to_owned(), object::name(autoscaler).to_owned())
-}
-
-fn target(autoscaler: &Value) -> Option<ObjectKey> {
-    let target = autoscaler.pointer("/spec/scaleTargetRef")?;
-    let api_version = object::text(target, "/apiVersion");
-    let group = group_of(api_version);
-    let (kind, name) = (object::text(target, "/kind"), object::text(target, "/name"));
-    Some(ObjectKey::new(group, kind, object::namespace(autoscaler), name))
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::{
     canonical,
-    cluster_fields::{self, Ownership, Scaler, is_interactive},
+    cluster_fields::{self, is_interactive},
     diff::changed_fields,
     fields::{Entry, entries},
     ownership, pointer, steered,
@@ -134,13 +134,8 @@ impl AppliedSet {
             &mut payload,
             &["metadata", "annotations", steered::RECORD].map(str::to_owned),
         );
-        let ownership = Ownership { ours: &self.manager, initial: &[], scaler: Scaler::None };
-        cluster_fields::omit(&mut payload, None, &ownership);
         let is_scaler = |it: Entry<'_>| it.subresource == "scale" && !is_interactive(it.manager);
-        let is_scaled = entries(live).any(is_scaler) || cluster_fields::is_scaled_by_program(live);
-        if let Some(replicas) = payload.pointer_mut("/spec/replicas").filter(|_| is_scaled) {
-            *replicas = live["spec"]["replicas"].clone();
-        }
+        cluster_fields::spare(&mut payload, live, entries(live).any(is_scaler));
         payload["metadata"]["resourceVersion"] = object::resource_version(live).into();
         Some(payload)
     }

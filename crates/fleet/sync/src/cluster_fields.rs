@@ -6,7 +6,8 @@
 
 use jiff::Timestamp;
 use kogge_model::{
-    object::{group, text},
+    ObjectKey,
+    object::{group, group_of, namespace, text},
     well_known::{DEFINITION_GROUP, RESTARTED_AT},
 };
 use serde_json::{Map, Value, json};
@@ -85,6 +86,31 @@ pub fn omit(
     let initial = ownership.initial.iter().map(String::as_str).filter(|it| *it != REPLICAS);
     let fields = initial.chain([REPLICAS]);
     fields.filter_map(|it| omit_field(it, work, live, ownership)).collect()
+}
+
+/// Leaves the cluster its fields in a write of an instance, whether a repair or an upgrade.
+/// `has_autoscaler`: a HorizontalPodAutoscaler scales the object. As on any cluster, 0 replicas disable it.
+pub fn spare(payload: &mut Value, live: &Value, has_autoscaler: bool) {
+    omit_aggregated_rules(payload);
+    omit_ca_bundles(payload);
+    let present = &live["spec"][REPLICAS];
+    if let Some(replicas) = payload.pointer_mut("/spec/replicas").filter(|_| present.is_number())
+        && (has_autoscaler && *replicas != 0 && *present != 0 || is_scaled_by_program(live))
+    {
+        *replicas = present.clone();
+    }
+}
+
+/// Whether [`spare`] may change a payload with this text.
+pub fn may_spare(payload: &str) -> bool {
+    [REPLICAS, "caBundle", "aggregationRule"].iter().any(|it| payload.contains(it))
+}
+
+/// The workload whose replicas a HorizontalPodAutoscaler sets.
+pub fn scale_target(autoscaler: &Value) -> Option<ObjectKey> {
+    let target = autoscaler.pointer("/spec/scaleTargetRef")?;
+    let group = group_of(text(target, "/apiVersion"));
+    Some(ObjectKey::new(group, text(target, "/kind"), namespace(autoscaler), text(target, "/name")))
 }
 
 /// Removes the rules of an aggregated ClusterRole. The cluster collects them from other roles.

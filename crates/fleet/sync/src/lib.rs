@@ -4,9 +4,10 @@
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
 //! `env`, `cluster_fields` (with `pod`), `steered` (with `pointer`). Then back: `admission`, `drift`
 //! (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`, `inventory`, `prune`
-//! and `diff`. `applied` has the objects of an instance, which are no works. `gate` decides whether a
-//! cluster may change now.
+//! and `diff`. `applied` and `abandoned` have the objects of an instance, which are no works. `gate`
+//! decides whether a cluster may change now.
 
+pub mod abandoned;
 pub mod admission;
 pub mod applied;
 pub mod canonical;

@@ -1,9 +1,10 @@
-//! Reverts drift in the objects of instances, with or without the hub. It never deletes an object.
+//! Reverts drift in the objects of instances, with or without the hub.
 //!
 //! The hub stores the objects of each instance in a Secret on the cluster ([`kogge_sync::applied`]).
 //! This file watches these Secrets and the metadata of their objects, and keeps only keys in memory.
-//! `restore` compares an object with its manifest, and applies it.
+//! `restore` compares an object with its manifest, and applies it. Only `abandoned` deletes objects.
 
+mod abandoned;
 mod restore;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -15,6 +16,7 @@ use kogge_client::{
 };
 use kogge_model::{ObjectKey, Resource, backoff::Backoff, object, well_known::SYSTEM_NAMESPACE};
 use kogge_sync::{
+    abandoned::PREFIX,
     applied::{AppliedSet, LABEL},
     canonical,
 };
@@ -35,6 +37,8 @@ use crate::{
 const GATHER: Duration = Duration::from_millis(100);
 /// The wait of an agent whose role lacks the Secrets.
 const AFTER_DENIAL: Duration = Duration::from_mins(1);
+/// The time between two checks whether an abandoned object is empty.
+const SWEEP: Duration = Duration::from_secs(30);
 /// The waits after a failed check. An object may wait for its namespace or its kind.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_mins(5));
 
@@ -121,6 +125,23 @@ impl Sets {
         self.0.values().flat_map(BTreeMap::values)
     }
 
+    fn abandoned(&self) -> impl Iterator<Item = &String> {
+        self.0.keys().filter(|it| it.starts_with(PREFIX))
+    }
+
+    async fn sweep(&self, config: &Config) {
+        for name in self.abandoned() {
+            if let Err(error) = abandoned::check(&config.client, name).await {
+                tracing::debug!(
+                    kind = "Secret",
+                    name,
+                    error = error.chain(),
+                    "could not check an abandoned object"
+                );
+            }
+        }
+    }
+
     async fn check_due(&mut self, config: &Config) {
         for (secret, objects) in &mut self.0 {
             let now = Instant::now();
@@ -183,6 +204,7 @@ pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
     let (send, mut events) = mpsc::channel(256);
     let (mut sets, mut tasks) = (Sets::default(), JoinSet::new());
     let mut watches: BTreeMap<Watched, AbortHandle> = BTreeMap::new();
+    let mut next_sweep = Instant::now();
     loop {
         let next = sets.all().filter_map(|it| it.due).min();
         tokio::select! {
@@ -201,6 +223,10 @@ pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
             }
             Some((watched, event)) = events.recv() => sets.on_object(&watched, event),
             Some(_) = tasks.join_next() => {}
+            () = sleep_until(next_sweep), if sets.abandoned().next().is_some() => {
+                Box::pin(sets.sweep(config)).await;
+                next_sweep = Instant::now() + SWEEP;
+            }
             () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
                 sets.check_due(config).await;
             }
@@ -212,7 +238,9 @@ pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
 fn listed(secret: Value) -> Listed {
     let name = object::name(&secret).to_owned();
     let Some(set) = AppliedSet::of_secret(&secret) else {
-        tracing::warn!(kind = "Secret", name, "could not read the objects of an instance");
+        if !name.starts_with(PREFIX) {
+            tracing::warn!(kind = "Secret", name, "could not read the objects of an instance");
+        }
         return (name, Vec::new());
     };
     let entry = |manifest: &Value| {

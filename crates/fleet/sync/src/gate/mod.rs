@@ -172,3 +172,8 @@ pub fn may_have_data(key: &ObjectKey) -> bool {
         (group, _) => group == DEFINITION_GROUP || is_custom(group),
     }
 }
+
+/// Like [`may_have_data`], without Namespaces and definitions. These stay while they have content.
+pub fn holds_data(key: &ObjectKey) -> bool {
+    may_have_data(key) && !key.is_namespace() && !key.is_definition()
+}

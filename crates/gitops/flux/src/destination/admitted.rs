@@ -5,7 +5,7 @@ use kogge_client::Client;
 use kogge_model::ObjectKey;
 use kogge_sync::gate::{self, Change, Deletion, Pass, Request, Wait};
 
-use super::Destination;
+use super::{Destination, open};
 
 /// A destination whose gate has let a change through.
 #[derive(Clone)]
@@ -18,6 +18,11 @@ impl Destination {
     pub fn admit(&self, request: impl Into<Request>) -> Result<Admitted, Wait> {
         let pass = gate::decide(&self.standing, request)?;
         Ok(Admitted { to: self.clone(), pass })
+    }
+
+    /// Whether a change would still pass, with the present facts of the cluster.
+    pub fn still_admits(&self, change: Change) -> Result<(), Wait> {
+        gate::decide(&open::standing(&self.hub, &self.place), change).map(drop)
     }
 
     /// The wait of a version that deletes objects, if it needs an approval.

@@ -4,16 +4,19 @@
 //! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
 //! an instance applies are on the hub, so each key chooses its server.
 //!
-//! Reading order: this file, `open` with `kubeconfig`, `admitted` (the gate), `inputs`, `credentials`,
-//! `children`, `repair`.
+//! Reading order: this file, `open` with `kubeconfig`, `admitted` (the gate) with `undo`, `inputs`,
+//! `credentials`, `children`, `repair`, `cluster_fields`, `abandoned`.
 
+mod abandoned;
 mod admitted;
 mod children;
+mod cluster_fields;
 pub(crate) mod credentials;
 pub(crate) mod inputs;
 mod kubeconfig;
 mod open;
 mod repair;
+mod undo;
 
 use std::time::Duration;
 
@@ -26,7 +29,7 @@ use kogge_model::{
     ObjectKey, Resource, object,
     well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
-use kogge_sync::gate::Standing;
+use kogge_sync::gate::{Change, Standing};
 use serde_json::Value;
 
 pub(crate) use self::{admitted::Admitted, open::Unavailable};
@@ -57,6 +60,8 @@ pub(crate) struct Destination {
     pub client: Reader,
     /// The reason why all requests would fail.
     pub unavailable: Option<Unavailable>,
+    /// The kind of change that a new version of the owner is.
+    pub version: Change,
     /// Has the rights of the agent or of the kubeconfig.
     own: Reader,
     /// The facts at the start of the attempt, so a freeze lets no attempt end half done.
@@ -83,6 +88,7 @@ impl Destination {
             identity,
             client,
             unavailable,
+            version: Change::Version,
             own,
             standing,
             loaded: Cache::default(),

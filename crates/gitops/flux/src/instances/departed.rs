@@ -15,7 +15,7 @@ use kogge_engine::{
 };
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
 use kogge_sync::{
-    applied,
+    abandoned, applied,
     gate::{self, Change},
 };
 use serde_json::{Value, json};
@@ -50,9 +50,8 @@ impl DepartedController {
         owners.retain(|it| it.name.ends_with(cluster));
         owners.retain(|key| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true));
         let active: Vec<String> = owners.iter().map(applied::secret_name).collect();
-        for name in
-            stored.iter().map(object::name).filter(|name| active.iter().all(|it| it != name))
-        {
+        let sets = stored.iter().map(object::name).filter(|it| !it.starts_with(abandoned::PREFIX));
+        for name in sets.filter(|name| active.iter().all(|it| it != name)) {
             match client.delete(&secrets, SYSTEM_NAMESPACE, name, &DeleteOptions::default()).await {
                 Err(error) if !error.is_not_found() => return Err(error),
                 _ => {}

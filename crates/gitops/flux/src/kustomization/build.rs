@@ -35,7 +35,7 @@ use crate::{
 
 /// Objects wait this long for a Kustomization that can no longer be built. A permanently broken one
 /// must not keep others from pruning.
-pub(super) const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
+const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 

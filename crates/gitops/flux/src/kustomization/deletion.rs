@@ -17,7 +17,6 @@ use super::{
     apply::Applier,
     decide::{Attempt, PRUNE_FAILED, timeout},
     inventory::{self, entries},
-    owner,
     prune::{Elsewhere, Fate, Pruned, deletes_objects, fate},
     removal::removable,
 };
@@ -118,7 +117,10 @@ impl KustomizationController {
         let Applier { me, to, .. } = applier;
         let admitted = to.admit(gate::Change::Removal)?;
         admitted.withdraw(me).await?;
-        removal::check(&self.hub, object)?;
+        let is_planned = self.live.is_some();
+        if !is_planned {
+            removal::check(&self.hub, object)?;
+        }
         to.load(entries(kustomization).iter().filter_map(inventory::key).collect()).await?;
         // A user deleted this Kustomization, so it does not wait for others that cannot be built.
         let elsewhere = Elsewhere {
@@ -155,7 +157,7 @@ impl KustomizationController {
             let is_waiting = self.is_terminating(to, kustomization, deleted_now, object);
             return Ok(is_waiting.then_some(DELETION_CHECK));
         }
-        if !is_patient {
+        if is_planned || removal::is_approved(object) || is_instance && !is_patient {
             return Ok(None);
         }
         match to.load(plan.delete.iter().filter_map(inventory::key).collect()).await {
@@ -163,7 +165,12 @@ impl KustomizationController {
             Err(error) if error.is_forbidden() => return Ok(None),
             loaded => loaded?,
         }
-        match ending(to, me, kustomization) {
+        // The hub's cache shows a deletion a moment later.
+        if deleted_now && !to.is_remote() && !kustomization.spec.depends_on.is_empty() {
+            return Ok(Some(DELETION_CHECK));
+        }
+        let keys: Vec<_> = entries(kustomization).iter().filter_map(inventory::key).collect();
+        match removal::ending(to, object, &keys) {
             Some(why) => Err(removal::wait(object, &why).into()),
             None => Ok(None),
         }
@@ -235,18 +242,6 @@ fn postpone(
         entries(kustomization).iter().filter(goes).filter_map(inventory::key).find(is_writer)?;
     plan.delete.retain(|entry| inventory::key(entry).is_some_and(|key| is_writer(&key)));
     Some(first)
-}
-
-/// Names an object of a Kustomization that is deleted, and has not ended yet.
-fn ending(to: &Destination, me: &ObjectKey, kustomization: &Kustomization) -> Option<String> {
-    let mut all = entries(kustomization).iter().filter_map(|it| to.value(&inventory::key(it)?));
-    let live = all.find(|it| object::is_deleting(it) && owner(it).as_ref() == Some(me))?;
-    let finalizers = kogge_model::json::strings(&live["metadata"]["finalizers"]);
-    let cause = match finalizers.first() {
-        Some(name) => format!(", which has the finalizer {name}"),
-        None => String::new(),
-    };
-    Some(format!("for the end of {}{cause}", ObjectKey::of(&live)))
 }
 
 /// Plans the removal of everything that the Kustomization owns. A user deleted it, so even many

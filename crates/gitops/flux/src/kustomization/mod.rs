@@ -37,7 +37,7 @@ mod waiting;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
@@ -142,6 +142,7 @@ impl KustomizationController {
         if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
             return Ok(Some(Clients::NEXT_TRY));
         }
+        let to = to.for_version_of(owner, kustomization.into()).await;
         let makes_templates = !to.is_remote();
         let (metadata, known) =
             (&kustomization.metadata, kustomization.status.cluster_labels.as_ref());
@@ -252,7 +253,7 @@ impl KustomizationController {
         let admitted = match applier.to.admit(if is_idle {
             Change::Repair
         } else {
-            applier.change()
+            applier.to.version
         }) {
             Ok(admitted) => admitted,
             Err(wait) => {
@@ -313,6 +314,7 @@ impl KustomizationController {
             ),
             ignore: IgnoreRules::default(),
             already_applied,
+            departed: OnceLock::new(),
         }
     }
 

@@ -11,13 +11,15 @@ use kogge_model::{
     ObjectKey, locks, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_sync::{gate::Deletion, order};
+use kogge_sync::{
+    gate::{Deletion, holds_data},
+    order,
+};
 use serde_json::{Value, json};
 
 use super::{
     KustomizationController,
     apply::{Applier, MANAGER},
-    build::BROKEN_GRACE,
     changes::Change,
     inventory,
     prune::{self, Fate, Pruned, fate, left_git},
@@ -90,7 +92,7 @@ impl KustomizationController {
         })
     }
 
-    /// An owner that has not run yet, and may have data that has left an instance's directory.
+    /// An owner that has not run yet, and may have data that has left the directory.
     fn heir(
         &self,
         me: &ObjectKey,
@@ -98,15 +100,14 @@ impl KustomizationController {
         departed: &[InventoryEntry],
     ) -> Option<ObjectKey> {
         let mut waits = locks::lock(&self.prunes_since);
-        if !departed.iter().filter_map(inventory::key).any(|it| removal::holds_data(&it)) {
+        if !departed.iter().filter_map(inventory::key).any(|it| holds_data(&it)) {
             waits.remove(me);
             return None;
         }
-        let now = (self.hub.now)();
-        let since = *waits.entry(me.clone()).or_insert(now);
+        let since = *waits.entry(me.clone()).or_insert((self.hub.now)());
         drop(waits);
-        let owner =
-            self.hub.cache.value(me).filter(|_| now.duration_since(since) < BROKEN_GRACE)?;
+        // A plan shows the final state, so it waits for nobody.
+        let owner = self.hub.cache.value(me).filter(|_| self.live.is_none())?;
         removal::heir(
             &self.hub,
             &owner,
@@ -117,6 +118,7 @@ impl KustomizationController {
 
     /// Deletes the objects that left Git, and gives others to the Kustomizations that have them. A
     /// Namespace or a definition with content stays in the inventory, so a later attempt deletes it.
+    /// A deleted Kustomization has no later attempt, and passes it to the agent.
     pub(super) async fn prune(
         &self,
         applier: &Applier<'_>,
@@ -132,10 +134,12 @@ impl KustomizationController {
             events.push((false, "HandedOver", format!("{key} now belongs to {}", named(other))));
         }
         // A definition that left Git and has objects is in the plan only after an approval.
-        let spares_definitions = applier.kustomization.metadata.deletion_timestamp.is_some();
-        let Deleted { deleted, kept } =
-            applier.delete(admitted, &plan.delete, spares_definitions).await?;
+        let is_last = applier.kustomization.metadata.deletion_timestamp.is_some();
+        let Deleted { deleted, kept } = applier.delete(admitted, &plan.delete, is_last).await?;
         for (entry, why) in kept {
+            if let Some(key) = inventory::key(&entry).filter(|_| is_last) {
+                admitted.abandon(&key).await;
+            }
             plan.keep.push(entry);
             plan.kept.push(why);
         }

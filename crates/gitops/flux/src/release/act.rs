@@ -14,11 +14,17 @@ use kogge_sync::health::State;
 use serde_json::Value;
 
 use super::{
-    ReleaseController, Stop, Subject, chart::Origin, children, inputs::Inputs, objects, rivals,
-    windows::admit,
+    ReleaseController, Stop, Subject,
+    chart::Origin,
+    children,
+    inputs::Inputs,
+    keeper::Keeper,
+    objects,
+    windows::{admit, change_of},
 };
 use crate::{
     destination::{Admitted, Destination},
+    removal::is_approved,
     rules::{HealthRules, Observed},
 };
 
@@ -53,6 +59,7 @@ impl ReleaseController {
         let Some(action) = plan.action else {
             return Ok(Some(next_check(&subject.it, plan.wait, (self.hub.now)())));
         };
+        self.renders.begin(&subject.key);
         let wanted = inputs.as_ref().map(|it| it.wanted.clone()).unwrap_or_default();
         let mut done = Finished::new(action, wanted, storage);
         if let Some(program) = program {
@@ -98,16 +105,15 @@ impl ReleaseController {
         };
         let request = kogge_apiserver::request_id::generate();
         tracing::info!(target: "kogge_hub::controllers::release::act", object = %subject.key, request = &*request, "queued a run of helm");
-        let is_uninstall = matches!(done.action, Action::Uninstall | Action::UninstallFailed);
-        let (is_shared, keeps_objects) =
-            rivals::shared(subject, storage.latest.as_ref().filter(|_| is_uninstall)).await;
-        self.renders.forget_hold(&subject.key);
+        let keeper = Keeper::new(subject, done.action, self.renders.clone());
+        let keeps_objects = keeper.keeps_any(storage.latest.as_ref()).await;
         let mut release = subject.it.clone();
         // Helm would wait for the end of the objects that stay.
-        release.spec.uninstall.disable_wait |= keeps_objects;
+        release.spec.uninstall.disable_wait |= keeps_objects || is_approved(&subject.object);
         let job = Job {
             release,
-            is_shared,
+            is_shared: keeper.clone().is_shared(),
+            spare: keeper.spare(),
             action: done.action,
             wanted: done.wanted.clone(),
             chart: Vec::new(),
@@ -120,8 +126,15 @@ impl ReleaseController {
         };
         let (to, place) = (subject.to.clone(), self.hub.clients.runs(&subject.to.place));
         let claim = subject.claim.clone();
+        let change = change_of(subject, Some(done.action));
+        let renders = self.renders.clone();
         self.runs.start((&subject.key, place), &subject.it, done, move |rendering| async move {
             let run = async {
+                // The run may have waited long for its slot.
+                if let Err(wait) = to.still_admits(change) {
+                    renders.stop(&claim);
+                    return Err(wait.message);
+                }
                 let job = prepare(&to, job, origin).await?;
                 helm::run(&program, &job, || drop(rendering)).await
             };

@@ -6,10 +6,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    mem,
     sync::{Arc, Mutex},
 };
 
-use kogge_api::kind::HELM_RELEASE;
+use kogge_api::{flux::InventoryEntry, kind::HELM_RELEASE};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
 use kogge_release::{Action, Carried, Obstacle, Plan, Stored, Wanted, helm::Guard};
@@ -33,6 +34,12 @@ pub(super) struct Renders(Arc<Mutex<BTreeMap<ObjectKey, Found>>>);
 struct Found {
     /// The inputs of an upgrade that was held, and the objects that it would delete.
     held: Option<(Wanted, Vec<ObjectKey>)>,
+    /// The last run was queued, and the gate has closed before its start.
+    is_stopped: bool,
+    /// The objects that the last render has dropped, without the namespace of the release.
+    deleted: Vec<ObjectKey>,
+    /// The objects that the last run has left in place for now.
+    left: Vec<InventoryEntry>,
     /// The digests of the objects of Flux's kinds.
     digests: BTreeSet<String>,
 }
@@ -58,6 +65,7 @@ impl Renders {
                     Some((wanted.clone(), deleted));
                 return Err(obstacle.message);
             }
+            locks::lock(&this.0).entry(key.clone()).or_default().deleted = deleted;
             let is_child = |it: &Value| to.is_child(&ObjectKey::of(it));
             let (flux, mut objects): (_, Vec<_>) = rendered.into_iter().partition(is_child);
             let carried = Carried::new(flux, release.target_namespace());
@@ -97,12 +105,34 @@ impl Renders {
 
     /// Whether the last run has ended because it is held.
     pub fn has_held(&self, key: &ObjectKey) -> bool {
-        locks::lock(&self.0).get(key).is_some_and(|it| it.held.is_some())
+        locks::lock(&self.0).get(key).is_some_and(|it| it.held.is_some() || it.is_stopped)
     }
 
     /// Call this at the start of each run.
-    pub fn forget_hold(&self, key: &ObjectKey) {
-        locks::lock(&self.0).entry(key.clone()).and_modify(|it| it.held = None);
+    pub fn begin(&self, key: &ObjectKey) {
+        locks::lock(&self.0).entry(key.clone()).and_modify(|it| {
+            *it = Found { digests: mem::take(&mut it.digests), ..Found::default() };
+        });
+    }
+
+    pub fn stop(&self, key: &ObjectKey) {
+        locks::lock(&self.0).entry(key.clone()).or_default().is_stopped = true;
+    }
+
+    pub fn deletes(&self, key: &ObjectKey, object: &ObjectKey) -> bool {
+        let is_same = |it: &ObjectKey| {
+            (&it.kind, &it.name) == (&object.kind, &object.name)
+                && ["", object.namespace.as_str()].contains(&it.namespace.as_str())
+        };
+        locks::lock(&self.0).get(key).is_some_and(|it| it.deleted.iter().any(is_same))
+    }
+
+    pub fn leave(&self, key: &ObjectKey, entry: InventoryEntry) {
+        locks::lock(&self.0).entry(key.clone()).or_default().left.push(entry);
+    }
+
+    pub fn left(&self, key: &ObjectKey) -> Vec<InventoryEntry> {
+        locks::lock(&self.0).get(key).map(|it| it.left.clone()).unwrap_or_default()
     }
 
     /// Whether the hub has rendered these objects. Their revision is stored on the cluster, which

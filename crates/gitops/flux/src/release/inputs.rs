@@ -3,7 +3,7 @@
 use kogge_api::{
     Condition, condition, find_condition,
     flux::{Dependency, HelmRelease, ValuesReference},
-    kind::{GIT_REPOSITORY, HELM_RELEASE},
+    kind::HELM_RELEASE,
     reason,
 };
 use kogge_cel::Expression;
@@ -20,9 +20,8 @@ use super::{
     key_of,
 };
 use crate::{
-    artifacts::sources::pinned,
     destination,
-    instances::leaving,
+    removal::releases::{is_passed_on, repository_of},
     rules::{HealthRules, IgnoreRules},
     source::Unsupported,
     tenancy::{self, Action},
@@ -134,9 +133,7 @@ impl ReleaseController {
     }
 
     async fn is_current(&self, subject: &Subject, dependency: Value) -> bool {
-        let parent = leaving::parent_of(&dependency).and_then(|it| self.hub.cache.value(&it));
-        let is_passed_on = parent
-            .is_none_or(|it| it["metadata"]["generation"] == it["status"]["observedGeneration"]);
+        let is_passed_on = is_passed_on(&self.hub.cache, &dependency);
         let Ok(other) = serde_json::from_value::<HelmRelease>(dependency) else { return true };
         let repository = |it: &HelmRelease| self.repository_of(it).map(|(key, _)| key);
         let is_built = self.repository_of(&other).is_none_or(|(_, is_built)| is_built)
@@ -147,17 +144,8 @@ impl ReleaseController {
             && wanted.is_ok_and(|it| it == other.status.last_attempted_revision)
     }
 
-    /// The GitRepository with the chart of a release, and whether the HelmChart has read its newest
-    /// revision. `None` if a staged rollout chooses the chart.
     fn repository_of(&self, release: &HelmRelease) -> Option<(ObjectKey, bool)> {
-        let key = source_of(release).filter(|it| pinned(it, &release.metadata).is_none())?;
-        let chart = self.hub.cache.value(&key)?;
-        let reference =
-            Some(&chart["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
-        let key = GIT_REPOSITORY.key(&key.namespace, object::text(reference, "/name"));
-        let newest = &self.hub.cache.value(&key)?["status"]["artifact"]["revision"];
-        let is_built = chart["status"]["observedSourceArtifactRevision"] == *newest;
-        Some((key, is_built))
+        repository_of(&self.hub.cache, &source_of(release)?, release)
     }
 
     fn check_dependency(

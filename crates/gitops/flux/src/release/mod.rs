@@ -4,14 +4,18 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart`, `act`, `runs` with `slots`,
-//! `rivals`, `succession`, `holds`, `windows`, `children`, `unplaced`, `objects`, `hooks`, `status`.
+//! `rivals`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `deletion`, `children`,
+//! `unplaced`, `objects`, `hooks`, `status`.
 
 mod act;
 mod chart;
 mod children;
+mod deletion;
 mod holds;
 mod hooks;
 mod inputs;
+mod keeper;
+mod leftovers;
 mod objects;
 mod rivals;
 mod runs;
@@ -36,7 +40,6 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_engine::{
     cache::Changed,
-    events::Event,
     runner::{Controller, Handle, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, locks};
@@ -146,6 +149,10 @@ impl ReleaseController {
     ) -> Result<Requeue, Stop> {
         match progress {
             Some(Progress::Queued) => Ok(None),
+            Some(Progress::Running(started, _)) if subject.to.is_remote() => {
+                self.supervise_uninstall(subject, &started).await?;
+                Ok(Some(WHILE_RUNNING))
+            }
             Some(Progress::Running(started, begun)) => {
                 self.supervise(subject, &started, begun.elapsed()).await?;
                 Ok(Some(WHILE_RUNNING))
@@ -210,10 +217,15 @@ impl ReleaseController {
             }
         }
         held.map_or(Ok(()), Err)?;
+        if plan.is_settled() {
+            leftovers::sweep(subject, &mut plan.status).await?;
+        }
+        let has_leftovers = plan.status.leftovers.is_some();
         holds::record(subject, &mut plan, may_end).await?;
         let (conditions, now) = (&mut plan.status.conditions, (self.hub.now)());
         stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
-        self.apply(subject, plan, Some(inputs), &storage).await
+        let again = self.apply(subject, plan, Some(inputs), &storage).await?;
+        Ok(again.map(|it| if has_leftovers { it.min(WHILE_BLOCKED) } else { it }))
     }
 
     /// The reason why an action has to wait.
@@ -238,52 +250,6 @@ impl ReleaseController {
             return Some(early);
         }
         self.await_windows(subject, action, stored).await
-    }
-
-    /// Uninstalls the release of a deleted HelmRelease, and then lets the object go.
-    async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
-        let keeps_objects = removal::keeps_objects(&self.hub, &subject.object);
-        if !keeps_objects && let Some(storage) = self.last_storage(subject).await? {
-            let plan = self.decide(subject, None, &storage, &[]);
-            let uninstalls = plan.action.is_some() || plan.wait.is_some();
-            if uninstalls {
-                windows::admit(subject, Some(Action::Uninstall))?;
-            }
-            succession::await_successor(subject, uninstalls)?;
-            if uninstalls {
-                removal::check(&self.hub, &subject.object).map_err(windows::obstacle)?;
-                return self.apply(subject, plan, None, &storage).await;
-            }
-        }
-        if !keeps_objects {
-            children::write(subject, &Carried::default(), &mut subject.it.status.clone()).await?;
-        }
-        // The hub suspends the instances of a cluster that has left.
-        if !keeps_objects || matches!(subject.to.place, Place::Cluster(_)) {
-            self.delete_chart(&subject.it).await?;
-        }
-        self.let_go(subject).await?;
-        Ok(None)
-    }
-
-    /// The storage of a deleted HelmRelease. `None` if there is no release, or if it has to stay.
-    async fn last_storage(&self, subject: &Subject) -> Result<Option<Storage>, Stop> {
-        let Subject { it, to, .. } = subject;
-        // As in Flux, the objects stay if their ServiceAccount is gone.
-        let is_orphaned = || !self.hub.tenants.exists(&to.identity) || self.is_orphaned(subject);
-        if it.status.storage_namespace.is_empty() || !to.is_remote() && is_orphaned() {
-            return Ok(None);
-        }
-        let obstacle = match self.storage(subject).await {
-            Err(Stop::Blocked(obstacle)) if to.is_remote() => obstacle,
-            found => return found.map(Some),
-        };
-        if !to.gives_up(&it.metadata, obstacle.reason == reason::ACCESS_DENIED).await {
-            return Err(obstacle.into());
-        }
-        let message = format!("the release stays on {}: {}", to.place, obstacle.message);
-        self.hub.events.record(Event::about(&subject.object, true, "UninstallFailed", message));
-        Ok(None)
     }
 
     fn decide(
@@ -321,6 +287,8 @@ impl ReleaseController {
         } else {
             self.check_placeable(subject, &mut plan.status, status::entries(&subject.it.status));
         }
+        leftovers::record(subject, done.action, self.renders.left(&subject.key), &mut plan.status)
+            .await;
         self.write(subject, &plan).await?;
         self.hub.creations.release(&subject.key);
         self.runs.remove(&subject.key);
@@ -390,8 +358,8 @@ impl Controller for ReleaseController {
         it.status.cluster_labels =
             labels::observe(&self.hub, &it.metadata, it.status.cluster_labels.as_ref());
         let place = Writer::from(&it).place();
-        if place != Place::Hub && matches!(progress, Some(Progress::Queued | Progress::Running(..)))
-        {
+        let is_busy = matches!(progress, Some(Progress::Queued | Progress::Running(..)));
+        if place != Place::Hub && is_busy && it.metadata.deletion_timestamp.is_none() {
             return Ok(None);
         }
         let Some(claim) = self.claims.claim(key, &place, Target::present(&it)) else {
@@ -404,6 +372,7 @@ impl Controller for ReleaseController {
         if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
             return Ok(Some(Clients::NEXT_TRY));
         }
+        let to = to.for_version_of(&object, (&it).into()).await;
         let mut subject = Subject { key: key.clone(), object, it, to, claim, predecessor: None };
         match self.step(&mut subject, progress).await {
             Ok(again) if self.hub.recovery.is_active() => Ok(again.map(|it| it.min(WHILE_BLOCKED))),

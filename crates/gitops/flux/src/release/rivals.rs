@@ -3,28 +3,20 @@
 //! first write. So a conflict adds no revision, and starts no remediation. A rollback renders
 //! nothing, and waits until its conflict has ended.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Arc, OnceLock},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
-use kogge_engine::events::Event;
-use kogge_model::{
-    ObjectKey, object,
-    well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
-};
-use kogge_release::{Obstacle, Stored, Target, helm::Shared};
+use kogge_model::ObjectKey;
+use kogge_release::Obstacle;
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
     destination::{Admitted, Destination},
-    removal::is_approved,
     rules::{
         ownership::{
             check_on_cluster, fingerprint, inventory_of, predecessors, release_of, reserve,
@@ -67,72 +59,6 @@ pub(super) async fn guard(
     Ok(())
 }
 
-/// Returns the test for objects of the release that must stay, and whether `uninstalled` has one.
-/// Other actions pass no revision, since the answer reads all releases.
-pub(super) async fn shared(subject: &Subject, uninstalled: Option<&Stored>) -> (Shared, bool) {
-    let keeper = Arc::new(Keeper {
-        subject: subject.clone(),
-        is_uninstall: uninstalled.is_some(),
-        others: OnceLock::new(),
-    });
-    let mut has_any = false;
-    if let Some(stored) = uninstalled {
-        let own = located(&subject.to, stored.objects(), &stored.namespace).await;
-        // Helm meets the same error, and reports it.
-        let _ = load(&subject.to, &own).await;
-        for (key, manifest) in own {
-            has_any = has_any || keeper.keeps(&subject.to.value(&key).unwrap_or(manifest)).await;
-        }
-    }
-    let is_shared: Shared = Arc::new(move |live| {
-        let keeper = keeper.clone();
-        Box::pin(async move { keeper.keeps(&live).await })
-    });
-    (is_shared, has_any)
-}
-
-/// Decides about the deletions of one run of Helm.
-struct Keeper {
-    subject: Subject,
-    is_uninstall: bool,
-    others: OnceLock<BTreeSet<String>>,
-}
-
-impl Keeper {
-    async fn keeps(&self, live: &Value) -> bool {
-        let Subject { key: me, to, object: release, .. } = &self.subject;
-        let key = ObjectKey::of(live);
-        // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
-        let is_shared = !is_hook_or_revision(live)
-            && (to.is_copy(live)
-                // Flux on the cluster has installed this object, and would act on its deletion.
-                || to.is_child(&key)
-                || self.others.get_or_init(|| objects_of_others(to, me)).contains(&Id::of(live).to_string()));
-        let is_approved = key.is_definition() && !self.is_uninstall && is_approved(release);
-        if is_shared || is_approved {
-            return is_shared;
-        }
-        let Some(why) = to.reason_to_keep(&key, &|it| self.goes(it)).await else { return false };
-        to.hub.events.record(Event::about(release, false, "Kept", why));
-        true
-    }
-
-    /// Whether this run deletes an object, maybe after its Namespace or its definition.
-    fn goes(&self, live: &Value) -> bool {
-        let Subject { key: me, to, it, .. } = &self.subject;
-        let target = Target::present(it);
-        let is_own = release_of(&to.with_hub_names(live.clone())).as_ref() == Some(me)
-            || object::name(live).starts_with(&target.revision_prefix())
-            || object::annotation(live, HELM_HOOK).is_some();
-        self.is_uninstall && is_own
-    }
-}
-
-fn is_hook_or_revision(live: &Value) -> bool {
-    object::annotation(live, HELM_HOOK).is_some()
-        || object::name(live).starts_with(HELM_REVISION_PREFIX)
-}
-
 /// The reason why an upgrade that deletes these objects would take others of a defined kind along.
 pub(super) async fn defined_content(subject: &Subject, deleted: &[ObjectKey]) -> Option<String> {
     let Subject { key: me, to, .. } = subject;
@@ -162,7 +88,7 @@ pub(super) fn is_taken(subject: &Subject, live: &Value) -> bool {
 }
 
 /// Leaves out the kinds that the server lacks.
-async fn located(to: &Destination, manifests: Vec<Value>, namespace: &str) -> Manifests {
+pub(super) async fn located(to: &Destination, manifests: Vec<Value>, namespace: &str) -> Manifests {
     let all = to.locate(manifests, namespace).await.into_iter().flatten();
     all.map(|(_, it)| (ObjectKey::of(&it), it)).collect()
 }
@@ -189,7 +115,7 @@ fn check(to: &Destination, me: &ObjectKey, manifests: &Manifests) -> Result<(), 
 }
 
 /// The ids of the objects that other owners have or wait for.
-fn objects_of_others(to: &Destination, me: &ObjectKey) -> BTreeSet<String> {
+pub(super) fn objects_of_others(to: &Destination, me: &ObjectKey) -> BTreeSet<String> {
     let releases = to.owners(HELM_RELEASE).into_iter().filter(|it| it.0 != *me);
     let ids = releases.flat_map(|it| released::ids(to, &it.0));
     let ids = ids.chain(sharers::awaited_by_others(to, me, |_| true));

@@ -8,7 +8,7 @@ use kogge_sync::gate::{self, Change, Wait};
 use serde_json::json;
 
 use super::{ReleaseController, Subject};
-use crate::{destination::Admitted, instances::stages};
+use crate::destination::Admitted;
 
 const MOST_NAMED: usize = 5;
 
@@ -56,17 +56,18 @@ impl ReleaseController {
 
 /// Asks the gate of the release's cluster for an action.
 pub(super) fn admit(subject: &Subject, action: Option<Action>) -> Result<Admitted, Obstacle> {
-    let change = match action {
-        Some(Action::Install | Action::Upgrade | Action::Test) => {
-            stages::change_of(&subject.object)
-        }
+    subject.to.admit(change_of(subject, action)).map_err(obstacle)
+}
+
+pub(super) fn change_of(subject: &Subject, action: Option<Action>) -> Change {
+    match action {
+        Some(Action::Install | Action::Upgrade | Action::Test) => subject.to.version,
         Some(Action::Rollback(_)) => Change::Undo,
         Some(Action::Uninstall | Action::UninstallFailed) => Change::Removal,
         None | Some(Action::Leave | Action::Unlock | Action::TakeOver | Action::CorrectDrift) => {
             Change::Repair
         }
-    };
-    subject.to.admit(change).map_err(obstacle)
+    }
 }
 
 pub(super) fn obstacle(wait: Wait) -> Obstacle {

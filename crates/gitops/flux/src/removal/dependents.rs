@@ -10,9 +10,9 @@ use crate::{context::Context, instances::leaving::is_leaving, rules::ownership::
 
 /// The time in which one command or one commit deletes its other objects. The time of a deletion has
 /// whole seconds.
-const SAME_COMMAND: Duration = Duration::from_secs(3);
+pub(super) const SAME_COMMAND: Duration = Duration::from_secs(3);
 
-/// The reason for a wait. `neighbours` are the other instances of the cluster.
+/// The reason for a wait. `neighbours` are the other owners of the place.
 pub(super) fn awaited(hub: &Context, owner: &Value, neighbours: &[Value]) -> Option<String> {
     let me = ObjectKey::of(owner);
     let is_early = since_deletion(hub, owner) < SAME_COMMAND;

@@ -1,10 +1,13 @@
-//! The order in which a deleted instance removes its objects from its cluster.
+//! The order in which a deleted Kustomization or HelmRelease removes its objects.
 //!
-//! The instance first waits for the owners that may take its objects over (`successors`), and then
-//! for the instances that depend on it and are deleted too (`dependents`). A prune of data
-//! waits for successors as well.
+//! It first waits for the owners that may take its objects over (`successors`), then for those that
+//! depend on it and are deleted too (`dependents`), and last for the end of its objects (`ending`).
+//! Data that leaves a directory or a chart waits for successors as well. `releases` finds the
+//! HelmReleases that have yet to run a change.
 
 mod dependents;
+mod ending;
+pub(crate) mod releases;
 mod successors;
 
 use std::{
@@ -20,19 +23,23 @@ use kogge_api::{
 };
 use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
 use kogge_sync::{
-    gate::{Wait, may_have_data},
+    gate::{Wait, holds_data},
     inventory::Id,
 };
 use serde_json::Value;
 
+pub(crate) use self::ending::ending;
 use self::successors::Search;
 use crate::{
     context::Context,
-    instances::{approval, leaving},
+    instances::{approval, is_parent, leaving},
     kinds,
     place::Place,
     rules::ownership::named,
 };
+
+/// An owner that is broken for good must not keep others from pruning.
+const LONGEST_PRUNE_WAIT: Duration = Duration::from_hours(1);
 
 /// Whether a deleted Kustomization or HelmRelease leaves its objects running.
 pub(crate) fn keeps_objects(hub: &Context, owner: &Value) -> bool {
@@ -46,19 +53,18 @@ pub(crate) fn keeps_objects(hub: &Context, owner: &Value) -> bool {
         || object::annotation(owner, INSTANCE_PRESERVED) == Some("true") && !has_parent()
 }
 
-/// Returns the wait of a deleted owner before it removes anything. Only instances have one.
+/// Returns the wait of a deleted owner before it removes anything.
 pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
-    let Some(instance) = Instance::of(owner) else { return Ok(()) };
     if is_approved(owner) {
         return Ok(());
     }
-    let neighbours = neighbours(hub, owner, instance.cluster);
+    let neighbours = neighbours(hub, owner);
     let entries = object::items(owner, "/status/inventory/entries").iter();
     let mut keys = entries.filter_map(|it| Id::parse(object::text(it, "/id"))).map(|it| it.key());
     let search = Search {
         hub,
         owner,
-        cluster: instance.cluster,
+        cluster: Instance::of(owner).map(|it| it.cluster),
         since: time(owner, "/metadata/deletionTimestamp"),
         waited: since_deletion(hub, owner),
         // Further instances wait by themselves.
@@ -66,15 +72,15 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
     };
     // A dependent of a deleted instance will never run.
     let me = ObjectKey::of(owner);
-    if let Some(other) =
-        search.awaited(neighbours.iter().filter(|it| !dependencies(it).contains(&me)))
-    {
+    let others = neighbours.iter().filter(|it| !dependencies(it).contains(&me));
+    // Objects of the hub come back within seconds, but an add-on may be the network of its cluster.
+    let is_at_stake = search.deletes_data || search.cluster.is_some();
+    if let Some(other) = search.awaited(others).filter(|_| is_at_stake) {
         let name = named(&ObjectKey::of(&other));
-        let why = match Instance::of(&other) {
-            Some(_) => format!("until {name} has run, since it may take objects over"),
-            None => format!(
-                "for {name}, which may take objects over once it has an instance on {}; check its policy",
-                instance.cluster
+        let why = match search.cluster.filter(|_| Instance::of(&other).is_none()) {
+            None => format!("until {name} has run, since it may take objects over"),
+            Some(cluster) => format!(
+                "for {name}, which may take objects over once it has an instance on {cluster}; check its policy"
             ),
         };
         return Err(wait(owner, &why));
@@ -82,36 +88,37 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
     dependents::awaited(hub, owner, &neighbours).map_or(Ok(()), |why| Err(wait(owner, &why)))
 }
 
-/// The owner to which data that has left an instance's directory may have moved. `since` is the
-/// start of this wait, and `rendered` has the instance's present objects.
+/// The owner to which data that has left a directory or a chart may have moved. `since` is the
+/// start of this wait, and `rendered` has the owner's present objects.
 pub(crate) fn heir(
     hub: &Context,
     owner: &Value,
     rendered: &BTreeSet<ObjectKey>,
     since: Timestamp,
 ) -> Option<ObjectKey> {
-    let cluster = Instance::of(owner)?.cluster;
+    let cluster = Instance::of(owner).map(|it| it.cluster);
     let waited = Duration::try_from((hub.now)().duration_since(since)).unwrap_or_default();
+    if waited >= LONGEST_PRUNE_WAIT {
+        return None;
+    }
     let search = Search { hub, owner, cluster, since, waited, deletes_data: true };
     // A renamed instance in the result runs only after the prune of the old one, which then waits for
     // it. An owner with a conflict waits for the prune too.
     let may_be_heir = |other: &&Value| {
         !rendered.contains(&ObjectKey::of(other)) && ready_reason(other) != reason::OBJECT_CONFLICT
     };
-    let neighbours = neighbours(hub, owner, cluster);
+    let neighbours = neighbours(hub, owner);
     search.awaited(neighbours.iter().filter(may_be_heir)).map(|it| ObjectKey::of(&it))
 }
 
-/// Whether the deletion of an object may destroy data. Namespaces and definitions stay while they have
-/// content.
-pub(crate) fn holds_data(key: &ObjectKey) -> bool {
-    may_have_data(key) && !key.is_namespace() && !key.is_definition()
-}
-
-/// The other instances of a cluster.
-fn neighbours(hub: &Context, owner: &Value, cluster: &str) -> Vec<Value> {
-    let mut all = leaving::owners_at(hub, &Place::Cluster(cluster.to_owned()));
-    all.retain(|it| object::uid(it) != object::uid(owner));
+/// The other owners that write to the same place.
+fn neighbours(hub: &Context, owner: &Value) -> Vec<Value> {
+    let mut all = leaving::owners_at(hub, &Place::of(owner));
+    all.retain(|it| {
+        object::uid(it) != object::uid(owner)
+            && !is_parent(hub, it)
+            && !hub.is_left_to_clusters(&ObjectKey::of(it))
+    });
     all
 }
 

@@ -22,7 +22,7 @@ use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{ready_reason, time};
+use super::{ready_reason, releases, time};
 use crate::{
     context::Context,
     instances::{is_parent, key_on, leaving, stages},
@@ -39,11 +39,12 @@ const STARTING: Duration = Duration::from_secs(30);
 /// for a broken dependency.
 const CATCHING_UP: Duration = Duration::from_mins(10);
 
-/// An instance that is about to delete objects.
+/// An owner that is about to delete objects.
 pub(super) struct Search<'a> {
     pub hub: &'a Context,
     pub owner: &'a Value,
-    pub cluster: &'a str,
+    /// `None` unless the owner is an instance.
+    pub cluster: Option<&'a str>,
     /// The start of the removal.
     pub since: Timestamp,
     /// The time for which this process of the hub has known of the removal.
@@ -52,10 +53,11 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns the awaited owner. `neighbours` are the instances of the cluster that may be one.
+    /// Returns the awaited owner. `neighbours` are the owners of the same place that may be one.
     pub fn awaited<'a>(&self, mut neighbours: impl Iterator<Item = &'a Value>) -> Option<Value> {
         let instance = neighbours.find(|it| self.awaits_instance(it)).cloned();
         let root = || {
+            self.cluster?;
             leaving::owners_at(self.hub, &Place::Hub).into_iter().find(|it| self.awaits_root(it))
         };
         instance.or_else(root)
@@ -67,7 +69,8 @@ impl Search<'_> {
             ready_reason(other) == reason::WAITING_FOR_WINDOW && other["spec"]["suspend"] != true;
         let is_awaited = is_due
             || !has_applied(other) && self.awaits_first_run(other)
-            || self.is_catching_up(other);
+            || self.is_catching_up(other)
+            || self.may_be_upgraded(other);
         is_awaited && !leaving::is_leaving(self.hub, other)
     }
 
@@ -129,17 +132,31 @@ impl Search<'_> {
 
     /// The source of a Kustomization, or the chart of a release.
     fn origin<'a>(&self, owner: &'a Value) -> [&'a str; 3] {
-        let suffix = Instance::name_on_hub("", self.cluster);
+        let suffix = Instance::name_on_hub("", self.cluster.unwrap_or_default());
         let fields = ["/spec/sourceRef/name", "/spec/chartRef/name", "/spec/chart/spec/chart"];
         fields.map(|it| object::text(owner, it).trim_end_matches(&suffix))
     }
 
     fn lacks_instance(&self, parent: &Value) -> bool {
         let clusters = self.hub.fleet.clusters();
-        let cluster = clusters.iter().find(|it| it.name == self.cluster);
+        let Some(cluster) = clusters.iter().find(|it| Some(&*it.name) == self.cluster) else {
+            return false;
+        };
         let policy = self.hub.fleet.instance_policy(parent);
-        self.hub.cache.get(&key_on(self.cluster, &ObjectKey::of(parent))).is_none()
-            && policy.zip(cluster).is_some_and(|(policy, it)| selects(&policy, it, true))
+        self.hub.cache.get(&key_on(&cluster.name, &ObjectKey::of(parent))).is_none()
+            && policy.is_some_and(|it| selects(&it, cluster, true))
+    }
+
+    /// Whether the next upgrade of a release may bring the data. Its values are read only then, so a
+    /// release that waits for a dependency counts in any case.
+    fn may_be_upgraded(&self, other: &Value) -> bool {
+        self.deletes_data
+            && other["kind"] == HELM_RELEASE.name
+            && other["spec"]["suspend"] != true
+            && self.waited < CATCHING_UP
+            && has_applied(other)
+            && (ready_reason(other) == reason::DEPENDENCY_NOT_READY
+                || releases::is_behind(&self.hub.cache, other))
     }
 
     /// Whether a sound Kustomization has yet to apply the revision of its source.

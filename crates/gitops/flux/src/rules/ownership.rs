@@ -19,13 +19,13 @@ use kogge_model::{
         HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
     },
 };
-use kogge_sync::{canonical, fields::entries, inventory::Id};
+use kogge_sync::{canonical, fields::entries, gate::holds_data, inventory::Id};
 use serde_json::{Value, json};
 
-use crate::{context::Fleet, destination::Destination, instances::leaving::yields};
-
-/// The field manager of everything that comes from Git.
-pub(crate) const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
+use crate::{
+    context::Fleet, destination::Destination, instances::leaving::yields,
+    kinds::KUSTOMIZATION_MANAGER,
+};
 
 /// Labels and annotations that name the owner of an object, or that its tool adds.
 const MARKS: [&str; 9] = [
@@ -169,7 +169,22 @@ pub(crate) fn conflict(
 
 /// Returns the first conflict of manifests with the objects on a cluster, which must be loaded. An
 /// object there has one owner. Others may have it too while they change none of its fields.
+///
+/// After a conflict, the present owners do not delete the data among these objects, since it may be
+/// moving here.
 pub(crate) fn check_on_cluster<'a>(
+    to: &Destination,
+    me: &ObjectKey,
+    manifests: impl Iterator<Item = &'a Value> + Clone,
+) -> Result<(), String> {
+    let checked = find_conflict(to, me, manifests.clone());
+    let awaited = manifests.filter(|_| checked.is_err()).map(|it| (ObjectKey::of(it), it));
+    let awaited = awaited.filter(|(key, _)| holds_data(key)).map(|(key, it)| (key, it.clone()));
+    to.hub.creations.hold(me, awaited.collect(), |it| to.hub.cache.get(it).is_some());
+    checked
+}
+
+fn find_conflict<'a>(
     to: &Destination,
     me: &ObjectKey,
     manifests: impl Iterator<Item = &'a Value>,

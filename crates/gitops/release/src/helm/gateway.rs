@@ -16,10 +16,14 @@ use http_body_util::{BodyExt as _, Full, Limited, combinators::UnsyncBoxBody};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kogge_client::{Client, encode};
+use kogge_sync::cluster_fields::may_spare;
 use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinSet};
 
-use super::waiting::{self, Judge};
+use super::{
+    Job,
+    waiting::{self, Judge},
+};
 use crate::Target;
 
 /// More than the API server accepts, so that it reports the limit.
@@ -35,6 +39,9 @@ pub(super) type Body = UnsyncBoxBody<Bytes, BoxError>;
 /// Whether another owner has a live object too, or content in it. Helm cannot delete such an object.
 pub type Shared = Arc<dyn Fn(Value) -> BoxFuture<'static, bool> + Send + Sync>;
 
+/// Gets a patch and the live object, and returns the patch without the cluster's own fields.
+pub type Spare = Arc<dyn Fn(Value, Value) -> BoxFuture<'static, Value> + Send + Sync>;
+
 /// Closes when it is dropped.
 pub(super) struct Gateway {
     port: u16,
@@ -47,26 +54,27 @@ struct Route {
     target: Target,
     judge: Judge,
     is_shared: Shared,
+    spare: Option<Spare>,
     /// The digest of the header `Authorization`. The time to compare digests reveals nothing.
     authorization: String,
 }
 
 impl Gateway {
-    pub async fn open(
-        client: Client,
-        target: Target,
-        judge: Judge,
-        is_shared: Shared,
-    ) -> io::Result<Self> {
+    pub async fn open(job: &Job) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let (port, password) = (listener.local_addr()?.port(), uuid::Uuid::new_v4().to_string());
         let header = format!("Basic {}", STANDARD.encode(format!("helm:{password}")));
         let authorization = kogge_fetch::digest(header.as_bytes());
         let mut serving = JoinSet::new();
-        serving.spawn(serve(
-            listener,
-            Arc::new(Route { client, target, judge, is_shared, authorization }),
-        ));
+        let route = Route {
+            client: job.client.clone(),
+            target: Target::present(&job.release),
+            judge: job.judge.clone(),
+            is_shared: job.is_shared.clone(),
+            spare: job.spare.clone(),
+            authorization,
+        };
+        serving.spawn(serve(listener, Arc::new(route)));
         Ok(Self { port, password, _serving: serving })
     }
 
@@ -131,6 +139,9 @@ impl Route {
             // Helm takes the object for deleted.
             return Err(StatusCode::NOT_FOUND);
         }
+        let spared =
+            if parts.method == Method::PATCH { self.spared(&uri, &body).await? } else { None };
+        let body = spared.unwrap_or(body);
         let mut request = Request::builder().method(&parts.method).uri(uri);
         for name in [ACCEPT, CONTENT_TYPE, USER_AGENT] {
             if let Some(value) = parts.headers.get(&name) {
@@ -145,13 +156,31 @@ impl Route {
     }
 
     async fn is_shared(&self, uri: &str) -> Result<bool, StatusCode> {
+        Ok(match self.live(uri).await? {
+            Some(live) => (self.is_shared)(live).await,
+            None => false,
+        })
+    }
+
+    /// `None` for a patch that stays as it is.
+    async fn spared(&self, uri: &str, body: &[u8]) -> Result<Option<Bytes>, StatusCode> {
+        let text = str::from_utf8(body).ok().filter(|it| may_spare(it));
+        let patch = text.and_then(|it| serde_json::from_str(it).ok()).filter(Value::is_object);
+        let Some((spare, mut patch)) = self.spare.as_ref().zip(patch) else { return Ok(None) };
+        let Some(live) = self.live(uri).await? else { return Ok(None) };
+        // Only an apply names its kind.
+        if patch["kind"].is_null() {
+            patch["apiVersion"] = live["apiVersion"].clone();
+            patch["kind"] = live["kind"].clone();
+        }
+        Ok(Some(spare(patch, live).await.to_string().into()))
+    }
+
+    async fn live(&self, uri: &str) -> Result<Option<Value>, StatusCode> {
         match self.client.raw(uri.split('?').next().unwrap_or_default()).await {
-            Ok(live) => match serde_json::from_str(&live) {
-                Ok(live) => Ok((self.is_shared)(live).await),
-                Err(_) => Ok(false),
-            },
-            // The deletion then gets the API server's own answer.
-            Err(error) if error.is_not_found() || error.is_forbidden() => Ok(false),
+            Ok(live) => Ok(serde_json::from_str(&live).ok()),
+            // The request then gets the API server's own answer.
+            Err(error) if error.is_not_found() || error.is_forbidden() => Ok(None),
             Err(_) => Err(StatusCode::BAD_GATEWAY),
         }
     }

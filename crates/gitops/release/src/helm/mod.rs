@@ -28,12 +28,12 @@ use self::{
     gateway::Gateway,
 };
 pub use self::{
-    gateway::Shared,
+    gateway::{Shared, Spare},
     program::Program,
     template::{Template, template},
     waiting::{Judge, Readiness},
 };
-use crate::{Action, Target, Wanted};
+use crate::{Action, Wanted};
 
 /// The time in which Helm must have rendered a chart.
 const RENDER_TIMEOUT: Duration = Duration::from_mins(2);
@@ -64,6 +64,7 @@ pub struct Job {
     pub judge: Judge,
     pub guard: Guard,
     pub is_shared: Shared,
+    pub spare: Option<Spare>,
 }
 
 /// Gets the rendered objects without the hooks, and returns those for Helm. Its error ends Helm
@@ -89,10 +90,7 @@ pub async fn run(program: &Program, job: &Job, rendered: impl FnOnce()) -> Resul
     let private = fs::Permissions::from_mode(0o700);
     let directory = tempfile::Builder::new().permissions(private).tempdir().map_err(failed)?;
     let place = directory.path();
-    let target = Target::present(&job.release);
-    let gateway =
-        Gateway::open(job.client.clone(), target, job.judge.clone(), job.is_shared.clone()).await;
-    let gateway = gateway.map_err(failed)?;
+    let gateway = Gateway::open(job).await.map_err(failed)?;
     prepare(place, job, &gateway).map_err(failed)?;
     let limit = crate::timeout(&job.release, job.action).saturating_mul(MOST_STEPS);
     let limit = limit.saturating_add(RENDER_TIMEOUT);

@@ -184,7 +184,8 @@ impl State {
     /// Returns whether the object still existed.
     async fn delete_now(&self, resource: &Resource, item: &Value) -> Result<bool, Error> {
         let uid = Some(object::uid(item).to_owned());
-        let options = DeleteOptions { uid, propagation: None, grace_period_seconds: Some(0) };
+        let options =
+            DeleteOptions { uid, grace_period_seconds: Some(0), ..DeleteOptions::default() };
         let (namespace, name) = (object::namespace(item), object::name(item));
         match self.config.client.delete(resource, namespace, name, &options).await {
             Err(error) if error.is_not_found() || error.is_conflict() => Ok(false),

@@ -42,6 +42,9 @@ pub struct HelmReleaseStatus {
     /// Hash of the objects of Flux's kinds that the chart of an instance has.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_flux_objects_digest: String,
+    /// Objects that have left the release, and wait for their next owner or for their end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leftovers: Option<Inventory>,
     /// Failures with the present chart, values and spec.
     #[serde(skip_serializing_if = "is_zero")]
     pub failures: i64,

@@ -16,10 +16,8 @@ use kogge_engine::{
     links::Links,
     runner::{Controller, Requeue},
 };
-use kogge_model::{
-    ObjectKey, locks,
-    object::{self, group_of},
-};
+use kogge_model::{ObjectKey, locks};
+use kogge_sync::cluster_fields::scale_target;
 use serde_json::Value;
 
 use self::frozen::Freezer;
@@ -164,14 +162,6 @@ impl WorksController {
 
 fn is_default(key: &ObjectKey) -> bool {
     key.is_namespace() && key.name == "default"
-}
-
-/// The workload whose replicas a HorizontalPodAutoscaler sets.
-fn scale_target(autoscaler: &Value) -> Option<ObjectKey> {
-    let target = autoscaler.pointer("/spec/scaleTargetRef")?;
-    let text = |name: &str| target.get(name).and_then(Value::as_str).unwrap_or("");
-    let group = group_of(text("apiVersion"));
-    Some(ObjectKey::new(group, text("kind"), object::namespace(autoscaler), text("name")))
 }
 
 fn is_autoscaler(key: &ObjectKey) -> bool {

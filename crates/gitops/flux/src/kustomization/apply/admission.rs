@@ -5,25 +5,17 @@ use kogge_sync::gate::{self, Wait};
 use super::{Applier, MANAGER, Need};
 use crate::{
     destination::Admitted,
-    instances::stages,
-    kustomization::{
-        changes::Change, inventory::entry, item::Item, memory::LastApply, prune::left_git,
-    },
+    kustomization::{changes::Change, item::Item, memory::LastApply},
 };
 
 impl Applier<'_> {
-    /// The kind of change that a new version of this Kustomization is.
-    pub fn change(&self) -> gate::Change {
-        self.hub.cache.value(self.me).map_or(gate::Change::Version, |it| stages::change_of(&it))
-    }
-
     /// `has_new_kinds`: the set has further objects, whose kind comes with it.
     pub(super) async fn admit(
         &self,
         items: &[Item],
         has_new_kinds: bool,
     ) -> Result<Admitted, Wait> {
-        match self.to.admit(self.change()) {
+        match self.to.admit(self.to.version) {
             Err(_) if !has_new_kinds && self.is_repair(items).await => {
                 self.to.admit(gate::Change::Repair)
             }
@@ -34,8 +26,7 @@ impl Applier<'_> {
     /// Whether the cluster has had exactly these objects before. A restarted hub has lost its memory,
     /// so the agent's set and the live objects count as proof too.
     async fn is_repair(&self, items: &[Item]) -> bool {
-        let rendered: Vec<_> = items.iter().map(|it| entry(&it.value)).collect();
-        if !left_git(self.kustomization, &rendered).is_empty() {
+        if self.departed.get().is_some_and(|it| !it.is_empty()) {
             return false;
         }
         if let Some(set) = self.applied_set(items)

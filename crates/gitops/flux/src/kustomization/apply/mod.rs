@@ -9,7 +9,7 @@ mod recreate;
 mod repair;
 mod sequence;
 
-use std::{borrow::Cow, collections::BTreeSet};
+use std::{borrow::Cow, collections::BTreeSet, sync::OnceLock};
 
 use kogge_api::flux::{ClusterLabels, InventoryEntry, Kustomization};
 use kogge_client::{Apply, Error};
@@ -25,15 +25,16 @@ use serde_json::{Value, json};
 use super::{
     KustomizationController,
     changes::{Change, PendingChanges},
-    inventory::entry,
+    inventory::{self, entry},
     item::Item,
     marks::{self, Treatment, treatment},
     memory::{LastApply, Memory, SyncState, drift, sync_state},
+    prune::left_git,
     resolve::refused,
     rivals::Rivals,
     takeover::{Takeover, take_over},
 };
-pub(super) use crate::rules::ownership::KUSTOMIZATION_MANAGER as MANAGER;
+pub(super) use crate::kinds::KUSTOMIZATION_MANAGER as MANAGER;
 use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
 use crate::{
     context::Shared,
@@ -92,6 +93,8 @@ pub(super) struct Applier<'a> {
     pub ignore: IgnoreRules,
     /// The ids of objects that this Kustomization has already applied at this revision.
     pub already_applied: BTreeSet<&'a str>,
+    /// The objects that have left Git. They are known once the set is resolved.
+    pub departed: OnceLock<BTreeSet<ObjectKey>>,
 }
 
 impl Applier<'_> {
@@ -114,6 +117,10 @@ impl Applier<'_> {
         done: &mut Done,
     ) -> Result<(), Refused> {
         let (mut items, late) = self.resolve(rendered).await?;
+        self.departed.get_or_init(|| {
+            let rendered: Vec<_> = items.iter().map(|it| entry(&it.value)).collect();
+            left_git(self.kustomization, &rendered).iter().filter_map(inventory::key).collect()
+        });
         self.check_rights(&items)?;
         self.load(&items).await?;
         let admitted = self.admit(&items, !late.is_empty()).await.map_err(Refused::Waits)?;
@@ -218,8 +225,19 @@ impl Applier<'_> {
         Err(refused(&item.place, &item.value, &error))
     }
 
-    /// The manifest, with the live values of ignored fields.
+    /// The manifest, with the live values of ignored fields and of a cluster's own fields.
     async fn payload<'a>(&self, item: &'a Item) -> Cow<'a, Value> {
+        let mut payload = self.with_ignored(item).await;
+        if self.to.spares(&item.key)
+            && let Some(live) = self.to.value(&item.key)
+        {
+            let goes = |key: &ObjectKey| self.departed.get().is_some_and(|it| it.contains(key));
+            self.to.spare(payload.to_mut(), &live, &goes).await;
+        }
+        payload
+    }
+
+    async fn with_ignored<'a>(&self, item: &'a Item) -> Cow<'a, Value> {
         if item.ignored.is_empty() {
             return Cow::Borrowed(&item.value);
         }

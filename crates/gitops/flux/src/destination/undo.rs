@@ -1,0 +1,55 @@
+//! Decides whether the new version of an instance is an undo, which passes a freeze.
+//!
+//! A revision of a rollout lacks the ConfigMaps and Secrets with values and variables. So an undo would
+//! also bring their changes, and counts as a new version if one was changed on the closed cluster.
+
+use jiff::Timestamp;
+use kogge_api::{condition, kind::CLUSTER};
+use kogge_model::{ObjectKey, object};
+use kogge_sync::{fields::entries, gate::Change, ownership::FIELD_MANAGER};
+use serde_json::Value;
+
+use super::{Destination, Place, Writer, inputs};
+use crate::instances::stages;
+
+/// The field managers of works, Kustomizations and releases. On a cluster, their writes have passed the gate.
+const ADMITTED: [&str; 3] = [FIELD_MANAGER, crate::kinds::KUSTOMIZATION_MANAGER, "helm"];
+
+impl Destination {
+    pub async fn for_version_of(mut self, owner: &Value, writer: Writer<'_>) -> Self {
+        if stages::change_of(owner) == Change::Undo && !self.has_new_inputs(owner, writer).await {
+            self.version = Change::Undo;
+        }
+        self
+    }
+
+    /// Whether an input has changed since the cluster has closed. One that cannot be read counts too.
+    async fn has_new_inputs(&self, owner: &Value, writer: Writer<'_>) -> bool {
+        let Some(since) = self.closed_since() else { return false };
+        let references = ["/spec/valuesFrom", "/spec/postBuild/substituteFrom"];
+        let key = |reference: &Value| {
+            let [kind, name] = ["/kind", "/name"].map(|it| object::text(reference, it));
+            ObjectKey::new("", kind, object::namespace(owner), name)
+        };
+        let keys: Vec<_> =
+            references.iter().flat_map(|it| object::items(owner, it)).map(key).collect();
+        let found = inputs::read(&self.hub, writer.metadata, writer.account, keys.clone()).await;
+        let Ok(found) = found else { return true };
+        keys.iter().any(|key| {
+            let Some(input) = found.value(key) else { return false };
+            let on_hub = self.hub.cache.value(&inputs::on_hub(writer.metadata, key));
+            let is_on_hub = on_hub.is_some_and(|it| object::uid(&it) == object::uid(&input));
+            let mut writes =
+                entries(&input).filter(|it| is_on_hub || !ADMITTED.contains(&it.manager));
+            writes.any(|it| it.time >= Some(since))
+        })
+    }
+
+    fn closed_since(&self) -> Option<Timestamp> {
+        let Place::Cluster(name) = &self.place else { return None };
+        let cluster = self.hub.cache.value(&CLUSTER.key("", name))?;
+        let frozen =
+            object::condition(&cluster, condition::FROZEN).filter(|it| it["status"] == "True")?;
+        object::text(frozen, "/lastTransitionTime").parse().ok()
+    }
+}

@@ -1,0 +1,153 @@
+//! Oversees the writes of one run of Helm: decides which objects stay although Helm deletes them, and
+//! leaves a cluster its own fields.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+};
+
+use jiff::Timestamp;
+use kogge_engine::events::Event;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
+};
+use kogge_release::{
+    Action, Stored, Target,
+    helm::{Shared, Spare},
+};
+use kogge_sync::{gate::holds_data, inventory::Id};
+use serde_json::Value;
+
+use super::{Subject, holds::Renders, leftovers, objects::entry, rivals};
+use crate::{
+    destination::Place,
+    removal::is_approved,
+    rules::ownership::{named, release_of},
+};
+
+pub(super) struct Keeper {
+    subject: Subject,
+    action: Action,
+    renders: Renders,
+    started: Timestamp,
+    /// It is read at the first deletion, since that needs all releases.
+    others: OnceLock<BTreeSet<String>>,
+}
+
+/// The reason why an object stays.
+enum Stays {
+    WithOtherOwner,
+    /// It stays only for now. The text is for an Event.
+    Left(String),
+}
+
+impl Keeper {
+    pub fn new(subject: &Subject, action: Action, renders: Renders) -> Arc<Self> {
+        let started = (subject.to.hub.now)();
+        Arc::new(Self {
+            subject: subject.clone(),
+            action,
+            renders,
+            started,
+            others: OnceLock::new(),
+        })
+    }
+
+    fn is_uninstall(&self) -> bool {
+        matches!(self.action, Action::Uninstall | Action::UninstallFailed)
+    }
+
+    /// Whether an uninstall leaves an object of this revision in place.
+    pub async fn keeps_any(&self, stored: Option<&Stored>) -> bool {
+        let Some(stored) = stored.filter(|_| self.is_uninstall()) else { return false };
+        let to = &self.subject.to;
+        let own = rivals::located(to, stored.objects(), &stored.namespace).await;
+        // Helm meets the same error, and reports it.
+        let _ = to.load(own.keys().cloned().collect()).await;
+        for (key, manifest) in own {
+            if self.stays(&to.value(&key).unwrap_or(manifest)).await.is_some() {
+                return true;
+            }
+        }
+        false
+    }
+
+    pub fn is_shared(self: Arc<Self>) -> Shared {
+        Arc::new(move |live| {
+            let this = self.clone();
+            Box::pin(async move {
+                let stays = this.stays(&live).await;
+                if let Some(Stays::Left(why)) = &stays {
+                    let Subject { key, to, object: release, .. } = &this.subject;
+                    to.hub.events.record(Event::about(release, false, "Kept", why.clone()));
+                    this.renders.leave(key, entry(&live));
+                }
+                stays.is_some()
+            })
+        })
+    }
+
+    /// `None` unless the release is an instance.
+    pub fn spare(self: Arc<Self>) -> Option<Spare> {
+        if !matches!(self.subject.to.place, Place::Cluster(_)) {
+            return None;
+        }
+        Some(Arc::new(move |mut patch, live| {
+            let this = self.clone();
+            Box::pin(async move {
+                let Subject { key: me, to, .. } = &this.subject;
+                to.spare(&mut patch, &live, &|key| this.renders.deletes(me, key)).await;
+                patch
+            })
+        }))
+    }
+
+    async fn stays(&self, live: &Value) -> Option<Stays> {
+        let Subject { key: me, to, object: release, .. } = &self.subject;
+        let key = ObjectKey::of(live);
+        // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
+        let is_listed = !is_hook_or_revision(live);
+        let others = || self.others.get_or_init(|| rivals::objects_of_others(to, me));
+        // Flux on the cluster has installed a child, and would act on its deletion.
+        if is_listed
+            && (to.is_copy(live)
+                || to.is_child(&key)
+                || others().contains(&Id::of(live).to_string()))
+        {
+            return Some(Stays::WithOtherOwner);
+        }
+        if is_listed && self.action == Action::Upgrade && holds_data(&key) {
+            return self.moves(&key, live);
+        }
+        if key.is_definition() && !self.is_uninstall() && is_approved(release) {
+            return None;
+        }
+        to.reason_to_keep(&key, &|it| self.goes(it)).await.map(Stays::Left)
+    }
+
+    /// Data that has left the chart may be on its way to another owner, or may have arrived there.
+    fn moves(&self, key: &ObjectKey, live: &Value) -> Option<Stays> {
+        let Subject { key: me, to, .. } = &self.subject;
+        if let Some(heir) = leftovers::heir(&self.subject, self.started) {
+            return Some(Stays::Left(format!("{key} is kept until {} has run", named(&heir))));
+        }
+        let is_taken = rivals::is_taken(&self.subject, live)
+            || rivals::objects_of_others(to, me).contains(&Id::of(live).to_string());
+        is_taken.then_some(Stays::WithOtherOwner)
+    }
+
+    /// Whether this run deletes an object, maybe after its Namespace or its definition.
+    fn goes(&self, live: &Value) -> bool {
+        let Subject { key: me, to, it, .. } = &self.subject;
+        let is_own = release_of(&to.with_hub_names(live.clone())).as_ref() == Some(me)
+            || object::name(live).starts_with(&Target::present(it).revision_prefix())
+            || object::annotation(live, HELM_HOOK).is_some();
+        self.is_uninstall() && is_own
+    }
+}
+
+fn is_hook_or_revision(live: &Value) -> bool {
+    object::annotation(live, HELM_HOOK).is_some()
+        || object::name(live).starts_with(HELM_REVISION_PREFIX)
+}

@@ -1,0 +1,126 @@
+//! Follows the objects that a run of Helm has given up, and that still exist afterwards.
+//!
+//! An upgrade leaves its data in place while another owner may take it over. Waiting with the whole
+//! upgrade would never end if that owner depends on this release. An uninstall leaves objects with
+//! finalizers. `status.leftovers` lists both. A Namespace or a definition passes to the agent instead.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use kogge_api::flux::{HelmReleaseStatus, Inventory, InventoryEntry};
+use kogge_client::{DeleteOptions, Error};
+use kogge_engine::events::Event;
+use kogge_model::{ObjectKey, object};
+use kogge_release::{Action, Obstacle};
+use kogge_sync::{gate::Change, inventory::Id};
+use serde_json::Value;
+
+use super::{Subject, holds::is_kept, rivals, status::entries, windows::obstacle};
+use crate::{removal, rules::ownership::release_of};
+
+fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
+    status.leftovers.as_ref().map_or(&[], |it| &it.entries)
+}
+
+fn set(status: &mut HelmReleaseStatus, mut entries: Vec<InventoryEntry>) {
+    entries.sort();
+    entries.dedup();
+    status.leftovers = (!entries.is_empty()).then_some(Inventory { entries });
+}
+
+fn key(entry: &InventoryEntry) -> Option<ObjectKey> {
+    Some(Id::parse(&entry.id)?.key())
+}
+
+/// The owner that may still take data over. `since` is the time of the upgrade.
+pub(super) fn heir(subject: &Subject, since: Timestamp) -> Option<ObjectKey> {
+    removal::heir(&subject.to.hub, &subject.object, &BTreeSet::new(), since)
+}
+
+/// Records the objects that a run has `left` in place.
+pub(super) async fn record(
+    subject: &Subject,
+    action: Action,
+    left: Vec<InventoryEntry>,
+    status: &mut HelmReleaseStatus,
+) {
+    let mut all = listed(status).to_vec();
+    for entry in left {
+        match key(&entry).filter(|it| it.is_namespace() || it.is_definition()) {
+            Some(key) => {
+                if let Ok(admitted) = subject.to.admit(Change::Repair) {
+                    admitted.abandon(&key).await;
+                }
+            }
+            None => all.push(entry),
+        }
+    }
+    if action == Action::Uninstall && subject.it.metadata.deletion_timestamp.is_some() {
+        let own = entries(&subject.it.status);
+        // An object that cannot be read is not awaited.
+        let _ = subject.to.load(own.iter().filter_map(key).collect()).await;
+        let is_ending = |entry: &&InventoryEntry| {
+            key(entry).is_some_and(|it| subject.to.get(&it).is_none_or(|live| live.is_deleting()))
+        };
+        all.extend(own.iter().filter(is_ending).cloned());
+    }
+    set(status, all);
+}
+
+/// Deletes the data that no owner has taken, and forgets the objects that need nothing more.
+pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> Result<(), Error> {
+    let Subject { key: me, to, .. } = subject;
+    if listed(status).is_empty() {
+        return Ok(());
+    }
+    // An owner that ends its run after this line has changed the objects before they are read.
+    let upgraded = status.history.first().map(|it| it.last_deployed);
+    let is_awaited = upgraded.is_some_and(|it| heir(subject, it).is_some());
+    to.load(listed(status).iter().filter_map(key).collect()).await?;
+    let others = rivals::objects_of_others(to, me);
+    let mut waiting = Vec::new();
+    for entry in listed(status) {
+        let is_free = |live: &Value| {
+            release_of(live).as_ref() == Some(me)
+                && !object::is_deleting(live)
+                && !is_kept(live)
+                && !to.is_copy(live)
+                && !others.contains(&entry.id)
+                && entries(status).iter().all(|it| it.id != entry.id)
+        };
+        let Some(live) = key(entry).and_then(|it| to.value(&it)).filter(is_free) else { continue };
+        let Some(admitted) = to.admit(Change::Removal).ok().filter(|_| !is_awaited) else {
+            waiting.push(entry.clone());
+            continue;
+        };
+        let key = ObjectKey::of(&live);
+        let resource = to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
+        let resource_version = Some(object::resource_version(&live).to_owned());
+        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+        admitted.client().delete(&resource, &key.namespace, &key.name, &options).await?;
+        to.hub.events.record(Event::about(
+            &subject.object,
+            false,
+            "Pruned",
+            format!("pruned {key}"),
+        ));
+    }
+    set(status, waiting);
+    Ok(())
+}
+
+/// Holds a deleted HelmRelease until its objects have ended.
+pub(super) async fn await_end(subject: &Subject) -> Result<(), Obstacle> {
+    let Subject { it: release, to, object: stored, .. } = subject;
+    let all = listed(&release.status).iter().chain(entries(&release.status));
+    let keys: Vec<_> = all.filter_map(key).filter(|it| !to.is_child(it)).collect();
+    // The rights of its ServiceAccount may have been among the objects.
+    if removal::is_approved(stored)
+        || to.load(keys.clone()).await.is_err()
+        || to.is_remote() && to.gives_up(&release.metadata, false).await
+    {
+        return Ok(());
+    }
+    removal::ending(to, stored, &keys)
+        .map_or(Ok(()), |why| Err(obstacle(removal::wait(stored, &why))))
+}

@@ -1,0 +1,67 @@
+//! Finds out whether a HelmRelease has yet to run a change that the hub already has.
+
+use kogge_api::{
+    condition,
+    flux::HelmRelease,
+    kind::{GIT_REPOSITORY, HELM_CHART},
+    reason,
+};
+use kogge_engine::cache::Cache;
+use kogge_model::{ObjectKey, object};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::ready_reason;
+use crate::{artifacts::sources::pinned, instances::leaving};
+
+/// Whether a release is behind its spec, its parent or its chart, or is running Helm.
+pub(super) fn is_behind(cache: &Cache, stored: &Value) -> bool {
+    let Ok(release) = HelmRelease::deserialize(stored) else { return false };
+    let is_running =
+        object::condition(stored, condition::READY).is_some_and(|it| it["status"] == "Unknown");
+    let chart = chart_of(&release);
+    let has_new_chart = chart.as_ref().is_some_and(|key| {
+        let newest =
+            || Some(cache.value(key)?["status"]["artifact"]["revision"].as_str()?.to_owned());
+        let wanted = pinned(key, &release.metadata).map(|it| it.revision).or_else(newest);
+        wanted.is_some_and(|it| it != release.status.last_attempted_revision)
+    });
+    release.metadata.generation != release.status.observed_generation
+        || !is_passed_on(cache, stored)
+        || is_running
+        || has_new_chart
+        || chart
+            .and_then(|it| repository_of(cache, &it, &release))
+            .is_some_and(|(_, is_built)| !is_built)
+        || ready_reason(stored) == reason::SOURCE_NOT_READY
+}
+
+fn chart_of(release: &HelmRelease) -> Option<ObjectKey> {
+    let own = release.status.helm_chart.split_once('/');
+    let named = release.spec.chart_ref.as_ref().filter(|it| it.kind == HELM_CHART.name);
+    let named = named
+        .map(|it| (&**it.namespace.as_ref().unwrap_or(&release.metadata.namespace), &*it.name));
+    own.or(named).map(|(namespace, name)| HELM_CHART.key(namespace, name))
+}
+
+/// Whether the parent of an instance has written its last change.
+pub(crate) fn is_passed_on(cache: &Cache, instance: &Value) -> bool {
+    let parent = leaving::parent_of(instance).and_then(|it| cache.value(&it));
+    parent.is_none_or(|it| it["metadata"]["generation"] == it["status"]["observedGeneration"])
+}
+
+/// The GitRepository of a release's HelmChart, and whether that has read its newest revision. `None`
+/// if a staged rollout chooses the chart.
+pub(crate) fn repository_of(
+    cache: &Cache,
+    chart: &ObjectKey,
+    release: &HelmRelease,
+) -> Option<(ObjectKey, bool)> {
+    let stored = cache.value(chart).filter(|_| pinned(chart, &release.metadata).is_none())?;
+    let reference =
+        Some(&stored["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
+    let key = GIT_REPOSITORY.key(&chart.namespace, object::text(reference, "/name"));
+    let newest = &cache.value(&key)?["status"]["artifact"]["revision"];
+    let is_built = stored["status"]["observedSourceArtifactRevision"] == *newest;
+    Some((key, is_built))
+}

@@ -44,7 +44,11 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Vec<Effect> {
     if desired != current {
         status["lastScaleTime"] = seconds(now).into();
         let patch = json!({"spec": {"replicas": desired}});
-        effects.push(Effect::Patch { key: Key::of(kind, target), subresource: None, patch });
+        effects.push(Effect::Patch {
+            key: Key::of(kind, target),
+            subresource: Some("scale"),
+            patch,
+        });
     }
     effects.extend(status_patch(key, scaler, &status));
     effects

@@ -214,10 +214,13 @@ impl Controllers {
             }
             Effect::Patch { key, subresource, patch } => {
                 let resource = key.kind.resource();
-                let changed = self
+                let mut changed = self
                     .client
                     .merge(&resource, &key.namespace, &key.name, subresource, &patch)
                     .await?;
+                if subresource == Some("scale") {
+                    changed = self.client.get(&resource, &key.namespace, &key.name).await?;
+                }
                 self.queue.extend(self.cache.upsert(key.kind, changed));
             }
         }

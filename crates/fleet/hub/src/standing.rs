@@ -1,6 +1,6 @@
 //! Gathers the facts of a cluster for its [gate](kogge_sync::gate).
 
-use kogge_api::reason;
+use kogge_api::{condition::FROZEN, find_condition, reason};
 use kogge_sync::gate::{self, Request, Standing, Wait};
 
 use crate::{context::Context, pull::adopt, state::kinds::stored_cluster};
@@ -8,7 +8,9 @@ use crate::{context::Context, pull::adopt, state::kinds::stored_cluster};
 impl Context {
     pub fn standing(&self, cluster: &str) -> Standing {
         let stored = stored_cluster(&self.cache, cluster);
+        let frozen = stored.as_ref().and_then(|it| find_condition(&it.status.conditions, FROZEN));
         Standing {
+            closed_since: frozen.filter(|it| it.is_true()).and_then(|it| it.last_transition_time),
             cluster: cluster.to_owned(),
             is_recovering: self.recovery.is_active(),
             unaccepted: adopt::pending(self, cluster),

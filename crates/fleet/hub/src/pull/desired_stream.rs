@@ -146,7 +146,7 @@ impl DesiredStream {
             desired = self.desired.next() => match desired {
                 // A cluster that left receives nothing more. The departure itself deletes its works
                 // on the hub, but the cluster keeps its objects.
-                Some(_) if self.dismissal().is_some() => self.dismiss(),
+                _ if self.dismissal().is_some() => self.dismiss(),
                 other => other,
             }
         }

@@ -305,6 +305,8 @@ impl Works {
         if let Some(works) = self.lock().clusters.get_mut(cluster) {
             works.completeness = Completeness::Partial;
             works.deletions.clear();
+            // Its works go next, but its objects keep running.
+            works.listeners.close();
         }
     }
 

@@ -48,6 +48,8 @@ pub(crate) struct StagingInput<'a> {
     pub dependent_overrides: &'a [ObjectKey],
     /// Whether a cluster has reported a copy of the template.
     pub has_copy: &'a dyn Fn(&str) -> bool,
+    /// Whether the template is older than the freeze of a cluster.
+    pub is_older_than_freeze: &'a dyn Fn(&str) -> bool,
     /// Returns a message if a version of the template does not fit into its quota.
     pub quota_refusal: &'a dyn Fn(&Value) -> Option<String>,
     /// Whether a cluster lacks the present version of an object that the template reads.
@@ -75,7 +77,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         match staged {
             Some(_) if input.awaits_override(name, revision, &rendered.1) => hold(name, rendered),
             Some((staged, _)) => transfer(name, staged, rendered),
-            None if rollout.is_for_windows() && input.is_leaving_a_cluster() => {}
+            None if rollout.is_for_windows() && input.moves_to(name) => {}
             None => input.withhold(name, revision, rendered),
         }
         let works = rendered.0.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
@@ -119,13 +121,19 @@ fn hold(cluster: &str, (wanted, overridden): &mut Rendered) {
 }
 
 impl StagingInput<'_> {
-    /// Whether one of the template's clusters has failed or is drained. Closed clusters then take it
-    /// although their revisions lack it. That also lets in the objects that a workload needs.
-    fn is_leaving_a_cluster(&self) -> bool {
-        let holds_it =
-            |cluster: &Cluster| self.binding.clusters.iter().any(|it| it.name == cluster.name);
-        !self.binding.graceful_eviction_tasks.is_empty()
-            || self.clusters.iter().filter(|it| it.evicts()).any(holds_it)
+    /// Whether another cluster of the template has failed or is drained. A closed cluster then takes it
+    /// although its revision lacks it. That also lets in the objects that a workload needs. No workload
+    /// needs a Job, so that has to move itself.
+    fn moves_to(&self, closed: &str) -> bool {
+        // Its version there came from a user's rollout, which was deleted since.
+        if (self.has_copy)(closed) && (self.is_older_than_freeze)(closed) {
+            return false;
+        }
+        let BindingSpec { clusters, graceful_eviction_tasks: evictions, .. } = self.binding;
+        let holds_it = |cluster: &Cluster| clusters.iter().any(|it| it.name == cluster.name);
+        let mut others = self.clusters.iter().filter(|it| it.name != closed);
+        evictions.iter().any(|it| it.from_cluster != closed)
+            || !runs_once(self.key) && others.any(|it| it.evicts() && holds_it(it))
     }
 
     /// Whether a new cluster needs one of the `dependentOverrides`, and its revision lacks that

@@ -10,6 +10,7 @@
 #[cfg(test)]
 mod tests;
 
+use jiff::Timestamp;
 use kogge_api::{condition, fleet::ChangeState, reason};
 use kogge_model::{ObjectKey, command, well_known::DEFINITION_GROUP};
 
@@ -24,6 +25,8 @@ pub struct Standing {
     pub unaccepted: Option<String>,
     /// The effect of the cluster's freezes and windows now.
     pub times: Option<ChangeState>,
+    /// The time at which the hub has noticed that the cluster is closed.
+    pub closed_since: Option<Timestamp>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

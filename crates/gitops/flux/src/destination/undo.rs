@@ -1,15 +1,15 @@
 //! Decides whether the new version of an instance is an undo, which passes a freeze.
 //!
-//! A revision of a rollout lacks the ConfigMaps and Secrets with values and variables. So an undo would
-//! also bring their changes, and counts as a new version if one was changed on the closed cluster.
+//! A revision of a rollout lacks the ConfigMaps and Secrets with values and variables, and the sources
+//! that are instances. So an undo would also bring their changes, and counts as a new version if one has
+//! changed since the cluster has closed.
 
 use jiff::Timestamp;
-use kogge_api::{condition, kind::CLUSTER};
 use kogge_model::{ObjectKey, object};
 use kogge_sync::{fields::entries, gate::Change, ownership::FIELD_MANAGER};
 use serde_json::Value;
 
-use super::{Destination, Place, Writer, inputs};
+use super::{Destination, Writer, inputs};
 use crate::instances::stages;
 
 /// The field managers of works, Kustomizations and releases. On a cluster, their writes have passed the gate.
@@ -25,7 +25,10 @@ impl Destination {
 
     /// Whether an input has changed since the cluster has closed. One that cannot be read counts too.
     async fn has_new_inputs(&self, owner: &Value, writer: Writer<'_>) -> bool {
-        let Some(since) = self.closed_since() else { return false };
+        let Some(since) = self.standing.closed_since else { return false };
+        if self.has_new_artifact(owner, since) {
+            return true;
+        }
         let references = ["/spec/valuesFrom", "/spec/postBuild/substituteFrom"];
         let key = |reference: &Value| {
             let [kind, name] = ["/kind", "/name"].map(|it| object::text(reference, it));
@@ -45,11 +48,14 @@ impl Destination {
         })
     }
 
-    fn closed_since(&self) -> Option<Timestamp> {
-        let Place::Cluster(name) = &self.place else { return None };
-        let cluster = self.hub.cache.value(&CLUSTER.key("", name))?;
-        let frozen =
-            object::condition(&cluster, condition::FROZEN).filter(|it| it["status"] == "True")?;
-        object::text(frozen, "/lastTransitionTime").parse().ok()
+    /// Whether a source that the revision does not pin has followed its branch or its range of versions.
+    fn has_new_artifact(&self, owner: &Value, since: Timestamp) -> bool {
+        stages::unpinned_sources(&self.hub.cache, owner).iter().any(|source| {
+            let (spec, artifact) = (&source["spec"], &source["status"]["artifact"]);
+            let is_fixed = ["commit", "tag", "digest"].iter().any(|it| spec["ref"][it].is_string())
+                && spec["ref"]["semver"].is_null()
+                || spec["version"] == artifact["revision"];
+            !is_fixed && object::text(artifact, "/lastUpdateTime").parse().ok() >= Some(since)
+        })
     }
 }

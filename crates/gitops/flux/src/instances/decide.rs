@@ -115,9 +115,12 @@ fn untaken(seen: &Observed<'_>, cluster: &str) -> Vec<ObjectKey> {
 /// Whether other instances have all data of a cluster's instance, and most of its objects. Unrelated
 /// instances often share a few. An instance that has applied nothing has nothing to lose.
 fn is_succeeded(seen: &Observed<'_>, cluster: &str) -> bool {
-    let left = untaken(seen, cluster);
-    let has_most = 2 * left.len() < entries(&seen.instances[cluster]).len();
-    left.is_empty() || has_most && !left.iter().any(may_have_data)
+    is_taken_over(&untaken(seen, cluster), entries(&seen.instances[cluster]).len())
+}
+
+/// `left` are those of an instance's `total` objects that no other one has.
+pub(crate) fn is_taken_over(left: &[ObjectKey], total: usize) -> bool {
+    left.is_empty() || 2 * left.len() < total && !left.iter().any(may_have_data)
 }
 
 fn entries(instance: &Value) -> &[Value] {

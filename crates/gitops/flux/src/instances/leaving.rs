@@ -64,7 +64,8 @@ fn writer(instance: &Value) -> Option<ObjectKey> {
     Some(HELM_RELEASE.key(label(HELM_RELEASE_NAMESPACE)?, label(HELM_RELEASE_NAME)?))
 }
 
-fn is_dropped(hub: &Context, instance: &Value) -> bool {
+/// Whether the parent of an instance is deleted, or has given up its cluster.
+pub(crate) fn is_dropped(hub: &Context, instance: &Value) -> bool {
     let parent = parent_of(instance).and_then(|it| hub.cache.value(&it));
     let Some((own, parent)) = Instance::of(instance).zip(parent) else { return false };
     let clusters = hub.fleet.clusters();

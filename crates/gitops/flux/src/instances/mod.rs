@@ -29,7 +29,11 @@ use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
 pub use self::manifest::for_cluster;
-pub(crate) use self::{decide::approval, departed::DepartedController, parent::Parents};
+pub(crate) use self::{
+    decide::{approval, is_taken_over},
+    departed::DepartedController,
+    parent::Parents,
+};
 use crate::{context::Context, destination::Place};
 
 /// Whether an object has instances, or is about to get them.

@@ -47,6 +47,16 @@ pub(crate) struct Parents {
     known: Mutex<BTreeSet<ObjectKey>>,
 }
 
+/// A parent after all stages and approvals.
+pub(crate) struct Previewed {
+    /// By cluster.
+    pub instances: BTreeMap<String, Result<Value, String>>,
+    /// The clusters that its policy no longer selects. Their instance may stay until it is taken over.
+    pub given_up: BTreeSet<String>,
+    /// The message about instances that wait for an approval or a policy.
+    pub held: Option<String>,
+}
+
 impl Parents {
     pub fn new(hub: Shared, kind: Kind) -> Self {
         Self { hub, kind, settling: Mutex::default(), known: Mutex::default() }
@@ -179,12 +189,7 @@ impl Parents {
         Ok(())
     }
 
-    /// The instances that a parent has after all stages and approvals, by cluster. Also returns the
-    /// message about those that wait for an approval or a policy.
-    pub fn preview(
-        &self,
-        parent: &Value,
-    ) -> (BTreeMap<String, Result<Value, String>>, Option<String>) {
+    pub fn preview(&self, parent: &Value) -> Previewed {
         let (policy, clusters) =
             (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
         let (policy, instances) = (policy.as_ref(), &self.instances(&ObjectKey::of(parent)));
@@ -204,7 +209,11 @@ impl Parents {
         let selected = clusters.iter().filter(|it| later.clusters.contains(&it.name));
         let all =
             selected.map(|it| (it.name.clone(), self.manifest(parent, (it, None), &mut targets)));
-        (all.collect(), plan.refusal.or(plan.held))
+        Previewed {
+            instances: all.collect(),
+            given_up: dropped.keys().cloned().collect(),
+            held: plan.refusal.or(plan.held),
+        }
     }
 
     pub(super) async fn merge(&self, key: &ObjectKey, patch: &Value) -> Result<Value, Error> {

@@ -191,6 +191,14 @@ pub(crate) fn revisions(cache: &Cache, reader: &Value) -> String {
     source_keys(reader).iter().map(revision).collect::<Vec<_>>().join(", ")
 }
 
+/// The sources of an instance whose newest artifact it reads.
+pub(crate) fn unpinned_sources(cache: &Cache, reader: &Value) -> Vec<Value> {
+    let InstanceStage { sources, .. } = InstanceStage::of(reader).unwrap_or_default();
+    let keys =
+        source_keys(reader).into_iter().filter(|it| !sources.contains_key(&InstanceStage::id(it)));
+    keys.filter_map(|it| cache.value(&it)).collect()
+}
+
 /// Sets or removes the condition `Staged`, after a run that has read these `revisions`.
 pub(crate) fn report(
     conditions: &mut Vec<Condition>,

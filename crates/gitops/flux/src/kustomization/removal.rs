@@ -111,7 +111,7 @@ impl KustomizationController {
         removal::heir(
             &self.hub,
             &owner,
-            &rendered.iter().filter_map(inventory::key).collect(),
+            &rendered.iter().chain(departed).filter_map(inventory::key).collect(),
             since,
         )
     }

@@ -35,12 +35,15 @@ use crate::{
     artifacts::git::Git,
     context::Context,
     destination::Place,
-    instances::is_parent,
+    instances::{is_parent, is_taken_over},
     kustomization::{Obstacle, restore},
 };
 
 /// A plan has a minute, and needs a part of it for its templates.
 const TIME: Duration = Duration::from_secs(40);
+
+const STAYS: &str = "its policy selects no cluster, so its instance stays until another owner takes it over; \
+    the deletions after that are not planned";
 
 type Objects = BTreeMap<ObjectKey, Value>;
 
@@ -90,9 +93,16 @@ impl Preview {
         self.obstacles.extend(found.into_iter().filter(|it| !known.contains(it)));
         let clusters: BTreeSet<String> = before.keys().chain(after.keys()).cloned().collect();
         for cluster in &clusters {
-            let old = sides[0].expand(before.remove(cluster).unwrap_or_default(), None).await;
-            let new = sides[1].expand(after.remove(cluster).unwrap_or_default(), Some(&old)).await;
-            self.add_cluster([old, new], &mut renderer).await;
+            let present = before.remove(cluster).unwrap_or_default();
+            let mut planned = after.remove(cluster).unwrap_or_default();
+            let is_given_up_now = |key: &ObjectKey, owner: &mut Owner| {
+                owner.is_given_up && present.get(key).is_some_and(|it| !it.is_given_up)
+            };
+            let given_up =
+                planned.extract_if(.., is_given_up_now).map(|(_, it)| it.origin).collect();
+            let old = sides[0].expand(present, None).await;
+            let new = sides[1].expand(planned, Some(&old)).await;
+            self.add_cluster([old, new], given_up, &mut renderer).await;
         }
     }
 
@@ -129,7 +139,13 @@ impl Preview {
         }
     }
 
-    async fn add_cluster(&mut self, mut both: [Expanded; 2], renderer: &mut Renderer<'_>) {
+    /// `given_up` has the parents whose instance stays, unless the planned owners take it over.
+    async fn add_cluster(
+        &mut self,
+        mut both: [Expanded; 2],
+        mut given_up: Vec<Origin>,
+        renderer: &mut Renderer<'_>,
+    ) {
         let owners = both.iter().flat_map(|it| &it.owners);
         let owners: BTreeMap<ObjectKey, Origin> =
             owners.map(|it| (it.0.clone(), it.1.origin.clone())).collect();
@@ -153,6 +169,14 @@ impl Preview {
             }
         }
         let [mut old, mut new] = both;
+        given_up.retain(|Origin { root, .. }| {
+            let own: Vec<_> =
+                old.objects.iter().filter(|(_, (origin, _))| origin.root == *root).collect();
+            let left = own.iter().map(|it| it.0.clone()).filter(|it| !new.objects.contains_key(it));
+            !is_taken_over(&left.collect::<Vec<_>>(), own.len())
+        });
+        let stays = |it: &Origin| (it.clone(), Obstacle::Waits(STAYS.to_owned()));
+        self.obstacles.extend(given_up.iter().map(stays));
         let keys: BTreeSet<ObjectKey> =
             old.objects.keys().chain(new.objects.keys()).cloned().collect();
         for key in keys {
@@ -161,7 +185,7 @@ impl Preview {
             let Some(origin) = origins().next_back().cloned() else { continue };
             let is_unknown = origins().any(|it| unknown.contains(&it.owner));
             let versions = [before, after].map(|it| it.map(|found| found.1));
-            let stays = matches!(&versions, [Some(it), None] if is_kept(it, &origin, [&new, &old]));
+            let stays = matches!(&versions, [Some(it), None] if given_up.iter().any(|it| it.root == origin.root) || is_kept(it, &origin, [&new, &old]));
             if !is_unknown && !stays && versions[0] != versions[1] {
                 self.differences.push(Difference { origin, key, versions });
             }

@@ -37,6 +37,8 @@ pub(super) struct Owner {
     /// The instances through which the root has written this one.
     writers: Vec<ObjectKey>,
     pub failure: Option<Obstacle>,
+    /// Its policy selects no cluster, so it stays only while no other owner has its objects.
+    pub is_given_up: bool,
 }
 
 #[derive(Default)]
@@ -82,9 +84,9 @@ impl Side {
                 root: key.clone(),
                 cluster: cluster.to_owned(),
             };
-            let (instances, held) = Parents::new(self.hub.clone(), kind).preview(&parent);
-            waiting.extend(held.map(|it| (origin(""), Obstacle::Waits(it))));
-            for (cluster, manifest) in instances {
+            let previewed = Parents::new(self.hub.clone(), kind).preview(&parent);
+            waiting.extend(previewed.held.map(|it| (origin(""), Obstacle::Waits(it))));
+            for (cluster, manifest) in previewed.instances {
                 let failure = match &manifest {
                     // Each version of the parent gets a message of its own.
                     _ if has_secrets(&parent) => Some(Obstacle::Waits(format!(
@@ -96,7 +98,9 @@ impl Side {
                 };
                 let on_hub = kind.key(&key.namespace, &Instance::name_on_hub(&key.name, &cluster));
                 let (manifest, writers) = (manifest.unwrap_or_default(), Vec::new());
-                let owner = Owner { manifest, origin: origin(&cluster), writers, failure };
+                let is_given_up = previewed.given_up.contains(&cluster);
+                let owner =
+                    Owner { manifest, origin: origin(&cluster), writers, failure, is_given_up };
                 roots.entry(cluster).or_default().insert(on_hub, owner);
             }
         }
@@ -187,7 +191,13 @@ fn add_result(all: &mut Expanded, writer: &ObjectKey, objects: Vec<Value>) -> Ve
             let (origin, writers) = (Origin { owner, ..origin.clone() }, writers.clone());
             all.owners.insert(
                 key.clone(),
-                Owner { manifest: manifest.clone(), origin, writers, failure: None },
+                Owner {
+                    manifest: manifest.clone(),
+                    origin,
+                    writers,
+                    failure: None,
+                    is_given_up: false,
+                },
             );
             new.push(key.clone());
         }

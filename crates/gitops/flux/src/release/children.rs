@@ -26,6 +26,7 @@ use super::{
 };
 use crate::{
     instances::{children::make_instances, departed, leaving::yields},
+    removal::record_return,
     rules::ownership::release_of,
 };
 
@@ -83,7 +84,10 @@ pub(super) async fn write(
     let mut written = Vec::new();
     for (resource, child) in prepare(subject, carried).await.map_err(refused)? {
         let applied = to.hub.client.apply(&resource, &child, APPLY).await;
-        applied.map_err(|it| refused(without_values_of(&child, it.chain())))?;
+        let live = applied.map_err(|it| refused(without_values_of(&child, it.chain())))?;
+        if !before.contains(&entry(&child)) {
+            record_return(&to.hub, &live).await?;
+        }
         written.push(entry(&child));
     }
     for old in before.iter().filter(|old| written.iter().all(|it| it.id != old.id)) {

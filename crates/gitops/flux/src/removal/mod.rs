@@ -19,14 +19,16 @@ use jiff::Timestamp;
 use kogge_api::{
     condition,
     flux::{INSTANCE_PRESERVED, Instance},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
+use kogge_client::Error;
 use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
 use kogge_sync::{
     gate::{Wait, holds_data},
     inventory::Id,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(crate) use self::ending::ending;
 use self::successors::Search;
@@ -38,19 +40,36 @@ use crate::{
     rules::ownership::named,
 };
 
+/// The value of [`INSTANCE_PRESERVED`] for a deleted owner that its writer has again.
+const RETURNS: &str = "returns";
 /// An owner that is broken for good must not keep others from pruning.
 const LONGEST_PRUNE_WAIT: Duration = Duration::from_hours(1);
 
 /// Whether a deleted Kustomization or HelmRelease leaves its objects running.
 pub(crate) fn keeps_objects(hub: &Context, owner: &Value) -> bool {
+    let parent = leaving::parent_of(owner).and_then(|it| hub.cache.value(&it));
+    let parent = parent.filter(|it| !object::is_deleting(it));
+    let created = |it: &Value| time(it, "/metadata/creationTimestamp");
+    let has_new_parent = parent.as_ref().is_some_and(|it| created(it) > created(owner));
+    let mark = object::annotation(owner, INSTANCE_PRESERVED);
+    // After the revert of a rename, the successor is a new object with this very name.
+    let returns = mark == Some(RETURNS) || has_new_parent && !leaving::is_dropped(hub, owner);
     // A policy preserves the objects only at the deletion of the parent.
-    let has_parent = || {
-        let parent = leaving::parent_of(owner).and_then(|it| hub.cache.value(&it));
-        let created = |it: &Value| time(it, "/metadata/creationTimestamp");
-        parent.is_some_and(|it| !object::is_deleting(&it) && created(&it) <= created(owner))
-    };
-    owner["spec"]["suspend"] == true
-        || object::annotation(owner, INSTANCE_PRESERVED) == Some("true") && !has_parent()
+    let is_preserved = mark == Some("true") && (parent.is_none() || has_new_parent);
+    owner["spec"]["suspend"] == true || is_preserved || returns && !is_approved(owner)
+}
+
+/// Call it for an object that has come back into a directory or a chart. If it is an owner whose
+/// removal has not ended, that leaves its objects to the one that is created next.
+pub(crate) async fn record_return(hub: &Context, live: &Value) -> Result<(), Error> {
+    let key = ObjectKey::of(live);
+    let kind = [KUSTOMIZATION, HELM_RELEASE].into_iter().find(|it| it.matches(&key));
+    let Some(kind) = kind.filter(|_| object::is_deleting(live)) else { return Ok(()) };
+    let patch = json!({"metadata": {"annotations": {INSTANCE_PRESERVED: RETURNS}}});
+    let written =
+        hub.client.merge(&kind.resource(), &key.namespace, &key.name, None, &patch).await?;
+    hub.revisions.reached(&written).await;
+    Ok(())
 }
 
 /// Returns the wait of a deleted owner before it removes anything.
@@ -89,11 +108,11 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
 }
 
 /// The owner to which data that has left a directory or a chart may have moved. `since` is the
-/// start of this wait, and `rendered` has the owner's present objects.
+/// start of this wait, and `own` has the owner's present and departed objects.
 pub(crate) fn heir(
     hub: &Context,
     owner: &Value,
-    rendered: &BTreeSet<ObjectKey>,
+    own: &BTreeSet<ObjectKey>,
     since: Timestamp,
 ) -> Option<ObjectKey> {
     let cluster = Instance::of(owner).map(|it| it.cluster);
@@ -105,7 +124,7 @@ pub(crate) fn heir(
     // A renamed instance in the result runs only after the prune of the old one, which then waits for
     // it. An owner with a conflict waits for the prune too.
     let may_be_heir = |other: &&Value| {
-        !rendered.contains(&ObjectKey::of(other)) && ready_reason(other) != reason::OBJECT_CONFLICT
+        !own.contains(&ObjectKey::of(other)) && ready_reason(other) != reason::OBJECT_CONFLICT
     };
     let neighbours = neighbours(hub, owner);
     search.awaited(neighbours.iter().filter(may_be_heir)).map(|it| ObjectKey::of(&it))

@@ -104,7 +104,7 @@ impl Life {
             replicas: self.replicas.clone(),
             binding,
             peers: Arc::default(),
-            closed: std::collections::BTreeMap::new(),
+            closed: BTreeMap::new(),
         }
     }
 

@@ -103,6 +103,10 @@ impl WorksController {
             dependencies: &|it| self.dependencies_of_written(it),
             dependent_overrides: &dependent_overrides.unwrap_or_default(),
             has_copy: &|cluster| has_copy(&stored, cluster),
+            is_older_than_freeze: &|cluster| {
+                let created = template.map(|it| object::text(it, "/metadata/creationTimestamp"));
+                created.and_then(|it| it.parse().ok()) < self.hub.standing(cluster).closed_since
+            },
             quota_refusal: &|it| admitted::refusal(capacity.as_ref()?, it, binding),
             reads_waiting_object: &|cluster| {
                 let needed = template.and_then(|it| interpreters::dependencies(&self.hub, it).ok());

@@ -39,6 +39,7 @@ use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
 use crate::{
     context::Shared,
     destination::{Admitted, Destination},
+    removal::record_return,
 };
 
 const OWNER: Owner = Owner {
@@ -331,6 +332,13 @@ impl Applier<'_> {
             }
         }
         if self.to.is_on_hub(key) {
+            if object::is_deleting(&live)
+                && !inventory::entries(self.kustomization).contains(&entry(&live))
+            {
+                record_return(self.hub, &live)
+                    .await
+                    .map_err(|it| refused(&item.place, &item.value, &it))?;
+            }
             done.written = done.written.max(object::resource_version(&live).parse().unwrap_or(0));
         }
         self.record_change(item, old.as_ref(), &live);

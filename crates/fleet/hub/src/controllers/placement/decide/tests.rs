@@ -27,7 +27,7 @@ fn seen(binding: Option<Value>) -> Observed {
         replicas: Replicas::default(),
         binding: binding.map(typed),
         peers: Arc::default(),
-        closed: std::collections::BTreeMap::new(),
+        closed: BTreeMap::new(),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Asks the gate of a cluster for a client that writes.
 
+use jiff::Timestamp;
 use kogge_api::condition;
 use kogge_client::Client;
 use kogge_model::ObjectKey;
@@ -18,6 +19,10 @@ impl Destination {
     pub fn admit(&self, request: impl Into<Request>) -> Result<Admitted, Wait> {
         let pass = gate::decide(&self.standing, request)?;
         Ok(Admitted { to: self.clone(), pass })
+    }
+
+    pub fn closed_since(&self) -> Option<Timestamp> {
+        self.standing.closed_since
     }
 
     /// Whether a change would still pass, with the present facts of the cluster.

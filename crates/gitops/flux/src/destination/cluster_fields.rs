@@ -1,7 +1,10 @@
 //! Leaves a cluster its own fields when an instance is upgraded. See [`kogge_sync::cluster_fields`].
 
 use kogge_model::{ObjectKey, Resource};
-use kogge_sync::cluster_fields::{scale_target, spare};
+use kogge_sync::{
+    cluster_fields::{scale_target, spare},
+    fields::{entries, owns},
+};
 use serde_json::Value;
 
 use super::{Destination, Place};
@@ -20,9 +23,9 @@ impl Destination {
         goes: &(dyn Fn(&ObjectKey) -> bool + Sync),
     ) {
         let key = ObjectKey::of(live);
-        let replicas = payload.pointer("/spec/replicas");
+        let replicas = payload.pointer("/spec/replicas").cloned();
         let mut has_autoscaler = false;
-        if replicas.is_some_and(|it| *it != live["spec"]["replicas"]) {
+        if replicas.as_ref().is_some_and(|it| *it != live["spec"]["replicas"]) {
             let scales =
                 |it: &Value| scale_target(it).as_ref() == Some(&key) && !goes(&ObjectKey::of(it));
             // As for the agent, a cluster that shows no autoscalers counts as one without any.
@@ -30,5 +33,14 @@ impl Destination {
             has_autoscaler = all.is_ok_and(|it| it.iter().any(scales));
         }
         spare(payload, live, has_autoscaler);
+        // An apply of the live number would only add an owner to the field.
+        let is_applied = entries(live)
+            .any(|it| it.operation == "Apply" && owns(it.fields, &["f:spec", "f:replicas"]));
+        if !is_applied
+            && payload.pointer("/spec/replicas") != replicas.as_ref()
+            && let Some(spec) = payload["spec"].as_object_mut()
+        {
+            spec.remove("replicas");
+        }
     }
 }

@@ -4,7 +4,7 @@
 //! be [loaded](Destination::load) first, and stay for one attempt. The objects of Flux's kinds that
 //! an instance applies are on the hub, so each key chooses its server.
 //!
-//! Reading order: this file, `open` with `kubeconfig`, `admitted` (the gate) with `undo`, `inputs`,
+//! Reading order: this file, `open` with `kubeconfig`, `admitted` (the gate), `inputs`,
 //! `credentials`, `children`, `repair`, `cluster_fields`, `abandoned`.
 
 mod abandoned;
@@ -16,7 +16,6 @@ pub(crate) mod inputs;
 mod kubeconfig;
 mod open;
 mod repair;
-mod undo;
 
 use std::time::Duration;
 

@@ -18,6 +18,7 @@ mod parent;
 pub mod stages;
 mod status;
 mod triggers;
+mod undo;
 mod write;
 
 use kogge_api::{

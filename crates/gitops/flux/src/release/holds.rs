@@ -110,8 +110,8 @@ impl Renders {
 
     /// Call this at the start of each run.
     pub fn begin(&self, key: &ObjectKey) {
-        locks::lock(&self.0).entry(key.clone()).and_modify(|it| {
-            *it = Found { digests: mem::take(&mut it.digests), ..Found::default() };
+        locks::lock(&self.0).entry(key.clone()).and_modify(|found| {
+            *found = Found { digests: mem::take(&mut found.digests), ..Found::default() };
         });
     }
 
@@ -120,9 +120,9 @@ impl Renders {
     }
 
     pub fn deletes(&self, key: &ObjectKey, object: &ObjectKey) -> bool {
-        let is_same = |it: &ObjectKey| {
-            (&it.kind, &it.name) == (&object.kind, &object.name)
-                && ["", object.namespace.as_str()].contains(&it.namespace.as_str())
+        let is_same = |deleted: &ObjectKey| {
+            (&deleted.kind, &deleted.name) == (&object.kind, &object.name)
+                && ["", object.namespace.as_str()].contains(&deleted.namespace.as_str())
         };
         locks::lock(&self.0).get(key).is_some_and(|it| it.deleted.iter().any(is_same))
     }

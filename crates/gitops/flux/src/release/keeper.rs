@@ -37,7 +37,7 @@ pub(super) struct Keeper {
 
 /// The reason why an object stays.
 enum Stays {
-    WithOtherOwner,
+    ForGood,
     /// It stays only for now. The text is for an Event.
     Left(String),
 }
@@ -115,15 +115,28 @@ impl Keeper {
                 || to.is_child(&key)
                 || others().contains(&Id::of(live).to_string()))
         {
-            return Some(Stays::WithOtherOwner);
+            return Some(Stays::ForGood);
         }
         if is_listed && self.action == Action::Upgrade && holds_data(&key) {
             return self.moves(&key, live);
+        }
+        if is_listed && holds_data(&key) && self.is_older_than_failure(live) {
+            return Some(Stays::ForGood);
         }
         if key.is_definition() && !self.is_uninstall() && is_approved(release) {
             return None;
         }
         to.reason_to_keep(&key, &|it| self.goes(it)).await.map(Stays::Left)
+    }
+
+    /// Whether this run remediates a failed revision, and the object is older than that. That revision may
+    /// have taken the object over from another owner.
+    fn is_older_than_failure(&self, live: &Value) -> bool {
+        let created: Option<Timestamp> =
+            object::text(live, "/metadata/creationTimestamp").parse().ok();
+        let failed = self.subject.it.status.history.first();
+        matches!(self.action, Action::Rollback(_) | Action::UninstallFailed)
+            && failed.is_none_or(|it| created < Some(it.last_deployed))
     }
 
     /// Data that has left the chart may be on its way to another owner, or may have arrived there.
@@ -134,7 +147,7 @@ impl Keeper {
         }
         let is_taken = rivals::is_taken(&self.subject, live)
             || rivals::objects_of_others(to, me).contains(&Id::of(live).to_string());
-        is_taken.then_some(Stays::WithOtherOwner)
+        is_taken.then_some(Stays::ForGood)
     }
 
     /// Whether this run deletes an object, maybe after its Namespace or its definition.

@@ -133,10 +133,10 @@ pub(crate) fn heir(
 /// The other owners that write to the same place.
 fn neighbours(hub: &Context, owner: &Value) -> Vec<Value> {
     let mut all = leaving::owners_at(hub, &Place::of(owner));
-    all.retain(|it| {
-        object::uid(it) != object::uid(owner)
-            && !is_parent(hub, it)
-            && !hub.is_left_to_clusters(&ObjectKey::of(it))
+    all.retain(|other| {
+        object::uid(other) != object::uid(owner)
+            && !is_parent(hub, other)
+            && !hub.is_left_to_clusters(&ObjectKey::of(other))
     });
     all
 }

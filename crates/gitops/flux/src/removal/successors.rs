@@ -22,7 +22,7 @@ use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{ready_reason, releases, time};
+use super::{LONGEST_PRUNE_WAIT, ready_reason, releases, time};
 use crate::{
     context::Context,
     instances::{is_parent, key_on, leaving, stages},
@@ -64,9 +64,15 @@ impl Search<'_> {
     }
 
     fn awaits_instance(&self, other: &Value) -> bool {
+        let is_suspended = other["spec"]["suspend"] == true;
+        // The hub has the owners of all tenants, and a user waits for their deletion.
+        if self.cluster.is_none() && (is_suspended || home(other) != home(self.owner)) {
+            return false;
+        }
         // The cluster has just opened. A suspended instance only keeps its last reason.
-        let is_due =
-            ready_reason(other) == reason::WAITING_FOR_WINDOW && other["spec"]["suspend"] != true;
+        let is_due = self.cluster.is_some()
+            && ready_reason(other) == reason::WAITING_FOR_WINDOW
+            && !is_suspended;
         let is_awaited = is_due
             || !has_applied(other) && self.awaits_first_run(other)
             || self.is_catching_up(other)
@@ -148,15 +154,23 @@ impl Search<'_> {
     }
 
     /// Whether the next upgrade of a release may bring the data. Its values are read only then, so a
-    /// release that waits for a dependency counts in any case.
+    /// release of the same team also counts while it waits for a dependency, or has just begun to fail.
     fn may_be_upgraded(&self, other: &Value) -> bool {
-        self.deletes_data
+        let is_candidate = self.deletes_data
             && other["kind"] == HELM_RELEASE.name
             && other["spec"]["suspend"] != true
-            && self.waited < CATCHING_UP
-            && has_applied(other)
-            && (ready_reason(other) == reason::DEPENDENCY_NOT_READY
-                || releases::is_behind(&self.hub.cache, other))
+            && has_applied(other);
+        let Some(ready) = object::condition(other, condition::READY).filter(|_| is_candidate)
+        else {
+            return false;
+        };
+        let is_behind = || self.waited < CATCHING_UP && releases::is_behind(&self.hub.cache, other);
+        if ready["status"] != "False" {
+            return is_behind();
+        }
+        let is_recent = self.since.duration_since(time(ready, "/lastTransitionTime")) <= TOGETHER;
+        home(other) == home(self.owner)
+            && (is_recent && self.waited < LONGEST_PRUNE_WAIT || is_behind())
     }
 
     /// Whether a sound Kustomization has yet to apply the revision of its source.

@@ -31,10 +31,13 @@ pub(super) fn observe(hub: &Context, seen: &Observed) -> BTreeMap<String, String
     seen.clusters.iter().filter(is_given_up).filter_map(with_wait).collect()
 }
 
-/// Adds the closed clusters to a decision, with the replicas that they have.
+/// Adds the closed clusters to a decision, with the replicas that they have. The other clusters get all
+/// replicas, so a closed one is scaled down only to that total.
 pub(super) fn keep(seen: &Observed, decided: &mut Decision) {
     let Some(binding) = seen.binding.as_ref().filter(|_| !seen.closed.is_empty()) else { return };
     let evictions = tasks(Some(binding));
+    let total: u32 =
+        decided.targets.iter().filter_map(|it| it.replicas).fold(0, u32::saturating_add);
     for placed in &binding.spec.clusters {
         let Some(why) = seen.closed.get(&placed.name) else { continue };
         if evictions.iter().all(|it| it.from_cluster != placed.name)
@@ -42,7 +45,10 @@ pub(super) fn keep(seen: &Observed, decided: &mut Decision) {
         {
             decided.omitted.remove(&placed.name);
             decided.message += &format!("; it stays on {}, since {why}", placed.name);
-            decided.targets.push(Target { name: placed.name.clone(), replicas: placed.replicas });
+            decided.targets.push(Target {
+                name: placed.name.clone(),
+                replicas: placed.replicas.map(|it| it.min(total)),
+            });
         }
     }
     decided.targets.sort_by(|a, b| a.name.cmp(&b.name));

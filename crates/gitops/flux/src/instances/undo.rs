@@ -9,8 +9,8 @@ use kogge_model::{ObjectKey, object};
 use kogge_sync::{fields::entries, gate::Change, ownership::FIELD_MANAGER};
 use serde_json::Value;
 
-use super::{Destination, Writer, inputs};
-use crate::instances::stages;
+use super::stages;
+use crate::destination::{Destination, Writer, inputs};
 
 /// The field managers of works, Kustomizations and releases. On a cluster, their writes have passed the gate.
 const ADMITTED: [&str; 3] = [FIELD_MANAGER, crate::kinds::KUSTOMIZATION_MANAGER, "helm"];
@@ -23,9 +23,10 @@ impl Destination {
         self
     }
 
-    /// Whether an input has changed since the cluster has closed. One that cannot be read counts too.
+    /// Whether an input has changed since the cluster has closed. One that is missing or cannot be read
+    /// counts too.
     async fn has_new_inputs(&self, owner: &Value, writer: Writer<'_>) -> bool {
-        let Some(since) = self.standing.closed_since else { return false };
+        let Some(since) = self.closed_since() else { return false };
         if self.has_new_artifact(owner, since) {
             return true;
         }
@@ -39,7 +40,7 @@ impl Destination {
         let found = inputs::read(&self.hub, writer.metadata, writer.account, keys.clone()).await;
         let Ok(found) = found else { return true };
         keys.iter().any(|key| {
-            let Some(input) = found.value(key) else { return false };
+            let Some(input) = found.value(key) else { return true };
             let on_hub = self.hub.cache.value(&inputs::on_hub(writer.metadata, key));
             let is_on_hub = on_hub.is_some_and(|it| object::uid(&it) == object::uid(&input));
             let mut writes =

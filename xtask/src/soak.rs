@@ -68,7 +68,11 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         test::run_tests(test("e2e", "open_pages").env("KOGGE_CHURN_SECONDS", &seconds))?;
     }
     if runs(Check::Histories) {
-        let mut histories = run::cargo(&["test", "--release", "--package", "kogge-rig"]);
+        // The histories run `kogge plan`. One build of both packages gives them the same features.
+        let packages = ["--release", "--package", "kogge", "--package", "kogge-rig"];
+        run::checked(run::cargo(&["build"]).args(packages))?;
+        let mut histories = run::cargo(&["test", "--test", "rig"]);
+        histories.args(packages);
         histories.args(["histories::many", "--", "--nocapture"]);
         test::run_tests(histories.env("KOGGE_HISTORIES", &args.seeds))?;
     }

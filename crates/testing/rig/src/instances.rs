@@ -1,5 +1,9 @@
 //! Manifests for tests of instances. All objects of the hub are in `kogge-system`.
 
+use kogge_model::ObjectKey;
+use kogge_testkit::Api;
+use serde_json::{Value, json};
+
 /// The output format for the reason and the message of the condition `Ready`.
 pub const READY: &str = concat!(
     "jsonpath={.status.conditions[?(@.type=='Ready')].reason}: ",
@@ -92,4 +96,52 @@ pub fn freeze(is_frozen: bool) -> &'static str {
     } else {
         r#"{"spec": {"changes": null}}"#
     }
+}
+
+/// The Deployment `web`, and a webhook with a placeholder for its CA that has the name
+/// of the namespace. Both have the label `version`. The autoscaler raises the one replica of `web` to three.
+/// Without it, `web` has four.
+pub fn with_cluster_fields(namespace: &str, version: u32, has_autoscaler: bool) -> String {
+    let autoscaler = format!(
+        "---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {{name: web, namespace: {namespace}}}
+spec: {{minReplicas: 3, maxReplicas: 4, scaleTargetRef: {{apiVersion: apps/v1, kind: Deployment, name: web}}}}
+"
+    );
+    let replicas = if has_autoscaler { 1 } else { 4 };
+    let objects = format!(
+        "---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: web, namespace: {namespace}, labels: {{version: '{version}'}}}}
+spec:
+  replicas: {replicas}
+  selector: {{matchLabels: {{app: web}}}}
+  template: {{metadata: {{labels: {{app: web}}}}, spec: {{containers: [{{name: web, image: web}}]}}}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {{name: {namespace}, labels: {{version: '{version}'}}}}
+webhooks: [{}]
+",
+        webhook("Cg==")
+    );
+    if has_autoscaler { objects + &autoscaler } else { objects }
+}
+
+/// Gives the webhook of [`with_cluster_fields`] the CA `Q0E=`, as a program and not as kubectl.
+pub fn inject_bundle(cluster: &Api, name: &str) {
+    let key =
+        ObjectKey::new("admissionregistration.k8s.io", "ValidatingWebhookConfiguration", "", name);
+    let patched = cluster.merge(&key, None, &json!({"webhooks": [webhook("Q0E=")]})).unwrap();
+    let writers = patched["metadata"]["managedFields"].to_string().replace("kubectl", "cainjector");
+    let writers: Value = serde_json::from_str(&writers).unwrap();
+    cluster.merge(&key, None, &json!({"metadata": {"managedFields": writers}})).unwrap();
+}
+
+fn webhook(bundle: &str) -> Value {
+    json!({"name": "web.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "clientConfig": {"service": {"name": "web", "namespace": "default"}, "caBundle": bundle}})
 }

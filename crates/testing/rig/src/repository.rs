@@ -41,6 +41,24 @@ impl Repository {
         )
     }
 
+    /// Like [`Self::commit`], on the branch `next`. All later commits go there too.
+    pub fn propose(&self, files: &[(impl AsRef<str>, impl AsRef<str>)]) -> String {
+        self.copy_branch("main", "next");
+        fs::write(self.path().join(".git/HEAD"), "ref: refs/heads/next\n").unwrap();
+        self.commit(files)
+    }
+
+    /// Moves `main` to the commit of `next`.
+    pub fn merge(&self) {
+        self.copy_branch("next", "main");
+    }
+
+    fn copy_branch(&self, from: &str, to: &str) {
+        let git = self.path().join(".git");
+        fs::copy(git.join("refs/heads").join(from), git.join("copy")).unwrap();
+        fs::rename(git.join("copy"), git.join("refs/heads").join(to)).unwrap();
+    }
+
     /// Writes and removes files in one commit, and returns its id. An empty text removes a file.
     pub fn commit(&self, files: &[(impl AsRef<str>, impl AsRef<str>)]) -> String {
         for (path, text) in files {

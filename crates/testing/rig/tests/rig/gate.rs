@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kogge_rig::{
     Repository, Rig,
-    instances::{READY, claim, config_map, definition, freeze, kustomization, namespace, policy},
+    instances::{
+        READY, claim, config_map, definition, freeze, inject_bundle, kustomization, namespace,
+        policy, with_cluster_fields,
+    },
 };
 use kogge_testkit::Api;
 use serde_json::json;
@@ -86,7 +89,12 @@ fn frozen_cluster_gets_repairs_and_no_new_variable() {
     shop.cluster.apply(config_map("kogge-system", "variables", 2));
     shop.rig.pass_seconds(700);
     shop.shows_ready("app.member1", "WaitingForWindow: the new version waits until member1");
-    shop.shows_ready("app", "kogge unfreeze member1 --for 30m");
+    shop.shows_ready("app", "WaitingForWindow: 0 of 1 cluster; member1: the new version waits");
+    assert!(
+        shop.hub
+            .why("kustomization/app", "kogge-system")
+            .contains("kogge unfreeze member1 --for 30m")
+    );
     shop.cluster.patch("configmap settings", r#"{"data": {"value": "by hand"}}"#);
     shop.cluster.shows(VALUE, "<v1>");
 
@@ -171,6 +179,30 @@ fn data_moves_to_a_kustomization_that_the_same_commit_creates() {
 }
 
 #[test]
+fn revert_of_a_broken_rename_deletes_nothing() {
+    for is_nested in [true, false] {
+        let owner = |name: &str, more| {
+            let own = kustomization(name, "shop", "app", more);
+            if is_nested { own } else { policy(name, "", "") + &own }
+        };
+        let shop = Shop::with(&[("fleet", owner("old", "")), ("app", claim("default", "data"))]);
+        if is_nested {
+            shop.add("fleet", "");
+        } else {
+            shop.hub.apply(kustomization("fleet", "shop", "fleet", ""));
+        }
+        shop.shows_ready("old.member1", "ReconciliationSucceeded");
+        let before = shop.uid("pvc data");
+        shop.commit("fleet", &owner("new", "dependsOn: [{name: typo}]"));
+        shop.shows_ready("old.member1", "RemovalWaits");
+        shop.commit("fleet", &owner("old", ""));
+        shop.wait_gone("new.member1");
+        shop.shows_ready("old.member1", "ReconciliationSucceeded");
+        assert_eq!(shop.uid("pvc data"), before);
+    }
+}
+
+#[test]
 fn rename_that_its_policy_has_missed_deletes_nothing() {
     let shop = Shop::with(&[("app", claim("default", "data"))]);
     shop.add("app", "");
@@ -219,6 +251,18 @@ fn operator_outlives_its_dependent_and_a_finalizer_is_reported() {
 }
 
 #[test]
+fn suspended_neighbour_holds_no_removal_for_the_fleet() {
+    let shop = Shop::with(&[("db", claim("default", "data"))]);
+    shop.hub.apply(
+        kustomization("db", "shop", "db", "")
+            + &kustomization("later", "shop", "later", "suspend: true"),
+    );
+    shop.cluster.shows("get pvc data", "data");
+    shop.delete("db");
+    shop.cluster.wait_gone("get pvc data");
+}
+
+#[test]
 fn removal_waits_for_no_dependent_that_stays() {
     let objects = |name| config_map("default", name, 1);
     let shop = Shop::with(&[("base", objects("base")), ("app", objects("app"))]);
@@ -245,7 +289,7 @@ fn definition_with_objects_leaves_git_only_after_an_approval() {
 #[test]
 fn removal_leaves_the_namespace_and_the_definition_of_other_owners_objects() {
     let objects = definition("Database", "size") + &namespace("used") + &namespace("empty");
-    let shop = Shop::with(&[("base", objects + &claim("empty", "own"))]);
+    let mut shop = Shop::with(&[("base", objects + &claim("empty", "own"))]);
     shop.add("base", "");
     shop.cluster.apply(database("", "") + &claim("used", "data"));
     let uids = || ["database orders", "pvc data -n used"].map(|it| shop.uid(it));
@@ -254,6 +298,93 @@ fn removal_leaves_the_namespace_and_the_definition_of_other_owners_objects() {
     shop.wait_gone("base.member1");
     shop.cluster.wait_gone("get namespace empty");
     assert_eq!(uids(), before);
+
+    shop.rig.kill_hub();
+    shop.rig.pass_seconds(100);
+    assert_eq!(["database orders", "pvc data -n used"].map(|it| shop.uid(it)), before);
+    shop.cluster.delete("database orders");
+    shop.cluster.delete("pvc data -n used");
+    shop.cluster.wait_gone("get namespace used");
+    shop.cluster.wait_gone("get crd databases.example.com");
+    shop.cluster
+        .wait_for("get secrets -n kogge-system", "has no record", |it| !it.contains("abandoned"));
+}
+
+#[test]
+fn kept_definition_stays_for_its_next_owner() {
+    let shop = Shop::with(&[("base", definition("Database", "size"))]);
+    shop.add("base", "");
+    shop.cluster.apply(database("", ""));
+    shop.delete("base");
+    shop.wait_gone("base.member1");
+    shop.add("base", "");
+    let before = shop.uid("crd databases.example.com");
+    shop.cluster.delete("database orders");
+    shop.rig.pass_seconds(100);
+    assert_eq!(shop.uid("crd databases.example.com"), before);
+}
+
+#[test]
+fn upgrade_leaves_the_cluster_its_fields() {
+    let shop = Shop::with(&[("app", with_cluster_fields("default", 1, true))]);
+    shop.add("app", "");
+    let replicas = "get deployment web -o jsonpath={.metadata.labels.version}:{.spec.replicas}:{.metadata.generation}";
+    shop.cluster.shows(replicas, "1:3:2");
+    inject_bundle(&shop.cluster, "default");
+    shop.commit("app", &with_cluster_fields("default", 2, true));
+    let bundle = "get validatingwebhookconfiguration default -o jsonpath={.metadata.labels.version}:{.webhooks[0].clientConfig.caBundle}";
+    assert_eq!(shop.cluster.shows(bundle, "2:"), "2:Q0E=");
+    assert_eq!(shop.cluster.shows(replicas, "2:"), "2:3:2");
+
+    shop.commit("app", &with_cluster_fields("default", 3, false));
+    shop.cluster.shows(replicas, "3:4:3");
+}
+
+#[test]
+fn undo_brings_no_variable_that_has_changed_during_a_freeze() {
+    for changes_variable in [false, true] {
+        let settings = |version| config_map("default", "settings", format!("{version}-${{value}}"));
+        let shop = Shop::with(&[("app", settings(1))]);
+        shop.hub.apply(config_map("kogge-system", "variables", "old"));
+        shop.add("app", "postBuild: {substituteFrom: [{kind: ConfigMap, name: variables}]}");
+        shop.hub.apply(
+            "{apiVersion: kogge.dev/v1alpha1, kind: ClusterStagedRollout, metadata: {name: all}, spec: {\
+             resourceSelectors: [{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization}], \
+             stages: [{name: all, soak: 1h}]}}",
+        );
+        shop.rig.pass_seconds(5);
+        shop.commit("app", &settings(2));
+        shop.cluster.shows(VALUE, "<2-old>");
+        shop.hub.patch("cluster member1", freeze(true));
+        shop.rig.pass_seconds(5);
+        if changes_variable {
+            shop.hub.apply(config_map("kogge-system", "variables", "new"));
+        }
+        shop.hub.annotate("clusterstagedrollout all", "kogge.dev/undo-revision=2");
+        shop.rig.pass_seconds(60);
+        assert_eq!(
+            shop.cluster.get(&VALUE[4..]),
+            if changes_variable { "<2-old>" } else { "<1-old>" }
+        );
+    }
+}
+
+#[test]
+fn operator_for_the_fleet_outlives_its_dependent_on_the_cluster() {
+    let operator = definition("Database", "size") + &config_map("default", "operator", 1);
+    let shop = Shop::with(&[("operator", operator), ("db", database("", ""))]);
+    shop.hub.apply(kustomization("operator", "shop", "operator", ""));
+    shop.hub.apply(kustomization("db", "shop", "db", "dependsOn: [{name: operator}]"));
+    shop.cluster.shows("get database orders", "orders");
+    shop.cluster
+        .patch("database orders", r#"{"metadata": {"finalizers": ["example.com/operator"]}}"#);
+    shop.delete("db");
+    shop.delete("operator");
+    shop.rig.pass_seconds(120);
+    shop.shows_ready("db", "RemovalWaits: the removal waits for the end of");
+    shop.cluster.get("configmap operator");
+    shop.cluster.patch("database orders", r#"{"metadata": {"finalizers": null}}"#);
+    shop.cluster.wait_gone("get configmap operator");
 }
 
 #[test]

@@ -2,12 +2,14 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod capacity;
+mod freezes;
 mod gate;
 mod git;
 mod histories;
-mod instance_histories;
+
 mod losses;
 mod maintenance;
+mod mixed_histories;
 mod objects;
 mod rest;
 mod scale;

@@ -5,7 +5,10 @@ use std::thread;
 
 use kogge_rig::{
     Repository,
-    instances::{READY, claim, config_map, definition, freeze, kustomization, policy},
+    instances::{
+        READY, claim, config_map, definition, freeze, inject_bundle, kustomization, policy,
+        with_cluster_fields,
+    },
 };
 use kogge_testkit::{Api, Fleet, kubectl::helm_or_skip};
 
@@ -145,6 +148,104 @@ fn uninstall_leaves_a_definition_in_use(fleet: &Fleet) {
     case.delete("used");
     case.wait_gone("used.member1");
     assert_eq!(case.uid("queue a"), before);
+    case.cluster.delete("queue a -n used");
+    case.cluster.wait_gone("get crd queues.example.com");
+}
+
+/// The next chart has other labels, and its release can run only after the first one.
+fn claim_moves_to_another_chart_and_goes_when_it_leaves_the_last_one(fleet: &Fleet) {
+    let rest = |name| config_map("moving", name, 1);
+    let data = |chart: &str| {
+        claim("moving", "data")
+            .replace("name: data,", &format!("name: data, labels: {{chart: {chart}}},"))
+    };
+    let case = Case::new(
+        fleet,
+        "moving",
+        &[("first", rest("first") + &data("first")), ("next", rest("next"))],
+    );
+    case.hub.apply(policy("first", FIRST, "") + &case.release("first", "first", ""));
+    case.hub.apply(
+        policy("next", FIRST, "") + &case.release("next", "next", "dependsOn: [{name: first}]"),
+    );
+    case.shows_ready("next", "1 of 1");
+    let before = case.uid("pvc data");
+    case.commit(&[("first", rest("first")), ("next", rest("next") + &data("next"))]);
+    case.cluster.shows("get pvc data -n moving -o jsonpath={.metadata.labels.chart}", "next");
+    let leftovers =
+        "get helmrelease first.member1 -n kogge-system -o jsonpath=<{.status.leftovers}>";
+    case.hub.shows(leftovers, "<>");
+    assert_eq!(case.uid("pvc data"), before);
+
+    case.commit(&[("first", rest("first") + &claim("moving", "own"))]);
+    case.cluster.shows("get pvc -n moving", "own");
+    case.commit(&[("first", rest("first"))]);
+    case.cluster.wait_gone("get pvc own -n moving");
+}
+
+/// The first commit of the move cannot be rendered. The second one fails, and is rolled back.
+fn claim_outlives_the_failures_of_its_next_chart(fleet: &Fleet) {
+    let rest = |name| config_map("failing", name, 1);
+    let data = claim("failing", "data");
+    let case =
+        Case::new(fleet, "failing", &[("giver", rest("giver") + &data), ("taker", rest("taker"))]);
+    let taker = case.release("taker", "taker", "dependsOn: [{name: giver}]");
+    let taker =
+        taker.replace("upgrade: {", "upgrade: {remediation: {remediateLastFailure: true}, ");
+    case.hub.apply(policy("giver", FIRST, "") + &case.release("giver", "giver", ""));
+    case.hub.apply(policy("taker", FIRST, "") + &taker);
+    case.shows_ready("taker", "1 of 1");
+    let before = case.uid("pvc data");
+    case.commit(&[
+        ("giver", rest("giver")),
+        ("taker", rest("taker") + &data + "# {{ .Values.a.b }}"),
+    ]);
+    case.shows_ready("taker.member1", "UpgradeFailed");
+    let requested = "helmrelease giver.member1 -n kogge-system";
+    case.hub.annotate(requested, "reconcile.fluxcd.io/requestedAt=now");
+    case.hub
+        .shows(format!("get {requested} -o jsonpath={{.status.lastHandledReconcileAt}}"), "now");
+    assert_eq!(case.uid("pvc data"), before);
+
+    case.commit(&[("taker", rest("taker") + &data + &config_map("missing", "refused", 1))]);
+    case.hub.shows("get helmrelease taker.member1 -n kogge-system -o json", "RollbackSucceeded");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
+#[test]
+fn failed_move_between_charts_deletes_no_data() {
+    play(&[claim_outlives_the_failures_of_its_next_chart]);
+}
+
+fn upgrade_leaves_the_cluster_its_fields(fleet: &Fleet) {
+    let case = Case::new(fleet, "fields", &[("web", with_cluster_fields("fields", 1, true))]);
+    case.hub.apply(policy("fields", FIRST, "") + &case.release("fields", "web", ""));
+    let replicas = "get deployment web -n fields -o jsonpath={.metadata.labels.version}:{.spec.replicas}:{.metadata.generation}";
+    case.cluster.shows(replicas, "1:3:2");
+    inject_bundle(&case.cluster, "fields");
+    case.commit(&[("web", with_cluster_fields("fields", 2, true))]);
+    let bundle = "get validatingwebhookconfiguration fields -o jsonpath={.metadata.labels.version}:{.webhooks[0].clientConfig.caBundle}";
+    assert_eq!(case.cluster.shows(bundle, "2:"), "2:Q0E=");
+    assert_eq!(case.cluster.shows(replicas, "2:"), "2:3:2");
+    case.commit(&[("web", with_cluster_fields("fields", 3, false))]);
+    case.cluster.shows(replicas, "3:4:3");
+}
+
+/// Without its wait, Helm ends at once.
+fn finalizer_is_reported_after_the_uninstall(fleet: &Fleet) {
+    let held = config_map("hanging", "held", 1)
+        .replace("name: held,", "name: held, finalizers: [example.com/held],");
+    let case = Case::new(fleet, "hanging", &[("held", held)]);
+    case.hub.apply(
+        policy("hanging", FIRST, "")
+            + &case.release("hanging", "held", "uninstall: {disableWait: true}"),
+    );
+    case.shows_ready("hanging", "1 of 1");
+    case.delete("hanging");
+    case.cluster.wait_gone("get secret sh.helm.release.v1.held.v1 -n hanging");
+    case.shows_ready("hanging.member1", "which has the finalizer example.com/held");
+    case.cluster.patch("cm held -n hanging", r#"{"metadata": {"finalizers": null}}"#);
+    case.wait_gone("hanging.member1");
 }
 
 fn dependent_is_upgraded_last_and_removed_first(fleet: &Fleet) {
@@ -172,28 +273,41 @@ fn dependent_is_upgraded_last_and_removed_first(fleet: &Fleet) {
     case.delete("app");
     case.cluster.shows("get cm app -n ordered -o json", "deletionTimestamp");
     case.shows_ready("base.member1", "app.member1, which depends on this one");
+    case.shows_ready("app.member1", "which has the finalizer example.com/held");
     case.shows_value("base", "2");
     case.cluster.patch("cm app -n ordered", r#"{"metadata": {"finalizers": null}}"#);
     case.wait_gone("base.member1");
     case.cluster.lacks("cm base -n ordered");
 }
 
-#[test]
-fn renames_and_removals_delete_no_data_of_others() {
+fn play(steps: &[fn(&Fleet)]) {
     let Some(_) = helm_or_skip() else { return };
     let Some(fleet) = Fleet::or_skip(&["--members=1"]) else { return };
-    let steps: [fn(&Fleet); 5] = [
+    thread::scope(|scope| {
+        for step in steps {
+            scope.spawn(|| step(&fleet));
+        }
+    });
+}
+
+#[test]
+fn upgrades_keep_the_data_and_the_fields_of_others() {
+    play(&[
+        claim_moves_to_another_chart_and_goes_when_it_leaves_the_last_one,
+        upgrade_leaves_the_cluster_its_fields,
+    ]);
+}
+
+#[test]
+fn renames_and_removals_delete_no_data_of_others() {
+    play(&[
         renamed_release_keeps_its_volume,
         preserved_release_stays_if_its_policy_goes_first,
         definition_in_use_leaves_a_chart_only_after_an_approval,
         uninstall_leaves_a_definition_in_use,
         dependent_is_upgraded_last_and_removed_first,
-    ];
-    thread::scope(|scope| {
-        for step in &steps {
-            scope.spawn(|| step(&fleet));
-        }
-    });
+        finalizer_is_reported_after_the_uninstall,
+    ]);
 }
 
 /// Labels and freezes concern all instances of a cluster, so this has its own fleet.

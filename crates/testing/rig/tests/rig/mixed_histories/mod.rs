@@ -1,0 +1,177 @@
+//! Seeded histories of the whole product: templates and nested instances from one repository, with
+//! stages, freezes, drains, autoscalers, Jobs and accidents. The checks read only the clusters.
+//!
+//! Most histories play on the rig in virtual time. Fewer play against the binary, where charts take the
+//! place of the instances' directories. A failure prints its seed, and the fewest steps that still
+//! break the promise. A new feature is finished when it is a [`Step`].
+//!
+//! Reading order: this file, `steps`, `world` with `host`, `repository`, `promises` with `census`.
+
+mod census;
+mod host;
+mod promises;
+mod repository;
+mod steps;
+mod world;
+
+use std::{collections::BTreeMap, env, iter, ops::Range, thread};
+
+use kogge_rig::Dice;
+use kogge_testkit::kubectl::helm_or_skip;
+
+use self::{host::Way, promises::Promises, steps::Step, world::World};
+
+/// The seeds of the long tests, as `FIRST..END`.
+const SEEDS: &str = "KOGGE_HISTORIES";
+const STEPS: usize = 14;
+/// So many histories play each kind of step, and put each promise at stake.
+const ENOUGH: usize = 20;
+
+/// The steps, each with the seconds after it.
+type History = Vec<(Step, u64)>;
+
+fn history(seed: u64, way: Way) -> History {
+    let mut dice = Dice(seed);
+    // Approvals and undos need stages, and a change in them.
+    let start = dice.pick(&[&[][..], &[(Step::AddOrRemoveStages, 1), (Step::Commit, 12)]]);
+    let random = iter::repeat_with(|| (Step::any(&mut dice), dice.pick(&[0, 1, 12, 12, 40])));
+    start
+        .iter()
+        .copied()
+        .chain(random)
+        .filter(|(step, _)| way.can_play(*step))
+        .take(STEPS)
+        .collect()
+}
+
+/// Each rig needs its own thread.
+fn play(history: &[(Step, u64)], way: Way) -> Promises {
+    let run = || {
+        let mut world = World::start(way);
+        let mut promises = Promises::new(&world);
+        for (step, seconds) in history {
+            let outcome = world.take(*step);
+            promises.notice(&world, *step, outcome);
+            world.host.pass(*seconds);
+            promises.check(&world);
+            if *seconds >= promises::CALM {
+                promises.check_status(&world);
+            }
+        }
+        for step in world.repairs() {
+            let outcome = world.take(step);
+            promises.notice(&world, step, outcome);
+        }
+        world.settle(|it| promises::faults_at_end(it).is_empty());
+        promises.check(&world);
+        promises.check_status(&world);
+        promises.check_end(&world);
+        promises
+    };
+    thread::scope(|scope| scope.spawn(run).join().unwrap())
+}
+
+/// Leaves out each step without which the history still breaks the promise.
+fn shortest(mut history: History, way: Way, promise: &str) -> History {
+    for at in (0..history.len()).rev() {
+        let mut shorter = history.clone();
+        shorter.remove(at);
+        if play(&shorter, way).broken.contains_key(promise) {
+            history = shorter;
+        }
+    }
+    history
+}
+
+fn check_seeds(seeds: Range<u64>, way: Way) {
+    let mut played = BTreeMap::<_, usize>::new();
+    let mut checked = BTreeMap::<_, usize>::new();
+    for seed in seeds.clone() {
+        let history = history(seed, way);
+        let promises = play(&history, way);
+        if let Some((promise, facts)) = promises.broken.first_key_value() {
+            eprintln!("seed {seed}: {promise}: {facts}\nits steps: {history:?}");
+            panic!("seed {seed}: these steps are enough: {:?}", shortest(history, way, promise));
+        }
+        for kind in promises.played {
+            *played.entry(kind).or_default() += 1;
+        }
+        for (promise, count) in promises.checked {
+            *checked.entry(promise).or_default() += count;
+        }
+    }
+    eprintln!("the seeds {seeds:?} played {played:?}, and checked {checked:?}");
+    if seeds.count() >= ENOUGH {
+        let all = Step::all(0, 0).into_iter().filter(|it| way.can_play(*it));
+        let missing: Vec<_> = all.filter(|it| !played.contains_key(&it.kind())).collect();
+        assert!(missing.is_empty(), "these steps were never played: {missing:?}");
+        assert_eq!(checked.len(), promises::ALL.len(), "a promise was never at stake");
+    }
+}
+
+fn seeds(default: &str) -> Range<u64> {
+    let given = env::var(SEEDS).ok();
+    let (first, end) = given.as_deref().unwrap_or(default).split_once("..").expect("FIRST..END");
+    first.parse().unwrap()..end.parse().unwrap()
+}
+
+#[test]
+fn a_few_keep_the_promises() {
+    check_seeds(0..3, Way::Rig);
+}
+
+#[test]
+fn many_keep_the_promises() {
+    check_seeds(seeds("3..23"), Way::Rig);
+}
+
+#[test]
+fn charts_keep_the_promises() {
+    if helm_or_skip().is_some() {
+        check_seeds(seeds("0..2"), Way::Helm);
+    }
+}
+
+/// The shortest histories that have found a fault.
+#[test]
+fn former_faults_stay_mended() {
+    use Step::{ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw, Rejoin};
+    for history in [
+        // The plan lacked the deletions of a takeover, and an instance that never ran did not go.
+        &[(ChangeLabel(1), 12), (ChangeLabel(0), 0), (ChangeLabel(0), 12)][..],
+        // A drain let a Job into the frozen cluster itself, and its removal deleted a ConfigMap.
+        &[
+            (FreezeOrThaw(0), 0),
+            (Commit, 12),
+            (DrainOrUncordon(0), 40),
+            (CordonOrUncordon(1), 12),
+            (Rejoin(0), 40),
+        ],
+    ] {
+        assert_eq!(play(history, Way::Rig).broken, BTreeMap::new(), "{history:?}");
+    }
+}
+
+/// Does to a cluster what the product must not.
+#[test]
+fn each_check_can_fail() {
+    let mut world = World::start(Way::Rig);
+    let mut promises = Promises::new(&world);
+    let step = Step::FreezeOrThaw(0);
+    let outcome = world.take(step);
+    promises.notice(&world, step, outcome);
+    world.take(Step::StopOrStartAgent(0));
+    let cluster = world.host.cluster(0);
+    cluster.delete("pvc data -n shop --wait=false");
+    cluster.delete("configmap only-v1");
+    cluster.patch("configmap track", r#"{"data": {"version": "7"}}"#);
+    world.places[0] = false;
+    world.host.hub().apply(repository::app(Way::Rig, "copy").concat());
+    world.host.pass(2);
+    promises.check(&world);
+    promises.check_status(&world);
+    promises.check_end(&world);
+    let broken: Vec<_> =
+        promises::ALL.into_iter().filter(|it| promises.broken.contains_key(it)).collect();
+    assert_eq!(broken, promises::ALL);
+}

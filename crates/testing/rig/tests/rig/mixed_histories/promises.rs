@@ -1,0 +1,306 @@
+//! The promises that every history must keep.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_model::{ObjectKey, object};
+use serde_json::Value;
+
+use super::{
+    census::{self, Census},
+    host::CLUSTERS,
+    repository::{Part, TRACKS},
+    steps::{Outcome, Step},
+    world::{State, World},
+};
+
+const STAYS: &str = "an object with an owner or with content keeps its uid";
+const FROZEN: &str = "a frozen cluster gets no new version";
+const PLANNED: &str = "each deletion was in a plan, or a user has asked for it";
+const GREEN: &str = "the hub is not greener than a cluster";
+const ARRIVES: &str = "each change arrives";
+const ALLOWED: &str = "an object runs only where its policy allows it";
+const ENDS: &str = "each removal ends";
+pub const ALL: [&str; 7] = [STAYS, FROZEN, PLANNED, GREEN, ARRIVES, ALLOWED, ENDS];
+
+/// The seconds after which the hub's statuses have followed a step.
+pub const CALM: u64 = 40;
+
+const WEB: &str = "Deployment store/web";
+const CONFIG: &str = "ConfigMap store/config";
+const TRACK: &str = "ConfigMap default/track";
+const TOOL: &str = "PersistentVolumeClaim default/tool";
+
+/// No step asks for the deletion of these objects.
+const LASTING: [&str; 12] = [
+    "Namespace /shop",
+    "PersistentVolumeClaim shop/data",
+    "ConfigMap shop/settings",
+    "ConfigMap default/left",
+    "ConfigMap default/right",
+    "Deployment default/worker",
+    "PersistentVolumeClaim default/cache",
+    "PersistentVolumeClaim default/kept",
+    TRACK,
+    "Namespace /store",
+    "PersistentVolumeClaim store/files",
+    CONFIG,
+];
+
+/// The events that let a change pass a freeze, or that explain a deletion without a plan.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Excuse {
+    Undo,
+    /// A cluster has failed, was drained or has left, so workloads move.
+    Move,
+    /// A plan has omitted a part.
+    Unplanned,
+    /// The agent was away when the freeze began, and gets the templates from that time later.
+    Backlog(usize),
+}
+
+pub struct Promises {
+    first: [Census; 2],
+    last: [Census; 2],
+    /// The objects of each frozen cluster at the start of its freeze.
+    frozen: [Option<Census>; 2],
+    /// The deletions that a plan has named or a user has asked for, and that have not happened yet.
+    expected: Vec<(usize, String)>,
+    excuses: BTreeSet<Excuse>,
+    /// The kinds of the steps.
+    pub played: Vec<String>,
+    /// How often each promise was at stake.
+    pub checked: BTreeMap<&'static str, usize>,
+    /// The facts of the first breach of each promise.
+    pub broken: BTreeMap<&'static str, String>,
+}
+
+fn take_both(world: &World) -> [Census; 2] {
+    [0, 1].map(|at| census::take(&world.host.cluster(at)))
+}
+
+impl Promises {
+    pub fn new(world: &World) -> Self {
+        assert_eq!(faults_at_end(world), [], "the history has no sound start");
+        let first = take_both(world);
+        Self {
+            last: first.clone(),
+            first,
+            frozen: [None, None],
+            expected: Vec::new(),
+            excuses: BTreeSet::new(),
+            played: Vec::new(),
+            checked: BTreeMap::new(),
+            broken: BTreeMap::new(),
+        }
+    }
+
+    fn expect(&mut self, promise: &'static str, holds: bool, facts: impl FnOnce() -> String) {
+        *self.checked.entry(promise).or_default() += 1;
+        if !holds {
+            let after = self.played.len();
+            self.broken
+                .entry(promise)
+                .or_insert_with(|| format!("after {after} steps, {}", facts()));
+        }
+    }
+
+    /// Call it at once after a step.
+    pub fn notice(&mut self, world: &World, step: Step, outcome: Outcome) {
+        if outcome.is_skipped {
+            return;
+        }
+        self.played.push(step.kind());
+        self.expected.extend(outcome.planned);
+        self.excuses.extend(outcome.is_unplanned.then_some(Excuse::Unplanned));
+        match step {
+            Step::Undo => drop(self.excuses.insert(Excuse::Undo)),
+            Step::DrainOrUncordon(_) | Step::StopOrStartAgent(_) | Step::Rejoin(_) => {
+                self.excuses.insert(Excuse::Move);
+            }
+            Step::DeleteOrApplyApp(_) if world.is(State::Deleted("tool")) => {
+                self.expected.extend([0, 1].map(|at| (at, TOOL.to_owned())));
+            }
+            Step::FreezeOrThaw(at) if world.is(State::Frozen(at)) => {
+                self.excuses.extend(world.is(State::Stopped(at)).then_some(Excuse::Backlog(at)));
+                self.frozen[at] = Some(census::take(&world.host.cluster(at)));
+            }
+            _ => {}
+        }
+        for at in (0..CLUSTERS.len()).filter(|it| !world.is(State::Frozen(*it))) {
+            self.frozen[at] = None;
+            self.excuses.remove(&Excuse::Backlog(at));
+        }
+    }
+
+    pub fn check(&mut self, world: &World) {
+        for (at, now) in take_both(world).into_iter().enumerate() {
+            for name in LASTING {
+                let stays = now.get(name).is_some_and(|it| it.uid == self.first[at][name].uid);
+                self.expect(STAYS, stays, || format!("{name} is gone or new on {}", CLUSTERS[at]));
+            }
+            self.check_deletions(at, &now);
+            if let Some(before) = self.frozen[at].clone() {
+                self.check_freeze(at, &before, &now);
+            }
+            self.last[at] = now;
+        }
+    }
+
+    fn check_deletions(&mut self, at: usize, now: &Census) {
+        for (name, before) in self.last[at].clone() {
+            let is_excused = name.starts_with("Pod")
+                || name == WEB && self.excuses.contains(&Excuse::Move)
+                || !self.excuses.is_disjoint(&[Excuse::Undo, Excuse::Unplanned].into());
+            if is_excused || now.get(&name).is_some_and(|it| it.uid == before.uid) {
+                continue;
+            }
+            let found = self.expected.iter().position(|it| *it == (at, name.clone()));
+            let was_expected = found.map(|it| self.expected.remove(it)).is_some();
+            self.expect(PLANNED, was_expected, || {
+                format!("{name} was deleted on {}", CLUSTERS[at])
+            });
+        }
+    }
+
+    fn check_freeze(&mut self, at: usize, before: &Census, now: &Census) {
+        let names: BTreeSet<_> = before.keys().chain(now.keys()).collect();
+        for name in names {
+            let is_template = name.contains(" store/");
+            if is_template && self.excuses.contains(&Excuse::Backlog(at)) {
+                continue;
+            }
+            let (is_undone, moves) =
+                (self.excuses.contains(&Excuse::Undo), self.excuses.contains(&Excuse::Move));
+            let suffix = name.rsplit('-').next().and_then(|it| it.parse::<usize>().ok());
+            let passes = match (before.get(name), now.get(name)) {
+                (Some(old), Some(new)) if is_undone => new.version <= old.version,
+                (Some(old), Some(new)) => {
+                    old == new || name == WEB && moves && old.version == new.version
+                }
+                (None, _) if name.starts_with("Job store/once") => {
+                    suffix <= Some(before[CONFIG].version)
+                }
+                (None, _) if name.starts_with("Job") => false,
+                // Placement adds a cluster with the version from the start of its freeze.
+                (None, _) if name.starts_with("Pod") || name == WEB || is_template && moves => true,
+                (_, None) if name == WEB => moves || is_undone,
+                _ => is_undone,
+            };
+            let facts = || {
+                format!(
+                    "{name} on {} was {:?}, and is {:?}",
+                    CLUSTERS[at],
+                    before.get(name),
+                    now.get(name)
+                )
+            };
+            self.expect(FROZEN, passes, facts);
+        }
+    }
+
+    /// Call it after [`Self::check`] and a quiet time.
+    pub fn check_status(&mut self, world: &World) {
+        let hub = world.host.hub();
+        for (at, cluster) in CLUSTERS.into_iter().enumerate() {
+            let track = TRACKS[world.tracks[at]];
+            let parent =
+                census::owners(&hub).into_iter().find(|it| object::name(it) == track).unwrap();
+            let revision = object::text(&parent, "/status/lastAttemptedRevision");
+            if object::is_true(&parent, "Ready") && revision.contains(&world.head[..12]) {
+                let found = self.last[at].get(TRACK).map(|it| (it.value.clone(), it.version));
+                let holds = found == Some((track.to_owned(), world.content.version));
+                self.expect(GREEN, holds, || {
+                    format!("{track} is ready, and {cluster} has {found:?}")
+                });
+            }
+            let web = hub.find(&ObjectKey::new("apps", "Deployment", "store", "web")).unwrap();
+            let image = object::text(&web, "/spec/template/spec/containers/0/image");
+            let is_served =
+                world.places[at] && !self.excuses.contains(&Excuse::Move) && world.is_rolled_out();
+            if let Some(found) =
+                self.last[at].get(WEB).map(|it| it.version).filter(|_| is_served && is_green(&web))
+            {
+                let facts =
+                    || format!("web is ready with {image}, and {cluster} has version {found}");
+                self.expect(GREEN, image == format!("app:{found}"), facts);
+            }
+        }
+    }
+
+    /// Call it after a quiet time in which all clusters take changes.
+    pub fn check_end(&mut self, world: &World) {
+        let faults = faults_at_end(world);
+        for promise in [ARRIVES, ALLOWED, ENDS] {
+            let fault = faults.iter().find(|it| it.0 == promise);
+            let owners = || world.host.hub().get("kustomizations,helmreleases -n kogge-system");
+            self.expect(promise, fault.is_none(), || format!("{}\n{}", fault.unwrap().1, owners()));
+        }
+    }
+}
+
+/// Whether `kubectl rollout status` would succeed.
+fn is_green(deployment: &Value) -> bool {
+    let number = |path| object::count(deployment, path);
+    number("/metadata/generation") <= number("/status/observedGeneration")
+        && number("/spec/replicas").max(number("/status/replicas"))
+            <= number("/status/updatedReplicas")
+        && number("/status/updatedReplicas") <= number("/status/availableReplicas")
+}
+
+/// The differences between the clusters and the state that users have asked for, each with its promise.
+pub fn faults_at_end(world: &World) -> Vec<(&'static str, String)> {
+    let content = &world.content;
+    let both = take_both(world);
+    let mut faults = Vec::new();
+    for (at, now) in both.iter().enumerate() {
+        let [track, other] = [world.tracks[at], world.tracks[at] ^ 1].map(|it| TRACKS[it]);
+        let mut expect = |promise, name: &str, want: Option<usize>| {
+            let found = now.get(name).map(|it| it.version);
+            let is_left = want.is_none() && name != WEB && world.is(State::Rejoined(at));
+            if found != want && !is_left {
+                faults.push((
+                    promise,
+                    format!(
+                        "{name} on {} has the version {found:?}, and not {want:?}",
+                        CLUSTERS[at]
+                    ),
+                ));
+            }
+        };
+        for name in LASTING {
+            let has_version = [TRACK, CONFIG, "ConfigMap shop/settings"].contains(&name);
+            expect(ARRIVES, name, Some(if has_version { content.version } else { 0 }));
+        }
+        expect(ARRIVES, &format!("ConfigMap default/only-{track}"), Some(0));
+        expect(
+            ARRIVES,
+            "PersistentVolumeClaim default/extra",
+            content.has(Part::Claims).then_some(0),
+        );
+        expect(
+            ARRIVES,
+            "HorizontalPodAutoscaler default/worker",
+            content.has(Part::Autoscaler).then_some(0),
+        );
+        if content.has(Part::Claims) {
+            expect(ARRIVES, "PersistentVolumeClaim store/scratch", Some(0));
+        }
+        if !world.is(State::Deleted("tool")) {
+            expect(ARRIVES, TOOL, Some(0));
+        }
+        expect(ALLOWED, &format!("ConfigMap default/only-{other}"), None);
+        if !world.places[at] {
+            expect(ALLOWED, WEB, None);
+        } else if now.contains_key(WEB) || !both[at ^ 1].contains_key(WEB) {
+            expect(ARRIVES, WEB, Some(content.version));
+        }
+    }
+    // Each cluster has a root with two children, an add-on, and the applications.
+    let apps = ["tool", "kept"].into_iter().filter(|it| !world.is(State::Deleted(it))).count();
+    let owners = census::owners(&world.host.hub());
+    let instances = owners.iter().filter(|it| object::name(it).contains(".member")).count();
+    if instances != 2 * (4 + apps) || owners.iter().any(object::is_deleting) {
+        faults.push((ENDS, format!("the hub has {instances} instances")));
+    }
+    faults
+}

@@ -1,0 +1,95 @@
+//! The actions of users, and the accidents.
+
+use kogge_rig::Dice;
+
+/// The numbers are indexes of directories, files and clusters. Most steps turn a state around.
+#[derive(Clone, Copy, Debug)]
+pub enum Step {
+    /// A new version of the ConfigMaps and of the image, with a Job that migrates to it.
+    Commit,
+    RenameChild(usize),
+    RenameRoot,
+    RenameTemplateOwner(usize),
+    MoveFile(usize),
+    MoveTemplate,
+    AddOrRemoveClaims,
+    AddOrRemoveNamespace,
+    AddOrRemovePodAutoscaler,
+    AddOrRemoveNodeAutoscaler,
+    /// With `true`, the policy is deleted or applied before its parent.
+    DeleteOrApplyApp(bool),
+    DeleteOrApplyPreservedApp(bool),
+    ChangeLabel(usize),
+    /// The policy of the Deployment gives up a cluster, or selects it again.
+    ChangePolicy(usize),
+    RunJob,
+    AddOrRemoveStages,
+    Approve,
+    Undo,
+    FreezeOrThaw(usize),
+    CordonOrUncordon(usize),
+    DrainOrUncordon(usize),
+    /// After ten seconds without its agent, a cluster is dead.
+    StopOrStartAgent(usize),
+    Rejoin(usize),
+    RestartHub,
+    Restore,
+}
+
+impl Step {
+    /// Each kind of step. Some come twice, since the others need them.
+    pub fn all(index: usize, file: usize) -> [Self; 30] {
+        [
+            Self::Commit,
+            Self::Commit,
+            Self::Commit,
+            Self::RenameChild(index),
+            Self::RenameRoot,
+            Self::RenameTemplateOwner(index),
+            Self::MoveFile(file),
+            Self::MoveTemplate,
+            Self::AddOrRemoveClaims,
+            Self::AddOrRemoveNamespace,
+            Self::AddOrRemovePodAutoscaler,
+            Self::AddOrRemoveNodeAutoscaler,
+            Self::DeleteOrApplyApp(index == 0),
+            Self::DeleteOrApplyPreservedApp(index == 0),
+            Self::ChangeLabel(index),
+            Self::ChangePolicy(index),
+            Self::RunJob,
+            Self::AddOrRemoveStages,
+            Self::Approve,
+            Self::Approve,
+            Self::Undo,
+            Self::Undo,
+            Self::FreezeOrThaw(index),
+            Self::FreezeOrThaw(index),
+            Self::CordonOrUncordon(index),
+            Self::DrainOrUncordon(index),
+            Self::StopOrStartAgent(index),
+            Self::Rejoin(index),
+            Self::RestartHub,
+            Self::Restore,
+        ]
+    }
+
+    pub fn any(dice: &mut Dice) -> Self {
+        let all = Self::all(dice.below(2), dice.below(3));
+        dice.pick(&all)
+    }
+
+    pub fn kind(self) -> String {
+        format!("{self:?}").split('(').next().unwrap().to_owned()
+    }
+}
+
+/// The result of a step, for the promises.
+#[derive(Default)]
+pub struct Outcome {
+    /// The step did not fit the state, and was left out.
+    pub is_skipped: bool,
+    /// The deletions that the plan before the step has named: a cluster's index, and an object.
+    pub planned: Vec<(usize, String)>,
+    /// The plan has said that it omits a part, or no plan was possible.
+    pub is_unplanned: bool,
+}

@@ -1,0 +1,383 @@
+//! Takes the steps, and remembers the state that users have asked for.
+
+use kogge_api::{
+    fleet::Cluster,
+    kind::{CLUSTER, CLUSTER_ROLLOUT},
+    read,
+    rollout::{Phase, RolloutRequest, StagedRollout},
+};
+use kogge_model::{ObjectKey, object, well_known::DEAD_AFTER};
+use kogge_plan::{Action, Plan, maintenance};
+use kogge_rig::{
+    Repository,
+    instances::{freeze, kustomization, namespace, policy},
+};
+use serde_json::json;
+
+use super::{
+    census,
+    host::{CLUSTERS, Host, Way},
+    repository::{self, Content, Part, STORES, TRACKS},
+    steps::{Outcome, Step},
+};
+
+/// The rounds of ten seconds in which everything has to arrive at the end.
+const MOST_ROUNDS: usize = 90;
+
+/// A state that a step begins, and that the same step ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    Frozen(usize),
+    Cordoned(usize),
+    Drained(usize),
+    Stopped(usize),
+    Deleted(&'static str),
+    /// The objects of removed instances may have stayed there.
+    Rejoined(usize),
+    Staged,
+    NodesScaled,
+}
+
+pub struct World {
+    pub host: Host,
+    pub way: Way,
+    pub content: Content,
+    /// For each cluster, the index of its label's value in [`TRACKS`].
+    pub tracks: [usize; 2],
+    /// For each cluster, whether the policy of `web` selects it.
+    pub places: [bool; 2],
+    /// The id of the newest commit.
+    pub head: String,
+    states: Vec<State>,
+    repository: Repository,
+    /// The numbers in the names of the owners of `cluster`, and of the [`STORES`].
+    root: usize,
+    stores: [usize; 2],
+    jobs: usize,
+}
+
+impl World {
+    /// Returns when all objects run.
+    pub fn start(way: Way) -> Self {
+        let mut world = Self {
+            host: Host::start(way),
+            way,
+            content: Content::first(),
+            tracks: [0, 1],
+            places: [true; 2],
+            head: String::new(),
+            states: Vec::new(),
+            repository: Repository::with(&[("README", "the fleet")]),
+            root: 0,
+            stores: [0; 2],
+            jobs: 0,
+        };
+        let hub = world.host.hub();
+        world.head = world.repository.commit(&world.files());
+        hub.apply(namespace("store") + &repository::placement(&CLUSTERS));
+        for (at, track) in TRACKS.into_iter().enumerate() {
+            world.describe(at);
+            world.host.cluster(at).patch("nodegroup default", r#"{"spec": {"desiredSize": 2}}"#);
+            let affinity = format!("labelSelector: {{matchLabels: {{track: {track}}}}}");
+            hub.apply(
+                policy(track, &affinity, "") + &repository::owner(way, track, "fleet", track),
+            );
+            hub.apply(world.store_owner(at));
+        }
+        for at in 0..CLUSTERS.len() {
+            world
+                .host
+                .cluster(at)
+                .wait_for("get nodes -o name", "has two", |it| it.lines().count() == 2);
+        }
+        hub.apply(world.root_owner());
+        hub.apply(["tool", "kept"].map(|it| repository::app(way, it).concat()).concat());
+        hub.apply(world.repository.source("kogge-system", "fleet", world.host.interval()));
+        world.settle(|it| super::promises::faults_at_end(it).is_empty());
+        world
+    }
+
+    pub fn is(&self, state: State) -> bool {
+        self.states.contains(&state)
+    }
+
+    /// Returns whether the state begins.
+    fn toggle(&mut self, state: State) -> bool {
+        let begins = !self.is(state);
+        self.states.retain(|it| *it != state);
+        self.states.extend(begins.then_some(state));
+        begins
+    }
+
+    fn files(&self) -> Vec<(String, String)> {
+        self.content
+            .files(self.way, self.repository.source("kogge-system", "apps", self.host.interval()))
+    }
+
+    fn root_owner(&self) -> String {
+        let name = format!("root-{}", self.root);
+        policy(&name, "", "") + &kustomization(&name, "fleet", "cluster", "")
+    }
+
+    fn store_owner(&self, at: usize) -> String {
+        kustomization(&format!("{}-{}", STORES[at], self.stores[at]), "fleet", STORES[at], "")
+    }
+
+    /// Gives a Cluster its label, and its time until it counts as dead.
+    fn describe(&self, at: usize) {
+        let metadata = json!({"labels": {"track": TRACKS[self.tracks[at]]}, "annotations": {DEAD_AFTER: "10s"}});
+        self.host.hub().patch(["cluster", CLUSTERS[at]], json!({"metadata": metadata}));
+    }
+
+    pub fn take(&mut self, step: Step) -> Outcome {
+        match step {
+            Step::Commit => return self.commit(|it| it.version += 1),
+            Step::RenameChild(at) => return self.commit(|it| it.names[at] += 1),
+            Step::MoveFile(file) => return self.commit(|it| it.places[file] ^= 1),
+            Step::MoveTemplate => return self.commit(|it| it.store ^= 1),
+            Step::AddOrRemoveClaims => return self.commit(|it| it.toggle(Part::Claims)),
+            Step::AddOrRemoveNamespace => return self.commit(|it| it.toggle(Part::Namespace)),
+            Step::AddOrRemovePodAutoscaler => return self.commit(|it| it.toggle(Part::Autoscaler)),
+            Step::ChangeLabel(at) => return self.change_label(at),
+            Step::ChangePolicy(at) => return self.change_policy(at),
+            Step::Approve => return self.ask(RolloutRequest::Approve),
+            Step::Undo => return self.ask(RolloutRequest::Undo),
+            Step::Rejoin(at) => return self.rejoin(at),
+            Step::RenameRoot => self.rename_root(),
+            Step::RenameTemplateOwner(at) => self.rename_store_owner(at),
+            Step::DeleteOrApplyApp(is_first) => self.delete_or_apply("tool", is_first),
+            Step::DeleteOrApplyPreservedApp(is_first) => self.delete_or_apply("kept", is_first),
+            Step::RunJob => self.run_job(),
+            Step::AddOrRemoveStages => self.add_or_remove(State::Staged),
+            Step::AddOrRemoveNodeAutoscaler => self.add_or_remove(State::NodesScaled),
+            Step::FreezeOrThaw(at) => self.freeze_or_thaw(at),
+            Step::CordonOrUncordon(at) => self.maintain(at, State::Cordoned(at)),
+            Step::DrainOrUncordon(at) => self.maintain(at, State::Drained(at)),
+            Step::StopOrStartAgent(at) => {
+                let stops = self.toggle(State::Stopped(at));
+                self.host.set_agent(at, !stops);
+            }
+            Step::RestartHub => self.host.restart_hub(),
+            Step::Restore => {
+                let rig = self.host.rig();
+                rig.recover(rig.copy_store());
+                rig.pass_seconds(20);
+                rig.end_recovery();
+            }
+        }
+        Outcome::default()
+    }
+
+    /// Plans a branch, and merges it.
+    fn commit(&mut self, change: impl FnOnce(&mut Content)) -> Outcome {
+        change(&mut self.content);
+        self.head = self.repository.propose(&self.files());
+        let outcome = self.plan("--from next");
+        self.repository.merge();
+        outcome
+    }
+
+    fn plan_file(&self, manifests: &str) -> Outcome {
+        let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
+        std::fs::write(&file, manifests).unwrap();
+        self.plan(&format!("--field-manager histories -f {}", file.path().display()))
+    }
+
+    fn plan(&self, arguments: &str) -> Outcome {
+        let printed = self.host.hub().kogge(format!("plan {arguments} -o json"));
+        let Ok(plan) = serde_json::from_str::<Plan>(&printed.out) else {
+            assert!(printed.err.contains("try again"), "{}", printed.err);
+            return Outcome { is_unplanned: true, ..Outcome::default() };
+        };
+        let mut planned = Vec::new();
+        for equal in &plan.clusters {
+            for change in equal.changes.iter().filter(|it| it.action == Action::Delete) {
+                let clusters = (0..CLUSTERS.len())
+                    .filter(|at| equal.names.iter().any(|it| it == CLUSTERS[*at]));
+                planned.extend(clusters.map(|at| (at, census::name(&change.object))));
+            }
+        }
+        let omits = plan.warnings.iter().any(|it| it.message.contains("not planned"));
+        Outcome { planned, is_unplanned: omits || !plan.errors.is_empty(), is_skipped: false }
+    }
+
+    fn change_label(&mut self, at: usize) -> Outcome {
+        self.tracks[at] ^= 1;
+        let metadata = json!({"name": CLUSTERS[at], "labels": {"track": TRACKS[self.tracks[at]]}});
+        let cluster = json!({"apiVersion": CLUSTER.api_version(), "kind": CLUSTER.name, "metadata": metadata});
+        let outcome = self.plan_file(&cluster.to_string());
+        self.describe(at);
+        outcome
+    }
+
+    fn change_policy(&mut self, at: usize) -> Outcome {
+        self.places[at] ^= true;
+        self.places[at ^ 1] |= !self.places[at];
+        let names: Vec<_> =
+            CLUSTERS.into_iter().zip(self.places).filter(|it| it.1).map(|it| it.0).collect();
+        let outcome = self.plan_file(&repository::placement(&names));
+        self.host.hub().apply(repository::placement(&names));
+        outcome
+    }
+
+    fn rename_root(&mut self) {
+        let old = format!("root-{}", self.root);
+        self.root += 1;
+        let hub = self.host.hub();
+        hub.apply(self.root_owner());
+        hub.delete(format!("clusterpropagationpolicy {old} --wait=false"));
+        hub.delete(format!("kustomization {old} -n kogge-system --wait=false"));
+    }
+
+    fn rename_store_owner(&mut self, at: usize) {
+        let old = format!("{}-{}", STORES[at], self.stores[at]);
+        self.stores[at] += 1;
+        self.host.hub().apply(self.store_owner(at));
+        self.host.hub().delete(format!("kustomization {old} -n kogge-system --wait=false"));
+    }
+
+    fn delete_or_apply(&mut self, name: &'static str, is_policy_first: bool) {
+        let deletes = self.toggle(State::Deleted(name));
+        let kind = if self.way == Way::Rig { "kustomization" } else { "helmrelease" };
+        let manifests = repository::app(self.way, name);
+        let mut objects: Vec<_> =
+            ["clusterpropagationpolicy", kind].into_iter().zip(manifests).collect();
+        objects.rotate_left(usize::from(!is_policy_first));
+        let hub = self.host.hub();
+        for (kind, manifest) in objects {
+            if deletes {
+                hub.delete(format!("{kind} {name} -n kogge-system"));
+            } else {
+                hub.apply(manifest);
+            }
+        }
+        // A parent has to see its policy once.
+        self.host.pass(if deletes { 0 } else { 6 });
+    }
+
+    /// The name of the Job has the version of the ConfigMap that its author has seen.
+    fn run_job(&mut self) {
+        self.jobs += 1;
+        let hub = self.host.hub();
+        let version = hub.get("configmap config -n store -o jsonpath={.data.value}");
+        hub.apply(repository::job(&format!("once{}-{version}", self.jobs)));
+    }
+
+    fn add_or_remove(&mut self, state: State) {
+        let (manifest, name) = match state {
+            State::Staged => (repository::STAGES, "clusterstagedrollout all"),
+            _ => (repository::NODE_AUTOSCALER, "clusterautoscaler nodes"),
+        };
+        if self.toggle(state) {
+            self.host.hub().apply(manifest);
+        } else {
+            self.host.hub().delete(format!("{name} --wait=false"));
+        }
+    }
+
+    fn ask(&self, request: RolloutRequest) -> Outcome {
+        let key = CLUSTER_ROLLOUT.key("", "all");
+        let status =
+            self.host.hub().find(&key).map(|it| read::<StagedRollout>(&it).unwrap().status);
+        let Some(status) = status.filter(|it| request.refusal(it).is_none()) else {
+            return Outcome { is_skipped: true, ..Outcome::default() };
+        };
+        let patch =
+            json!({"metadata": {"annotations": {request.annotation(): request.value(&status)}}});
+        self.host.hub().merge(&key, None, &patch).unwrap();
+        Outcome::default()
+    }
+
+    /// Whether all stages have the newest revision.
+    pub fn is_rolled_out(&self) -> bool {
+        let rollout = self.host.hub().find(&CLUSTER_ROLLOUT.key("", "all"));
+        rollout.is_none_or(|it| read::<StagedRollout>(&it).unwrap().status.phase == Phase::Complete)
+    }
+
+    /// The changes that have begun may end first.
+    fn freeze_or_thaw(&mut self, at: usize) {
+        let is_frozen = self.toggle(State::Frozen(at));
+        let hub = self.host.hub();
+        hub.patch(["cluster", CLUSTERS[at]], freeze(is_frozen));
+        if is_frozen {
+            self.host.pass(6);
+            hub.wait_for("get helmreleases -A -o json", "runs no Helm", |it| {
+                !it.contains("Running '")
+            });
+        }
+    }
+
+    fn maintain(&mut self, at: usize, state: State) {
+        self.toggle(state);
+        let step = if self.is(State::Drained(at)) {
+            maintenance::Step::Drain { is_forced: false }
+        } else if self.is(State::Cordoned(at)) {
+            maintenance::Step::Cordon
+        } else {
+            maintenance::Step::Uncordon
+        };
+        let key = CLUSTER.key("", CLUSTERS[at]);
+        let stored: Cluster = read(&self.host.hub().find(&key).unwrap()).unwrap();
+        let taints = step.taints(maintenance::Step::Uncordon.taints(stored.spec.taints));
+        self.host.hub().merge(&key, None, &json!({"spec": {"taints": taints}})).unwrap();
+    }
+
+    /// The new Cluster has no freeze and no taint.
+    fn rejoin(&mut self, at: usize) -> Outcome {
+        if self.is(State::Stopped(at)) {
+            return Outcome { is_skipped: true, ..Outcome::default() };
+        }
+        self.states.retain(|it| {
+            ![State::Frozen(at), State::Cordoned(at), State::Drained(at)].contains(it)
+        });
+        self.states.push(State::Rejoined(at));
+        let rig = self.host.rig();
+        rig.unjoin(CLUSTERS[at]);
+        rig.pass_seconds(3);
+        rig.join(CLUSTERS[at]);
+        self.describe(at);
+        Outcome::default()
+    }
+
+    /// The steps after which all clusters take all changes.
+    pub fn repairs(&self) -> Vec<Step> {
+        let repair = |state: &State| match *state {
+            State::Frozen(at) => Some(Step::FreezeOrThaw(at)),
+            State::Cordoned(at) => Some(Step::CordonOrUncordon(at)),
+            State::Drained(at) => Some(Step::DrainOrUncordon(at)),
+            State::Stopped(at) => Some(Step::StopOrStartAgent(at)),
+            State::Staged => Some(Step::AddOrRemoveStages),
+            State::Deleted(_) | State::Rejoined(_) | State::NodesScaled => None,
+        };
+        self.states.iter().filter_map(repair).collect()
+    }
+
+    /// Waits until `is_done` has held twice in a row, or for a long time.
+    pub fn settle(&self, is_done: impl Fn(&Self) -> bool) {
+        let mut was_done = false;
+        for _ in 0..MOST_ROUNDS {
+            self.host.pass(10);
+            self.approve_holds();
+            let is_done = is_done(self);
+            if was_done && is_done {
+                return;
+            }
+            was_done = is_done;
+        }
+    }
+
+    /// After a change of its cluster's labels, an instance holds the prune of data or of a renamed
+    /// child. An approval deletes nothing that the promises protect.
+    fn approve_holds(&self) {
+        for owner in census::owners(&self.host.hub()) {
+            let is_held =
+                object::condition(&owner, "Ready").is_some_and(|it| it["reason"] == "PruneHeld");
+            // The add-on must move without an approval.
+            if is_held && !TRACKS.iter().any(|it| object::name(&owner).starts_with(it)) {
+                let patch =
+                    json!({"metadata": {"annotations": {"kogge.dev/approve-deletions": "true"}}});
+                drop(self.host.hub().merge(&ObjectKey::of(&owner), None, &patch));
+            }
+        }
+    }
+}

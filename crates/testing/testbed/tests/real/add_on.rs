@@ -59,3 +59,82 @@ fn wait_for_refusal(fleet: &Fleet, cluster: &str) -> Result<()> {
     let create = format!("exec 2>&1; set +e\n{gate}\ntrue");
     wait_for(&format!("{cluster} has no gates"), || fleet.on(cluster, &create))
 }
+
+const NOTES: &str = "
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: notes}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: notes}
+spec:
+  selector: {matchLabels: {app: notes}}
+  template:
+    metadata: {labels: {app: notes}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      volumes: [{name: notes, persistentVolumeClaim: {claimName: notes}}]
+      containers:
+      - {name: notes, image: 'busybox:1', command: [sleep, '3600'], volumeMounts: [{name: notes, mountPath: /notes}]}";
+
+/// The HelmRelease `$NAME` for the release `notes` on `$CLUSTER`.
+const NOTES_RELEASE: &str = "
+apiVersion: source.toolkit.fluxcd.io/v1
+kind: GitRepository
+metadata: {name: notes, namespace: kogge-system}
+spec: {url: $URL, interval: 1h, ref: {branch: main}}
+---
+apiVersion: policy.karmada.io/v1alpha1
+kind: ClusterPropagationPolicy
+metadata: {name: $NAME}
+spec:
+  resourceSelectors: [{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: $NAME}]
+  placement: {clusterAffinity: {clusterNames: [$CLUSTER]}}
+---
+apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: $NAME, namespace: kogge-system}
+spec:
+  interval: 1h
+  releaseName: notes
+  targetNamespace: default
+  storageNamespace: default
+  chart: {spec: {chart: ./notes, sourceRef: {kind: GitRepository, name: notes}}}";
+
+/// Writes a file into the volume of a release, renames its HelmRelease, and reads the file in a new pod.
+pub fn rename(fleet: &Fleet, cluster: &str) -> Result<()> {
+    let (folder, url) = fleet.testbed.site.repository("notes");
+    std::fs::create_dir_all(folder.join("notes/templates"))?;
+    std::fs::write(
+        folder.join("notes/Chart.yaml"),
+        "{apiVersion: v2, name: notes, version: 1.0.0}",
+    )?;
+    std::fs::write(folder.join("notes/templates/all.yaml"), NOTES)?;
+    fleet.hub(&format!(
+        "cd '{}' && git init -qb main && git add .
+        git -c user.name=test -c user.email=test@example.com commit -qm chart",
+        folder.display()
+    ))?;
+    let release = NOTES_RELEASE.replace("$URL", &url).replace("$CLUSTER", cluster);
+    let wait_ready = |name: &str| {
+        let ready = format!(
+            "kubectl -n kogge-system wait helmrelease/{name} --for=condition=Ready --timeout=20s"
+        );
+        wait("the release is ready", || fleet.hub(&ready))
+    };
+    fleet.apply(&release.replace("$NAME", "old"))?;
+    wait_ready("old")?;
+    fleet.on(cluster, "kubectl exec deploy/notes -- sh -c 'echo precious > /notes/file'")?;
+
+    fleet.apply(&release.replace("$NAME", "new"))?;
+    fleet.hub("kubectl -n kogge-system delete helmrelease old")?;
+    wait_ready("new")?;
+    fleet.hub(&format!(
+        "kubectl -n kogge-system wait helmrelease/old.{cluster} --for=delete --timeout=60s"
+    ))?;
+    fleet.on(cluster, "kubectl delete pod -l app=notes")?;
+    wait_for("precious", || fleet.on(cluster, "kubectl exec deploy/notes -- cat /notes/file"))?;
+    fleet.hub("kubectl -n kogge-system delete helmrelease new").map(drop)
+}

@@ -32,6 +32,7 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
         .step("an add-on with a hook and a webhook runs on both clusters, and is repaired", |it| {
             add_on::install(it, &[("eu-1", 2), ("us-1", 1)])
         });
+    fleet.step("a renamed release keeps the file in its volume", |it| add_on::rename(it, "eu-1"));
     fleet.step("a namespace of eu-1 is backed up, and deleted", |it| back_up(it));
     fleet.step("its restored Deployment and StatefulSet start", |it| restore(it));
     fleet.step("waiting pods get a real node, and serve from it", |it| pool::grow(it));

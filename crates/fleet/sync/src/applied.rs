@@ -21,7 +21,7 @@ use crate::{
     cluster_fields::{self, is_interactive},
     diff::changed_fields,
     fields::{Entry, entries},
-    ownership, pointer, steered,
+    ownership, pod, pointer, steered,
     strip::strip,
 };
 
@@ -72,10 +72,7 @@ pub fn secret_name(owner: &ObjectKey) -> String {
 impl AppliedSet {
     /// Adds an object, unless it runs only once or is exempt.
     pub fn add(&mut self, manifest: Value, ignored: Vec<String>) {
-        let runs_once = matches!(
-            (object::group(&manifest), object::text(&manifest, "/kind")),
-            ("batch", "Job") | ("", "Pod")
-        );
+        let runs_once = pod::runs_once(&ObjectKey::of(&manifest));
         if !runs_once && !self.is_exempt(&manifest) && !ignored.iter().any(String::is_empty) {
             self.objects.push(AppliedObject { manifest, ignored });
         }

@@ -1,7 +1,16 @@
 //! The ids of objects in a Kustomization's inventory, in the format of Flux.
 
-use kogge_model::object::{group, text};
+use kogge_api::flux::InventoryEntry;
+use kogge_model::{
+    ObjectKey,
+    object::{group, text},
+};
 use serde_json::Value;
+
+/// `None` for an id that no version of kogge or Flux writes.
+pub fn key(entry: &InventoryEntry) -> Option<ObjectKey> {
+    Some(Id::parse(&entry.id)?.key())
+}
 
 /// The object that an inventory entry refers to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,8 +22,8 @@ pub struct Id {
 }
 
 impl Id {
-    pub fn key(&self) -> kogge_model::ObjectKey {
-        kogge_model::ObjectKey::new(&self.group, &self.kind, &self.namespace, &self.name)
+    pub fn key(&self) -> ObjectKey {
+        ObjectKey::new(&self.group, &self.kind, &self.namespace, &self.name)
     }
 
     pub fn of(object: &Value) -> Self {

@@ -5,12 +5,18 @@
 //! the template's immutable fields distinguishes such changes from a template that was replaced.
 
 use kogge_model::{
+    ObjectKey,
     object::{items, text},
     well_known::SPEC_HASH,
 };
 use serde_json::Value;
 
 use crate::canonical;
+
+/// Whether an object is a Job or a Pod. These cannot be changed, repaired or undone.
+pub fn runs_once(key: &ObjectKey) -> bool {
+    matches!((key.group.as_str(), key.kind.as_str()), ("batch", "Job") | ("", "Pod"))
+}
 
 /// The fields of the spec that may change, beside the images.
 const MUTABLE: [&str; 3] = ["activeDeadlineSeconds", "schedulingGates", "tolerations"];

@@ -9,7 +9,7 @@ use kogge_agent::link::Work;
 use kogge_api::work::BindingSpec;
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
-use kogge_sync::gate::Wait;
+use kogge_sync::{gate::Wait, pod::runs_once};
 use serde_json::Value;
 
 use super::{
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::state::{
     overrides::Overrides,
-    rollouts::{Rollout, revision::Revision, runs_once},
+    rollouts::{Rollout, revision::Revision},
 };
 
 pub(crate) type Rendered = (DesiredObjects, OverriddenWorks);

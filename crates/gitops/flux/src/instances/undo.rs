@@ -52,7 +52,8 @@ impl Destination {
     /// Whether a source that the revision does not pin has followed its branch or its range of versions.
     fn has_new_artifact(&self, owner: &Value, since: Timestamp) -> bool {
         stages::unpinned_sources(&self.hub.cache, owner).iter().any(|source| {
-            let (spec, artifact) = (&source["spec"], &source["status"]["artifact"]);
+            let spec = &source["spec"];
+            let artifact = &source["status"]["artifact"];
             let is_fixed = ["commit", "tag", "digest"].iter().any(|it| spec["ref"][it].is_string())
                 && spec["ref"]["semver"].is_null()
                 || spec["version"] == artifact["revision"];

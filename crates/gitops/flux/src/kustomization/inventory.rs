@@ -1,8 +1,8 @@
 //! The inventory of a Kustomization: the objects that it owns, as its status lists them.
 
 use kogge_api::flux::{InventoryEntry, Kustomization};
-use kogge_model::ObjectKey;
 use kogge_sync::inventory::Id;
+pub(super) use kogge_sync::inventory::key;
 use serde_json::Value;
 
 /// The objects that the Kustomization owns.
@@ -14,11 +14,6 @@ pub(super) fn entry(object: &Value) -> InventoryEntry {
     let version = object["apiVersion"].as_str().unwrap_or_default();
     let version = version.rsplit_once('/').map_or(version, |(_, version)| version);
     InventoryEntry { id: Id::of(object).to_string(), v: version.to_owned() }
-}
-
-/// `None` for an id that no version of kogge or Flux writes.
-pub(super) fn key(entry: &InventoryEntry) -> Option<ObjectKey> {
-    Some(Id::parse(&entry.id)?.key())
 }
 
 /// Returns the inventory after a partly applied revision, if it has grown. Objects that exist must

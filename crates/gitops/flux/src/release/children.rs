@@ -16,7 +16,7 @@ use kogge_model::{
     well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME},
 };
 use kogge_release::{Carried, Obstacle, origin};
-use kogge_sync::{inventory::Id, secrets::without_values_of};
+use kogge_sync::{inventory, secrets::without_values_of};
 use serde_json::{Value, json};
 
 use super::{
@@ -105,7 +105,7 @@ pub(super) async fn write(
 pub(super) fn of(subject: &Subject) -> Vec<InventoryEntry> {
     let Subject { it: release, to, .. } = subject;
     let is_child =
-        |entry: &&InventoryEntry| Id::parse(&entry.id).is_some_and(|it| to.is_child(&it.key()));
+        |entry: &&InventoryEntry| inventory::key(entry).is_some_and(|it| to.is_child(&it));
     entries(&release.status).iter().filter(is_child).cloned().collect()
 }
 
@@ -116,7 +116,8 @@ fn is_own(subject: &Subject, live: &Value) -> bool {
 }
 
 async fn delete(subject: &Subject, entry: &InventoryEntry) -> Result<(), Error> {
-    let (to, key) = (&subject.to, Id::parse(&entry.id).map(|it| it.key()));
+    let to = &subject.to;
+    let key = inventory::key(entry);
     let is_removable = |it: &Value| Instance::of(it).is_some() && is_own(subject, it);
     let Some(live) = key.and_then(|it| to.value(&it)).filter(is_removable) else { return Ok(()) };
     let key = ObjectKey::of(&live);

@@ -12,7 +12,7 @@ use kogge_client::{DeleteOptions, Error};
 use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, object};
 use kogge_release::{Action, Obstacle};
-use kogge_sync::{gate::Change, inventory::Id};
+use kogge_sync::{gate::Change, inventory::key};
 use serde_json::Value;
 
 use super::{Subject, holds::is_kept, rivals, status::entries, windows::obstacle};
@@ -26,10 +26,6 @@ fn set(status: &mut HelmReleaseStatus, mut entries: Vec<InventoryEntry>) {
     entries.sort();
     entries.dedup();
     status.leftovers = (!entries.is_empty()).then_some(Inventory { entries });
-}
-
-fn key(entry: &InventoryEntry) -> Option<ObjectKey> {
-    Some(Id::parse(&entry.id)?.key())
 }
 
 /// The owner that may still take data over. `since` is the time of the upgrade.

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use kogge_api::{Condition, find_condition, flux::InventoryEntry};
 use kogge_engine::bindings;
 use kogge_model::{ObjectKey, command, text::first_lines, well_known};
-use kogge_sync::inventory::Id;
+pub(crate) use kogge_sync::inventory::key as key_of;
 
 use crate::kinds::is_flux;
 
@@ -79,10 +79,6 @@ pub(crate) fn check(
         )
     );
     Some(Condition::new(PLACEABLE, false, NEVER_PLACED, message))
-}
-
-pub(crate) fn key_of(entry: &InventoryEntry) -> Option<ObjectKey> {
-    Some(Id::parse(&entry.id)?.key())
 }
 
 /// Whether an object is meant for clusters, although not every policy can select it. A Namespace

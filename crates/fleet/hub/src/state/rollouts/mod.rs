@@ -19,7 +19,7 @@ use kogge_model::{
     well_known::{HELM_HOOK, HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
 use kogge_placement::{Cluster, stages::RolloutSpec};
-use kogge_sync::gate;
+use kogge_sync::{gate, pod::runs_once};
 use serde_json::Value;
 
 use self::revision::Revision;
@@ -155,15 +155,11 @@ pub(crate) fn windows_key() -> ObjectKey {
     ObjectKey::new(GROUP, CLUSTER_KIND, "", FOR_WINDOWS)
 }
 
-/// Objects of every revision need their Namespace.
+/// Objects that run once are in no stage, and only closed clusters hold some. Objects of every revision
+/// need their Namespace.
 pub(crate) fn may_be_staged(key: &ObjectKey) -> bool {
     bindings::may_be_placed(key) && !runs_once(key) && !key.is_namespace()
         || policies::is_parent_kind(&key.group, &key.kind)
-}
-
-/// Jobs and Pods cannot be changed or undone. So they are in no stage, and only closed clusters hold some.
-pub(crate) fn runs_once(key: &ObjectKey) -> bool {
-    matches!((key.group.as_str(), key.kind.as_str()), ("batch", "Job") | ("", "Pod"))
 }
 
 fn is_from_git_or_helm(template: &Value) -> bool {

@@ -70,13 +70,14 @@ impl Fleet for HubState {
         let rollout =
             self.hub.rollouts.of(&key, Some(parent)).filter(|it| !it.passes(&cluster.name))?;
         let number = rollout.revision_on(cluster)?;
-        let request =
-            Request { stage: rollout.stage(cluster, (self.hub.now)()), ..Request::default() };
-        let wait = self.hub.wait_of(&cluster.name, request);
+        let wait = || {
+            let stage = rollout.stage(cluster, (self.hub.now)());
+            self.hub.wait_of(&cluster.name, Request { stage, ..Request::default() })
+        };
         let revision = rollout.revision(number);
         let Some((revision, version)) = revision.and_then(|it| Some((it, it.objects.get(&key)?)))
         else {
-            return Some(Staged { wait: Some(wait), ..Staged::default() });
+            return Some(Staged { wait: Some(wait()), ..Staged::default() });
         };
         let newest = rollout.revision(rollout.status.revision);
         let content = version.object();
@@ -90,7 +91,7 @@ impl Fleet for HubState {
                 is_undo: rollout.status.phase == Phase::Undone,
             },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
-            wait: is_behind.then_some(wait),
+            wait: is_behind.then(wait),
         })
     }
 

@@ -1,6 +1,6 @@
 //! Applies the objects that a path in Git renders to, and keeps them as they are in Git.
 //!
-//! Reading order: this file follows an attempt from source to status. `spec`, `dependencies`,
+//! Reading order: this file starts and reports an attempt, which `attempt` makes. `spec`, `dependencies`,
 //! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
 //! and `takeover` those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
 //! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
@@ -8,6 +8,7 @@
 //! `removal` prunes, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
 
 mod apply;
+mod attempt;
 mod build;
 mod changes;
 mod children;
@@ -36,12 +37,11 @@ mod waiting;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    mem,
-    sync::{Arc, Mutex, OnceLock},
+    sync::{Mutex, OnceLock},
     time::Duration,
 };
 
-use kogge_api::{condition, flux::Kustomization, kind::KUSTOMIZATION, reason};
+use kogge_api::{flux::Kustomization, kind::KUSTOMIZATION};
 use kogge_apiserver::request_id;
 use kogge_client::Error;
 use kogge_engine::{
@@ -52,24 +52,22 @@ use kogge_model::{
     ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
 };
-use kogge_sync::gate::Change;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 pub(crate) use self::masking::restore;
 pub use self::sandbox::Obstacle;
 use self::{
-    apply::{Applier, Done, Refused},
+    apply::Applier,
     changes::PendingChanges,
-    decide::{Attempt, Outcome, PRUNE_FAILED, requeue_after},
-    history::Details,
-    inventory::{entries, grown},
+    decide::{Attempt, requeue_after},
+    inventory::entries,
     memory::Memory,
     prune::deletes_objects,
     triggers::Triggers,
 };
 use super::rules::{
-    HealthRules, IgnoreRules,
+    IgnoreRules,
     ownership::kustomization_of as owner,
     placeable::{self, Before},
 };
@@ -87,8 +85,6 @@ const API_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
 
 /// The longest wait until objects are checked for health after a recovery.
 const AFTER_RECOVERY: Duration = Duration::from_secs(15);
-/// The time between two attempts on a closed cluster. Its opening starts one at once.
-const WHILE_CLOSED: Duration = Duration::from_mins(5);
 
 pub struct KustomizationController {
     hub: Shared,
@@ -182,110 +178,6 @@ impl KustomizationController {
         Ok(Some(if is_recovering { again.min(AFTER_RECOVERY) } else { again }))
     }
 
-    async fn attempt(
-        &self,
-        (me, to): (&ObjectKey, Destination),
-        kustomization: &Kustomization,
-        object: &Value,
-    ) -> Result<Attempt, Error> {
-        if let Some(message) = self.denied(&to, kustomization).await? {
-            return Ok(Attempt::failed("", reason::ACCESS_DENIED, message));
-        }
-        if let Some(message) = spec::unsupported(&kustomization.spec).refusal() {
-            return Ok(Attempt::failed("", condition::UNSUPPORTED, message));
-        }
-        if let Some(why) = to.unavailable.clone() {
-            let attempt = Attempt::blocked("", why.reason, why.message);
-            return Ok(Attempt { recheck: Some(Clients::NEXT_TRY), ..attempt });
-        }
-        let rules = match waiting::health_rules(kustomization).await {
-            Ok(rules) => rules,
-            Err(message) => {
-                return Ok(Attempt::failed("", reason::INVALID_CEL_EXPRESSION, message));
-            }
-        };
-        let ignored = kustomization.spec.ignore_rules().map_err(|it| it.to_string());
-        let ignore = match ignored.and_then(|it| IgnoreRules::compile(it, "spec.ignore")) {
-            Ok(ignore) => ignore,
-            Err(message) => return Ok(failure("", Refused::Invalid(message))),
-        };
-        let (revision, rendered) = match self.render(kustomization).await {
-            Ok(found) => found,
-            Err(attempt) => return Ok(attempt),
-        };
-        let is_unchanged = prune::is_unchanged(kustomization, &revision, !self.memory.has(me));
-        let applier = Applier { ignore, ..self.applier(me, kustomization, to, &revision) };
-        let (refused, mut done) = match applier.apply(&rendered).await {
-            Ok(done) => (None, done),
-            Err((refused, done)) => (Some(refused), done),
-        };
-        self.report(object, &revision, mem::take(&mut done.events));
-        if let Some(refused) = refused {
-            return Ok(partly(kustomization, &done, failure(&revision, refused)));
-        }
-        let applied = (revision.as_str(), &done);
-        match self.complete(&applier, (kustomization, object), applied, (rules, is_unchanged)).await
-        {
-            // The hub's own errors pass at once, and those of a cluster may last.
-            Err(error) if applier.to.is_remote() => Ok(partly(
-                kustomization,
-                &done,
-                failure(&revision, Refused::Invalid(error.chain())),
-            )),
-            attempt => attempt,
-        }
-    }
-
-    /// Prunes and checks the health, after all objects of a revision are applied.
-    async fn complete(
-        &self,
-        applier: &Applier<'_>,
-        (kustomization, object): (&Kustomization, &Value),
-        (revision, done): (&str, &Done),
-        (rules, is_unchanged): (Arc<HealthRules>, bool),
-    ) -> Result<Attempt, Error> {
-        if let (Some(set), Ok(admitted)) = (&done.unpublished, applier.to.admit(Change::Repair)) {
-            admitted.publish(set).await;
-        }
-        let mut pruned =
-            self.plan_prune(applier, kustomization, &done.entries, is_unchanged).await?;
-        let is_idle = pruned.delete.is_empty() && pruned.hand_over.is_empty();
-        let admitted = match applier.to.admit(if is_idle {
-            Change::Repair
-        } else {
-            applier.to.version
-        }) {
-            Ok(admitted) => admitted,
-            Err(wait) => {
-                return Ok(partly(kustomization, done, failure(revision, Refused::Waits(wait))));
-            }
-        };
-        if let Err(error) = self.prune(applier, &admitted, &mut pruned, object, revision).await {
-            let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());
-            return Ok(partly(kustomization, done, attempt));
-        }
-        if pruned.waits_for.is_none() && pruned.held.is_none() {
-            locks::lock(&self.prunes_since).remove(applier.me);
-        }
-        let has_pruned_all = pruned.keep.len() == done.entries.len() + pruned.kept.len();
-        let attempt = match (pruned.forbidden, pruned.held) {
-            (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
-            (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),
-            (None, None) => {
-                self.await_health(applier, kustomization, (revision, done), rules).await?
-            }
-        };
-        Ok(Attempt {
-            inventory: Some(pruned.keep),
-            overlap: done.overlap.clone(),
-            used_approval: pruned.used_approval,
-            has_pruned_all,
-            prunes_later: pruned.waits_for.is_some(),
-            details: Details { held: pruned.held_ids, ..Details::default() },
-            ..attempt
-        })
-    }
-
     fn applier<'a>(
         &'a self,
         me: &'a ObjectKey,
@@ -324,26 +216,6 @@ impl KustomizationController {
         let gone = json!({"metadata": {"annotations": {well_known::APPROVE_DELETIONS: null}}});
         let merged = self.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone);
         merged.await.map(|_| ())
-    }
-}
-
-/// Adds the applied objects to the inventory of an attempt that did not prune.
-fn partly(kustomization: &Kustomization, done: &Done, attempt: Attempt) -> Attempt {
-    Attempt { inventory: grown(kustomization, &done.entries), ..attempt }
-}
-
-fn failure(revision: &str, refused: Refused) -> Attempt {
-    let reason = "ReconciliationFailed";
-    match refused {
-        Refused::Invalid(message) => Attempt::failed(revision, reason, message),
-        Refused::Conflict(message) => Attempt::failed(revision, reason::OBJECT_CONFLICT, message),
-        Refused::Held(message) => Attempt::failed(revision, condition::PRUNE_HELD, message),
-        Refused::NotYet(message) => Attempt::blocked(revision, reason, message),
-        Refused::Waits(wait) => Attempt {
-            recheck: Some(WHILE_CLOSED),
-            ..Attempt::blocked(revision, wait.reason, wait.message)
-        },
-        Refused::Recreates(message) => Attempt::of(revision, Outcome::Waiting(message)),
     }
 }
 

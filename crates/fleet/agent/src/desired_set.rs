@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use kogge_api::fleet::AgentTimes;
 use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -18,6 +19,7 @@ pub(crate) struct DesiredSet {
     pub hub: String,
     works: BTreeMap<ObjectKey, Arc<Work>>,
     autoscalers: BTreeMap<String, Value>,
+    times: Option<AgentTimes>,
     /// Deleted objects whose pods stay. The agent may restart before it has deleted them.
     orphaning: BTreeSet<ObjectKey>,
     /// The keys of a new set that is not complete yet.
@@ -34,6 +36,8 @@ pub(crate) struct StoredSet {
     hub: String,
     works: Vec<Arc<Work>>,
     autoscalers: BTreeMap<String, Value>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    times: Option<AgentTimes>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     orphaning: BTreeSet<ObjectKey>,
 }
@@ -92,6 +96,9 @@ impl DesiredSet {
                 self.autoscalers.clone_from(all);
                 return self.complete && is_new;
             }
+            Desired::Times(times) => {
+                return self.times.replace(times.clone()).as_ref() != Some(times) && self.complete;
+            }
             Desired::DeletionsApproved | Desired::Cause { .. } => {}
         }
         false
@@ -103,6 +110,7 @@ impl DesiredSet {
             return Vec::new();
         }
         let mut messages = vec![Desired::Begin { hub: self.hub.clone() }];
+        messages.extend(self.times.clone().map(Desired::Times));
         messages.extend(self.works.values().cloned().map(Desired::Put));
         let (asked, propagation, data) = (true, Propagation::Orphan, Data::Deleted);
         let keys = self.orphaning.iter().cloned();
@@ -118,6 +126,7 @@ impl DesiredSet {
             hub: self.hub.clone(),
             works: self.works(),
             autoscalers: self.autoscalers.clone(),
+            times: self.times.clone(),
             orphaning: self.orphaning.clone(),
         })
     }
@@ -129,6 +138,7 @@ impl From<StoredSet> for DesiredSet {
             hub: stored.hub,
             works: stored.works.into_iter().map(|it| (it.key.clone(), it)).collect(),
             autoscalers: stored.autoscalers,
+            times: stored.times,
             orphaning: stored.orphaning,
             pass: None,
             complete: true,

@@ -41,6 +41,7 @@ mod scale;
 mod state;
 pub mod summary;
 mod task_stream;
+mod times;
 mod tracked_object;
 mod view;
 mod watches;

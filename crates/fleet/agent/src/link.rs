@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
 use kogge_api::{
-    fleet::AgentSummary,
+    fleet::{AgentSummary, AgentTimes},
     nodes::{Decisions, FreeCapacity, WorkloadPods},
 };
 use kogge_model::{ObjectKey, quota::Quota};
@@ -126,6 +126,8 @@ pub enum Desired {
     Complete,
     /// Names and specs of all ClusterAutoscalers that cover this cluster.
     Autoscalers(BTreeMap<String, Value>),
+    /// The cluster's freezes and windows. Older agents skip it.
+    Times(AgentTimes),
     /// An administrator approved the held deletions.
     DeletionsApproved,
     /// The id of the hub's request that caused the next message, which is about `key`. It is only

@@ -25,6 +25,7 @@ use crate::{
     namespaces::Namespaces,
     scale::{Autoscalers, NodeScaler},
     state::{State, Step},
+    times::Times,
     view::View,
     watches::{GroupKind, KindEvent, Watches},
 };
@@ -63,7 +64,8 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
     let definitions = shared.definitions.subscribe();
     let capacity = Capacity::new(&config, view.clone(), other_hub, owned, definitions);
     let autoscalers = shared.autoscalers.subscribe();
-    let scaler = NodeScaler::new(&config, view.clone(), autoscalers, meter.clone());
+    let scaler =
+        NodeScaler::new(&config, view.clone(), autoscalers, shared.times.clone(), meter.clone());
     tokio::select! {
         () = stopped => {}
         () = reconcile_repeatedly(&config, &shared, &meter, &mut requests) => {}
@@ -72,7 +74,7 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
         () = view.follow(&config.client, config.now) => {}
         () = crate::other_autoscalers::follow(&config.client, view, config.now) => {}
         () = scaler.run() => {}
-        () = crate::instances::repair(&config, &shared.namespaces) => {}
+        () = crate::instances::repair(&config, &shared.namespaces, &shared.times) => {}
         () = autoscaled::follow(&config.client, &shared.autoscaled) => {}
     }
     tracing::info!(cluster = config.cluster, "agent stopped");
@@ -84,6 +86,7 @@ struct Shared {
     namespaces: Namespaces,
     view: View,
     autoscalers: watch::Sender<Option<Autoscalers>>,
+    times: Times,
     /// Workloads that the cluster's own autoscalers scale.
     autoscaled: watch::Sender<Autoscaled>,
     /// The id of another hub that owns the cluster.
@@ -137,7 +140,10 @@ async fn reconcile(
         state.report_notices();
         tokio::select! {
             () = &mut receiving => return,
-            Some(desired) = messages.recv() => state.on_desired(desired),
+            Some(desired) = messages.recv() => match desired {
+                Desired::Times(times) => shared.times.set(times),
+                other => state.on_desired(other),
+            },
             Ok(()) = autoscaled.changed() => {
                 state.set_autoscaled(autoscaled.borrow_and_update().clone());
             }

@@ -80,13 +80,8 @@ pub struct AgentTimes {
 }
 
 impl AgentTimes {
-    /// The key in each message about an autoscaler. Older agents ignore it.
-    pub const KEY: &str = "clusterTimes";
-
-    /// `None` for a cluster without freezes.
-    pub fn of(changes: &ChangeTimes, cluster: &ObjectMeta) -> Option<Self> {
-        let open_until = cluster.annotations.get(OPEN_UNTIL).cloned();
-        (!changes.freezes.is_empty()).then(|| Self { changes: changes.clone(), open_until })
+    pub fn of(changes: &ChangeTimes, cluster: &ObjectMeta) -> Self {
+        Self { changes: changes.clone(), open_until: cluster.annotations.get(OPEN_UNTIL).cloned() }
     }
 
     pub fn state(&self, now: Timestamp) -> ChangeState {

@@ -19,6 +19,7 @@ use kogge_sync::{
     abandoned::PREFIX,
     applied::{AppliedSet, LABEL},
     canonical,
+    gate::Change,
 };
 use serde_json::{Value, json};
 use tokio::{
@@ -31,6 +32,7 @@ use crate::{
     Config, Namespaces,
     heal_backoff::HealBackoff,
     link::{Drift, Report},
+    times::Times,
 };
 
 /// The time in which further changes of an object lead to the same check.
@@ -129,9 +131,11 @@ impl Sets {
         self.0.keys().filter(|it| it.starts_with(PREFIX))
     }
 
-    async fn sweep(&self, config: &Config) {
+    async fn sweep(&self, config: &Config, times: &Times) {
+        let answer = times.ask(&config.cluster, (config.now)(), Change::Removal);
+        let Some(pass) = answer.ok().filter(|_| times.is_known()) else { return };
         for name in self.abandoned() {
-            if let Err(error) = abandoned::check(&config.client, name).await {
+            if let Err(error) = abandoned::check(&config.client, name, pass).await {
                 tracing::debug!(
                     kind = "Secret",
                     name,
@@ -190,7 +194,7 @@ fn record(
 }
 
 /// Never returns. An agent for some namespaces has no right to the Secrets, and does nothing.
-pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
+pub(crate) async fn repair(config: &Config, namespaces: &Namespaces, times: &Times) {
     if namespaces.is_limited() {
         return std::future::pending().await;
     }
@@ -224,7 +228,7 @@ pub(crate) async fn repair(config: &Config, namespaces: &Namespaces) {
             Some((watched, event)) = events.recv() => sets.on_object(&watched, event),
             Some(_) = tasks.join_next() => {}
             () = sleep_until(next_sweep), if sets.abandoned().next().is_some() => {
-                Box::pin(sets.sweep(config)).await;
+                Box::pin(sets.sweep(config, times)).await;
                 next_sweep = Instant::now() + SWEEP;
             }
             () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {

@@ -16,10 +16,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt as _};
 use jiff::Timestamp;
-use kogge_api::fleet::AgentTimes;
 use kogge_autoscale::{Observed, Plan, Spec, decide, fleet::Outlook, is_marked};
 use kogge_client::Client;
-use kogge_sync::gate::{self, Change, Standing};
+use kogge_sync::gate::Change;
 use serde_json::Value;
 use tokio::{
     sync::watch as channel,
@@ -33,7 +32,7 @@ use self::{
     stored::Stored,
     watched::{Event, Watched},
 };
-use crate::{config::Config, link::HubLink, meter::Meter, view::View};
+use crate::{config::Config, link::HubLink, meter::Meter, times::Times, view::View};
 
 /// The specs of ClusterAutoscalers, by name.
 pub(crate) type Autoscalers = BTreeMap<String, Value>;
@@ -58,6 +57,7 @@ pub(crate) struct NodeScaler {
     meter: Arc<Meter>,
     /// `None` until the hub has sent them.
     autoscalers: channel::Receiver<Option<Autoscalers>>,
+    times: Times,
     watched: Watched,
     stored: Stored,
     pod_events: channel::Sender<Arc<Wanted>>,
@@ -78,6 +78,7 @@ impl NodeScaler {
         config: &Config,
         view: View,
         autoscalers: channel::Receiver<Option<Autoscalers>>,
+        times: Times,
         meter: Arc<Meter>,
     ) -> Self {
         Self {
@@ -88,6 +89,7 @@ impl NodeScaler {
             view,
             meter,
             autoscalers,
+            times,
             watched: Watched::default(),
             stored: Stored::default(),
             pod_events: channel::Sender::default(),
@@ -223,22 +225,14 @@ impl NodeScaler {
                     self.report(name, spec.max_available, summary);
                 }
                 (Ok(mut spec), _) => {
-                    spec.evictions_wait = self.why_evictions_wait(message);
+                    let answer = self.times.ask(&self.cluster, (self.now)(), Change::Eviction);
+                    spec.evictions_wait = answer.err().map(|it| it.message);
                     specs.insert(name.clone(), spec);
                 }
             }
         }
         let (now, others) = ((self.now)(), self.view.others());
         Some(Observed { now, autoscalers: specs, nodes, pods, objects, others, memory })
-    }
-
-    /// Asks the gate, with the times that the hub has last sent.
-    fn why_evictions_wait(&self, message: &Value) -> Option<String> {
-        let times: AgentTimes =
-            serde_json::from_value(message.get(AgentTimes::KEY)?.clone()).ok()?;
-        let times = Some(times.state((self.now)()));
-        let standing = Standing { cluster: self.cluster.clone(), times, ..Standing::default() };
-        gate::decide(&standing, Change::Eviction).err().map(|it| it.message)
     }
 
     async fn apply(&mut self, specs: &BTreeMap<String, Spec>, plan: Plan) {

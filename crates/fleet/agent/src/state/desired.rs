@@ -39,6 +39,8 @@ impl State {
             Desired::Autoscalers(autoscalers) => {
                 self.autoscalers.send_replace(Some(autoscalers));
             }
+            // They concern no work, since the hub has asked the gate for those.
+            Desired::Times(_) => {}
             Desired::DeletionsApproved => {
                 self.guard.approve();
                 self.enqueue_all();

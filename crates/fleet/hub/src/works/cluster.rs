@@ -7,6 +7,7 @@ use std::{
 };
 
 use kogge_agent::link::{Data, Desired, Handling, Propagation, Work};
+use kogge_api::fleet::AgentTimes;
 use kogge_engine::causes;
 use kogge_model::ObjectKey;
 use serde_json::Value;
@@ -24,6 +25,8 @@ pub(super) struct ClusterWorks {
     /// The EndpointSlices among them, by ServiceImport.
     pub imported: BTreeMap<ObjectKey, ImportedSlices>,
     pub autoscalers: BTreeMap<String, Value>,
+    /// `None` until the hub has read them.
+    pub times: Option<AgentTimes>,
     pub listeners: Listeners,
     pub deletions: BTreeMap<ObjectKey, Deletion>,
     /// Objects that were released while no agent listened.

@@ -6,7 +6,7 @@
 //! objects, and `cluster` those of one cluster. `desired` computes them for one template,
 //! [`render`] builds one work, `revised` divides a custom one, and `overridden` applies override policies. `staged`
 //! selects the revisions of a staged rollout. `deletions` keeps the deletions by users
-//! until clusters have carried them out.
+//! until clusters have carried them out. `stream` sends all this to an agent.
 
 mod claims;
 mod cluster;
@@ -20,6 +20,7 @@ pub(crate) mod render;
 pub(crate) mod revised;
 pub(crate) mod snapshot;
 pub(crate) mod staged;
+mod stream;
 pub(crate) mod written;
 
 use std::{
@@ -28,14 +29,11 @@ use std::{
     time::Duration,
 };
 
-use futures::{StreamExt as _, stream::BoxStream};
-use kogge_agent::link::{Data, Desired, Propagation, Work};
+use kogge_agent::link::{Data, Propagation, Work};
 use kogge_model::{ObjectKey, locks};
-use kogge_sync::gate::{self, Change, Pass, Standing};
-use serde_json::Value;
 use tokio::{
     sync::watch,
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, timeout_at},
 };
 
 pub(crate) use self::desired::DesiredObjects;
@@ -48,8 +46,6 @@ use self::{
 
 /// The longest time in which other work waits for the first delivery.
 const LONGEST_START: Duration = Duration::from_secs(30);
-/// The time after which the agent of a cluster that gets nothing opens a new stream.
-const NEXT_QUESTION: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub(crate) struct Works {
@@ -222,22 +218,6 @@ impl Works {
         }
     }
 
-    /// Replaces the autoscalers that cover a cluster.
-    pub fn set_autoscalers(&self, cluster: &str, autoscalers: BTreeMap<String, Value>) {
-        let mut inner = self.lock();
-        let works = inner.clusters.entry(cluster.to_owned()).or_default();
-        if works.autoscalers != autoscalers {
-            works.autoscalers.clone_from(&autoscalers);
-            works.notify(&Desired::Autoscalers(autoscalers));
-        }
-    }
-
-    pub fn approve_deletions(&self, cluster: &str) {
-        if let Some(works) = self.lock().clusters.get_mut(cluster) {
-            works.notify(&Desired::DeletionsApproved);
-        }
-    }
-
     /// The identity of the hub's store.
     pub fn store_id(&self) -> &str {
         &self.store_id
@@ -308,40 +288,6 @@ impl Works {
             // Its works go next, but its objects keep running.
             works.listeners.close();
         }
-    }
-
-    /// The stream for one cluster's agent: the whole set, then its changes. Without a pass of the gate
-    /// it is silent, and ends when the agent should ask again.
-    pub fn listen(&self, standing: &Standing) -> BoxStream<'static, Desired> {
-        let Ok(pass) = gate::decide(standing, Change::Repair) else {
-            let mut inner = self.lock();
-            return if inner.is_paused {
-                inner.paused_streams.open()
-            } else {
-                futures::stream::pending().take_until(sleep(NEXT_QUESTION)).boxed()
-            };
-        };
-        let (first, changes) = self.open(&standing.cluster, pass);
-        futures::stream::iter(first).chain(changes).boxed()
-    }
-
-    /// The two parts of [`Works::listen`]. The works have the versions that the gate has let through.
-    pub fn open(&self, cluster: &str, _: Pass) -> (Vec<Desired>, BoxStream<'static, Desired>) {
-        let mut inner = self.lock();
-        if inner.is_paused {
-            return (Vec::new(), inner.paused_streams.open());
-        }
-        let works = inner.clusters.entry(cluster.to_owned()).or_default();
-        let mut first = vec![Desired::Begin { hub: self.store_id.clone() }];
-        first.extend(works.messages());
-        let released = std::mem::take(&mut works.released).into_iter();
-        first.extend(released.map(|key| Desired::Release { key, asked: true }));
-        // Before that, an empty list does not mean that there are no autoscalers.
-        if works.completeness == Completeness::Complete {
-            first.push(Desired::Autoscalers(works.autoscalers.clone()));
-            first.push(Desired::Complete);
-        }
-        (first, works.listeners.open())
     }
 
     pub fn has_desired_objects(&self, template: &ObjectKey) -> bool {

@@ -1,6 +1,7 @@
-use futures::FutureExt as _;
-use kogge_agent::link::Mode;
+use futures::{FutureExt as _, StreamExt as _, stream::BoxStream};
+use kogge_agent::link::{Desired, Mode};
 use kogge_api::work::Suspension;
+use kogge_sync::gate::Standing;
 use serde_json::{Value, json};
 
 use super::{desired::WorksByCluster, *};

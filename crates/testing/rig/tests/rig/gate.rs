@@ -311,6 +311,25 @@ fn removal_leaves_the_namespace_and_the_definition_of_other_owners_objects() {
 }
 
 #[test]
+fn kept_namespace_waits_for_the_end_of_a_later_freeze() {
+    let mut shop = Shop::with(&[("base", namespace("used"))]);
+    shop.add("base", "");
+    shop.cluster.apply(claim("used", "data"));
+    shop.delete("base");
+    shop.wait_gone("base.member1");
+    let until = shop.rig.now() + Duration::from_mins(5);
+    let times = json!({"spec": {"changes": {"freezes": [{"until": until}]}}});
+    shop.hub.patch("cluster member1", times);
+    shop.rig.pass_seconds(5);
+    shop.rig.kill_hub();
+    shop.cluster.delete("pvc data -n used");
+    shop.rig.pass_seconds(200);
+    assert_eq!(shop.cluster.get("namespace used -o jsonpath={.status.phase}"), "Active");
+    shop.rig.pass_seconds(100);
+    shop.cluster.wait_gone("get namespace used");
+}
+
+#[test]
 fn kept_definition_stays_for_its_next_owner() {
     let shop = Shop::with(&[("base", definition("Database", "size"))]);
     shop.add("base", "");

@@ -258,7 +258,10 @@ impl Simulation {
                 self.has_complete_set = true;
                 self.received = self.pass.take().unwrap_or_else(|| self.received.clone());
             }
-            Desired::Autoscalers(_) | Desired::DeletionsApproved | Desired::Cause { .. } => {}
+            Desired::Autoscalers(_)
+            | Desired::Times(_)
+            | Desired::DeletionsApproved
+            | Desired::Cause { .. } => {}
         }
         self.state.on_desired(desired);
     }

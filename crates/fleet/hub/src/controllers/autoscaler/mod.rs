@@ -15,7 +15,6 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_api::{
-    fleet::AgentTimes,
     kind::{AUTOSCALER, BINDING},
     nodes::{ClusterAutoscaler, ClusterNodeCounts},
     work::ResourceBinding,
@@ -37,7 +36,7 @@ use crate::{
     context::Shared,
     reports::Reports,
     state::{
-        kinds::{is_cluster, is_usage_only, stored_cluster},
+        kinds::{is_cluster, is_usage_only},
         policies::Policies,
     },
 };
@@ -104,17 +103,11 @@ impl AutoscalerController {
         let all: Vec<_> = all.collect();
         for cluster in self.policies.clusters().iter() {
             let covering = all.iter().filter(|it| it.0.has(cluster));
-            let stored = stored_cluster(&self.hub.cache, &cluster.name);
-            let times = stored.and_then(|it| AgentTimes::of(&it.spec.changes, &it.metadata));
             let message = |(_, autoscaler): &(_, &ClusterAutoscaler)| {
                 let shares = &autoscaler.status.shares;
                 let share = shares.binary_search_by_key(&&cluster.name, |it| &it.name);
                 let share = share.ok().map(|at| &shares[at]);
-                let mut message = autoscaler.spec.to_message(share);
-                if let Some(times) = &times {
-                    message[AgentTimes::KEY] = json!(times);
-                }
-                (autoscaler.metadata.name.clone(), message)
+                (autoscaler.metadata.name.clone(), autoscaler.spec.to_message(share))
             };
             self.hub.works.set_autoscalers(&cluster.name, covering.map(message).collect());
         }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{FROZEN, READY},
-    fleet::ChangeState,
+    fleet::{AgentTimes, ChangeState},
     kind::CLUSTER_ROLLOUT,
     rollout::{FOR_WINDOWS, Phase, RolloutStatus, StageStatus},
     set_condition,
@@ -76,6 +76,10 @@ impl RolloutController {
             .iter()
             .filter_map(|it| Some((&*it.name, self.change_state(&it.name, now)?)))
             .collect();
+        for stored in clusters.iter().filter_map(|it| stored_cluster(&self.hub.cache, &it.name)) {
+            let times = AgentTimes::of(&stored.spec.changes, &stored.metadata);
+            self.hub.works.set_times(&stored.metadata.name, times);
+        }
         let resource = CLUSTER_ROLLOUT.resource();
         match self.hub.rollouts.get(&windows_key()) {
             None if states.is_empty() => {}

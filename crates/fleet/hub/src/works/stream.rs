@@ -1,0 +1,78 @@
+//! The stream of one cluster's agent, and the messages in it that are no works.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use futures::{StreamExt as _, stream::BoxStream};
+use kogge_agent::link::Desired;
+use kogge_api::fleet::AgentTimes;
+use kogge_sync::gate::{self, Change, Pass, Standing};
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::{Works, cluster::Completeness};
+
+/// The time after which the agent of a cluster that gets nothing opens a new stream.
+const NEXT_QUESTION: Duration = Duration::from_secs(5);
+
+impl Works {
+    /// The stream for one cluster's agent: the whole set, then its changes. Without a pass of the gate
+    /// it is silent, and ends when the agent should ask again.
+    pub fn listen(&self, standing: &Standing) -> BoxStream<'static, Desired> {
+        let Ok(pass) = gate::decide(standing, Change::Repair) else {
+            let mut inner = self.lock();
+            return if inner.is_paused {
+                inner.paused_streams.open()
+            } else {
+                futures::stream::pending().take_until(sleep(NEXT_QUESTION)).boxed()
+            };
+        };
+        let (first, changes) = self.open(&standing.cluster, pass);
+        futures::stream::iter(first).chain(changes).boxed()
+    }
+
+    /// The two parts of [`Works::listen`]. The works have the versions that the gate has let through.
+    pub fn open(&self, cluster: &str, _: Pass) -> (Vec<Desired>, BoxStream<'static, Desired>) {
+        let mut inner = self.lock();
+        if inner.is_paused {
+            return (Vec::new(), inner.paused_streams.open());
+        }
+        let works = inner.clusters.entry(cluster.to_owned()).or_default();
+        let mut first = vec![Desired::Begin { hub: self.store_id.clone() }];
+        first.extend(works.times.clone().map(Desired::Times));
+        first.extend(works.messages());
+        let released = std::mem::take(&mut works.released).into_iter();
+        first.extend(released.map(|key| Desired::Release { key, asked: true }));
+        // Before that, an empty list does not mean that there are no autoscalers.
+        if works.completeness == Completeness::Complete {
+            first.push(Desired::Autoscalers(works.autoscalers.clone()));
+            first.push(Desired::Complete);
+        }
+        (first, works.listeners.open())
+    }
+
+    /// Replaces the autoscalers that cover a cluster.
+    pub fn set_autoscalers(&self, cluster: &str, autoscalers: BTreeMap<String, Value>) {
+        let mut inner = self.lock();
+        let works = inner.clusters.entry(cluster.to_owned()).or_default();
+        if works.autoscalers != autoscalers {
+            works.autoscalers.clone_from(&autoscalers);
+            works.notify(&Desired::Autoscalers(autoscalers));
+        }
+    }
+
+    /// Replaces the freezes and windows of a cluster.
+    pub fn set_times(&self, cluster: &str, times: AgentTimes) {
+        let mut inner = self.lock();
+        let works = inner.clusters.entry(cluster.to_owned()).or_default();
+        if works.times.as_ref() != Some(&times) {
+            works.times = Some(times.clone());
+            works.notify(&Desired::Times(times));
+        }
+    }
+
+    pub fn approve_deletions(&self, cluster: &str) {
+        if let Some(works) = self.lock().clusters.get_mut(cluster) {
+            works.notify(&Desired::DeletionsApproved);
+        }
+    }
+}

@@ -11,6 +11,9 @@ use crate::{destination::Place, removal};
 impl ReleaseController {
     pub(super) async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
         let keeps_objects = removal::keeps_objects(&self.hub, &subject.object);
+        if !keeps_objects {
+            leftovers::await_heir(subject)?;
+        }
         if !keeps_objects && let Some(storage) = self.last_storage(subject).await? {
             let plan = self.decide(subject, None, &storage, &[]);
             let uninstalls = plan.action.is_some() || plan.wait.is_some();

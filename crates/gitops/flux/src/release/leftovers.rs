@@ -12,11 +12,17 @@ use kogge_client::{DeleteOptions, Error};
 use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, object};
 use kogge_release::{Action, Obstacle};
-use kogge_sync::{gate::Change, inventory::key};
+use kogge_sync::{
+    gate::{Change, holds_data},
+    inventory::key,
+};
 use serde_json::Value;
 
 use super::{Subject, holds::is_kept, rivals, status::entries, windows::obstacle};
-use crate::{removal, rules::ownership::release_of};
+use crate::{
+    removal,
+    rules::ownership::{named, release_of},
+};
 
 fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
     status.leftovers.as_ref().map_or(&[], |it| &it.entries)
@@ -31,6 +37,24 @@ fn set(status: &mut HelmReleaseStatus, mut entries: Vec<InventoryEntry>) {
 /// The owner that may still take data over. `since` is the time of the upgrade.
 pub(super) fn heir(subject: &Subject, since: Timestamp) -> Option<ObjectKey> {
     removal::heir(&subject.to.hub, &subject.object, &BTreeSet::new(), since)
+}
+
+/// The owner that may still take over the data which the last upgrade has left.
+fn awaited_heir(subject: &Subject, status: &HelmReleaseStatus) -> Option<ObjectKey> {
+    heir(subject, status.history.first()?.last_deployed)
+}
+
+/// Holds the removal of a release whose data is on its way to another owner.
+pub(super) fn await_heir(subject: &Subject) -> Result<(), Obstacle> {
+    let Subject { it: release, object: stored, .. } = subject;
+    let has_data = listed(&release.status).iter().filter_map(key).any(|it| holds_data(&it));
+    if !has_data || removal::is_approved(stored) {
+        return Ok(());
+    }
+    awaited_heir(subject, &release.status).map_or(Ok(()), |heir| {
+        let why = format!("until {} has run, since data may have moved there", named(&heir));
+        Err(obstacle(removal::wait(stored, &why)))
+    })
 }
 
 /// Records the objects that a run has `left` in place.
@@ -70,8 +94,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
         return Ok(());
     }
     // An owner that ends its run after this line has changed the objects before they are read.
-    let upgraded = status.history.first().map(|it| it.last_deployed);
-    let is_awaited = upgraded.is_some_and(|it| heir(subject, it).is_some());
+    let is_awaited = awaited_heir(subject, status).is_some();
     to.load(listed(status).iter().filter_map(key).collect()).await?;
     let others = rivals::objects_of_others(to, me);
     let mut waiting = Vec::new();

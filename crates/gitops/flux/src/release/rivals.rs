@@ -6,17 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
+    flux::HelmRelease,
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
 use kogge_model::ObjectKey;
-use kogge_release::Obstacle;
+use kogge_release::{Obstacle, Target};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::{ReleaseController, Stop, Subject};
 use crate::{
     destination::{Admitted, Destination},
+    instances::leaving::yields,
     rules::{
         ownership::{
             check_on_cluster, fingerprint, inventory_of, predecessors, release_of, reserve,
@@ -84,7 +86,14 @@ pub(super) async fn defined_content(subject: &Subject, deleted: &[ObjectKey]) ->
 pub(super) fn is_taken(subject: &Subject, live: &Value) -> bool {
     let Subject { key, to, .. } = subject;
     let owner = release_of(&to.with_hub_names(live.clone()));
-    to.is_copy(live) || owner.is_some_and(|it| it != *key && to.has_owner(&it))
+    let is_other = |it: &ObjectKey| it != key && to.has_owner(it) && !precedes(to, it, key);
+    to.is_copy(live) || owner.as_ref().is_some_and(is_other)
+}
+
+/// Whether `me` takes the release of `other` over. The objects of that one are then its own.
+fn precedes(to: &Destination, other: &ObjectKey, me: &ObjectKey) -> bool {
+    let target = |key| to.hub.cache.read::<HelmRelease>(key).map(|it| Target::present(&it));
+    target(other) == target(me) && yields(&to.hub, other, me)
 }
 
 /// Leaves out the kinds that the server lacks.
@@ -116,7 +125,8 @@ fn check(to: &Destination, me: &ObjectKey, manifests: &Manifests) -> Result<(), 
 
 /// The ids of the objects that other owners have or wait for.
 pub(super) fn objects_of_others(to: &Destination, me: &ObjectKey) -> BTreeSet<String> {
-    let releases = to.owners(HELM_RELEASE).into_iter().filter(|it| it.0 != *me);
+    let releases =
+        to.owners(HELM_RELEASE).into_iter().filter(|it| it.0 != *me && !precedes(to, &it.0, me));
     let ids = releases.flat_map(|it| released::ids(to, &it.0));
     let ids = ids.chain(sharers::awaited_by_others(to, me, |_| true));
     ids.chain(to.owners(KUSTOMIZATION).iter().flat_map(|it| inventory_of(&it.1.value()))).collect()

@@ -212,9 +212,33 @@ fn claim_outlives_the_failures_of_its_next_chart(fleet: &Fleet) {
     assert_eq!(case.uid("pvc data"), before);
 }
 
+fn claim_outlives_its_deleted_release_while_the_next_chart_fails(fleet: &Fleet) {
+    let rest = |name| config_map("gone", name, 1);
+    let data = claim("gone", "data");
+    let case = Case::new(fleet, "gone", &[("from", rest("from") + &data), ("to", rest("to"))]);
+    for name in ["from", "to"] {
+        case.hub.apply(policy(name, FIRST, "") + &case.release(name, name, ""));
+        case.shows_ready(name, "1 of 1");
+    }
+    let before = case.uid("pvc data");
+    case.commit(&[("from", rest("from")), ("to", rest("to") + &data + "# {{ .Values.a.b }}")]);
+    let leftovers = "get helmrelease from.member1 -n kogge-system -o jsonpath={.status.leftovers}";
+    case.hub.shows(leftovers, "gone_data");
+    case.delete("from");
+    case.shows_ready("from.member1", "since data may have moved there");
+    case.commit(&[("to", rest("to") + &data)]);
+    case.wait_gone("from.member1");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
 #[test]
 fn failed_move_between_charts_deletes_no_data() {
     play(&[claim_outlives_the_failures_of_its_next_chart]);
+}
+
+#[test]
+fn removal_of_a_release_deletes_no_data_that_is_moving() {
+    play(&[claim_outlives_its_deleted_release_while_the_next_chart_fails]);
 }
 
 fn upgrade_leaves_the_cluster_its_fields(fleet: &Fleet) {
@@ -315,7 +339,8 @@ fn renames_and_removals_delete_no_data_of_others() {
 fn label_moves_a_release_to_the_next_parent_and_a_freeze_holds_its_values() {
     let Some(_) = helm_or_skip() else { return };
     let Some(fleet) = Fleet::or_skip(&["--members=1"]) else { return };
-    let case = Case::new(&fleet, "moved", &[("addon", add_on("moved"))]);
+    let own = config_map("moved", "only-{{ .Values.tag }}", 1);
+    let case = Case::new(&fleet, "moved", &[("addon", add_on("moved") + &own)]);
     let parent = |track: &str, more: &str| {
         let affinity = format!("labelSelector: {{matchLabels: {{track: {track}}}}}");
         policy(track, &affinity, "") + &case.release(track, "addon", more)
@@ -339,6 +364,7 @@ fn label_moves_a_release_to_the_next_parent_and_a_freeze_holds_its_values() {
     case.hub.label("cluster member1", "track=v2");
     case.shows_value("settings", "b");
     case.wait_gone("v1.member1");
+    case.cluster.wait_gone("get cm only-a -n moved");
     assert_eq!(case.uid("pvc data"), before);
 
     case.hub.patch("cluster member1", freeze(true));

@@ -7,7 +7,7 @@ use kogge_api::policy::PolicySpec;
 
 use crate::{
     Cluster, Policy,
-    filter::{matches, takes_new, untolerated},
+    filter::{matches, show, takes_new, untolerated},
 };
 
 /// Whether a cluster gets an instance, or keeps the one that it has.
@@ -19,6 +19,18 @@ pub fn selects(policy: &Policy, cluster: &Cluster, has_it: bool) -> bool {
         && untolerated(&cluster.taints, tolerations).is_none()
         && takes_new(cluster, tolerations);
     placement.cluster_affinity.as_ref().is_none_or(|it| matches(it, cluster)) && (has_it || is_open)
+}
+
+/// The reason why a cluster of the policy gets its first instance only later.
+pub fn obstacle(policy: &Policy, cluster: &Cluster) -> Option<String> {
+    if !selects(policy, cluster, true) || cluster.deleting {
+        return None;
+    }
+    let tolerations = &policy.spec.placement.cluster_tolerations;
+    let taint = untolerated(&cluster.taints, tolerations);
+    let is_unready = !takes_new(cluster, tolerations);
+    let unready = || is_unready.then(|| "is not ready".to_owned());
+    taint.map(|it| format!("has the taint {}", show(it))).or_else(unready)
 }
 
 /// The fields in use that would choose other clusters or another time, and that instances lack.

@@ -48,6 +48,8 @@ pub(super) struct Plan {
     pub refusal: Option<String>,
     /// By cluster: the gate's answer, if the cluster keeps an older version.
     pub behind: BTreeMap<String, Wait>,
+    /// The message about clusters of the policy that take no new instance now.
+    pub later: Option<String>,
     /// The explanation of `clusters`.
     pub message: String,
 }
@@ -102,7 +104,16 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         }
     }
     clusters.sort();
-    Plan { clusters, ..plan }
+    Plan { later: later(seen, policy, &clusters), clusters, ..plan }
+}
+
+fn later(seen: &Observed<'_>, policy: &Policy, served: &[String]) -> Option<String> {
+    let others = seen.clusters.iter().filter(|it| served.binary_search(&it.name).is_err());
+    let with_obstacle = |cluster: &Cluster| {
+        instances::obstacle(policy, cluster).map(|why| format!("{} ({why})", cluster.name))
+    };
+    let all: Vec<_> = others.filter_map(with_obstacle).collect();
+    (!all.is_empty()).then(|| format!("no instance yet on {}", list(&all, MOST_NAMED)))
 }
 
 /// The objects of a cluster's instance that no other instance has.

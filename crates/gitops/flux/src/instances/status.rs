@@ -27,7 +27,8 @@ pub(super) type Instances = BTreeMap<String, Result<Value, String>>;
 pub(super) fn of(parent: &Value, plan: &Plan, instances: &Instances, now: Timestamp) -> Value {
     let generation = object::count(parent, "/metadata/generation");
     let mut conditions = conditions(parent);
-    let (holds, why, message) = ready(plan, instances);
+    let (holds, why, mut message) = ready(plan, instances);
+    message.extend(plan.later.iter().map(|it| format!("; {it}")));
     let mut new = vec![
         Condition::new(condition::INSTANCES, true, "ByPolicy", &plan.message),
         Condition::new(condition::READY, holds, why, &message),

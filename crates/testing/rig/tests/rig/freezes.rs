@@ -94,6 +94,37 @@ fn policy_takes_an_object_from_a_frozen_cluster_when_that_opens() {
 }
 
 #[test]
+fn frozen_cluster_keeps_its_share_while_the_others_get_all_replicas() {
+    let (rig, [hub, open, frozen]) = start();
+    let place = |names: &str| {
+        hub.apply(format!(
+            "{{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy,
+  metadata: {{name: web, namespace: shop}},
+  spec: {{resourceSelectors: [{{apiVersion: apps/v1, kind: Deployment}}],
+    placement: {{clusterAffinity: {{clusterNames: [{names}]}}, replicaScheduling:
+      {{replicaSchedulingType: Divided, replicaDivisionPreference: Weighted}}}}}}}}"
+        ));
+    };
+    let replicas = "get deployment web -n shop -o jsonpath=<{.spec.replicas}>";
+    place("member1, member2");
+    hub.apply(
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: shop},
+  spec: {replicas: 4, selector: {matchLabels: {app: web}},
+    template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}}}",
+    );
+    frozen.shows(replicas, "<2>");
+    close(&rig);
+    place("member1");
+    open.shows(replicas, "<4>");
+    assert_eq!(frozen.get(&replicas[4..]), "<2>");
+    hub.patch("deployment web -n shop", r#"{"spec": {"replicas": 1}}"#);
+    frozen.shows(replicas, "<1>");
+    hub.patch("cluster member2", freeze(false));
+    frozen.wait_gone("get deployment web -n shop");
+    open.shows(replicas, "<1>");
+}
+
+#[test]
 fn no_request_to_a_tenants_rollout_lifts_the_freeze_of_a_cluster() {
     let (rig, [hub, open, frozen]) = start();
     close(&rig);

@@ -139,6 +139,8 @@ fn former_faults_stay_mended() {
     for history in [
         // The plan lacked the deletions of a takeover, and an instance that never ran did not go.
         &[(ChangeLabel(1), 12), (ChangeLabel(0), 0), (ChangeLabel(0), 12)][..],
+        // The next parent was ready, and did not say that the cordoned cluster lacks it.
+        &[(CordonOrUncordon(0), 1), (ChangeLabel(0), 40)],
         // A drain let a Job into the frozen cluster itself, and its removal deleted a ConfigMap.
         &[
             (FreezeOrThaw(0), 0),

@@ -58,6 +58,21 @@ enum Excuse {
     Backlog(usize),
 }
 
+impl Excuse {
+    /// Whether it explains the deletion of this object.
+    fn deletes(self, name: &str) -> bool {
+        let is_in_a_commit = ["/migrate-", "/extra", "/scratch", "HorizontalPodAutoscaler"]
+            .iter()
+            .any(|it| name.contains(it));
+        match self {
+            Self::Undo => is_in_a_commit,
+            Self::Move => name == WEB,
+            Self::Unplanned => is_in_a_commit || name == WEB || name.contains("/only-"),
+            Self::Backlog(_) => false,
+        }
+    }
+}
+
 pub struct Promises {
     first: [Census; 2],
     last: [Census; 2],
@@ -148,9 +163,8 @@ impl Promises {
 
     fn check_deletions(&mut self, at: usize, now: &Census) {
         for (name, before) in self.last[at].clone() {
-            let is_excused = name.starts_with("Pod")
-                || name == WEB && self.excuses.contains(&Excuse::Move)
-                || !self.excuses.is_disjoint(&[Excuse::Undo, Excuse::Unplanned].into());
+            let is_excused =
+                name.starts_with("Pod") || self.excuses.iter().any(|it| it.deletes(&name));
             if is_excused || now.get(&name).is_some_and(|it| it.uid == before.uid) {
                 continue;
             }
@@ -208,7 +222,10 @@ impl Promises {
             let revision = object::text(&parent, "/status/lastAttemptedRevision");
             if object::is_true(&parent, "Ready") && revision.contains(&world.head[..12]) {
                 let found = self.last[at].get(TRACK).map(|it| (it.value.clone(), it.version));
-                let holds = found == Some((track.to_owned(), world.content.version));
+                // A cordoned or dead cluster takes no new instance, and the parent has to say so.
+                let message = object::condition(&parent, "Ready").unwrap()["message"].to_string();
+                let is_excepted = message.contains(&format!("no instance yet on {cluster} "));
+                let holds = is_excepted || found == Some((track.to_owned(), world.content.version));
                 self.expect(GREEN, holds, || {
                     format!("{track} is ready, and {cluster} has {found:?}")
                 });

@@ -126,7 +126,8 @@ pub fn on_cluster(instance: &Value) -> Option<OnCluster> {
 
 fn unready_state(ready: &Condition) -> State {
     match ready.reason.as_str() {
-        reason::DEPENDENCY_NOT_READY | reason::SOURCE_NOT_READY => State::Pending,
+        why if reason::is_wait(why) => State::Pending,
+        reason::SOURCE_NOT_READY => State::Pending,
         reason::PROGRESSING => State::RollingOut,
         _ if ready.status == ConditionStatus::False => State::Unhealthy,
         _ => State::RollingOut,

@@ -91,7 +91,7 @@ impl GitHost {
         let is_pending = if event.is_commit_status {
             !event.is_success()
         } else if reports_result(event) {
-            matches!(event.reason.as_str(), reason::DEPENDENCY_NOT_READY | reason::PROGRESSING)
+            reason::is_wait(&event.reason) || event.reason == reason::PROGRESSING
         } else {
             return None;
         };

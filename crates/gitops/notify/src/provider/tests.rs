@@ -115,7 +115,9 @@ fn release_that_is_rolled_back_stays_red() {
     assert_eq!(state("UpgradeSucceeded", false), Some(json!("success")));
     assert_eq!(state("UpgradeFailed", true), Some(json!("failure")));
     assert_eq!(state("DriftDetected", true), None);
-    for it in ["RollbackSucceeded", "UninstallSucceeded", "DriftCorrected", "DependencyNotReady"] {
+    let waits = ["DependencyNotReady", "WaitingForWindow", "WaitingForStage", "RemovalWaits"];
+    for it in ["RollbackSucceeded", "UninstallSucceeded", "DriftCorrected"].into_iter().chain(waits)
+    {
         assert_eq!(state(it, false), None, "{it}");
     }
 }

@@ -118,9 +118,7 @@ impl GitObject {
             _ if is_suspended => Status::new(Tone::Idle, "suspended"),
             _ if !holds.is_empty() => Status::new(Tone::Warn, "held"),
             Some((ConditionStatus::True, _)) => Status::new(Tone::Good, "synced"),
-            Some((ConditionStatus::False, reason::DEPENDENCY_NOT_READY)) => {
-                Status::new(Tone::Busy, "waiting")
-            }
+            Some((_, reason)) if reason::is_wait(reason) => Status::new(Tone::Busy, "waiting"),
             Some((ConditionStatus::False, reason)) => Status::new(Tone::Bad, reason),
             _ => Status::new(Tone::Busy, "syncing"),
         };
@@ -231,5 +229,18 @@ mod tests {
         }));
         assert_eq!(it.source, Some(kind::OCI_REPOSITORY.key("team", "web")));
         assert_eq!(it.revisions(), "1.0.0@0123456");
+    }
+
+    #[test]
+    fn a_wait_at_the_gate_is_no_failure() {
+        let ready = json!({"type": "Ready", "status": "False", "reason": "WaitingForWindow",
+            "message": "run: kogge unfreeze eu --for 30m"});
+        let it = GitObject::of(&json!({
+            "metadata": {"name": "dns.eu", "namespace": "team"},
+            "spec": {"sourceRef": {"kind": "GitRepository", "name": "fleet"}},
+            "status": {"conditions": [ready]},
+        }));
+        assert_eq!(it.status.text, "waiting");
+        assert!(it.message.contains("kogge unfreeze eu"));
     }
 }

@@ -231,6 +231,7 @@ tests:
   - {series: 'kogge_object_condition{job="kogge-hub",kind="Kustomization",namespace="a",name="off",condition="Ready",status="false",reason="BuildFailed"}', values: 1x20}
   - {series: 'gotk_resource_info{job="kogge-hub",customresource_kind="Kustomization",exported_namespace="a",name="off",suspended="true"}', values: 1x20}
   - {series: 'kogge_object_condition{job="kogge-hub",kind="Kustomization",namespace="a",name="second",condition="Ready",status="false",reason="DependencyNotReady"}', values: 1x20}
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="HelmRelease",namespace="a",name="dns.eu",cluster="eu",condition="Ready",status="false",reason="WaitingForWindow"}', values: 1x20}
   - {series: 'kogge_object_condition{job="kogge-hub",kind="Kustomization",namespace="a",name="web",condition="Ready",status="false",reason="HealthCheckFailed"}', values: 1x20}
   - {series: 'kogge_cluster_ready{job="kogge-hub",cluster="lost"}', values: 0x20}
   alert_rule_test:

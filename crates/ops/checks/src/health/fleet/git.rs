@@ -62,8 +62,8 @@ fn failure<'a>(
     let has_failed = match ready.reason.as_str() {
         reason::DEPENDENCY_NOT_READY | reason::PROGRESSING => has_lasted(START),
         reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => has_lasted(SETTLE),
-        // The instance has the finding.
-        reason::INSTANCE_FAILED => false,
+        // The instance has the finding of a failure, and a user has asked for these waits.
+        reason::INSTANCE_FAILED | reason::WAITING_FOR_WINDOW | reason::WAITING_FOR_STAGE => false,
         _ => true,
     };
     (has_failed && !is_suspended && metadata.deletion_timestamp.is_none()).then_some(ready)
@@ -216,6 +216,7 @@ mod tests {
         let app = |reason, minutes| failing(KUSTOMIZATION, "app", reason, minutes);
         check(&KUSTOMIZATION_FAILED, &[app("ArtifactFailed", 1)], "");
         check(&KUSTOMIZATION_FAILED, &[app("DependencyNotReady", 9)], "");
+        check(&KUSTOMIZATION_FAILED, &[app("WaitingForWindow", 600)], "");
         let want = "It is not ready (ArtifactFailed): no. <- GitRepository shop/repo";
         check(&KUSTOMIZATION_FAILED, &[app("ArtifactFailed", 2)], want);
         let want = "It is not ready (DependencyNotReady): no. <- Kustomization shop/base";

@@ -139,7 +139,7 @@ pub(super) fn describe(reader: &Reader, preview: Preview, plan: &mut Plan) {
             .push(Remark::new(&key, message));
     }
     if preview.is_cut_short {
-        let message = "the time has ended before all charts and instances were rendered";
+        let message = "some charts and instances are not planned, since the time has ended";
         plan.warnings.push(Remark::new("hub", message));
     }
 }

@@ -10,7 +10,7 @@ use kogge_api::kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT};
 use kogge_engine::cache::Changed;
 use kogge_flux::{
     GeneratorController, Git, KUSTOMIZATION_GROUP, KustomizationController, Obstacle,
-    SOURCE_API_VERSION, SourceController,
+    SOURCE_API_VERSION, SourceController, preview,
 };
 use kogge_model::{ObjectKey, object};
 use kogge_plan::{Plan, Remark, Revision};
@@ -99,7 +99,8 @@ impl<'a> GitSync<'a> {
         Ok(())
     }
 
-    /// The selected Kustomizations by source, if the caller may plan that source.
+    /// The selected Kustomizations by source, if the caller may plan that source. A repository that has
+    /// only charts has none.
     fn sources(
         &self,
         revision: &Revision,
@@ -113,6 +114,11 @@ impl<'a> GitSync<'a> {
                 for origin in self.generators.origins(source) {
                     sources.entry(origin).or_default().push(key.clone());
                 }
+            }
+        }
+        for (release, repository) in preview::chart_repositories(&reader.copy.flux()) {
+            if name.is_none() && reader.may("get", &release) {
+                sources.entry(repository).or_default();
             }
         }
         let Some(first) = sources.keys().next().cloned() else {

@@ -17,8 +17,9 @@ use std::{
 };
 
 use kogge_api::{
+    ObjectMeta,
     flux::{HelmRelease, Instance, has_secrets},
-    kind::HELM_RELEASE,
+    kind::{GIT_REPOSITORY, HELM_CHART, HELM_RELEASE},
 };
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_model::{ObjectKey, object};
@@ -37,6 +38,7 @@ use crate::{
     destination::Place,
     instances::{is_parent, is_taken_over},
     kustomization::{Obstacle, restore},
+    release::source_of,
 };
 
 /// A plan has a minute, and needs a part of it for its templates.
@@ -74,6 +76,19 @@ pub struct Difference {
     pub key: ObjectKey,
     /// The present version and the planned one.
     pub versions: [Option<Value>; 2],
+}
+
+/// Each HelmRelease whose chart is in Git, with that GitRepository.
+pub fn chart_repositories(hub: &Context) -> Vec<(ObjectKey, ObjectKey)> {
+    let with_repository = |release: &HelmRelease| {
+        let chart = hub.cache.value(&source_of(release).filter(|it| HELM_CHART.matches(it))?)?;
+        let source = &chart["spec"]["sourceRef"];
+        let ObjectMeta { namespace, name, .. } = &release.metadata;
+        let repository = GIT_REPOSITORY.key(object::namespace(&chart), source["name"].as_str()?);
+        (source["kind"] == GIT_REPOSITORY.name)
+            .then(|| (HELM_RELEASE.key(namespace, name), repository))
+    };
+    hub.cache.read_all(HELM_RELEASE).iter().filter_map(with_repository).collect()
 }
 
 /// Takes the hub and its changed copy, each with its sources.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
-    flux::{InventoryEntry, Kustomization},
-    kind::KUSTOMIZATION,
+    flux::{Instance, InventoryEntry, Kustomization},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::{
@@ -27,7 +27,7 @@ use super::{
 use crate::{
     destination::{Admitted, Destination, Place},
     instances::labels,
-    removal,
+    removal::{self, Departure},
     rules::ownership::named,
 };
 
@@ -66,7 +66,7 @@ impl KustomizationController {
         let (departed, me) = (left_git(kustomization, rendered), applier.me);
         applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
         let mut elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
-        elsewhere.unknown = elsewhere.unknown.or(self.heir(me, rendered, &departed));
+        elsewhere.unknown = elsewhere.unknown.or(self.heir(me, kustomization, rendered, &departed));
         let fates = departed.into_iter().map(|entry| {
             let live = removable(&applier.to, &entry);
             let fate = fate(&entry.id, live.as_ref(), me, &elsewhere);
@@ -92,28 +92,42 @@ impl KustomizationController {
         })
     }
 
-    /// An owner that has not run yet, and may have data that has left the directory.
+    /// An owner that has not run yet, and may have objects that have left the directory. Other
+    /// Kustomizations are rendered for that question, so objects without data wait only for releases.
     fn heir(
         &self,
         me: &ObjectKey,
+        kustomization: &Kustomization,
         rendered: &[InventoryEntry],
         departed: &[InventoryEntry],
     ) -> Option<ObjectKey> {
+        let keys = |entries: &[InventoryEntry]| -> BTreeSet<ObjectKey> {
+            entries.iter().filter_map(inventory::key).collect()
+        };
+        let (before, rendered, departed) =
+            (keys(inventory::entries(kustomization)), keys(rendered), keys(departed));
+        let has_data = departed.iter().any(holds_data);
+        let may_wait = !departed.is_empty()
+            && Instance::of_metadata(&kustomization.metadata).is_some()
+            && removal::lets_objects_wait(rendered.difference(&before));
         let mut waits = locks::lock(&self.prunes_since);
-        if !departed.iter().filter_map(inventory::key).any(|it| holds_data(&it)) {
+        if !has_data && !may_wait {
             waits.remove(me);
             return None;
         }
         let since = *waits.entry(me.clone()).or_insert((self.hub.now)());
         drop(waits);
         // A plan shows the final state, so it waits for nobody.
-        let owner = self.hub.cache.value(me).filter(|_| self.live.is_none())?;
-        removal::heir(
-            &self.hub,
-            &owner,
-            &rendered.iter().chain(departed).filter_map(inventory::key).collect(),
-            since,
-        )
+        let owner = &self.hub.cache.value(me).filter(|_| self.live.is_none())?;
+        // A renamed instance in the result runs only after the prune of the old one, which then waits
+        // for it.
+        let counts = |other: &Value| {
+            let key = ObjectKey::of(other);
+            !rendered.contains(&key)
+                && !departed.contains(&key)
+                && (has_data || HELM_RELEASE.matches(&key))
+        };
+        removal::heir(&self.hub, Departure { owner, since, has_data }, counts)
     }
 
     /// Deletes the objects that left Git, and gives others to the Kustomizations that have them. A

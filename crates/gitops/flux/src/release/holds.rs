@@ -10,7 +10,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_api::{flux::InventoryEntry, kind::HELM_RELEASE};
+use kogge_api::{
+    flux::{Instance, InventoryEntry},
+    kind::HELM_RELEASE,
+};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
 use kogge_release::{Action, Carried, Obstacle, Plan, Stored, Wanted, helm::Guard};
@@ -22,7 +25,7 @@ use super::{Subject, children, rivals, windows};
 use crate::{
     destination::Admitted,
     instances::{approval, labels},
-    removal::is_approved,
+    removal::{self, is_approved},
     rules::ownership::named,
 };
 
@@ -38,6 +41,8 @@ struct Found {
     is_stopped: bool,
     /// The objects that the last render has dropped, without the namespace of the release.
     deleted: Vec<ObjectKey>,
+    /// The last render is one of an instance, and adds no workload.
+    lets_objects_wait: bool,
     /// The objects that the last run has left in place for now.
     left: Vec<InventoryEntry>,
     /// The digests of the objects of Flux's kinds.
@@ -65,7 +70,9 @@ impl Renders {
                     Some((wanted.clone(), deleted));
                 return Err(obstacle.message);
             }
-            locks::lock(&this.0).entry(key.clone()).or_default().deleted = deleted;
+            let lets_objects_wait = Instance::of_metadata(&release.metadata).is_some()
+                && removal::lets_objects_wait(kept.difference(&before));
+            this.record_render(key, deleted, lets_objects_wait);
             let is_child = |it: &Value| to.is_child(&ObjectKey::of(it));
             let (flux, mut objects): (_, Vec<_>) = rendered.into_iter().partition(is_child);
             let carried = Carried::new(flux, release.target_namespace());
@@ -81,6 +88,16 @@ impl Renders {
             runtime.block_on(rivals::guard(&subject, &admitted, objects.clone()))?;
             Ok(objects)
         })
+    }
+
+    fn record_render(&self, key: &ObjectKey, deleted: Vec<ObjectKey>, lets_objects_wait: bool) {
+        let mut all = locks::lock(&self.0);
+        let found = all.entry(key.clone()).or_default();
+        (found.deleted, found.lets_objects_wait) = (deleted, lets_objects_wait);
+    }
+
+    pub fn lets_objects_wait(&self, key: &ObjectKey) -> bool {
+        locks::lock(&self.0).get(key).is_some_and(|it| it.lets_objects_wait)
     }
 
     /// The reason why an action on the revision `stored` has to wait.

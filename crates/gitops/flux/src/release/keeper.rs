@@ -117,7 +117,9 @@ impl Keeper {
         {
             return Some(Stays::ForGood);
         }
-        if is_listed && self.action == Action::Upgrade && holds_data(&key) {
+        let is_container = key.is_namespace() || key.is_definition();
+        let may_wait = || !is_container && self.renders.lets_objects_wait(me);
+        if is_listed && self.action == Action::Upgrade && (holds_data(&key) || may_wait()) {
             return self.moves(&key, live);
         }
         if is_listed && holds_data(&key) && self.is_older_than_failure(live) {
@@ -139,10 +141,10 @@ impl Keeper {
             && failed.is_none_or(|it| created < Some(it.last_deployed))
     }
 
-    /// Data that has left the chart may be on its way to another owner, or may have arrived there.
+    /// An object that has left the chart may be on its way to another owner, or may have arrived there.
     fn moves(&self, key: &ObjectKey, live: &Value) -> Option<Stays> {
         let Subject { key: me, to, .. } = &self.subject;
-        if let Some(heir) = leftovers::heir(&self.subject, self.started) {
+        if let Some(heir) = leftovers::heir(&self.subject, self.started, holds_data(key)) {
             return Some(Stays::Left(format!("{key} is kept until {} has run", named(&heir))));
         }
         let is_taken = rivals::is_taken(&self.subject, live)

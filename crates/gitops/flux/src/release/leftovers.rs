@@ -1,10 +1,8 @@
 //! Follows the objects that a run of Helm has given up, and that still exist afterwards.
 //!
-//! An upgrade leaves its data in place while another owner may take it over. Waiting with the whole
+//! An upgrade leaves objects in place while another owner may take them over. Waiting with the whole
 //! upgrade would never end if that owner depends on this release. An uninstall leaves objects with
 //! finalizers. `status.leftovers` lists both. A Namespace or a definition passes to the agent instead.
-
-use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use kogge_api::flux::{HelmReleaseStatus, Inventory, InventoryEntry};
@@ -20,7 +18,7 @@ use serde_json::Value;
 
 use super::{Subject, holds::is_kept, rivals, status::entries, windows::obstacle};
 use crate::{
-    removal,
+    removal::{self, Departure},
     rules::ownership::{named, release_of},
 };
 
@@ -34,21 +32,24 @@ fn set(status: &mut HelmReleaseStatus, mut entries: Vec<InventoryEntry>) {
     status.leftovers = (!entries.is_empty()).then_some(Inventory { entries });
 }
 
-/// The owner that may still take data over. `since` is the time of the upgrade.
-pub(super) fn heir(subject: &Subject, since: Timestamp) -> Option<ObjectKey> {
-    removal::heir(&subject.to.hub, &subject.object, &BTreeSet::new(), since)
+/// The owner that may still take objects over. `since` is the time of the upgrade.
+pub(super) fn heir(subject: &Subject, since: Timestamp, has_data: bool) -> Option<ObjectKey> {
+    removal::heir(&subject.to.hub, Departure { owner: &subject.object, since, has_data }, |_| true)
 }
 
-/// The owner that may still take over the data which the last upgrade has left.
+fn has_data(status: &HelmReleaseStatus) -> bool {
+    listed(status).iter().filter_map(key).any(|it| holds_data(&it))
+}
+
+/// The owner that may still take over the objects which the last upgrade has left.
 fn awaited_heir(subject: &Subject, status: &HelmReleaseStatus) -> Option<ObjectKey> {
-    heir(subject, status.history.first()?.last_deployed)
+    heir(subject, status.history.first()?.last_deployed, has_data(status))
 }
 
 /// Holds the removal of a release whose data is on its way to another owner.
 pub(super) fn await_heir(subject: &Subject) -> Result<(), Obstacle> {
     let Subject { it: release, object: stored, .. } = subject;
-    let has_data = listed(&release.status).iter().filter_map(key).any(|it| holds_data(&it));
-    if !has_data || removal::is_approved(stored) {
+    if !has_data(&release.status) || removal::is_approved(stored) {
         return Ok(());
     }
     awaited_heir(subject, &release.status).map_or(Ok(()), |heir| {
@@ -87,7 +88,7 @@ pub(super) async fn record(
     set(status, all);
 }
 
-/// Deletes the data that no owner has taken, and forgets the objects that need nothing more.
+/// Deletes the objects that no owner has taken, and forgets the objects that need nothing more.
 pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> Result<(), Error> {
     let Subject { key: me, to, .. } = subject;
     if listed(status).is_empty() {

@@ -2,7 +2,7 @@
 //!
 //! It first waits for the owners that may take its objects over (`successors`), then for those that
 //! depend on it and are deleted too (`dependents`), and last for the end of its objects (`ending`).
-//! Data that leaves a directory or a chart waits for successors as well. `releases` finds the
+//! Objects that leave a directory or a chart wait for successors as well. `releases` finds the
 //! HelmReleases that have yet to run a change.
 
 mod dependents;
@@ -91,10 +91,10 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
     };
     // A dependent of a deleted instance will never run.
     let me = ObjectKey::of(owner);
-    let others = neighbours.iter().filter(|it| !dependencies(it).contains(&me));
+    let may_run = |other: &Value| !dependencies(other).contains(&me);
     // Objects of the hub come back within seconds, but an add-on may be the network of its cluster.
     let is_at_stake = search.deletes_data || search.cluster.is_some();
-    if let Some(other) = search.awaited(others).filter(|_| is_at_stake) {
+    if let Some(other) = search.awaited(&neighbours, may_run).filter(|_| is_at_stake) {
         let name = named(&ObjectKey::of(&other));
         let why = match search.cluster.filter(|_| Instance::of(&other).is_none()) {
             None => format!("until {name} has run, since it may take objects over"),
@@ -107,27 +107,36 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
     dependents::awaited(hub, owner, &neighbours).map_or(Ok(()), |why| Err(wait(owner, &why)))
 }
 
-/// The owner to which data that has left a directory or a chart may have moved. `since` is the
-/// start of this wait, and `own` has the owner's present and departed objects.
+/// Objects that have left a directory or a chart.
+pub(crate) struct Departure<'a> {
+    pub owner: &'a Value,
+    /// The start of their wait.
+    pub since: Timestamp,
+    pub has_data: bool,
+}
+
+/// The owner to which departed objects may have moved, among those that `counts` accepts.
 pub(crate) fn heir(
     hub: &Context,
-    owner: &Value,
-    own: &BTreeSet<ObjectKey>,
-    since: Timestamp,
+    Departure { owner, since, has_data }: Departure<'_>,
+    counts: impl Fn(&Value) -> bool,
 ) -> Option<ObjectKey> {
     let cluster = Instance::of(owner).map(|it| it.cluster);
     let waited = Duration::try_from((hub.now)().duration_since(since)).unwrap_or_default();
     if waited >= LONGEST_PRUNE_WAIT {
         return None;
     }
-    let search = Search { hub, owner, cluster, since, waited, deletes_data: true };
-    // A renamed instance in the result runs only after the prune of the old one, which then waits for
-    // it. An owner with a conflict waits for the prune too.
-    let may_be_heir = |other: &&Value| {
-        !own.contains(&ObjectKey::of(other)) && ready_reason(other) != reason::OBJECT_CONFLICT
-    };
-    let neighbours = neighbours(hub, owner);
-    search.awaited(neighbours.iter().filter(may_be_heir)).map(|it| ObjectKey::of(&it))
+    let search = Search { hub, owner, cluster, since, waited, deletes_data: has_data };
+    // An owner with a conflict waits for the prune.
+    let may_be_heir =
+        |other: &Value| counts(other) && ready_reason(other) != reason::OBJECT_CONFLICT;
+    search.awaited(&neighbours(hub, owner), may_be_heir).map(|it| ObjectKey::of(&it))
+}
+
+/// Whether objects without data may wait for an heir after a change that adds these. A new workload may
+/// need the volume or the port of an old one, and so would not get ready.
+pub(crate) fn lets_objects_wait<'a>(mut added: impl Iterator<Item = &'a ObjectKey>) -> bool {
+    !added.any(|it| it.group == "apps")
 }
 
 /// The other owners that write to the same place.

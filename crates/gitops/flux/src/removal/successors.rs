@@ -53,12 +53,13 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns the awaited owner. `neighbours` are the owners of the same place that may be one.
-    pub fn awaited<'a>(&self, mut neighbours: impl Iterator<Item = &'a Value>) -> Option<Value> {
-        let instance = neighbours.find(|it| self.awaits_instance(it)).cloned();
+    /// Returns the awaited owner, among those that `counts` accepts. `neighbours` have the same place.
+    pub fn awaited(&self, neighbours: &[Value], counts: impl Fn(&Value) -> bool) -> Option<Value> {
+        let instance = neighbours.iter().find(|it| counts(it) && self.awaits_instance(it)).cloned();
         let root = || {
             self.cluster?;
-            leaving::owners_at(self.hub, &Place::Hub).into_iter().find(|it| self.awaits_root(it))
+            let roots = leaving::owners_at(self.hub, &Place::Hub);
+            roots.into_iter().find(|it| counts(it) && self.awaits_root(it))
         };
         instance.or_else(root)
     }
@@ -153,11 +154,10 @@ impl Search<'_> {
             && policy.is_some_and(|it| selects(&it, cluster, true))
     }
 
-    /// Whether the next upgrade of a release may bring the data. Its values are read only then, so a
-    /// release of the same team also counts while it waits for a dependency, or has just begun to fail.
+    /// Whether the next upgrade of a release may bring the objects. Its values are read only then, so for
+    /// data a release of the same team also counts while it waits for a dependency, or has just begun to fail.
     fn may_be_upgraded(&self, other: &Value) -> bool {
-        let is_candidate = self.deletes_data
-            && other["kind"] == HELM_RELEASE.name
+        let is_candidate = other["kind"] == HELM_RELEASE.name
             && other["spec"]["suspend"] != true
             && has_applied(other);
         let Some(ready) = object::condition(other, condition::READY).filter(|_| is_candidate)
@@ -170,7 +170,7 @@ impl Search<'_> {
         }
         let is_recent = self.since.duration_since(time(ready, "/lastTransitionTime")) <= TOGETHER;
         home(other) == home(self.owner)
-            && (is_recent && self.waited < LONGEST_PRUNE_WAIT || is_behind())
+            && (self.deletes_data && is_recent && self.waited < LONGEST_PRUNE_WAIT || is_behind())
     }
 
     /// Whether a sound Kustomization has yet to apply the revision of its source.

@@ -19,7 +19,7 @@ use kogge_model::{
         HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
     },
 };
-use kogge_sync::{canonical, fields::entries, gate::holds_data, inventory::Id};
+use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
 use crate::{
@@ -170,7 +170,7 @@ pub(crate) fn conflict(
 /// Returns the first conflict of manifests with the objects on a cluster, which must be loaded. An
 /// object there has one owner. Others may have it too while they change none of its fields.
 ///
-/// After a conflict, the present owners do not delete the data among these objects, since it may be
+/// After a conflict, the present owners do not delete these objects, since they may be
 /// moving here.
 pub(crate) fn check_on_cluster<'a>(
     to: &Destination,
@@ -178,8 +178,7 @@ pub(crate) fn check_on_cluster<'a>(
     manifests: impl Iterator<Item = &'a Value> + Clone,
 ) -> Result<(), String> {
     let checked = find_conflict(to, me, manifests.clone());
-    let awaited = manifests.filter(|_| checked.is_err()).map(|it| (ObjectKey::of(it), it));
-    let awaited = awaited.filter(|(key, _)| holds_data(key)).map(|(key, it)| (key, it.clone()));
+    let awaited = manifests.filter(|_| checked.is_err()).map(|it| (ObjectKey::of(it), it.clone()));
     to.hub.creations.hold(me, awaited.collect(), |it| to.hub.cache.get(it).is_some());
     checked
 }

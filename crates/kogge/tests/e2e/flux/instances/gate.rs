@@ -183,6 +183,30 @@ fn claim_moves_to_another_chart_and_goes_when_it_leaves_the_last_one(fleet: &Fle
     case.cluster.wait_gone("get pvc own -n moving");
 }
 
+/// No Kustomization reads the repository. The next chart runs last, and has another value.
+fn map_moves_to_another_chart_and_a_plan_names_its_end(fleet: &Fleet) {
+    let map = |name, value| config_map("maps", name, value);
+    let case = Case::new(
+        fleet,
+        "maps",
+        &[("one", map("one", 1) + &map("shared", 1)), ("two", map("two", 1))],
+    );
+    case.hub.apply(policy("one", FIRST, "") + &case.release("one", "one", ""));
+    case.hub
+        .apply(policy("two", FIRST, "") + &case.release("two", "two", "dependsOn: [{name: one}]"));
+    case.shows_ready("two", "1 of 1");
+    let before = case.uid("cm shared");
+    case.commit(&[("one", map("one", 1)), ("two", map("two", 1) + &map("shared", 2))]);
+    case.shows_value("shared", "2");
+    assert_eq!(case.uid("cm shared"), before);
+
+    case.repository.propose(&[("two/templates/all.yaml", map("two", 1))]);
+    let plan = case.hub.kogge("plan --from next").ok();
+    assert!(plan.lines().any(|it| it.contains("delete") && it.contains("shared")), "{plan}");
+    case.repository.merge();
+    case.cluster.wait_gone("get cm shared -n maps");
+}
+
 /// The first commit of the move cannot be rendered. The second one fails, and is rolled back.
 fn claim_outlives_the_failures_of_its_next_chart(fleet: &Fleet) {
     let rest = |name| config_map("failing", name, 1);
@@ -318,6 +342,7 @@ fn play(steps: &[fn(&Fleet)]) {
 fn upgrades_keep_the_data_and_the_fields_of_others() {
     play(&[
         claim_moves_to_another_chart_and_goes_when_it_leaves_the_last_one,
+        map_moves_to_another_chart_and_a_plan_names_its_end,
         upgrade_leaves_the_cluster_its_fields,
     ]);
 }

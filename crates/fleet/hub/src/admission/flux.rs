@@ -7,11 +7,21 @@ use kogge_flux::{
     SOURCE_GROUP,
     kinds::{self, ON_CLUSTERS},
 };
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
 use serde_json::Value;
 
 use super::{invalid, invalid_value};
 use crate::state::policies;
+
+/// An approval from before a deletion was meant for a prune or an upgrade. It must not end the wait of
+/// the removal for the next owner.
+pub(super) fn drop_approval(deleted: &mut Value) {
+    let key = ObjectKey::of(deleted);
+    let annotations = deleted.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
+    if let Some(all) = annotations.filter(|_| policies::is_parent_kind(&key.group, &key.kind)) {
+        all.remove(APPROVE_DELETIONS);
+    }
+}
 
 /// Checks the annotation of a definition. An update without the annotation keeps it.
 pub(super) fn review_definition(

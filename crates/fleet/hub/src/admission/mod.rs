@@ -247,6 +247,10 @@ impl HubAdmission {
 }
 
 impl Admission for HubAdmission {
+    fn begin_deletion(&self, object: &mut Value) {
+        flux::drop_approval(object);
+    }
+
     fn review(&self, request: &mut AdmissionRequest) -> Result<Vec<String>, Failure> {
         let mut warnings = Vec::new();
         if let Some(hub) = self.hub.get() {

@@ -92,6 +92,9 @@ pub trait Admission: Send + Sync {
     /// Reviews a write. Returned warnings become `Warning` headers. An error refuses the write.
     fn review(&self, request: &mut AdmissionRequest) -> Result<Vec<String>, Failure>;
 
+    /// May change an object in the write that begins its deletion.
+    fn begin_deletion(&self, _object: &mut Value) {}
+
     /// Without one, the server stores configurations of admission, and does not act on them.
     fn enforcer(&self) -> Option<&dyn Enforcer> {
         None

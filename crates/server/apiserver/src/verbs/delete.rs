@@ -164,6 +164,9 @@ fn mark(call: &Call, options: &DeleteOptions, object: &mut Value) -> Result<(), 
         }
         return Ok(());
     }
+    for hook in &call.state.config.admission {
+        hook.begin_deletion(object);
+    }
     let at = call.state.now() + jiff::SignedDuration::from_secs(grace);
     set_meta(object, "deletionTimestamp", object::time(at));
     set_meta(object, "deletionGracePeriodSeconds", grace);

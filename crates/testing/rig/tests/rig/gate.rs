@@ -158,6 +158,25 @@ fn rename_with_a_typo_deletes_nothing() {
 }
 
 #[test]
+fn approval_from_before_a_rename_ends_no_wait_for_the_next_owner() {
+    let mut shop = Shop::with(&[("old", claim("default", "data"))]);
+    shop.add("old", "");
+    let before = shop.uid("pvc data");
+    shop.hub.apply(policy("new", "", "") + &kustomization("new", "shop", "typo", ""));
+    shop.shows_ready("new", "InstanceFailed");
+    shop.rig.kill_agent("member1");
+    shop.rig.pass_seconds(20);
+    let instance = "kustomization old.member1 -n kogge-system";
+    shop.hub.annotate(instance, "kogge.dev/approve-deletions=true");
+    shop.rig.pass_seconds(5);
+    assert!(shop.hub.get(format!("{instance} -o json")).contains("approve-deletions"));
+    shop.delete("old");
+    shop.rig.start_agent("member1");
+    shop.shows_ready("old.member1", "RemovalWaits");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
 fn data_moves_to_a_kustomization_that_the_same_commit_creates() {
     let parent = |name| policy(name, "", "") + &kustomization(name, "shop", name, "");
     let rest = config_map("default", "settings", 1);

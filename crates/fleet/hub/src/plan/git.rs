@@ -85,6 +85,10 @@ impl<'a> GitSync<'a> {
                     continue;
                 }
                 Ok(None) => plan.warnings.push(Remark::new(&key, "skipped: it lacks the revision")),
+                // The repository of a chart is often that of a third party.
+                Err(message) if kustomizations.is_empty() => {
+                    plan.warnings.push(Remark::new(&key, format!("not planned: {message}")));
+                }
                 Err(message) => plan.errors.push(Remark::new(&key, message)),
             }
             self.git.attach(&key, shared);

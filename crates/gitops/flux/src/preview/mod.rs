@@ -29,7 +29,7 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    releases::Renderer,
+    releases::{Renderer, reinstall},
     side::{Expanded, Owner, Side},
 };
 use crate::{
@@ -146,11 +146,19 @@ impl Preview {
                     .extend((old != new).then(|| (origin, Obstacle::Waits(why.to_owned()))));
                 continue;
             }
-            match renderer.render(versions.each_ref().map(Option::as_ref), &nothing, "").await {
+            let versions = versions.each_ref().map(Option::as_ref);
+            self.obstacles.extend(reinstall(versions).map(|it| (origin.clone(), it)));
+            match renderer.render(versions, &nothing, "").await {
                 Ok([old, new]) if old == new => {}
                 Ok(objects) => self.releases.push((last, objects)),
                 Err(obstacle) => self.obstacles.push((origin, obstacle)),
             }
+        }
+        // A release does not delete an object that another one takes over.
+        let planned = self.releases.iter().flat_map(|(_, [_, new])| new.keys().cloned());
+        let planned: BTreeSet<ObjectKey> = planned.collect();
+        for (_, [old, new]) in &mut self.releases {
+            old.retain(|key, _| new.contains_key(key) || !planned.contains(key));
         }
     }
 
@@ -175,6 +183,7 @@ impl Preview {
                 self.obstacles.extend(news(failures).map(|it| (origin.clone(), it)));
             } else if HELM_RELEASE.matches(key) {
                 let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
+                self.obstacles.extend(reinstall(versions).map(|it| (origin.clone(), it)));
                 match renderer.render(versions, &both, &origin.cluster).await {
                     Ok(rendered) => {
                         both.iter_mut().zip(rendered).for_each(|it| it.0.add(origin, it.1));

@@ -137,6 +137,34 @@ impl<'a> Renderer<'a> {
     }
 }
 
+/// The warning for a change after which a release is uninstalled and installed again. The renders do not
+/// show that.
+pub(super) fn reinstall(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
+    let [old, new] = versions.map(|it| HelmRelease::deserialize(it?).ok());
+    let (old, new) = old.zip(new)?;
+    let chart = |release: &HelmRelease| {
+        let named = release.spec.chart.as_ref()?.spec.rest.get("chart")?.as_str()?;
+        named.trim_end_matches('/').rsplit('/').next().map(str::to_owned)
+    };
+    let has_other_chart = chart(&old).zip(chart(&new)).is_some_and(|(old, new)| old != new)
+        && new.spec.upgrade.chart_name_change_strategy != "InPlaceUpdate";
+    let cause = if Target::wanted(&old) != Target::wanted(&new) {
+        "its name or one of its namespaces changes"
+    } else if has_other_chart {
+        "its chart has another name"
+    } else {
+        return None;
+    };
+    let objects = if new.spec.install.disable_take_ownership {
+        "all its objects"
+    } else {
+        "all its objects without data"
+    };
+    Some(Obstacle::Waits(format!(
+        "the release is uninstalled and installed again, since {cause}; that deletes {objects} for a moment"
+    )))
+}
+
 #[expect(clippy::needless_pass_by_value, reason = "the signature of map_err")]
 fn present(why: String) -> Obstacle {
     Obstacle::Waits(format!("not planned, since its present version fails: {why}"))

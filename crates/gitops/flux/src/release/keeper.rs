@@ -7,6 +7,7 @@ use std::{
 };
 
 use jiff::Timestamp;
+use kogge_api::flux::HelmRelease;
 use kogge_engine::events::Event;
 use kogge_model::{
     ObjectKey, object,
@@ -16,10 +17,19 @@ use kogge_release::{
     Action, Stored, Target,
     helm::{Shared, Spare},
 };
-use kogge_sync::{gate::holds_data, inventory::Id};
+use kogge_sync::{
+    gate::{holds_data, may_have_data},
+    inventory::Id,
+};
 use serde_json::Value;
 
-use super::{Subject, holds::Renders, leftovers, objects::entry, rivals};
+use super::{
+    Subject,
+    holds::{Renders, is_kept},
+    leftovers,
+    objects::entry,
+    rivals,
+};
 use crate::{
     destination::Place,
     removal::is_approved,
@@ -108,27 +118,40 @@ impl Keeper {
         let key = ObjectKey::of(live);
         // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
         let is_listed = !is_hook_or_revision(live);
-        let others = || self.others.get_or_init(|| rivals::objects_of_others(to, me));
-        // Flux on the cluster has installed a child, and would act on its deletion.
-        if is_listed
-            && (to.is_copy(live)
-                || to.is_child(&key)
-                || others().contains(&Id::of(live).to_string()))
-        {
+        if is_listed && self.stays_for_good(live) {
             return Some(Stays::ForGood);
+        }
+        if is_listed && self.stays_for_next_install(live) {
+            return Some(Stays::Left(format!("{key} is kept for the next install of the release")));
         }
         let is_container = key.is_namespace() || key.is_definition();
         let may_wait = || !is_container && self.renders.lets_objects_wait(me);
         if is_listed && self.action == Action::Upgrade && (holds_data(&key) || may_wait()) {
             return self.moves(&key, live);
         }
-        if is_listed && holds_data(&key) && self.is_older_than_failure(live) {
-            return Some(Stays::ForGood);
-        }
         if key.is_definition() && !self.is_uninstall() && is_approved(release) {
             return None;
         }
         to.reason_to_keep(&key, &|it| self.goes(it)).await.map(Stays::Left)
+    }
+
+    fn stays_for_good(&self, live: &Value) -> bool {
+        let Subject { key: me, to, .. } = &self.subject;
+        let key = ObjectKey::of(live);
+        let others = || self.others.get_or_init(|| rivals::objects_of_others(to, me));
+        // Flux on the cluster has installed a child, and would act on its deletion.
+        to.is_copy(live)
+            || to.is_child(&key)
+            || others().contains(&Id::of(live).to_string())
+            || holds_data(&key) && self.is_older_than_failure(live)
+    }
+
+    /// Whether this run makes room for a release with another name or chart, which may take the data over.
+    fn stays_for_next_install(&self, live: &Value) -> bool {
+        let release = &self.subject.it;
+        self.action == Action::Uninstall
+            && release.metadata.deletion_timestamp.is_none()
+            && outlives_reinstall(release, live)
     }
 
     /// Whether this run remediates a failed revision, and the object is older than that. That revision may
@@ -155,11 +178,29 @@ impl Keeper {
     /// Whether this run deletes an object, maybe after its Namespace or its definition.
     fn goes(&self, live: &Value) -> bool {
         let Subject { key: me, to, it, .. } = &self.subject;
-        let is_own = release_of(&to.with_hub_names(live.clone())).as_ref() == Some(me)
-            || object::name(live).starts_with(&Target::present(it).revision_prefix())
-            || object::annotation(live, HELM_HOOK).is_some();
-        self.is_uninstall() && is_own
+        let owner = release_of(&to.with_hub_names(live.clone()));
+        let is_own = owner.as_ref() == Some(me);
+        let is_deleted = if is_hook_or_revision(live) {
+            let is_hook = object::annotation(live, HELM_HOOK).is_some();
+            is_own
+                || owner.is_none() && is_hook
+                || object::name(live).starts_with(&Target::present(it).revision_prefix())
+        } else {
+            is_own && !self.stays_for_good(live) && !self.stays_for_next_install(live)
+        };
+        self.is_uninstall() && is_deleted && !is_kept(live)
     }
+}
+
+/// Whether an object stays when its release is uninstalled for another name or chart. The next
+/// StatefulSet may need another selector, and finds the claims of the old one unless these go with it.
+fn outlives_reinstall(release: &HelmRelease, live: &Value) -> bool {
+    let key = ObjectKey::of(live);
+    let deletes_claims =
+        object::text(live, "/spec/persistentVolumeClaimRetentionPolicy/whenDeleted") == "Delete";
+    may_have_data(&key)
+        && (key.group != "apps" || deletes_claims)
+        && !release.spec.install.disable_take_ownership
 }
 
 fn is_hook_or_revision(live: &Value) -> bool {

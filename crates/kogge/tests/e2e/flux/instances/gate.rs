@@ -6,8 +6,8 @@ use std::thread;
 use kogge_rig::{
     Repository,
     instances::{
-        READY, claim, config_map, definition, freeze, inject_bundle, kustomization, policy,
-        with_cluster_fields,
+        READY, claim, config_map, definition, freeze, inject_bundle, kustomization, namespace,
+        policy, with_cluster_fields,
     },
 };
 use kogge_testkit::{Api, Fleet, kubectl::helm_or_skip};
@@ -326,6 +326,84 @@ fn dependent_is_upgraded_last_and_removed_first(fleet: &Fleet) {
     case.cluster.patch("cm app -n ordered", r#"{"metadata": {"finalizers": null}}"#);
     case.wait_gone("base.member1");
     case.cluster.lacks("cm base -n ordered");
+}
+
+/// A release whose chart has its namespace, and that is stored in `default`.
+fn with_own_namespace(case: &Case) -> String {
+    let name = case.name;
+    let release = case.release(name, name, "").replace("createNamespace: true, ", "");
+    let stored = format!("storageNamespace: {name}");
+    policy(name, FIRST, "") + &release.replace(&stored, "storageNamespace: default")
+}
+
+fn remediation_leaves_the_namespace_of_older_data(fleet: &Fleet) {
+    let objects = namespace("mended") + &claim("mended", "data");
+    let case = Case::new(fleet, "mended", &[("mended", objects.clone())]);
+    let upgrade = "upgrade: {remediation: {retries: 1, strategy: uninstall}, ";
+    case.hub.apply(with_own_namespace(&case).replace("upgrade: {", upgrade));
+    case.shows_ready("mended", "1 of 1");
+    let before = case.uid("pvc data");
+    // The times of objects have whole seconds, so the failure must come in a later one.
+    case.commit(&[("mended", objects.clone() + &config_map("mended", "later", 1))]);
+    case.shows_value("later", "1");
+    case.commit(&[("mended", objects + &config_map("missing", "refused", 1))]);
+    case.hub.shows("get events -n kogge-system", "namespace mended is kept");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
+fn uninstall_leaves_the_namespace_of_a_kept_claim(fleet: &Fleet) {
+    let kept = "name: data, annotations: {helm.sh/resource-policy: keep},";
+    let objects = namespace("spared") + &claim("spared", "data").replace("name: data,", kept);
+    let case = Case::new(fleet, "spared", &[("spared", objects)]);
+    case.hub.apply(with_own_namespace(&case));
+    case.shows_ready("spared", "1 of 1");
+    let before = case.uid("pvc data");
+    case.delete("spared");
+    case.wait_gone("spared.member1");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
+fn uninstall_leaves_the_definition_of_another_releases_hook(fleet: &Fleet) {
+    let hook = "{apiVersion: example.com/v1, kind: Seed,
+        metadata: {name: a, annotations: {helm.sh/hook: post-install}}}";
+    let charts = [("definer", definition("Seed", "size")), ("hooked", hook.to_owned())];
+    let case = Case::new(fleet, "hooked", &charts);
+    for name in ["definer", "hooked"] {
+        case.hub.apply(policy(name, FIRST, "") + &case.release(name, name, ""));
+        case.shows_ready(name, "1 of 1");
+    }
+    let before = case.uid("seed a");
+    case.delete("definer");
+    case.wait_gone("definer.member1");
+    assert_eq!(case.uid("seed a"), before);
+}
+
+fn release_with_another_name_takes_the_data_over(fleet: &Fleet) {
+    let objects = add_on("retitled") + &claim("retitled", "of-{{ .Release.Name }}");
+    let case = Case::new(fleet, "retitled", &[("title", objects)]);
+    let release = case.release("title", "title", "values: {tag: a}");
+    case.hub.apply(policy("title", FIRST, "") + &release);
+    case.shows_ready("title", "1 of 1");
+    let before = case.uid("pvc data");
+    let next = release.replace("releaseName: title", "releaseName: other");
+    let file = case.repository.path().join("next.yaml");
+    std::fs::write(&file, &next).unwrap();
+    let plan = case.hub.kogge(format!("plan -f {}", file.display())).ok();
+    assert!(plan.contains("the release is uninstalled and installed again"), "{plan}");
+    case.hub.apply(next);
+    case.cluster.shows("get pvc -n retitled", "of-other");
+    case.cluster.wait_gone("get pvc of-title -n retitled");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
+#[test]
+fn uninstalls_take_no_data_along() {
+    play(&[
+        remediation_leaves_the_namespace_of_older_data,
+        uninstall_leaves_the_namespace_of_a_kept_claim,
+        uninstall_leaves_the_definition_of_another_releases_hook,
+        release_with_another_name_takes_the_data_over,
+    ]);
 }
 
 fn play(steps: &[fn(&Fleet)]) {

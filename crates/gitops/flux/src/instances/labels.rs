@@ -3,6 +3,7 @@
 //! A label reaches an instance in many ways: by overrides, by its writer, by a source, or by a
 //! ConfigMap that it reads at its next interval. The hub cannot trace that. So after each change of
 //! a cluster's labels, its instances hold all such deletions until the change has reached them all.
+//! The same holds for a nested instance that a changed policy has given to another parent.
 
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use kogge_model::{duration, object};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
+use super::leaving;
 use crate::context::Context;
 
 const DIGITS: usize = 16;
@@ -33,14 +35,19 @@ pub(crate) fn observe(
     let Some(cluster) = clusters.iter().find(|it| it.name == name) else { return before.cloned() };
     let hash = canonical::hash(&canonical::bytes(&json!(cluster.labels)))[..DIGITS].to_owned();
     let now = Timestamp::from_second((hub.now)().as_second()).ok();
-    let changed_at = before.and_then(|it| if it.hash == hash { it.changed_at } else { now });
-    Some(ClusterLabels { hash, changed_at })
+    let root = leaving::root(hub, &json!({"metadata": metadata}));
+    let root = root.map(|it| format!("{}/{}", it.namespace, it.name)).unwrap_or_default();
+    let is_same = |it: &ClusterLabels| it.hash == hash && (it.root.is_empty() || it.root == root);
+    let changed_at = before.and_then(|it| if is_same(it) { it.changed_at } else { now });
+    Some(ClusterLabels { hash, root, changed_at })
 }
 
 /// The cause of an instance's deletions that no person may have meant, while the guard lasts.
 pub(crate) fn unasked(metadata: &ObjectMeta, labels: Option<&ClusterLabels>) -> Option<String> {
     let cluster = Instance::of_metadata(metadata)?.cluster;
-    Some(format!("the labels of {cluster} have changed at {}", labels?.changed_at?))
+    let ClusterLabels { root, changed_at, .. } = labels?;
+    let or_owner = if root.is_empty() { "" } else { " or the owner of this instance" };
+    Some(format!("the labels of {cluster}{or_owner} have changed at {}", (*changed_at)?))
 }
 
 /// Whether the guard ends if the run that starts now holds nothing.

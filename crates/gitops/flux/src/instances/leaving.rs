@@ -40,7 +40,7 @@ pub(crate) fn owners_at(hub: &Context, place: &Place) -> Vec<Value> {
 }
 
 /// The ids of the objects that the staying instances of a cluster have.
-pub(super) fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
+pub(crate) fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
     let mut owners = owners_at(hub, &Place::Cluster(cluster.to_owned()));
     owners.retain(|it| !is_leaving(hub, it));
     let entries = owners.iter().flat_map(|it| object::items(it, "/status/inventory/entries"));
@@ -51,6 +51,12 @@ pub(super) fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
 pub(crate) fn parent_of(instance: &Value) -> Option<ObjectKey> {
     let name = object::annotation(instance, INSTANCE_OF)?.to_owned();
     Some(ObjectKey { name, ..ObjectKey::of(instance) })
+}
+
+/// The first of the instances that have written this one. `None` for an instance of a parent.
+pub(super) fn root(hub: &Context, instance: &Value) -> Option<ObjectKey> {
+    let writers = std::iter::successors(writer(instance), |it| writer(&hub.cache.value(it)?));
+    writers.take(MAX_DEPTH).last()
 }
 
 /// The instance whose result has this one.

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
     Condition, condition, find_condition,
     flux::{Instance, InventoryEntry, Kustomization},
-    kind::KUSTOMIZATION,
+    kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
 use kogge_fetch::Retry;
@@ -29,6 +29,7 @@ use crate::{
     artifacts::sources::{SourceFiles, Unavailable},
     destination::{self, Destination},
     instances::children,
+    instances::is_parent,
     rules::{ownership::release_of, released, sharers},
     source::time_until_fetch,
 };
@@ -184,7 +185,11 @@ impl KustomizationController {
             if key == *me || leaves(&key) || other.metadata.deletion_timestamp.is_some() {
                 continue;
             }
-            let departed = self.takeable(kustomization, &other, departed).await;
+            let mut departed = self.takeable(kustomization, &other, departed).await;
+            // The instances of a parent write their own instance in place of a departed parent.
+            if self.is_parent(&key) {
+                departed.retain(|it| !inventory::key(it).is_some_and(|key| self.is_parent(&key)));
+            }
             if departed.is_empty() {
                 continue;
             }
@@ -201,6 +206,11 @@ impl KustomizationController {
             elsewhere.found.extend(has.into_iter().map(|it| (it.id.clone(), key.clone())));
         }
         elsewhere
+    }
+
+    fn is_parent(&self, key: &ObjectKey) -> bool {
+        let is_owner = KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key);
+        is_owner && self.hub.cache.value(key).is_some_and(|it| is_parent(&self.hub, &it))
     }
 
     async fn contents(&self, kustomization: &Kustomization, other: &Kustomization) -> Contents {

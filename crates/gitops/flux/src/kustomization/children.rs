@@ -7,6 +7,7 @@ use super::{
     item::Item,
     resolve::refused,
 };
+use crate::removal::name_is_taken;
 
 impl Applier<'_> {
     pub(super) async fn prepare_children(&self, items: &[Item]) -> Result<(), Refused> {
@@ -15,8 +16,9 @@ impl Applier<'_> {
         let mut checked = BTreeSet::new();
         for Item { key, place, resource, value, .. } in &children {
             if self.to.is_foreign(key) {
+                let why = name_is_taken(key);
                 return Err(Refused::Conflict(format!(
-                    "{place}: a user or a policy has made {key} on the hub; remove it there or from Git"
+                    "{place}: {why}; remove it there or from Git"
                 )));
             }
             if checked.insert((&key.kind, &key.namespace)) {

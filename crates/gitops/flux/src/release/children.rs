@@ -50,7 +50,11 @@ pub(super) async fn prepare(
             object::label(&live, KUSTOMIZATION_NAME).is_some()
                 || !is_own(subject, &live) && !is_free()
         };
-        if to.is_foreign(&key) || to.value(&key).is_some_and(has_other_writer) {
+        if to.is_foreign(&key) {
+            let why = crate::removal::name_is_taken(&key);
+            return Err(format!("{why}; remove it there or from the chart"));
+        }
+        if to.value(&key).is_some_and(has_other_writer) {
             return Err(format!("the chart has {key}, which another owner has made on the hub"));
         }
         let resource = to.resource(object::text(&child, "/apiVersion"), &key.kind).await;

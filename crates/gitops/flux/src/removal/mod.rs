@@ -3,10 +3,11 @@
 //! It first waits for the owners that may take its objects over (`successors`), then for those that
 //! depend on it and are deleted too (`dependents`), and last for the end of its objects (`ending`).
 //! Objects that leave a directory or a chart wait for successors as well. `releases` finds the
-//! HelmReleases that have yet to run a change.
+//! HelmReleases that have yet to run a change, and `namesake` a successor that needs the same name.
 
 mod dependents;
 mod ending;
+mod namesake;
 pub(crate) mod releases;
 mod successors;
 
@@ -30,8 +31,8 @@ use kogge_sync::{
 };
 use serde_json::{Value, json};
 
-pub(crate) use self::ending::ending;
 use self::successors::Search;
+pub(crate) use self::{ending::ending, namesake::name_is_taken};
 use crate::{
     context::Context,
     instances::{approval, is_parent, leaving},
@@ -56,7 +57,8 @@ pub(crate) fn keeps_objects(hub: &Context, owner: &Value) -> bool {
     let returns = mark == Some(RETURNS) || has_new_parent && !leaving::is_dropped(hub, owner);
     // A policy preserves the objects only at the deletion of the parent.
     let is_preserved = mark == Some("true") && (parent.is_none() || has_new_parent);
-    owner["spec"]["suspend"] == true || is_preserved || returns && !is_approved(owner)
+    let is_succeeded = returns || namesake::is_waiting(hub, owner);
+    owner["spec"]["suspend"] == true || is_preserved || is_succeeded && !is_approved(owner)
 }
 
 /// Call it for an object that has come back into a directory or a chart. If it is an owner whose
@@ -78,12 +80,15 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
         return Ok(());
     }
     let neighbours = neighbours(hub, owner);
-    let entries = object::items(owner, "/status/inventory/entries").iter();
-    let mut keys = entries.filter_map(|it| Id::parse(object::text(it, "/id"))).map(|it| it.key());
+    let cluster = Instance::of(owner).map(|it| it.cluster);
+    let taken = cluster.map(|it| leaving::taken_on(hub, it)).unwrap_or_default();
+    let ids =
+        object::items(owner, "/status/inventory/entries").iter().map(|it| object::text(it, "/id"));
+    let mut keys = ids.filter(|it| !taken.contains(*it)).filter_map(Id::parse).map(|it| it.key());
     let search = Search {
         hub,
         owner,
-        cluster: Instance::of(owner).map(|it| it.cluster),
+        cluster,
         since: time(owner, "/metadata/deletionTimestamp"),
         waited: since_deletion(hub, owner),
         // Further instances wait by themselves.
@@ -103,6 +108,10 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
             ),
         };
         return Err(wait(owner, &why));
+    }
+    // A successor has appeared since the caller has asked.
+    if keeps_objects(hub, owner) {
+        return Err(wait(owner, "for the next owner of its name"));
     }
     dependents::awaited(hub, owner, &neighbours).map_or(Ok(()), |why| Err(wait(owner, &why)))
 }

@@ -77,7 +77,8 @@ impl Search<'_> {
         let is_awaited = is_due
             || !has_applied(other) && self.awaits_first_run(other)
             || self.is_catching_up(other)
-            || self.may_be_upgraded(other);
+            || self.may_be_upgraded(other)
+            || self.has_just_broken(other);
         is_awaited && !leaving::is_leaving(self.hub, other)
     }
 
@@ -108,15 +109,17 @@ impl Search<'_> {
     /// A twin is one, and so is an owner of the same team with two of three signs: it is new, it has
     /// the same origin, or data is at stake.
     fn is_likely_successor(&self, other: &Value) -> bool {
+        let signs =
+            [self.is_new(other), self.origin(other) == self.origin(self.owner), self.deletes_data];
+        self.is_twin(other) || self.is_near(other) && signs.iter().filter(|it| **it).count() >= 2
+    }
+
+    /// Whether another owner is of the same team. Two releases also need the same target.
+    fn is_near(&self, other: &Value) -> bool {
         let are_releases = [self.owner, other].iter().all(|it| it["kind"] == HELM_RELEASE.name);
         let is_elsewhere = are_releases
             && other["spec"]["targetNamespace"] != self.owner["spec"]["targetNamespace"];
-        let signs =
-            [self.is_new(other), self.origin(other) == self.origin(self.owner), self.deletes_data];
-        self.is_twin(other)
-            || !is_elsewhere
-                && home(other) == home(self.owner)
-                && signs.iter().filter(|it| **it).count() >= 2
+        home(other) == home(self.owner) && !is_elsewhere
     }
 
     /// Whether another owner has the same release, or the same directory of the same source.
@@ -154,8 +157,8 @@ impl Search<'_> {
             && policy.is_some_and(|it| selects(&it, cluster, true))
     }
 
-    /// Whether the next upgrade of a release may bring the objects. Its values are read only then, so for
-    /// data a release of the same team also counts while it waits for a dependency, or has just begun to fail.
+    /// Whether the next upgrade of a release may bring the objects. Its values are read only then, so a
+    /// release of the same team also counts while it waits for a dependency.
     fn may_be_upgraded(&self, other: &Value) -> bool {
         let is_candidate = other["kind"] == HELM_RELEASE.name
             && other["spec"]["suspend"] != true
@@ -168,9 +171,27 @@ impl Search<'_> {
         if ready["status"] != "False" {
             return is_behind();
         }
-        let is_recent = self.since.duration_since(time(ready, "/lastTransitionTime")) <= TOGETHER;
-        home(other) == home(self.owner)
-            && (self.deletes_data && is_recent && self.waited < LONGEST_PRUNE_WAIT || is_behind())
+        home(other) == home(self.owner) && is_behind()
+    }
+
+    /// Whether data is at stake, and an owner of the same team has failed to apply a change that may have
+    /// come with the removal.
+    fn has_just_broken(&self, other: &Value) -> bool {
+        let Some(ready) = object::condition(other, condition::READY) else { return false };
+        let why = ready_reason(other);
+        // With these reasons the objects of a Kustomization are known.
+        let is_known = other["kind"] == KUSTOMIZATION.name
+            && (reason::is_wait(why)
+                || [reason::HEALTH_CHECK_FAILED, reason::OBJECT_CONFLICT, condition::PRUNE_HELD]
+                    .contains(&why));
+        self.deletes_data
+            && self.waited < LONGEST_PRUNE_WAIT
+            && ready["status"] == "False"
+            && self.since.duration_since(time(ready, "/lastTransitionTime")) <= TOGETHER
+            && self.is_near(other)
+            && other["spec"]["suspend"] != true
+            && has_applied(other)
+            && !is_known
     }
 
     /// Whether a sound Kustomization has yet to apply the revision of its source.

@@ -177,6 +177,69 @@ fn approval_from_before_a_rename_ends_no_wait_for_the_next_owner() {
 }
 
 #[test]
+fn instance_moves_between_a_parent_and_a_directory() {
+    let own = policy("db", "", "") + &kustomization("db", "shop", "db", "");
+    let nested = policy("outer", "", "") + &kustomization("outer", "shop", "outer", "");
+    let shop = Shop::with(&[
+        ("db", claim("default", "data")),
+        ("outer", kustomization("db", "shop", "db", "")),
+        ("fleet", own.clone()),
+    ]);
+    shop.hub.apply(kustomization("fleet", "shop", "fleet", ""));
+    shop.shows_ready("db", "1 of 1");
+    let before = shop.uid("pvc data");
+    shop.commit("fleet", &nested);
+    shop.rig.pass_seconds(200);
+    shop.shows_ready("outer", "1 of 1");
+    shop.wait_gone("db");
+    shop.shows_ready("db.member1", "ReconciliationSucceeded");
+    assert_eq!(shop.uid("pvc data"), before);
+
+    shop.commit("fleet", &own);
+    shop.rig.pass_seconds(200);
+    shop.wait_gone("outer.member1");
+    shop.shows_ready("db", "1 of 1");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
+fn policy_that_gives_a_nested_instance_to_another_parent_deletes_no_data() {
+    let rest = config_map("default", "settings", 1);
+    let child = |directory| kustomization("db", "shop", directory, "");
+    let shop = Shop::with(&[
+        ("large", claim("default", "data") + &rest),
+        ("small", rest),
+        ("production", child("large")),
+        ("staging", child("small")),
+    ]);
+    shop.add("production", "");
+    shop.shows_ready("db.member1", "ReconciliationSucceeded");
+    let before = shop.uid("pvc data");
+    shop.hub.apply(policy("production", "clusterNames: [other]", ""));
+    shop.add("staging", "");
+    shop.shows_ready("db.member1", "PruneHeld: the labels of member1 or the owner");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
+fn removal_waits_for_a_kustomization_that_has_just_broken() {
+    let rest = |name| config_map("default", name, 1);
+    let data = claim("default", "data");
+    let shop = Shop::with(&[("db", rest("db") + &data), ("apps", rest("apps"))]);
+    shop.add("db", "");
+    shop.add("apps", "");
+    let before = shop.uid("pvc data");
+    shop.commit("apps", &(rest("apps") + &data + "---\nkind: [typo"));
+    shop.shows_ready("apps.member1", "BuildFailed");
+    shop.delete("db");
+    shop.rig.pass_seconds(200);
+    shop.shows_ready("db.member1", "until Kustomization kogge-system/apps.member1 has run");
+    shop.commit("apps", &(rest("apps") + &data));
+    shop.wait_gone("db.member1");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
 fn data_moves_to_a_kustomization_that_the_same_commit_creates() {
     let parent = |name| policy(name, "", "") + &kustomization(name, "shop", name, "");
     let rest = config_map("default", "settings", 1);

@@ -39,6 +39,10 @@ pub(crate) fn owners_at(hub: &Context, place: &Place) -> Vec<Value> {
     all.iter().filter(|(key, it)| place.is_of(key, it)).map(|(_, it)| it.value()).collect()
 }
 
+pub(super) fn is_any_on(hub: &Context, cluster: &str) -> bool {
+    owners_at(hub, &Place::Cluster(cluster.to_owned())).iter().any(|it| is_leaving(hub, it))
+}
+
 /// The ids of the objects that the staying instances of a cluster have.
 pub(crate) fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
     let mut owners = owners_at(hub, &Place::Cluster(cluster.to_owned()));

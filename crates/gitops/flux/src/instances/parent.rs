@@ -20,7 +20,10 @@ use kogge_model::{
     ObjectKey, locks, object,
     well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
 };
-use kogge_placement::{Policy, instances::selects};
+use kogge_placement::{
+    Cluster, Policy,
+    instances::{obstacle, selects},
+};
 use kogge_sync::gate::{self, Change};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -206,7 +209,13 @@ impl Parents {
         approved["metadata"]["annotations"][APPROVE_DELETIONS] = "true".into();
         let (plan, later) = (decide(&seen), decide(&Observed { parent: &approved, ..seen }));
         let mut targets = Targets::of_parent(&self.hub);
-        let selected = clusters.iter().filter(|it| later.clusters.contains(&it.name));
+        // A tainted cluster keeps the objects of a former owner until this one can take them over.
+        let follows = |cluster: &Cluster| {
+            policy.is_some_and(|it| obstacle(it, cluster).is_some())
+                && leaving::is_any_on(&self.hub, &cluster.name)
+        };
+        let selected =
+            clusters.iter().filter(|it| later.clusters.contains(&it.name) || follows(it));
         let all =
             selected.map(|it| (it.name.clone(), self.manifest(parent, (it, None), &mut targets)));
         Previewed {

@@ -76,6 +76,7 @@ pub(crate) fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         let quota_refusal = staged.as_ref().and_then(|it| it.1.clone());
         match staged {
             Some(_) if input.awaits_override(name, revision, &rendered.1) => hold(name, rendered),
+            Some(_) if input.would_start(name) => input.withhold(name, revision, rendered),
             Some((staged, _)) => transfer(name, staged, rendered),
             None if rollout.is_for_windows() && input.moves_to(name) => {}
             None => input.withhold(name, revision, rendered),
@@ -134,6 +135,14 @@ impl StagingInput<'_> {
         let mut others = self.clusters.iter().filter(|it| it.name != closed);
         evictions.iter().any(|it| it.from_cluster != closed)
             || !runs_once(self.key) && others.any(|it| it.evicts() && holds_it(it))
+    }
+
+    /// Whether a Job from before a freeze would start only now, for example after an uncordon.
+    fn would_start(&self, cluster: &str) -> bool {
+        self.rollout.is_for_windows()
+            && runs_once(self.key)
+            && self.is_withheld(cluster)
+            && !self.moves_to(cluster)
     }
 
     /// Whether a new cluster needs one of the `dependentOverrides`, and its revision lacks that

@@ -135,12 +135,25 @@ fn charts_keep_the_promises() {
 /// The shortest histories that have found a fault.
 #[test]
 fn former_faults_stay_mended() {
-    use Step::{ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw, Rejoin};
+    use Step::{
+        AddOrRemoveClaims, ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw,
+        Rejoin, RenameRoot,
+    };
     for history in [
         // The plan lacked the deletions of a takeover, and an instance that never ran did not go.
         &[(ChangeLabel(1), 12), (ChangeLabel(0), 0), (ChangeLabel(0), 12)][..],
         // The next parent was ready, and did not say that the cordoned cluster lacks it.
         &[(CordonOrUncordon(0), 1), (ChangeLabel(0), 40)],
+        // The plan lacked a drained cluster, whose instance of the renamed parent came later.
+        &[(DrainOrUncordon(1), 12), (RenameRoot, 0), (AddOrRemoveClaims, 40)],
+        // A Job from before a freeze started in it, when the cordon of its cluster ended.
+        &[
+            (FreezeOrThaw(1), 1),
+            (CordonOrUncordon(0), 1),
+            (Commit, 12),
+            (FreezeOrThaw(0), 12),
+            (CordonOrUncordon(0), 1),
+        ],
         // A drain let a Job into the frozen cluster itself, and its removal deleted a ConfigMap.
         &[
             (FreezeOrThaw(0), 0),

@@ -178,6 +178,7 @@ impl Promises {
 
     fn check_freeze(&mut self, at: usize, before: &Census, now: &Census) {
         let names: BTreeSet<_> = before.keys().chain(now.keys()).collect();
+        let pods = |census: &Census| census.keys().filter(|it| it.starts_with("Pod")).count();
         for name in names {
             let is_template = name.contains(" store/");
             if is_template && self.excuses.contains(&Excuse::Backlog(at)) {
@@ -197,6 +198,8 @@ impl Promises {
                 (None, _) if name.starts_with("Job") => false,
                 // Placement adds a cluster with the version from the start of its freeze.
                 (None, _) if name.starts_with("Pod") || name == WEB || is_template && moves => true,
+                // Scaling passes. An eviction would bring a new pod.
+                (_, None) if name.starts_with("Pod") => pods(now) < pods(before),
                 (_, None) if name == WEB => moves || is_undone,
                 _ => is_undone,
             };

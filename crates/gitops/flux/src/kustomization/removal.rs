@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
     flux::{Instance, InventoryEntry, Kustomization},
-    kind::{HELM_RELEASE, KUSTOMIZATION},
+    kind::KUSTOMIZATION,
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::{
@@ -93,7 +93,8 @@ impl KustomizationController {
     }
 
     /// An owner that has not run yet, and may have objects that have left the directory. Other
-    /// Kustomizations are rendered for that question, so objects without data wait only for releases.
+    /// Kustomizations are rendered for that question, so objects without data wait only for the charts
+    /// of the same source.
     fn heir(
         &self,
         me: &ObjectKey,
@@ -119,13 +120,14 @@ impl KustomizationController {
         drop(waits);
         // A plan shows the final state, so it waits for nobody.
         let owner = &self.hub.cache.value(me).filter(|_| self.live.is_none())?;
+        let source = &kustomization.spec.source_ref.name;
         // A renamed instance in the result runs only after the prune of the old one, which then waits
         // for it.
         let counts = |other: &Value| {
             let key = ObjectKey::of(other);
             !rendered.contains(&key)
                 && !departed.contains(&key)
-                && (has_data || HELM_RELEASE.matches(&key))
+                && (has_data || other["spec"]["chart"]["spec"]["sourceRef"]["name"] == *source)
         };
         removal::heir(&self.hub, Departure { owner, since, has_data }, counts)
     }

@@ -12,17 +12,18 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
     condition,
-    flux::{HelmRelease, Instance},
+    flux::{HelmRelease, INSTANCE_PRESERVED, Instance},
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
 use kogge_model::{ObjectKey, object};
 use kogge_placement::instances::selects;
 use kogge_release::Target;
+use kogge_sync::inventory::Id;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{LONGEST_PRUNE_WAIT, ready_reason, releases, time};
+use super::{LONGEST_PRUNE_WAIT, RETURNS, ready_reason, releases, time};
 use crate::{
     context::Context,
     instances::{is_parent, key_on, leaving, stages},
@@ -78,7 +79,8 @@ impl Search<'_> {
             || !has_applied(other) && self.awaits_first_run(other)
             || self.is_catching_up(other)
             || self.may_be_upgraded(other)
-            || self.has_just_broken(other);
+            || self.has_just_broken(other)
+            || self.lacks_child(other);
         is_awaited && !leaving::is_leaving(self.hub, other)
     }
 
@@ -192,6 +194,21 @@ impl Search<'_> {
             && other["spec"]["suspend"] != true
             && has_applied(other)
             && !is_known
+    }
+
+    /// Whether a writer has yet to create an instance again, whose removal had begun before it returned.
+    fn lacks_child(&self, writer: &Value) -> bool {
+        let is_missing = |key: &ObjectKey| {
+            let stored = || self.hub.cache.value(key);
+            (KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key))
+                && *key != ObjectKey::of(self.owner)
+                && stored()
+                    .is_none_or(|it| object::annotation(&it, INSTANCE_PRESERVED) == Some(RETURNS))
+        };
+        let entries = object::items(writer, "/status/inventory/entries").iter();
+        let mut keys =
+            entries.filter_map(|it| Id::parse(object::text(it, "/id"))).map(|it| it.key());
+        self.waited < STARTING && keys.any(|it| is_missing(&it))
     }
 
     /// Whether a sound Kustomization has yet to apply the revision of its source.

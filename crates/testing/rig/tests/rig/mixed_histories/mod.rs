@@ -136,8 +136,9 @@ fn charts_keep_the_promises() {
 #[test]
 fn former_faults_stay_mended() {
     use Step::{
-        AddOrRemoveClaims, ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw,
-        Rejoin, RenameRoot,
+        AddOrRemoveClaims, AddOrRemoveNamespace, AddOrRemovePodAutoscaler, AddOrRemoveStages,
+        ChangeLabel, Commit, CordonOrUncordon, DrainOrUncordon, FreezeOrThaw, MoveTemplate, Rejoin,
+        RenameChild, RenameRoot, RestartHub, RunJob, Undo,
     };
     for history in [
         // The plan lacked the deletions of a takeover, and an instance that never ran did not go.
@@ -153,6 +154,19 @@ fn former_faults_stay_mended() {
             (Commit, 12),
             (FreezeOrThaw(0), 12),
             (CordonOrUncordon(0), 1),
+        ],
+        // A rename was undone and redone, and no successor existed for a moment.
+        &[
+            (AddOrRemoveStages, 1),
+            (RestartHub, 40),
+            (AddOrRemoveNamespace, 0),
+            (DrainOrUncordon(0), 1),
+            (MoveTemplate, 0),
+            (AddOrRemovePodAutoscaler, 1),
+            (Commit, 12),
+            (RenameChild(1), 12),
+            (RunJob, 0),
+            (Undo, 1),
         ],
         // A drain let a Job into the frozen cluster itself, and its removal deleted a ConfigMap.
         &[

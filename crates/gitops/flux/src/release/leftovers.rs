@@ -101,7 +101,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
     let mut waiting = Vec::new();
     for entry in listed(status) {
         let is_free = |live: &Value| {
-            release_of(live).as_ref() == Some(me)
+            has_no_next_owner(subject, live)
                 && !object::is_deleting(live)
                 && !is_kept(live)
                 && !to.is_copy(live)
@@ -127,6 +127,15 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
     }
     set(status, waiting);
     Ok(())
+}
+
+/// An object that a takeover has dropped still has the labels of the former HelmRelease. Data with such
+/// labels stays, since these could also be those of an heir that has gone.
+fn has_no_next_owner(subject: &Subject, live: &Value) -> bool {
+    release_of(live).is_some_and(|owner| {
+        owner == subject.key
+            || !holds_data(&ObjectKey::of(live)) && !rivals::is_taken(subject, live)
+    })
 }
 
 /// Holds a deleted HelmRelease until its objects have ended.

@@ -102,14 +102,17 @@ impl KustomizationController {
         rendered: &[InventoryEntry],
         departed: &[InventoryEntry],
     ) -> Option<ObjectKey> {
+        if departed.is_empty() {
+            locks::lock(&self.prunes_since).remove(me);
+            return None;
+        }
         let keys = |entries: &[InventoryEntry]| -> BTreeSet<ObjectKey> {
             entries.iter().filter_map(inventory::key).collect()
         };
         let (before, rendered, departed) =
             (keys(inventory::entries(kustomization)), keys(rendered), keys(departed));
         let has_data = departed.iter().any(holds_data);
-        let may_wait = !departed.is_empty()
-            && Instance::of_metadata(&kustomization.metadata).is_some()
+        let may_wait = Instance::of_metadata(&kustomization.metadata).is_some()
             && removal::lets_objects_wait(rendered.difference(&before));
         let mut waits = locks::lock(&self.prunes_since);
         if !has_data && !may_wait {

@@ -77,6 +77,8 @@ pub struct Deletion {
     pub unasked: Option<String>,
     /// Names an object that a Namespace or a definition among `keys` would take along.
     pub content: Option<String>,
+    /// Explains why these are more objects than a change may delete at once.
+    pub excess: Option<String>,
     pub is_approved: bool,
     /// The end of a message, with the command that approves the deletion.
     pub advice: String,
@@ -146,10 +148,10 @@ fn check_times(
 }
 
 fn check_deletion(deletion: Deletion) -> Result<(), Wait> {
-    let Deletion { keys, unasked, content, is_approved, advice } = deletion;
+    let Deletion { keys, unasked, content, excess, is_approved, advice } = deletion;
     let data = unasked.zip(keys.into_iter().find(may_have_data));
     let data = data.map(|(cause, key)| format!("{cause}, and the next step would delete {key}"));
-    match data.or(content).filter(|_| !is_approved) {
+    match excess.or(data).or(content).filter(|_| !is_approved) {
         Some(why) => {
             Err(Wait { reason: condition::PRUNE_HELD, message: format!("{why}; {advice}") })
         }

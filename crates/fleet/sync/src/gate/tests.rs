@@ -63,6 +63,7 @@ fn data_that_nobody_has_asked_for_and_content_need_an_approval() {
             keys: vec![ObjectKey::new("", kind, "", "a")],
             unasked: unasked.map(Into::into),
             content: content.map(Into::into),
+            excess: None,
             is_approved,
             advice: "approve it".into(),
         };

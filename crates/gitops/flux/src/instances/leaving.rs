@@ -78,9 +78,13 @@ fn writer(instance: &Value) -> Option<ObjectKey> {
 pub(crate) fn is_dropped(hub: &Context, instance: &Value) -> bool {
     let parent = parent_of(instance).and_then(|it| hub.cache.value(&it));
     let Some((own, parent)) = Instance::of(instance).zip(parent) else { return false };
-    let clusters = hub.fleet.clusters();
-    let cluster = clusters.iter().find(|it| it.name == own.cluster);
-    let policy = hub.fleet.instance_policy(&parent).filter(|_| parent["spec"]["suspend"] != true);
     object::is_deleting(&parent)
-        || policy.zip(cluster).is_some_and(|(policy, cluster)| !selects(&policy, cluster, true))
+        || parent["spec"]["suspend"] != true && is_selected(hub, &parent, own.cluster) == Some(false)
+}
+
+/// Whether the policy of a parent selects a cluster. `None` without a policy, or without the cluster.
+pub(crate) fn is_selected(hub: &Context, parent: &Value, cluster: &str) -> Option<bool> {
+    let clusters = hub.fleet.clusters();
+    let cluster = clusters.iter().find(|it| it.name == cluster)?;
+    Some(selects(&hub.fleet.instance_policy(parent)?, cluster, true))
 }

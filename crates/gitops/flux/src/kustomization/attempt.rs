@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     destination::{Clients, Destination},
+    removal,
     rules::{HealthRules, IgnoreRules},
 };
 
@@ -123,7 +124,7 @@ impl KustomizationController {
             overlap: done.overlap.clone(),
             used_approval: pruned.used_approval,
             has_pruned_all,
-            prunes_later: pruned.waits_for.is_some(),
+            prune_wait: pruned.waits_for.map(|heir| removal::prune_wait(applier.me, &heir)),
             details: Details { held: pruned.held_ids, ..Details::default() },
             ..attempt
         })

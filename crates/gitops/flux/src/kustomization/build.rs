@@ -28,8 +28,7 @@ use super::{
 use crate::{
     artifacts::sources::{SourceFiles, Unavailable},
     destination::{self, Destination},
-    instances::children,
-    instances::is_parent,
+    instances::{children, is_parent},
     rules::{ownership::release_of, released, sharers},
     source::time_until_fetch,
 };

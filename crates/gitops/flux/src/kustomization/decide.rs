@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     instances::stages,
+    removal,
     rules::placeable::{NEVER_PLACED, PLACEABLE},
     tenancy,
 };
@@ -49,8 +50,8 @@ pub(super) struct Attempt {
     pub has_pruned_all: bool,
     /// The new `status.clusterLabels`.
     pub cluster_labels: Option<kogge_api::flux::ClusterLabels>,
-    /// Objects that left Git wait for another Kustomization.
-    pub prunes_later: bool,
+    /// The condition about objects that left Git, and wait for another owner.
+    pub prune_wait: Option<Condition>,
     /// Set if the Kustomization has the hub's rights only until its namespace is switched.
     pub warning: Option<String>,
     /// The message about an object that another Kustomization took, and renders in another way.
@@ -114,7 +115,7 @@ impl Attempt {
             used_approval: false,
             has_pruned_all: false,
             cluster_labels: None,
-            prunes_later: false,
+            prune_wait: None,
             warning: None,
             overlap: None,
             unplaceable: None,
@@ -172,6 +173,7 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
         let it = Condition::new(kind, holds, reason, message.as_str()).observed(generation);
         set_condition(&mut status.conditions, it, now);
     }
+    removal::report_prune(&mut status.conditions, attempt.prune_wait.clone(), generation, now);
     unsupported(&before.spec).report(&mut status.conditions, generation, now);
     tenancy::report(&mut status.conditions, attempt.warning.as_deref(), generation, now);
     stages::report(&mut status.conditions, &before.metadata, &attempt.revision, now);
@@ -267,7 +269,7 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
         duration::parse_go(&spec.interval).unwrap_or(Duration::from_mins(1)).max(MIN_INTERVAL);
     let retry = spec.retry_interval.as_deref().and_then(duration::parse_go);
     match attempt.outcome {
-        Outcome::Applied { .. } if attempt.prunes_later => interval.min(MAX_RETRY_INTERVAL),
+        Outcome::Applied { .. } if attempt.prune_wait.is_some() => interval.min(MAX_RETRY_INTERVAL),
         // Each change of a dependency starts an attempt.
         Outcome::Applied { .. } | Outcome::Blocked { reason: reason::DEPENDENCY_NOT_READY, .. } => {
             interval

@@ -112,20 +112,27 @@ pub(super) fn plan(
             Fate::Deleted => plan.delete.push(entry),
         }
     }
-    let wanted = ids(rendered);
-    let owned = wanted.iter().cloned().chain(plan.delete.iter().map(|it| it.id.clone())).collect();
-    let whole = Desired { ids: &wanted, complete: true };
-    if let Prune::Hold { why, waiting } = prune(&owned, &whole, is_approved(kustomization, &plan)) {
-        plan = hold(plan, held(kustomization, why, waiting.len()));
-    }
     plan.keep.sort();
     plan
 }
 
-/// The deletions of a plan, for the gate.
-pub(super) fn deletion(kustomization: &Kustomization, plan: &Pruned) -> Deletion {
+/// The deletions of a plan, for the gate. With `is_unchanged` all of them are too many: Git has not
+/// changed, so the objects are missing because a new release of kogge renders it differently.
+pub(super) fn deletion(
+    kustomization: &Kustomization,
+    rendered: &[InventoryEntry],
+    plan: &Pruned,
+    is_unchanged: bool,
+) -> Deletion {
+    let wanted = ids(rendered);
+    let owned = wanted.union(&ids(&plan.delete)).cloned().collect();
+    let why = match prune(&owned, &Desired { ids: &wanted, complete: true }, false) {
+        Prune::Hold { why, .. } => Some(why),
+        Prune::Delete(_) => is_unchanged.then_some(Hold::TooMany),
+    };
     Deletion {
         keys: plan.delete.iter().filter_map(key).collect(),
+        excess: why.map(|it| excess(kustomization, it, plan.delete.len())),
         is_approved: is_approved(kustomization, plan),
         advice: advice(kustomization, plan.delete.len()),
         ..Deletion::default()
@@ -165,13 +172,6 @@ pub(super) fn is_unchanged(kustomization: &Kustomization, revision: &str, is_fir
         && kustomization.metadata.generation <= kustomization.status.observed_generation
 }
 
-/// Holds all deletions. Git has not changed, so the objects are missing because a new release of
-/// kogge renders it differently.
-pub(super) fn hold_unchanged(kustomization: &Kustomization, plan: Pruned) -> Pruned {
-    let message = held(kustomization, Hold::TooMany, plan.delete.len());
-    if is_approved(kustomization, &plan) { plan } else { hold(plan, message) }
-}
-
 /// Holds all deletions.
 pub(super) fn hold(mut plan: Pruned, message: String) -> Pruned {
     if !plan.delete.is_empty() {
@@ -183,14 +183,13 @@ pub(super) fn hold(mut plan: Pruned, message: String) -> Pruned {
     plan
 }
 
-fn held(kustomization: &Kustomization, why: Hold, count: usize) -> String {
-    let why = match why {
+fn excess(kustomization: &Kustomization, why: Hold, count: usize) -> String {
+    match why {
         Hold::Empty => "the render is empty, so nothing is pruned".to_owned(),
         _ => {
             format!("{count} of {} objects would be deleted at once", entries(kustomization).len())
         }
-    };
-    format!("{why}; {}", advice(kustomization, count))
+    }
 }
 
 fn advice(kustomization: &Kustomization, count: usize) -> String {
@@ -226,6 +225,7 @@ pub(super) fn deletes_objects(spec: &KustomizationSpec) -> bool {
 #[cfg(test)]
 mod tests {
     use kogge_api::flux::Inventory;
+    use kogge_sync::gate::{self, Request, Standing};
     use serde_json::json;
 
     use super::*;
@@ -245,7 +245,20 @@ mod tests {
     /// The plan if all objects that left Git have the same fate.
     fn planned(it: &Kustomization, rendered: &[InventoryEntry], fate: &Fate) -> Pruned {
         let departed = left_git(it, rendered).into_iter().map(|it| (it, fate.clone())).collect();
-        plan(it, rendered, departed)
+        at_gate(it, rendered, plan(it, rendered, departed), false)
+    }
+
+    fn at_gate(
+        it: &Kustomization,
+        rendered: &[InventoryEntry],
+        plan: Pruned,
+        is_unchanged: bool,
+    ) -> Pruned {
+        let deletion = Some(deletion(it, rendered, &plan, is_unchanged));
+        match gate::decide(&Standing::default(), Request { deletion, ..Request::default() }) {
+            Ok(_) => plan,
+            Err(wait) => hold(plan, wait.message),
+        }
     }
 
     fn key(name: &str) -> ObjectKey {
@@ -261,10 +274,10 @@ mod tests {
             !is_unchanged(&it, "main@sha1:1", false) && !is_unchanged(&it, "main@sha1:2", true)
         );
         let delete = || Pruned { delete: entries_of(0..1), ..Pruned::default() };
-        let held = hold_unchanged(&it, delete());
+        let held = at_gate(&it, &entries_of(1..3), delete(), true);
         assert!(held.delete.is_empty() && held.keep == entries_of(0..1) && held.held.is_some());
         it.metadata.annotations.insert(APPROVE_DELETIONS.to_owned(), "true".to_owned());
-        assert_eq!(hold_unchanged(&it, delete()), delete());
+        assert_eq!(at_gate(&it, &entries_of(1..3), delete(), true), delete());
     }
 
     #[test]

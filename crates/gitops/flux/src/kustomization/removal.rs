@@ -67,6 +67,9 @@ impl KustomizationController {
         applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
         let mut elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
         elsewhere.unknown = elsewhere.unknown.or(self.heir(me, kustomization, rendered, &departed));
+        if removal::is_prune_approved(&kustomization.metadata, &kustomization.status.conditions) {
+            elsewhere.unknown = None;
+        }
         let fates = departed.into_iter().map(|entry| {
             let live = removable(&applier.to, &entry);
             let fate = fate(&entry.id, live.as_ref(), me, &elsewhere);
@@ -78,13 +81,12 @@ impl KustomizationController {
         let deletion = Deletion {
             unasked: labels::unasked(&kustomization.metadata, applier.labels.as_ref()),
             content: defined_content(&applier.to, &plan.delete).await,
-            ..prune::deletion(kustomization, &plan)
+            ..prune::deletion(kustomization, rendered, &plan, is_unchanged)
         };
         let plan = match applier.to.hold(deletion) {
             Some(wait) => prune::hold(plan, wait.message),
             None => plan,
         };
-        let plan = if is_unchanged { prune::hold_unchanged(kustomization, plan) } else { plan };
         let missing = applier.cannot_prune(&plan).await?;
         Ok(match missing {
             Some(missing) => prune::forbid(plan, missing),

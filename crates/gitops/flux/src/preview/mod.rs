@@ -19,7 +19,7 @@ use std::{
 use kogge_api::{
     ObjectMeta,
     flux::{HelmRelease, Instance, has_secrets},
-    kind::{GIT_REPOSITORY, HELM_CHART, HELM_RELEASE},
+    kind::{HELM_CHART, HELM_RELEASE},
 };
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_model::{ObjectKey, object};
@@ -82,11 +82,8 @@ pub struct Difference {
 pub fn chart_repositories(hub: &Context) -> Vec<(ObjectKey, ObjectKey)> {
     let with_repository = |release: &HelmRelease| {
         let chart = hub.cache.value(&source_of(release).filter(|it| HELM_CHART.matches(it))?)?;
-        let source = &chart["spec"]["sourceRef"];
         let ObjectMeta { namespace, name, .. } = &release.metadata;
-        let repository = GIT_REPOSITORY.key(object::namespace(&chart), source["name"].as_str()?);
-        (source["kind"] == GIT_REPOSITORY.name)
-            .then(|| (HELM_RELEASE.key(namespace, name), repository))
+        Some((HELM_RELEASE.key(namespace, name), crate::removal::releases::git_source(&chart)?))
     };
     hub.cache.read_all(HELM_RELEASE).iter().filter_map(with_repository).collect()
 }

@@ -11,6 +11,7 @@ use std::{
 };
 
 use kogge_api::{
+    condition,
     flux::{Instance, InventoryEntry},
     kind::HELM_RELEASE,
 };
@@ -173,7 +174,8 @@ pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) ->
         labels.changed_at = None;
     }
     let is_unguarded = plan.status.cluster_labels.as_ref().is_none_or(|it| it.changed_at.is_none());
-    if to.is_remote() && is_approved(&subject.object) && (is_settled || is_unguarded) {
+    let is_used = to.is_remote() || object::condition(&subject.object, condition::PRUNED).is_some();
+    if is_used && is_approved(&subject.object) && (is_settled || is_unguarded) {
         let gone = json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}});
         let resource = HELM_RELEASE.resource();
         to.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone).await?;
@@ -196,6 +198,7 @@ fn hold(subject: &Subject, keys: Vec<ObjectKey>, content: Option<String>) -> Opt
         unasked: labels::unasked(&release.metadata, release.status.cluster_labels.as_ref())
             .or(takeover),
         content,
+        excess: None,
         is_approved: is_approved(stored),
         advice: format!("to go on, run: {}", approval(key)),
     };

@@ -91,11 +91,14 @@ pub(super) async fn record(
 /// Deletes the objects that no owner has taken, and forgets the objects that need nothing more.
 pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> Result<(), Error> {
     let Subject { key: me, to, .. } = subject;
+    let (metadata, now) = (&subject.it.metadata, (to.hub.now)());
     if listed(status).is_empty() {
+        removal::report_prune(&mut status.conditions, None, metadata.generation, now);
         return Ok(());
     }
     // An owner that ends its run after this line has changed the objects before they are read.
-    let is_awaited = awaited_heir(subject, status).is_some();
+    let is_approved = removal::is_prune_approved(metadata, &status.conditions);
+    let heir = awaited_heir(subject, status).filter(|_| !is_approved);
     to.load(listed(status).iter().filter_map(key).collect()).await?;
     let others = rivals::objects_of_others(to, me);
     let mut waiting = Vec::new();
@@ -109,7 +112,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
                 && entries(status).iter().all(|it| it.id != entry.id)
         };
         let Some(live) = key(entry).and_then(|it| to.value(&it)).filter(is_free) else { continue };
-        let Some(admitted) = to.admit(Change::Removal).ok().filter(|_| !is_awaited) else {
+        let Some(admitted) = to.admit(Change::Removal).ok().filter(|_| heir.is_none()) else {
             waiting.push(entry.clone());
             continue;
         };
@@ -125,6 +128,8 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
             format!("pruned {key}"),
         ));
     }
+    let wait = heir.filter(|_| !waiting.is_empty()).map(|it| removal::prune_wait(me, &it));
+    removal::report_prune(&mut status.conditions, wait, metadata.generation, now);
     set(status, waiting);
     Ok(())
 }

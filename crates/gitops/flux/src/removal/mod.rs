@@ -18,10 +18,10 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_api::{
-    condition,
+    Condition, ObjectMeta, condition, find_condition,
     flux::{INSTANCE_PRESERVED, Instance},
     kind::{HELM_RELEASE, KUSTOMIZATION},
-    reason,
+    reason, set_condition,
 };
 use kogge_client::Error;
 use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
@@ -140,6 +140,36 @@ pub(crate) fn heir(
     let may_be_heir =
         |other: &Value| counts(other) && ready_reason(other) != reason::OBJECT_CONFLICT;
     search.awaited(&neighbours(hub, owner), may_be_heir).map(|it| ObjectKey::of(&it))
+}
+
+/// The condition of an owner whose departed objects wait for an heir.
+pub(crate) fn prune_wait(owner: &ObjectKey, heir: &ObjectKey) -> Condition {
+    let message = format!(
+        "objects that are no longer rendered stay until {} has run, since they may have moved \
+         there; to delete them and their data without this wait, run: {}",
+        named(heir),
+        approval(owner)
+    );
+    Condition::new(condition::PRUNED, false, reason::REMOVAL_WAITS, message)
+}
+
+/// Sets or removes the result of [`prune_wait`].
+pub(crate) fn report_prune(
+    conditions: &mut Vec<Condition>,
+    wait: Option<Condition>,
+    generation: i64,
+    now: Timestamp,
+) {
+    match wait {
+        Some(it) => drop(set_condition(conditions, it.observed(generation), now)),
+        None => conditions.retain(|it| it.kind != condition::PRUNED),
+    }
+}
+
+/// Whether a user has ended the wait for an heir. An approval from before the wait does not count.
+pub(crate) fn is_prune_approved(owner: &ObjectMeta, conditions: &[Condition]) -> bool {
+    owner.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true")
+        && find_condition(conditions, condition::PRUNED).is_some()
 }
 
 /// Whether objects without data may wait for an heir after a change that adds these. A new workload may

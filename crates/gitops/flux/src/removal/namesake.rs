@@ -3,7 +3,6 @@
 
 use kogge_api::{condition, flux::Instance};
 use kogge_model::{ObjectKey, object};
-use kogge_placement::instances::selects;
 use serde_json::Value;
 
 use crate::{
@@ -41,8 +40,5 @@ fn has_waiting_writer(hub: &Context, key: &ObjectKey, cluster: &str) -> bool {
 
 fn has_waiting_parent(hub: &Context, plain: &ObjectKey, cluster: &str) -> bool {
     let parent = hub.cache.value(plain).filter(|it| is_parent(hub, it) && !object::is_deleting(it));
-    let policy = parent.and_then(|it| hub.fleet.instance_policy(&it));
-    let clusters = hub.fleet.clusters();
-    let cluster = clusters.iter().find(|it| it.name == cluster);
-    policy.zip(cluster).is_some_and(|(policy, cluster)| selects(&policy, cluster, true))
+    parent.is_some_and(|it| leaving::is_selected(hub, &it, cluster) == Some(true))
 }

@@ -50,6 +50,12 @@ pub(crate) fn is_passed_on(cache: &Cache, instance: &Value) -> bool {
     parent.is_none_or(|it| it["metadata"]["generation"] == it["status"]["observedGeneration"])
 }
 
+/// The source of a HelmChart, if that is a GitRepository.
+pub(crate) fn git_source(chart: &Value) -> Option<ObjectKey> {
+    let source = Some(&chart["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
+    Some(GIT_REPOSITORY.key(object::namespace(chart), source["name"].as_str()?))
+}
+
 /// The GitRepository of a release's HelmChart, and whether that has read its newest revision. `None`
 /// if a staged rollout chooses the chart.
 pub(crate) fn repository_of(
@@ -58,9 +64,7 @@ pub(crate) fn repository_of(
     release: &HelmRelease,
 ) -> Option<(ObjectKey, bool)> {
     let stored = cache.value(chart).filter(|_| pinned(chart, &release.metadata).is_none())?;
-    let reference =
-        Some(&stored["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
-    let key = GIT_REPOSITORY.key(&chart.namespace, object::text(reference, "/name"));
+    let key = git_source(&stored)?;
     let newest = &cache.value(&key)?["status"]["artifact"]["revision"];
     let is_built = stored["status"]["observedSourceArtifactRevision"] == *newest;
     Some((key, is_built))

@@ -17,7 +17,6 @@ use kogge_api::{
     reason,
 };
 use kogge_model::{ObjectKey, object};
-use kogge_placement::instances::selects;
 use kogge_release::Target;
 use kogge_sync::inventory::Id;
 use serde::Deserialize as _;
@@ -150,13 +149,10 @@ impl Search<'_> {
     }
 
     fn lacks_instance(&self, parent: &Value) -> bool {
-        let clusters = self.hub.fleet.clusters();
-        let Some(cluster) = clusters.iter().find(|it| Some(&*it.name) == self.cluster) else {
-            return false;
-        };
-        let policy = self.hub.fleet.instance_policy(parent);
-        self.hub.cache.get(&key_on(&cluster.name, &ObjectKey::of(parent))).is_none()
-            && policy.is_some_and(|it| selects(&it, cluster, true))
+        self.cluster.is_some_and(|cluster| {
+            self.hub.cache.get(&key_on(cluster, &ObjectKey::of(parent))).is_none()
+                && leaving::is_selected(self.hub, parent, cluster) == Some(true)
+        })
     }
 
     /// Whether the next upgrade of a release may bring the objects. Its values are read only then, so a

@@ -37,6 +37,7 @@ impl Applier<'_> {
             keys: vec![item.key.clone()],
             unasked: labels::unasked(metadata, self.labels.as_ref()),
             content: self.to.reason_to_keep(&item.key, &|_| false).await,
+            excess: None,
             is_approved,
             advice: format!("to create it again, run: {}", approval(self.me)),
         };

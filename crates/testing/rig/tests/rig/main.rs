@@ -6,10 +6,11 @@ mod freezes;
 mod gate;
 mod git;
 mod histories;
-
 mod losses;
 mod maintenance;
 mod mixed_histories;
 mod objects;
 mod rest;
 mod scale;
+mod shop;
+mod successors;

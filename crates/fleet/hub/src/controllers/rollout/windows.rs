@@ -31,13 +31,6 @@ use crate::state::{
 const MOST_NAMED: usize = 5;
 
 impl RolloutController {
-    /// `None` for a cluster that takes changes at all times.
-    fn change_state(&self, cluster: &str, now: Timestamp) -> Option<ChangeState> {
-        let cluster = stored_cluster(&self.hub.cache, cluster)?;
-        (!cluster.spec.changes.is_empty())
-            .then(|| cluster.spec.changes.state(&cluster.metadata, now))
-    }
-
     /// The clusters that take no change of a rollout now, each with the reason. A cluster without
     /// any of its objects must not hold it up.
     pub(super) fn closed(
@@ -72,13 +65,14 @@ impl RolloutController {
     /// Writes the conditions last, so that a cluster with `Frozen` has its revision.
     pub(super) async fn reconcile_windows(&self) -> Result<Requeue, Error> {
         let (now, clusters) = ((self.hub.now)(), self.policies.clusters());
-        let states: BTreeMap<&str, ChangeState> = clusters
-            .iter()
-            .filter_map(|it| Some((&*it.name, self.change_state(&it.name, now)?)))
-            .collect();
-        for stored in clusters.iter().filter_map(|it| stored_cluster(&self.hub.cache, &it.name)) {
-            let times = AgentTimes::of(&stored.spec.changes, &stored.metadata);
-            self.hub.works.set_times(&stored.metadata.name, times);
+        let mut states: BTreeMap<&str, ChangeState> = BTreeMap::new();
+        for Cluster { name, .. } in clusters.iter() {
+            let Some(stored) = stored_cluster(&self.hub.cache, name) else { continue };
+            let changes = &stored.spec.changes;
+            self.hub.works.set_times(name, AgentTimes::of(changes, &stored.metadata));
+            if !changes.is_empty() {
+                states.insert(name, changes.state(&stored.metadata, now));
+            }
         }
         let resource = CLUSTER_ROLLOUT.resource();
         match self.hub.rollouts.get(&windows_key()) {

@@ -4,6 +4,7 @@
 - kinds: [argoproj.io/Rollout]
   Current:
   - {phase: Healthy, observedGeneration: '2', conditions: [Available=True, Healthy=True, Paused=False]}
+  - {phase: Healthy, observedGeneration: '2', workloadObservedGeneration: '3'}
   InProgress:
   - {phase: Progressing, observedGeneration: '2', message: more replicas need to be updated}
   - {phase: Paused, observedGeneration: '2', message: CanaryPauseStep, conditions: [Available=True]}
@@ -50,6 +51,7 @@
   Current:
   - conditions: [Accepted=True@2, Programmed=True@2]
     listeners: [{name: http, conditions: [Accepted=True@2, ResolvedRefs=True@2, Conflicted=False@2]}]
+  - {conditions: [Accepted=True@2, Programmed=True@2, ResolvedRefs=False/RefNotPermitted@1]}
   InProgress:
   - {conditions: [Accepted=Unknown/Pending, Programmed=Unknown/Pending]}
   - {conditions: [Accepted=True@2, Programmed=False/NoResources@2]}
@@ -58,6 +60,7 @@
   Pending: [{conditions: [Accepted=True@2, Programmed=False/AddressNotAssigned@2]}]
   Failed:
   - {conditions: [Accepted=False/ListenersNotValid@2, Programmed=False/Invalid@2]}
+  - {conditions: [Accepted=True@2, Programmed=True@2, ResolvedRefs=False/InvalidClientCertificateRef@2]}
   - conditions: [Accepted=True@2, Programmed=True@2]
     listeners: [{name: https, conditions: [ResolvedRefs=False/InvalidCertificateRef@2]}]
 - kinds: [gateway.networking.k8s.io/HTTPRoute, gateway.networking.k8s.io/GRPCRoute,
@@ -73,6 +76,15 @@
   Failed:
   - {parents: [{conditions: [Accepted=True@2]}, {conditions: [Accepted=False/NotAllowedByListeners@2]}]}
   - {parents: [{conditions: [Accepted=True@2, ResolvedRefs=False/BackendNotFound@2]}]}
+- kinds: [gateway.networking.k8s.io/BackendTLSPolicy]
+  Current:
+  - {ancestors: [{conditions: [Accepted=True@2, ResolvedRefs=True@2]}]}
+  - {ancestors: [{conditions: [Accepted=False/Conflicted@1]}, {conditions: [Accepted=True@2]}]}
+  InProgress: [{ancestors: [{conditions: [Accepted=True@1]}]}]
+  Pending: [{ancestors: []}]
+  Failed:
+  - {ancestors: [{conditions: [Accepted=True@2]}, {conditions: [Accepted=False/NoValidCACertificate@2]}]}
+  - {ancestors: [{conditions: [Accepted=True@2, ResolvedRefs=False/InvalidCACertificateRef@2]}]}
 - kinds: [keda.sh/ScaledObject, keda.sh/ScaledJob]
   Current:
   - {conditions: [Ready=True, Active=False/ScalerNotActive, Fallback=False, Paused=Unknown]}
@@ -170,6 +182,15 @@
   Failed:
   - {phase: Failed, failureReason: CreateError}
   - {conditions: [{type: Ready, status: 'False', severity: Error}]}
+- kinds: [cluster.x-k8s.io/MachineDeployment]
+  Current:
+  - {phase: Running, observedGeneration: 2, replicas: 3, updatedReplicas: 3, readyReplicas: 3}
+  - {phase: Running, observedGeneration: 2}
+  InProgress:
+  - {phase: Running, observedGeneration: 2, replicas: 4, updatedReplicas: 1, readyReplicas: 3}
+  - {phase: ScalingUp, observedGeneration: 2, replicas: 3, updatedReplicas: 3}
+- kinds: [cluster.x-k8s.io/Machine]
+  InProgress: [{phase: Running}]
 - kinds: [cluster.x-k8s.io/MachinePool]
   Current:
   - {phase: Running, observedGeneration: 2, conditions: [Ready=True]}
@@ -184,3 +205,77 @@
   - {observedGeneration: 2, conditions: [Ready=Unknown/RevisionMissing]}
   - {observedGeneration: 1, conditions: [Ready=True]}
   Failed: [{observedGeneration: 2, conditions: [Ready=False/RevisionFailed]}]
+- kinds: [rabbitmq.com/RabbitmqCluster]
+  Current:
+  - observedGeneration: 2
+    conditions: [AllReplicasReady=True/AllPodsAreReady, ClusterAvailable=True/AtLeastOneEndpointAvailable,
+      NoWarnings=False/MemoryRequestAndLimitDifferent, ReconcileSuccess=True/Success]
+  InProgress:
+  - {conditions: [AllReplicasReady=Unknown/MissingStatefulSet, ReconcileSuccess=Unknown/Initialising]}
+  - {conditions: [AllReplicasReady=False/NotAllPodsReady, ClusterAvailable=True, ReconcileSuccess=True]}
+  - {conditions: [AllReplicasReady=True, ClusterAvailable=False/NoEndpointsAvailable, ReconcileSuccess=True]}
+  - {conditions: [AllReplicasReady=True, ClusterAvailable=True, ReconcileSuccess=False/TLSError]}
+  - {observedGeneration: 1, conditions: [AllReplicasReady=True, ClusterAvailable=True, ReconcileSuccess=True]}
+  Pending: [{conditions: [AllReplicasReady=False/ScaledToZero, ClusterAvailable=False, ReconcileSuccess=True]}]
+  Failed: [{conditions: [AllReplicasReady=Unknown, ReconcileSuccess=False/InvalidConfiguration]}]
+- kinds: [minio.min.io/Tenant]
+  Current: [{currentState: Initialized, healthStatus: green, availableReplicas: 4, drivesOnline: 16}]
+  InProgress:
+  - {currentState: Provisioning initial users}
+  - {currentState: Waiting for Pods to be ready}
+  - {currentState: Initialized}
+  - {currentState: Initialized, healthStatus: yellow, drivesOffline: 4, drivesOnline: 12, writeQuorum: 9}
+  - {currentState: Initialized, healthStatus: red}
+- kinds: [operators.coreos.com/Subscription]
+  Current:
+  - {state: AtLatestKnown, installedCSV: a.v1, conditions: [CatalogSourcesUnhealthy=False/AllCatalogSourcesHealthy]}
+  - {state: AtLatestKnown, installedCSV: a.v1, conditions: [InstallPlanMissing=True/ReferencedInstallPlanNotFound]}
+  InProgress:
+  - {conditions: [CatalogSourcesUnhealthy=False/AllCatalogSourcesHealthy]}
+  - {conditions: [CatalogSourcesUnhealthy=True, ResolutionFailed=True/ConstraintsNotSatisfiable]}
+  - {state: AtLatestKnown, conditions: [CatalogSourcesUnhealthy=False, ResolutionFailed=True/ErrorPreventedResolution]}
+  - {state: UpgradePending, installedCSV: a.v1, conditions: [InstallPlanPending=True/Installing]}
+  - {state: UpgradePending, conditions: [InstallPlanPending=True/RequiresApproval]}
+  Pending: [{state: UpgradePending, installedCSV: a.v1, conditions: [InstallPlanPending=True/RequiresApproval]}]
+  Failed:
+  - {conditions: [CatalogSourcesUnhealthy=False/AllCatalogSourcesHealthy, ResolutionFailed=True/ConstraintsNotSatisfiable]}
+  - {state: UpgradePending, conditions: [InstallPlanFailed=True/InstallComponentFailed]}
+  - {conditions: [BundleUnpackFailed=True]}
+  - {state: UpgradeFailed}
+- kinds: [operators.coreos.com/CatalogSource]
+  Current: [{connectionState: {lastObservedState: READY}}]
+  InProgress: [{connectionState: {lastObservedState: TRANSIENT_FAILURE}}, {reason: RegistryServerError}]
+  Failed: [{reason: SpecInvalidError}]
+- kinds: [snapshot.storage.k8s.io/VolumeSnapshot, snapshot.storage.k8s.io/VolumeSnapshotContent]
+  Current: [{readyToUse: true}, {readyToUse: true, error: {message: the object has been modified}}]
+  InProgress: [{readyToUse: false}, {readyToUse: false, error: {message: the object has been modified}}]
+- kinds: [grafana.integreatly.org/Grafana]
+  Current:
+  - {stage: complete, stageStatus: success}
+  - {stage: complete, stageStatus: success, conditions: [GrafanaReady=True@2]}
+  InProgress:
+  - {stage: ingress, stageStatus: in progress}
+  - {stage: complete, stageStatus: failed, lastMessage: failed to authenticate with instance}
+  - {stage: complete, stageStatus: success, conditions: [GrafanaReady=True@1]}
+  Pending: [{conditions: [Suspended=True/ReconcileSuspended@2]}]
+- kinds: [grafana.integreatly.org/GrafanaDashboard, grafana.integreatly.org/GrafanaDatasource,
+    grafana.integreatly.org/GrafanaFolder, grafana.integreatly.org/GrafanaLibraryPanel,
+    grafana.integreatly.org/GrafanaAlertRuleGroup, grafana.integreatly.org/GrafanaContactPoint,
+    grafana.integreatly.org/GrafanaMuteTiming, grafana.integreatly.org/GrafanaNotificationPolicy,
+    grafana.integreatly.org/GrafanaNotificationTemplate, grafana.integreatly.org/GrafanaServiceAccount,
+    grafana.integreatly.org/GrafanaManifest]
+  Current:
+  - {conditions: [DatasourceSynchronized=True/ApplySuccessful@2]}
+  - {conditions: [AlertGroupSynchronized=True/ApplySuccessful@2]}
+  InProgress:
+  - {conditions: [DashboardSynchronized=True/ApplySuccessful@1]}
+  - {conditions: [DashboardSynchronized=False/ApplyFailed@2]}
+  - {NoMatchingInstances: true, conditions: [NoMatchingInstance=True/EmptyAPIReply@2]}
+  - {conditions: [AlertGroupSynchronized=True@2, NoMatchingFolder=True@2]}
+  - {conditions: [InvalidSpec=True/InvalidModelResolution@2]}
+  - {conditions: [InvalidSpec=True/InvalidSettings@1]}
+  - {conditions: [Suspended=True/ApplySuspended@1]}
+  Pending: [{conditions: [Suspended=True/ApplySuspended@2]}]
+  Failed:
+  - {conditions: [InvalidSpec=True/InvalidSettings@2]}
+  - {conditions: [NotificationPolicyLoopDetected=True/LoopDetected@2]}

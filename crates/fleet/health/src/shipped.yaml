@@ -6,10 +6,17 @@
 #
 # `pending` is kogge's own. It marks an object in progress that may stay so for ever although it
 # works as intended. Gates and Kustomizations do not wait for such an object.
+#
+# shipped-workloads.yaml has the rules for jobs and other workloads.
 
-# Argo Rollouts. A Rollout that is Paused waits in the middle of an update.
+# Argo Rollouts. A Rollout that is Paused waits in the middle of an update. The annotation has the
+# generation of the Deployment in spec.workloadRef.
 - group: argoproj.io
   kinds: [Rollout]
+  inProgress: >-
+    has(status.workloadObservedGeneration)
+    && int(metadata.?annotations[?'rollout.argoproj.io/workload-generation'].orValue('0'))
+      > int(status.workloadObservedGeneration)
   failed: status.phase == 'Degraded'
   current: status.phase == 'Healthy'
 - group: argoproj.io
@@ -65,7 +72,9 @@
   inProgress: *accepted-is-stale
   failed: >-
     status.conditions.exists(c, c.status == 'False' && (c.type == 'Accepted' && c.reason != 'Pending'
-      || c.type == 'Programmed' && c.reason in ['Invalid', 'AddressNotUsable']))
+      || c.type == 'Programmed' && c.reason in ['Invalid', 'AddressNotUsable']
+      || c.type == 'ResolvedRefs' && c.reason != 'Pending'
+        && (!has(c.observedGeneration) || c.observedGeneration == metadata.generation)))
     || has(status.listeners) && status.listeners.exists(l, l.conditions.exists(c,
       c.type in ['Accepted', 'ResolvedRefs'] && c.status == 'False' && c.reason != 'Pending'
       || c.type == 'Conflicted' && c.status == 'True'))
@@ -91,6 +100,20 @@
   pending:
     message: it names no parent
     when: '!has(spec.parentRefs) || size(spec.parentRefs) == 0'
+- group: gateway.networking.k8s.io
+  kinds: [BackendTLSPolicy]
+  failed: >-
+    status.ancestors.exists(a, a.conditions.exists(c,
+      (!has(c.observedGeneration) || c.observedGeneration == metadata.generation)
+      && c.type in ['Accepted', 'ResolvedRefs'] && c.status == 'False' && c.reason != 'Pending'))
+  current: >-
+    status.ancestors.exists(a, a.conditions.exists(c, c.type == 'Accepted'
+      && (!has(c.observedGeneration) || c.observedGeneration == metadata.generation)))
+    && status.ancestors.all(a, a.conditions.all(c, c.type != 'Accepted' || c.status == 'True'
+      || has(c.observedGeneration) && c.observedGeneration != metadata.generation))
+  pending:
+    message: no Gateway uses it
+    when: size(status.ancestors) == 0
 
 # KEDA. An idle or paused object is healthy. A fallback replaces a scaler that fails.
 - group: keda.sh
@@ -192,7 +215,8 @@
     status.conditions.exists(c, c.type == 'Established' && c.status == 'True')
     && status.conditions.all(c, c.type != 'Offered' || c.status == 'True')
 
-# Cluster API. v1beta1 has Ready, with a severity. v1beta2 has Available and RollingOut.
+# Cluster API. v1beta1 has Ready, with a severity. v1beta2 has Available and RollingOut. A
+# MachineDeployment without conditions is also Running while its old machines are ready.
 - group: cluster.x-k8s.io
   kinds: [Cluster, Machine, MachineDeployment]
   failed: &machines-failed >-
@@ -200,10 +224,13 @@
     || has(status.conditions) && status.conditions.exists(c, c.type == 'Ready' && c.status == 'False'
       && has(c.severity) && c.severity == 'Error')
   current: &machines-current >-
-    status.conditions.exists(c, c.type in ['Ready', 'Available'])
+    has(status.conditions) && status.conditions.exists(c, c.type in ['Ready', 'Available'])
     && status.conditions.all(c, !(c.type in ['Ready', 'Available']) || c.status == 'True')
     && !status.conditions.exists(c, c.type in ['RollingOut', 'ScalingUp'] && c.status == 'True')
     && (!has(status.phase) || status.phase in ['Provisioned', 'Running'])
+    || kind == 'MachineDeployment' && !has(status.conditions) && status.phase == 'Running'
+    && status.?updatedReplicas.orValue(0) == status.?replicas.orValue(0)
+    && status.?readyReplicas.orValue(0) == status.?replicas.orValue(0)
 # A MachinePool of v1beta2 has neither Ready nor Available.
 - group: cluster.x-k8s.io
   kinds: [MachinePool]
@@ -225,3 +252,77 @@
   kinds: [Broker, Trigger]
   failed: *not-ready
   current: *ready
+
+# RabbitMQ. The operator retries after other faults, such as a TLS Secret that is not issued yet.
+- group: rabbitmq.com
+  kinds: [RabbitmqCluster]
+  failed: >-
+    status.conditions.exists(c, c.type == 'ReconcileSuccess' && c.status == 'False'
+      && c.reason in ['InvalidConfiguration', 'UnsupportedOperation'])
+  current: >-
+    ['ReconcileSuccess', 'AllReplicasReady', 'ClusterAvailable'].all(t,
+      status.conditions.exists(c, c.type == t && c.status == 'True'))
+  pending:
+    message: scaled to zero
+    when: status.conditions.exists(c, c.type == 'AllReplicasReady' && c.reason == 'ScaledToZero')
+
+# MinIO. A tenant is yellow or red while drives are offline, as in each restart.
+- group: minio.min.io
+  kinds: [Tenant]
+  current: status.currentState == 'Initialized' && status.?healthStatus.orValue('') == 'green'
+
+# Operator Lifecycle Manager. A resolution also fails while the catalog is missing or starts.
+- group: operators.coreos.com
+  kinds: [Subscription]
+  failed: >-
+    has(status.state) && status.state == 'UpgradeFailed'
+    || has(status.conditions) && (
+      status.conditions.exists(c, c.type in ['InstallPlanFailed', 'BundleUnpackFailed'] && c.status == 'True')
+      || status.conditions.exists(c, c.type == 'ResolutionFailed' && c.status == 'True'
+        && c.reason == 'ConstraintsNotSatisfiable')
+      && status.conditions.exists(c, c.type == 'CatalogSourcesUnhealthy' && c.status == 'False'))
+  current: >-
+    has(status.state) && status.state == 'AtLatestKnown'
+    && !status.?conditions.orValue([]).exists(c, c.type == 'ResolutionFailed' && c.status == 'True')
+  pending:
+    message: an upgrade waits for approval
+    when: >-
+      has(status.installedCSV) && status.conditions.exists(c, c.type == 'InstallPlanPending'
+        && c.status == 'True' && c.reason == 'RequiresApproval')
+- group: operators.coreos.com
+  kinds: [CatalogSource]
+  failed: has(status.reason) && status.reason == 'SpecInvalidError'
+  current: has(status.connectionState) && status.connectionState.lastObservedState == 'READY'
+
+# CSI snapshots. The controller retries after an error, and may keep the error after a success.
+- group: snapshot.storage.k8s.io
+  kinds: [VolumeSnapshot, VolumeSnapshotContent]
+  current: has(status.readyToUse) && status.readyToUse
+
+# Grafana Operator. The last stage of an instance fails until its pod answers, and so does the
+# synchronization of a dashboard. InvalidModelResolution includes a failed download.
+- group: grafana.integreatly.org
+  kinds: [Grafana]
+  inProgress: >-
+    has(status.conditions) && status.conditions.exists(c, c.type == 'GrafanaReady'
+      && has(c.observedGeneration) && c.observedGeneration != metadata.generation)
+  current: status.stage == 'complete' && status.stageStatus == 'success'
+  pending: &grafana-suspended
+    message: suspended
+    when: >-
+      status.conditions.exists(c, c.type == 'Suspended' && c.status == 'True'
+        && c.observedGeneration == metadata.generation)
+- group: grafana.integreatly.org
+  kinds: [GrafanaDashboard, GrafanaDatasource, GrafanaFolder, GrafanaLibraryPanel, GrafanaAlertRuleGroup,
+    GrafanaContactPoint, GrafanaMuteTiming, GrafanaNotificationPolicy, GrafanaNotificationTemplate,
+    GrafanaServiceAccount, GrafanaManifest]
+  failed: >-
+    status.conditions.exists(c, c.type in ['InvalidSpec', 'NotificationPolicyLoopDetected']
+      && c.status == 'True' && c.reason != 'InvalidModelResolution'
+      && c.observedGeneration == metadata.generation)
+  current: >-
+    status.conditions.exists(c, c.type.endsWith('Synchronized') && c.status == 'True'
+      && c.observedGeneration == metadata.generation)
+    && !status.conditions.exists(c, c.type in ['InvalidSpec', 'NoMatchingInstance', 'NoMatchingFolder']
+      && c.status == 'True' && c.observedGeneration == metadata.generation)
+  pending: *grafana-suspended

@@ -37,7 +37,8 @@ fn judge(rules: &FleetRules, name: &str, spec: &Value, status: Option<&Value>) -
 #[test]
 fn shipped_rules_judge_the_statuses_of_their_controllers() {
     let (rules, mut tested, mut wrong) = (FleetRules::default(), BTreeSet::new(), Vec::new());
-    for case in read_yaml(include_str!("cases.yaml")).unwrap().as_array().unwrap() {
+    let cases = concat!(include_str!("cases.yaml"), include_str!("cases-workloads.yaml"));
+    for case in read_yaml(cases).unwrap().as_array().unwrap() {
         for name in object::items(case, "/kinds").iter().filter_map(Value::as_str) {
             tested.insert(name.to_owned());
             let rows =
@@ -74,6 +75,29 @@ fn route_without_a_parent_is_not_waited_for() {
     let found =
         judge(&FleetRules::default(), "gateway.networking.k8s.io/HTTPRoute", &json!({}), None);
     assert_eq!(found, Some(Health::new(State::Pending, "it names no parent")));
+}
+
+#[test]
+fn job_that_is_suspended_from_the_start_is_not_waited_for() {
+    for (name, spec) in [
+        ("flink.apache.org/FlinkDeployment", json!({"job": {"state": "suspended"}})),
+        ("sparkoperator.k8s.io/ScheduledSparkApplication", json!({"suspend": true})),
+    ] {
+        let found = judge(&FleetRules::default(), name, &spec, None);
+        assert_eq!(found, Some(Health::new(State::Pending, "suspended")), "{name}");
+    }
+}
+
+#[test]
+fn rollout_waits_for_the_generation_of_its_workload() {
+    let state = |generation: &str| {
+        let live = json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout",
+            "metadata": {"annotations": {"rollout.argoproj.io/workload-generation": generation}},
+            "status": {"phase": "Healthy", "workloadObservedGeneration": "9"}});
+        FleetRules::default().judge(&live, Timestamp::UNIX_EPOCH).unwrap().state
+    };
+    assert_eq!(state("9"), State::Current);
+    assert_eq!(state("10"), State::InProgress);
 }
 
 #[test]

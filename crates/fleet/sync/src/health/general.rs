@@ -1,6 +1,7 @@
 //! The general rule for custom resources: the conditions and phases that most controllers use.
 //!
-//! Each known condition or phase gives a state, and the worst one counts.
+//! Each known condition or phase gives a state, and the worst one counts. Other conditions, such as
+//! `PodsHealthy`, are read by their last word. They can only turn healthy into in progress.
 
 use kogge_api::condition;
 use kogge_model::object::{condition_in, items, number, text};
@@ -28,7 +29,7 @@ const GOOD: [&str; 12] = [
 const BAD: [&str; 6] = ["Degraded", "Failed", "Failure", "Error", "Invalid", "InvalidSpec"];
 
 /// Other conditions that are false or missing for a healthy object.
-const UNSETTLED: [&str; 8] = [
+const UNSETTLED: [&str; 10] = [
     condition::STALLED,
     condition::RECONCILING,
     "NotReady",
@@ -37,13 +38,48 @@ const UNSETTLED: [&str; 8] = [
     "PartiallyInvalid",
     "RollingOut",
     "ScalingUp",
+    "NoMatchingInstance",
+    "NoMatchingFolder",
 ];
+
+/// The last words of conditions that are false if a part of the object has a fault. `Available` is
+/// not one of them, because `UpgradeAvailable=False` is good news.
+const GOOD_ENDINGS: [&str; 7] =
+    ["Healthy", "Ready", "Reconciled", "Succeeded", "Success", "Synced", "Synchronized"];
+
+/// The last words of conditions that are true if a part of the object has a fault.
+const BAD_ENDINGS: [&str; 5] = ["Degraded", "Error", "Failed", "Failure", "Unhealthy"];
+
+/// The last words of reasons for a part that is turned off.
+const UNUSED_ENDINGS: [&str; 4] = ["Disabled", "NotConfigured", "NotEnabled", "NotRequired"];
+
+/// The conditions and phases of an object whose work has ended.
+const ENDED: [&str; 3] = ["Complete", "Completed", "Succeeded"];
 
 /// The conditions that count beside a true `Ready`. Some controllers keep others as a history.
 const BESIDE_READY: [&str; 3] = [condition::READY, "Synced", "Degraded"];
 
 /// The fields of a status that name its state in one word.
 pub(crate) const PHASE_FIELDS: [&str; 4] = ["phase", "state", "health", "status"];
+
+/// Other places of a phase. Only messages use them, because their words are each project's own.
+const OTHER_PHASES: [&str; 5] = [
+    "/applicationState/state",
+    "/currentState",
+    "/jobDeploymentStatus",
+    "/lifecycleState",
+    "/state/phase",
+];
+
+/// The places of a message in a status.
+const MESSAGES: [&str; 6] = [
+    "/message",
+    "/applicationState/errorMessage",
+    "/error",
+    "/error/message",
+    "/lastMessage",
+    "/state/message",
+];
 
 const PHASES: [(State, &str); 3] = [
     (
@@ -78,7 +114,46 @@ pub fn general(object: &Value) -> Option<Health> {
     let flag = status["ready"].as_bool().filter(|_| !is_ready);
     let flag = flag.map(|it| if it { Health::current() } else { unready() });
     // `max_by_key` returns the last of equal items, and conditions have the best messages.
-    flag.into_iter().chain(phases).chain(conditions.rev()).max_by_key(|it| it.state)
+    let found = flag.into_iter().chain(phases).chain(conditions.rev()).max_by_key(|it| it.state)?;
+    if found.state != State::Current || is_ready {
+        return Some(found);
+    }
+    Some(by_parts(status, generation.unwrap_or(0)).unwrap_or(found))
+}
+
+/// Reports the first faulty part. The state is not `Failed`, because `PodsHealthy` and the like are
+/// also false during each rollout.
+fn by_parts(status: &Value, generation: i64) -> Option<Health> {
+    let has_ended = ENDED.iter().any(|word| {
+        holds(status, word).is_some() || PHASE_FIELDS.iter().any(|it| status[*it] == *word)
+    });
+    // The pods of a finished job are not ready.
+    let is_history =
+        |it: &Value| is_stale(it, generation) || (has_ended && it["status"] == "False");
+    let found = items(status, "/conditions").iter().find(|it| is_faulty(it) && !is_history(it))?;
+    Some(Health::new(State::InProgress, describe(found)))
+}
+
+/// Whether a condition reports a fault, judged by the last word of its type.
+fn is_faulty(found: &Value) -> bool {
+    faulty_status(text(found, "/type")) == Some(text(found, "/status"))
+        && !ends_with_any(text(found, "/reason"), &UNUSED_ENDINGS)
+}
+
+/// Returns the status that means a fault: `False` for `PodsReady`, and `True` for `PodsNotReady`.
+fn faulty_status(kind: &str) -> Option<&'static str> {
+    let is_good = ends_with_any(kind, &GOOD_ENDINGS);
+    if !is_good && !ends_with_any(kind, &BAD_ENDINGS) {
+        return None;
+    }
+    let starts_word = |rest: &str| rest.starts_with(char::is_uppercase);
+    let has_word = |word: &str| kind.split(word).skip(1).any(starts_word);
+    let is_negated = has_word("No") || has_word("Not");
+    Some(if is_good == is_negated { "True" } else { "False" })
+}
+
+fn ends_with_any(name: &str, endings: &[&str]) -> bool {
+    endings.iter().any(|it| name.ends_with(*it))
 }
 
 fn by_condition(found: &Value, generation: i64) -> Option<Health> {
@@ -116,7 +191,7 @@ fn describe(condition: &Value) -> String {
 
 /// Whether a condition of this type is true for an object that is not healthy.
 pub(crate) fn is_bad_sign(kind: &str) -> bool {
-    BAD.contains(&kind) || UNSETTLED.contains(&kind)
+    BAD.contains(&kind) || UNSETTLED.contains(&kind) || faulty_status(kind) == Some("True")
 }
 
 /// The `observedGeneration` of a status or a condition. Argo Rollouts writes the number as text.
@@ -140,13 +215,16 @@ pub fn all_conditions(status: &Value) -> impl Iterator<Item = &Value> {
 /// Explains an unhealthy status by its phase and its most telling message. May be empty.
 pub fn cause(status: &Value) -> String {
     let phase = PHASE_FIELDS.iter().find_map(|it| Some(format!("{it} {}", status[*it].as_str()?)));
+    let other = || OTHER_PHASES.iter().find_map(|it| status.pointer(it)?.as_str());
+    let phase = phase.or_else(|| other().map(|it| format!("state {it}")));
     let is_bad = |entry: &&Value| match text(entry, "/type") {
         "ResolvedRefs" => entry["status"] != "True",
         kind if GOOD.contains(&kind) => entry["status"] != "True",
-        kind => is_bad_sign(kind) && entry["status"] == "True",
+        kind => is_faulty(entry) || (is_bad_sign(kind) && entry["status"] == "True"),
     };
     let ready = condition_in(status, condition::READY).filter(is_bad);
-    let message = status["message"].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+    let mut messages = MESSAGES.iter().filter_map(|it| status.pointer(it)?.as_str());
+    let message = messages.find(|it| !it.is_empty()).map(str::to_owned);
     let message = message.or_else(|| ready.or(all_conditions(status).find(is_bad)).map(describe));
     phase.into_iter().chain(message).collect::<Vec<_>>().join(": ")
 }
@@ -182,6 +260,49 @@ mod tests {
         check_conditions("Error=True Ready=True", "Current");
     }
 
+    #[track_caller]
+    fn check_part(phase: &str, kind: &str, status: &str, want: &str) {
+        check(&json!({"phase": phase, "conditions": [{"type": kind, "status": status}]}), want);
+    }
+
+    #[test]
+    fn good_phase_does_not_hide_a_faulty_part() {
+        check_part("Running", "PodsHealthy", "False", "InProgress PodsHealthy is False");
+        check_part("Running", "NodesReady", "False", "InProgress NodesReady is False");
+        check_part("Running", "NotReady", "True", "InProgress NotReady is True");
+        check_part("Completed", "UploadFailed", "True", "InProgress UploadFailed is True");
+        check_conditions("Available=True PodsHealthy=False", "InProgress PodsHealthy is False");
+    }
+
+    #[test]
+    fn false_condition_may_be_good_news() {
+        let usual = ["Paused", "Degraded", "Suspended", "Progressing"];
+        let similar = ["UpgradeAvailable", "PodsNotReady", "NodesUnhealthy", "BackupFailed"];
+        for kind in usual.into_iter().chain(similar) {
+            check_part("Running", kind, "False", "Current");
+        }
+        check_part("Running", "NoSyncError", "True", "Current");
+        let unused = json!({"type": "BackupReady", "status": "False", "reason": "BackupDisabled"});
+        check(&json!({"phase": "Running", "conditions": [unused]}), "Current");
+    }
+
+    #[test]
+    fn earlier_fault_of_a_part_does_not_count() {
+        check_conditions("Ready=True PodsHealthy=False BackupFailed=True", "Current");
+        check_part("Succeeded", "PodsReady", "False", "Current");
+        let stale = json!({"type": "UpgradeSucceeded", "status": "False", "observedGeneration": 1});
+        check(&json!({"phase": "Deployed", "conditions": [stale]}), "Current");
+    }
+
+    #[test]
+    fn cause_finds_nested_phases_and_messages() {
+        let spark = json!({"applicationState": {"state": "FAILED", "errorMessage": "m"}});
+        assert_eq!(cause(&spark), "state FAILED: m");
+        assert_eq!(cause(&json!({"readyToUse": false, "error": {"message": "m"}})), "m");
+        let part = json!({"type": "DashboardSynchronized", "status": "False", "message": "m"});
+        assert_eq!(cause(&json!({"conditions": [part]})), "m");
+    }
+
     #[test]
     fn paused_resource_is_not_waited_for() {
         let paused = json!({"type": "Synced", "status": "False", "reason": "ReconcilePaused"});
@@ -209,6 +330,7 @@ mod tests {
     fn unknown_words_are_not_judged() {
         check(&json!({"phase": "Up", "observedGeneration": 2}), "unjudged");
         check_conditions("Degraded=False Paused=True", "unjudged");
+        check_conditions("PodsHealthy=False", "unjudged");
         check(&Value::Null, "unjudged");
     }
 }

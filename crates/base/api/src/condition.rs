@@ -44,6 +44,7 @@ pub const FETCH_FAILED: &str = "FetchFailed";
 pub const DELIVERED: &str = "Delivered";
 pub const INSTANCES: &str = "Instances";
 pub const STAGED: &str = "Staged";
+pub const WORKLOADS_HEALTHY: &str = "WorkloadsHealthy";
 pub const PRUNED: &str = "Pruned";
 pub const PRUNE_HELD: &str = "PruneHeld";
 pub const REMOVAL_HELD: &str = "RemovalHeld";

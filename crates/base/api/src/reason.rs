@@ -82,6 +82,10 @@ pub const PENDING_RELEASE: &str = "PendingRelease";
 pub const ROLLBACK_SUCCEEDED: &str = "RollbackSucceeded";
 pub const UNINSTALL_SUCCEEDED: &str = "UninstallSucceeded";
 
+// Events of instances.
+pub const WORKLOADS_UNHEALTHY: &str = "WorkloadsUnhealthy";
+pub const WORKLOADS_RECOVERED: &str = "WorkloadsRecovered";
+
 // Parents of instances.
 /// The parent only repeats the failure of an instance.
 pub const INSTANCE_FAILED: &str = "InstanceFailed";

@@ -28,6 +28,8 @@ pub const PRESERVE_ON_DELETION: &str = "kogge.dev/preserve-on-deletion";
 pub const INACTIVE: &str = "kogge.dev/inactive";
 /// Keeps a Pod, a Namespace or an object of RBAC from being placed. Its value is the reason.
 pub const UNPLACED: &str = "kogge.dev/unplaced";
+/// The value of [`UNPLACED`] on a Namespace that only holds instances.
+pub const FOR_INSTANCES: &str = "created for instances";
 /// The hash of the spec from which a Pod was created.
 pub const SPEC_HASH: &str = "kogge.dev/spec-hash";
 

@@ -64,7 +64,11 @@ impl Capacity {
 
     /// Probes the cluster, and reports each change. Never returns.
     pub async fn run(mut self) {
-        let mut state = ClusterState { accepts_slices: true, ..ClusterState::default() };
+        let mut state = ClusterState {
+            accepts_slices: true,
+            watches_instances: true,
+            ..ClusterState::default()
+        };
         let mut reported = None;
         let (mut failures, mut round, mut extra) = (0, 0_u32, 0_u32);
         let (mut changes, mut limits) = (self.view.changes(), self.view.quotas.changes());

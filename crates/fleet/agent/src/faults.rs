@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_client::watch::WatchEvent;
 use kogge_model::{ObjectKey, object};
-use kogge_sync::fault::{self, Sign};
+use kogge_sync::fault::{self, Availability, Fault, Sign};
 use serde_json::Value;
 
 use crate::{
@@ -15,12 +15,16 @@ use crate::{
     watches::GroupKind,
 };
 
+pub(crate) type Workloads = BTreeMap<ObjectKey, Availability>;
+
 #[derive(Default)]
 pub(crate) struct Faults {
     /// The pods with signs, by namespace and name. A workload may become kogge's later.
     pods: BTreeMap<(String, String), Signs>,
     /// The workloads that kogge owns.
-    owned: BTreeSet<ObjectKey>,
+    owned: Workloads,
+    /// The workloads of instances.
+    pub of_instances: Workloads,
     /// The ConfigMaps and Secrets that waiting pods need, and that the cluster lacks.
     pub missing: BTreeSet<ObjectKey>,
 }
@@ -32,28 +36,35 @@ struct Signs {
 }
 
 impl Faults {
-    /// Handles an event of the watch of a kind that kogge applies.
-    pub fn update_owned(&mut self, (group, kind): &GroupKind, event: &WatchEvent) {
+    /// Handles an event of the watch of a kind that kogge applies. Returns whether a workload has lost
+    /// its last ready pod, or has one again.
+    pub fn update_owned(&mut self, (group, kind): &GroupKind, event: &WatchEvent) -> bool {
         if object::workload_group(kind) != Some(group.as_str()) {
-            return;
+            return false;
         }
         match event {
             WatchEvent::Reset { items, .. } => {
-                self.owned.retain(|it| it.kind != *kind);
-                self.owned.extend(items.iter().map(ObjectKey::of));
+                let listed: BTreeSet<_> = items.iter().map(ObjectKey::of).collect();
+                self.owned.retain(|it, _| it.kind != *kind || listed.contains(it));
+                items.iter().fold(false, |has_changed, it| self.upsert_owned(it) | has_changed)
             }
-            WatchEvent::Applied(it) => {
-                self.owned.insert(ObjectKey::of(it));
-            }
+            WatchEvent::Applied(it) => self.upsert_owned(it),
             WatchEvent::Deleted(it) => {
-                self.owned.remove(&ObjectKey::of(it));
+                self.owned.remove(&ObjectKey::of(it)) == Some(Availability::Down)
             }
-            WatchEvent::Broken(_) => {}
+            WatchEvent::Broken(_) => false,
         }
     }
 
+    fn upsert_owned(&mut self, workload: &Value) -> bool {
+        let state = self.owned.entry(ObjectKey::of(workload)).or_default();
+        let lacks_pods = |it| matches!(it, Availability::Down | Availability::Replacing);
+        let before = std::mem::replace(state, state.after(workload));
+        lacks_pods(before) != lacks_pods(*state)
+    }
+
     pub fn is_owned(&self, workload: &ObjectKey) -> bool {
-        self.owned.contains(workload)
+        self.owned.contains_key(workload)
     }
 
     /// Handles an event of the watch of all pods. Returns whether a sign may have changed.
@@ -95,30 +106,45 @@ impl Faults {
         self.pods.insert(key, Signs { workload, all });
     }
 
-    /// Returns the signs that the statuses of kogge's workloads may show now.
-    fn shown(&self, now: Timestamp) -> impl Iterator<Item = (&ObjectKey, &Sign)> {
-        let owned = self.pods.values().filter(|it| self.owned.contains(&it.workload));
-        let signs = owned.flat_map(|it| it.all.iter().map(|sign| (&it.workload, sign)));
-        signs.filter(move |it| it.1.is_shown(now))
+    fn signs<'a>(&'a self, of: &'a Workloads) -> impl Iterator<Item = (&'a ObjectKey, &'a Sign)> {
+        let pods = self.pods.values().filter(|it| of.contains_key(&it.workload));
+        pods.flat_map(|it| it.all.iter().map(|sign| (&it.workload, sign)))
     }
 
     /// Returns the ConfigMaps and Secrets whose absence would explain a waiting pod.
     pub fn awaited(&self, now: Timestamp) -> BTreeSet<ObjectKey> {
-        self.shown(now).filter_map(|(workload, sign)| needed(workload, sign)).collect()
+        let all = self.signs(&self.owned).chain(self.signs(&self.of_instances));
+        let shown = all.filter(|(_, sign)| sign.is_shown(now));
+        shown.filter_map(|(workload, sign)| needed(workload, sign)).collect()
     }
 
-    /// Returns one fault for each workload that has any, the lasting ones first.
-    pub fn report(&self, now: Timestamp) -> Vec<WorkloadFault> {
-        let mut signs: BTreeMap<&ObjectKey, Vec<&Sign>> = BTreeMap::new();
-        for (workload, sign) in self.shown(now) {
+    /// Returns one fault for each of these workloads that has any.
+    pub fn of(&self, workloads: &Workloads, now: Timestamp) -> BTreeMap<ObjectKey, Fault> {
+        let down = workloads.iter().filter(|(_, state)| **state == Availability::Down);
+        let mut signs: BTreeMap<&ObjectKey, Vec<&Sign>> =
+            down.map(|(key, _)| (key, Vec::new())).collect();
+        for (workload, sign) in self.signs(workloads) {
             if needed(workload, sign).is_none_or(|it| self.missing.contains(&it)) {
                 signs.entry(workload).or_default().push(sign);
             }
         }
         let faults = signs.into_iter().filter_map(|(key, signs)| {
-            Some(WorkloadFault { key: key.clone(), fault: Sign::fault(signs.into_iter(), now)? })
+            let fault = match workloads[key] {
+                Availability::Down => Sign::outage(signs.into_iter(), now),
+                Availability::Replacing if signs.iter().any(|it| it.is_certain()) => {
+                    Sign::outage(signs.into_iter(), now)
+                }
+                _ => Sign::fault(signs.into_iter(), now)?,
+            };
+            Some((key.clone(), fault))
         });
-        let mut faults: Vec<WorkloadFault> = faults.collect();
+        faults.collect()
+    }
+
+    /// Returns the faults of the workloads that kogge owns, the lasting ones first.
+    pub fn report(&self, now: Timestamp) -> Vec<WorkloadFault> {
+        let faults = self.of(&self.owned, now).into_iter();
+        let mut faults: Vec<_> = faults.map(|(key, fault)| WorkloadFault { key, fault }).collect();
         faults.sort_by_key(|it| !it.fault.is_lasting);
         faults.truncate(MAX_FAULTS);
         faults

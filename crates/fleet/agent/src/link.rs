@@ -14,7 +14,10 @@ use kogge_api::{
     nodes::{Decisions, FreeCapacity, WorkloadPods},
 };
 use kogge_model::{ObjectKey, quota::Quota};
-use kogge_sync::fault::Fault;
+use kogge_sync::{
+    fault::Fault,
+    live::{LiveReport, Watchlist},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -128,6 +131,12 @@ pub enum Desired {
     Autoscalers(BTreeMap<String, Value>),
     /// The cluster's freezes and windows. Older agents skip it.
     Times(AgentTimes),
+    /// The objects of an instance, whose health the agent reports. `None` ends that, and so does a
+    /// complete set that lacks the instance. Older agents skip it.
+    Watch {
+        owner: ObjectKey,
+        list: Option<Arc<Watchlist>>,
+    },
     /// An administrator approved the held deletions.
     DeletionsApproved,
     /// The id of the hub's request that caused the next message, which is about `key`. It is only
@@ -186,6 +195,11 @@ pub enum Report {
     Metrics(Box<Sample>),
     /// All objects that need a user's attention. Older hubs skip this report.
     Notices(Notices),
+    /// The answer to [`Desired::Watch`]. `None` after its end.
+    Instance {
+        owner: ObjectKey,
+        report: Option<Arc<LiveReport>>,
+    },
 }
 
 /// The most notices of each kind in a report.
@@ -285,6 +299,9 @@ pub struct ClusterState {
     /// cluster's own slices, which inherit kogge's label from their Service.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accepts_slices: bool,
+    /// False for older agents, which skip [`Desired::Watch`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub watches_instances: bool,
     /// `None` for older agents, for agents in the hub, and until the agent has read these facts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent: Option<AgentSummary>,

@@ -58,7 +58,8 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
     };
     let (meter, mut requests) = Meter::new(config.link.clone());
     let config = Config { link: meter.clone(), ..config };
-    let shared = Shared { namespaces, ..Shared::default() };
+    let (to_instances, watchlists) = mpsc::unbounded_channel();
+    let shared = Shared { namespaces, to_instances: Some(to_instances), ..Shared::default() };
     let view = &shared.view;
     let (other_hub, owned) = (shared.other_hub.subscribe(), shared.owned.subscribe());
     let definitions = shared.definitions.subscribe();
@@ -66,6 +67,8 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
     let autoscalers = shared.autoscalers.subscribe();
     let scaler =
         NodeScaler::new(&config, view.clone(), autoscalers, shared.times.clone(), meter.clone());
+    let instances =
+        crate::instances::run(&config, &shared.namespaces, (&shared.times, view), watchlists);
     tokio::select! {
         () = stopped => {}
         () = reconcile_repeatedly(&config, &shared, &meter, &mut requests) => {}
@@ -74,7 +77,7 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
         () = view.follow(&config.client, config.now) => {}
         () = crate::other_autoscalers::follow(&config.client, view, config.now) => {}
         () = scaler.run() => {}
-        () = crate::instances::repair(&config, &shared.namespaces, &shared.times) => {}
+        () = Box::pin(instances) => {}
         () = autoscaled::follow(&config.client, &shared.autoscaled) => {}
     }
     tracing::info!(cluster = config.cluster, "agent stopped");
@@ -87,6 +90,7 @@ struct Shared {
     view: View,
     autoscalers: watch::Sender<Option<Autoscalers>>,
     times: Times,
+    to_instances: Option<mpsc::UnboundedSender<Desired>>,
     /// Workloads that the cluster's own autoscalers scale.
     autoscaled: watch::Sender<Autoscaled>,
     /// The id of another hub that owns the cluster.
@@ -95,6 +99,20 @@ struct Shared {
     owned: watch::Sender<Option<usize>>,
     /// Changes of the CustomResourceDefinitions that kogge owns.
     definitions: watch::Sender<()>,
+}
+
+impl Shared {
+    /// Passes a message on to the tasks that handle no works.
+    fn on_desired(&self, desired: &Desired) {
+        match desired {
+            Desired::Times(times) => self.times.set(times.clone()),
+            Desired::Begin { .. } | Desired::Watch { .. } | Desired::Complete => {
+                // The receiver ends only with the agent.
+                self.to_instances.iter().for_each(|it| drop(it.send(desired.clone())));
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Reconciles, and starts over whenever the agent's state no longer fits the cluster. Never
@@ -140,10 +158,10 @@ async fn reconcile(
         state.report_notices();
         tokio::select! {
             () = &mut receiving => return,
-            Some(desired) = messages.recv() => match desired {
-                Desired::Times(times) => shared.times.set(times),
-                other => state.on_desired(other),
-            },
+            Some(desired) = messages.recv() => {
+                shared.on_desired(&desired);
+                state.on_desired(desired);
+            }
             Ok(()) = autoscaled.changed() => {
                 state.set_autoscaled(autoscaled.borrow_and_update().clone());
             }

@@ -20,13 +20,15 @@ use kogge_client::{
     watch::{Scope, WatchEvent, watch},
 };
 use kogge_model::{
-    Node, Phase, Pod, PodSpec, Quantity, Resource, ResourceName, Resources, locks, object,
+    Node, ObjectKey, Phase, Pod, PodSpec, Quantity, Resource, ResourceName, Resources, locks,
+    object,
 };
+use kogge_sync::fault::Fault;
 use serde_json::{Value, json};
 use tokio::sync::watch as channel;
 
 use crate::{
-    faults::{Faults, pod_key},
+    faults::{Faults, Workloads, pod_key},
     link::{ClusterState, ExportedServices, WorkloadFault},
     metrics::{ClusterSums, PodTally, sum_up},
     quotas::Quotas,
@@ -127,7 +129,20 @@ impl View {
 
     /// Handles an event of the watch of a kind that kogge applies.
     pub fn update_owned(&self, kind: &GroupKind, event: &WatchEvent) {
-        self.lock().faults.update_owned(kind, event);
+        if self.lock().faults.update_owned(kind, event) {
+            self.changes.send_replace(());
+        }
+    }
+
+    /// Replaces the workloads of instances, and returns their faults.
+    pub fn faults_of_instances(
+        &self,
+        workloads: Workloads,
+        now: Timestamp,
+    ) -> BTreeMap<ObjectKey, Fault> {
+        let Contents { faults, tally, .. } = &mut *self.lock();
+        faults.of_instances = workloads;
+        if tally.is_current() { faults.of(&faults.of_instances, now) } else { BTreeMap::new() }
     }
 
     /// Returns the faults of kogge's workloads. While the watch of pods fails, none is known.

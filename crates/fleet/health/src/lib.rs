@@ -9,6 +9,7 @@ use std::{
 };
 
 use jiff::Timestamp;
+use kogge_api::flux::HealthCheckExpr;
 use kogge_cel::{Checks, Outcome};
 use kogge_model::{
     ObjectKey,
@@ -78,7 +79,8 @@ struct Pending {
 }
 
 static SHIPPED: LazyLock<Vec<Shipped>> = LazyLock::new(|| {
-    let all = read_yaml(include_str!("shipped.yaml")).expect("a test reads the file");
+    let text = concat!(include_str!("shipped.yaml"), include_str!("shipped-workloads.yaml"));
+    let all = read_yaml(text).expect("a test reads the file");
     serde_json::from_value(all).expect("a test reads the file")
 });
 
@@ -96,8 +98,21 @@ pub fn is_custom(key: &ObjectKey) -> bool {
 }
 
 impl KindChecks {
+    /// Compiles the `healthCheckExprs` of a Kustomization or a HelmRelease.
+    pub fn compile(rules: &[HealthCheckExpr]) -> Result<Self, String> {
+        if MAX_EXPRESSIONS < rules.len() {
+            return Err(format!("spec.healthCheckExprs has more than {MAX_EXPRESSIONS} entries"));
+        }
+        let mut all = Self::default();
+        for (at, it) in rules.iter().enumerate() {
+            let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
+            all.add(&format!("spec.healthCheckExprs[{at}]"), (&it.api_version, &it.kind), sources)?;
+        }
+        Ok(all)
+    }
+
     /// Adds the entry at `field`. `sources` are its `current`, `inProgress` and `failed`.
-    pub fn add(
+    fn add(
         &mut self,
         field: &str,
         (api_version, kind): (&str, &str),
@@ -125,6 +140,16 @@ impl FleetRules {
         Self::read(config_map, true)
     }
 
+    /// The YAML in the ConfigMap, as agents get it.
+    pub fn text(config_map: &Value) -> &str {
+        config_map["data"][KEY].as_str().unwrap_or_default()
+    }
+
+    /// Reads the result of [`Self::text`]. The hub has reported a faulty one.
+    pub fn of_text(text: &str) -> Self {
+        Self::read(&serde_json::json!({"data": {KEY: text}}), false).unwrap_or_default()
+    }
+
     /// A stored entry with an unknown name must not turn the other entries off.
     pub fn read(config_map: &Value, checks_names: bool) -> Result<Self, String> {
         let mut keys = config_map["data"].as_object().into_iter().flat_map(|it| it.keys());
@@ -134,7 +159,7 @@ impl FleetRules {
         if config_map["binaryData"].as_object().is_some_and(|it| !it.is_empty()) {
             return Err(format!("binaryData: the rules belong in data.{KEY}"));
         }
-        let text = config_map["data"][KEY].as_str().unwrap_or_default();
+        let text = Self::text(config_map);
         let entries = match read_yaml(text).map_err(|why| format!("data.{KEY}: {why}"))? {
             Value::Null => Vec::new(),
             Value::Array(all) if all.len() <= MAX_EXPRESSIONS => all,

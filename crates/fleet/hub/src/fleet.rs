@@ -3,17 +3,18 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use kogge_agent::link::Outcome;
+use kogge_agent::link::{Outcome, Report};
 use kogge_api::{fleet, flux::InstanceStage, kind::CLUSTER, policy::Placement, rollout::Phase};
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
-use kogge_flux::{Copies, Fleet, Staged};
+use kogge_flux::{Copies, Fleet, Sight, Staged};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
 use kogge_sync::{
     gate::{Request, Standing},
     health::State,
+    live::Watchlist,
     status::is_aggregated,
 };
 use serde_json::Value;
@@ -146,6 +147,23 @@ impl Fleet for HubState {
         };
         let clusters = binding.iter().flat_map(|it| &it.spec.clusters);
         clusters.map(|it| (it.name.clone(), copy(&it.name))).collect()
+    }
+
+    fn watch(&self, cluster: &str, instance: &ObjectKey, list: Option<Watchlist>) {
+        if list.is_none() {
+            self.reports
+                .record(cluster, Report::Instance { owner: instance.clone(), report: None });
+        }
+        self.hub.works.set_watchlist(cluster, instance, list);
+    }
+
+    fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight {
+        let clusters = self.policies.clusters();
+        let at = clusters.binary_search_by_key(&cluster, |it| &it.name);
+        if !at.is_ok_and(|it| clusters[it].ready) {
+            return Sight::ClusterNotReady;
+        }
+        self.reports.sight(cluster, instance)
     }
 
     fn running_on(&self, key: &ObjectKey) -> Vec<String> {

@@ -8,11 +8,7 @@ use std::io::{Read as _, Write as _};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
-use kogge_model::{
-    ObjectKey, object,
-    text::list,
-    well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME, SYSTEM_NAMESPACE},
-};
+use kogge_model::{ObjectKey, object, text::list, well_known::SYSTEM_NAMESPACE};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -50,6 +46,9 @@ pub struct AppliedSet {
     /// Whether a change stays if a controller has made it, and no person.
     pub spares_programs: bool,
     pub objects: Vec<AppliedObject>,
+    /// The namespace that a run creates, although it is none of the objects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -78,8 +77,11 @@ impl AppliedSet {
         }
     }
 
+    /// It lacks the namespace, so that the Secrets of older releases stay until their next change.
     pub fn digest(&self) -> String {
-        canonical::hash(&canonical::bytes(&json!(self)))
+        let mut content = json!(self);
+        content.as_object_mut().map(|it| it.remove("namespace"));
+        canonical::hash(&canonical::bytes(&content))
     }
 
     /// `None` if the objects do not fit into a Secret.
@@ -103,7 +105,7 @@ impl AppliedSet {
 
     /// The label with the owner's name, which all its objects have.
     pub fn label(&self) -> &'static str {
-        if self.owner.kind == "HelmRelease" { HELM_RELEASE_NAME } else { KUSTOMIZATION_NAME }
+        crate::live::owner_labels(&self.owner.kind)[0]
     }
 
     fn is_exempt(&self, object: &Value) -> bool {
@@ -156,6 +158,7 @@ impl AppliedSet {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kogge_model::well_known::HELM_RELEASE_NAME;
 
     fn deployment(replicas: u32) -> Value {
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": replicas},
@@ -164,6 +167,7 @@ mod tests {
 
     fn set() -> AppliedSet {
         let mut set = AppliedSet {
+            namespace: None,
             owner: ObjectKey::new("helm.toolkit.fluxcd.io", "HelmRelease", "a", "dns.eu"),
             manager: "helm".into(),
             user: None,

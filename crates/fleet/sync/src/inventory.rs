@@ -26,6 +26,11 @@ impl Id {
         ObjectKey::new(&self.group, &self.kind, &self.namespace, &self.name)
     }
 
+    pub fn of_key(key: &ObjectKey) -> Self {
+        let ObjectKey { group, kind, namespace, name } = key.clone();
+        Self { namespace, name, group, kind }
+    }
+
     pub fn of(object: &Value) -> Self {
         Self {
             namespace: text(object, "/metadata/namespace").to_owned(),

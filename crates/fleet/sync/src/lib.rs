@@ -4,8 +4,8 @@
 //! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
 //! `env`, `cluster_fields` (with `pod`), `steered` (with `pointer`). Then back: `admission`, `drift`
 //! (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`, `inventory`, `prune`
-//! and `diff`. `applied` and `abandoned` have the objects of an instance, which are no works. `gate`
-//! decides whether a cluster may change now.
+//! and `diff`. `applied`, `abandoned` and `live` have the objects of an instance, which are no works.
+//! `gate` decides whether a cluster may change now.
 
 pub mod abandoned;
 pub mod admission;
@@ -21,6 +21,7 @@ pub mod fields;
 pub mod gate;
 pub mod health;
 pub mod inventory;
+pub mod live;
 pub mod node_ports;
 pub mod order;
 pub mod ownership;

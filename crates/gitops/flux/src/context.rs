@@ -1,6 +1,7 @@
 //! The state that Flux's controllers share, and their questions to the fleet.
 
 use std::{
+    collections::BTreeMap,
     ops::Deref,
     sync::{Arc, Mutex},
 };
@@ -12,10 +13,13 @@ use kogge_engine::{Engine, links::Links};
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
-use kogge_sync::gate::{Standing, Wait};
+use kogge_sync::{
+    gate::{Standing, Wait},
+    live::Watchlist,
+};
 use serde_json::Value;
 
-use crate::{clients::Clients, creations::Creations, kinds, tenancy::Tenants};
+use crate::{clients::Clients, creations::Creations, kinds, live::Sight, tenancy::Tenants};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -64,6 +68,12 @@ pub trait Fleet: Send + Sync {
     /// The copies of a template. Empty if the template's own status covers all its clusters.
     fn copies(&self, key: &ObjectKey, template: &Value) -> Copies;
 
+    /// Replaces the objects of an instance that its agent watches. `None` ends that.
+    fn watch(&self, cluster: &str, instance: &ObjectKey, list: Option<Watchlist>);
+
+    /// The agent's answer to [`Self::watch`].
+    fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight;
+
     /// The reachable clusters that still run an object.
     fn running_on(&self, key: &ObjectKey) -> Vec<String>;
 }
@@ -77,14 +87,16 @@ pub struct Context {
     pub(crate) clients: Clients,
     /// For each writer of instances, the objects whose existence decides on their references.
     pub(crate) references: Mutex<Links>,
+    /// For each instance that is not healthy, the message of its last event about that.
+    pub(crate) announced: Mutex<BTreeMap<ObjectKey, String>>,
 }
 
 pub(crate) type Shared = Arc<Context>;
 
 impl Context {
     pub fn new(engine: Engine, tenants: Tenants, fleet: Box<dyn Fleet>) -> Arc<Self> {
-        let (creations, clients, references) = Default::default();
-        Arc::new(Self { engine, tenants, fleet, creations, clients, references })
+        let (creations, clients, references, announced) = Default::default();
+        Arc::new(Self { engine, tenants, fleet, creations, clients, references, announced })
     }
 
     pub(crate) fn is_left_to_clusters(&self, key: &ObjectKey) -> bool {

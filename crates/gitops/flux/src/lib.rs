@@ -3,9 +3,8 @@
 //!
 //! Reading order: `source` and `charts` fetch into `artifacts`, and `generator` combines these.
 //! `kustomization` and `release` apply them, with the rights of `tenancy` and the `rules` that both
-//! share. `removal` orders the end of instances. `notification` has webhooks and alerts, and `preview` renders for plans.
-//! [`Fleet`] is all that they need of policies and
-//! clusters.
+//! share. `removal` orders the end of instances, and `live` has their health. `notification` has webhooks
+//! and alerts, and `preview` renders for plans. [`Fleet`] is all that they need of policies and clusters.
 //!
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
 
@@ -19,6 +18,7 @@ mod generator;
 mod instances;
 pub mod kinds;
 mod kustomization;
+mod live;
 mod notification;
 mod place;
 pub mod preview;
@@ -40,6 +40,7 @@ pub use self::{
     generator::GeneratorController,
     instances::{for_cluster, stages},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
+    live::{LiveController, Sight},
     notification::Webhooks,
     rules::ignore::IgnoreRules,
     source::{

@@ -97,6 +97,9 @@ impl HubLink for Link {
             Report::Status { key, .. } => {
                 latest.insert(("s".into(), key.to_string()), report.clone());
             }
+            Report::Instance { owner, .. } => {
+                latest.insert(("i".into(), owner.to_string()), report.clone());
+            }
             other => {
                 let kind = format!("{:?}", std::mem::discriminant(other));
                 latest.insert((kind, String::new()), report.clone());

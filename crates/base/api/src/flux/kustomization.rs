@@ -114,6 +114,9 @@ pub struct KustomizationStatus {
     /// Applied objects.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inventory: Option<Inventory>,
+    /// Workloads of an instance, and its other objects that are not healthy. The worst come first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub workloads: Vec<crate::flux::LiveObject>,
     /// Labels of an instance's cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_labels: Option<crate::flux::ClusterLabels>,

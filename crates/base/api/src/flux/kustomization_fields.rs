@@ -65,7 +65,7 @@ pub struct Decryption {
 }
 
 /// The health of a kind, as expressions in CEL.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, HasSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, Deserialize, HasSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(required(&["apiVersion", "current"]))]
 pub struct HealthCheckExpr {

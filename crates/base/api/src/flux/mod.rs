@@ -10,6 +10,7 @@ mod helm_repository;
 mod instance;
 mod kustomization;
 mod kustomization_fields;
+mod live;
 mod oci_repository;
 mod provider;
 mod receiver;
@@ -44,6 +45,10 @@ pub use kustomization::{
 pub use kustomization_fields::{
     Decryption, HealthCheckExpr, IgnoreRule, InvalidField, PostBuild, Selector,
     SubstituteReference, SubstituteStrategy,
+};
+pub use live::{
+    LIVE_HEALTH, LIVE_MESSAGE, LIVE_OWNER, LIVE_REVISION, LiveHealth, LiveObject, running_revision,
+    with_cause,
 };
 pub use oci_repository::{LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec};
 pub use provider::{Provider, ProviderSpec};

@@ -3,7 +3,7 @@
 use kogge_client::{Apply, Client, Error};
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
 use kogge_sync::applied::AppliedSet;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::effects::present;
 
@@ -54,7 +54,17 @@ impl Stored {
         if present(secret)?.is_none_or(|it: Value| object::uid(&it) != self.uid) {
             return Ok(None);
         }
-        client.apply(&resource, &payload, options).await?;
+        match client.apply(&resource, &payload, options).await {
+            Err(error)
+                if error.is_not_found() && set.namespace.as_ref() == Some(&key.namespace) =>
+            {
+                let namespace = json!({"apiVersion": "v1", "kind": "Namespace",
+                    "metadata": {"name": key.namespace, "labels": {"name": key.namespace}}});
+                client.create(&Resource::namespaces(), &namespace).await?;
+                client.apply(&resource, &payload, options).await?;
+            }
+            applied => drop(applied?),
+        }
         Ok(Some((set.owner.clone(), change)))
     }
 }

@@ -26,6 +26,7 @@ enum Key {
     Metrics,
     Notices,
     Autoscaler(String),
+    Instance(ObjectKey),
     Applied(ObjectKey),
     Status(ObjectKey),
     Removed(ObjectKey),
@@ -98,7 +99,8 @@ impl Outbox {
         while batch.len() < MAX_BATCH
             && let Some(key) = self.due.pop_first()
         {
-            let is_sent_once = matches!(key, Key::Removed(_) | Key::Drift(_) | Key::Metrics);
+            let is_sent_once = matches!(key, Key::Removed(_) | Key::Drift(_) | Key::Metrics)
+                || matches!(self.latest.get(&key), Some(Report::Instance { report: None, .. }));
             if matches!(key, Key::Drift(_)) {
                 self.drifts -= 1;
             }
@@ -148,6 +150,7 @@ fn key(report: &Report) -> Key {
         Report::Cluster(_) => Key::Cluster,
         Report::Metrics(_) => Key::Metrics,
         Report::Notices(_) => Key::Notices,
+        Report::Instance { owner, .. } => Key::Instance(owner.clone()),
         Report::Autoscaler { name, .. } => Key::Autoscaler(name.clone()),
     }
 }

@@ -39,8 +39,8 @@ impl State {
             Desired::Autoscalers(autoscalers) => {
                 self.autoscalers.send_replace(Some(autoscalers));
             }
-            // They concern no work, since the hub has asked the gate for those.
-            Desired::Times(_) => {}
+            // Other tasks of the agent get these.
+            Desired::Times(_) | Desired::Watch { .. } => {}
             Desired::DeletionsApproved => {
                 self.guard.approve();
                 self.enqueue_all();

@@ -7,7 +7,7 @@ use kogge_engine::{
     controllers::{Queues, Starter},
     runner::Handle,
 };
-use kogge_flux::{Git, Webhooks};
+use kogge_flux::{Git, LiveController, Webhooks};
 use tokio::task::JoinSet;
 
 use crate::{
@@ -58,6 +58,7 @@ pub(super) struct Controllers {
     pub cluster: Handle,
     pub deletions: Handle,
     pub failover: Handle,
+    pub live: Handle,
     pub placement: Handle,
     pub quota: Handle,
     pub services: Handle,
@@ -114,7 +115,9 @@ impl Controllers {
         start.add(DefinitionsController(hub()));
         start.add(InterpretersController(hub()));
         start.add(LearntController::new(hub()));
-        let webhooks = kogge_flux::start(state.flux(), git, charts, &mut start);
+        let flux = state.flux();
+        let live = start.add(LiveController(flux.clone()));
+        let webhooks = kogge_flux::start(flux, git, charts, &mut start);
         backups.start(&mut start);
         if let Some(certificates) = certificates {
             start.add(SigningController::new(hub(), certificates));
@@ -124,6 +127,7 @@ impl Controllers {
             cluster,
             deletions,
             failover,
+            live,
             placement,
             quota,
             services,

@@ -267,6 +267,7 @@ impl Dispatch {
                     }
                     to.status.enqueue(template);
                 }
+                ReportEvent::Instance(key) => to.live.enqueue(key),
                 ReportEvent::Waiting(template) => to.placement.enqueue(template),
                 ReportEvent::Service(import) => to.services.enqueue(import),
                 ReportEvent::Importers => self.enqueue_services(),

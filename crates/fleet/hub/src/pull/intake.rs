@@ -24,7 +24,10 @@ use kogge_model::{
     ObjectKey, locks,
     terminal::{is_control, printable},
 };
-use kogge_sync::secrets::without_values;
+use kogge_sync::{
+    live::{self, LiveReport},
+    secrets::without_values,
+};
 use serde::{
     Deserializer as _,
     de::{SeqAccess, Visitor},
@@ -45,6 +48,10 @@ const LARGEST_REPORT: usize = 2 << 20;
 /// The largest report of an autoscaler: 5,000 nodes with the longest names, each with a message
 /// of its own that names a pod.
 const LARGEST_DECISIONS: usize = 4 << 20;
+
+/// The bytes of all texts about the objects of one instance, and the images of one workload.
+const LARGEST_HEALTH: usize = 256 << 10;
+const MAX_IMAGES: usize = 16;
 
 /// The number of nodes in the decisions of an autoscaler. Kubernetes supports 5,000.
 const MAX_NODES: usize = 20_000;
@@ -230,6 +237,11 @@ impl Intake {
                 }
                 Some(Report::Notices(notices))
             }
+            Report::Instance { owner, .. } if !hub.has_instance(cluster, &owner) => None,
+            Report::Instance { owner, report } => {
+                let report = report.map(|it| shorten_health(Arc::unwrap_or_clone(it)).into());
+                Some(Report::Instance { owner, report })
+            }
             // The hub stores only numbers of these, and removals that it waits for.
             Report::Removed { .. } | Report::DeletionsHeld { .. } => Some(report),
         }
@@ -267,6 +279,23 @@ fn shorten_decisions(mut all: Decisions) -> Decisions {
         texts.into_iter().for_each(line);
     }
     all
+}
+
+/// Limits the health of an instance, so that it fits into the instance's status.
+fn shorten_health(mut report: LiveReport) -> LiveReport {
+    report.stamp = short_name(report.stamp);
+    report.objects.sort_by_key(|it| std::cmp::Reverse(it.health));
+    let mut bytes = 0;
+    report.objects.truncate(live::MAX_LISTED);
+    report.objects.retain_mut(|it| {
+        it.images.truncate(MAX_IMAGES);
+        for text in it.images.iter_mut().chain([&mut it.id, &mut it.message]) {
+            *text = message(printable(text));
+            bytes += text.len();
+        }
+        bytes <= LARGEST_HEALTH
+    });
+    report
 }
 
 /// Shortens the texts of a cluster's state, so that they fit into a condition.

@@ -33,6 +33,8 @@ pub(crate) enum ReportEvent {
     Cluster(String),
     /// Other clusters observe something new about the health of the fleet.
     FleetHealth,
+    /// The health of the objects of an instance changed.
+    Instance(ObjectKey),
     /// The placement status of a template changed. Its binding may be unchanged.
     Placement(ObjectKey),
     /// The pods of a workload that get no node have changed.
@@ -61,7 +63,10 @@ impl ReportEvent {
                 (cluster.as_str(), Some(key))
             }
             Self::Cluster(name) | Self::Autoscaler { name, .. } => (name.as_str(), None),
-            Self::Placement(key) | Self::Waiting(key) | Self::Service(key) => ("", Some(key)),
+            Self::Instance(key)
+            | Self::Placement(key)
+            | Self::Waiting(key)
+            | Self::Service(key) => ("", Some(key)),
             Self::FleetHealth | Self::Importers => ("", None),
         };
         Some((std::mem::discriminant(self), cluster.to_owned(), key.cloned()))

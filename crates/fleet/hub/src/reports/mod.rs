@@ -25,6 +25,7 @@ use kogge_agent::{
     metrics::Sample,
 };
 use kogge_api::nodes::Decisions;
+use kogge_flux::Sight;
 use kogge_model::{ObjectKey, locks};
 use kogge_sync::fault::Fault;
 use serde_json::Value;
@@ -123,6 +124,12 @@ impl Reports {
                 self.send(ReportEvent::Waiting(key));
             }
         }
+        // The agent was rolled back to a release that does not report instances.
+        if state.ready == Some(Ok(())) && !state.watches_instances {
+            for key in inner.instances.remove(cluster).unwrap_or_default().into_keys() {
+                self.send(ReportEvent::Instance(key));
+            }
+        }
         for key in inner.faults.take_from(cluster, state) {
             if inner.objects.get(&key).is_some_and(|it| it.contains_key(cluster)) {
                 self.send(ReportEvent::Object { cluster: cluster.to_owned(), key });
@@ -211,6 +218,17 @@ impl Reports {
             .map(|it| it.accepts_slices)
     }
 
+    /// The last report about the objects of an instance.
+    pub fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight {
+        let inner = self.lock();
+        let state = inner.clusters.get(cluster).filter(|it| it.ready == Some(Ok(())));
+        if state.is_some_and(|it| !it.watches_instances) {
+            return Sight::OldAgent;
+        }
+        let report = inner.instances.get(cluster).and_then(|it| it.get(instance));
+        report.cloned().map_or(Sight::NoReport, Sight::Report)
+    }
+
     /// Records a contact with an agent that dials the hub, and the relay that it came through.
     /// Sends an event only if the agent had been silent or never seen, or if the relay changed.
     pub fn record_contact(&self, cluster: &str, relay: Option<&str>, now: Timestamp) {
@@ -289,6 +307,7 @@ impl Reports {
         inner.clusters.remove(cluster);
         inner.capacities.remove(cluster);
         inner.faults.forget(cluster);
+        inner.instances.remove(cluster);
         inner.contacts.remove(cluster);
         inner.relays.remove(cluster);
         inner.held_deletions.remove(cluster);

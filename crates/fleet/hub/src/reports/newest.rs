@@ -8,6 +8,7 @@ use kogge_api::nodes::Decisions;
 use kogge_model::ObjectKey;
 use kogge_sync::{
     fault::Fault,
+    live::LiveReport,
     status::{compact, is_aggregated},
 };
 use serde_json::Value;
@@ -47,6 +48,8 @@ pub(super) struct Newest {
     pub claims_made: u64,
     pub faults: ClusterFaults,
     pub notices: FleetNotices,
+    /// By cluster and instance.
+    pub instances: BTreeMap<String, BTreeMap<ObjectKey, Arc<LiveReport>>>,
     /// The number of deletions that wait for approval, and the number of all objects.
     pub held_deletions: BTreeMap<String, (usize, usize)>,
     pub autoscalers: BTreeMap<String, BTreeMap<String, Value>>,
@@ -99,6 +102,14 @@ impl Newest {
                     }
                 }
                 ReportEvent::Removed { cluster, key }
+            }
+            Report::Instance { owner, report: Some(report) } => {
+                self.instances.entry(cluster).or_default().insert(owner.clone(), report);
+                ReportEvent::Instance(owner)
+            }
+            Report::Instance { owner, report: None } => {
+                self.instances.get_mut(&cluster)?.remove(&owner)?;
+                ReportEvent::Instance(owner)
             }
             Report::Notices(_) => ReportEvent::Cluster(cluster),
             Report::Drift(drift) => ReportEvent::Drift { cluster, drift },

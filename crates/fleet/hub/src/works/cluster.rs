@@ -10,6 +10,7 @@ use kogge_agent::link::{Data, Desired, Handling, Propagation, Work};
 use kogge_api::fleet::AgentTimes;
 use kogge_engine::causes;
 use kogge_model::ObjectKey;
+use kogge_sync::live::Watchlist;
 use serde_json::Value;
 
 use super::{
@@ -27,6 +28,8 @@ pub(super) struct ClusterWorks {
     pub autoscalers: BTreeMap<String, Value>,
     /// `None` until the hub has read them.
     pub times: Option<AgentTimes>,
+    /// By instance.
+    pub watchlists: BTreeMap<ObjectKey, Arc<Watchlist>>,
     pub listeners: Listeners,
     pub deletions: BTreeMap<ObjectKey, Deletion>,
     /// Objects that were released while no agent listened.

@@ -1,11 +1,15 @@
 //! The stream of one cluster's agent, and the messages in it that are no works.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream::BoxStream};
 use kogge_agent::link::Desired;
 use kogge_api::fleet::AgentTimes;
-use kogge_sync::gate::{self, Change, Pass, Standing};
+use kogge_model::ObjectKey;
+use kogge_sync::{
+    gate::{self, Change, Pass, Standing},
+    live::Watchlist,
+};
 use serde_json::Value;
 use tokio::time::sleep;
 
@@ -40,6 +44,8 @@ impl Works {
         let mut first = vec![Desired::Begin { hub: self.store_id.clone() }];
         first.extend(works.times.clone().map(Desired::Times));
         first.extend(works.messages());
+        let lists = works.watchlists.clone().into_iter();
+        first.extend(lists.map(|(owner, list)| Desired::Watch { owner, list: Some(list) }));
         let released = std::mem::take(&mut works.released).into_iter();
         first.extend(released.map(|key| Desired::Release { key, asked: true }));
         // Before that, an empty list does not mean that there are no autoscalers.
@@ -68,6 +74,20 @@ impl Works {
             works.times = Some(times.clone());
             works.notify(&Desired::Times(times));
         }
+    }
+
+    /// Replaces the objects of an instance whose health the agent reports. `None` ends that.
+    pub fn set_watchlist(&self, cluster: &str, instance: &ObjectKey, list: Option<Watchlist>) {
+        let mut inner = self.lock();
+        let known = inner.clusters.get(cluster).and_then(|it| it.watchlists.get(instance));
+        if known.map(AsRef::as_ref) == list.as_ref() {
+            return;
+        }
+        let (owner, list) = (instance.clone(), list.map(Arc::new));
+        let works = inner.clusters.entry(cluster.to_owned()).or_default();
+        works.watchlists.remove(instance);
+        works.watchlists.extend(list.clone().map(|it| (owner.clone(), it)));
+        works.notify(&Desired::Watch { owner, list });
     }
 
     pub fn approve_deletions(&self, cluster: &str) {

@@ -1,6 +1,8 @@
 //! One container of a pod, with its status.
 
-use kogge_model::object::text;
+use jiff::Timestamp;
+use kogge_api::condition::READY;
+use kogge_model::object::{condition, text};
 use serde_json::Value;
 
 #[derive(Clone, Copy)]
@@ -41,6 +43,15 @@ impl<'a> Container<'a> {
     pub fn last_exit(self) -> &'a Value {
         let current = &self.status["state"]["terminated"];
         if current.is_object() { current } else { &self.status["lastState"]["terminated"] }
+    }
+
+    /// Whether the container runs, was ready, and is no longer. Only a readiness probe does that.
+    pub fn has_lost_readiness(self, pod: &Value) -> bool {
+        let time = |holder: &Value, path| text(holder, path).parse::<Timestamp>().ok();
+        let unready = condition(pod, READY).filter(|it| it["status"] == "False");
+        let since = unready.and_then(|it| time(it, "/lastTransitionTime"));
+        let started = time(self.status, "/state/running/startedAt");
+        self.status["ready"] == false && started.is_some() && since > started
     }
 
     pub fn is_oom_killed(self) -> bool {

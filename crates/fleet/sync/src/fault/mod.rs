@@ -2,8 +2,9 @@
 //!
 //! Reading order: `container` (one container's status), `symptom` (the faults of a pod, with their
 //! times), `image` (the causes of a failed pull), `references` (the objects that a pod needs),
-//! `sign` (the texts, and the patience of a workload's status).
+//! `sign` (the texts, and the patience of a workload's status), `availability` (a workload without ready pods).
 
+mod availability;
 mod container;
 pub mod image;
 pub mod references;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::{
+    availability::Availability,
     container::Container,
     sign::{Cause, Sign},
     symptom::{Kind, PROVISION, SETTLE, START, Symptom, has_ended, symptoms},
@@ -38,6 +40,9 @@ pub struct Fault {
     pub message: String,
     /// False while the fault may still pass by itself.
     pub is_lasting: bool,
+    /// The workload had ready pods, and now has none.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_down: bool,
 }
 
 /// Returns the message of a template's condition [`POD_FAILURE`].

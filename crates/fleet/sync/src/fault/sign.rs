@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::object::text;
+use kogge_api::condition::READY;
+use kogge_model::object::{condition, text};
 use serde_json::Value;
 
 use super::{
@@ -37,6 +38,9 @@ enum Rank {
     ImagePull,
     CannotStart,
     CrashLoop,
+    /// Programs often crash once or twice, so this is never lasting.
+    Crash,
+    Probe,
     Mount,
     Unschedulable,
     Delay,
@@ -67,6 +71,7 @@ impl Sign {
             let (since, until) = (Timestamp::UNIX_EPOCH, Timestamp::MAX);
             return Vec::from_iter(exit(pod).map(|it| Self { cause: it.into(), since, until }));
         }
+        signs.extend(Container::all(pod).filter_map(|it| of_unready(pod, it)));
         for Symptom { kind, since, until } in symptoms(pod) {
             for cause in causes(pod, kind) {
                 let is_better = |it: &&Self| cause.is_vague && it.cause.rank == cause.rank;
@@ -91,7 +96,7 @@ impl Sign {
         let patience = match self.cause.rank {
             Rank::Unschedulable => PROVISION,
             // A Job tries again, and its own status decides whether it has failed.
-            Rank::Exit => return false,
+            Rank::Exit | Rank::Crash => return false,
             _ => RETRY,
         };
         patience <= now.duration_since(self.since)
@@ -106,7 +111,25 @@ impl Sign {
         let (may_pass, _, _, message, reason) =
             signs.filter(|it| it.is_shown(now)).map(order).min()?;
         let message = format!("{message} ({reason})");
-        Some(Fault { reason: reason.clone(), message, is_lasting: !may_pass })
+        Some(Fault { reason: reason.clone(), message, is_lasting: !may_pass, is_down: false })
+    }
+
+    /// Returns the fault of a workload that had ready pods, and now has none. It needs no patience.
+    pub fn outage<'a>(signs: impl Iterator<Item = &'a Self>, now: Timestamp) -> Fault {
+        let shown = signs.filter(|it| it.is_shown(now) || it.is_certain());
+        let cause = shown.map(|it| &*it.cause).min_by_key(|it| (it.rank, it.is_vague, &it.message));
+        let (reason, message) = match cause {
+            Some(it) => (it.reason.as_str(), it.message.as_str()),
+            None => ("NoReadyPods", "it had ready pods, and now has none"),
+        };
+        let message = format!("{message} ({reason})");
+        Fault { reason: reason.to_owned(), message, is_lasting: true, is_down: true }
+    }
+
+    /// Whether the sign keeps its pod from being ready, however new it is.
+    pub fn is_certain(&self) -> bool {
+        !matches!(self.cause.rank, Rank::Mount | Rank::Delay | Rank::Exit)
+            && self.until == Timestamp::MAX
     }
 }
 
@@ -137,6 +160,26 @@ fn causes(pod: &Value, kind: Kind) -> Vec<Cause> {
             Cause::new(Rank::Delay, "NotReady", message)
         }
     }]
+}
+
+/// The sign of a container that fails its readiness probe, or has crashed.
+fn of_unready(pod: &Value, container: Container) -> Option<Sign> {
+    let ready = condition(pod, READY).filter(|it| it["status"] == "False")?;
+    let since = text(ready, "/lastTransitionTime").parse().ok()?;
+    let code = container.last_exit()["exitCode"].as_i64().filter(|it| *it != 0);
+    let cause = if container.has_lost_readiness(pod) {
+        let message = format!("{} was ready, and now fails its readiness probe", named(container));
+        Cause::new(Rank::Probe, "NotReady", message)
+    } else if code.is_none() || container.status["ready"] == true || container.could_not_run() {
+        return None;
+    } else if container.is_oom_killed() {
+        let message = format!("{} ran out of memory{}", named(container), limit(container));
+        Cause::new(Rank::Crash, "OOMKilled", message)
+    } else {
+        let message = format!("{} has crashed with exit code {}", named(container), code?);
+        Cause::new(Rank::Crash, "Error", message)
+    };
+    Some(Sign { cause: cause.into(), since, until: Timestamp::MAX })
 }
 
 fn failed_pull(container: Container) -> Cause {

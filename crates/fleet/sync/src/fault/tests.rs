@@ -167,3 +167,30 @@ fn text_of_the_cluster_is_one_short_line() {
     let message = shown(&[waiting("CreateContainerError", &"x\n\u{1b}".repeat(9999))], 20);
     assert!(message.len() < 400 && !message.contains(['\n', '\u{1b}']), "{message}");
 }
+
+/// Returns a pod whose container has run since the second 10, and that has been unready since `since`.
+fn unready_since(since: i64) -> Value {
+    let mut pod =
+        pod(json!({"ready": false, "state": {"running": {"startedAt": at(10).to_string()}}}));
+    pod["status"]["conditions"] =
+        json!([{"type": "Ready", "status": "False", "lastTransitionTime": at(since).to_string()}]);
+    pod
+}
+
+#[test]
+fn failed_readiness_probe_is_named_at_once_only_if_the_pod_was_ready() {
+    let probe = "container app was ready, and now fails its readiness probe (NotReady)";
+    assert_eq!(shown(&[unready_since(60)], 61), format!("waits: {probe}"));
+    assert_eq!(shown(&[unready_since(60)], 80), probe);
+    assert_eq!(shown(&[unready_since(0)], 80), "");
+}
+
+#[test]
+fn first_crash_is_lasting_only_in_an_outage() {
+    let mut crashed = restarted(0, &exit("Error", 3), &Value::Null);
+    crashed["status"]["conditions"] = unready_since(58)["status"]["conditions"].take();
+    let signs = Sign::all(&crashed, &[]);
+    assert!(!Sign::fault(signs.iter(), at(59)).unwrap().is_lasting);
+    let outage = Sign::outage(signs.iter(), at(59));
+    assert_eq!(outage.message, "container app has crashed with exit code 3 (Error)");
+}

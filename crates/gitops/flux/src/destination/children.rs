@@ -7,7 +7,10 @@
 use kogge_api::flux::{INSTANCE_OF, Instance};
 use kogge_client::Error;
 use kogge_fetch::Access;
-use kogge_model::{ObjectKey, Resource, object, well_known::UNPLACED};
+use kogge_model::{
+    ObjectKey, Resource, object,
+    well_known::{FOR_INSTANCES, UNPLACED},
+};
 use serde_json::json;
 
 use super::Destination;
@@ -61,7 +64,7 @@ impl Destination {
             return Ok(());
         }
         let namespace = json!({"apiVersion": "v1", "kind": "Namespace",
-            "metadata": {"name": name, "annotations": {UNPLACED: "created for instances"}}});
+            "metadata": {"name": name, "annotations": {UNPLACED: FOR_INSTANCES}}});
         match self.hub.client.create(&Resource::namespaces(), &namespace).await {
             Ok(created) => self.hub.revisions.reached(&created).await,
             Err(error) if error.is_conflict() => {}

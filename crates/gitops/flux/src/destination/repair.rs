@@ -22,6 +22,7 @@ impl Destination {
             exemptions,
             spares_programs: false,
             objects: Vec::new(),
+            namespace: None,
         })
     }
 

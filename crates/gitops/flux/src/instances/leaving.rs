@@ -59,8 +59,15 @@ pub(crate) fn parent_of(instance: &Value) -> Option<ObjectKey> {
 
 /// The first of the instances that have written this one. `None` for an instance of a parent.
 pub(super) fn root(hub: &Context, instance: &Value) -> Option<ObjectKey> {
-    let writers = std::iter::successors(writer(instance), |it| writer(&hub.cache.value(it)?));
-    writers.take(MAX_DEPTH).last()
+    writers(hub, instance).last()
+}
+
+/// The instance that has written this one, then the one that has written that, and so on.
+pub(crate) fn writers<'a>(
+    hub: &'a Context,
+    instance: &Value,
+) -> impl Iterator<Item = ObjectKey> + use<'a> {
+    std::iter::successors(writer(instance), |it| writer(&hub.cache.value(it)?)).take(MAX_DEPTH)
 }
 
 /// The instance whose result has this one.
@@ -79,7 +86,8 @@ pub(crate) fn is_dropped(hub: &Context, instance: &Value) -> bool {
     let parent = parent_of(instance).and_then(|it| hub.cache.value(&it));
     let Some((own, parent)) = Instance::of(instance).zip(parent) else { return false };
     object::is_deleting(&parent)
-        || parent["spec"]["suspend"] != true && is_selected(hub, &parent, own.cluster) == Some(false)
+        || parent["spec"]["suspend"] != true
+            && is_selected(hub, &parent, own.cluster) == Some(false)
 }
 
 /// Whether the policy of a parent selects a cluster. `None` without a policy, or without the cluster.

@@ -34,7 +34,7 @@ use super::{
     has_instances, has_results, is_asked, key_on, leaving, stages, status,
     triggers::Targets,
 };
-use crate::{context::Shared, destination::Place};
+use crate::{context::Shared, destination::Place, live};
 
 /// The time for the policies that `kubectl apply` sends after an object.
 const SETTLE: Duration = Duration::from_millis(500);
@@ -241,18 +241,18 @@ impl Parents {
         instances: &status::Instances,
     ) -> Result<(), Error> {
         let status = status::of(parent, plan, instances, (self.hub.now)());
-        let written = self.hub.replace_status(&self.kind.api_version(), key, &status).await?;
-        let Some(written) = written else { return Ok(()) };
-        self.hub.revisions.reached(&written).await;
+        let Some(written) = live::write_status(&self.hub, key, status).await? else {
+            return Ok(());
+        };
         let [before, now] = [parent, &written].map(|it| object::condition(it, condition::READY));
         let now = now.filter(|it| it["status"] != "Unknown");
         if let Some(now) = now.filter(|now| before.is_none_or(|it| it["reason"] != now["reason"])) {
             let [reason, message] =
                 ["/reason", "/message"].map(|it| object::text(now, it).to_owned());
             let event = Event::about(parent, now["status"] != "True", reason, message);
-            self.hub
-                .events
-                .record(event.with_revision(object::text(&status, "/lastAttemptedRevision")));
+            self.hub.events.record(
+                event.with_revision(object::text(&written, "/status/lastAttemptedRevision")),
+            );
         }
         Ok(())
     }

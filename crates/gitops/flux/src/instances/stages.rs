@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ObjectMeta, condition,
-    flux::{Artifact, INSTANCE_OF, INSTANCES, Instance, InstanceStage},
+    Condition, ConditionStatus, ObjectMeta, condition,
+    flux::{Artifact, INSTANCE_OF, INSTANCES, Instance, InstanceStage, LiveHealth, with_cause},
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
     reason, set_condition,
 };
@@ -26,7 +26,12 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{has_instances, key_on};
-use crate::{artifacts::sources::artifact_changed, kinds};
+use crate::{
+    artifacts::sources::artifact_changed,
+    context::Fleet,
+    kinds,
+    live::{self, Verdict},
+};
 
 /// The annotations with which users ask for a run. An instance gets each value once.
 pub const REQUESTS: [&str; 3] =
@@ -41,9 +46,11 @@ const OWN: [&str; 5] =
 pub enum Health {
     Suspended,
     Ready,
-    /// A Kustomization has applied workloads, and checks no health.
+    /// The last run has succeeded, and the live health is not known.
     Unjudged(String),
     Waiting(String),
+    /// The agent has yet to report the objects of this revision.
+    Unreported(String),
     Unready(String),
     Stalled(String),
 }
@@ -106,17 +113,21 @@ pub fn is_input(change: &Changed) -> bool {
 }
 
 /// Rates a revision of a parent on one cluster. `None` if the cluster has no instance.
-pub fn health(cache: &Cache, parent: &ObjectKey, cluster: &str, revision: u32) -> Option<Health> {
+pub fn health(
+    (fleet, cache): (&dyn Fleet, &Cache),
+    parent: &ObjectKey,
+    cluster: &str,
+    revision: u32,
+) -> Option<Health> {
     let root = cache.value(&key_on(cluster, parent)).filter(|it| !object::is_deleting(it))?;
     if root["spec"]["suspend"] == true {
         return Some(Health::Suspended);
     }
     let all = with_results(cache, vec![root]);
-    all.iter().map(|it| rate(it, revision, &revisions(cache, it))).max()
+    all.iter().map(|it| rate((fleet, cache), it, revision)).max()
 }
 
-/// `revisions` are those that the instance has to read now.
-fn rate(instance: &Value, revision: u32, revisions: &str) -> Health {
+fn rate((fleet, cache): (&dyn Fleet, &Cache), instance: &Value, revision: u32) -> Health {
     let key = ObjectKey::of(instance);
     let about = |why: &str| format!("{} {}/{}: {why}", key.kind, key.namespace, key.name);
     let observed = &instance["status"]["observedGeneration"];
@@ -129,27 +140,39 @@ fn rate(instance: &Value, revision: u32, revisions: &str) -> Health {
     if InstanceStage::of(instance).is_none_or(|it| it.revision != revision) {
         return waits();
     }
-    let Some(ready) = object::condition(instance, condition::READY) else { return waits() };
-    let has_run = is_current && reported(instance) == message(revision, revisions);
-    let why = about(text(ready, "/message"));
-    match text(ready, "/status") {
-        "True" if has_run && skips_health(instance) => {
-            Health::Unjudged(about("it has neither spec.wait nor spec.healthChecks"))
-        }
-        "True" if has_run => Health::Ready,
-        "True" => waits(),
+    let ready = object::condition(instance, condition::READY).map(Condition::deserialize);
+    let Some(Ok(ready)) = ready else { return waits() };
+    let has_run =
+        is_current && reported(instance) == message(revision, &revisions(cache, instance));
+    let live =
+        (!ARTIFACT_GENERATOR.matches(&key)).then(|| live::of_instance(fleet, cache, instance));
+    let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
+    let why = about(&with_cause(instance, &ready, cause));
+    let current = live.as_ref().filter(|it| has_run && !it.is_outdated);
+    match ready.status {
+        ConditionStatus::True if !has_run => waits(),
+        ConditionStatus::True => live.map_or(Health::Ready, |it| rate_live(&it, about)),
         _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
-        "False" if ready["reason"] != reason::WAITING_FOR_WINDOW => Health::Unready(why),
+        ConditionStatus::False if ready.reason != reason::WAITING_FOR_WINDOW => {
+            Health::Unready(why)
+        }
+        _ if current.is_some_and(|it| it.health.is_fault()) => Health::Unready(why),
         _ => Health::Waiting(why),
     }
 }
 
-fn skips_health(instance: &Value) -> bool {
-    let entries = items(instance, "/status/inventory/entries").iter();
-    instance["kind"] == KUSTOMIZATION.name
-        && instance["spec"]["wait"] != true
-        && items(instance, "/spec/healthChecks").is_empty()
-        && entries.filter_map(|it| Id::parse(text(it, "/id"))).any(|it| it.group == "apps")
+/// Rates an instance whose last run has succeeded, as the gate rates the objects of templates.
+fn rate_live(live: &Verdict, about: impl Fn(&str) -> String) -> Health {
+    let why = about(&live.message);
+    match live.health {
+        _ if live.is_outdated => Health::Unreported(why),
+        LiveHealth::Healthy | LiveHealth::Pending => Health::Ready,
+        LiveHealth::Unjudged | LiveHealth::NotReported => Health::Unjudged(why),
+        LiveHealth::ReportPending | LiveHealth::ClusterNotReady => Health::Unreported(why),
+        LiveHealth::Progressing => Health::Waiting(why),
+        LiveHealth::Failed => Health::Stalled(why),
+        _ => Health::Unready(why),
+    }
 }
 
 pub(super) fn reads_sources(key: &ObjectKey) -> bool {

@@ -77,11 +77,10 @@ use crate::{
     context::Shared,
     destination::{Clients, Destination, Place},
     instances::{Parents, labels},
-    system_objects, tenancy,
+    live, system_objects, tenancy,
 };
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
-const API_VERSION: &str = "kustomize.toolkit.fluxcd.io/v1";
 
 /// The longest wait until objects are checked for health after a recovery.
 const AFTER_RECOVERY: Duration = Duration::from_secs(15);
@@ -235,10 +234,16 @@ impl Controller for KustomizationController {
     const TAKES_TURNS: bool = true;
 
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
-        self.triggers.record(change)
+        match live::runs_after(change) {
+            Some(keys) => keys.into_iter().filter(|it| KUSTOMIZATION.matches(it)).collect(),
+            None => self.triggers.record(change),
+        }
     }
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        if KUSTOMIZATION.matches(&change.key) && live::runs_after(change).is_some() {
+            return Vec::new();
+        }
         if !tenancy::is_trust_list(&change.key) {
             let placed = system_objects::affected_keys(&self.hub.cache, KUSTOMIZATION, change);
             return [self.parents.affected_keys(change), placed].concat();

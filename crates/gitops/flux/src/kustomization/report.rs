@@ -7,7 +7,7 @@ use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{
-    API_VERSION, KustomizationController, changes,
+    KustomizationController, changes,
     decide::{Attempt, decide},
 };
 
@@ -46,11 +46,8 @@ impl KustomizationController {
         } else if !attempt.details.changes.is_empty() {
             tracing::info!(target: "kogge_hub::controllers::kustomization", object = %key, revision, request, "applied a revision");
         }
-        if let Some(status) = plan.status
-            && let Some(written) = self.hub.replace_status(API_VERSION, key, &json!(status)).await?
-        {
-            // The next attempt adds to the history that it finds in the cache.
-            self.hub.revisions.reached(&written).await;
+        if let Some(status) = plan.status {
+            crate::live::write_status(&self.hub, key, json!(status)).await?;
         }
         self.changes.clear(key);
         let event = |warning, reason, message| {

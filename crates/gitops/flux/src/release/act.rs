@@ -20,6 +20,7 @@ use super::{
     inputs::Inputs,
     keeper::Keeper,
     objects,
+    runs::LONG_QUEUE,
     windows::{admit, change_of},
 };
 use crate::{
@@ -64,7 +65,7 @@ impl ReleaseController {
         let mut done = Finished::new(action, wanted, storage);
         if let Some(program) = program {
             self.start_helm((subject, admitted), program, done, inputs, storage).await;
-            return Ok(None);
+            return Ok(subject.to.is_remote().then_some(LONG_QUEUE));
         }
         done.result = match (action, &storage.latest, &inputs) {
             (Action::Leave, ..) => Ok(Vec::new()),

@@ -61,7 +61,7 @@ use crate::{
     context::Shared,
     destination::{Clients, Destination, Place, Writer},
     instances::{Parents, labels, stages},
-    removal,
+    live, removal,
 };
 
 const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
@@ -162,7 +162,16 @@ impl ReleaseController {
                 self.runs.remove(&subject.key);
                 Ok(Some(Duration::ZERO))
             }
-            Some(Progress::Ended(_, done)) => self.record(subject, &done).await,
+            Some(Progress::Ended(_, mut done)) => {
+                // Helm reports only its timeout, and a rollback removes the pods that show the cause.
+                if let Err(error) = &mut done.result
+                    && matches!(done.action, Action::Install | Action::Upgrade)
+                    && let Some(cause) = live::cause(&*self.hub.fleet, &subject.key)
+                {
+                    error.push_str(&format!("; {cause}"));
+                }
+                self.record(subject, &done).await
+            }
             None if subject.it.metadata.deletion_timestamp.is_some() => self.finish(subject).await,
             None if subject.it.spec.suspend => Ok(None),
             None => self.advance(subject).await,
@@ -333,6 +342,11 @@ impl Controller for ReleaseController {
     const NAME: &'static str = "release";
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        if HELM_RELEASE.matches(&change.key)
+            && let Some(keys) = live::runs_after(change)
+        {
+            return keys;
+        }
         [triggers::affected_keys(&self.hub.cache, change), self.parents.affected_keys(change)]
             .concat()
     }
@@ -360,7 +374,7 @@ impl Controller for ReleaseController {
         let place = Writer::from(&it).place();
         let is_busy = matches!(progress, Some(Progress::Queued | Progress::Running(..)));
         if place != Place::Hub && is_busy && it.metadata.deletion_timestamp.is_none() {
-            return Ok(None);
+            return self.report_turn(key, it).await;
         }
         let Some(claim) = self.claims.claim(key, &place, Target::present(&it)) else {
             return Ok(Some(WHILE_CLAIMED));

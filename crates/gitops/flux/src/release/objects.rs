@@ -134,6 +134,7 @@ pub(super) async fn publish(
     let Some(mut set) = to.applied_set(key, MANAGER, exemptions) else { return Ok(()) };
     let mode = &release["spec"]["driftDetection"]["mode"];
     set.spares_programs = mode.is_null();
+    set.namespace = subject.it.spec.install.create_namespace.then(|| stored.namespace.clone());
     if mode.is_null() || mode == "enabled" {
         for (_, manifest) in resolve(subject, stored).await.into_iter().flatten() {
             let paths = ignored.paths(&manifest);

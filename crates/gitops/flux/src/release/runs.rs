@@ -21,6 +21,9 @@ use tokio::{
 
 use super::slots::{self, Slot, Slots};
 
+/// The time after which a queued run names the runs that it waits for.
+pub(super) const LONG_QUEUE: std::time::Duration = std::time::Duration::from_secs(5);
+
 pub(super) struct Runs {
     all: Mutex<BTreeMap<ObjectKey, Run>>,
     slots: Arc<Slots>,
@@ -34,6 +37,9 @@ pub(super) struct Runs {
 struct Run {
     uid: String,
     generation: i64,
+    /// The limit of its cluster.
+    place: Arc<Semaphore>,
+    queued: Instant,
     state: Arc<Mutex<State>>,
     interrupt: Arc<Notify>,
     _task: JoinSet<()>,
@@ -101,13 +107,13 @@ impl Runs {
         let interrupt = Arc::new(Notify::new());
         let interrupted = interrupt.clone().notified_owned();
         let (mut task, queued) = (JoinSet::new(), self.metrics.enqueue());
-        let long_tasks = self.long_tasks.clone();
+        let (long_tasks, limit) = (self.long_tasks.clone(), place.clone());
         task.spawn(async move {
             let report = |progress| {
                 locks::lock(&shared).progress = progress;
                 queue.get().inspect(|it| it.enqueue(own.clone()));
             };
-            let _permit = place.acquire_owned().await;
+            let _permit = limit.acquire_owned().await;
             let (_slot, rendering) =
                 slots.acquire(&own.namespace, 0 < started.status.failures).await;
             let long_task = long_tasks.begin().await;
@@ -127,8 +133,10 @@ impl Runs {
             report(Progress::Ended(started, Box::new(done)));
         });
         let (uid, generation) = (release.metadata.uid.clone(), release.metadata.generation);
-        locks::lock(&self.all)
-            .insert(key.clone(), Run { uid, generation, state, interrupt, _task: task });
+        locks::lock(&self.all).insert(
+            key.clone(),
+            Run { uid, generation, place, queued: Instant::now(), state, interrupt, _task: task },
+        );
     }
 
     /// `None` if a HelmRelease has no run. A change drops a run that is still queued.
@@ -143,6 +151,20 @@ impl Runs {
             return None;
         }
         Some(progress)
+    }
+
+    /// For a queued run, the names of the releases that run on its cluster. Empty during a short wait.
+    pub fn ahead_of(&self, key: &ObjectKey) -> Option<Vec<String>> {
+        let all = locks::lock(&self.all);
+        let own = all
+            .get(key)
+            .filter(|it| matches!(locks::lock(&it.state).progress, Progress::Queued))?;
+        let is_ahead = |other: &Run| {
+            own.queued.elapsed() >= LONG_QUEUE
+                && Arc::ptr_eq(&other.place, &own.place)
+                && matches!(locks::lock(&other.state).progress, Progress::Running(..))
+        };
+        Some(all.iter().filter(|(_, it)| is_ahead(it)).map(|(key, _)| key.name.clone()).collect())
     }
 
     /// With `ends`, the run fails now.

@@ -2,20 +2,22 @@
 
 use kogge_api::{
     Condition, condition, find_condition,
-    flux::{HelmReleaseStatus, InventoryEntry},
+    flux::{HelmRelease, HelmReleaseStatus, InventoryEntry},
     set_condition,
 };
 use kogge_client::Error;
-use kogge_engine::events::Event;
-use kogge_model::{locks, well_known::FLUX_FINALIZER};
+use kogge_engine::{events::Event, runner::Requeue};
+use kogge_model::{ObjectKey, locks, text::list, well_known::FLUX_FINALIZER};
 use kogge_release::Plan;
 use serde_json::json;
 
-use super::{API_VERSION, KIND, ReleaseController, Subject, hooks::HOOKS_MISSED};
+use super::{API_VERSION, KIND, ReleaseController, Subject, hooks::HOOKS_MISSED, runs::LONG_QUEUE};
 use crate::{
     rules::placeable::{self, Before, NEVER_PLACED, PLACEABLE},
     source::Unsupported,
 };
+
+const MOST_NAMED: usize = 5;
 
 impl ReleaseController {
     pub(super) async fn write(&self, subject: &Subject, plan: &Plan) -> Result<(), Error> {
@@ -91,13 +93,24 @@ impl ReleaseController {
         subject: &Subject,
         status: &HelmReleaseStatus,
     ) -> Result<(), Error> {
-        if let Some(written) =
-            self.hub.replace_status(API_VERSION, &subject.key, &json!(status)).await?
-        {
-            // The next reconcile builds on the status that it finds in the cache.
-            self.hub.revisions.reached(&written).await;
+        crate::live::write_status(&self.hub, &subject.key, json!(status)).await.map(drop)
+    }
+
+    /// Names the releases for whose end a queued run of an instance waits.
+    pub(super) async fn report_turn(
+        &self,
+        key: &ObjectKey,
+        release: HelmRelease,
+    ) -> Result<Requeue, Error> {
+        let ahead = self.runs.ahead_of(key);
+        let names = ahead.as_ref().filter(|it| !it.is_empty()).map(|it| list(it, MOST_NAMED));
+        let wait = names.map(|it| format!("it waits for its turn behind the releases {it}"));
+        let mut status = release.status.clone();
+        kogge_release::awaits_objects(&mut status, wait.as_deref());
+        if status != release.status {
+            crate::live::write_status(&self.hub, key, json!(status)).await?;
         }
-        Ok(())
+        Ok(ahead.map(|_| LONG_QUEUE))
     }
 
     /// Adds the finalizer.

@@ -52,7 +52,8 @@ pub(crate) fn is_passed_on(cache: &Cache, instance: &Value) -> bool {
 
 /// The source of a HelmChart, if that is a GitRepository.
 pub(crate) fn git_source(chart: &Value) -> Option<ObjectKey> {
-    let source = Some(&chart["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
+    let source =
+        Some(&chart["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
     Some(GIT_REPOSITORY.key(object::namespace(chart), source["name"].as_str()?))
 }
 

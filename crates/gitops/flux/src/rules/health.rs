@@ -4,7 +4,7 @@
 //! field, so each cluster's status is checked by itself.
 
 use kogge_api::flux::HealthCheckExpr;
-use kogge_health::{KindChecks, MAX_EXPRESSIONS, evaluate};
+use kogge_health::{KindChecks, evaluate};
 use kogge_model::{ObjectKey, object};
 use kogge_sync::health::{Health, State, all_conditions, is_stale};
 use serde_json::Value;
@@ -23,15 +23,7 @@ pub(crate) struct Observed {
 
 impl HealthRules {
     pub fn compile(rules: &[HealthCheckExpr]) -> Result<Self, String> {
-        if MAX_EXPRESSIONS < rules.len() {
-            return Err(format!("spec.healthCheckExprs has more than {MAX_EXPRESSIONS} entries"));
-        }
-        let mut all = KindChecks::default();
-        for (at, it) in rules.iter().enumerate() {
-            let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
-            all.add(&format!("spec.healthCheckExprs[{at}]"), (&it.api_version, &it.kind), sources)?;
-        }
-        Ok(Self(all))
+        KindChecks::compile(rules).map(Self)
     }
 
     pub fn covers(&self, key: &ObjectKey) -> bool {

@@ -126,14 +126,15 @@ impl GitHost {
 
 /// Whether an event without the mark `is_commit_status` reports the result of a commit.
 ///
-/// Kustomizations mark their results. Drift says nothing about a commit, and a successful rollback
-/// must not turn a failed commit green.
+/// Kustomizations mark their results. Drift and live health say nothing about a commit, and a successful
+/// rollback must not turn a failed commit green.
 fn reports_result(event: &Event) -> bool {
     let is_repair = matches!(
         event.reason.as_str(),
         reason::PENDING_RELEASE | reason::ROLLBACK_SUCCEEDED | reason::UNINSTALL_SUCCEEDED
     );
-    event.kind != "Kustomization" && !event.reason.starts_with("Drift") && !is_repair
+    let is_live = event.reason.starts_with("Drift") || event.reason.starts_with("Workloads");
+    event.kind != "Kustomization" && !is_live && !is_repair
 }
 
 /// Returns the web server and the path of a repository, also for an address of SSH.

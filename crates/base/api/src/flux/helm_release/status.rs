@@ -36,6 +36,9 @@ pub struct HelmReleaseStatus {
     /// Hash of the common metadata of the release.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_common_metadata_digest: String,
+    /// Workloads of an instance, and its other objects that are not healthy. The worst come first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub workloads: Vec<crate::flux::LiveObject>,
     /// Labels of an instance's cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_labels: Option<crate::flux::ClusterLabels>,

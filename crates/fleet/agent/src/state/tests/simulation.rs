@@ -260,6 +260,7 @@ impl Simulation {
             }
             Desired::Autoscalers(_)
             | Desired::Times(_)
+            | Desired::Watch { .. }
             | Desired::DeletionsApproved
             | Desired::Cause { .. } => {}
         }

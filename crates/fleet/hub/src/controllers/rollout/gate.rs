@@ -2,19 +2,17 @@
 
 use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
-use kogge_api::{condition, reason, work::APPLICATION_FAILURE};
+use kogge_api::{condition, flux::LiveHealth, reason, work::APPLICATION_FAILURE};
 use kogge_flux::stages::{self, Health};
 use kogge_health::{FleetRules, UNJUDGED};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, instances, stages::Stage};
-use kogge_sync::{
-    health::{self, State},
-    status::is_built_in,
-};
+use kogge_sync::{live, status::is_built_in};
 use serde_json::Value;
 
 use super::RolloutController;
 use crate::{
+    fleet::HubState,
     reports::{ObjectReport, copy::on_cluster},
     state::{policies::is_parent_kind, rollouts::Rollout},
 };
@@ -97,7 +95,12 @@ impl RolloutController {
 
     fn rate_parent(&self, parent: &Value, cluster: &Cluster, revision: u32) -> Gate {
         let (key, name) = (ObjectKey::of(parent), &cluster.name);
-        let health = stages::health(&self.hub.cache, &key, name, revision);
+        let fleet = HubState {
+            hub: self.hub.clone(),
+            policies: self.policies.clone(),
+            reports: self.reports.clone(),
+        };
+        let health = stages::health((&fleet, &self.hub.cache), &key, name, revision);
         let policy = || self.policies.select_for_instances(parent);
         if health.is_none() && policy().is_none_or(|it| !instances::selects(&it, cluster, false)) {
             return Gate::default();
@@ -114,6 +117,7 @@ impl RolloutController {
             }
             Some(Health::Ready) => Gate::new(Rating::Healthy, ""),
             Some(Health::Unjudged(why)) => Gate::new(Rating::Unjudged, &why),
+            Some(Health::Unreported(why)) => Gate::new(Rating::Unknown, &why),
             Some(Health::Unready(why)) => Gate::new(Rating::Unhealthy, &why),
             Some(Health::Stalled(why)) => Gate::new(Rating::Failed, &why),
             // Only the parent has the reason why an instance cannot be written.
@@ -193,14 +197,13 @@ pub(super) fn rate(work: &Work, report: &ObjectReport, rules: &FleetRules, now: 
     let has_number = sent["spec"]["replicas"].is_u64() && work.handling.initial.is_empty();
     let live = on_cluster(sent, report, report.scaled || !has_number);
     let Some(found) = rules.judge(&live, now) else { return Gate::new(Rating::Unjudged, UNJUDGED) };
-    let rating = match found.state {
-        State::Current | State::Pending => Rating::Healthy,
-        State::InProgress if health::is_serving(&live) => Rating::Changing,
-        State::Failed => Rating::Failed,
+    let (health, message) = live::rate(found, &live, report.fault.as_ref());
+    let rating = match health {
+        LiveHealth::Healthy | LiveHealth::Pending => Rating::Healthy,
+        LiveHealth::Progressing => Rating::Changing,
+        LiveHealth::Failed => Rating::Failed,
+        // Faulty pods may be those of the revision before, so the stage keeps its whole timeout.
         _ => Rating::Unhealthy,
     };
-    // The faulty pods may be those of the revision before, so the stage keeps its whole timeout.
-    let found = found.with_fault(&live, report.fault.as_ref());
-    let least = if found.state == State::Failed { Rating::Unhealthy } else { Rating::Empty };
-    Gate::new(rating.max(least), &found.message)
+    Gate::new(rating, &message)
 }

@@ -104,6 +104,7 @@ fn is_fault(condition: &Condition) -> bool {
         condition::READY => !condition.is_true(),
         "Applied"
         | condition::DELIVERED
+        | condition::WORKLOADS_HEALTHY
         | "Valid"
         | condition::ABLE_TO_SCALE
         | condition::SCALING_ACTIVE => condition.status == ConditionStatus::False,

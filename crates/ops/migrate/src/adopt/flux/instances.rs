@@ -13,7 +13,7 @@ use kogge_api::{
 use kogge_model::{
     ObjectKey,
     object::{self, items, text},
-    well_known::UNPLACED,
+    well_known::{FOR_INSTANCES, UNPLACED},
 };
 use kogge_sync::{inventory::Id, strip::strip};
 use serde_json::{Value, json};
@@ -67,7 +67,7 @@ pub fn combine(clusters: &BTreeMap<String, Installation>) -> Combined {
         }
     }
     // Each cluster has its own Namespaces.
-    combined.add_namespaces(&json!({UNPLACED: "created for instances"}));
+    combined.add_namespaces(&json!({UNPLACED: FOR_INSTANCES}));
     combined
 }
 

@@ -1,0 +1,107 @@
+//! Sends the watchlists of instances to their agents, and writes the health that these report.
+
+use std::time::Duration;
+
+use kogge_api::{
+    Condition, condition, find_condition,
+    fleet::Cluster,
+    flux::{INSTANCE_HOME, Instance, LiveHealth},
+    kind::{CLUSTER, HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_client::Error;
+use kogge_engine::{
+    cache::{Changed, Object},
+    runner::{Controller, Requeue},
+};
+use kogge_model::{ObjectKey, locks, object};
+use serde_json::json;
+
+use super::{AFTER_START, watchlist, with_health};
+use crate::{context::Shared, instances::leaving};
+
+/// The time until the hub looks again at an instance without a report. Its agent may be an old one.
+const WHILE_PENDING: Duration = Duration::from_secs(10);
+
+/// The hub enqueues an instance for each report about it.
+pub struct LiveController(pub Shared);
+
+impl LiveController {
+    fn instances(&self, suffix: &str) -> Vec<ObjectKey> {
+        let is_owner = |group: &str, kind: &str| {
+            [KUSTOMIZATION, HELM_RELEASE].iter().any(|it| it.group == group && it.name == kind)
+        };
+        let mut keys = self.0.cache.keys(|it| is_owner(&it.0, &it.1));
+        keys.retain(|it| it.name.contains('.') && it.name.ends_with(suffix));
+        keys
+    }
+}
+
+impl Controller for LiveController {
+    const NAME: &'static str = "instance-health";
+    const DEBOUNCE: Duration = Duration::from_millis(100);
+    const PAUSED_IN_RECOVERY: bool = true;
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let Changed { key, object, previous, .. } = change;
+        if CLUSTER.matches(key) && is_ready(object.as_ref()) != is_ready(previous.as_ref()) {
+            return self.instances(&Instance::name_on_hub("", &key.name));
+        }
+        if *key == kogge_health::config_map() {
+            return self.instances("");
+        }
+        let is_owner = KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key);
+        let last = object.as_ref().or(previous.as_ref());
+        let Some(last) = last.filter(|it| is_owner && it.mentions(INSTANCE_HOME)) else {
+            return Vec::new();
+        };
+        let now = last.value();
+        let before = previous.as_ref().filter(|_| object.is_some()).map(Object::value);
+        let has_new_health = before.is_none_or(|it| LiveHealth::of(&it) != LiveHealth::of(&now));
+        let above = leaving::parent_of(&now).or_else(|| leaving::writers(&self.0, &now).next());
+        above.filter(|_| has_new_health).into_iter().chain([key.clone()]).collect()
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let hub = &self.0;
+        let stored = hub.cache.value(key).filter(|_| !hub.is_left_to_clusters(key));
+        let instance = stored.as_ref().filter(|it| Instance::of(it).is_some());
+        if let Some((_, cluster)) = key.name.rsplit_once('.') {
+            hub.fleet.watch(cluster, key, instance.map(|it| watchlist::of(&hub.cache, it)));
+        }
+        // The first status comes from the owner's own controller.
+        let Some(stored) = stored.filter(|it| it["status"]["conditions"].is_array()) else {
+            locks::lock(&hub.announced).remove(key);
+            return Ok(None);
+        };
+        let status = with_health(hub, &stored, stored["status"].clone());
+        let is_pending = object::condition_in(&status, condition::WORKLOADS_HEALTHY)
+            .is_some_and(|it| it["reason"] == LiveHealth::ReportPending.name());
+        if status != stored["status"] {
+            // A run's own status must not be overwritten. Its write enqueues the owner again.
+            let patch = json!({"metadata": {"resourceVersion": object::resource_version(&stored)},
+                "status": {"conditions": status["conditions"], "workloads": status["workloads"]}});
+            let resource = hub.resource(object::text(&stored, "/apiVersion"), &key.kind).await?;
+            match hub
+                .client
+                .merge(&resource, &key.namespace, &key.name, Some("status"), &patch)
+                .await
+            {
+                Ok(written) => hub.revisions.reached(&written).await,
+                Err(error) if error.is_conflict() => return Ok(Some(Self::DEBOUNCE)),
+                Err(error) if error.is_not_found() => return Ok(None),
+                Err(error) => return Err(error),
+            }
+        }
+        let has_just_started = hub.clients.started.elapsed() < AFTER_START;
+        let is_instance = Instance::of(&stored).is_some();
+        Ok((is_instance && (is_pending || has_just_started)).then_some(WHILE_PENDING))
+    }
+}
+
+fn is_ready(cluster: Option<&Object>) -> Option<bool> {
+    let cluster = cluster?.shared::<Cluster>()?;
+    Some(
+        find_condition(&cluster.status.conditions, condition::READY)
+            .is_some_and(Condition::is_true),
+    )
+}

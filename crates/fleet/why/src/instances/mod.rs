@@ -3,24 +3,26 @@
 //! All states come from the status of the instances. `kogge why` and the console's page of add-ons
 //! share them.
 
+mod objects;
 #[cfg(test)]
 mod tests;
 
 use kogge_api::{
     Condition, ConditionStatus, condition,
-    flux::{INSTANCE_OF, Instance},
+    flux::{INSTANCE_OF, Instance, LIVE_OWNER, LiveHealth, running_revision, with_cause},
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
 use kogge_model::{
     ObjectKey,
-    object::{self, items, text},
-    text::{count, list},
+    object::{self, text},
+    text::{count, first_lines, list},
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use serde::Deserialize as _;
 use serde_json::Value;
 
+pub use self::objects::{health_of, object_on, of_viewed};
 use crate::{Explanation, OnCluster, State, explain::events};
 
 /// The message of a suspended instance.
@@ -33,8 +35,10 @@ pub enum Subject {
     Parent(Value),
     /// One instance, or all instances of a name that Git has defined.
     Instances,
-    /// An object in the inventories of the instances.
-    Applied,
+    /// The object with this id in the inventories of the instances.
+    Applied(String),
+    /// Such an object on each of its clusters, for a user who may not read the instances.
+    Viewed(Vec<Value>),
 }
 
 #[derive(Debug)]
@@ -53,29 +57,25 @@ pub fn is_parent(object: &Value) -> bool {
 }
 
 pub fn explain(observed: &Observed) -> Explanation {
-    let mut clusters: Vec<OnCluster> = observed.instances.iter().filter_map(on_cluster).collect();
-    clusters.sort_by(|a, b| a.name.cmp(&b.name));
-    let parent = match &observed.subject {
-        Subject::Parent(it) => Some(it),
-        Subject::Instances | Subject::Applied => None,
-    };
-    let ready = parent.and_then(ready);
-    let fault = own_fault(ready.as_ref(), &clusters);
-    for it in &mut clusters {
-        if observed.unready.contains(&it.name) {
-            *it = on_unready_cluster(it);
-        } else if matches!(observed.subject, Subject::Applied) && it.state == State::Healthy {
-            // An instance that is ready has not checked the object since its last run.
-            it.state = State::Applied;
+    let instances = observed.instances.iter();
+    let mut clusters: Vec<OnCluster> = match &observed.subject {
+        Subject::Applied(id) => {
+            instances.filter_map(|it| objects::of_instance(it, &observed.key.kind, id)).collect()
         }
+        Subject::Viewed(all) => all.iter().filter_map(of_viewed).collect(),
+        Subject::Parent(_) | Subject::Instances => instances.filter_map(on_cluster).collect(),
+    };
+    clusters.sort_by(|a, b| a.name.cmp(&b.name));
+    let ready = if let Subject::Parent(it) = &observed.subject { ready(it) } else { None };
+    let fault = own_fault(ready.as_ref(), &clusters);
+    for it in clusters.iter_mut().filter(|it| observed.unready.contains(&it.name)) {
+        *it = on_unready_cluster(it);
     }
-    let (state, mut summary) = summary(fault, &clusters);
-    if matches!(observed.subject, Subject::Applied) && state != State::Applied {
-        summary = format!("belongs to an instance that {summary}");
-    }
+    let (state, summary) = summary(fault, &clusters);
+    let [waits, failures] = of_owners(observed);
     let line = |status| {
         let found = fault.filter(|it| it.status == status);
-        found.map(|it| format!("{} ({})", it.message, it.reason)).into_iter().collect()
+        Vec::from_iter(found.map(|it| format!("{} ({})", it.message, it.reason)))
     };
     Explanation {
         object: ObjectKey { namespace: String::new(), ..observed.key.clone() }.to_string(),
@@ -86,12 +86,33 @@ pub fn explain(observed: &Observed) -> Explanation {
         placed: placement(observed),
         failover: None,
         routes: Vec::new(),
-        waits_for: line(ConditionStatus::Unknown),
+        waits_for: [line(ConditionStatus::Unknown), waits].concat(),
         waiting_pods: Vec::new(),
-        wrong: line(ConditionStatus::False),
+        wrong: [line(ConditionStatus::False), failures].concat(),
         events: events(&observed.events),
         clusters,
     }
+}
+
+/// The waits and the failures of the instances that the lines of the clusters lack. An object may be
+/// healthy in an old version, since its instance cannot apply the new one.
+fn of_owners(observed: &Observed) -> [Vec<String>; 2] {
+    let [mut waits, mut failures] = [Vec::new(), Vec::new()];
+    for instance in &observed.instances {
+        let about = |message: &str| format!("{}: {message}", title(&ObjectKey::of(instance)));
+        waits.extend(
+            object::condition(instance, condition::PRUNED).map(|it| about(text(it, "/message"))),
+        );
+        let is_applied = matches!(observed.subject, Subject::Applied(_));
+        match ready(instance).filter(|it| is_applied && it.status == ConditionStatus::False) {
+            Some(it) if reason::is_wait(&it.reason) => waits.push(about(&it.message)),
+            Some(it) if it.reason != reason::HEALTH_CHECK_FAILED => {
+                failures.push(about(&it.message));
+            }
+            _ => {}
+        }
+    }
+    [waits, failures].map(|it| first_lines(it, MOST_NAMED))
 }
 
 /// Returns the condition `Ready`. It is unknown if it describes an earlier spec.
@@ -108,20 +129,38 @@ pub fn ready(object: &Value) -> Option<Condition> {
 /// Returns the state of an instance, and `None` for any other object.
 pub fn on_cluster(instance: &Value) -> Option<OnCluster> {
     let (cluster, key) = (Instance::of(instance)?.cluster, ObjectKey::of(instance));
-    let (state, message) = match ready(instance) {
+    let (live, has_objects) =
+        (LiveHealth::of(instance), HELM_RELEASE.matches(&key) || KUSTOMIZATION.matches(&key));
+    let fault = live.filter(|(health, _)| health.is_fault());
+    let ready = ready(instance);
+    let (state, message) = match (&ready, fault) {
         _ if object::is_deleting(instance) => {
             (State::Deleting, "its instance is being deleted".to_owned())
         }
-        _ if instance["spec"]["suspend"] == true => (State::Pending, SUSPENDED.to_owned()),
-        Some(it) if it.is_true() => (State::Healthy, String::new()),
-        Some(it) => (unready_state(&it), it.message),
-        None if HELM_RELEASE.matches(&key) || KUSTOMIZATION.matches(&key) => {
+        (_, None) if instance["spec"]["suspend"] == true => (State::Pending, SUSPENDED.to_owned()),
+        (Some(it), _) if it.is_true() && has_objects => live_state(live),
+        (Some(it), _) if it.is_true() => (State::Healthy, String::new()),
+        (Some(it), Some(_)) => (State::Unhealthy, with_cause(instance, it, live)),
+        (Some(it), None) => (unready_state(it), with_cause(instance, it, live)),
+        (None, _) if has_objects => {
             (State::Pending, "its instance has not reported yet".to_owned())
         }
-        None => (State::Applied, String::new()),
+        (None, _) => (State::Applied, String::new()),
     };
-    let (applied, revision) = (state <= State::Applied, revision(instance).to_owned());
+    let is_ready =
+        ready.is_some_and(|it| it.is_true()) && !matches!(state, State::Deleting | State::Pending);
+    let (applied, revision) =
+        (is_ready || state <= State::Applied, running_revision(instance).to_owned());
     Some(OnCluster { state, applied, message, revision, ..OnCluster::unreported(cluster) })
+}
+
+/// The state of an instance whose last run has succeeded. An older hub has no live health.
+fn live_state(live: Option<(LiveHealth, &str)>) -> (State, String) {
+    match live {
+        None => (State::Applied, String::new()),
+        Some((LiveHealth::Healthy | LiveHealth::Pending, _)) => (State::Healthy, String::new()),
+        Some((health, message)) => (objects::state_of("Deployment", health), message.to_owned()),
+    }
 }
 
 fn unready_state(ready: &Condition) -> State {
@@ -140,25 +179,13 @@ pub fn on_unready_cluster(last: &OnCluster) -> OnCluster {
     OnCluster { state: State::Unknown, message, ..last.clone() }
 }
 
-/// The version of the deployed chart, or the revision that was applied or fetched last.
-fn revision(instance: &Value) -> &str {
-    let deployed = items(instance, "/status/history").iter().find(|it| it["status"] == "deployed");
-    let all = [
-        deployed.map_or("", |it| text(it, "/chartVersion")),
-        text(instance, "/status/lastAppliedRevision"),
-        text(instance, "/status/artifact/revision"),
-    ];
-    all.into_iter().find(|it| !it.is_empty()).unwrap_or_default()
-}
-
 /// Returns a parent's condition `Ready` if it reports a fault that its instances do not report.
 pub fn own_fault<'a>(
     ready: Option<&'a Condition>,
     clusters: &[OnCluster],
 ) -> Option<&'a Condition> {
     ready.filter(|ready| {
-        let is_quoted =
-            |it: &OnCluster| ready.message.contains(&format!("; {}: {}", it.name, it.message));
+        let is_quoted = |it: &OnCluster| ready.message.contains(&format!("; {}: ", it.name));
         let is_repeated = match ready.reason.as_str() {
             reason::INSTANCE_FAILED => clusters.iter().any(|it| it.state == State::Unhealthy),
             reason::PROGRESSING => clusters.iter().any(|it| !it.applied && is_quoted(it)),
@@ -198,7 +225,13 @@ fn origin(observed: &Observed) -> Option<String> {
     let keys: Vec<ObjectKey> = match &observed.subject {
         Subject::Parent(it) => writer(it).into_iter().collect(),
         Subject::Instances => instances.filter_map(writer).collect(),
-        Subject::Applied => instances.map(ObjectKey::of).collect(),
+        Subject::Applied(_) => instances.map(ObjectKey::of).collect(),
+        Subject::Viewed(all) => {
+            return Some(list(
+                all.iter().filter_map(|it| object::annotation(it, LIVE_OWNER)),
+                MOST_NAMED,
+            ));
+        }
     };
     (!keys.is_empty()).then(|| list(keys.iter().map(title), MOST_NAMED))
 }
@@ -221,6 +254,8 @@ fn placement(observed: &Observed) -> String {
             format!("as instances: {}", found.map_or("", |it| text(it, "/message")))
         }
         Subject::Instances => "as an instance, which acts only on its own cluster".to_owned(),
-        Subject::Applied => "by instances, so the hub has no template of it".to_owned(),
+        Subject::Applied(_) | Subject::Viewed(_) => {
+            "by instances, so the hub has no template of it".to_owned()
+        }
     }
 }

@@ -23,7 +23,10 @@ fn instance(cluster: &str, ready: [&str; 3]) -> Value {
 }
 
 fn healthy(cluster: &str) -> Value {
-    instance(cluster, ["True", "InstallSucceeded", "installed"])
+    let mut it = instance(cluster, ["True", "InstallSucceeded", "installed"]);
+    let live = json!({"type": "WorkloadsHealthy", "status": "True", "reason": "Healthy"});
+    it["status"]["conditions"].as_array_mut().unwrap().push(live);
+    it
 }
 
 fn parent(ready: [&str; 3]) -> Subject {
@@ -69,4 +72,13 @@ fn old_success_is_not_healthy() {
     let mut changed = healthy("eu");
     changed["metadata"]["generation"] = 2.into();
     assert_eq!(on_cluster(&changed).unwrap().state, State::RollingOut);
+}
+
+#[test]
+fn ready_instance_is_healthy_only_if_its_agent_has_reported_that() {
+    let mut it = healthy("eu");
+    it["status"]["conditions"][1]["reason"] = "NotReported".into();
+    assert_eq!(on_cluster(&it).unwrap().state, State::Unknown);
+    it["status"]["conditions"].as_array_mut().unwrap().pop();
+    assert_eq!(on_cluster(&it).unwrap().state, State::Applied);
 }

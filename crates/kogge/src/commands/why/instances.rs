@@ -43,7 +43,10 @@ pub(super) async fn read(
     let chosen = if let Some(resource) = resource.filter(is_flux) {
         of_flux(client, resource, wanted, found).await?
     } else if found.is_null() || object::label(&found, CLUSTER_LABEL).is_some() {
-        of_applied(client, resource, wanted).await?
+        match of_applied(client, resource, wanted).await? {
+            None => of_viewed(client, resource, wanted).await?,
+            chosen => chosen,
+        }
     } else {
         None
     };
@@ -51,7 +54,7 @@ pub(super) async fn read(
     let clusters = visible(client, &CLUSTER.resource(), "", "").await?;
     let unready = clusters.iter().filter(|it| !object::is_ready(it));
     let unready = unready.map(|it| object::name(it).to_owned()).collect();
-    let is_on_hub = !matches!(subject, Subject::Applied);
+    let is_on_hub = !matches!(subject, Subject::Applied(_) | Subject::Viewed(_));
     let events = if is_on_hub { events(client, &key).await? } else { Vec::new() };
     Ok(Some(Observed { key, subject, instances, unready, events }))
 }
@@ -96,12 +99,25 @@ async fn of_applied(
         }
         for instance in all {
             if let Some(id) = entry(&instance, resource, wanted) {
-                key = Some(ObjectKey::new(&id.group, &id.kind, &id.namespace, wanted.name));
+                key = Some((ObjectKey::new(&id.group, &id.kind, &id.namespace, wanted.name), id));
                 owners.push(instance);
             }
         }
     }
-    Ok(key.map(|it| (it, Subject::Applied, owners)))
+    Ok(key.map(|(key, id)| (key, Subject::Applied(id.to_string()), owners)))
+}
+
+async fn of_viewed(
+    client: &Client,
+    resource: Option<&Resource>,
+    wanted: Wanted<'_>,
+) -> Result<Chosen, Error> {
+    // A list of pods or events would contact all clusters, and instances add none.
+    let may_have = |it: &&Resource| it.namespaced && (!it.group.is_empty() || it.kind == "Service");
+    let Some(resource) = resource.filter(may_have) else { return Ok(None) };
+    let all = super::viewed::read(client, resource, wanted).await?;
+    let key = ObjectKey::new(&resource.group, &resource.kind, wanted.namespace, wanted.name);
+    Ok((!all.is_empty()).then_some((key, Subject::Viewed(all), Vec::new())))
 }
 
 fn entry(instance: &Value, resource: Option<&Resource>, wanted: Wanted<'_>) -> Option<Id> {
@@ -112,7 +128,9 @@ fn entry(instance: &Value, resource: Option<&Resource>, wanted: Wanted<'_>) -> O
             .iter()
             .any(|it| it.eq_ignore_ascii_case(wanted.kind)),
     };
-    let entries = object::items(instance, "/status/inventory/entries").iter();
+    // During a first install only the agent's report has the workloads.
+    let lists = ["/status/inventory/entries", "/status/workloads"];
+    let entries = lists.into_iter().flat_map(|it| object::items(instance, it));
     entries.filter_map(|it| Id::parse(object::text(it, "/id"))).find(|id| {
         ["", wanted.namespace].contains(&id.namespace.as_str())
             && (id.name == wanted.name || Instance::name_on_hub(&id.name, cluster) == wanted.name)
@@ -121,7 +139,7 @@ fn entry(instance: &Value, resource: Option<&Resource>, wanted: Wanted<'_>) -> O
 }
 
 /// The list is empty if the user may not read it, or if the hub leaves the kind to clusters.
-async fn visible(
+pub(super) async fn visible(
     client: &Client,
     resource: &Resource,
     namespace: &str,

@@ -1,10 +1,11 @@
 //! `kogge why`: explains the placement of an object, its state on each cluster, and its problems.
 //!
-//! `read`, `instances` and `node` get the objects from the hub, and the crate `why` evaluates them.
+//! `read`, `instances`, `viewed` and `node` get the objects from the hub, and the crate `why` evaluates them.
 
 mod instances;
 mod node;
 mod read;
+mod viewed;
 
 use std::io::Write;
 

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use kogge_api::kind;
 use kogge_model::{ObjectKey, command};
+use kogge_sync::inventory::Id;
+use kogge_why::instances;
 use maud::{Markup, html};
+use serde_json::Value;
 
 use super::holds;
 use crate::{
@@ -145,14 +148,14 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     let mut inventory = GitObject::inventory(&object);
     inventory.sort_by_key(|it| !kinds::is_workload(it));
     let objects = Paged::of(&visit.params, "objects", &inventory, 30);
-    let leaves = leaves(visit, &row, objects.items).await?;
+    let leaves = leaves(visit, (&row, &object), objects.items).await?;
     let history: Vec<_> = row.commits.iter().map(|commit| (&row, commit)).collect();
     let body = html! {
         (held)
         @for failed in source.iter().chain([&row]).filter(|it| it.status.tone == Tone::Bad) {
             (parts::notice(Tone::Bad, &failed.message))
         }
-        @if kogge_why::instances::is_parent(&object) {
+        @if instances::is_parent(&object) {
             (parts::notice(Tone::Idle, html! {
                 "It has an instance for each cluster. See "
                 a href={ (Section::ADD_ONS.path) (link::query(&[("q", name)])) } { "Add-ons" }
@@ -198,11 +201,19 @@ fn link_on_cluster(kustomization: &GitObject, key: &ObjectKey) -> Option<String>
 }
 
 /// The objects of a Kustomization, each with its health on the clusters.
-async fn leaves(visit: &Visit, kustomization: &GitObject, objects: &[ObjectKey]) -> Result<Markup> {
+async fn leaves(
+    visit: &Visit,
+    (kustomization, stored): (&GitObject, &Value),
+    objects: &[ObjectKey],
+) -> Result<Markup> {
     let mut chips = Vec::new();
     for key in objects {
         let (status, link) = if let Some(link) = link_on_cluster(kustomization, key) {
-            (None, Some(link))
+            let found = instances::health_of(stored, &Id::of_key(key).to_string());
+            (
+                found.map(|it| instances::object_on("", &key.kind, Some(it), "").state.into()),
+                Some(link),
+            )
         } else {
             let binding = Binding::find(visit, key).await.optional()?.flatten();
             (binding.map(|it| it.status()), visit.link_to(key).await)

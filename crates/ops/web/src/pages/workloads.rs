@@ -147,7 +147,7 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
                 .filter(|pod| pod.belongs_to(it.key()))
                 .collect();
             tr {
-                td { (parts::object_cell(it.key())) }
+                td { (name(it)) }
                 td { (it.status) (spread(it)) }
                 td.image {
                     @for image in &it.template.images {
@@ -171,6 +171,15 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
                 rows,
             ))
         }
+    }
+}
+
+/// The link to a workload, with its kind and its namespace below it.
+pub fn name(workload: &Workload) -> Markup {
+    let key = workload.key();
+    html! {
+        a href=(workload.link(None)) { (key.name) }
+        small { (key.kind) " in " (key.namespace) }
     }
 }
 
@@ -203,7 +212,9 @@ fn distinction(image: &str, desired: &[String]) -> String {
 
 fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
     let desired = &workload.template;
-    let mut images = BTreeSet::new();
+    let applied = share.images.iter().map(|it| (desired.images.contains(it), it));
+    let mut images: BTreeSet<_> =
+        applied.enumerate().filter(|(index, it)| *index == 0 || !it.0).map(|it| it.1).collect();
     for pod in pods.iter().filter(|it| it.cluster == share.cluster() && !it.has_ended) {
         // A cluster may inject containers, so they are compared by name.
         for (index, (container, wanted)) in
@@ -214,7 +225,7 @@ fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
                 .extend(running.map(|it| (it.1 == wanted, it.1)).filter(|it| index == 0 || !it.0));
         }
     }
-    let link = link::to(workload.key()) + &link::query(&[("cluster", share.cluster())]);
+    let link = workload.link(Some(share.cluster()));
     html! {
         a.(share.tone().class()) href=(link) title=(text::shorten(&share.report.text(), 160)) {
             span.status { (share.counts()) }

@@ -37,8 +37,8 @@ pub struct Binding {
     unreadable: Option<Status>,
 }
 
-/// A template on one cluster.
-#[derive(Debug, PartialEq)]
+/// A template, or the workload of an instance, on one cluster.
+#[derive(Clone, Debug, PartialEq)]
 pub struct Share {
     pub report: OnCluster,
     /// `None` for kinds without replicas.
@@ -46,6 +46,8 @@ pub struct Share {
     /// The hub has no current report, for example because the cluster is unreachable.
     pub is_unknown: bool,
     pub is_suspended: bool,
+    /// The images that an instance has applied. Empty for a template.
+    pub images: Vec<String>,
 }
 
 impl Share {
@@ -138,7 +140,7 @@ impl Row for Binding {
 fn shares(ResourceBinding { spec, status, .. }: &ResourceBinding) -> Vec<Share> {
     let new = |report: OnCluster, is_unknown| {
         let is_suspended = spec.suspension.as_ref().is_some_and(|it| it.holds(&report.name));
-        Share { desired: report.replicas, report, is_unknown, is_suspended }
+        Share { desired: report.replicas, report, is_unknown, is_suspended, images: Vec::new() }
     };
     let mut shares = BTreeMap::new();
     for item in &status.aggregated_status {

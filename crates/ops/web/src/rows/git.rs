@@ -4,7 +4,7 @@ use kogge_api::{
     Condition, ConditionStatus, condition, find_condition,
     flux::{
         Artifact, ArtifactGenerator, ExternalArtifact, GitRepository, Instance, Kustomization,
-        OciRepository, Snapshot,
+        LiveHealth, OciRepository, Snapshot, with_cause,
     },
     kind, reason,
 };
@@ -114,15 +114,33 @@ impl GitObject {
         unreadable: Option<Status>,
     ) -> Self {
         let (ready, holds) = (find_condition(conditions, condition::READY), Hold::all_of(object));
+        let live = LiveHealth::of(object);
+        let fault = live.filter(|(health, _)| health.is_fault());
+        let is_synced = ready.is_some_and(Condition::is_true);
         let status = match ready.map(|it| (it.status, it.reason.as_str())) {
+            _ if fault.is_some() && ready.is_none_or(|it| it.status != ConditionStatus::False) => {
+                Status::new(Tone::Bad, "unhealthy")
+            }
             _ if is_suspended => Status::new(Tone::Idle, "suspended"),
             _ if !holds.is_empty() => Status::new(Tone::Warn, "held"),
-            Some((ConditionStatus::True, _)) => Status::new(Tone::Good, "synced"),
+            Some((ConditionStatus::True, _)) => match live.map(|it| it.0) {
+                Some(LiveHealth::Progressing | LiveHealth::NotReady) => {
+                    Status::new(Tone::Busy, "rolling out")
+                }
+                Some(LiveHealth::NotReported | LiveHealth::ClusterNotReady) => {
+                    Status::new(Tone::Idle, "health unknown")
+                }
+                _ => Status::new(Tone::Good, "synced"),
+            },
             Some((_, reason)) if reason::is_wait(reason) => Status::new(Tone::Busy, "waiting"),
             Some((ConditionStatus::False, reason)) => Status::new(Tone::Bad, reason),
             _ => Status::new(Tone::Busy, "syncing"),
         };
-        let message = unreadable.as_ref().map(|it| &it.text).or(ready.map(|it| &it.message));
+        let message = match (&unreadable, fault) {
+            (Some(it), _) => it.text.clone(),
+            (None, Some((_, cause))) if is_synced => cause.to_owned(),
+            (None, _) => ready.map(|it| with_cause(object, it, live)).unwrap_or_default(),
+        };
         Self {
             key: ObjectKey::of(object),
             cluster: Instance::of(object).map(|it| it.cluster.to_owned()),
@@ -130,7 +148,7 @@ impl GitObject {
             source: None,
             revision: String::new(),
             is_suspended,
-            message: shorten(message.map_or("", String::as_str), 1000),
+            message: shorten(&message, 1000),
             status: unreadable.unwrap_or(status),
             holds,
             commits: Vec::new(),

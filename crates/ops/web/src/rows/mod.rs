@@ -3,6 +3,7 @@
 mod add_on;
 mod binding;
 mod cluster;
+mod delivered;
 mod event;
 mod git;
 mod hold;
@@ -17,6 +18,7 @@ pub use self::{
     add_on::AddOn,
     binding::{Binding, Share, omission, reference},
     cluster::{Cluster, Usage},
+    delivered::Delivered,
     event::Event,
     git::{Commit, GitObject, short_revision},
     hold::all_holds,

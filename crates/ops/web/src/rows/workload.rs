@@ -1,4 +1,4 @@
-//! A template with pods, together with its binding.
+//! A template with pods, together with its binding, or a workload that instances have applied.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::try_join_all;
 use jiff::Timestamp;
-use kogge_api::kind;
+use kogge_api::{flux::Instance, kind};
 use kogge_model::{
     ObjectKey,
     object::{items, label, pod_template, text},
@@ -20,10 +20,10 @@ use kogge_sync::{
 use kogge_why::State;
 use serde_json::Value;
 
-use super::{Binding, Share, Status};
+use super::{Binding, Delivered, Share, Status};
 use crate::{
     data::{Query, Row, Visit},
-    kinds,
+    kinds, link,
     problem::Result,
     text::natural,
 };
@@ -61,6 +61,8 @@ impl Row for Template {
 pub struct Workload {
     pub template: Arc<Template>,
     pub binding: Option<Arc<Binding>>,
+    /// The copies of a workload that instances have applied. `template` is then no object of the hub.
+    delivered: Vec<Share>,
     pub status: Status,
 }
 
@@ -79,11 +81,47 @@ impl Workload {
             let sees_bindings = readable.contains("") || readable.contains(&template.key.namespace);
             let unbound = if sees_bindings { State::Nowhere } else { template.state };
             let status = binding.as_ref().map_or_else(|| unbound.into(), |it| it.status());
-            Self { template, binding, status }
+            Self { template, binding, delivered: Vec::new(), status }
         };
         let mut all: Vec<Self> = templates.into_iter().flatten().map(workload).collect();
+        all.extend(Self::of_instances(visit, namespace).await?);
         all.sort_by(|a, b| a.order().cmp(&b.order()));
         Ok(all)
+    }
+
+    async fn of_instances(visit: &Visit, namespace: &str) -> Result<Vec<Self>> {
+        let owners = [kind::HELM_RELEASE, kind::KUSTOMIZATION]
+            .map(|it| visit.visible::<Delivered>(Query::all(it.resource())));
+        let mut shares = BTreeMap::<ObjectKey, Vec<Share>>::new();
+        for owner in try_join_all(owners).await?.concat() {
+            for (key, share) in
+                owner.0.iter().filter(|it| ["", &it.0.namespace].contains(&namespace))
+            {
+                shares.entry(key.clone()).or_default().push(share.clone());
+            }
+        }
+        let workload = |(key, mut delivered): (ObjectKey, Vec<Share>)| {
+            delivered.sort_by(|a, b| natural(a.cluster()).cmp(&natural(b.cluster())));
+            let worst = delivered.iter().max_by_key(|it| (it.tone(), it.report.state))?;
+            let (status, state) = (Status::new(worst.tone(), worst.state()), worst.report.state);
+            let images = most_common(delivered.iter().map(|it| &it.images))?.clone();
+            let template = Template { key, containers: Vec::new(), images, state }.into();
+            Some(Self { template, binding: None, delivered, status })
+        };
+        Ok(shares.into_iter().filter_map(workload).collect())
+    }
+
+    /// The page of the template, or that of an instance's copy: on `cluster`, or else the worst one.
+    pub fn link(&self, cluster: Option<&str>) -> String {
+        let worst = self.delivered.iter().min_by_key(|it| it.tone().rank()).map(Share::cluster);
+        match (worst, cluster) {
+            (None, None) => link::to(self.key()),
+            (None, Some(cluster)) => link::to(self.key()) + &link::query(&[("cluster", cluster)]),
+            (Some(worst), _) => {
+                let name = Instance::name_on_hub(&self.key().name, cluster.unwrap_or(worst));
+                link::object(&ObjectKey { name, ..self.key().clone() })
+            }
+        }
     }
 
     fn order(&self) -> impl Ord {
@@ -95,12 +133,23 @@ impl Workload {
     }
 
     pub fn shares(&self) -> &[Share] {
-        self.binding.as_ref().map_or(&[], |it| &it.shares)
+        self.binding.as_ref().map_or(&self.delivered, |it| &it.shares)
     }
 
     pub fn on(&self, cluster: &str) -> Option<&Share> {
-        self.binding.as_ref()?.on(cluster)
+        match &self.binding {
+            Some(binding) => binding.on(cluster),
+            None => self.delivered.iter().find(|it| it.cluster() == cluster),
+        }
     }
+}
+
+fn most_common<T: Ord>(all: impl Iterator<Item = T>) -> Option<T> {
+    let mut counts = BTreeMap::<T, usize>::new();
+    for it in all {
+        *counts.entry(it).or_default() += 1;
+    }
+    counts.into_iter().rev().max_by_key(|it| it.1).map(|it| it.0)
 }
 
 pub fn images(workload: &Value) -> Vec<String> {

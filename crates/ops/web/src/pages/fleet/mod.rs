@@ -125,7 +125,7 @@ fn first_workloads(workloads: &[Workload]) -> Markup {
         ul.rows {
             @for it in workloads.iter().take(MAX_ROWS) {
                 li {
-                    div { (parts::object_cell(it.key())) }
+                    div { (workloads::name(it)) }
                     (it.status)
                     (workloads::spread(it))
                 }

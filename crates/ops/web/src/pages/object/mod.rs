@@ -13,8 +13,8 @@ mod tree;
 mod why;
 
 use http::StatusCode;
-use kogge_api::kind;
-use kogge_model::{ObjectKey, Resource};
+use kogge_api::{flux::LIVE_MESSAGE, kind};
+use kogge_model::{ObjectKey, Resource, object};
 use maud::{Markup, html};
 
 use self::subject::Subject;
@@ -24,6 +24,7 @@ use crate::{
     data::Visit,
     kinds, link,
     problem::{Optional as _, Problem, Result},
+    rows::Tone,
     ui::{Page, Paged, form, parts, tables, yaml},
 };
 
@@ -114,8 +115,11 @@ async fn overview(
         None if subject.is(&Resource::nodes()) => decisions::card(visit, &subject.object).await?,
         None => Markup::default(),
     };
+    let cause =
+        object::annotation(&subject.object, LIVE_MESSAGE).filter(|_| !subject.cluster.is_empty());
     let details = details::card(visit, subject).await;
     Ok(html! {
+        @if let Some(cause) = cause { (parts::notice(subject.status().map_or(Tone::Warn, |it| it.tone), cause)) }
         (picture)
         @if let Some(pods) = pods { (tree::card(visit, subject, &pods, links_clusters)) }
         (details)

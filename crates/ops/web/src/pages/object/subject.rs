@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kogge_api::kind;
+use kogge_api::{flux::LIVE_HEALTH, kind};
 use kogge_model::{
     ObjectKey, Resource, command, object, shell::Command, well_known::CLUSTER_LABEL,
 };
@@ -104,6 +104,11 @@ impl Subject {
     pub fn status(&self) -> Option<Status> {
         match self.key.kind.as_str() {
             _ if self.is_synced() => Some(GitObject::of(&self.object).status),
+            _ if object::annotation(&self.object, LIVE_HEALTH).is_some()
+                && !self.cluster.is_empty() =>
+            {
+                kogge_why::instances::of_viewed(&self.object).map(|it| it.state.into())
+            }
             "Pod" => Some(Pod::of(&self.object).status),
             "Node" if self.key.group.is_empty() => Some(Node::of(&self.object).status),
             _ => kinds::is_workload(&self.key).then(|| Template::of(&self.object).state.into()),

@@ -179,9 +179,8 @@ impl ApiServer {
         parts: &Parts,
     ) -> Result<(Arc<User>, RequestInfo), Failure> {
         let query = parts.uri.query().unwrap_or_default();
-        let mut info = RequestInfo::parse(&parts.method, parts.uri.path(), asks_watch(query));
-        header_text(parts, "kubectl-command").clone_into(&mut info.command);
-        info.is_apply = header_text(parts, "content-type").starts_with("application/apply-patch");
+        let mut info = RequestInfo::parse(&parts.method, parts.uri.path(), asks_watch(query))
+            .with_options(&parts.headers, query);
         info.is_local = parts.extensions.get::<Local>().is_some();
         let user = self.impersonate(caller.clone(), &parts.headers)?;
         let admissions = &self.state.config.admission;

@@ -161,7 +161,16 @@ impl ClusterApi {
 
     /// GETs JSON with the agent's own rights. Only for the kinds of the fleet view and metrics.
     pub async fn read(&self, path: &str) -> Result<Response<Body>, Failure> {
-        let request = Request::get(path).header(header::ACCEPT, "application/json");
+        self.get(Request::get(path)).await
+    }
+
+    /// Like [`Self::read`], for the kinds of the fleet view that only instances add to.
+    pub async fn read_as_agent(&self, path: &str) -> Result<Response<Body>, Failure> {
+        self.get(Request::get(path).header(kogge_client::forward::AS_AGENT, "true")).await
+    }
+
+    async fn get(&self, request: http::request::Builder) -> Result<Response<Body>, Failure> {
+        let request = request.header(header::ACCEPT, "application/json");
         let request = request.body(Bytes::new()).map_err(|it| Failure::bad_request(chain(&it)))?;
         self.stream(request).await
     }

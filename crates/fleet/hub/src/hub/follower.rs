@@ -83,6 +83,10 @@ impl Follower {
     /// The rules and the routes for its listener.
     pub fn extensions(&self) -> Extensions {
         let (store, archive) = (self.store.clone(), self.hub.archive.clone());
+        let cache = self.hub.cache.clone();
+        let reads_store = Arc::new(move |info: &RequestInfo| {
+            reads_store(info) && !view::may_read_instances(&cache, info)
+        });
         Extensions {
             replication: Some(Replication { store, reads_store, is_plain_user, skips_barrier }),
             extra_routes: Some(Arc::new(OwnEvents { archive, now: self.hub.now })),

@@ -14,7 +14,7 @@ use kogge_model::{ObjectKey, command, object};
 use serde_json::Value;
 
 use super::{
-    FleetView, Located, changes, is_viewed, names,
+    FleetView, Located, changes, instances, is_viewed, names,
     responses::{self, MAX_OBJECT},
 };
 use crate::access::proxy;
@@ -24,7 +24,7 @@ const JSON: HeaderValue = HeaderValue::from_static("application/json");
 impl Delegate for FleetView {
     fn handles(&self, _: &User, info: &RequestInfo) -> bool {
         if !is_viewed(info) || info.group == resource_metrics::GROUP {
-            return proxy::handles(info);
+            return proxy::handles(info) || self.written_instance(info).is_some();
         }
         let is_action = info.is_stream() || info.verb != "get" && !info.is_apply;
         is_action && self.locate(info).is_some() || info.is_stream() && info.resource == "pods"
@@ -39,6 +39,11 @@ impl Delegate for FleetView {
         Box::pin(async move {
             if proxy::handles(&info) {
                 return proxy::answer(&self.apis, &user, &info, request).await;
+            }
+            if let Some(owner) = self.written_instance(&info)
+                && !is_restart(&info, &request)
+            {
+                return Err(refusal(&info, &owner));
             }
             let (at, warning) = match self.locate(&info) {
                 Some(at) => (at, None),
@@ -77,6 +82,17 @@ impl FleetView {
             return Ok(response);
         }
         convert_response(at, response).await
+    }
+
+    /// The instance that has the object which a request would change. An apply creates a template.
+    fn written_instance(&self, info: &RequestInfo) -> Option<ObjectKey> {
+        let kind = instances::kind_of(info).filter(|_| !info.is_apply)?;
+        let is_write = matches!(info.verb.as_str(), "update" | "patch" | "delete");
+        let at = self.locate(info).filter(|_| is_write)?;
+        let namespace = info.namespace.as_deref()?;
+        let owners =
+            instances::owners(&self.cache, &ObjectKey::new(&info.group, kind, namespace, &at.name));
+        owners.into_iter().find(|it| it.0 == at.api.name).map(|it| it.1)
     }
 
     /// Finds the pod of a Pod template. If several clusters run it, a warning names the choice.
@@ -122,7 +138,9 @@ impl FleetView {
         let media = request.headers().get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
         let mut body = decode::body(media.unwrap_or_default(), request.body())?.value;
         if info.verb == "patch" {
-            check_patch(at, info, &body)?;
+            if !changes::is_restart(&body) || instances::kind_of(info).is_none() {
+                check_patch(at, info, &body)?;
+            }
         } else {
             request.headers_mut().insert(header::CONTENT_TYPE, JSON);
         }
@@ -137,6 +155,19 @@ impl FleetView {
         *request.body_mut() = body.to_string().into();
         Ok(())
     }
+}
+
+fn is_restart(info: &RequestInfo, request: &Request<Bytes>) -> bool {
+    let patch = serde_json::from_slice(request.body()).unwrap_or_default();
+    info.verb == "patch" && info.subresource.is_empty() && changes::is_restart(&patch)
+}
+
+fn refusal(info: &RequestInfo, owner: &ObjectKey) -> Failure {
+    Failure::forbidden(format!(
+        "{} belongs to {}, so change it in that object's source; the fleet allows only kubectl rollout restart",
+        name_of(info),
+        instances::title(owner)
+    ))
 }
 
 fn check_patch(at: &Located, info: &RequestInfo, patch: &Value) -> Result<(), Failure> {

@@ -33,6 +33,13 @@ pub(super) fn refused_field(patch: &Value) -> Option<String> {
     Some(refused.trim_start_matches('/').replace('/', ".").replace("~1", "/"))
 }
 
+/// Whether a patch is that of `kubectl rollout restart`.
+pub(super) fn is_restart(patch: &Value) -> bool {
+    const RESTARTED: &str =
+        "/spec/template/metadata/annotations/kubectl.kubernetes.io~1restartedAt";
+    patch.is_object() && changed_fields(patch) == [RESTARTED]
+}
+
 fn changed_fields(patch: &Value) -> Vec<String> {
     let Value::Array(operations) = patch else { return leaves("", patch) };
     let changes = operations.iter().filter(|it| it["op"] != "test");

@@ -5,9 +5,10 @@
 
 use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use futures::StreamExt as _;
 use http_body_util::BodyExt as _;
-use kogge_apiserver::{Resource, status::Failure};
+use kogge_apiserver::{Body, Resource, status::Failure};
 use kogge_client::encode;
 use kogge_model::{backoff::Backoff, chain, object};
 use serde::Deserialize;
@@ -19,6 +20,7 @@ use tokio::{
 
 use super::{
     budget::{Budget, Lease},
+    instances,
     responses::{self, MAX_PAGE, Page},
 };
 use crate::access::ClusterApi;
@@ -160,7 +162,7 @@ impl<S: Sink> Feed<S> {
         let (mut limit, mut next) = (PAGE_ITEMS, String::new());
         loop {
             let path = format!("{base}?limit={limit}&continue={}", encode(&next));
-            let json = match responses::get(&self.api, &path, MAX_PAGE).await {
+            let json = match self.page(&path).await {
                 Err(failure) if failure.code == 413 && 10 < limit => {
                     limit /= 10;
                     continue;
@@ -177,6 +179,19 @@ impl<S: Sink> Feed<S> {
                 return Ok(page.metadata.resource_version);
             }
         }
+    }
+
+    async fn page(&self, path: &str) -> Result<Bytes, Failure> {
+        self.api.collect(self.request(path).await?, MAX_PAGE).await
+    }
+
+    async fn request(&self, path: &str) -> Result<Body, Failure> {
+        let response = if instances::is_read_through(&self.resource.group, &self.resource.kind) {
+            self.api.read_as_agent(path).await?
+        } else {
+            self.api.read(path).await?
+        };
+        responses::success(&self.api, response).await
     }
 
     /// Watches from a resourceVersion until that fails.
@@ -199,7 +214,7 @@ impl<S: Sink> Feed<S> {
             WATCH_TIME.as_secs(),
             encode(version)
         );
-        let body = responses::success(&self.api, self.api.read(&path).await?).await?;
+        let body = self.request(&path).await?;
         let (mut chunks, mut line) = (body.into_data_stream(), Vec::new());
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(|it| self.api.unavailable(&chain(&it)))?;

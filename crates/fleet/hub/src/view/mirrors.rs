@@ -2,12 +2,16 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
 use jiff::Timestamp;
 use kogge_apiserver::{Mirror, MirrorReader, Resource};
+use kogge_engine::cache::Cache;
 use kogge_model::locks;
 use kogge_store::Store;
 use serde_json::Value;
@@ -20,7 +24,7 @@ use tokio::{
 use super::{
     budget::Budget,
     feed::{Feed, Progress, Sink},
-    names,
+    instances, names,
 };
 use crate::access::{ClusterApi, ClusterApis};
 
@@ -36,6 +40,7 @@ type ProgressByCluster = watch::Sender<BTreeMap<String, Progress>>;
 pub(super) struct Mirrors {
     apis: ClusterApis,
     store: Arc<dyn Store>,
+    cache: Cache,
     budget: Budget,
     now: fn() -> Timestamp,
     /// By the qualified name of the resource.
@@ -51,11 +56,11 @@ struct Running {
 impl Mirrors {
     pub fn new(
         apis: ClusterApis,
-        store: Arc<dyn Store>,
+        (store, cache): (Arc<dyn Store>, Cache),
         budget: Budget,
         now: fn() -> Timestamp,
     ) -> Self {
-        Self { apis, store, budget, now, running: Mutex::default() }
+        Self { apis, store, cache, budget, now, running: Mutex::default() }
     }
 
     pub fn get(&self, resource: &Resource) -> Option<Arc<Mirror>> {
@@ -101,7 +106,7 @@ impl Mirrors {
         let mirror = Mirror::new(resource.clone(), self.store.clone(), (self.now)());
         let (progress, mut tasks) = (ProgressByCluster::default(), JoinSet::new());
         tasks.spawn(run_feeds(
-            self.apis.clone(),
+            (self.apis.clone(), self.cache.clone()),
             resource.clone(),
             mirror.clone(),
             progress.clone(),
@@ -130,7 +135,7 @@ async fn wait_for_first_lists(progress: &ProgressByCluster, clusters: &[Arc<Clus
 
 /// Runs one feed for each cluster, as clusters join and leave.
 async fn run_feeds(
-    apis: ClusterApis,
+    (apis, cache): (ClusterApis, Cache),
     resource: Arc<Resource>,
     mirror: Arc<Mirror>,
     progress: ProgressByCluster,
@@ -138,7 +143,15 @@ async fn run_feeds(
 ) {
     let start = |api: Arc<ClusterApi>| {
         let (mirror, progress) = (mirror.clone(), progress.clone());
-        let sink = MirrorSink { cluster: api.name.clone(), mirror, progress };
+        let is_of_instances = instances::is_read_through(&resource.group, &resource.kind);
+        let owners = is_of_instances.then(|| cache.clone());
+        let sink = MirrorSink {
+            cluster: api.name.clone(),
+            mirror,
+            progress,
+            owners,
+            bytes: AtomicUsize::new(0),
+        };
         let feed = Feed::new(api, resource.clone(), sink, Some(&budget));
         async move { feed.run().await }
     };
@@ -155,6 +168,10 @@ struct MirrorSink {
     cluster: String,
     mirror: Arc<Mirror>,
     progress: ProgressByCluster,
+    /// Set for a kind of which the mirror has only the objects of instances.
+    owners: Option<Cache>,
+    /// The bytes of the cluster's objects after the last upsert.
+    bytes: AtomicUsize,
 }
 
 impl Sink for MirrorSink {
@@ -163,7 +180,13 @@ impl Sink for MirrorSink {
     }
 
     fn upsert(&self, object: &Value) -> usize {
-        self.mirror.upsert(&self.cluster, object)
+        let is_foreign = |cache| instances::owner_by_labels(cache, object, &self.cluster).is_none();
+        if self.owners.as_ref().is_some_and(is_foreign) {
+            self.mirror.remove(&self.cluster, object);
+        } else {
+            self.bytes.store(self.mirror.upsert(&self.cluster, object), Ordering::Relaxed);
+        }
+        self.bytes.load(Ordering::Relaxed)
     }
 
     fn remove(&self, object: &Value) {

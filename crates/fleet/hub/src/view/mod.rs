@@ -5,12 +5,14 @@
 //!
 //! Reading order: `names` (pure), `reads`, `mirrors` and the `feed` of each cluster, `metrics`;
 //! `actions` and the `changes` that they allow (pure). `responses` parses the clusters' answers,
-//! and `budget` limits their memory.
+//! and `budget` limits their memory. `instances` and `instance_reads` add the workloads of instances.
 
 mod actions;
 mod budget;
 mod changes;
 mod feed;
+mod instance_reads;
+mod instances;
 mod metrics;
 mod mirrors;
 mod names;
@@ -69,7 +71,7 @@ impl FleetView {
     ) -> Arc<Self> {
         let store = server.store().clone();
         let budget = Budget::new("objects in the fleet view", MIRRORED_BYTES);
-        let mirrors = Mirrors::new(apis.clone(), store.clone(), budget, now);
+        let mirrors = Mirrors::new(apis.clone(), (store.clone(), cache.clone()), budget, now);
         let metrics = Budget::new("metrics", METRICS_BYTES);
         Arc::new(Self { apis, cache, store, registry: server.registry(), mirrors, metrics })
     }
@@ -118,6 +120,18 @@ impl FleetView {
 pub(crate) fn may_serve(info: &RequestInfo) -> bool {
     is_viewed(info)
         || reads::is_reference(info) && info.name.as_deref().and_then(names::split).is_some()
+}
+
+/// Whether a read may need the objects of instances, which only the leader can get.
+pub(crate) fn may_read_instances(cache: &Cache, info: &RequestInfo) -> bool {
+    let has_instances = || match instances::kind_of(info) {
+        Some(kind) => !instances::clusters_with_kind(cache, &info.group, kind).is_empty(),
+        None => {
+            !instances::clusters_with_namespace(cache, info.name.as_deref().unwrap_or_default())
+                .is_empty()
+        }
+    };
+    instance_reads::may_include(info) && has_instances()
 }
 
 /// Whether a user's request is for a kind of the view. The hub's controllers see only stored objects.

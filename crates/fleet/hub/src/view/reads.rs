@@ -14,7 +14,7 @@ use kogge_model::well_known::CLUSTER_LABEL;
 use tokio::time::timeout;
 
 use super::{
-    FleetView, Located, is_viewed, metrics, names,
+    FleetView, Located, instance_reads, is_viewed, metrics, names,
     responses::{self, MAX_OBJECT},
 };
 use crate::access::ClusterApi;
@@ -35,7 +35,7 @@ const REFERENCED: [(&str, &str); 8] = [
 ];
 
 /// The time limit for one object.
-const GET_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const GET_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The number of clusters with a warning of their own, and of those that one more warning lists.
 const EXPLAINED: usize = 5;
@@ -43,11 +43,20 @@ const LISTED: usize = 100;
 
 impl View for FleetView {
     fn serves(&self, request: &ViewRequest<'_>) -> bool {
-        is_viewed(request.info) || is_reference(request.info) && self.locate(request.info).is_some()
+        self.is_about_clusters(request.info) || !self.with_instances(request).is_empty()
     }
 
     fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>> {
         Box::pin(async move {
+            let clusters = self.with_instances(&request);
+            if !clusters.is_empty()
+                && let Some(reading) = self.read_instances(request, clusters).await?
+            {
+                return Ok(reading);
+            }
+            if !self.is_about_clusters(request.info) {
+                return Ok(Reading::default());
+            }
             let reading = match request.info.name {
                 Some(_) => self.get(request).await?,
                 None => self.list(request).await?,
@@ -66,6 +75,10 @@ impl View for FleetView {
 }
 
 impl FleetView {
+    fn is_about_clusters(&self, info: &RequestInfo) -> bool {
+        is_viewed(info) || is_reference(info) && self.locate(info).is_some()
+    }
+
     /// Reads one object from its cluster, so that a client sees its own writes.
     async fn get(&self, request: ViewRequest<'_>) -> Result<Reading, Failure> {
         let info = request.info;
@@ -131,8 +144,12 @@ impl FleetView {
     }
 
     /// Selects the clusters that reserve the namespace of a request, unless the user may see them.
-    fn withheld(&self, request: &ViewRequest<'_>) -> Option<Withheld> {
-        let namespace = request.namespace().filter(|_| !request.is_allowed_everywhere())?;
+    pub(super) fn withheld(&self, request: &ViewRequest<'_>) -> Option<Withheld> {
+        let namespace = request.info.namespace.as_deref();
+        let is_in_namespace =
+            request.namespace().is_some() || instance_reads::is_namespace(request.info);
+        let namespace =
+            namespace.filter(|_| is_in_namespace && !request.is_allowed_everywhere())?;
         let (apis, namespace) = (self.apis.clone(), namespace.to_owned());
         let has = Arc::new(move |cluster: &str| apis.is_reserved(cluster, &namespace));
         Some(Withheld { label: CLUSTER_LABEL, has })
@@ -156,7 +173,7 @@ async fn fetch(at: &Located, user: &User, impersonates: bool) -> Result<Bytes, F
 }
 
 /// Shortens the warnings of many clusters. Each comes with the name of its cluster.
-fn summarize(mut warnings: Vec<(String, String)>) -> Vec<String> {
+pub(super) fn summarize(mut warnings: Vec<(String, String)>) -> Vec<String> {
     let rest = warnings.split_off(warnings.len().min(EXPLAINED));
     let mut texts: Vec<String> = warnings.into_iter().map(|it| it.1).collect();
     if !rest.is_empty() {

@@ -36,7 +36,7 @@ const RETRY: Duration = Duration::from_millis(100);
 pub struct Replication {
     pub store: Arc<Replica>,
     /// Whether a GET needs nothing but the store.
-    pub reads_store: fn(&RequestInfo) -> bool,
+    pub reads_store: Arc<dyn Fn(&RequestInfo) -> bool + Send + Sync>,
     /// Whether roles alone decide on the requests of a user.
     pub is_plain_user: fn(&User) -> bool,
     /// Whether the leader takes the requests to a path even while it has lost its journal.
@@ -172,9 +172,10 @@ fn stored_read(replication: &Replication, request: &Request<Incoming>) -> Option
     let is_plain = request.method() == Method::GET
         && !request.headers().contains_key(header::UPGRADE)
         && !request.headers().keys().any(|it| it.as_str().starts_with("impersonate-"));
-    let watch = asks_watch(request.uri().query().unwrap_or_default());
-    let info =
-        is_plain.then(|| RequestInfo::parse(request.method(), request.uri().path(), watch))?;
+    let query = request.uri().query().unwrap_or_default();
+    let info = is_plain
+        .then(|| RequestInfo::parse(request.method(), request.uri().path(), asks_watch(query)))?;
+    let info = info.with_options(request.headers(), query);
     (replication.reads_store)(&info).then_some(info)
 }
 

@@ -71,7 +71,12 @@ impl Fleet {
         let (hub, apis) = (server().await, ClusterApis::new(Arc::new(|_| false)));
         let mut view = FleetView::new(&hub, apis.clone(), Cache::default(), now);
         let own = Arc::get_mut(&mut view).unwrap();
-        own.mirrors = Mirrors::new(apis, hub.store().clone(), Budget::new("objects", bytes), now);
+        own.mirrors = Mirrors::new(
+            apis,
+            (hub.store().clone(), Cache::default()),
+            Budget::new("objects", bytes),
+            now,
+        );
         own.metrics = Budget::new("metrics", bytes);
         hub.serve_views(vec![view.clone()]);
         hub.delegate_to(view.clone());

@@ -4,6 +4,7 @@
 mod environments;
 mod examples;
 mod gate;
+mod health;
 mod nested;
 mod operations;
 mod plans;

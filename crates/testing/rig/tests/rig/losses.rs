@@ -200,8 +200,15 @@ fn play(seed: u64) -> (Loss, Vec<String>) {
             _ if running < wanted.into() => "short",
             _ => "whole",
         };
+        let is_empty = |key: &ObjectKey| {
+            loss.stranded
+                .iter()
+                .any(|it| it.object == *key && it.reason.ends_with("without its data"))
+        };
         let predicted = match loss.stranded.iter().find(|it| it.object == *key).map(|it| it.impact)
         {
+            // It runs, without its data.
+            Some(Impact::Down) if is_empty(key) && running > 0 => real,
             Some(Impact::Down) => "down",
             Some(_) => "short",
             None => "whole",

@@ -1,42 +1,63 @@
-//! The instances of Kustomizations and HelmReleases that run workloads. Nothing moves them.
+//! The workloads of instances. Nothing moves them, so only an equal instance on another cluster covers
+//! their loss: one with the same inputs, whose copy of the workload is not down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
-    flux::Instance,
+    flux::{INSTANCE_OF, Instance, LiveHealth, LiveObject},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_engine::cache::Cache;
-use kogge_model::{ObjectKey, object};
-use kogge_plan::{Impact, Loss, Stranded};
+use kogge_model::{
+    ObjectKey,
+    object::{self, items, text},
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+};
+use kogge_plan::{Impact, Loss, Remark, Stranded};
 use kogge_sync::inventory::Id;
+use serde_json::{Value, json};
 
 use super::workloads::MAY_FAIL;
 use crate::plan::reader::Reader;
 
-/// By the key with the plain name: the clusters, and whether a loss is accepted.
-pub(super) struct Instances(BTreeMap<ObjectKey, (BTreeSet<String>, bool)>);
+/// For each object with pods or data, its copies on all clusters.
+pub(super) struct Instances(BTreeMap<ObjectKey, Vec<Running>>);
+
+struct Running {
+    cluster: String,
+    owner: ObjectKey,
+    /// Equal for instances that stand in for each other.
+    inputs: String,
+    serves: bool,
+    may_fail: bool,
+}
 
 impl Instances {
     pub fn read(cache: &Cache) -> Self {
-        let mut all = BTreeMap::<_, (BTreeSet<String>, bool)>::new();
-        for (key, stored) in
-            [HELM_RELEASE, KUSTOMIZATION].iter().flat_map(|it| cache.all(it.group, it.name))
-        {
-            let value = stored.value();
-            let mut ids = object::items(&value, "/status/inventory/entries")
-                .iter()
-                .filter_map(|it| Id::parse(object::text(it, "/id")));
-            let has_pods = ids.any(|id| {
-                id.kind != "DaemonSet"
-                    && id.kind != "Job"
-                    && object::pod_template_path(&id.group, &id.kind).is_some()
-            });
-            if let Some(instance) = Instance::of(&value).filter(|_| has_pods) {
-                let entry =
-                    all.entry(ObjectKey { name: instance.name.to_owned(), ..key }).or_default();
-                entry.0.insert(instance.cluster.to_owned());
-                entry.1 |= object::annotation(&value, MAY_FAIL) == Some("true");
+        let mut all = BTreeMap::<_, Vec<Running>>::new();
+        let owners = [HELM_RELEASE, KUSTOMIZATION]
+            .into_iter()
+            .flat_map(|it| cache.values(it.group, it.name));
+        for owner in owners.filter(|it| !object::is_deleting(it)) {
+            let Some(instance) = Instance::of(&owner) else { continue };
+            let live: BTreeMap<_, _> =
+                LiveObject::all(&owner).map(|it| (it.id.clone(), it)).collect();
+            let inputs = inputs(cache, &owner);
+            for id in items(&owner, "/status/inventory/entries").iter().map(|it| text(it, "/id")) {
+                let (key, found) = (Id::parse(id).unwrap_or_default().key(), live.get(id));
+                // A custom workload is known by its images.
+                let has_images = found.is_some_and(|it| !it.images.is_empty());
+                let is_running = (has_pods(&key) || has_images && kogge_health::is_custom(&key))
+                    && found.is_none_or(|it| it.replicas != Some(0));
+                if is_running || is_claim(&key) {
+                    all.entry(key).or_default().push(Running {
+                        cluster: instance.cluster.to_owned(),
+                        owner: ObjectKey::of(&owner),
+                        inputs: inputs.clone(),
+                        serves: found.is_none_or(serves),
+                        may_fail: object::annotation(&owner, MAY_FAIL) == Some("true"),
+                    });
+                }
             }
         }
         Self(all)
@@ -45,22 +66,92 @@ impl Instances {
     /// Adds those on the `lost` clusters. Returns whether the caller may not see one of them.
     pub fn describe(&self, reader: &Reader, lost: &BTreeSet<String>, loss: &mut Loss) -> bool {
         let mut hides_any = false;
-        for (key, (clusters, may_fail)) in &self.0 {
-            let Some(cluster) = clusters.intersection(lost).next() else { continue };
-            let object = ObjectKey { name: format!("{}.{cluster}", key.name), ..key.clone() };
-            let (impact, reason) = match (clusters.is_subset(lost), may_fail) {
-                (false, _) => (Impact::Covered, "an instance never moves"),
-                (true, accepted) => (
-                    if *accepted { Impact::Accepted } else { Impact::Down },
-                    "an instance never moves, and no other cluster has one",
-                ),
-            };
-            if reader.may("get", &object) {
-                loss.stranded.push(Stranded { object, impact, reason: reason.to_owned() });
-            } else {
-                hides_any = true;
+        for (key, copies) in &self.0 {
+            let mut described = BTreeSet::new();
+            let gone = copies.iter().filter(|it| lost.contains(&it.cluster));
+            for copy in gone.filter(|it| described.insert(&it.inputs)) {
+                if !reader.may("get", &copy.owner) && !reader.may("get", key) {
+                    hides_any = true;
+                    continue;
+                }
+                let name = Instance::name_on_hub(&key.name, &copy.cluster);
+                let object = ObjectKey { name, ..key.clone() };
+                if is_claim(key) || key.kind == "StatefulSet" {
+                    loss.data.push(Remark::new(&object, format!("on {}", copy.cluster)));
+                }
+                if !is_claim(key) {
+                    let others = copies.iter().filter(|it| !lost.contains(&it.cluster));
+                    let (impact, reason) = copy.impact(&others.collect::<Vec<_>>());
+                    loss.stranded.push(Stranded { object, impact, reason });
+                }
             }
         }
         hides_any
     }
+}
+
+impl Running {
+    /// `others` are the copies on the clusters that remain.
+    fn impact(&self, others: &[&Self]) -> (Impact, String) {
+        let equal: Vec<_> = others.iter().filter(|it| it.inputs == self.inputs).collect();
+        if equal.iter().any(|it| it.serves) {
+            return (Impact::Covered, "an instance never moves".to_owned());
+        }
+        let why = match (equal.first(), others.first()) {
+            (Some(it), _) => format!("its copy on {} does not serve", it.cluster),
+            (None, Some(it)) => {
+                format!("its copy on {} comes from another source or path", it.cluster)
+            }
+            (None, None) => "no other cluster has one".to_owned(),
+        };
+        let impact = if self.may_fail { Impact::Accepted } else { Impact::Down };
+        (impact, format!("an instance never moves, and {why}"))
+    }
+}
+
+/// A DaemonSet serves only its own cluster, and a Job has an end.
+fn has_pods(key: &ObjectKey) -> bool {
+    !["DaemonSet", "Job"].contains(&key.kind.as_str())
+        && object::pod_template_path(&key.group, &key.kind).is_some()
+}
+
+fn is_claim(key: &ObjectKey) -> bool {
+    key.group.is_empty() && key.kind == "PersistentVolumeClaim"
+}
+
+/// A copy whose agent cannot report it has the benefit of the doubt.
+fn serves(found: &LiveObject) -> bool {
+    let is_working =
+        found.health < LiveHealth::ClusterNotReady || found.health == LiveHealth::Progressing;
+    found.ready.map_or(is_working, |it| it > 0)
+}
+
+/// A Kustomization counts by its source and its path. A release counts by the Kustomization that has
+/// delivered it, or else by its parent.
+fn inputs(cache: &Cache, owner: &Value) -> String {
+    let Some(instance) = Instance::of(owner) else { return String::new() };
+    if owner["kind"] == KUSTOMIZATION.name {
+        let reference = &owner["spec"]["sourceRef"];
+        let namespace = reference["namespace"].as_str().unwrap_or(object::namespace(owner));
+        let (kind, name) = (text(reference, "/kind"), text(reference, "/name"));
+        let source = cache.value(&ObjectKey::new(kogge_flux::SOURCE_GROUP, kind, namespace, name));
+        let origin = match source.as_ref().map(|it| &it["spec"]).filter(|it| it["url"].is_string())
+        {
+            Some(spec) => json!([spec["url"], spec["ref"]]),
+            None => json!([
+                namespace,
+                name.trim_end_matches(&Instance::name_on_hub("", instance.cluster))
+            ]),
+        };
+        let path = text(owner, "/spec/path").split('/').filter(|it| !matches!(*it, "" | "."));
+        return json!([origin, path.collect::<Vec<_>>()]).to_string();
+    }
+    let writer = || {
+        let name =
+            Instance::name_on_hub(object::label(owner, KUSTOMIZATION_NAME)?, instance.cluster);
+        cache.value(&KUSTOMIZATION.key(object::label(owner, KUSTOMIZATION_NAMESPACE)?, &name))
+    };
+    let writer = object::annotation(owner, INSTANCE_OF).is_none().then(writer).flatten();
+    json!([writer.map(|it| inputs(cache, &it)), object::namespace(owner), instance.name])
+        .to_string()
 }

@@ -214,6 +214,13 @@ impl Workload {
         Ok(())
     }
 
+    /// Whether a workload with data would move, and no remaining cluster has any of its data.
+    fn would_start_empty(&self, after: &Targets, lost: &BTreeSet<String>) -> bool {
+        self.placed.keeps_data
+            && !after.is_empty()
+            && self.before.keys().all(|it| lost.contains(it))
+    }
+
     /// The namespace, and the clusters before the loss.
     fn neighbourhood(&self) -> (&str, Vec<&String>) {
         (&self.key.namespace, self.before.keys().collect())
@@ -258,6 +265,13 @@ impl Workload {
             loss.data.push(Remark::new(&self.key, format!("on {}", kogge_plan::list(&names))));
         }
         let (missing, reason) = match (after, moving.waiting.get(&self.key), status) {
+            (Some(after), ..) if self.would_start_empty(after, lost) => {
+                let names: Vec<String> = after.keys().cloned().collect();
+                (
+                    running,
+                    format!("it would start on {} without its data", kogge_plan::list(&names)),
+                )
+            }
             (Some(_), None, _) => return,
             (Some(_), Some(waiting), _) => {
                 let lacks = waiting.iter().map(|(name, pods)| {

@@ -333,6 +333,19 @@ groups:
       description: '{{ $labels.namespace }}/{{ $labels.deployment }}{{ $labels.statefulset }}{{ $labels.daemonset }} lacks ready pods. Affected clusters: {{ $value }}. `kogge why` shows them.'
       runbook: docs/operations/faults.md#a-cluster-failed
 
+  # One alert for an instance. Its parent only repeats it.
+  - alert: KoggeInstanceUnhealthy
+    expr: |
+      max by (kind, namespace, name, cluster) (
+        kogge_object_condition{job="kogge-hub",condition="WorkloadsHealthy",cluster!="",status="false",reason!~"Progressing|NotReady"}
+      )
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: An object of a Kustomization or a HelmRelease is unhealthy on a cluster.
+      description: '`kogge why {{ $labels.kind }}/{{ $labels.name }} -n {{ $labels.namespace }}` names the object and the cause.'
+      runbook: docs/reference/instances.md#live-health
+
   - alert: KoggeUnsupportedFields
     expr: max by (kind) (kogge_unsupported_objects{job="kogge-hub"}) > 0
     for: 15m

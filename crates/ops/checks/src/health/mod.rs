@@ -70,4 +70,5 @@ pub const RULES: &[crate::Rule] = &[
     fleet::git::SOURCE_FAILED,
     fleet::git::KUSTOMIZATION_FAILED,
     fleet::git::RELEASE_FAILED,
+    fleet::live::UNHEALTHY,
 ];

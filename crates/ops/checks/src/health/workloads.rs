@@ -1,12 +1,13 @@
 //! Workloads that lack ready pods. A rollout in progress has no finding.
 
-use std::collections::BTreeMap;
+use std::{cell::LazyCell, collections::BTreeMap};
 
 use jiff::Timestamp;
 use kogge_model::{
     ObjectKey,
     json::{count, items, text},
 };
+use kogge_sync::fault::Container;
 
 use super::events::Warnings;
 use super::pods::fault;
@@ -100,9 +101,19 @@ fn faulty_pods(cluster: &Cluster, now: Timestamp) -> BTreeMap<ObjectKey, ObjectK
         .collect()
 }
 
+/// Returns a container for each workload that has one which was ready, and is no longer.
+fn failed_probes(cluster: &Cluster) -> BTreeMap<ObjectKey, String> {
+    let of_pod = |pod: &Object| {
+        let container = Container::all(pod).find(|it| it.has_lost_readiness(pod))?;
+        Some((fault::workload(pod)?, container.name().to_owned()))
+    };
+    cluster.all(POD).iter().filter(|it| !is_deleted(it)).filter_map(of_pod).collect()
+}
+
 fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let now = snapshot.now;
     let (faulty, warnings) = (faulty_pods(cluster, now), Warnings::of(cluster, now));
+    let failed_probes = LazyCell::new(|| failed_probes(cluster));
     let finding = |workload| {
         let Replicas { desired, created, ready } = Replicas::of(workload);
         if desired <= ready || is_stalled(workload) || refusal(workload, &warnings, now).is_some() {
@@ -112,10 +123,16 @@ fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         // If no pod is faulty, the unready pods are still starting, unless there are no pods.
         let is_down = condition_is(workload, "Available", "False")
             .is_some_and(|it| has_lasted(it, START, now));
-        if caused_by.is_none() && !(is_down && created == 0) {
+        let probe = (ready == 0 && caused_by.is_none())
+            .then(|| failed_probes.get(&workload.key()))
+            .flatten();
+        if caused_by.is_none() && probe.is_none() && !(is_down && created == 0) {
             return None;
         }
-        let finding = described(workload, format!("Ready pods: {ready} of {desired}."))
+        let probe = probe
+            .map(|it| format!(" Container {it} was ready, and now fails its readiness probe."));
+        let message = format!("Ready pods: {ready} of {desired}.{}", probe.unwrap_or_default());
+        let finding = described(workload, message)
             .severity(if ready == 0 { Severity::Error } else { Severity::Warning })
             .advice("Read the Events of the workload and its pods.");
         Some(Finding { caused_by, ..finding.cause("").fix(Fix::Advice) })

@@ -286,3 +286,19 @@ tests:
         summary: A Schedule creates no backups.
         description: The next backup of the Schedule stuck is more than an hour late, since the last one has not ended.
         runbook: docs/guide/from-velero.md#faults
+
+- name: an instance is down, and neither its parent nor a rollout has an alert
+  interval: 1m
+  input_series:
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="Kustomization",namespace="git",name="apps.eu",cluster="eu",condition="WorkloadsHealthy",status="false",reason="Unavailable"}', values: 1x5}
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="Kustomization",namespace="git",name="apps.us",cluster="us",condition="WorkloadsHealthy",status="false",reason="Progressing"}', values: 1x5}
+  - {series: 'kogge_object_condition{job="kogge-hub",kind="Kustomization",namespace="git",name="apps",condition="WorkloadsHealthy",status="false",reason="Unavailable"}', values: 1x5}
+  alert_rule_test:
+  - alertname: KoggeInstanceUnhealthy
+    eval_time: 3m
+    exp_alerts:
+    - exp_labels: {severity: warning, kind: Kustomization, namespace: git, name: apps.eu, cluster: eu}
+      exp_annotations:
+        summary: An object of a Kustomization or a HelmRelease is unhealthy on a cluster.
+        description: '`kogge why Kustomization/apps.eu -n git` names the object and the cause.'
+        runbook: docs/reference/instances.md#live-health

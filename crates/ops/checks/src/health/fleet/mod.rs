@@ -3,6 +3,7 @@
 pub mod git;
 pub mod halted;
 mod instances;
+pub mod live;
 pub mod objects;
 pub mod placement;
 

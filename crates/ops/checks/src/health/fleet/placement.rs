@@ -109,6 +109,10 @@ fn bindings(hub: &Cluster) -> impl Iterator<Item = (&ResourceBinding, ObjectKey)
 fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let unfit = bindings(hub).filter_map(|(binding, key)| {
         let scheduled = having(&binding.status.conditions, condition::SCHEDULED, false)?;
+        if key.is_namespace() && scheduled.message.contains(kogge_model::well_known::FOR_INSTANCES)
+        {
+            return None;
+        }
         let reasons = scheduled.message.replace('\n', "; ");
         let runs = !binding.spec.clusters.is_empty();
         let finding = explained(key, format!("The hub cannot place it: {}", excerpt(&reasons)))

@@ -3,14 +3,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use kogge_rig::{
-    Repository, Rig,
-    instances::{
-        READY, claim, config_map, definition, freeze, inject_bundle, kustomization, namespace,
-        policy, with_cluster_fields,
-    },
+use kogge_rig::instances::{
+    claim, config_map, definition, freeze, inject_bundle, kustomization, namespace, policy,
+    with_cluster_fields,
 };
-use kogge_testkit::Api;
 use serde_json::json;
 
 use crate::{capacity, objects::NAMESPACE, shop::Shop};

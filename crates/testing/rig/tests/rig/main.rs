@@ -6,6 +6,7 @@ mod freezes;
 mod gate;
 mod git;
 mod histories;
+mod live_health;
 mod losses;
 mod maintenance;
 mod mixed_histories;

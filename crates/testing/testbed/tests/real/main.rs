@@ -7,6 +7,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may end by panicking")]
 
 mod add_on;
+mod environments;
 mod fleet;
 #[cfg(feature = "judge")]
 mod gatekeeper;

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use kogge_testbed::Shape;
 
 use crate::fleet::{self, Fleet, TAG, apply, contains, wait, wait_for};
-use crate::{add_on, pool};
+use crate::{add_on, environments, pool};
 
 const CLUSTERS: [&str; 2] = ["eu-1", "us-1"];
 
@@ -33,6 +33,14 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
             add_on::install(it, &[("eu-1", 2), ("us-1", 1)])
         });
     fleet.step("a renamed release keeps the file in its volume", |it| add_on::rename(it, "eu-1"));
+    fleet.step("the pod of an instance begins to fail its probe", |it| {
+        environments::fail_a_probe(it)
+    });
+    fleet.step("why names that probe", |it| environments::see_the_probe(it));
+    fleet.step("a restart through the hub ends the outage", |it| environments::restart(it));
+    fleet.step("a commit that crashes stops at staging, with its cause", |it| {
+        environments::commit_a_crash(it)
+    });
     fleet.step("a namespace of eu-1 is backed up, and deleted", |it| back_up(it));
     fleet.step("its restored Deployment and StatefulSet start", |it| restore(it));
     fleet.step("waiting pods get a real node, and serve from it", |it| pool::grow(it));

@@ -32,7 +32,7 @@ pub fn name(key: &ObjectKey) -> String {
     format!("{} {}/{}", key.kind, key.namespace, key.name)
 }
 
-fn list(api: &Api, kind: &str) -> Vec<Value> {
+pub fn list(api: &Api, kind: &str) -> Vec<Value> {
     let mut list: Value = serde_json::from_str(&api.get([kind, "-A", "-o", "json"])).unwrap();
     serde_json::from_value(list["items"].take()).unwrap()
 }
@@ -63,6 +63,16 @@ fn found(live: &Value) -> Found {
         version: versions.iter().find_map(|it| it.parse().ok()).unwrap_or(0),
         value: value.to_owned(),
     }
+}
+
+/// Whether a pod with this label `app` has been crashing for some time.
+pub fn is_crashing(cluster: &Api, app: &str) -> bool {
+    list(cluster, "pods").iter().any(|pod| {
+        object::label(pod, "app") == Some(app)
+            && object::annotation(pod, "kogge.dev/sim-fault").is_some()
+            && object::count(pod, "/status/containerStatuses/0/restartCount") > 1
+            && !object::is_deleting(pod)
+    })
 }
 
 /// The Kustomizations and the HelmReleases of the hub.

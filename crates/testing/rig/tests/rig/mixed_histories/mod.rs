@@ -196,7 +196,9 @@ fn each_check_can_fail() {
     cluster.patch("configmap track", r#"{"data": {"version": "7"}}"#);
     world.places[0] = false;
     world.host.hub().apply(repository::app(Way::Rig, "copy").concat());
-    world.host.pass(2);
+    cluster.annotate("pods -l app=worker", "kogge.dev/sim-back-off=100ms");
+    world.take(Step::CrashOrRecoverPods(0));
+    world.host.pass(4);
     promises.check(&world);
     promises.check_status(&world);
     promises.check_end(&world);

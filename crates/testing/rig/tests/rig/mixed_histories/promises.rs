@@ -20,7 +20,8 @@ const GREEN: &str = "the hub is not greener than a cluster";
 const ARRIVES: &str = "each change arrives";
 const ALLOWED: &str = "an object runs only where its policy allows it";
 const ENDS: &str = "each removal ends";
-pub const ALL: [&str; 7] = [STAYS, FROZEN, PLANNED, GREEN, ARRIVES, ALLOWED, ENDS];
+const SEEN: &str = "the hub calls nothing healthy whose pods crash";
+pub const ALL: [&str; 8] = [STAYS, FROZEN, PLANNED, GREEN, SEEN, ARRIVES, ALLOWED, ENDS];
 
 /// The seconds after which the hub's statuses have followed a step.
 pub const CALM: u64 = 40;
@@ -243,6 +244,40 @@ impl Promises {
                 let facts =
                     || format!("web is ready with {image}, and {cluster} has version {found}");
                 self.expect(GREEN, image == format!("app:{found}"), facts);
+            }
+            if world.is(State::Crashing(at)) {
+                self.check_crashes(world, at, Some(&web).filter(|_| is_served));
+            }
+        }
+    }
+
+    /// `web` is the template, if it is placed on the cluster.
+    fn check_crashes(&mut self, world: &World, at: usize, web: Option<&Value>) {
+        let (cluster, name) = (world.host.cluster(at), CLUSTERS[at]);
+        if let Some(web) = web.filter(|_| census::is_crashing(&cluster, "web")) {
+            self.expect(SEEN, !is_green(web), || format!("web is ready, and crashes on {name}"));
+        }
+        if !census::is_crashing(&cluster, "worker") {
+            return;
+        }
+        let owners = census::owners(&world.host.hub());
+        let named = |name: &str| owners.iter().find(|it| object::name(it) == name);
+        let has = |owner: &Value, id: &str| {
+            object::items(owner, "/status/inventory/entries")
+                .iter()
+                .any(|it| object::text(it, "/id").contains(id))
+        };
+        let own =
+            owners.iter().filter(|it| object::name(it).ends_with(name) && has(it, "_worker_apps_"));
+        for instance in own {
+            // The instance of a root has written it, and that has a parent.
+            let root = object::label(instance, "kustomize.toolkit.fluxcd.io/name").unwrap();
+            let writer = named(&format!("{root}.{name}"))
+                .filter(|it| has(it, &format!("_{}_", object::name(instance))));
+            for owner in [Some(instance), writer, writer.and(named(root))].into_iter().flatten() {
+                self.expect(SEEN, !object::is_true(owner, "WorkloadsHealthy"), || {
+                    format!("{} is healthy, and worker crashes on {name}", object::name(owner))
+                });
             }
         }
     }

@@ -23,6 +23,8 @@ pub enum Step {
     /// The policy of the Deployment gives up a cluster, or selects it again.
     ChangePolicy(usize),
     RunJob,
+    /// The present pods of a template and of an instance crash, without a commit.
+    CrashOrRecoverPods(usize),
     AddOrRemoveStages,
     Approve,
     Undo,
@@ -38,7 +40,7 @@ pub enum Step {
 
 impl Step {
     /// Each kind of step. Some come twice, since the others need them.
-    pub fn all(index: usize, file: usize) -> [Self; 30] {
+    pub fn all(index: usize, file: usize) -> [Self; 31] {
         [
             Self::Commit,
             Self::Commit,
@@ -57,6 +59,7 @@ impl Step {
             Self::ChangeLabel(index),
             Self::ChangePolicy(index),
             Self::RunJob,
+            Self::CrashOrRecoverPods(index),
             Self::AddOrRemoveStages,
             Self::Approve,
             Self::Approve,

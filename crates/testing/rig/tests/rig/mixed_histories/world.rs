@@ -31,6 +31,7 @@ pub enum State {
     Cordoned(usize),
     Drained(usize),
     Stopped(usize),
+    Crashing(usize),
     Deleted(&'static str),
     /// The objects of removed instances may have stayed there.
     Rejoined(usize),
@@ -148,6 +149,7 @@ impl World {
             Step::DeleteOrApplyApp(is_first) => self.delete_or_apply("tool", is_first),
             Step::DeleteOrApplyPreservedApp(is_first) => self.delete_or_apply("kept", is_first),
             Step::RunJob => self.run_job(),
+            Step::CrashOrRecoverPods(at) => self.crash_or_recover(at),
             Step::AddOrRemoveStages => self.add_or_remove(State::Staged),
             Step::AddOrRemoveNodeAutoscaler => self.add_or_remove(State::NodesScaled),
             Step::FreezeOrThaw(at) => self.freeze_or_thaw(at),
@@ -263,6 +265,18 @@ impl World {
         hub.apply(repository::job(&format!("once{}-{version}", self.jobs)));
     }
 
+    fn crash_or_recover(&mut self, at: usize) {
+        let fault = self.toggle(State::Crashing(at)).then_some("crash");
+        let patch = json!({"metadata": {"annotations": {"kogge.dev/sim-fault": fault}}});
+        let cluster = self.host.cluster(at);
+        for pod in census::list(&cluster, "pods") {
+            if matches!(object::label(&pod, "app"), Some("web" | "worker")) {
+                // The pod may have ended meanwhile.
+                drop(cluster.merge(&ObjectKey::of(&pod), None, &patch));
+            }
+        }
+    }
+
     fn add_or_remove(&mut self, state: State) {
         let (manifest, name) = match state {
             State::Staged => (repository::STAGES, "clusterstagedrollout all"),
@@ -346,6 +360,7 @@ impl World {
             State::Cordoned(at) => Some(Step::CordonOrUncordon(at)),
             State::Drained(at) => Some(Step::DrainOrUncordon(at)),
             State::Stopped(at) => Some(Step::StopOrStartAgent(at)),
+            State::Crashing(at) => Some(Step::CrashOrRecoverPods(at)),
             State::Staged => Some(Step::AddOrRemoveStages),
             State::Deleted(_) | State::Rejoined(_) | State::NodesScaled => None,
         };

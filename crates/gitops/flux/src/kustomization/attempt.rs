@@ -2,7 +2,7 @@
 
 use std::{mem, sync::Arc, time::Duration};
 
-use kogge_api::{condition, flux::Kustomization, reason};
+use kogge_api::{Condition, condition, flux::Kustomization, reason};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks};
 use kogge_sync::gate::Change;
@@ -112,6 +112,11 @@ impl KustomizationController {
             locks::lock(&self.prunes_since).remove(applier.me);
         }
         let has_pruned_all = pruned.keep.len() == done.entries.len() + pruned.kept.len();
+        let waits =
+            pruned.waits_for.map(|heir| removal::prune_wait(applier.me, &heir, &pruned.waiting));
+        let held = pruned.held.as_ref().filter(|_| pruned.skips_wait);
+        let prune_wait = waits
+            .or(held.map(|it| Condition::new(condition::PRUNED, false, condition::PRUNE_HELD, it)));
         let attempt = match (pruned.forbidden, pruned.held) {
             (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
             (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),
@@ -124,7 +129,8 @@ impl KustomizationController {
             overlap: done.overlap.clone(),
             used_approval: pruned.used_approval,
             has_pruned_all,
-            prune_wait: pruned.waits_for.map(|heir| removal::prune_wait(applier.me, &heir)),
+            prune_wait,
+            has_planned_prune: true,
             details: Details { held: pruned.held_ids, ..Details::default() },
             ..attempt
         })

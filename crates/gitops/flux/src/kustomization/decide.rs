@@ -52,6 +52,8 @@ pub(super) struct Attempt {
     pub cluster_labels: Option<kogge_api::flux::ClusterLabels>,
     /// The condition about objects that left Git, and wait for another owner.
     pub prune_wait: Option<Condition>,
+    /// An attempt that has failed earlier leaves that condition as it is.
+    pub has_planned_prune: bool,
     /// Set if the Kustomization has the hub's rights only until its namespace is switched.
     pub warning: Option<String>,
     /// The message about an object that another Kustomization took, and renders in another way.
@@ -116,6 +118,7 @@ impl Attempt {
             has_pruned_all: false,
             cluster_labels: None,
             prune_wait: None,
+            has_planned_prune: false,
             warning: None,
             overlap: None,
             unplaceable: None,
@@ -173,7 +176,9 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
         let it = Condition::new(kind, holds, reason, message.as_str()).observed(generation);
         set_condition(&mut status.conditions, it, now);
     }
-    removal::report_prune(&mut status.conditions, attempt.prune_wait.clone(), generation, now);
+    if attempt.has_planned_prune {
+        removal::report_prune(&mut status.conditions, attempt.prune_wait.clone(), generation, now);
+    }
     unsupported(&before.spec).report(&mut status.conditions, generation, now);
     tenancy::report(&mut status.conditions, attempt.warning.as_deref(), generation, now);
     stages::report(&mut status.conditions, &before.metadata, &attempt.revision, now);

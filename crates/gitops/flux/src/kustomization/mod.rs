@@ -205,6 +205,7 @@ impl KustomizationController {
             ),
             ignore: IgnoreRules::default(),
             already_applied,
+            is_same_revision: kustomization.status.last_attempted_revision == revision,
             departed: OnceLock::new(),
         }
     }

@@ -74,6 +74,9 @@ pub(super) struct Pruned {
     pub forbidden: Option<String>,
     /// The Kustomization that some objects wait for.
     pub waits_for: Option<ObjectKey>,
+    pub waiting: Vec<InventoryEntry>,
+    /// A user has ended that wait, and the deletions are held for another reason.
+    pub skips_wait: bool,
     /// The approval is removed even if nothing was held. Otherwise it would permit a later deletion
     /// that nobody has seen.
     pub used_approval: bool,
@@ -102,7 +105,8 @@ pub(super) fn plan(
             Fate::Ignored => {}
             Fate::HandedOver(other) => plan.hand_over.push((entry, other)),
             Fate::Waits(other) => {
-                plan.keep.push(entry);
+                plan.keep.push(entry.clone());
+                plan.waiting.push(entry);
                 plan.waits_for = Some(other);
             }
             Fate::Kept(why) => {

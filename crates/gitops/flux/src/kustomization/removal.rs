@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
-    flux::{Instance, InventoryEntry, Kustomization},
+    condition::{PRUNE_HELD, PRUNED},
+    find_condition,
+    flux::{Instance, InventoryEntry, Kustomization, KustomizationStatus},
     kind::KUSTOMIZATION,
 };
 use kogge_client::{DeleteOptions, Error};
@@ -67,9 +69,12 @@ impl KustomizationController {
         applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
         let mut elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
         elsewhere.unknown = elsewhere.unknown.or(self.heir(me, kustomization, rendered, &departed));
-        if removal::is_prune_approved(&kustomization.metadata, &kustomization.status.conditions) {
-            elsewhere.unknown = None;
-        }
+        let KustomizationStatus { conditions, .. } = &kustomization.status;
+        let ends_wait = removal::is_prune_approved(&kustomization.metadata, conditions);
+        let has_ended =
+            find_condition(conditions, PRUNED).is_some_and(|it| it.reason == PRUNE_HELD);
+        let skips_wait = applier.is_same_revision && (ends_wait || has_ended);
+        elsewhere.unknown = elsewhere.unknown.filter(|_| !skips_wait);
         let fates = departed.into_iter().map(|entry| {
             let live = removable(&applier.to, &entry);
             let fate = fate(&entry.id, live.as_ref(), me, &elsewhere);
@@ -83,8 +88,10 @@ impl KustomizationController {
             content: defined_content(&applier.to, &plan.delete).await,
             ..prune::deletion(kustomization, rendered, &plan, is_unchanged)
         };
+        // The user has seen only the wait, so the other guards ask again.
+        let deletion = Deletion { is_approved: deletion.is_approved && !ends_wait, ..deletion };
         let plan = match applier.to.hold(deletion) {
-            Some(wait) => prune::hold(plan, wait.message),
+            Some(wait) => prune::hold(Pruned { skips_wait, ..plan }, wait.message),
             None => plan,
         };
         let missing = applier.cannot_prune(&plan).await?;
@@ -121,8 +128,11 @@ impl KustomizationController {
             waits.remove(me);
             return None;
         }
-        let since = *waits.entry(me.clone()).or_insert((self.hub.now)());
+        let last = *waits.entry(me.clone()).or_insert((self.hub.now)());
         drop(waits);
+        // The wait may have begun before the hub started.
+        let stored = find_condition(&kustomization.status.conditions, PRUNED);
+        let since = stored.and_then(|it| it.last_transition_time).map_or(last, |it| it.min(last));
         // A plan shows the final state, so it waits for nobody.
         let owner = &self.hub.cache.value(me).filter(|_| self.live.is_none())?;
         let source = &kustomization.spec.source_ref.name;
@@ -134,7 +144,7 @@ impl KustomizationController {
                 && !departed.contains(&key)
                 && (has_data || other["spec"]["chart"]["spec"]["sourceRef"]["name"] == *source)
         };
-        removal::heir(&self.hub, Departure { owner, since, has_data }, counts)
+        removal::heir(&self.hub, Departure { owner, since, last, has_data }, counts)
     }
 
     /// Deletes the objects that left Git, and gives others to the Kustomizations that have them. A

@@ -11,7 +11,6 @@ use std::{
 };
 
 use kogge_api::{
-    condition,
     flux::{Instance, InventoryEntry},
     kind::HELM_RELEASE,
 };
@@ -174,8 +173,7 @@ pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) ->
         labels.changed_at = None;
     }
     let is_unguarded = plan.status.cluster_labels.as_ref().is_none_or(|it| it.changed_at.is_none());
-    let is_used = to.is_remote() || object::condition(&subject.object, condition::PRUNED).is_some();
-    if is_used && is_approved(&subject.object) && (is_settled || is_unguarded) {
+    if is_approved(&subject.object) && (is_settled || is_unguarded) {
         let gone = json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}});
         let resource = HELM_RELEASE.resource();
         to.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone).await?;

@@ -5,7 +5,11 @@
 //! finalizers. `status.leftovers` lists both. A Namespace or a definition passes to the agent instead.
 
 use jiff::Timestamp;
-use kogge_api::flux::{HelmReleaseStatus, Inventory, InventoryEntry};
+use kogge_api::{
+    Condition,
+    condition::{self, whole_seconds},
+    flux::{HelmReleaseStatus, Inventory, InventoryEntry},
+};
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, object};
@@ -26,24 +30,31 @@ fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
     status.leftovers.as_ref().map_or(&[], |it| &it.entries)
 }
 
-fn set(status: &mut HelmReleaseStatus, mut entries: Vec<InventoryEntry>) {
+fn set(subject: &Subject, status: &mut HelmReleaseStatus, mut entries: Vec<InventoryEntry>) {
     entries.sort();
     entries.dedup();
+    let since = status.leftovers_since.unwrap_or_else(|| whole_seconds((subject.to.hub.now)()));
+    status.leftovers_since = (!entries.is_empty()).then_some(since);
     status.leftovers = (!entries.is_empty()).then_some(Inventory { entries });
 }
 
 /// The owner that may still take objects over. `since` is the time of the upgrade.
 pub(super) fn heir(subject: &Subject, since: Timestamp, has_data: bool) -> Option<ObjectKey> {
-    removal::heir(&subject.to.hub, Departure { owner: &subject.object, since, has_data }, |_| true)
+    let departure = Departure { owner: &subject.object, since, last: since, has_data };
+    removal::heir(&subject.to.hub, departure, |_| true)
 }
 
 fn has_data(status: &HelmReleaseStatus) -> bool {
     listed(status).iter().filter_map(key).any(|it| holds_data(&it))
 }
 
-/// The owner that may still take over the objects which the last upgrade has left.
+/// The owner that may still take over the objects which upgrades have left.
 fn awaited_heir(subject: &Subject, status: &HelmReleaseStatus) -> Option<ObjectKey> {
-    heir(subject, status.history.first()?.last_deployed, has_data(status))
+    let upgraded = status.history.first().map(|it| it.last_deployed);
+    let times = [status.leftovers_since, upgraded, subject.it.metadata.deletion_timestamp];
+    let (since, last) = (*times.iter().flatten().min()?, *times.iter().flatten().max()?);
+    let departure = Departure { owner: &subject.object, since, last, has_data: has_data(status) };
+    removal::heir(&subject.to.hub, departure, |_| true)
 }
 
 /// Holds the removal of a release whose data is on its way to another owner.
@@ -85,7 +96,7 @@ pub(super) async fn record(
         };
         all.extend(own.iter().filter(is_ending).cloned());
     }
-    set(status, all);
+    set(subject, status, all);
 }
 
 /// Deletes the objects that no owner has taken, and forgets the objects that need nothing more.
@@ -128,9 +139,12 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
             format!("pruned {key}"),
         ));
     }
-    let wait = heir.filter(|_| !waiting.is_empty()).map(|it| removal::prune_wait(me, &it));
+    let closed = to.admit(Change::Removal).err();
+    let closed = closed.map(|it| Condition::new(condition::PRUNED, false, it.reason, it.message));
+    let wait = closed.or_else(|| Some(removal::prune_wait(me, &heir?, &waiting)));
+    let wait = wait.filter(|_| !waiting.is_empty());
     removal::report_prune(&mut status.conditions, wait, metadata.generation, now);
-    set(status, waiting);
+    set(subject, status, waiting);
     Ok(())
 }
 

@@ -19,15 +19,15 @@ use std::{
 use jiff::Timestamp;
 use kogge_api::{
     Condition, ObjectMeta, condition, find_condition,
-    flux::{INSTANCE_PRESERVED, Instance},
+    flux::{INSTANCE_PRESERVED, Instance, InventoryEntry},
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason, set_condition,
 };
 use kogge_client::Error;
-use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
+use kogge_model::{ObjectKey, object, text::list, well_known::APPROVE_DELETIONS};
 use kogge_sync::{
     gate::{Wait, holds_data},
-    inventory::Id,
+    inventory::{self, Id},
 };
 use serde_json::{Value, json};
 
@@ -43,6 +43,7 @@ use crate::{
 
 /// The value of [`INSTANCE_PRESERVED`] for a deleted owner that its writer has again.
 const RETURNS: &str = "returns";
+const MOST_NAMED: usize = 5;
 /// An owner that is broken for good must not keep others from pruning.
 const LONGEST_PRUNE_WAIT: Duration = Duration::from_hours(1);
 
@@ -82,8 +83,9 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
     let neighbours = neighbours(hub, owner);
     let cluster = Instance::of(owner).map(|it| it.cluster);
     let taken = cluster.map(|it| leaving::taken_on(hub, it)).unwrap_or_default();
+    let lists = ["/status/inventory/entries", "/status/leftovers/entries"];
     let ids =
-        object::items(owner, "/status/inventory/entries").iter().map(|it| object::text(it, "/id"));
+        lists.into_iter().flat_map(|it| object::items(owner, it)).map(|it| object::text(it, "/id"));
     let mut keys = ids.filter(|it| !taken.contains(*it)).filter_map(Id::parse).map(|it| it.key());
     let search = Search {
         hub,
@@ -119,19 +121,21 @@ pub(crate) fn check(hub: &Context, owner: &Value) -> Result<(), Wait> {
 /// Objects that have left a directory or a chart.
 pub(crate) struct Departure<'a> {
     pub owner: &'a Value,
-    /// The start of their wait.
+    /// The departure of the first one. An owner that has changed about then may be their heir.
     pub since: Timestamp,
+    /// The last change that may have added one. The limits of the wait count from it.
+    pub last: Timestamp,
     pub has_data: bool,
 }
 
 /// The owner to which departed objects may have moved, among those that `counts` accepts.
 pub(crate) fn heir(
     hub: &Context,
-    Departure { owner, since, has_data }: Departure<'_>,
+    Departure { owner, since, last, has_data }: Departure<'_>,
     counts: impl Fn(&Value) -> bool,
 ) -> Option<ObjectKey> {
     let cluster = Instance::of(owner).map(|it| it.cluster);
-    let waited = Duration::try_from((hub.now)().duration_since(since)).unwrap_or_default();
+    let waited = Duration::try_from((hub.now)().duration_since(last)).unwrap_or_default();
     if waited >= LONGEST_PRUNE_WAIT {
         return None;
     }
@@ -143,11 +147,16 @@ pub(crate) fn heir(
 }
 
 /// The condition of an owner whose departed objects wait for an heir.
-pub(crate) fn prune_wait(owner: &ObjectKey, heir: &ObjectKey) -> Condition {
+pub(crate) fn prune_wait(
+    owner: &ObjectKey,
+    heir: &ObjectKey,
+    waiting: &[InventoryEntry],
+) -> Condition {
     let message = format!(
         "objects that are no longer rendered stay until {} has run, since they may have moved \
-         there; to delete them and their data without this wait, run: {}",
+         there: {}; to delete them and their data without this wait, run: {}",
         named(heir),
+        list(waiting.iter().filter_map(inventory::key), MOST_NAMED),
         approval(owner)
     );
     Condition::new(condition::PRUNED, false, reason::REMOVAL_WAITS, message)
@@ -169,7 +178,8 @@ pub(crate) fn report_prune(
 /// Whether a user has ended the wait for an heir. An approval from before the wait does not count.
 pub(crate) fn is_prune_approved(owner: &ObjectMeta, conditions: &[Condition]) -> bool {
     owner.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true")
-        && find_condition(conditions, condition::PRUNED).is_some()
+        && find_condition(conditions, condition::PRUNED)
+            .is_some_and(|it| it.reason == reason::REMOVAL_WAITS)
 }
 
 /// Whether objects without data may wait for an heir after a change that adds these. A new workload may

@@ -4,7 +4,9 @@ use std::{io::Write, time::Duration};
 
 use anyhow::{Context as _, bail};
 use kogge_api::{
-    condition::FROZEN,
+    Condition,
+    condition::{FROZEN, READY},
+    find_condition,
     fleet::{ChangeTimes, Cluster, Freeze as Period},
 };
 use kogge_model::{duration, well_known::OPEN_UNTIL};
@@ -71,7 +73,17 @@ pub async fn freeze(args: &Freeze, out: &mut dyn Write) -> anyhow::Result<()> {
         cluster.spec.changes.freezes.retain(|it| !it.from.is_empty());
         cluster.spec.changes.freezes.insert(0, period.clone());
     };
-    write(&selected, change, out).await
+    write(&selected, change, out).await?;
+    for Cluster { metadata, status, .. } in &selected.clusters {
+        if !find_condition(&status.conditions, READY).is_some_and(Condition::is_true) {
+            writeln!(
+                out,
+                "cluster/{} is not ready; on its return it still gets the changes of templates from before the freeze",
+                metadata.name
+            )?;
+        }
+    }
+    Ok(())
 }
 
 pub async fn unfreeze(args: &Unfreeze, out: &mut dyn Write) -> anyhow::Result<()> {

@@ -1,6 +1,6 @@
 //! Objects stay for their next owner when a Kustomization with instances is renamed, moved or deleted.
 
-use kogge_rig::instances::{claim, config_map, kustomization, policy};
+use kogge_rig::instances::{claim, config_map, definition, kustomization, policy};
 
 use crate::shop::Shop;
 
@@ -210,4 +210,45 @@ fn prune_that_waits_for_an_heir_names_the_command_that_ends_the_wait() {
     shop.hub.wait_for(format!("get {instance} -o json"), "waits no more", |it| {
         !it.contains("RemovalWaits")
     });
+}
+
+#[test]
+fn end_of_the_wait_for_an_heir_approves_no_definition_with_objects() {
+    let rest = config_map("default", "settings", 1);
+    let shop =
+        Shop::with(&[("app", claim("default", "data") + &definition("Database", "size") + &rest)]);
+    shop.add("app", "");
+    shop.cluster.apply("{apiVersion: example.com/v1, kind: Database, metadata: {name: orders, namespace: default}}");
+    shop.hub.apply(policy("next", "", "") + &kustomization("next", "shop", "typo", ""));
+    shop.shows_ready("next", "InstanceFailed");
+    shop.commit("app", &rest);
+    let instance = "kustomization app.member1 -n kogge-system";
+    shop.hub.shows(format!("get {instance} -o json"), "persistentvolumeclaim/data");
+    shop.hub.annotate(instance, "kogge.dev/approve-deletions=true");
+    shop.rig.pass_seconds(60);
+    shop.shows_ready("app.member1", "PruneHeld");
+    shop.cluster.get("databases orders");
+
+    shop.hub.annotate(instance, "kogge.dev/approve-deletions=true");
+    shop.cluster.wait_gone("get pvc data");
+}
+
+#[test]
+fn wait_for_an_heir_that_has_just_broken_outlasts_a_restart_and_a_commit() {
+    let (rest, data) = (|name| config_map("default", name, 1), claim("default", "data"));
+    let mut shop = Shop::with(&[("db", rest("db") + &data), ("apps", rest("apps"))]);
+    shop.add("db", "");
+    shop.hub.apply(shop.repository.source("kogge-system", "other", "10s"));
+    shop.hub.apply(policy("apps", "", "") + &kustomization("apps", "other", "apps", ""));
+    shop.shows_ready("apps.member1", "ReconciliationSucceeded");
+    shop.rig.pass_seconds(400);
+    let before = shop.uid("pvc data");
+    shop.commit("apps", &(rest("apps") + &data + "---\nkind: [typo"));
+    shop.shows_ready("apps.member1", "BuildFailed");
+    shop.commit("db", &rest("db"));
+    shop.rig.pass_seconds(400);
+    shop.rig.restart_hub();
+    shop.commit("unrelated", &rest("unrelated"));
+    shop.rig.pass_seconds(60);
+    assert_eq!(shop.uid("pvc data"), before);
 }

@@ -48,6 +48,9 @@ pub struct HelmReleaseStatus {
     /// Objects that have left the release, and wait for their next owner or for their end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leftovers: Option<Inventory>,
+    /// Time at which the first of these left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leftovers_since: Option<Timestamp>,
     /// Failures with the present chart, values and spec.
     #[serde(skip_serializing_if = "is_zero")]
     pub failures: i64,

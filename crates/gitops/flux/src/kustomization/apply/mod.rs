@@ -94,6 +94,8 @@ pub(super) struct Applier<'a> {
     pub ignore: IgnoreRules,
     /// The ids of objects that this Kustomization has already applied at this revision.
     pub already_applied: BTreeSet<&'a str>,
+    /// The last attempt had this revision too.
+    pub is_same_revision: bool,
     /// The objects that have left Git. They are known once the set is resolved.
     pub departed: OnceLock<BTreeSet<ObjectKey>>,
 }

@@ -20,7 +20,7 @@ pub use self::{
     hold::Hold,
     loss::{Impact, Loss, Purchase, Stranded},
     parts::{Move, Remark, Share},
-    plan::{Action, Change, Clusters, Plan},
+    plan::{Action, Change, Clusters, Commit, Commits, Plan},
     print::{markdown, overview, text},
     request::{Approval, Files, Manifest, PATH, Request, Revision},
     sections::list,

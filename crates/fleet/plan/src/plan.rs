@@ -14,6 +14,9 @@ use crate::{
 pub struct Plan {
     /// The planned revision of each GitRepository.
     pub revisions: Vec<Remark>,
+    /// The commits that a request to a staged rollout brings to clusters, or takes back.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub commits: Vec<Commits>,
     pub hub: Vec<Change>,
     /// Each cluster with a change is in exactly one entry.
     pub clusters: Vec<Clusters>,
@@ -26,6 +29,25 @@ pub struct Plan {
     pub errors: Vec<Remark>,
     /// Whether changes are left out, since the caller may not read them.
     pub incomplete: bool,
+}
+
+/// The commits of one GitRepository.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Commits {
+    pub source: ObjectKey,
+    /// The newest is the first.
+    pub commits: Vec<Commit>,
+    /// Whether the clusters lose these commits.
+    pub undone: bool,
+    /// Whether earlier commits are left out.
+    pub incomplete: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Commit {
+    pub id: String,
+    pub title: String,
+    pub author: String,
 }
 
 /// Clusters with equal changes.

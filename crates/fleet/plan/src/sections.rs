@@ -10,7 +10,7 @@ use crate::{
     fields::Field,
     loss::{Impact, Loss},
     parts::{Move, Remark, Share},
-    plan::{Action, Change, Plan},
+    plan::{Action, Change, Commits, Plan},
 };
 
 /// The number of names that a list shows.
@@ -39,11 +39,21 @@ pub(crate) fn changes(plan: &Plan) -> Vec<Section> {
         plan.clusters.iter().flat_map(|it| &it.changes).map(|it| &it.object).collect();
     let hub_only = plan.hub.iter().filter(|it| !on_clusters.contains(&it.object));
     let mut all = Vec::from_iter(section("Revisions", plan.revisions.iter().flat_map(remark)));
+    all.extend(plan.commits.iter().filter_map(commits));
     all.extend(section("Only on the hub", hub_only.flat_map(change)));
     all.extend(by_cluster(plan).into_iter().filter_map(|it| section(&list(&it.0), it.1)));
     all.extend(section("Moves", plan.moves.iter().map(moved)));
     all.extend(plan.losses.iter().flat_map(of_loss));
     all
+}
+
+fn commits(Commits { source, commits, undone, incomplete }: &Commits) -> Option<Section> {
+    let title = if *undone { "Commits to take back" } else { "New commits" };
+    let lines = commits
+        .iter()
+        .map(|it| format!("{} {} ({})", it.id.get(..7).unwrap_or(&it.id), it.title, it.author));
+    let more = incomplete.then(|| "and earlier commits, which the hub cannot list".to_owned());
+    section(&format!("{title} of {}/{}", source.namespace, source.name), lines.chain(more))
 }
 
 /// The worst comes last, so that it stays on the screen.

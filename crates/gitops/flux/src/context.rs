@@ -35,6 +35,15 @@ pub struct Staged {
     pub wait: Option<Wait>,
 }
 
+/// The versions of parents and of their sources that a plan renders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Versions {
+    /// Those on the hub, which all clusters get in the end.
+    Newest,
+    /// Those that a staged rollout gives each cluster now.
+    Staged,
+}
+
 /// The policies and the clusters of a hub.
 pub trait Fleet: Send + Sync {
     fn clusters(&self) -> Arc<Vec<Cluster>>;

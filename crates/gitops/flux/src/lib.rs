@@ -30,13 +30,13 @@ mod source;
 mod system_objects;
 mod tenancy;
 
-use std::{path::PathBuf, sync::Arc};
+use std::sync::Arc;
 
 use kogge_engine::controllers::Starter;
 
 pub use self::{
     artifacts::git::Git,
-    context::{Context, Copies, Fleet, Staged},
+    context::{Context, Copies, Fleet, Staged, Versions},
     generator::GeneratorController,
     instances::{for_cluster, stages},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
@@ -55,7 +55,8 @@ use self::{
 };
 
 /// Starts all controllers. `charts` is the directory for indexes and archives of Helm charts.
-pub fn start(hub: Arc<Context>, git: Git, charts: PathBuf, start: &mut Starter<'_>) -> Webhooks {
+pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
+    let charts = git.charts.clone();
     let webhooks = notification::start(&hub, start);
     let charts = Charts::new(hub.clone(), git.clone(), charts);
     start.add(RepositoryController(charts.clone()));

@@ -198,6 +198,14 @@ impl Repository {
         Some(Commit { subject, author: commit.author().ok()?.name.to_string() })
     }
 
+    /// The first parent of a fetched commit. A fetch gets only the newest commit, so the store may
+    /// lack that parent.
+    pub fn parent(&self, id: &str) -> Option<String> {
+        let store = self.store().repository.to_thread_local();
+        let commit = store.find_commit(ObjectId::from_hex(id.as_bytes()).ok()?).ok()?;
+        commit.parent_ids().next().map(|it| it.to_string())
+    }
+
     /// The cache of a submodule.
     pub(crate) fn submodule(&self, url: &str) -> Result<Self, FetchError> {
         Self::open_or_init(&self.submodule_path(url))

@@ -1,6 +1,6 @@
 //! Starts the hub's controllers, and enqueues the keys that a change affects.
 
-use std::{path::PathBuf, sync::Arc};
+use std::sync::Arc;
 
 use kogge_backup_controllers::Backups;
 use kogge_engine::{
@@ -47,8 +47,6 @@ pub(super) struct Parts {
     pub fleet_health: FleetHealth,
     pub placement_statuses: PlacementStatuses,
     pub git: Git,
-    /// The directory for indexes and archives of Helm charts.
-    pub charts: PathBuf,
     pub backups: Arc<Backups>,
 }
 
@@ -76,7 +74,7 @@ impl Controllers {
         certificates: Option<AgentCertificates>,
         tasks: &mut JoinSet<()>,
     ) -> Self {
-        let Parts { hub, policies, fleet_health, placement_statuses, git, charts, backups } = parts;
+        let Parts { hub, policies, fleet_health, placement_statuses, git, backups } = parts;
         let (failover_statuses, reports) =
             (FailoverStatuses::default(), fleet_health.reports().clone());
         let state =
@@ -117,7 +115,7 @@ impl Controllers {
         start.add(LearntController::new(hub()));
         let flux = state.flux();
         let live = start.add(LiveController(flux.clone()));
-        let webhooks = kogge_flux::start(flux, git, charts, &mut start);
+        let webhooks = kogge_flux::start(flux, git, &mut start);
         backups.start(&mut start);
         if let Some(certificates) = certificates {
             start.add(SigningController::new(hub(), certificates));

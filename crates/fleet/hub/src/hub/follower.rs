@@ -42,7 +42,7 @@ pub struct SourceCopies(Arc<OnceLock<Git>>);
 
 impl SourceCopies {
     pub(super) fn open(&self, data_dir: &Path) -> Git {
-        self.0.get_or_init(|| Git::new(data_dir.join("git"))).clone()
+        self.0.get_or_init(|| Git::new(data_dir)).clone()
     }
 }
 

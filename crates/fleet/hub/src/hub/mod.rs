@@ -173,7 +173,6 @@ impl Hub {
             fleet_health: fleet_health.clone(),
             placement_statuses: placement_statuses.clone(),
             git,
-            charts: options.data_dir.join("charts"),
             backups,
         };
         let controllers = Controllers::start(parts, certificates, &mut tasks);

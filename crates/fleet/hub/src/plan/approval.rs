@@ -4,7 +4,7 @@
 use kogge_api::{
     condition,
     fleet::{Cluster, Federation, Taint},
-    rollout::API_VERSION,
+    rollout::{API_VERSION, RolloutRequest},
 };
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, runner::Controller as _};
@@ -112,7 +112,14 @@ async fn step_rollout(
 ) -> Result<(), Error> {
     let HubState { hub, policies, reports } = reader.live.clone();
     let controller = RolloutController::new(hub, policies, reports);
-    if let Some(status) = controller.status_with(key, &approval.annotation, &approval.value) {
+    if let Some(mut status) = controller.status_with(key, &approval.annotation, &approval.value) {
+        // An approval is also for the clusters of its stage that wait for their turn.
+        let approved = approval.value.split_once('/').map(|(_, stage)| stage);
+        let is_approval = approval.annotation == RolloutRequest::Approve.annotation();
+        for stage in status.stages.iter_mut().filter(|it| is_approval && approved == Some(&it.name))
+        {
+            stage.waiting.clear();
+        }
         sandbox.run(reader.copy.hub.patch_status(API_VERSION, key, &json!(status))).await?;
     }
     follow_stages(sandbox);

@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 
 use kogge_api::kind::HELM_RELEASE;
 use kogge_flux::{
-    Fleet as _, Git, Obstacle, Staged, kinds,
+    Git, Obstacle, Versions, kinds,
     preview::{self, Difference, Origin, Preview},
-    stages,
 };
 use kogge_model::{ObjectKey, object};
-use kogge_placement::{Cluster, instances, overrides::OverridePolicy};
 use kogge_plan::{Action, Change, Plan, Remark, list};
-use kogge_sync::{canonical, secrets::without_values};
+use kogge_sync::secrets::without_values;
 use serde_json::json;
 use tokio::runtime::Handle;
 
@@ -27,6 +25,7 @@ pub(super) async fn render(
     (reader, runtime): (&Reader, &Handle),
     sandbox: &mut Sandbox,
     [live_git, git]: [Git; 2],
+    versions: Versions,
 ) -> Result<Preview, PlanError> {
     let is_input = |key: &ObjectKey| {
         kinds::is_flux(&key.group)
@@ -34,12 +33,12 @@ pub(super) async fn render(
             || is_cluster(key)
             || key.kind == "ConfigMap"
     };
-    if !sandbox.originals.keys().any(is_input) {
+    if versions == Versions::Newest && !sandbox.originals.keys().any(is_input) {
         return Ok(Preview::default());
     }
     let (hub, copy) = (reader.copy.hub.clone(), reader.copy.flux());
-    let compared =
-        runtime.spawn(preview::compare([(reader.live.flux(), live_git), (copy.clone(), git)]));
+    let hubs = [(reader.live.flux(), live_git), (copy.clone(), git)];
+    let compared = runtime.spawn(preview::compare(hubs, versions));
     let mut preview = compared.await.map_err(std::io::Error::from)??;
     for release in std::mem::take(&mut preview.releases) {
         if let Err(error) = sandbox.run(Box::pin(preview::apply(&copy, &release))).await {
@@ -58,40 +57,6 @@ pub(super) async fn render(
         sandbox.run(hub.client.merge(&resource, &key.namespace, &key.name, None, &patch)).await?;
     }
     Ok(preview)
-}
-
-/// The parents that get another version on a cluster after a request to their rollout. A version has
-/// the spec, the revision of each source, and a hash of each override policy.
-pub(super) fn staged(reader: &Reader) -> Vec<Difference> {
-    let version = |Staged { parent, stage, overrides, .. }: Staged| {
-        let sources: BTreeMap<_, _> =
-            stage.sources.into_iter().map(|it| (it.0, it.1.revision)).collect();
-        let hash = |it: &OverridePolicy| {
-            canonical::hash(format!("{:?}", it.spec).as_bytes())[..8].to_owned()
-        };
-        let overrides: BTreeMap<_, _> = overrides.iter().map(|it| (&it.name, hash(it))).collect();
-        let mut version = parent?;
-        (version["sources"], version["overridePolicies"]) = (json!(sources), json!(overrides));
-        Some(version)
-    };
-    let (live, mut all) = (&reader.live, Vec::new());
-    let keys = live.hub.cache.keys(|it| policies::is_parent_kind(&it.0, &it.1));
-    for parent in keys.iter().filter_map(|it| live.hub.cache.value(it)).filter(stages::is_parent) {
-        let (key, policy) = (ObjectKey::of(&parent), live.instance_policy(&parent));
-        let is_selected = |cluster: &&Cluster| {
-            policy.as_ref().is_some_and(|it| instances::selects(it, cluster, true))
-        };
-        for cluster in live.clusters().iter().filter(is_selected) {
-            let versions =
-                [live, &reader.copy].map(|it| it.staged(&parent, cluster).and_then(version));
-            if versions[1].is_some() && versions[0] != versions[1] {
-                let origin =
-                    Origin { owner: key.clone(), root: key.clone(), cluster: cluster.name.clone() };
-                all.push(Difference { origin, key: key.clone(), versions });
-            }
-        }
-    }
-    all
 }
 
 /// Adds the changes of instances to those of their clusters.

@@ -4,7 +4,7 @@
 //! own. It has no agents, writes no events, and ends with the plan.
 //!
 //! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
-//! renders it, with `charts`. `compare`, `live` and `remarks` describe the result, as far as
+//! renders it, with `charts`. `compare`, `live`, `stages` and `remarks` describe the result, as far as
 //! `reader` allows. `loss` needs no copy, since it calls only the planners.
 
 mod approval;
@@ -16,11 +16,12 @@ mod live;
 pub(crate) mod loss;
 mod reader;
 mod remarks;
+mod stages;
 
 use std::{io, time::Duration};
 
 use kogge_apiserver::User;
-use kogge_flux::Git;
+use kogge_flux::{Git, Versions};
 use kogge_model::well_known::APPROVE_DELETIONS;
 use kogge_plan::{Action, Plan, Request};
 use serde_json::value::RawValue;
@@ -116,8 +117,9 @@ async fn run(
     }
     sync.settle(&mut sandbox, &mut plan).await;
     let [live_git, git] = git;
-    let git = [live_git, if sync.is_trusted { git } else { git.restricted() }];
-    let mut preview = charts::render((&reader, &runtime), &mut sandbox, git).await?;
+    let git = [live_git.clone(), if sync.is_trusted { git } else { git.restricted() }];
+    let versions = if steps_rollout { Versions::Staged } else { Versions::Newest };
+    let mut preview = charts::render((&reader, &runtime), &mut sandbox, git, versions).await?;
     placer.settle(&mut sandbox).await?;
     // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
     sync.settle(&mut sandbox, &mut plan).await;
@@ -128,7 +130,9 @@ async fn run(
     if is_approval {
         // These changes are the approval itself, and the taints that follow from it.
         plan.hub.retain(|it| it.action != Action::Change);
-        preview.differences.extend(charts::staged(&reader).into_iter().filter(|_| steps_rollout));
+        if steps_rollout {
+            preview.differences.splice(..0, stages::describe(&reader, &live_git, &mut plan));
+        }
     } else {
         remarks::describe(&reader, &sandbox, &rendered, &mut plan);
     }

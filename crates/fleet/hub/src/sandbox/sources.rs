@@ -23,7 +23,7 @@ impl Sandbox {
     /// machine. Returns the reason for each source and each Kustomization that fails.
     pub async fn apply_sources(&mut self) -> io::Result<BTreeMap<ObjectKey, String>> {
         let (hub, directory) = (self.state.hub.clone(), tempfile::tempdir()?);
-        let (flux, git) = (self.state.flux(), Git::new(directory.path().to_owned()));
+        let (flux, git) = (self.state.flux(), Git::new(directory.path()));
         let sources = SourceController::new(flux.clone(), git.clone());
         let generators = GeneratorController::in_sandbox(flux.clone(), git.clone());
         let controller = KustomizationController::new(flux, git);

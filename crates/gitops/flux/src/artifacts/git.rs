@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs, io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex},
 };
 
@@ -22,6 +22,8 @@ const SCRATCH: &str = ".tmp";
 #[derive(Clone)]
 pub struct Git {
     directory: PathBuf,
+    /// The directory of the hub's indexes and archives of Helm charts. A fork only reads it.
+    pub(crate) charts: PathBuf,
     open: Arc<Mutex<BTreeMap<ObjectKey, Open>>>,
     pub(crate) renderer: Arc<Renderer>,
     pub(crate) disk: Disk,
@@ -38,8 +40,9 @@ pub struct Open {
 }
 
 impl Git {
-    /// Stores the copies in `directory`, which may be deleted at any time.
-    pub fn new(directory: PathBuf) -> Self {
+    /// Stores the copies in the folders `git` and `charts` of `data_dir`. Both may be deleted at any time.
+    pub fn new(data_dir: &Path) -> Self {
+        let directory = data_dir.join("git");
         // A hub that was killed has left the copies of its plans.
         let entries = fs::read_dir(&directory).into_iter().flatten().flatten();
         for it in entries.filter(|it| it.file_name().to_string_lossy().starts_with(SCRATCH)) {
@@ -48,6 +51,7 @@ impl Git {
         let renderer = Arc::new(Renderer::new(CACHED_BYTES));
         Self {
             directory,
+            charts: data_dir.join("charts"),
             open: Arc::default(),
             renderer,
             disk: Disk::default(),

@@ -34,7 +34,11 @@ use super::{
     has_instances, has_results, is_asked, key_on, leaving, stages, status,
     triggers::Targets,
 };
-use crate::{context::Shared, destination::Place, live};
+use crate::{
+    context::{Shared, Versions},
+    destination::Place,
+    live,
+};
 
 /// The time for the policies that `kubectl apply` sends after an object.
 const SETTLE: Duration = Duration::from_millis(500);
@@ -192,7 +196,7 @@ impl Parents {
         Ok(())
     }
 
-    pub fn preview(&self, parent: &Value) -> Previewed {
+    pub fn preview(&self, parent: &Value, versions: Versions) -> Previewed {
         let (policy, clusters) =
             (self.hub.fleet.instance_policy(parent), self.hub.fleet.clusters());
         let (policy, instances) = (policy.as_ref(), &self.instances(&ObjectKey::of(parent)));
@@ -216,8 +220,15 @@ impl Parents {
         };
         let selected =
             clusters.iter().filter(|it| later.clusters.contains(&it.name) || follows(it));
-        let all =
-            selected.map(|it| (it.name.clone(), self.manifest(parent, (it, None), &mut targets)));
+        let all = selected.filter_map(|cluster| {
+            let staged = match versions {
+                Versions::Newest => None,
+                Versions::Staged => self.hub.fleet.staged(parent, cluster),
+            };
+            let is_absent = staged.as_ref().is_some_and(|it| it.parent.is_none());
+            let manifest = || self.manifest(parent, (cluster, staged), &mut targets);
+            (!is_absent).then(manifest).map(|it| (cluster.name.clone(), it))
+        });
         Previewed {
             instances: all.collect(),
             given_up: dropped.keys().cloned().collect(),

@@ -4,8 +4,9 @@
 //! cannot make a plan print a secret, and values that only a cluster has cause no difference.
 //!
 //! Reading order: `side` expands the instances of one version, `releases` renders charts, and this
-//! file pairs the results.
+//! file pairs the results. `commits` lists the commits between two revisions of a rollout.
 
+mod commits;
 mod releases;
 mod side;
 
@@ -19,7 +20,7 @@ use std::{
 use kogge_api::{
     ObjectMeta,
     flux::{HelmRelease, Instance, has_secrets},
-    kind::{HELM_CHART, HELM_RELEASE},
+    kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE},
 };
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_model::{ObjectKey, object};
@@ -28,13 +29,14 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
+pub use self::commits::{Log, log};
 use self::{
     releases::{Renderer, reinstall},
     side::{Expanded, Owner, Side},
 };
 use crate::{
     artifacts::git::Git,
-    context::Context,
+    context::{Context, Versions},
     destination::Place,
     instances::{is_parent, is_taken_over},
     kustomization::{Obstacle, restore},
@@ -89,24 +91,28 @@ pub fn chart_repositories(hub: &Context) -> Vec<(ObjectKey, ObjectKey)> {
 }
 
 /// Takes the hub and its changed copy, each with its sources.
-pub async fn compare(hubs: [(Arc<Context>, Git); 2]) -> io::Result<Preview> {
+pub async fn compare(hubs: [(Arc<Context>, Git); 2], versions: Versions) -> io::Result<Preview> {
     let scratch = tempfile::tempdir()?;
     let sides = hubs.map(|(hub, git)| Side::new(hub, git, scratch.path()));
     let mut preview = Preview::default();
-    let done = timeout_at(Instant::now() + TIME, Box::pin(preview.fill(&sides))).await;
+    let done = timeout_at(Instant::now() + TIME, Box::pin(preview.fill(&sides, versions))).await;
     Ok(Preview { is_cut_short: done.is_err(), ..preview })
 }
 
 impl Preview {
-    async fn fill(&mut self, sides: &[Side; 2]) {
+    async fn fill(&mut self, sides: &[Side; 2], versions: Versions) {
         let mut renderer = Renderer::new(sides);
         self.add_releases(sides, &mut renderer).await;
-        let [(mut before, known), (mut after, found)] = sides.each_ref().map(Side::roots);
+        let [(mut before, known), (mut after, found)] =
+            sides.each_ref().map(|it| it.roots(versions));
         self.obstacles.extend(found.into_iter().filter(|it| !known.contains(it)));
         let clusters: BTreeSet<String> = before.keys().chain(after.keys()).cloned().collect();
         for cluster in &clusters {
             let present = before.remove(cluster).unwrap_or_default();
             let mut planned = after.remove(cluster).unwrap_or_default();
+            if versions == Versions::Staged && manifests(&present).eq(manifests(&planned)) {
+                continue;
+            }
             let is_given_up_now = |key: &ObjectKey, owner: &mut Owner| {
                 owner.is_given_up && present.get(key).is_some_and(|it| !it.is_given_up)
             };
@@ -114,6 +120,9 @@ impl Preview {
                 planned.extract_if(.., is_given_up_now).map(|(_, it)| it.origin).collect();
             let old = sides[0].expand(present, None).await;
             let new = sides[1].expand(planned, Some(&old)).await;
+            if versions == Versions::Staged {
+                self.obstacles.extend(generators(&new));
+            }
             self.add_cluster([old, new], given_up, &mut renderer).await;
         }
     }
@@ -212,6 +221,17 @@ impl Preview {
             }
         }
     }
+}
+
+fn manifests(owners: &BTreeMap<ObjectKey, Owner>) -> impl Iterator<Item = &Value> {
+    owners.values().map(|it| &it.manifest)
+}
+
+/// A generator builds the artifacts of a cluster only after that cluster has got the revision.
+fn generators(planned: &Expanded) -> impl Iterator<Item = (Origin, Obstacle)> {
+    let why = "not fully planned: the files of its ArtifactGenerator are not compared";
+    let all = planned.objects.iter().filter(|(key, _)| ARTIFACT_GENERATOR.matches(key));
+    all.map(|(_, (origin, _))| (origin.clone(), Obstacle::Waits(why.to_owned())))
 }
 
 /// The obstacle that the change causes, or that hides its effect.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kogge_api::{
-    flux::{HelmRelease, has_secrets},
+    flux::{Artifact, HelmRelease, has_secrets},
     kind::{CLUSTER, HELM_CHART},
 };
 use kogge_model::{ObjectKey, object};
@@ -21,7 +21,7 @@ use super::{
     side::{Expanded, Side, unfetched},
 };
 use crate::{
-    artifacts::sources::SourceFiles,
+    artifacts::sources::{SourceFiles, pinned},
     kustomization::Obstacle,
     release::{helm_chart, source_of},
     source,
@@ -37,6 +37,8 @@ struct Input {
     template: Template,
     /// The HelmChart, if the chart has one.
     chart: Option<Value>,
+    /// The version of that HelmChart that a staged rollout has chosen.
+    pinned: Option<(ObjectKey, Artifact)>,
     source: ObjectKey,
     /// The source as Git or the hub has it. Null if it is missing.
     source_object: Value,
@@ -202,8 +204,10 @@ fn input(
     let values = values::compose(&release, |it| readable(&it.kind, &it.name))?.values;
     let (source_object, (version, apis)) =
         (find(&source).unwrap_or_default(), capabilities(side, cluster));
-    let files =
-        SourceFiles::of(&hub.cache, &source).ok().filter(|_| source.kind != "HelmRepository");
+    let files = SourceFiles::for_reader(&hub.cache, &source, &release.metadata).ok();
+    let files = files.filter(|_| source.kind != "HelmRepository");
+    let pinned = pinned(&named, &release.metadata).filter(|_| HELM_CHART.matches(&named));
+    let digest = pinned.clone().or(files.map(|it| it.artifact)).map(|it| it.digest);
     let mut wanted = chart.as_ref().map(|it| it["spec"].clone()).unwrap_or_default();
     // Clusters share a render although each has its own instance of the source.
     wanted.as_object_mut().map(|it| [it.remove("sourceRef"), it.remove("interval")]);
@@ -211,11 +215,12 @@ fn input(
         [object::namespace(manifest), kogge_api::flux::Instance::plain_name(&release.metadata)],
         RENDERED.map(|it| &manifest["spec"][it]),
         [wanted, json!(values), source_object["spec"].clone()],
-        (files.map(|it| it.artifact.digest), &version, &apis),
+        (digest, &version, &apis),
     ]);
     let hash = canonical::hash(&canonical::bytes(&hash));
     let template = Template { release, chart: Vec::new(), values, version, apis };
-    Ok(Input { template, chart, source, source_object, is_whole, hash })
+    let pinned = pinned.map(|it| (named, it));
+    Ok(Input { template, chart, pinned, source, source_object, is_whole, hash })
 }
 
 /// The version of Kubernetes and the APIs that a cluster has reported.
@@ -233,10 +238,15 @@ fn capabilities(side: &Side, cluster: &str) -> (String, Vec<String>) {
 
 /// `is_public`: the HelmRepository is new or changed, so it gets no credentials.
 async fn archive(side: &Side, input: &Input, is_public: bool) -> Result<Vec<u8>, String> {
+    if let Some((chart, artifact)) = input.pinned.as_ref().filter(|_| !is_public) {
+        return side.stored_charts.archive(chart, artifact).await;
+    }
     if let Some(chart) = input.chart.clone() {
         return side.charts.preview(chart, is_public.then(|| input.source_object.clone())).await;
     }
-    let files = SourceFiles::of(&side.hub.cache, &input.source).map_err(|it| it.to_string())?;
+    let reader = &input.template.release.metadata;
+    let files = SourceFiles::for_reader(&side.hub.cache, &input.source, reader);
+    let files = files.map_err(|it| it.to_string())?;
     let git = side.git.clone();
     let packed = tokio::task::spawn_blocking(move || files.archive(&git)).await;
     packed.map_err(|it| it.to_string())?.map_err(|it| it.to_string())

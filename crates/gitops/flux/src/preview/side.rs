@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use kogge_api::{
     Kind,
-    flux::{Instance, Kustomization, has_secrets},
+    flux::{INSTANCE_STAGE, Instance, Kustomization, has_secrets},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, object};
@@ -15,7 +15,7 @@ use super::{Objects, Origin};
 use crate::{
     artifacts::git::Git,
     charts::Charts,
-    context::Shared,
+    context::{Shared, Versions},
     instances::{Parents, is_parent},
     kustomization::{KustomizationController, Obstacle},
     source,
@@ -27,6 +27,8 @@ pub(super) struct Side {
     pub hub: Shared,
     pub git: Git,
     pub charts: Charts,
+    /// Reads the archives that the hub has stored.
+    pub stored_charts: Charts,
     kustomizations: KustomizationController,
 }
 
@@ -69,11 +71,12 @@ impl Side {
     pub fn new(hub: Shared, git: Git, scratch: &Path) -> Self {
         let charts = Charts::new(hub.clone(), git.clone(), scratch.to_owned());
         let kustomizations = KustomizationController::new(hub.clone(), git.clone());
-        Self { hub, git, charts, kustomizations }
+        let stored_charts = Charts::new(hub.clone(), git.clone(), git.charts.clone());
+        Self { hub, git, charts, stored_charts, kustomizations }
     }
 
     /// Also returns the parents whose instances wait.
-    pub fn roots(&self) -> (Roots, Vec<(Origin, Obstacle)>) {
+    pub fn roots(&self, versions: Versions) -> (Roots, Vec<(Origin, Obstacle)>) {
         let (mut roots, mut waiting) = (Roots::new(), Vec::new());
         for (kind, parent) in
             [KUSTOMIZATION, HELM_RELEASE].into_iter().flat_map(|it| self.parents(it))
@@ -84,7 +87,7 @@ impl Side {
                 root: key.clone(),
                 cluster: cluster.to_owned(),
             };
-            let previewed = Parents::new(self.hub.clone(), kind).preview(&parent);
+            let previewed = Parents::new(self.hub.clone(), kind).preview(&parent, versions);
             waiting.extend(previewed.held.map(|it| (origin(""), Obstacle::Waits(it))));
             for (cluster, manifest) in previewed.instances {
                 let failure = match &manifest {
@@ -181,7 +184,7 @@ fn add_result(all: &mut Expanded, writer: &ObjectKey, objects: Vec<Value>) -> Ve
     let (origin, writers) =
         (origin.clone(), [writers.as_slice(), std::slice::from_ref(writer)].concat());
     let mut new = Vec::new();
-    for manifest in objects {
+    for mut manifest in objects {
         let key = ObjectKey::of(&manifest);
         let is_owner = KUSTOMIZATION.matches(&key) || HELM_RELEASE.matches(&key);
         if let Some(instance) = Instance::of(&manifest).filter(|_| is_owner)
@@ -201,6 +204,9 @@ fn add_result(all: &mut Expanded, writer: &ObjectKey, objects: Vec<Value>) -> Ve
             );
             new.push(key.clone());
         }
+        // Each revision of a rollout changes this annotation.
+        let annotations = manifest.pointer_mut("/metadata/annotations");
+        annotations.and_then(Value::as_object_mut).map(|it| it.remove(INSTANCE_STAGE));
         all.objects.insert(key, (origin.clone(), manifest));
     }
     new

@@ -86,6 +86,8 @@ spec:
         "ks/site",
         "1 of 2 clusters; member2: StagedRollout site waits for an approval",
     );
+    let status = hub.kogge(format!("rollout status site -n {HOME}")).out;
+    assert!(status.contains("its ArtifactGenerator are not compared"), "{status}");
     approve(fleet, "site");
     assert_eq!(versions(), ["two", "two"]);
 
@@ -140,6 +142,8 @@ fn chart_and_overrides_wait_for_their_stage(fleet: &Instances) {
     apply(hub, &value_override("dns", ("greeting", "staged"), ""));
     reaches(fleet, "dns", "WaitingForApproval");
     assert_eq!(greetings(), ["staged", &before]);
+    let status = hub.kogge(format!("rollout status dns -n {HOME}")).out;
+    assert!(status.contains(&format!(r#"data.greeting: "{before}" -> "staged""#)), "{status}");
 }
 
 fn failed_values_stay_on_the_first_cluster(fleet: &Instances) {

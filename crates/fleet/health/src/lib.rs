@@ -141,12 +141,12 @@ impl FleetRules {
     }
 
     /// The YAML in the ConfigMap, as agents get it.
-    pub fn text(config_map: &Value) -> &str {
-        config_map["data"][KEY].as_str().unwrap_or_default()
+    pub fn yaml(config_map: &Value) -> &str {
+        object::text(&config_map["data"], KEY)
     }
 
-    /// Reads the result of [`Self::text`]. The hub has reported a faulty one.
-    pub fn of_text(text: &str) -> Self {
+    /// Reads the result of [`Self::yaml`]. The hub has reported a faulty one.
+    pub fn of_yaml(text: &str) -> Self {
         Self::read(&serde_json::json!({"data": {KEY: text}}), false).unwrap_or_default()
     }
 
@@ -159,7 +159,7 @@ impl FleetRules {
         if config_map["binaryData"].as_object().is_some_and(|it| !it.is_empty()) {
             return Err(format!("binaryData: the rules belong in data.{KEY}"));
         }
-        let text = Self::text(config_map);
+        let text = Self::yaml(config_map);
         let entries = match read_yaml(text).map_err(|why| format!("data.{KEY}: {why}"))? {
             Value::Null => Vec::new(),
             Value::Array(all) if all.len() <= MAX_EXPRESSIONS => all,

@@ -89,25 +89,6 @@ pub fn rate(found: Health, live: &Value, fault: Option<&Fault>) -> (LiveHealth, 
     (own.max(of_pods), found.message)
 }
 
-/// The ready and the desired pods of a workload that keeps running. Without a spec, the status
-/// gives both.
-pub fn pods(workload: &Value) -> Option<(u32, u32)> {
-    let count = |path| u32::try_from(object::count(workload, path)).unwrap_or(0);
-    match (object::group(workload), text(workload, "/kind")) {
-        ("apps", "DaemonSet") => {
-            Some((count("/status/numberReady"), count("/status/desiredNumberScheduled")))
-        }
-        ("apps", "Deployment" | "StatefulSet" | "ReplicaSet") => {
-            let desired = match object::number(workload, "/spec/replicas") {
-                Some(_) => count("/spec/replicas"),
-                None => count("/status/replicas").max(count("/status/unavailableReplicas")),
-            };
-            Some((count("/status/readyReplicas"), desired))
-        }
-        _ => None,
-    }
-}
-
 /// The images of a workload's containers. Empty for other objects.
 pub fn images(workload: &Value) -> Vec<String> {
     let containers = items(object::pod_template(workload), "/spec/containers");

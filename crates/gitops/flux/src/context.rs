@@ -15,11 +15,11 @@ use kogge_model::ObjectKey;
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
 use kogge_sync::{
     gate::{Standing, Wait},
-    live::Watchlist,
+    live::{LiveReport, Watchlist},
 };
 use serde_json::Value;
 
-use crate::{clients::Clients, creations::Creations, kinds, live::Sight, tenancy::Tenants};
+use crate::{clients::Clients, creations::Creations, kinds, tenancy::Tenants};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -35,12 +35,20 @@ pub struct Staged {
     pub wait: Option<Wait>,
 }
 
+/// The hub's knowledge of an instance's objects.
+pub enum Sight {
+    Report(Arc<LiveReport>),
+    NoReport,
+    OldAgent,
+    ClusterNotReady,
+}
+
 /// The versions of parents and of their sources that a plan renders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Versions {
-    /// Those on the hub, which all clusters get in the end.
+    /// The versions on the hub, which all clusters get in the end.
     Newest,
-    /// Those that a staged rollout gives each cluster now.
+    /// The versions that a staged rollout gives each cluster now.
     Staged,
 }
 

@@ -18,6 +18,7 @@ mod generator;
 mod instances;
 pub mod kinds;
 mod kustomization;
+mod lineage;
 mod live;
 mod notification;
 mod place;
@@ -36,11 +37,11 @@ use kogge_engine::controllers::Starter;
 
 pub use self::{
     artifacts::git::Git,
-    context::{Context, Copies, Fleet, Staged, Versions},
+    context::{Context, Copies, Fleet, Sight, Staged, Versions},
     generator::GeneratorController,
     instances::{for_cluster, stages},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
-    live::{LiveController, Sight},
+    live::LiveController,
     notification::Webhooks,
     rules::ignore::IgnoreRules,
     source::{

@@ -1,8 +1,10 @@
 //! Parses the query of a request and the DeleteOptions of its body.
 
+use http::HeaderMap;
+use kogge_model::well_known::CLUSTER_LABEL;
 use serde::Deserialize;
 
-use crate::status::Failure;
+use crate::{request::RequestInfo, status::Failure};
 
 /// The handling of unknown and duplicate fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -100,6 +102,24 @@ impl Options {
             _ => {}
         }
         Ok(())
+    }
+}
+
+impl RequestInfo {
+    /// Adds the attributes that headers and the query give.
+    pub(crate) fn with_options(mut self, headers: &HeaderMap, query: &str) -> Self {
+        let header =
+            |name: &str| headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        header("kubectl-command").clone_into(&mut self.command);
+        self.is_apply = header("content-type").starts_with("application/apply-patch");
+        self.is_table =
+            header("accept").split(',').next().is_some_and(|it| it.contains("as=Table"));
+        let mut selectors = pairs(query).filter(|it| it.0 == "labelSelector");
+        self.selects_cluster = selectors.any(|(_, text)| {
+            let mut words = text.split([',', '=', ' ', '(', ')']);
+            words.any(|it| it.trim_end_matches('!') == CLUSTER_LABEL)
+        });
+        self
     }
 }
 

@@ -1,10 +1,8 @@
 //! Parses method and path of a request. Query and body are parsed later.
 
-use http::{HeaderMap, Method};
-use kogge_model::well_known::{CERTIFICATES_GROUP, CLUSTER_LABEL, RBAC_GROUP};
+use http::Method;
+use kogge_model::well_known::{CERTIFICATES_GROUP, RBAC_GROUP};
 use percent_encoding::percent_decode_str;
-
-use crate::options::pairs;
 
 /// The groups whose names may have characters that clients escape, such as `:` or a space.
 const FREE_NAMES: [&str; 2] = [RBAC_GROUP, CERTIFICATES_GROUP];
@@ -75,22 +73,6 @@ impl RequestInfo {
         }
         verb(method, info.name.is_some(), watch).clone_into(&mut info.verb);
         info
-    }
-
-    /// Adds the attributes that headers and the query give.
-    pub(crate) fn with_options(mut self, headers: &HeaderMap, query: &str) -> Self {
-        let header =
-            |name: &str| headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
-        header("kubectl-command").clone_into(&mut self.command);
-        self.is_apply = header("content-type").starts_with("application/apply-patch");
-        self.is_table =
-            header("accept").split(',').next().is_some_and(|it| it.contains("as=Table"));
-        let mut selectors = pairs(query).filter(|it| it.0 == "labelSelector");
-        self.selects_cluster = selectors.any(|(_, text)| {
-            let mut words = text.split([',', '=', ' ', '(', ')']);
-            words.any(|it| it.trim_end_matches('!') == CLUSTER_LABEL)
-        });
-        self
     }
 
     fn set(&mut self, resource: &str, name: Option<&&str>, sub: &[&str], namespace: Option<&&str>) {

@@ -5,7 +5,7 @@ use kogge_api::flux::{LiveHealth, LiveObject};
 use kogge_health::{FleetRules, KindChecks, UNJUDGED, evaluate};
 use kogge_model::{ObjectKey, object, text::cut};
 use kogge_sync::{
-    fault::Fault,
+    fault::{self, Fault},
     health::State,
     inventory::Id,
     live::{self, Watchlist},
@@ -27,7 +27,7 @@ impl Rules {
     pub fn compile(list: &Watchlist) -> Self {
         Self {
             own: KindChecks::compile(&list.rules).unwrap_or_default(),
-            fleet: FleetRules::of_text(&list.fleet_rules),
+            fleet: FleetRules::of_yaml(&list.fleet_rules),
         }
     }
 
@@ -53,7 +53,7 @@ impl Rules {
             // Many custom kinds are only settings, and never get a status.
             None => (LiveHealth::Healthy, String::new()),
         };
-        let (ready, replicas) = live::pods(live).unzip();
+        let (ready, replicas) = fault::pods(live).unzip();
         LiveObject { ready, replicas, images: live::images(live), ..entry(&key, health, &message) }
     }
 }

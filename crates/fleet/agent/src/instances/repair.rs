@@ -198,7 +198,7 @@ impl Sets {
     }
 
     async fn check_due(&mut self, config: &Config) {
-        let mut has_made_room = false;
+        let mut has_restored_basis = false;
         for (secret, objects) in &mut self.0 {
             let now = Instant::now();
             let is_due = |tracked: &Tracked| tracked.due.is_some_and(|it| it <= now);
@@ -210,7 +210,7 @@ impl Sets {
                 match &stored {
                     Ok(Some(set)) => match set.restore(&config.client, key).await {
                         Ok(repaired) => {
-                            has_made_room |=
+                            has_restored_basis |=
                                 repaired.is_some() && (key.is_namespace() || key.is_definition());
                             tracked.record_success(config, key, repaired);
                         }
@@ -226,7 +226,7 @@ impl Sets {
         // The objects of a Namespace or a definition have waited for it.
         let failed =
             self.0.values_mut().flat_map(BTreeMap::values_mut).filter(|it| it.failures > 0);
-        for tracked in failed.filter(|_| has_made_room) {
+        for tracked in failed.filter(|_| has_restored_basis) {
             (tracked.due, tracked.failures) = (Some(Instant::now() + GATHER), 0);
         }
     }

@@ -1,7 +1,7 @@
 //! One watch for each kind that instances have, and the newest version of each object.
 //!
-//! A kind without a status is watched by its metadata. Of the others, only the fields that rules read
-//! stay in memory, as JSON.
+//! A kind without a status is watched by its metadata. For other kinds, only the fields that rules
+//! read stay in memory, as JSON.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

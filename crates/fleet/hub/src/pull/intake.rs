@@ -287,9 +287,9 @@ fn shorten_health(mut report: LiveReport) -> LiveReport {
     report.objects.sort_by_key(|it| std::cmp::Reverse(it.health));
     let mut bytes = 0;
     report.objects.truncate(live::MAX_LISTED);
-    report.objects.retain_mut(|it| {
-        it.images.truncate(MAX_IMAGES);
-        for text in it.images.iter_mut().chain([&mut it.id, &mut it.message]) {
+    report.objects.retain_mut(|found| {
+        found.images.truncate(MAX_IMAGES);
+        for text in found.images.iter_mut().chain([&mut found.id, &mut found.message]) {
             *text = message(printable(text));
             bytes += text.len();
         }

@@ -7,7 +7,24 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use kogge_model::object::{self, count};
 use serde_json::Value;
 
-use crate::live::pods;
+/// The ready and the desired pods of a workload that keeps running. Without a spec, the status
+/// gives both.
+pub fn pods(workload: &Value) -> Option<(u32, u32)> {
+    let number = |path| u32::try_from(count(workload, path)).unwrap_or(0);
+    match (object::group(workload), object::text(workload, "/kind")) {
+        ("apps", "DaemonSet") => {
+            Some((number("/status/numberReady"), number("/status/desiredNumberScheduled")))
+        }
+        ("apps", "Deployment" | "StatefulSet" | "ReplicaSet") => {
+            let desired = match object::number(workload, "/spec/replicas") {
+                Some(_) => number("/spec/replicas"),
+                None => number("/status/replicas").max(number("/status/unavailableReplicas")),
+            };
+            Some((number("/status/readyReplicas"), desired))
+        }
+        _ => None,
+    }
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Availability {

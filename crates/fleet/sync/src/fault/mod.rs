@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::{
-    availability::Availability,
+    availability::{Availability, pods},
     container::Container,
     sign::{Cause, Sign},
     symptom::{Kind, PROVISION, SETTLE, START, Symptom, has_ended, symptoms},

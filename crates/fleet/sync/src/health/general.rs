@@ -45,7 +45,7 @@ const UNSETTLED: [&str; 10] = [
 /// The last words of conditions that are false if a part of the object has a fault. `Available` is
 /// not one of them, because `UpgradeAvailable=False` is good news.
 const GOOD_ENDINGS: [&str; 7] =
-    ["Healthy", "Ready", "Reconciled", "Succeeded", "Success", "Synced", "Synchronized"];
+    ["Healthy", condition::READY, "Reconciled", "Succeeded", "Success", "Synced", "Synchronized"];
 
 /// The last words of conditions that are true if a part of the object has a fault.
 const BAD_ENDINGS: [&str; 5] = ["Degraded", "Error", "Failed", "Failure", "Unhealthy"];

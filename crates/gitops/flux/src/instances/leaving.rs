@@ -3,22 +3,18 @@
 use std::collections::BTreeSet;
 
 use kogge_api::{
-    flux::{INSTANCE_OF, Instance},
+    flux::Instance,
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
-use kogge_model::{
-    ObjectKey, object,
-    well_known::{
-        HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
-    },
-};
+use kogge_model::{ObjectKey, object};
 use kogge_placement::instances::selects;
 use serde_json::Value;
 
-use crate::{context::Context, place::Place};
-
-/// The longest chain of instances that have written each other. It also ends a circle.
-const MAX_DEPTH: usize = 10;
+use crate::{
+    context::Context,
+    lineage::{MAX_DEPTH, parent_of, writer, writers},
+    place::Place,
+};
 
 /// Whether an owner is deleted, or will be: its parent is deleted or has given up its cluster, or
 /// the same holds for the instance that has written it.
@@ -51,34 +47,9 @@ pub(crate) fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
     entries.map(|it| object::text(it, "/id").to_owned()).collect()
 }
 
-/// The parent of an instance that a policy has made.
-pub(crate) fn parent_of(instance: &Value) -> Option<ObjectKey> {
-    let name = object::annotation(instance, INSTANCE_OF)?.to_owned();
-    Some(ObjectKey { name, ..ObjectKey::of(instance) })
-}
-
 /// The first of the instances that have written this one. `None` for an instance of a parent.
 pub(super) fn root(hub: &Context, instance: &Value) -> Option<ObjectKey> {
     writers(hub, instance).last()
-}
-
-/// The instance that has written this one, then the one that has written that, and so on.
-pub(crate) fn writers<'a>(
-    hub: &'a Context,
-    instance: &Value,
-) -> impl Iterator<Item = ObjectKey> + use<'a> {
-    std::iter::successors(writer(instance), |it| writer(&hub.cache.value(it)?)).take(MAX_DEPTH)
-}
-
-/// The instance whose result has this one.
-fn writer(instance: &Value) -> Option<ObjectKey> {
-    let cluster = Instance::of(instance)?.cluster;
-    let label = |name| object::label(instance, name);
-    if let Some(name) = label(KUSTOMIZATION_NAME) {
-        let name = Instance::name_on_hub(name, cluster);
-        return Some(KUSTOMIZATION.key(label(KUSTOMIZATION_NAMESPACE)?, &name));
-    }
-    Some(HELM_RELEASE.key(label(HELM_RELEASE_NAMESPACE)?, label(HELM_RELEASE_NAME)?))
 }
 
 /// Whether the parent of an instance is deleted, or has given up its cluster.

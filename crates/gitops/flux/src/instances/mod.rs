@@ -22,8 +22,7 @@ mod undo;
 mod write;
 
 use kogge_api::{
-    condition,
-    flux::{INSTANCES, Instance},
+    flux::INSTANCES,
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, object};
@@ -35,16 +34,12 @@ pub(crate) use self::{
     departed::DepartedController,
     parent::Parents,
 };
+pub(crate) use crate::lineage::{has_instances, key_on};
 use crate::{context::Context, destination::Place};
 
 /// Whether an object has instances, or is about to get them.
 pub(crate) fn is_parent(hub: &Context, object: &Value) -> bool {
     is_asked(hub, object) && !has_results(object)
-}
-
-/// Whether the hub has found that an object has instances. It then never runs for the fleet.
-pub(crate) fn has_instances(object: &Value) -> bool {
-    object::is_true(object, condition::INSTANCES)
 }
 
 /// Whether an object asks for instances, or a policy does.
@@ -61,8 +56,4 @@ fn is_asked(hub: &Context, object: &Value) -> bool {
 fn has_results(object: &Value) -> bool {
     !object::items(object, "/status/inventory/entries").is_empty()
         || !object::text(object, "/status/storageNamespace").is_empty()
-}
-
-pub(crate) fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
-    ObjectKey { name: Instance::name_on_hub(&plain.name, cluster), ..plain.clone() }
 }

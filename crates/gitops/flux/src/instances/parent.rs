@@ -150,7 +150,7 @@ impl Parents {
         for cluster in &plan.removed {
             delete(&self.hub, &key_on(cluster, key), false).await?;
             let message = format!("deleted the instance of cluster {cluster}");
-            self.hub.events.record(Event::about(parent, false, "Pruned", message));
+            self.hub.events.record(Event::about(parent, false, condition::PRUNED, message));
         }
         if object::annotation(parent, APPROVE_DELETIONS).is_some() {
             self.merge(key, &json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}}))

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use kogge_api::{
     Condition, ConditionStatus, ObjectMeta, condition,
-    flux::{Artifact, INSTANCE_OF, INSTANCES, Instance, InstanceStage, LiveHealth, with_cause},
+    flux::{Artifact, INSTANCES, Instance, InstanceStage, LiveHealth, with_cause},
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
     reason, set_condition,
 };
@@ -26,6 +26,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{has_instances, key_on};
+pub use crate::lineage::instances;
 use crate::{
     artifacts::sources::artifact_changed,
     context::Fleet,
@@ -72,12 +73,6 @@ pub fn content(parent: &Value) -> Value {
         content["metadata"][field] = all.into();
     }
     content
-}
-
-/// The instances of a parent, without those in their results.
-pub fn instances(cache: &Cache, parent: &ObjectKey) -> Vec<Value> {
-    let all = cache.with_prefix(&key_on("", parent), |_| true).into_iter().map(|it| it.value());
-    all.filter(|it| object::annotation(it, INSTANCE_OF) == Some(&parent.name)).collect()
 }
 
 /// The newest artifacts of the sources that the clusters of a parent share.

@@ -178,7 +178,7 @@ impl KustomizationController {
         plan.keep.sort();
         if !deleted.is_empty() {
             let names: Vec<String> = deleted.iter().map(ToString::to_string).collect();
-            events.push((false, "Pruned", format!("pruned {}", names.join(", "))));
+            events.push((false, PRUNED, format!("pruned {}", names.join(", "))));
         }
         if let Some(other) = &plan.waits_for {
             let message = format!(

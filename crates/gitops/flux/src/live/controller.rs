@@ -17,7 +17,7 @@ use kogge_model::{ObjectKey, locks, object};
 use serde_json::json;
 
 use super::{AFTER_START, watchlist, with_health};
-use crate::{context::Shared, instances::leaving};
+use crate::{context::Shared, lineage};
 
 /// The time until the hub looks again at an instance without a report. Its agent may be an old one.
 const WHILE_PENDING: Duration = Duration::from_secs(10);
@@ -57,7 +57,7 @@ impl Controller for LiveController {
         let now = last.value();
         let before = previous.as_ref().filter(|_| object.is_some()).map(Object::value);
         let has_new_health = before.is_none_or(|it| LiveHealth::of(&it) != LiveHealth::of(&now));
-        let above = leaving::parent_of(&now).or_else(|| leaving::writers(&self.0, &now).next());
+        let above = lineage::parent_of(&now).or_else(|| lineage::writers(&self.0, &now).next());
         above.filter(|_| has_new_health).into_iter().chain([key.clone()]).collect()
     }
 

@@ -28,11 +28,11 @@ use kogge_model::{ObjectKey, locks, object};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
+pub use self::controller::LiveController;
 pub(crate) use self::verdict::{Verdict, of_instance};
-pub use self::{controller::LiveController, verdict::Sight};
 use crate::{
-    context::{Context, Fleet},
-    instances::has_instances,
+    context::{Context, Fleet, Sight},
+    lineage::has_instances,
     place::Place,
 };
 

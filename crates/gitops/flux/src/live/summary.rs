@@ -13,10 +13,7 @@ use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::Verdict;
-use crate::{
-    context::Context,
-    instances::{leaving, stages},
-};
+use crate::{context::Context, lineage};
 
 const MOST_NAMED: usize = 5;
 
@@ -35,7 +32,7 @@ pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Ver
         .collect();
     if !keys.is_empty() {
         // In a circle of instances, each would keep the fault of the other for ever.
-        let writers: Vec<_> = leaving::writers(hub, instance).collect();
+        let writers: Vec<_> = lineage::writers(hub, instance).collect();
         keys.retain(|it| !writers.contains(it));
     }
     let children = keys.iter().filter_map(|it| hub.cache.value(it));
@@ -58,7 +55,7 @@ pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Ver
 
 /// A parent is as healthy as its worst instance. `None` without instances.
 pub(super) fn of_parent(hub: &Context, parent: &Value) -> Option<Verdict> {
-    let instances = stages::instances(&hub.cache, &ObjectKey::of(parent));
+    let instances = lineage::instances(&hub.cache, &ObjectKey::of(parent));
     // A suspended instance stays for the return of a cluster that has left.
     let clusters = hub.fleet.clusters();
     let mut all: Vec<_> = instances

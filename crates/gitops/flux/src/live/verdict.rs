@@ -1,7 +1,5 @@
 //! The health of one instance's own objects, from its agent's last report.
 
-use std::sync::Arc;
-
 use kogge_api::flux::{Instance, LiveHealth, LiveObject};
 use kogge_engine::cache::Cache;
 use kogge_model::{
@@ -9,21 +7,13 @@ use kogge_model::{
     object::{items, text},
     text::count,
 };
-use kogge_sync::{inventory::Id, live::LiveReport};
+use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::watchlist;
-use crate::context::Fleet;
+use crate::context::{Fleet, Sight};
 
 const PENDING: &str = "its agent has not reported the last change yet";
-
-/// The hub's knowledge of an instance's objects.
-pub enum Sight {
-    Report(Arc<LiveReport>),
-    NoReport,
-    OldAgent,
-    ClusterNotReady,
-}
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Verdict {

@@ -42,7 +42,7 @@ pub(super) fn of(cache: &Cache, instance: &Value) -> Watchlist {
         is_changing: is_changing(instance),
         rules: Vec::<HealthCheckExpr>::deserialize(&instance["spec"]["healthCheckExprs"])
             .unwrap_or_default(),
-        fleet_rules: config.as_ref().map_or("", FleetRules::text).into(),
+        fleet_rules: config.as_ref().map_or("", FleetRules::yaml).into(),
     };
     let results = RESULTS.map(|it| instance.pointer(it));
     let content = json!([list, results, object::uid(instance)]).to_string();

@@ -135,7 +135,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
         to.hub.events.record(Event::about(
             &subject.object,
             false,
-            "Pruned",
+            condition::PRUNED,
             format!("pruned {key}"),
         ));
     }

@@ -36,7 +36,7 @@ pub(crate) use self::{ending::ending, namesake::name_is_taken};
 use crate::{
     context::Context,
     instances::{approval, is_parent, leaving},
-    kinds,
+    kinds, lineage,
     place::Place,
     rules::ownership::named,
 };
@@ -49,7 +49,7 @@ const LONGEST_PRUNE_WAIT: Duration = Duration::from_hours(1);
 
 /// Whether a deleted Kustomization or HelmRelease leaves its objects running.
 pub(crate) fn keeps_objects(hub: &Context, owner: &Value) -> bool {
-    let parent = leaving::parent_of(owner).and_then(|it| hub.cache.value(&it));
+    let parent = lineage::parent_of(owner).and_then(|it| hub.cache.value(&it));
     let parent = parent.filter(|it| !object::is_deleting(it));
     let created = |it: &Value| time(it, "/metadata/creationTimestamp");
     let has_new_parent = parent.as_ref().is_some_and(|it| created(it) > created(owner));

@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::{
     context::Context,
     instances::{is_parent, leaving},
+    lineage,
     place::Place,
 };
 
@@ -20,7 +21,7 @@ pub(crate) fn name_is_taken(child: &ObjectKey) -> String {
 pub(super) fn is_waiting(hub: &Context, owner: &Value) -> bool {
     let Some(instance) = Instance::of(owner) else { return false };
     let key = ObjectKey::of(owner);
-    if leaving::parent_of(owner).is_some() {
+    if lineage::parent_of(owner).is_some() {
         has_waiting_writer(hub, &key, instance.cluster)
     } else {
         let plain = ObjectKey { name: instance.name.to_owned(), ..key };

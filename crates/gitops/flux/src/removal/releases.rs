@@ -12,7 +12,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::ready_reason;
-use crate::{artifacts::sources::pinned, instances::leaving};
+use crate::{artifacts::sources::pinned, lineage};
 
 /// Whether a release is behind its spec, its parent or its chart, or is running Helm.
 pub(super) fn is_behind(cache: &Cache, stored: &Value) -> bool {
@@ -46,7 +46,7 @@ fn chart_of(release: &HelmRelease) -> Option<ObjectKey> {
 
 /// Whether the parent of an instance has written its last change.
 pub(crate) fn is_passed_on(cache: &Cache, instance: &Value) -> bool {
-    let parent = leaving::parent_of(instance).and_then(|it| cache.value(&it));
+    let parent = lineage::parent_of(instance).and_then(|it| cache.value(&it));
     parent.is_none_or(|it| it["metadata"]["generation"] == it["status"]["observedGeneration"])
 }
 

@@ -20,9 +20,9 @@ pub(super) async fn read(
     wanted: Wanted<'_>,
 ) -> Result<Vec<Value>, Error> {
     let listed = visible(client, resource, wanted.namespace, CLUSTER_LABEL).await?;
-    let is_wanted = |it: &&Value| {
-        let cluster = object::label(it, CLUSTER_LABEL).unwrap_or_default();
-        [wanted.name, &Instance::name_on_hub(wanted.name, cluster)].contains(&object::name(it))
+    let is_wanted = |live: &&Value| {
+        let cluster = object::label(live, CLUSTER_LABEL).unwrap_or_default();
+        [wanted.name, &Instance::name_on_hub(wanted.name, cluster)].contains(&object::name(live))
     };
     let get =
         async |it: &Value| or_null(client.get(resource, wanted.namespace, object::name(it)).await);

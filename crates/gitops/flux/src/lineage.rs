@@ -1,0 +1,60 @@
+//! The links between a parent, its instances, and the instances that these write.
+
+use kogge_api::{
+    condition,
+    flux::{INSTANCE_OF, Instance},
+    kind::{HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_engine::cache::Cache;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{
+        HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+    },
+};
+use serde_json::Value;
+
+use crate::context::Context;
+
+/// The longest chain of instances that have written each other. It also ends a circle.
+pub(crate) const MAX_DEPTH: usize = 10;
+
+/// Whether the hub has found that an object has instances. It then never runs for the fleet.
+pub(crate) fn has_instances(object: &Value) -> bool {
+    object::is_true(object, condition::INSTANCES)
+}
+
+pub(crate) fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
+    ObjectKey { name: Instance::name_on_hub(&plain.name, cluster), ..plain.clone() }
+}
+
+/// The instances of a parent, without those in their results.
+pub fn instances(cache: &Cache, parent: &ObjectKey) -> Vec<Value> {
+    let all = cache.with_prefix(&key_on("", parent), |_| true).into_iter().map(|it| it.value());
+    all.filter(|it| object::annotation(it, INSTANCE_OF) == Some(&parent.name)).collect()
+}
+
+/// The parent of an instance that a policy has made.
+pub(crate) fn parent_of(instance: &Value) -> Option<ObjectKey> {
+    let name = object::annotation(instance, INSTANCE_OF)?.to_owned();
+    Some(ObjectKey { name, ..ObjectKey::of(instance) })
+}
+
+/// The instance that has written this one, then the one that has written that, and so on.
+pub(crate) fn writers<'a>(
+    hub: &'a Context,
+    instance: &Value,
+) -> impl Iterator<Item = ObjectKey> + use<'a> {
+    std::iter::successors(writer(instance), |it| writer(&hub.cache.value(it)?)).take(MAX_DEPTH)
+}
+
+/// The instance whose result has this one.
+pub(crate) fn writer(instance: &Value) -> Option<ObjectKey> {
+    let cluster = Instance::of(instance)?.cluster;
+    let label = |name| object::label(instance, name);
+    if let Some(name) = label(KUSTOMIZATION_NAME) {
+        let name = Instance::name_on_hub(name, cluster);
+        return Some(KUSTOMIZATION.key(label(KUSTOMIZATION_NAMESPACE)?, &name));
+    }
+    Some(HELM_RELEASE.key(label(HELM_RELEASE_NAMESPACE)?, label(HELM_RELEASE_NAME)?))
+}

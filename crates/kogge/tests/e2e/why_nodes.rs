@@ -35,7 +35,7 @@ fn why_explains_waiting_pods_and_nodes_that_stay_came_and_went() {
         Some(names.collect::<Vec<_>>()).filter(|it| 3 < it.len())
     });
     let purpose = "pods of ReplicaSet default/web-";
-    let texts = ["stays: more than 50 % of it is in use", "kubernetes-autoscaler", purpose];
+    let texts = ["stays: pods request more than 50 % of it", "kubernetes-autoscaler", purpose];
     let node = explained(hub, &nodes, &texts);
     let json = hub.kogge(format!("why {} -o json", node.replace('/', " "))).ok();
     let json: Value = serde_json::from_str(&json).unwrap();

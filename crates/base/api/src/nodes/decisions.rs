@@ -21,7 +21,7 @@ pub struct Decisions {
 #[serde(rename_all = "camelCase", default)]
 pub struct NodeDecision {
     pub reason: String,
-    /// Follows the name of a node: `stays: more than 50 % of it is in use`.
+    /// Follows the name of a node: `stays: pods request more than 50 % of it`.
     pub message: String,
     pub nodes: Vec<String>,
 }

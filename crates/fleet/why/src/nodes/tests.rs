@@ -49,17 +49,17 @@ fn gone(all: &[ClusterDecisions]) -> String {
 
 #[test]
 fn present_node_has_its_decision_and_its_arrival() {
-    let nodes = decided("Needed", "stays: more than 50 % of it is in use");
+    let nodes = decided("Needed", "stays: pods request more than 50 % of it");
     let all = [on("eu", &json!({"nodes": nodes, "changes": [added()]}))];
     insta::assert_snapshot!(present(&all), @r"
-    node/a.eu stays: more than 50 % of it is in use
+    node/a.eu stays: pods request more than 50 % of it
       cluster     eu
       autoscaler  nodes
       group       small
       added       10 min ago for 3 pods of ReplicaSet shop/web-5d9c7
     ");
     let want = json!({"object": "node/a.eu", "state": "Stays", "cluster": "eu", "reason": "Needed",
-        "summary": "stays: more than 50 % of it is in use", "autoscaler": "nodes", "group": "small",
+        "summary": "stays: pods request more than 50 % of it", "autoscaler": "nodes", "group": "small",
         "added": {"time": added()["time"], "message": added()["message"]}});
     assert_eq!(json!(explain_node(&name(), &node("a", "eu"), Some(&all))), want);
 }

@@ -70,7 +70,7 @@ pub(super) fn examine<'a>(
     let pods = || machine.pods.iter().map(|number| (*number, round.pod(*number)));
     let utilization = utilization(&machine.node.allocatable, pods().map(|it| &**it.1));
     require(machine.is_draining || utilization <= MAX_UTILIZATION, "Needed", || {
-        format!("more than {MAX_UTILIZATION} % of it is in use")
+        format!("pods request more than {MAX_UTILIZATION} % of it")
     })?;
     let reads_budgets =
         !is_rolling || !(machine.is_draining || machine.memory.unneeded_since.is_some());

@@ -114,7 +114,7 @@ fn utilization_of_a_gpu_node_is_that_of_its_gpus() {
     world.run_on("g-1", &model);
     world.run_on("g-2", &plain("web", 3000));
     world.run(1);
-    assert_eq!(world.why("g-1"), "stays: more than 50 % of it is in use");
+    assert_eq!(world.why("g-1"), "stays: pods request more than 50 % of it");
     assert!(world.why("g-2").starts_with("is unneeded"));
 }
 

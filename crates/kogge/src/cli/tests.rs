@@ -159,8 +159,7 @@ fn help_of_up() {
               Also apply a shop with several workloads and policies, and problems to find in the console
 
               Possible values:
-              - all:  The shop, a crashing workload, a waiting approval, a chart, and a cluster to
-                upgrade
+              - all:  The shop, staging and production, charts, and problems to find
               - shop: Only the shop, which is healthy
 
           --data-dir <DIR>

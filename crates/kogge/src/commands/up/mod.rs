@@ -47,7 +47,8 @@ use crate::{
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// The files that `up` creates in its data directory. `--fresh` deletes only these.
-const OWN: [&str; 6] = [demo::CHARTS, "hub", "members", "my-project", "kubeconfig", "sample"];
+const OWN: [&str; 7] =
+    [demo::CHARTS, demo::PAYMENTS, "hub", "members", "my-project", "kubeconfig", "sample"];
 
 /// Start a complete fleet on this machine, to try kogge
 ///

@@ -62,18 +62,31 @@ pub fn sample() -> [Step<'static>; 2] {
     ]
 }
 
-/// The steps after which the demo's rollout has a first revision.
-pub fn demo() -> [Step<'static>; 2] {
-    let step = |text, kind, condition| Step {
+/// The steps after which the demo runs, and those after which its rollouts have a first revision.
+pub fn demo() -> [[Step<'static>; 2]; 2] {
+    let search = |text, kind, condition| Step {
         text,
         kind,
         namespace: "search",
         names: vec!["search"],
         condition,
     };
+    let payments = |text, kind| Step {
+        text,
+        kind,
+        namespace: SYSTEM_NAMESPACE,
+        names: vec!["payments"],
+        condition: condition::READY,
+    };
     [
-        step("the demo runs", DEPLOYMENT, "Available"),
-        step("its rollout is set up", ROLLOUT, condition::READY),
+        [
+            search("the demo runs", DEPLOYMENT, "Available"),
+            payments("staging and production run", KUSTOMIZATION),
+        ],
+        [
+            search("the rollout of search is set up", ROLLOUT, condition::READY),
+            payments("the rollout of payments is set up", ROLLOUT),
+        ],
     ]
 }
 

@@ -1,4 +1,4 @@
-// The page of add-ons. The caller runs the fleet, in which `dns` works and `cni` fails on member2.
+// Add-ons among the applications. The caller runs the fleet, in which `dns` works and `cni` fails on member2.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -27,6 +27,7 @@ test("the filters select rows and columns", async () => {
 test("a cell leads to the instance, and on to its objects on the cluster", async () => {
   await page.goto("/ui/add-ons?q=flags");
   await page.click("td:last-child a");
+  await page.click(".on-clusters td:first-child a");
   await shows(page, "h2", "From Git to member2");
   await page.click(".leaves a");
   await page.waitForURL(/ConfigMap\/default\/flags\?on=member2/);

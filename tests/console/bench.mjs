@@ -123,7 +123,8 @@ const patch = await direct("member1");
 const first = async (words) =>
   JSON.parse(await fleet.kubectl(`--context member1 get ${words} -ojson`)).items[0];
 const [pod, node] = [await first("pods -n shop -l app=service-0"), await first("nodes")];
-await timeToScreen("the image of a pod, in the matrix", "/ui/workloads", async (index) => {
+const SINGLE = "/ui/workloads?group=none";
+await timeToScreen("the image of a pod, in the matrix", SINGLE, async (index) => {
   const containers = [{ ...pod.spec.containers[0], image: `probe:v${index}x` }];
   await patch(`/api/v1/namespaces/shop/pods/${pod.metadata.name}`, { spec: { containers } });
   return `v${index}x`;

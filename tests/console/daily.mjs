@@ -16,6 +16,10 @@ async function follow(name) {
 
 async function act(name, text, picture) {
   await follow(name);
+  await confirm(text, picture);
+}
+
+async function confirm(text, picture) {
   await shows(page, ".confirm", text);
   await audit(page, picture);
   await page.click("main button.primary");
@@ -36,7 +40,8 @@ test("the menu leads to each problem of the demo", async () => {
     await shows(page, selector, text);
     await audit(page, section.toLowerCase());
   }
-  await act("Review", /search:2\.3\.0.*search:2\.4\.0/, "approve-stage");
+  await page.locator(".holds li", { hasText: "search" }).getByText("Review").click();
+  await confirm(/search:2\.3\.0.*search:2\.4\.0/, "approve-stage");
   await fleet.prints("get stagedrollout search -n search -ojsonpath={.status.phase}", "Complete");
   await follow("Resilience");
   await follow("region=eu");

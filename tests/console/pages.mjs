@@ -178,7 +178,7 @@ test("the nodes have the reasons of kogge why, and a report is marked as one", a
   await shows(page, ".notice", "This autoscaler only reports");
   await shows(page, ".charts", "It would save");
   await shows(page, "tr", /giant-.*no node is added/);
-  await shows(page, "tr", "stays: more than 50 % of it is in use");
+  await shows(page, "tr", "stays: pods request more than 50 % of it");
   await shows(page, "tr", /was added for .* default\/large-/);
   await audit(page, "nodes-decisions");
   await fleet.kubectl("delete clusterautoscaler trial");

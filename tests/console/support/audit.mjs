@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { workload } from "./browser.mjs";
 
 const web = workload("my-project", "web");
+const SAMPLE = "Kustomization.kustomize.toolkit.fluxcd.io/kogge-system/my-project";
 
 /** The name, the path and an expected text of each page, for `kogge up --demo=shop`. */
 export const PAGES = [
@@ -21,7 +22,8 @@ export const PAGES = [
   ["move", "/ui/actions/move/Deployment.apps/shop/checkout?to=member2&to=member3", "deleted"],
   ["git", "/ui/git", "A first version"],
   ["kustomization", "/ui/git/kogge-system/my-project", "created"],
-  ["add-ons", "/ui/add-ons", "No add-on is visible"],
+  ["applications-of-templates", "/ui/applications", "healthy on 3 of 3"],
+  ["application-of-templates", `/ui/applications/${SAMPLE}`, "ReplicaSet"],
   ["policies", "/ui/policies", "eu-only"],
   ["browse", "/ui/browse?on=member2&kind=deployments.apps", "storefront"],
   ["cluster", "/ui/clusters/member1", "vouch for it"],

@@ -166,6 +166,15 @@ impl RolloutStatus {
         self.stages.iter().take_while(|it| it.revision == self.revision).count()
     }
 
+    /// The index of the stage to which the phase applies. `None` if it applies to all.
+    pub fn current_stage(&self) -> Option<usize> {
+        match self.phase {
+            Phase::Complete | Phase::Undone => None,
+            Phase::WaitingForApproval => Some(self.reached()),
+            _ => Some(self.reached().saturating_sub(1)),
+        }
+    }
+
     /// The revision of a stage. A stage that was just added has the stable one.
     pub fn revision_of(&self, stage: &str) -> u32 {
         let found = self.stages.iter().find(|it| it.name == stage);

@@ -263,12 +263,7 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
 }
 
 fn state(status: &RolloutStatus, stage: usize) -> String {
-    let current = match status.phase {
-        Phase::Complete | Phase::Undone => stage,
-        Phase::WaitingForApproval => status.reached(),
-        _ => status.reached().saturating_sub(1),
-    };
-    match stage.cmp(&current) {
+    match stage.cmp(&status.current_stage().unwrap_or(stage)) {
         std::cmp::Ordering::Less => "Passed".to_owned(),
         std::cmp::Ordering::Equal => format!("{:?}", status.phase),
         std::cmp::Ordering::Greater => "Pending".to_owned(),

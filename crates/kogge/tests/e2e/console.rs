@@ -31,6 +31,11 @@ fn page_of_backups_has_the_text_of_its_command_and_commands_that_work() {
 }
 
 #[test]
+fn application_has_one_page_from_its_commit_to_its_pods() {
+    kogge_testkit::browser::run("applications.mjs", None);
+}
+
+#[test]
 fn demo_has_problems_to_find_and_buttons_for_a_working_day() {
     kogge_testkit::browser::run("daily.mjs", None);
 }

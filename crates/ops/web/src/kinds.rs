@@ -32,6 +32,11 @@ pub fn is_git(key: &ObjectKey) -> bool {
     [KUSTOMIZATION, GIT_REPOSITORY, OCI_REPOSITORY].iter().any(|it| it.matches(key))
 }
 
+/// Whether the object applies other objects, and so is an application.
+pub fn is_owner(key: &ObjectKey) -> bool {
+    KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key)
+}
+
 /// Whether the object can be synced and suspended.
 pub fn is_synced(key: &ObjectKey) -> bool {
     is_git(key) || HELM_RELEASE.matches(key)

@@ -4,7 +4,10 @@ use kogge_api::kind;
 use kogge_client::encode;
 use kogge_model::ObjectKey;
 
-use crate::problem::{Problem, Result};
+use crate::{
+    kinds,
+    problem::{Problem, Result},
+};
 
 /// Stands for the missing namespace of a cluster-scoped object. No namespace has this name.
 pub const NO_NAMESPACE: &str = "-";
@@ -73,9 +76,19 @@ pub fn to(key: &ObjectKey) -> String {
     }
 }
 
-/// Returns the page that offers the actions of an object.
-pub fn origin(key: &ObjectKey) -> String {
-    if key.group == kind::BACKUP.group { "/ui/backups".to_owned() } else { to(key) }
+/// Returns the page of a Kustomization or a HelmRelease with all its clusters, or that of a workload.
+pub fn application(key: &ObjectKey) -> String {
+    if kinds::is_owner(key) { format!("/ui/applications/{}", path(key)) } else { object(key) }
+}
+
+/// Returns the page that has offered an action: the application in the parameter `from`, or else
+/// that of the object.
+pub fn origin(key: &ObjectKey, params: &Params) -> String {
+    match params.get("from").split('/').collect::<Vec<_>>()[..] {
+        [kind, namespace, name] => application(&self::key(kind, namespace, name)),
+        _ if key.group == kind::BACKUP.group => "/ui/backups".to_owned(),
+        _ => to(key),
+    }
 }
 
 /// Returns the page that objects of all kinds have.
@@ -97,7 +110,7 @@ pub fn action(name: &str, key: &ObjectKey) -> String {
 }
 
 /// Returns `Deployment.apps/shop/web`.
-fn path(key: &ObjectKey) -> String {
+pub fn path(key: &ObjectKey) -> String {
     let kind = format!("{}.{}", key.kind, key.group);
     let namespace = if key.namespace.is_empty() { NO_NAMESPACE } else { &key.namespace };
     [kind.trim_end_matches('.'), namespace, &key.name].map(encode).join("/")

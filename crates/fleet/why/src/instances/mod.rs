@@ -1,6 +1,6 @@
 //! Explains a parent, an instance, or an object that instances have applied on their clusters.
 //!
-//! All states come from the status of the instances. `kogge why` and the console's page of add-ons
+//! All states come from the status of the instances. `kogge why` and the console's applications
 //! share them.
 
 mod objects;
@@ -210,6 +210,12 @@ pub fn summary(fault: Option<&Condition>, clusters: &[OnCluster]) -> (State, Str
             (worst, on(State::Unhealthy))
         }
         Some(ConditionStatus::False) => (worst.max(State::NotApplied), "is not ready".to_owned()),
+        Some(_)
+            if worst <= State::Applied
+                && fault.is_some_and(|it| reason::is_at_gate(&it.reason)) =>
+        {
+            (State::Pending, format!("{}, and a change waits", on(worst)))
+        }
         Some(_) if worst <= State::Applied => (State::Pending, "is being applied".to_owned()),
         _ => (worst, on(worst)),
     }

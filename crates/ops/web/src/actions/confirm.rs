@@ -113,7 +113,7 @@ impl Confirmation {
                 @if let Some(it) = draft { input type="hidden" name="yaml" value=(it.text); }
                 input type="hidden" name="preview" value=(hash(&self.preview.0));
                 button.primary disabled[self.plan.writes.is_empty()] { (label) }
-                a.button href=(link::origin(key)) { "Cancel" }
+                a.button href=(link::origin(key, &visit.params)) { "Cancel" }
             }
         };
         let body = html! {
@@ -171,6 +171,13 @@ async fn dry_run(visit: &Visit, plan: &mut Plan) -> Result<Markup> {
         });
     }
     Ok(html! {
-        @for it in parts { (it) }
+        @if plan.is_request {
+            details {
+                summary { "The request to the hub" }
+                @for it in parts { (it) }
+            }
+        } @else {
+            @for it in parts { (it) }
+        }
     })
 }

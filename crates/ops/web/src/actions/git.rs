@@ -116,6 +116,7 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
         warnings,
         effects: html! { (held) (effects) },
         forecast,
+        is_request: hold.subject == "stage",
         writes: vec![Write::merge(key, json!({"metadata": metadata}))],
         command: command!("kubectl annotate {} {}={}", key, annotation, value).into(),
         ..Plan::default()

@@ -1,7 +1,7 @@
 //! The writes that the console offers. Each has a page that shows its effect and asks to confirm.
 //!
 //! Reading order: this file (actions and their rights), `plan` (an action as data), `confirm` (its
-//! page and its execution). `scale`, `relocate`, `rollout`, `git`, `drain`, `edit` and `backup` create
+//! page and its execution). `scale`, `relocate`, `rollout`, `git`, `undo`, `drain`, `edit` and `backup` create
 //! the plans, the first two with `placement`.
 
 mod backup;
@@ -14,6 +14,7 @@ mod plan;
 mod relocate;
 mod rollout;
 mod scale;
+mod undo;
 
 use kogge_api::kind;
 use kogge_model::ObjectKey;
@@ -23,7 +24,7 @@ pub use self::confirm::{Submitted, page, submit};
 use self::plan::{Plan, Request};
 use crate::{
     data::{Rights, Visit},
-    kinds, link,
+    kinds,
     problem::Result,
 };
 
@@ -37,6 +38,7 @@ pub enum Action {
     Suspend,
     Resume,
     Approve,
+    Undo,
     Drain,
     Uncordon,
     BackUp,
@@ -45,7 +47,7 @@ pub enum Action {
 }
 
 impl Action {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Scale,
         Self::Restart,
         Self::RollBack,
@@ -54,6 +56,7 @@ impl Action {
         Self::Suspend,
         Self::Resume,
         Self::Approve,
+        Self::Undo,
         Self::Drain,
         Self::Uncordon,
         Self::BackUp,
@@ -83,6 +86,7 @@ impl Action {
             // A Job or a Pod would run again on its new cluster.
             Self::Move => kinds::is_workload(key) && !matches!(&*key.kind, "Job" | "Pod"),
             Self::Sync | Self::Suspend | Self::Resume => kinds::is_synced(key),
+            Self::Undo => kind::ROLLOUT.matches(key) || kind::CLUSTER_ROLLOUT.matches(key),
             Self::Drain | Self::Uncordon => kind::CLUSTER.matches(key),
             Self::BackUp => key.group == kind::BACKUP.group && key.kind == "BackupStorageLocation",
             Self::Restore => kind::BACKUP.matches(key),
@@ -141,6 +145,7 @@ impl Action {
             Self::Suspend => Ok(git::suspend(request, true)),
             Self::Resume => Ok(git::suspend(request, false)),
             Self::Approve => git::approve(request).await,
+            Self::Undo => undo::plan(request).await,
             Self::Drain => drain::drain(request).await,
             Self::Uncordon => drain::uncordon(request),
             Self::Edit => Ok(edit::plan(request)),
@@ -160,7 +165,7 @@ pub async fn buttons(visit: &Visit, key: &ObjectKey, actions: &[Action]) -> Resu
     }
     Ok(html! {
         @for it in allowed {
-            a.button href=(link::action(&it.name(), key)) { (it.label()) }
+            a.button href=(visit.action(&it.name(), key, "")) { (it.label()) }
         }
     })
 }

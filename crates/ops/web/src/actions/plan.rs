@@ -58,6 +58,8 @@ pub(super) struct Plan {
     /// Effects that keep changing by themselves. A confirmation holds even if they have changed.
     pub forecast: Markup,
     pub writes: Vec<Write>,
+    /// The writes only ask the hub for the effects, so the page folds them away.
+    pub is_request: bool,
     pub command: String,
 }
 

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeSet,
     future::pending,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -52,6 +52,8 @@ pub struct Visit {
     pub now: Timestamp,
     /// The session's token against forged requests. Each form that posts must contain it.
     pub form_token: String,
+    /// The application to which the actions of this page return.
+    pub application: OnceLock<ObjectKey>,
     changes: Mutex<Vec<BoxFuture<'static, ()>>>,
     /// The objects that the page has read with [`Visit::get`].
     objects: Mutex<Vec<Query>>,
@@ -65,6 +67,7 @@ impl Visit {
             params,
             now,
             form_token,
+            application: OnceLock::new(),
             changes: Mutex::default(),
             objects: Mutex::default(),
             omits_namespaces: AtomicBool::default(),
@@ -73,6 +76,13 @@ impl Visit {
 
     pub fn param(&self, name: &str) -> &str {
         self.params.get(name)
+    }
+
+    /// The link to an action. `hold` is the subject of an approval, or empty.
+    pub fn action(&self, name: &str, key: &ObjectKey, hold: &str) -> String {
+        let from = self.application.get().map(link::path).unwrap_or_default();
+        let query = link::query(&[("hold", hold), ("from", &from)]);
+        link::action(name, key) + query.trim_end_matches('?')
     }
 
     pub fn client(&self) -> &Client {

@@ -9,13 +9,16 @@ use kogge_why::instances;
 use maud::{Markup, html};
 use serde_json::Value;
 
-use super::holds;
+use super::{
+    commits::{self, Entry, link_on_cluster},
+    holds,
+};
 use crate::{
     actions::{self, Action},
     data::{Query, Row as _, Rows, Visit},
     kinds, link,
     problem::{Optional as _, Result},
-    rows::{Binding, Commit, GitObject, Hold, Tone, short_revision},
+    rows::{Binding, GitObject, Hold, Owner, Tone},
     text::{self, contains_all},
     ui::{
         Page, Paged, Section, form,
@@ -36,10 +39,10 @@ pub async fn list(visit: &Visit) -> Result<Page> {
     let holds: Vec<Hold> = kustomizations.iter().flat_map(|it| it.holds.clone()).collect();
     let mut latest: Vec<_> = kustomizations
         .iter()
-        .flat_map(|it| it.commits.iter().map(|commit| (&**it, commit)))
+        .flat_map(|owner| owner.commits.iter().map(|it| Entry::new(owner, it)))
         .collect();
-    latest.retain(|it| it.1.changes().next().is_some() || it.1.status.tone.is_problem());
-    latest.sort_by(|a, b| b.1.time.cmp(&a.1.time));
+    latest.retain(|it| it.commit.changes().next().is_some() || it.commit.status.tone.is_problem());
+    latest.sort_by(|a, b| b.commit.time.cmp(&a.commit.time));
     latest.truncate(5);
     let held = holds::card(visit, &holds).await?;
     let kustomizations = table(visit, "Kustomizations", "Path", &kustomizations).await?;
@@ -53,7 +56,7 @@ pub async fn list(visit: &Visit) -> Result<Page> {
         (kustomizations)
         (repositories)
         @if !generated.is_empty() { (artifacts) }
-        @if !latest.is_empty() { (card("Latest changes", "", commits(visit, &latest))) }
+        @if !latest.is_empty() { (card("Latest changes", "", commits::list(visit, &latest))) }
     };
     let lead = html! {
         "Kustomizations apply the objects of repositories to the hub"
@@ -137,6 +140,15 @@ pub async fn buttons(visit: &Visit, row: &GitObject) -> Result<Markup> {
     actions::buttons(visit, &row.key, offered).await
 }
 
+/// Empty for a source.
+pub fn application_button(object: &Value) -> Markup {
+    html! {
+        @if kinds::is_owner(&ObjectKey::of(object)) {
+            a.button href=(link::application(&Owner::of(object).application)) { "Application" }
+        }
+    }
+}
+
 pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     let object = visit.get(&kind::KUSTOMIZATION.key(namespace, name)).await?;
     let row = GitObject::of(&object);
@@ -149,7 +161,7 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     inventory.sort_by_key(|it| !kinds::is_workload(it));
     let objects = Paged::of(&visit.params, "objects", &inventory, 30);
     let leaves = leaves(visit, (&row, &object), objects.items).await?;
-    let history: Vec<_> = row.commits.iter().map(|commit| (&row, commit)).collect();
+    let history: Vec<_> = row.commits.iter().map(|it| Entry::new(&row, it)).collect();
     let body = html! {
         (held)
         @for failed in source.iter().chain([&row]).filter(|it| it.status.tone == Tone::Bad) {
@@ -158,13 +170,13 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
         @if instances::is_parent(&object) {
             (parts::notice(Tone::Idle, html! {
                 "It has an instance for each cluster. See "
-                a href={ (Section::ADD_ONS.path) (link::query(&[("q", name)])) } { "Add-ons" }
+                a href=(link::application(&row.key)) { "the application" }
                 "."
             }))
         } @else {
             @let title = format!("From Git to {}", row.cluster.as_deref().unwrap_or("the hub"));
             (card(&title, &objects, flow(source.as_ref(), &row, &leaves)))
-            (card("Commits", "", commits(visit, &history)))
+            (card("Commits", "", commits::list(visit, &history)))
         }
         (tables::conditions(visit, &object))
     };
@@ -181,6 +193,7 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
         },
         buttons: html! {
             (buttons)
+            (application_button(&object))
             a.button href=(link::tab(&row.key, "yaml")) { "YAML" }
         },
         ..Page::new(
@@ -192,16 +205,8 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     })
 }
 
-/// The link to an object that an instance has applied to its cluster. Flux's kinds stay on the hub.
-fn link_on_cluster(kustomization: &GitObject, key: &ObjectKey) -> Option<String> {
-    let cluster = kustomization.cluster.as_ref().filter(|it| {
-        !(key.group.ends_with(".fluxcd.io") && key.name.ends_with(&format!(".{it}")))
-    })?;
-    Some(link::on_cluster(key, cluster))
-}
-
-/// The objects of a Kustomization, each with its health on the clusters.
-async fn leaves(
+/// The objects of a Kustomization or a release, each with its health on the clusters.
+pub async fn leaves(
     visit: &Visit,
     (kustomization, stored): (&GitObject, &Value),
     objects: &[ObjectKey],
@@ -214,6 +219,10 @@ async fn leaves(
                 found.map(|it| instances::object_on("", &key.kind, Some(it), "").state.into()),
                 Some(link),
             )
+        } else if kinds::is_owner(key) {
+            let found = visit.get(key).await.optional()?;
+            let link = found.as_ref().map(|it| link::application(&Owner::of(it).application));
+            (found.map(|it| GitObject::of(&it).status), link)
         } else {
             let binding = Binding::find(visit, key).await.optional()?.flatten();
             (binding.map(|it| it.status()), visit.link_to(key).await)
@@ -246,65 +255,5 @@ fn flow(source: Option<&GitObject>, kustomization: &GitObject, leaves: &Markup) 
     match source {
         Some(source) => branch(source).with(applied).root(),
         None => applied.root(),
-    }
-}
-
-/// Each commit comes with the Kustomization that has applied it.
-fn commits(visit: &Visit, commits: &[(&GitObject, &Commit)]) -> Markup {
-    html! {
-        @if commits.is_empty() { (parts::empty("The hub has not recorded a commit yet.", "")) }
-        ol.commits {
-            @for (kustomization, it) in commits {
-                li.(it.status.tone.class()) {
-                    p {
-                        b { (it.subject) }
-                        " "
-                        (it.status)
-                    }
-                    p.facts {
-                        code { (short_revision(&it.revision)) }
-                        span { (it.author) }
-                        span { (kustomization.key.name) }
-                        span { (parts::age(&it.time, visit.now)) " ago" }
-                    }
-                    (changes(kustomization, it))
-                }
-            }
-        }
-    }
-}
-
-fn changes(kustomization: &GitObject, commit: &Commit) -> Markup {
-    html! {
-        ul.changes {
-            @for (verb, key, fields) in commit.changes() {
-                @let tone = match verb {
-                    "created" => Tone::Good,
-                    "deleted" => Tone::Bad,
-                    "held" => Tone::Warn,
-                    _ => Tone::Busy,
-                };
-                li {
-                    span.verb.(tone.class()) { (verb) }
-                    span.muted { (key.kind) }
-                    @if verb == "deleted" {
-                        (key.name)
-                    } @else if let Some(link) = link_on_cluster(kustomization, &key) {
-                        a href=(link) { (key.name) }
-                    } @else {
-                        (parts::object_link(&key))
-                    }
-                    @if !fields.is_empty() {
-                        code { (fields.replace(',', ", ")) }
-                    }
-                }
-            }
-            @if !commit.more.is_empty() {
-                li.muted { "and " (commit.more) " more" }
-            }
-            @if commit.changes().next().is_none() {
-                li.muted { "No object has changed." }
-            }
-        }
     }
 }

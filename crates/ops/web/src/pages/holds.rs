@@ -5,7 +5,6 @@ use maud::{Markup, html};
 use crate::{
     actions::Action,
     data::Visit,
-    link,
     problem::Result,
     rows::{Hold, Tone},
     ui::{Paged, parts},
@@ -15,8 +14,7 @@ use crate::{
 pub async fn card(visit: &Visit, holds: &[Hold]) -> Result<Markup> {
     let (page, mut rows) = (Paged::of(&visit.params, "holds", holds, 5), Vec::new());
     for it in page.items {
-        let link =
-            link::action(&Action::Approve.name(), &it.key) + &link::query(&[("hold", it.subject)]);
+        let link = visit.action(&Action::Approve.name(), &it.key, it.subject);
         let may_approve = Action::Approve.is_allowed(visit, &it.key).await?;
         rows.push(html! {
             li {

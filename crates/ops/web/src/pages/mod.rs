@@ -1,10 +1,11 @@
 //! A function for each URL. It reads through a [`Visit`] and returns a [`Page`].
 
-mod add_ons;
+mod applications;
 mod backups;
 mod browse;
 mod checks;
 mod cluster;
+mod commits;
 mod cost;
 mod decisions;
 mod fleet;
@@ -12,8 +13,10 @@ mod git;
 mod gossip;
 mod holds;
 mod lists;
+mod logs;
 mod nodes;
 mod object;
+mod pod_tree;
 mod resilience;
 mod search;
 mod upgrade;
@@ -38,7 +41,10 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
         ["workloads"] => workloads::page(visit).boxed(),
         ["git"] => git::list(visit).boxed(),
         ["git", namespace, name] => git::page(visit, namespace, name).boxed(),
-        ["add-ons"] => add_ons::page(visit).boxed(),
+        ["applications" | "add-ons"] => applications::list(visit).boxed(),
+        ["applications", kind, namespace, name] => {
+            applications::page(visit, link::key(kind, namespace, name)).boxed()
+        }
         ["releases"] => git::releases(visit).boxed(),
         ["rollouts"] => lists::rollouts(visit).boxed(),
         ["policies"] => lists::policies(visit).boxed(),
@@ -63,7 +69,7 @@ pub async fn render(visit: &Visit, path: &[&str]) -> Result<Page> {
     page.await
 }
 
-/// Returns the sections in which the user may see something, those for daily work first.
+/// Returns the sections in which the user may see something.
 pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
     let rights = visit.rights("").await?;
     let may_list = |resource| rights.allow("list", &resource, "");
@@ -80,7 +86,7 @@ pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
         (Section::ROLLOUTS, sees(visit, kind::ROLLOUT).await?),
         (Section::BROWSE, true),
         (Section::POLICIES, sees(visit, kind::POLICY).await?),
-        (Section::ADD_ONS, sees_git || sees_releases),
+        (Section::APPLICATIONS, sees_git || sees_releases),
         (Section::NODES, may_list(kind::AUTOSCALER.resource()) || may_list(Resource::nodes())),
         (Section::CHECKS, may_list(kind::CLUSTER.resource())),
         (Section::RESILIENCE, may_list(kind::CLUSTER.resource())),

@@ -165,7 +165,7 @@ fn cluster(counts: &ClusterNodeCounts, history: &History, seconds: &Range<i64>) 
         ("current", counts.current_node_count),
         ("up", counts.desired_scale_up_count),
         ("down", counts.desired_scale_down_count),
-        ("new", counts.new_node_count),
+        ("target", counts.new_node_count),
     ];
     let samples = history.clusters.get(name).map_or(&[][..], Vec::as_slice);
     let samples =

@@ -1,6 +1,6 @@
 //! Finds objects by name, on the hub and in the clusters. The dialog of Ctrl-K shows this page.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_model::{
     ObjectKey, Resource, command,
@@ -12,11 +12,11 @@ use maud::{Markup, html};
 use crate::{
     data::{
         Visit, api,
-        index::{self, Index, Name},
+        index::{self, Index, Name, Names},
     },
     kinds, link,
     problem::{Optional as _, Result},
-    rows::{Cluster, Tone},
+    rows::{Cluster, Tone, Workload},
     text::{contains_all, matches},
     ui::{Page, form, parts},
 };
@@ -107,7 +107,8 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
     }
     let (hub, clusters) =
         tokio::try_join!(index::of_hub(visit), index::of_clusters(visit, clusters, terms.kind))?;
-    let (results, has_more) = best(terms, kind.as_ref(), [&hub, &clusters]);
+    let of_instances = of_instances(visit).await?;
+    let (results, has_more) = best(terms, kind.as_ref(), [&hub, &of_instances, &clusters]);
     let nothing = match kind {
         None if !terms.kind.is_empty() => {
             "No object matches. The word before a slash must be a kind."
@@ -134,7 +135,7 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
         @if is_too_wide {
             footer {
                 p {
-                    "This covers the hub, pods and nodes. "
+                    "This covers the hub, workloads, pods and nodes. "
                     "For other objects of clusters, add a kind or a cluster: "
                     code { "cm/name" }
                     " or "
@@ -156,23 +157,40 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
     })
 }
 
+/// The workloads of instances count as objects of the hub, as templates do.
+async fn of_instances(visit: &Visit) -> Result<Index> {
+    let all = Workload::of_instances(visit, "", None).await?;
+    let names = |resource: Resource| {
+        let keys = all.iter().map(Workload::key).filter(|it| kinds::is(it, &resource));
+        let objects =
+            keys.map(|it| Name { namespace: it.namespace.clone(), name: it.name.clone() });
+        Names { objects: objects.collect(), resource }
+    };
+    let mut index = Index::default();
+    index.places.insert(String::new(), Ok(Arc::new(kinds::workloads().map(names).into())));
+    Ok(index)
+}
+
 /// Returns the first results, and whether there are more. `kind` is the hub's kind for the terms.
 fn best<'a>(
     terms: &Terms<'_>,
     kind: Option<&Resource>,
-    indexes: [&'a Index; 2],
+    indexes: [&'a Index; 3],
 ) -> (Results<'a>, bool) {
     let (mut results, mut has_more) = (Results::new(), false);
     for (place, lists) in indexes.iter().flat_map(|it| &it.places) {
-        let is_wanted = |it| terms.kind.is_empty() || !place.is_empty() || kind == Some(it);
+        let is_kind = |own: &Resource| {
+            kind.is_some_and(|it| (&it.group, &it.kind) == (&own.group, &own.kind))
+        };
+        let is_wanted = |it| terms.kind.is_empty() || !place.is_empty() || is_kind(it);
         for list in lists.iter().flat_map(|it| it.iter()).filter(|it| is_wanted(&it.resource)) {
             let Resource { kind, group, .. } = &list.resource;
             for it in &list.objects {
                 let Some(rank) = terms.rank(&list.resource, it, place) else { continue };
-                results
-                    .entry((rank, &it.name, &it.namespace, kind, group))
-                    .or_default()
-                    .push(place);
+                let places =
+                    results.entry((rank, &it.name, &it.namespace, kind, group)).or_default();
+                places.push(place);
+                places.dedup();
                 if MAX_RESULTS < results.len() {
                     results.pop_last();
                     has_more = true;

@@ -1,27 +1,25 @@
 //! The matrix of workloads and clusters.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use kogge_model::{Resource, command, text::count};
-use maud::{Markup, html};
+use maud::{Markup, Render, html};
 
 use crate::{
     data::{Query, Rows, Visit},
     link,
-    problem::{Problem, Result},
-    rows::{Pod, Share, Tone, Workload},
-    text::{self, contains_all, matches, natural},
+    problem::{Optional as _, Problem, Result},
+    rows::{Cluster, Pod, Share, Tone, Workload},
+    text::{self, contains_all, matches},
     ui::{
-        Page, Paged, Section, form,
+        Column, Columns, Page, Paged, Section, form,
         parts::{self, short_image},
     },
 };
 
 const ROWS: usize = 25;
-const COLUMNS: usize = 6;
+/// The running images come from pods, which a page lists for at most this many clusters.
+const MAX_CLUSTERS_WITH_PODS: usize = 30;
 
 const HEALTHS: [(&str, &str); 4] =
     [("", "Any health"), ("bad", "With problems"), ("busy", "In progress"), ("good", "Healthy")];
@@ -40,8 +38,10 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         workloads.iter().map(|it| it.key().namespace.clone()).collect();
     workloads.retain(|it| is_match(visit, it));
     let rows = Paged::of(&visit.params, "workloads", &workloads, ROWS);
-    let clusters = columns(rows.items, visit.param("cluster"));
-    let columns = Paged::of(&visit.params, "clusters", &clusters, COLUMNS);
+    let fleet = Cluster::all(visit).await.optional()?.unwrap_or_default();
+    let cells = rows.items.iter().flat_map(Workload::shares).map(|it| (it.cluster(), it.tone()));
+    let all_columns = Columns::of(visit, &fleet, cells);
+    let columns = all_columns.page(visit);
     let pods = pods(visit, scope, columns.items).await;
     let content = match (workloads.is_empty(), namespaces.is_empty()) {
         (false, _) => matrix(rows.items, columns.items, &pods),
@@ -52,7 +52,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let body = html! {
         section.card {
             header {
-                (filter(visit, &namespaces))
+                (filter(visit, &namespaces, &all_columns))
                 div { (columns) }
             }
             (content)
@@ -71,7 +71,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     Ok(Page { lead, ..Page::of_section(Section::WORKLOADS, command, body) })
 }
 
-fn filter(visit: &Visit, namespaces: &BTreeSet<String>) -> Markup {
+fn filter(visit: &Visit, namespaces: &BTreeSet<String>, columns: &Columns) -> Markup {
     let fields = html! {
         (form::text(visit, "q", "Name, kind or image"))
         input
@@ -89,6 +89,7 @@ fn filter(visit: &Visit, namespaces: &BTreeSet<String>) -> Markup {
         }
         (form::text(visit, "cluster", "Clusters, such as eu-*"))
         (form::select("health", "Health", visit.param("health"), &HEALTHS))
+        (columns.field(visit))
     };
     form::filter(visit, &[], fields)
 }
@@ -117,28 +118,17 @@ fn is_match(visit: &Visit, workload: &Workload) -> bool {
         )
 }
 
-/// Returns the clusters of these workloads, those with a problem first.
-fn columns<'a>(workloads: &'a [Workload], pattern: &str) -> Vec<&'a str> {
-    let mut ranks = BTreeMap::new();
-    for share in workloads.iter().flat_map(Workload::shares) {
-        let rank = ranks.entry(share.cluster()).or_insert(u8::MAX);
-        *rank = share.tone().rank().min(*rank);
-    }
-    let mut names: Vec<&str> = ranks.keys().copied().filter(|it| matches(pattern, it)).collect();
-    let all_fit = names.len() <= COLUMNS;
-    names.sort_by_cached_key(|it| (if all_fit { 0 } else { ranks[it] }, natural(it)));
-    names
-}
-
-async fn pods(visit: &Visit, namespace: &str, clusters: &[&str]) -> Rows<Pod> {
-    if clusters.is_empty() {
+async fn pods(visit: &Visit, namespace: &str, columns: &[Column]) -> Rows<Pod> {
+    let clusters: Vec<&str> =
+        columns.iter().flat_map(|it| &it.clusters).map(String::as_str).collect();
+    if !(1..=MAX_CLUSTERS_WITH_PODS).contains(&clusters.len()) {
         return Vec::new();
     }
-    let query = Query::all(Resource::pods()).namespace(namespace).clusters(clusters);
+    let query = Query::all(Resource::pods()).namespace(namespace).clusters(&clusters);
     visit.list_or_later(query).await.ok().flatten().unwrap_or_default()
 }
 
-fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Markup {
+fn matrix(workloads: &[Workload], columns: &[Column], pods: &[Arc<Pod>]) -> Markup {
     let rows = html! {
         @for it in workloads {
             @let pods: Vec<&Pod> = pods
@@ -156,10 +146,8 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
                         }
                     }
                 }
-                @for cluster in clusters {
-                    td.share {
-                        @if let Some(share) = it.on(cluster) { (cell(it, share, &pods)) }
-                    }
+                @for column in columns {
+                    td.share { (cell(it, column, &pods)) }
                 }
             }
         }
@@ -167,7 +155,7 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
     html! {
         div.matrix {
             (parts::table(
-                ["Workload", "Status", "Image"].iter().chain(clusters),
+                ["Workload", "Status", "Image"].map(Render::render).into_iter().chain(columns.iter().map(Render::render)),
                 rows,
             ))
         }
@@ -178,7 +166,7 @@ fn matrix(workloads: &[Workload], clusters: &[&str], pods: &[Arc<Pod>]) -> Marku
 pub fn name(workload: &Workload) -> Markup {
     let key = workload.key();
     html! {
-        a href=(workload.link(None)) { (key.name) }
+        a href=(workload.link("")) { (key.name) }
         small { (key.kind) " in " (key.namespace) }
     }
 }
@@ -210,10 +198,41 @@ fn distinction(image: &str, desired: &[String]) -> String {
     short.split_once(':').map_or(short.as_str(), |it| it.1).to_owned()
 }
 
-fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
+fn cell(workload: &Workload, column: &Column, pods: &[&Pod]) -> Markup {
+    let shares: Vec<&Share> = column.clusters.iter().filter_map(|it| workload.on(it)).collect();
+    let Some(worst) = shares.iter().max_by_key(|it| it.tone()) else { return Markup::default() };
+    let images: BTreeSet<_> = shares.iter().flat_map(|it| images(workload, it, pods)).collect();
+    let link = column.group.clone().unwrap_or_else(|| workload.link(worst.cluster()));
+    let title = format!("{}: {}", worst.cluster(), text::shorten(&worst.report.text(), 160));
+    let alike = shares.iter().filter(|it| it.state() == worst.state()).count();
+    html! {
+        a.(worst.tone().class()) href=(link) title=(title) {
+            span.status { (total(&shares).unwrap_or_else(|| worst.counts())) }
+            @if column.group.is_some() && worst.tone() != Tone::Good {
+                small { (worst.state()) " on " (alike) }
+            }
+            @for (is_desired, image) in images.into_iter().take(3) {
+                small.differs[!is_desired] title=(image) {
+                    (distinction(image, &workload.template.images))
+                }
+            }
+        }
+    }
+}
+
+/// The ready and the desired replicas of several clusters. A silent cluster has no ready ones.
+fn total(shares: &[&Share]) -> Option<String> {
+    let desired: i64 = shares.iter().map(|it| it.desired).sum::<Option<_>>()?;
+    let ready: i64 =
+        shares.iter().filter(|it| !it.is_unknown).filter_map(|it| it.report.ready).sum();
+    (shares.len() > 1).then(|| format!("{ready}/{desired}"))
+}
+
+/// The first image on a cluster and the other ones that differ, each with whether it is the desired one.
+fn images<'a>(workload: &Workload, share: &'a Share, pods: &[&'a Pod]) -> Vec<(bool, &'a String)> {
     let desired = &workload.template;
     let applied = share.images.iter().map(|it| (desired.images.contains(it), it));
-    let mut images: BTreeSet<_> =
+    let mut images: Vec<_> =
         applied.enumerate().filter(|(index, it)| *index == 0 || !it.0).map(|it| it.1).collect();
     for pod in pods.iter().filter(|it| it.cluster == share.cluster() && !it.has_ended) {
         // A cluster may inject containers, so they are compared by name.
@@ -225,13 +244,5 @@ fn cell(workload: &Workload, share: &Share, pods: &[&Pod]) -> Markup {
                 .extend(running.map(|it| (it.1 == wanted, it.1)).filter(|it| index == 0 || !it.0));
         }
     }
-    let link = workload.link(Some(share.cluster()));
-    html! {
-        a.(share.tone().class()) href=(link) title=(text::shorten(&share.report.text(), 160)) {
-            span.status { (share.counts()) }
-            @for (is_desired, image) in images.into_iter().take(3) {
-                small.differs[!is_desired] title=(image) { (distinction(image, &desired.images)) }
-            }
-        }
-    }
+    images
 }

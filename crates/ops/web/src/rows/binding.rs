@@ -51,6 +51,11 @@ pub struct Share {
 }
 
 impl Share {
+    pub fn of_instance(report: OnCluster, images: Vec<String>) -> Self {
+        let is_unknown = report.state == State::Unknown;
+        Self { desired: report.replicas, is_unknown, is_suspended: false, images, report }
+    }
+
     pub fn cluster(&self) -> &str {
         &self.report.name
     }

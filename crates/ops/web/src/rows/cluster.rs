@@ -19,6 +19,8 @@ pub struct Cluster {
     pub name: String,
     pub region: String,
     pub provider: String,
+    pub zones: Vec<String>,
+    pub labels: BTreeMap<String, String>,
     pub version: String,
     pub is_ready: bool,
     pub status: Status,
@@ -65,6 +67,28 @@ impl Cluster {
         Ok(all)
     }
 
+    /// The value of a label. `region` and `provider` are the fields of the spec, if these are set.
+    pub fn property(&self, name: &str) -> &str {
+        let field: &str = match name {
+            "region" => &self.region,
+            "provider" => &self.provider,
+            _ => "",
+        };
+        if field.is_empty() { self.labels.get(name).map_or("", String::as_str) } else { field }
+    }
+
+    /// The properties by which a stage selects its clusters.
+    pub fn for_stages(&self) -> kogge_placement::Cluster {
+        kogge_placement::Cluster {
+            name: self.name.clone(),
+            labels: self.labels.clone(),
+            provider: self.provider.clone(),
+            region: self.region.clone(),
+            zones: self.zones.clone(),
+            ..kogge_placement::Cluster::default()
+        }
+    }
+
     /// Returns a tone for each percent of the nodes.
     pub fn node_tones(&self) -> impl Iterator<Item = Tone> {
         let (ready, all) = (self.nodes.percent(), if self.nodes.total == 0 { 0 } else { 100 });
@@ -74,7 +98,7 @@ impl Cluster {
 
 impl Row for Cluster {
     fn of(cluster: &Value) -> Self {
-        let (fleet::Cluster { spec, status, .. }, unreadable) = read_or_default(cluster);
+        let (fleet::Cluster { metadata, spec, status, .. }, unreadable) = read_or_default(cluster);
         let (conditions, resources) =
             (&status.conditions, status.resource_summary.unwrap_or_default());
         let usage = |name: &str, unit: fn(Quantity) -> i64| {
@@ -86,6 +110,8 @@ impl Row for Cluster {
         let nodes = status.node_summary.unwrap_or_default();
         Self {
             name: object::name(cluster).to_owned(),
+            zones: spec.all_zones(),
+            labels: metadata.labels,
             region: spec.region,
             provider: spec.provider,
             version: status.kubernetes_version,

@@ -1,6 +1,6 @@
 //! An event of the hub or of a cluster.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::HashSet, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_model::{
@@ -10,7 +10,7 @@ use kogge_model::{
 };
 use serde_json::Value;
 
-use super::{Status, Tone, binding::reference, pod::without_cluster};
+use super::{Pod, Status, Tone, binding::reference, pod::without_cluster};
 use crate::{
     data::{Query, Row, Rows, Visit},
     problem::Result,
@@ -40,6 +40,24 @@ impl Event {
     /// Puts the newest first.
     pub fn sort(events: &mut Rows<Self>) {
         events.sort_by_cached_key(|it| Reverse((it.time, it.version)));
+    }
+
+    /// The names of pods, and those of their owners with a dash. These also match pods that are gone.
+    pub fn pod_names(pods: &[Arc<Pod>]) -> HashSet<String> {
+        pods.iter().flat_map(|it| [it.name().to_owned(), format!("{}-", it.owner.1)]).collect()
+    }
+
+    /// Whether the subject is an object, an owner of its pods, or a pod of [`Self::pod_names`].
+    pub fn concerns(&self, key: &ObjectKey, pods: &HashSet<String>) -> bool {
+        let name = self.subject_name();
+        let parent = name.rsplit_once('-').map_or("", |it| it.0);
+        match (self.subject.kind.as_str(), key.kind.as_str()) {
+            (kind, own) if kind == own => [name, &self.subject.name].contains(&key.name.as_str()),
+            // A ReplicaSet reports why it has no pod.
+            ("ReplicaSet", "Deployment") | ("Job", "CronJob") => parent == key.name,
+            ("Pod", _) => pods.contains(name) || pods.contains(&format!("{parent}-")),
+            _ => false,
+        }
     }
 
     /// The name of the subject on its cluster.

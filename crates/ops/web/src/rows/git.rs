@@ -8,7 +8,10 @@ use kogge_api::{
     },
     kind, reason,
 };
-use kogge_model::ObjectKey;
+use kogge_model::{
+    ObjectKey,
+    object::{items, text},
+};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
@@ -36,7 +39,7 @@ pub struct GitObject {
     pub commits: Vec<Commit>,
 }
 
-/// An entry of a Kustomization's history.
+/// An entry of the history of a Kustomization or a HelmRelease.
 #[derive(Debug, PartialEq)]
 pub struct Commit {
     pub revision: String,
@@ -65,6 +68,31 @@ impl Commit {
     /// Returns the objects whose deletion waits for an approval.
     pub fn held(&self) -> impl Iterator<Item = ObjectKey> {
         self.held.lines().filter_map(inventory_key)
+    }
+
+    /// Whether two instances have done the same.
+    pub fn is_like(&self, other: &Self) -> bool {
+        (&self.revision, &self.subject, &self.status, &self.changes, &self.held)
+            == (&other.revision, &other.subject, &other.status, &other.changes, &other.held)
+    }
+
+    fn of_release(entry: &Value) -> Self {
+        let tone = match text(entry, "/status") {
+            "deployed" => Tone::Good,
+            "failed" => Tone::Bad,
+            "superseded" | "uninstalled" => Tone::Idle,
+            _ => Tone::Busy,
+        };
+        Self {
+            revision: text(entry, "/chartVersion").to_owned(),
+            subject: format!("Revision {} with {}", entry["version"], text(entry, "/chartName")),
+            author: String::new(),
+            time: text(entry, "/lastDeployed").to_owned(),
+            status: Status::new(tone, text(entry, "/status")),
+            changes: String::new(),
+            held: String::new(),
+            more: String::new(),
+        }
     }
 
     fn of(entry: &Snapshot) -> Self {
@@ -99,11 +127,10 @@ impl GitObject {
         }
     }
 
-    /// Returns the objects that a Kustomization has applied.
-    pub fn inventory(kustomization: &Value) -> Vec<ObjectKey> {
-        let (Kustomization { status, .. }, _) = read_or_default(kustomization);
-        let entries = status.inventory.unwrap_or_default().entries;
-        entries.iter().filter_map(|it| inventory_key(&it.id)).collect()
+    /// Returns the objects that a Kustomization or a HelmRelease has applied.
+    pub fn inventory(owner: &Value) -> Vec<ObjectKey> {
+        let entries = items(owner, "/status/inventory/entries");
+        entries.iter().filter_map(|it| inventory_key(text(it, "/id"))).collect()
     }
 
     /// Returns a row without location, source, revision and commits.
@@ -169,6 +196,7 @@ impl GitObject {
             .or(spec.chart_ref.map(|it| it.name));
         Self {
             location: chart.unwrap_or_default(),
+            commits: items(object, "/status/history").iter().map(Commit::of_release).collect(),
             revision: status.history.first().map(|it| it.chart_version.clone()).unwrap_or_default(),
             ..Self::new(object, spec.suspend, &status.conditions, unreadable)
         }

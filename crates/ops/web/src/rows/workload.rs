@@ -20,7 +20,7 @@ use kogge_sync::{
 use kogge_why::State;
 use serde_json::Value;
 
-use super::{Binding, Delivered, Share, Status};
+use super::{Binding, Owner, Share, Status, viewed};
 use crate::{
     data::{Query, Row, Visit},
     kinds, link,
@@ -58,6 +58,7 @@ impl Row for Template {
     }
 }
 
+#[derive(Clone)]
 pub struct Workload {
     pub template: Arc<Template>,
     pub binding: Option<Arc<Binding>>,
@@ -69,6 +70,16 @@ pub struct Workload {
 impl Workload {
     /// Returns the workloads that the user may list, those with a problem first.
     pub async fn all(visit: &Visit, namespace: &str) -> Result<Vec<Self>> {
+        let (mut all, of_instances) = tokio::try_join!(
+            Box::pin(Self::of_templates(visit, namespace)),
+            Box::pin(Self::of_instances(visit, namespace, None))
+        )?;
+        all.extend(of_instances);
+        all.sort_by(|a, b| a.order().cmp(&b.order()));
+        Ok(all)
+    }
+
+    pub async fn of_templates(visit: &Visit, namespace: &str) -> Result<Vec<Self>> {
         let query = |it| Query::all(it).namespace(namespace);
         let templates =
             kinds::workloads().map(|it| visit.visible::<Template>(query(it).labels(kinds::ON_HUB)));
@@ -83,48 +94,62 @@ impl Workload {
             let status = binding.as_ref().map_or_else(|| unbound.into(), |it| it.status());
             Self { template, binding, delivered: Vec::new(), status }
         };
-        let mut all: Vec<Self> = templates.into_iter().flatten().map(workload).collect();
-        all.extend(Self::of_instances(visit, namespace).await?);
-        all.sort_by(|a, b| a.order().cmp(&b.order()));
-        Ok(all)
+        Ok(templates.into_iter().flatten().map(workload).collect())
     }
 
-    async fn of_instances(visit: &Visit, namespace: &str) -> Result<Vec<Self>> {
-        let owners = [kind::HELM_RELEASE, kind::KUSTOMIZATION]
-            .map(|it| visit.visible::<Delivered>(Query::all(it.resource())));
-        let mut shares = BTreeMap::<ObjectKey, Vec<Share>>::new();
-        for owner in try_join_all(owners).await?.concat() {
-            for (key, share) in
-                owner.0.iter().filter(|it| ["", &it.0.namespace].contains(&namespace))
-            {
-                shares.entry(key.clone()).or_default().push(share.clone());
-            }
+    /// `only` selects one workload.
+    pub async fn of_instances(
+        visit: &Visit,
+        namespace: &str,
+        only: Option<&ObjectKey>,
+    ) -> Result<Vec<Self>> {
+        let (owners, viewed) =
+            tokio::try_join!(Owner::all(visit), viewed::shares(visit, namespace, only))?;
+        let shares = owners.iter().flat_map(|it| it.shares()).chain(&viewed);
+        Ok(Self::of_shares(shares.filter(|(key, _)| {
+            ["", &key.namespace].contains(&namespace) && only.is_none_or(|it| it == key)
+        })))
+    }
+
+    /// Joins the copies that instances have applied. The first share of a cluster counts.
+    pub fn of_shares<'a>(shares: impl Iterator<Item = &'a (ObjectKey, Share)>) -> Vec<Self> {
+        let mut all = BTreeMap::<&ObjectKey, BTreeMap<_, &Share>>::new();
+        for (key, share) in shares {
+            all.entry(key).or_default().entry(natural(share.cluster())).or_insert(share);
         }
-        let workload = |(key, mut delivered): (ObjectKey, Vec<Share>)| {
-            delivered.sort_by(|a, b| natural(a.cluster()).cmp(&natural(b.cluster())));
+        let workload = |(key, shares): (&ObjectKey, BTreeMap<_, &Share>)| {
+            let delivered: Vec<Share> = shares.into_values().cloned().collect();
             let worst = delivered.iter().max_by_key(|it| (it.tone(), it.report.state))?;
-            let (status, state) = (Status::new(worst.tone(), worst.state()), worst.report.state);
-            let images = most_common(delivered.iter().map(|it| &it.images))?.clone();
-            let template = Template { key, containers: Vec::new(), images, state }.into();
+            let status = Status::new(worst.tone(), worst.state());
+            let template = Arc::new(Template {
+                key: key.clone(),
+                containers: Vec::new(),
+                images: most_common(delivered.iter().map(|it| &it.images))?.clone(),
+                state: worst.report.state,
+            });
             Some(Self { template, binding: None, delivered, status })
         };
-        Ok(shares.into_iter().filter_map(workload).collect())
+        all.into_iter().filter_map(workload).collect()
     }
 
-    /// The page of the template, or that of an instance's copy: on `cluster`, or else the worst one.
-    pub fn link(&self, cluster: Option<&str>) -> String {
-        let worst = self.delivered.iter().min_by_key(|it| it.tone().rank()).map(Share::cluster);
-        match (worst, cluster) {
-            (None, None) => link::to(self.key()),
-            (None, Some(cluster)) => link::to(self.key()) + &link::query(&[("cluster", cluster)]),
-            (Some(worst), _) => {
-                let name = Instance::name_on_hub(&self.key().name, cluster.unwrap_or(worst));
-                link::object(&ObjectKey { name, ..self.key().clone() })
-            }
+    /// The page of the workload, limited to these clusters unless the pattern is empty.
+    pub fn link(&self, clusters: &str) -> String {
+        match clusters {
+            "" => link::to(self.key()),
+            _ => link::to(self.key()) + &link::query(&[("cluster", clusters)]),
         }
     }
 
-    fn order(&self) -> impl Ord {
+    /// The key of the template, or that of an instance's copy on a cluster.
+    pub fn key_on(&self, cluster: &str) -> ObjectKey {
+        let mut key = self.key().clone();
+        if !self.delivered.is_empty() {
+            key.name = Instance::name_on_hub(&key.name, cluster);
+        }
+        key
+    }
+
+    pub fn order(&self) -> impl Ord {
         (self.status.tone.rank(), &self.key().namespace, natural(&self.key().name))
     }
 

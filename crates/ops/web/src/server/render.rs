@@ -73,8 +73,10 @@ impl Target {
         };
         let (visit, key) = (self.visit(), link::key(kind, namespace, name));
         visit.rights("").await?;
-        let (mut last, done) =
-            (self.session.last_form.lock().await, response::redirect(&link::origin(&key), None));
+        let (mut last, done) = (
+            self.session.last_form.lock().await,
+            response::redirect(&link::origin(&key, &visit.params), None),
+        );
         if *last == *form {
             return Ok(done);
         }

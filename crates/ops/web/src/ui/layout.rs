@@ -5,7 +5,9 @@ use maud::{DOCTYPE, Markup, html};
 use super::{
     Page, Section,
     assets::{ICON, SCRIPT, STYLE},
-    form, parts,
+    form,
+    page::MENU,
+    parts,
 };
 use crate::{data::Visit, problem::Problem};
 
@@ -50,10 +52,14 @@ fn sidebar(visit: &Visit, frame: &Frame, current: Option<Section>) -> Markup {
                 kbd { "Ctrl K" }
             }
             nav aria-label="Sections" {
-                @for it in &frame.sections {
-                    a href=(it.path) aria-current=[(current == Some(*it)).then_some("page")] {
-                        (icon(it.icon))
-                        (it.name)
+                @for (heading, sections) in MENU {
+                    @let visible: Vec<_> = sections.iter().filter(|it| frame.sections.contains(it)).collect();
+                    @if !heading.is_empty() && !visible.is_empty() { small { (heading) } }
+                    @for it in visible {
+                        a href=(it.path) aria-current=[(current == Some(*it)).then_some("page")] {
+                            (icon(it.icon))
+                            (it.name)
+                        }
                     }
                 }
             }

@@ -30,10 +30,10 @@ impl Section {
         path: "/ui/git",
         icon: "M1.5 10h5M13.5 10h5M13.5 10a3.5 3.5 0 1 1-7 0 3.5 3.5 0 0 1 7 0",
     };
-    pub const ADD_ONS: Self = Self {
-        name: "Add-ons",
-        path: "/ui/add-ons",
-        icon: "M7 2v4M13 2v4M4.5 6h11v3a5.5 5.5 0 0 1-11 0zM10 14.5V18",
+    pub const APPLICATIONS: Self = Self {
+        name: "Applications",
+        path: "/ui/applications",
+        icon: "M10 2.5l7.5 4-7.5 4-7.5-4zM2.5 10l7.5 4 7.5-4M2.5 13.5l7.5 4 7.5-4",
     };
     pub const RELEASES: Self = Self {
         name: "Releases",
@@ -76,6 +76,14 @@ impl Section {
         icon: "M8 2h4v4H8zM2 13h4v4H2zM14 13h4v4h-4zM9 6l-4 7M11 6l4 7M6 15h8",
     };
 }
+
+/// The groups of the navigation, each with its heading.
+pub const MENU: [(&str, &[Section]); 4] = [
+    ("", &[Section::FLEET, Section::APPLICATIONS, Section::WORKLOADS]),
+    ("Delivery", &[Section::GIT, Section::RELEASES, Section::ROLLOUTS, Section::POLICIES]),
+    ("Clusters", &[Section::BROWSE, Section::NODES, Section::UPGRADE, Section::COST]),
+    ("Reliability", &[Section::CHECKS, Section::RESILIENCE, Section::BACKUPS]),
+];
 
 pub struct Page {
     pub title: String,

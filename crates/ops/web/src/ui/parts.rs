@@ -89,7 +89,7 @@ pub fn plan(plan: &kogge_plan::Plan) -> Markup {
     let text = kogge_plan::text(plan);
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     html! {
-        pre.code.diff tabindex="0" {
+        pre.code.diff.plan tabindex="0" {
             @for line in lines.iter().take(MAX_LINES) {
                 @match line.trim_start().get(..2) {
                     Some("- ") => del { (line) },

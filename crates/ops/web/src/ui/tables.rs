@@ -90,7 +90,13 @@ pub fn nodes(
             }
         }
     };
-    let headings = ["Name", "Status", "Cluster", "Version", "Cores", "Memory", "Age"];
+    // The autoscaler decides by requests, and the bars show the measured use.
+    let [cores_heading, memory_heading] = if used.is_empty() {
+        ["Cores", "Memory"]
+    } else {
+        ["Cores, measured use", "Memory, measured use"]
+    };
+    let headings = ["Name", "Status", "Cluster", "Version", cores_heading, memory_heading, "Age"];
     let decision = (!decisions.is_empty()).then_some("Decision");
     card("Nodes", page, table(headings.into_iter().chain(decision), rows))
 }

@@ -110,8 +110,12 @@ fn why_explains_parents_instances_and_their_objects(hub: &Api) {
         ("hr/cni", HOME, ["is unhealthy on 1 of 2 clusters", "member2 unhealthy: Helm install"]),
         ("hr/cni.member2", HOME, ["from HelmRelease kogge-system/cni placed", "refused here"]),
         ("ks/flags", HOME, ["healthy on 2 of 2", "from Kustomization kogge-system/root.member1,"]),
-        ("deploy/dns", "kube-system", ["is applied on 2 of 2", "kogge-system/dns.member2"]),
-        ("deploy/dns.member1", "kube-system", ["on 1 of 1 cluster", "member1 applied, at 1.0.0"]),
+        ("deploy/dns", "kube-system", ["is healthy on 2 of 2", "kogge-system/dns.member2"]),
+        (
+            "deploy/dns.member1",
+            "kube-system",
+            ["on 1 of 1 cluster", "member1 healthy, 1 of 1 ready"],
+        ),
         ("cm/flags", "default", ["is applied on 2 of 2", "kogge-system/flags.member1"]),
         (
             "customresourcedefinition/carts.shop.example.com",

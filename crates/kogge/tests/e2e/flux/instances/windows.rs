@@ -34,10 +34,7 @@ fn releases_wait_for_a_frozen_cluster_and_a_drain_names_its_instances() {
     ready("all", "InstallSucceeded");
     ready("own.member2", "InstallSucceeded");
     let (code, plan) = run("drain member2 --dry-run");
-    assert!(
-        code == 3 && plan.contains("own.member2 -n kogge-system: an instance never moves"),
-        "{plan}"
-    );
+    assert!(code == 3 && plan.contains("own.member2 -n own: an instance never moves"), "{plan}");
 
     assert_eq!(run("freeze member2").0, 0);
     apply(&fleet.hub, &release("all", 2));

@@ -14,10 +14,9 @@ use crate::{
 const MAX_CARDS: usize = 8;
 const MAX_TILES: usize = 60;
 
-const LEGEND: [(Tone, &str); 5] = [
+const LEGEND: [(Tone, &str); 4] = [
     (Tone::Good, "healthy"),
     (Tone::Idle, "joining"),
-    (Tone::Busy, "in progress"),
     (Tone::Warn, "with problems"),
     (Tone::Bad, "not ready"),
 ];

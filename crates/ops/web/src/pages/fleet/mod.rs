@@ -80,7 +80,6 @@ fn cells<'a>(clusters: &'a [Arc<Cluster>], workloads: &[Workload]) -> Vec<Cell<'
         let workloads = tones.remove(cluster.name.as_str()).unwrap_or_default();
         let status = match workloads.iter().filter(|it| it.is_problem()).count() {
             _ if !cluster.is_ready || cluster.status.tone.is_problem() => cluster.status.clone(),
-            0 if workloads.contains(&Tone::Busy) => Status::new(Tone::Busy, "in progress"),
             0 => cluster.status.clone(),
             problems => Status::new(Tone::Warn, count(problems, "unhealthy workload")),
         };

@@ -1,7 +1,5 @@
 //! The events of an object, of its copies on the clusters, and of its pods and their owners.
 
-use std::collections::HashSet;
-
 use kogge_model::{Resource, command};
 use maud::Markup;
 
@@ -26,24 +24,10 @@ pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Mar
         return Ok((command, parts::card("Events", parts::status(Tone::Busy, "Loading…"), "")));
     };
     let pods = if subject.is_workload() { subject.pods(visit).await.optional()? } else { None };
-    let owners: HashSet<&str> = pods.iter().flatten().map(|it| it.owner.1.as_str()).collect();
-    let names: HashSet<&str> = pods.iter().flatten().map(|it| it.name()).collect();
-    let is_related = |event: &Event| {
-        let name = event.subject_name();
-        let parent = name.rsplit_once('-').map_or("", |it| it.0);
-        match (event.subject.kind.as_str(), subject.key.kind.as_str()) {
-            (kind, own) if kind == own => {
-                [name, &event.subject.name].contains(&subject.key.name.as_str())
-            }
-            // A ReplicaSet reports why it has no pod.
-            ("ReplicaSet", "Deployment") | ("Job", "CronJob") => parent == subject.key.name,
-            ("Pod", _) => owners.contains(parent) || names.contains(name),
-            _ => false,
-        }
-    };
+    let names = Event::pod_names(pods.as_deref().unwrap_or_default());
     let clusters =
         if subject.cluster.is_empty() { visit.param("cluster") } else { &subject.cluster };
-    events.retain(|it| is_related(it) && matches(clusters, &it.cluster));
+    events.retain(|it| it.concerns(&subject.key, &names) && matches(clusters, &it.cluster));
     Event::sort(&mut events);
     Ok((command, tables::events(visit, &events)))
 }

@@ -1,38 +1,22 @@
-//! The logs of several pods, in the order of their timestamps.
+//! The logs of a pod, or of the pods of a workload.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
-use futures::future::try_join_all;
 use kogge_model::{
     command,
     object::{self, annotation, text},
-    text::count,
     well_known::DEFAULT_CONTAINER,
 };
-use maud::{Markup, html};
+use maud::Markup;
 
 use super::Subject;
 use crate::{
-    data::{
-        Row as _, Visit,
-        logs::{self, Log, MAX_LINES},
-    },
-    link,
+    data::{Row as _, Visit, logs::MAX_LINES},
+    pages::logs,
     problem::Result,
-    rows::{Pod, Tone, workload},
-    text::{self, contains_all, natural},
-    ui::{Paged, form, parts},
+    rows::{Pod, workload},
+    text,
 };
-
-/// The style sheet has a colour for each.
-const MAX_PODS: usize = 8;
-/// The text of all lines on the page.
-const MAX_BYTES: usize = 50_000;
-
-const RUNS: [(&str, &str); 2] = [("", "Current run"), ("previous", "Before the last restart")];
 
 pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Markup)> {
     let pods = if subject.is_workload() {
@@ -40,40 +24,12 @@ pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Mar
     } else {
         vec![Arc::new(Pod::of(&subject.object))]
     };
-    let pods = round_robin(&pods);
-    let page = Paged::of(&visit.params, "pods", &pods, MAX_PODS);
     let template = object::pod_template(&subject.object);
     let first = text(template, "/spec/containers/0/name");
     let chosen = Some(visit.param("container")).filter(|it| !it.is_empty());
     let container = chosen.or(annotation(template, DEFAULT_CONTAINER)).unwrap_or(first);
-    let previous = visit.param("run") == "previous";
-    let logs =
-        try_join_all(page.items.iter().map(|it| logs::read(visit, &it.key, container, previous)))
-            .await?;
-    let containers: BTreeSet<_> =
-        page.items.iter().flat_map(|it| &it.containers).map(|it| (it, it)).collect();
-    let fields = html! {
-        (form::text(visit, "q", "Filter lines"))
-        (form::select("run", "Run", visit.param("run"), &RUNS))
-        @if 1 < containers.len() {
-            (form::select(
-                "container",
-                "Container",
-                container,
-                &Vec::from_iter(containers),
-            ))
-        }
-    };
-    let aside = html! {
-        (form::filter(visit, &["tab", "cluster", "pods"], fields))
-        (page)
-    };
-    let body = if pods.is_empty() {
-        parts::empty("No pod has started.", "")
-    } else {
-        lines(visit, page.items, &logs)
-    };
-    Ok((command(subject, container, previous), parts::card("Logs", aside, body)))
+    let card = logs::card(visit, &pods, container, &Markup::default()).await?;
+    Ok((command(subject, container, logs::is_previous(visit)), card))
 }
 
 fn command(subject: &Subject, container: &str, previous: bool) -> String {
@@ -89,62 +45,5 @@ fn command(subject: &Subject, container: &str, previous: bool) -> String {
         _ if !subject.is_workload() => command!("{} {}", logs, subject.key).into(),
         "" => command!("{} | xargs -rn1 {} {}", subject.get_pods("name"), logs, scope).into(),
         selector => command!("{} {} -l {}", logs, scope, selector).into(),
-    }
-}
-
-/// Returns the pods that have a node. Failing pods come first, then one of each cluster.
-fn round_robin(pods: &[Arc<Pod>]) -> Vec<&Pod> {
-    let (mut turns, mut sorted) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
-    for pod in pods.iter().filter(|it| !it.node.is_empty()) {
-        let turn = turns.entry(&pod.cluster).or_default();
-        *turn += 1;
-        sorted.insert((pod.status.tone.rank(), *turn, natural(&pod.cluster)), &**pod);
-    }
-    sorted.into_values().collect()
-}
-
-fn lines(visit: &Visit, pods: &[&Pod], logs: &[Log]) -> Markup {
-    let all = logs
-        .iter()
-        .enumerate()
-        .flat_map(|(index, log)| log.lines.iter().map(move |it| (index, it)));
-    let mut lines: Vec<_> =
-        all.filter(|it| contains_all(visit.param("q"), &[&it.1.text])).collect();
-    lines.sort_by_key(|it| it.1.time);
-    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |space, line| {
-        *space = space.checked_sub(line.1.text.len())?;
-        Some(())
-    });
-    let shown = &lines[lines.len() - fitting.count()..];
-    let label = |pod: &Pod| {
-        format!("{} {}", pod.cluster, pod.name().rsplit('-').next().unwrap_or_default())
-    };
-    html! {
-        div.part {
-            @for (index, pod) in pods.iter().enumerate() {
-                a.chip.{ "pod" (index) } href=(link::to(&pod.key)) { (label(pod)) }
-            }
-        }
-        div.log tabindex="0" {
-            pre {
-                @for (index, line) in shown {
-                    time { (line.time.strftime("%m-%d %H:%M:%S")) }
-                    " "
-                    b.{ "pod" (index) } { (label(pods[*index])) }
-                    " "
-                    (line.text)
-                    "\n"
-                }
-            }
-        }
-        @for (pod, log) in pods.iter().zip(logs) {
-            @if let Some(problem) = &log.problem {
-                (parts::notice(
-                    Tone::Warn,
-                    format!("{}: {}", pod.key.name, problem.message),
-                ))
-            }
-        }
-        footer { "The last " (count(shown.len(), "line")) ". Times are in UTC." }
     }
 }

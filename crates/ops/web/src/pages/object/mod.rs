@@ -18,14 +18,14 @@ use kogge_model::{ObjectKey, Resource, object};
 use maud::{Markup, html};
 
 use self::subject::Subject;
-use super::decisions;
+use super::{applications, decisions};
 use crate::{
     actions::{self, Action},
     data::Visit,
-    kinds, link,
-    problem::{Optional as _, Problem, Result},
+    kinds,
+    problem::{Optional as _, Result},
     rows::Tone,
-    ui::{Page, Paged, form, parts, tables, yaml},
+    ui::{Page, Paged, parts, tables, tabs, yaml},
 };
 
 pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
@@ -35,13 +35,17 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         {
             return decisions::past_node(visit, &key).await?.ok_or(gone);
         }
+        Err(missing)
+            if missing.status == StatusCode::NOT_FOUND
+                && kinds::is_workload(&key)
+                && visit.param("on").is_empty() =>
+        {
+            return Box::pin(applications::of_workload(visit, &key)).await?.ok_or(missing);
+        }
         subject => subject?,
     };
     let tabs = subject.tabs(visit, &*visit.rights(&subject.key.namespace).await?);
-    let wanted = visit.param("tab");
-    let tab = tabs.iter().find(|it| wanted.is_empty() || it.eq_ignore_ascii_case(wanted));
-    let tab = *tab
-        .ok_or_else(|| Problem::not_found(format!("tab: it must be one of {}", tabs.join(", "))))?;
+    let tab = tabs::chosen(visit, &tabs)?;
     let explanation = Box::pin(why::explain(visit, &subject)).await?;
     let (command, content) = match tab {
         "Pods" => {
@@ -58,7 +62,7 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         ),
     };
     let body = html! {
-        (tab_bar(visit, &subject, &tabs, tab))
+        (tabs::bar(visit, &tabs, tab, subject.is_workload() && tab != "YAML"))
         (content)
     };
     Ok(Page {
@@ -79,28 +83,6 @@ pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
         buttons: subject.buttons(visit).await?,
         ..Page::new(&subject.key.name, command, body)
     })
-}
-
-fn tab_bar(visit: &Visit, subject: &Subject, tabs: &[&str], current: &str) -> Markup {
-    let [on, cluster] = ["on", "cluster"].map(|it| (it, visit.param(it)));
-    html! {
-        div.tabs {
-            nav aria-label="Tabs" {
-                @for tab in tabs {
-                    a   href=(link::query(&[on, ("tab", &tab.to_lowercase()), cluster]))
-                        aria-current=[(*tab == current).then_some("page")]
-                    { (tab) }
-                }
-            }
-            @if subject.is_workload() && current != "YAML" {
-                (form::filter(
-                    visit,
-                    &["tab", "q", "container", "run"],
-                    form::text(visit, "cluster", "Clusters, such as eu-*"),
-                ))
-            }
-        }
-    }
 }
 
 async fn overview(

@@ -6,7 +6,7 @@ use kogge_api::{flux::LIVE_HEALTH, kind};
 use kogge_model::{
     ObjectKey, Resource, command, object, shell::Command, well_known::CLUSTER_LABEL,
 };
-use maud::Markup;
+use maud::{Markup, html};
 use serde_json::Value;
 
 use crate::{
@@ -117,9 +117,10 @@ impl Subject {
 
     pub async fn buttons(&self, visit: &Visit) -> Result<Markup> {
         if self.is_synced() {
-            return git::buttons(visit, &GitObject::of(&self.object)).await;
+            let buttons = git::buttons(visit, &GitObject::of(&self.object)).await?;
+            return Ok(html! { (buttons) (git::application_button(&self.object)) });
         }
-        let mut offered = Vec::new();
+        let mut offered = vec![Action::Undo];
         if self.is_workload() {
             offered.extend([Action::Scale, Action::Restart, Action::RollBack, Action::Move]);
         }

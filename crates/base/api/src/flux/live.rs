@@ -120,7 +120,8 @@ pub fn with_cause(instance: &Value, ready: &Condition, live: Option<(LiveHealth,
     match live.filter(|(health, _)| health.status() == ConditionStatus::False) {
         Some((_, cause)) if awaits_health(instance) => cause.to_owned(),
         Some((health, cause))
-            if health > LiveHealth::Progressing && !ready.message.contains(cause) =>
+            if (health > LiveHealth::Progressing || ready.reason == reason::PROGRESSING)
+                && !ready.message.contains(cause) =>
         {
             format!("{cause}; {}", ready.message)
         }

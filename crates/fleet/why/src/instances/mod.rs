@@ -207,7 +207,7 @@ pub fn summary(fault: Option<&Condition>, clusters: &[OnCluster]) -> (State, Str
     };
     match fault.map(|it| it.status) {
         _ if clusters.iter().any(|it| it.state == State::Unhealthy) => {
-            (worst, on(State::Unhealthy))
+            (State::Unhealthy, on(State::Unhealthy))
         }
         Some(ConditionStatus::False) => (worst.max(State::NotApplied), "is not ready".to_owned()),
         Some(_)
@@ -217,6 +217,9 @@ pub fn summary(fault: Option<&Condition>, clusters: &[OnCluster]) -> (State, Str
             (State::Pending, format!("{}, and a change waits", on(worst)))
         }
         Some(_) if worst <= State::Applied => (State::Pending, "is being applied".to_owned()),
+        _ if clusters.iter().filter(|it| it.state == worst).all(|it| it.message == SUSPENDED) => {
+            (worst, on(worst).replacen(worst.text(), "suspended", 1))
+        }
         _ => (worst, on(worst)),
     }
 }

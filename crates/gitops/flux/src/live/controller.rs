@@ -16,7 +16,7 @@ use kogge_engine::{
 use kogge_model::{ObjectKey, locks, object};
 use serde_json::json;
 
-use super::{AFTER_START, watchlist, with_health};
+use super::{AFTER_START, summary::as_result, watchlist, with_health};
 use crate::{context::Shared, lineage};
 
 /// The time until the hub looks again at an instance without a report. Its agent may be an old one.
@@ -56,7 +56,9 @@ impl Controller for LiveController {
         };
         let now = last.value();
         let before = previous.as_ref().filter(|_| object.is_some()).map(Object::value);
-        let has_new_health = before.is_none_or(|it| LiveHealth::of(&it) != LiveHealth::of(&now));
+        let has_new_health = before.is_none_or(|it| {
+            LiveHealth::of(&it) != LiveHealth::of(&now) || as_result(&it) != as_result(&now)
+        });
         let above = lineage::parent_of(&now).or_else(|| lineage::writers(&self.0, &now).next());
         above.filter(|_| has_new_health).into_iter().chain([key.clone()]).collect()
     }

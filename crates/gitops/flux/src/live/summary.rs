@@ -1,13 +1,15 @@
 //! Sums the health of instances: for the instance that has written them, and for their parent.
 
 use kogge_api::{
+    condition,
     flux::{Instance, LiveHealth},
     kind::{HELM_RELEASE, KUSTOMIZATION},
+    reason,
 };
 use kogge_model::{
     ObjectKey,
     object::{self, items, text},
-    text::{count, list},
+    text::{count, cut, list},
 };
 use kogge_sync::inventory::Id;
 use serde_json::Value;
@@ -16,10 +18,37 @@ use super::Verdict;
 use crate::{context::Context, lineage};
 
 const MOST_NAMED: usize = 5;
+/// The characters of a failed instance's message that its writer quotes.
+const MAX_QUOTED: usize = 500;
+/// These reasons are no failure of a run. The live health is newer than a health check.
+const PASSING: [&str; 3] =
+    [reason::SOURCE_NOT_READY, reason::HEALTH_CHECK_FAILED, condition::PRUNE_HELD];
 
 /// The stored health of an instance.
 fn stored(instance: &Value) -> (LiveHealth, &str) {
     LiveHealth::of(instance).unwrap_or((LiveHealth::ReportPending, "it has not reported yet"))
+}
+
+/// The health of an instance for its writer. Its objects may be healthy in an old version, while its
+/// last run has failed.
+pub(super) fn as_result(instance: &Value) -> (LiveHealth, String) {
+    let (health, message) = stored(instance);
+    let ready = object::condition(instance, condition::READY).filter(|it| it["status"] == "False");
+    let failure = ready.filter(|it| {
+        let why = text(it, "/reason");
+        !reason::is_wait(why) && !PASSING.contains(&why) && instance["spec"]["suspend"] != true
+    });
+    let name = object::name(instance);
+    let title = format!("{} {}/{name}", text(instance, "/kind"), object::namespace(instance));
+    match failure {
+        Some(it) if !health.is_fault() => (
+            LiveHealth::Failed,
+            format!("{title}: {}", cut(text(it, "/message"), MAX_QUOTED, "...")),
+        ),
+        // The message of a fault names its object.
+        _ if health >= LiveHealth::Progressing => (health, message.to_owned()),
+        _ => (health, format!("{title}: {message}")),
+    }
 }
 
 /// An instance is as healthy as the worst of the instances that it has written.
@@ -37,20 +66,13 @@ pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Ver
     }
     let children = keys.iter().filter_map(|it| hub.cache.value(it));
     // A suspended instance may never run.
-    let children: Vec<_> = children
-        .filter(|it| it["spec"]["suspend"] != true || stored(it).0 != LiveHealth::ReportPending)
-        .collect();
-    let worst = children.iter().rev().max_by_key(|it| stored(it).0);
-    let Some(worst) = worst.filter(|it| stored(it).0 > own.health) else { return own };
-    let (health, message) = stored(worst);
-    // The message of a fault names its object.
-    let message = if health >= LiveHealth::Progressing {
-        message.to_owned()
-    } else {
-        let name = object::name(worst);
-        format!("{} {}/{name}: {message}", text(worst, "/kind"), object::namespace(worst))
-    };
-    Verdict { health, message, ..own }
+    let children = children
+        .filter(|it| it["spec"]["suspend"] != true || stored(it).0 != LiveHealth::ReportPending);
+    let worst = children.map(|it| as_result(&it)).rev().max_by_key(|(health, _)| *health);
+    match worst.filter(|(health, _)| *health > own.health) {
+        Some((health, message)) => Verdict { health, message, ..own },
+        None => own,
+    }
 }
 
 /// A parent is as healthy as its worst instance. `None` without instances.

@@ -96,6 +96,13 @@ impl Fleet for HubState {
         })
     }
 
+    fn staged_digests(&self, source: &ObjectKey) -> Vec<String> {
+        let id = InstanceStage::id(source);
+        let rollouts = self.hub.rollouts.all();
+        let versions = rollouts.iter().flat_map(|it| it.versions());
+        versions.filter_map(|it| it.sources.get(&id)).map(|it| it.digest.clone()).collect()
+    }
+
     fn client(&self, cluster: &str, user: Option<String>) -> Client {
         self.hub.apis.client(cluster, user)
     }

@@ -71,6 +71,9 @@ pub trait Fleet: Send + Sync {
     /// The version of a parent that a cluster gets, if a staged rollout selects the parent.
     fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged>;
 
+    /// The digests of a source's artifacts that staged rollouts run, or need for an undo.
+    fn staged_digests(&self, source: &ObjectKey) -> Vec<String>;
+
     /// A client that impersonates `user` on a cluster, or else has the rights of its agent.
     fn client(&self, cluster: &str, user: Option<String>) -> Client;
 

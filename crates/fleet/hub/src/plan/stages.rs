@@ -53,16 +53,19 @@ fn move_commits(reader: &Reader, git: &Git, old: &mut Staged, new: &mut Staged, 
     let is_undo = new.stage.is_undo;
     new.stage.sources.retain(|id, planned| {
         let Some(present) = old.stage.sources.get(id) else { return true };
-        let (older, newer) = if is_undo { (&*planned, present) } else { (present, &*planned) };
-        let Some(log) = preview::log(&hub, git, id, older, newer) else { return true };
-        add(plan, log, is_undo);
+        let Some(logs) = preview::logs(&hub, git, id, [present, planned], is_undo) else {
+            return true;
+        };
+        for it in logs {
+            add(plan, it);
+        }
         old.stage.sources.remove(id);
         false
     });
 }
 
 /// Clusters may start from different commits, so the longest list of a source counts.
-fn add(plan: &mut Plan, log: Log, is_undo: bool) {
+fn add(plan: &mut Plan, log: Log) {
     let commits = log.commits.into_iter().map(|(id, it)| Commit {
         id,
         title: cut(&it.subject, LONGEST_TEXT, "..."),
@@ -71,11 +74,11 @@ fn add(plan: &mut Plan, log: Log, is_undo: bool) {
     let new = Commits {
         source: log.source,
         commits: commits.collect(),
-        undone: is_undo,
+        undone: log.is_taken_back,
         incomplete: !log.is_complete,
     };
     let length = |it: &Commits| (it.commits.len(), it.incomplete);
-    match plan.commits.iter_mut().find(|it| it.source == new.source) {
+    match plan.commits.iter_mut().find(|it| it.source == new.source && it.undone == new.undone) {
         Some(known) if length(known) < length(&new) => *known = new,
         Some(_) => {}
         None => plan.commits.push(new),

@@ -29,16 +29,16 @@ use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
-pub use self::commits::{Log, log};
+pub use self::commits::{Log, logs};
 use self::{
-    releases::{Renderer, reinstall},
+    releases::{Renderer, hidden_values, reinstall},
     side::{Expanded, Owner, Side},
 };
 use crate::{
     artifacts::git::Git,
     context::{Context, Versions},
     destination::Place,
-    instances::{is_parent, is_taken_over},
+    instances::{is_parent, is_taken_over, key_on},
     kustomization::{Obstacle, restore},
     release::source_of,
 };
@@ -101,7 +101,7 @@ pub async fn compare(hubs: [(Arc<Context>, Git); 2], versions: Versions) -> io::
 
 impl Preview {
     async fn fill(&mut self, sides: &[Side; 2], versions: Versions) {
-        let mut renderer = Renderer::new(sides);
+        let mut renderer = Renderer::new(sides, versions);
         self.add_releases(sides, &mut renderer).await;
         let [(mut before, known), (mut after, found)] =
             sides.each_ref().map(|it| it.roots(versions));
@@ -125,6 +125,20 @@ impl Preview {
             }
             self.add_cluster([old, new], given_up, &mut renderer).await;
         }
+        self.add_suspensions(&sides[1].hub);
+    }
+
+    fn add_suspensions(&mut self, hub: &Context) {
+        let is_suspended = |plain: &ObjectKey, cluster: &str| {
+            hub.cache.value(&key_on(cluster, plain)).is_some_and(|it| it["spec"]["suspend"] == true)
+        };
+        let mut origins: BTreeSet<&Origin> = self.differences.iter().map(|it| &it.origin).collect();
+        origins.retain(|it| {
+            is_suspended(&it.owner, &it.cluster) || is_suspended(&it.root, &it.cluster)
+        });
+        let why = "its instance is suspended, so it changes only after it is resumed";
+        let waits = origins.into_iter().map(|it| (it.clone(), Obstacle::Waits(why.to_owned())));
+        self.obstacles.extend(waits);
     }
 
     async fn add_releases(&mut self, sides: &[Side; 2], renderer: &mut Renderer<'_>) {
@@ -186,10 +200,13 @@ impl Preview {
             let failures = [old, new].map(|it| it.and_then(|owner| owner.failure.clone()));
             if both.iter().any(is_orphan) || failures.iter().any(Option::is_some) {
                 unknown.insert(origin.owner.clone());
-                self.obstacles.extend(news(failures).map(|it| (origin.clone(), it)));
+                let found = news(failures, renderer.versions);
+                self.obstacles.extend(found.map(|it| (origin.clone(), it)));
             } else if HELM_RELEASE.matches(key) {
                 let versions = [old, new].map(|it| it.map(|owner| &owner.manifest));
-                self.obstacles.extend(reinstall(versions).map(|it| (origin.clone(), it)));
+                let warnings = [reinstall(versions), hidden_values(versions[1], &both)];
+                self.obstacles
+                    .extend(warnings.into_iter().flatten().map(|it| (origin.clone(), it)));
                 match renderer.render(versions, &both, &origin.cluster).await {
                     Ok(rendered) => {
                         both.iter_mut().zip(rendered).for_each(|it| it.0.add(origin, it.1));
@@ -234,10 +251,11 @@ fn generators(planned: &Expanded) -> impl Iterator<Item = (Origin, Obstacle)> {
     all.map(|(_, (origin, _))| (origin.clone(), Obstacle::Waits(why.to_owned())))
 }
 
-/// The obstacle that the change causes, or that hides its effect.
-fn news(failures: [Option<Obstacle>; 2]) -> Option<Obstacle> {
+/// The obstacle that the change causes, or that hides its effect. An approval must not look harmless
+/// because both versions fail.
+fn news(failures: [Option<Obstacle>; 2], versions: Versions) -> Option<Obstacle> {
     match failures {
-        [old, new] if old == new => None,
+        [old, new] if old == new && versions == Versions::Newest => None,
         [Some(Obstacle::Waits(why) | Obstacle::Fails(why)), None] => {
             Some(Obstacle::Waits(format!("not planned, since its present version fails: {why}")))
         }

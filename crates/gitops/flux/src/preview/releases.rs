@@ -22,6 +22,7 @@ use super::{
 };
 use crate::{
     artifacts::sources::{SourceFiles, pinned},
+    context::Versions,
     kustomization::Obstacle,
     release::{helm_chart, source_of},
     source,
@@ -49,13 +50,14 @@ struct Input {
 
 pub(super) struct Renderer<'a> {
     sides: &'a [Side; 2],
+    pub versions: Versions,
     program: Option<Program>,
     known: BTreeMap<[Option<String>; 2], Result<[Objects; 2], Obstacle>>,
 }
 
 impl<'a> Renderer<'a> {
-    pub fn new(sides: &'a [Side; 2]) -> Self {
-        Self { sides, program: None, known: BTreeMap::new() }
+    pub fn new(sides: &'a [Side; 2], versions: Versions) -> Self {
+        Self { sides, versions, program: None, known: BTreeMap::new() }
     }
 
     /// Returns no objects for equal inputs. `cluster` is empty for a release of the fleet.
@@ -68,7 +70,9 @@ impl<'a> Renderer<'a> {
         let read =
             |at: usize| releases[at].map(|it| input(&self.sides[at], it, &expanded[at], cluster));
         let inputs = match [read(0), read(1)] {
-            [Some(Err(old)), Some(Err(new))] if old == new => return Ok(Default::default()),
+            [Some(Err(old)), Some(Err(new))] if old == new && self.versions == Versions::Newest => {
+                return Ok(Default::default());
+            }
             [old, new] => {
                 [old.transpose().map_err(present)?, new.transpose().map_err(Obstacle::Fails)?]
             }
@@ -139,6 +143,19 @@ impl<'a> Renderer<'a> {
     }
 }
 
+/// The warning for a release whose values come from a Secret that changes. No render reads a Secret.
+pub(super) fn hidden_values(release: Option<&Value>, both: &[Expanded; 2]) -> Option<Obstacle> {
+    let HelmRelease { metadata, spec, .. } = HelmRelease::deserialize(release?).ok()?;
+    let secrets = spec.values_from.iter().filter(|it| it.kind == "Secret");
+    let mut keys = secrets.map(|it| ObjectKey::new("", "Secret", &metadata.namespace, &it.name));
+    let changed =
+        keys.find(|it| both[0].get(it).is_some() && both[0].get(it) != both[1].get(it))?;
+    Some(Obstacle::Waits(format!(
+        "not fully planned: its values from Secret {} change",
+        changed.name
+    )))
+}
+
 /// The warning for a change after which a release is uninstalled and installed again. The renders do not
 /// show that.
 pub(super) fn reinstall(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
@@ -180,6 +197,12 @@ fn input(
 ) -> Result<Input, String> {
     let (hub, mut is_whole) = (&side.hub, true);
     let mut release = HelmRelease::deserialize(manifest).map_err(|it| it.to_string())?;
+    // The name of an instance's HelmChart depends on the defaults that the API adds.
+    if let Some(chart) = &mut release.spec.chart {
+        for (field, default) in [("version", "*"), ("reconcileStrategy", "ChartVersion")] {
+            chart.spec.rest.entry(field.to_owned()).or_insert(default.into());
+        }
+    }
     let (home, named) = (release.metadata.namespace.clone(), source_of(&release));
     let named = named.ok_or("spec.chart or spec.chartRef must be set")?;
     if !hub.tenants.allows_reference(&home, &named.namespace) {

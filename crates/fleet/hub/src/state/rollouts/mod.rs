@@ -55,6 +55,11 @@ impl Rollout {
         self.revisions.get(&number).map(Arc::as_ref)
     }
 
+    /// The objects of all stored revisions.
+    pub fn versions(&self) -> impl Iterator<Item = &revision::Version> {
+        self.revisions.values().flat_map(|it| it.objects.values())
+    }
+
     pub fn is_for_windows(&self) -> bool {
         self.key.namespace.is_empty() && self.key.name == FOR_WINDOWS
     }

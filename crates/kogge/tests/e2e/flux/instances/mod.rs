@@ -1,6 +1,7 @@
 //! HelmReleases and Kustomizations with an instance for each cluster, and `spec.kubeConfig`. The
 //! steps share one fleet, and run at the same time.
 
+mod approvals;
 mod environments;
 mod examples;
 mod gate;

@@ -14,12 +14,17 @@ use crate::{
     },
 };
 
-const HOME: &str = "kogge-system";
-const APPROVED: &str =
+pub(super) const HOME: &str = "kogge-system";
+pub(super) const APPROVED: &str =
     "{name: canary, targetCluster: {clusterNames: [member1]}}, {name: rest, approval: true}";
 
 /// A rollout for the object of the same name. Returns when its first revision is complete.
-fn start_rollout(fleet: &Instances, (version, kind): (&str, &str), name: &str, stages: &str) {
+pub(super) fn start_rollout(
+    fleet: &Instances,
+    (version, kind): (&str, &str),
+    name: &str,
+    stages: &str,
+) {
     let rollout = format!(
         "apiVersion: kogge.dev/v1alpha1\nkind: StagedRollout\n\
          metadata: {{name: {name}, namespace: {HOME}}}\nspec: {{stages: [{stages}], \
@@ -30,7 +35,7 @@ fn start_rollout(fleet: &Instances, (version, kind): (&str, &str), name: &str, s
 }
 
 #[track_caller]
-fn reaches(fleet: &Instances, name: &str, phase: &str) {
+pub(super) fn reaches(fleet: &Instances, name: &str, phase: &str) {
     watch(&fleet.hub, HOME, &format!("stagedrollout/{name}"), "{.status.phase}", |it| it == phase);
 }
 

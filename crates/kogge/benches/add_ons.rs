@@ -15,6 +15,7 @@ mod instances;
 mod pulled;
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::Path,
     thread,
@@ -66,7 +67,23 @@ fn main() -> anyhow::Result<()> {
     let request = "reconcile.fluxcd.io/requestedAt=now";
     hub.api.kubectl(format!("-n kogge-system annotate hr -l !kogge.dev/cluster {request}")).ok();
     thread::sleep(REST);
-    before.print(&hub, "at rest, with one check of each instance")
+    before.print(&hub, "with one check of each instance")?;
+
+    let before = Usage::of(&hub)?;
+    let stored = versions(&hub);
+    thread::sleep(REST);
+    before.print(&hub, "at rest")?;
+    let written = versions(&hub).difference(&stored).count();
+    println!("    {written} of {} releases, sources and events were written", stored.len());
+    Ok(())
+}
+
+/// The name and the resource version of each object that the health of instances could change.
+fn versions(hub: &Hub) -> BTreeSet<String> {
+    let list = "-n kogge-system get helmreleases,helmcharts,events --no-headers \
+                -o custom-columns=:.kind,:.metadata.name,:.metadata.resourceVersion";
+    let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+    hub.api.kubectl(list).ok().lines().map(words).collect()
 }
 
 fn join(hub: &Hub, dir: &Path, number: usize) -> Member {

@@ -103,6 +103,10 @@ test("a developer sees the commit and the health in her namespace, and nothing e
   await jane.goto(workload("payments", "payments"));
   await shows(jane, "tr", /^member3unhealthy.*container api.*main@\w{7}/);
   await shows(jane, "tr", /^member1healthymain@\w{7}/);
+  await jane.goto("/ui/workloads?namespace=payments");
+  await run(process.env.KOGGE_BINARY, ["sim", "fail", "member1", "--kubeconfig", fleet.kubeconfig]);
+  await shows(jane, "main .notice", "member1");
+  assert.equal(await jane.locator(".share .good", { hasText: "1/1" }).count(), 0);
   for (const path of [PAYMENTS, "/ui/objects/DaemonSet.apps/monitoring/node-exporter"]) {
     assert.ok([403, 404].includes((await jane.goto(path)).status()), path);
   }

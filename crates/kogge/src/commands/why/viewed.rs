@@ -1,10 +1,10 @@
 //! Reads an object of instances through the hub, for a user who may not read the instances.
 
-use futures::{StreamExt as _, TryStreamExt as _, stream};
-use kogge_api::flux::{Instance, LIVE_OWNER};
+use futures::{StreamExt as _, stream};
+use kogge_api::flux::{Instance, LIVE_HEALTH, LIVE_MESSAGE, LIVE_OWNER, LiveHealth};
 use kogge_client::{Client, Error};
 use kogge_model::{Resource, object, well_known::CLUSTER_LABEL};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
     instances::{Wanted, visible},
@@ -24,10 +24,21 @@ pub(super) async fn read(
         let cluster = object::label(live, CLUSTER_LABEL).unwrap_or_default();
         [wanted.name, &Instance::name_on_hub(wanted.name, cluster)].contains(&object::name(live))
     };
-    let get =
-        async |it: &Value| or_null(client.get(resource, wanted.namespace, object::name(it)).await);
+    let get = async |listed: &Value| match or_null(
+        client.get(resource, wanted.namespace, object::name(listed)).await,
+    ) {
+        Ok(live) => object::annotation(&live, LIVE_OWNER).is_some().then_some(live),
+        Err(error) => Some(unknown(listed, &error)),
+    };
     let requests: Vec<_> = listed.iter().filter(is_wanted).map(get).collect();
-    let mut all: Vec<Value> = stream::iter(requests).buffered(AT_ONCE).try_collect().await?;
-    all.retain(|it| object::annotation(it, LIVE_OWNER).is_some());
-    Ok(all)
+    let all: Vec<_> = stream::iter(requests).buffered(AT_ONCE).collect().await;
+    Ok(all.into_iter().flatten().collect())
+}
+
+/// The last known copy on a cluster that does not answer.
+fn unknown(listed: &Value, error: &Error) -> Value {
+    let mut copy = listed.clone();
+    copy["metadata"]["annotations"] = json!({
+        LIVE_HEALTH: LiveHealth::ClusterNotReady.name(), LIVE_MESSAGE: error.fault.to_string()});
+    copy
 }

@@ -7,11 +7,11 @@ use http::{Request, Response, StatusCode, header, request::Builder};
 use http_body_util::{BodyExt as _, Limited};
 use kogge_client::{
     Client, encode,
-    forward::{ResponseBody, warnings},
+    forward::{self, ResponseBody},
 };
 use kogge_model::Resource;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -43,6 +43,12 @@ pub fn path(resource: &Resource, namespace: &str, name: &str) -> String {
 
 pub async fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T> {
     Ok(send(client, Request::get(path), &Value::Null).await?.into_body())
+}
+
+/// Returns the warnings of a GET.
+pub async fn warnings(client: Client, path: String) -> Result<Vec<String>> {
+    let response = send::<IgnoredAny>(&client, Request::get(path), &Value::Null).await?;
+    Ok(forward::warnings(response.headers()))
 }
 
 pub async fn post<T: DeserializeOwned>(client: &Client, path: &str, body: &Value) -> Result<T> {
@@ -81,7 +87,9 @@ pub async fn open(
         return Ok(response);
     }
     // A cluster has not answered a get on the fleet view, so the object may still exist.
-    if let (StatusCode::NOT_FOUND, Some(warning)) = (status, warnings(response.headers()).pop()) {
+    if let (StatusCode::NOT_FOUND, Some(warning)) =
+        (status, forward::warnings(response.headers()).pop())
+    {
         return Err(Problem::unavailable(warning));
     }
     let failure: Value = json(response.into_body()).await.unwrap_or_default();

@@ -9,7 +9,7 @@ use crate::{
     data::{Query, Rows, Visit},
     link,
     problem::{Optional as _, Problem, Result},
-    rows::{Cluster, Pod, Share, Tone, Workload},
+    rows::{Cluster, Pod, Share, Tone, Workload, viewed},
     text::{self, contains_all, matches},
     ui::{
         Column, Columns, Page, Paged, Section, form,
@@ -49,7 +49,9 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         _ if sees_all => parts::empty("The hub has no workload yet.", "kogge init my-project"),
         _ => parts::empty("No workload is visible. Enter a namespace where you have a role.", ""),
     };
+    let warnings = viewed::warnings(visit, scope).await?;
     let body = html! {
+        (parts::warnings(&warnings))
         section.card {
             header {
                 (filter(visit, &namespaces, &all_columns))

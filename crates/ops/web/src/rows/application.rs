@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use kogge_api::ConditionStatus;
 use kogge_model::ObjectKey;
 use kogge_why::{OnCluster, State, instances};
 
@@ -85,8 +86,10 @@ impl Catalog {
             *it = instances::on_unready_cluster(it);
         }
         let mut status = summary(instances::summary(parent_fault, &clusters));
-        let mut fault =
-            parent_fault.map(|it| Status::new(status.tone.min(Tone::Warn), &it.message));
+        let mut fault = parent_fault.map(|ready| {
+            let has_failed = ready.status == ConditionStatus::False;
+            Status::new(if has_failed { Tone::Warn } else { Tone::Busy }, &ready.message)
+        });
         if let Some(Role::ForFleet { status: own, message, .. }) = role {
             fault = own.tone.is_problem().then(|| Status::new(own.tone, message));
             if clusters.is_empty() || own.tone > status.tone {

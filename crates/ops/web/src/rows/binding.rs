@@ -80,10 +80,15 @@ impl Share {
         }
     }
 
+    /// False for a silent cluster, and for an instance whose agent has yet to report the last run.
+    pub fn has_counts(&self) -> bool {
+        !self.is_unknown && (self.images.is_empty() || self.report.ready.is_some())
+    }
+
     /// Returns `2/3`, or the state for kinds without replicas.
     pub fn counts(&self) -> String {
         match self.desired {
-            Some(desired) if self.is_unknown => format!("?/{desired}"),
+            Some(desired) if !self.has_counts() => format!("?/{desired}"),
             Some(desired) => format!("{}/{desired}", self.report.ready.unwrap_or(0)),
             None => self.state().to_owned(),
         }

@@ -3,8 +3,8 @@
 use kogge_api::{
     Condition, ConditionStatus, condition, find_condition,
     flux::{
-        Artifact, ArtifactGenerator, ExternalArtifact, GitRepository, Instance, Kustomization,
-        LiveHealth, OciRepository, Snapshot, with_cause,
+        Artifact, ArtifactGenerator, ExternalArtifact, GitRepository, INSTANCE_STAGE, Instance,
+        Kustomization, LiveHealth, OciRepository, Snapshot, with_cause,
     },
     kind, reason,
 };
@@ -35,6 +35,8 @@ pub struct GitObject {
     pub status: Status,
     pub message: String,
     pub holds: Vec<Hold>,
+    /// The message about objects that have left it, and wait for their next owner.
+    pub prune_wait: Option<String>,
     /// The newest is the first.
     pub commits: Vec<Commit>,
 }
@@ -60,7 +62,9 @@ impl Commit {
         let done = self.changes.lines().filter_map(|line| {
             let (verb, rest) = line.split_once(' ')?;
             let (id, fields) = rest.split_once(' ').unwrap_or((rest, ""));
-            Some((verb, inventory_key(id)?, fields))
+            // Each revision of a rollout changes this annotation of the instances in a result.
+            let is_own = fields.contains(INSTANCE_STAGE) && !fields.contains(',');
+            Some((verb, inventory_key(id)?, fields)).filter(|_| !is_own)
         });
         done.chain(self.held().map(|it| ("held", it, "")))
     }
@@ -178,6 +182,8 @@ impl GitObject {
             message: shorten(&message, 1000),
             status: unreadable.unwrap_or(status),
             holds,
+            prune_wait: find_condition(conditions, condition::PRUNED)
+                .map(|it| shorten(&it.message, 1000)),
             commits: Vec::new(),
         }
     }

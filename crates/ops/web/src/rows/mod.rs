@@ -10,7 +10,7 @@ mod node;
 mod owner;
 mod pod;
 mod status;
-mod viewed;
+pub mod viewed;
 pub mod workload;
 
 pub use kogge_plan::Hold;

@@ -79,6 +79,13 @@ pub fn notice(tone: Tone, text: impl Render) -> Markup {
     }
 }
 
+/// The first of the hub's warnings.
+pub fn warnings(all: &[String]) -> Markup {
+    html! {
+        div { @for it in all.iter().take(3) { (notice(Tone::Warn, it)) } }
+    }
+}
+
 pub fn problem(problem: &Problem) -> Markup {
     notice(Tone::Bad, &problem.message)
 }

@@ -7,4 +7,4 @@ spec:
     metadata: {labels: {app: node-exporter}}
     spec:
       containers:
-      - {name: exporter, image: "prom/node-exporter:v1.9.1", resources: {requests: {cpu: 10m, memory: 32Mi}}}
+      - {name: exporter, image: "prom/node-exporter:v1.9.1", resources: {requests: {memory: 32Mi}}}

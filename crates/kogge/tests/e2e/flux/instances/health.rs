@@ -188,4 +188,10 @@ fn developer_sees_the_commit_and_the_health_in_her_namespace(fleet: &Instances) 
     assert_eq!(state(&why), STATES[1].2);
     assert!(!jane.kogge("why deploy/crash -n chart").out.contains("member1"));
     assert!(jane.kubectl("get deploy -n chart").err.contains("Forbidden"));
+
+    hub.kogge("sim fail member2").ok();
+    wait_until(PATIENCE, "she sees the silent cluster as unknown", || {
+        let why = jane.kogge("why deploy/sound -n directory").out;
+        (state(&why).starts_with("healthy") && why.contains("is unknown on 1 of 2")).then_some(())
+    });
 }

@@ -1,5 +1,7 @@
 //! The version and the health of an application on each cluster.
 
+use std::{collections::BTreeSet, sync::Arc};
+
 use kogge_why::OnCluster;
 use maud::{Markup, html};
 
@@ -9,12 +11,13 @@ use crate::{
     kinds, link,
     pages::git,
     problem::Result,
-    rows::{Tone, short_revision},
+    rows::{Pod, Tone, Workload, short_revision},
     text::shorten,
     ui::{Paged, parts},
 };
 
 const ROWS: usize = 12;
+const MOST_IMAGES: usize = 3;
 
 pub(super) async fn card(visit: &Visit, subject: &Subject<'_>) -> Result<Markup> {
     let all = subject.clusters(visit);
@@ -26,16 +29,25 @@ pub(super) async fn card(visit: &Visit, subject: &Subject<'_>) -> Result<Markup>
         ));
     }
     let page = Paged::of(&visit.params, "clusters", &all, ROWS);
+    let unversioned = page.items.iter().filter(|it| it.revision.is_empty());
+    let unversioned: Vec<&str> = unversioned.map(|it| it.name.as_str()).collect();
+    let pods =
+        if unversioned.is_empty() { Vec::new() } else { subject.pods(visit, &unversioned).await? };
     let mut rows = Vec::new();
     for it in page.items {
-        rows.push(row(visit, subject, it).await?);
+        rows.push(row(visit, subject, it, &pods).await?);
     }
     let rows = html! { @for it in rows { (it) } };
     let table = parts::table(["Cluster", "Health", "Version", "Ready", "Actions"], rows);
     Ok(parts::card("Clusters", &page, html! { div.on-clusters { (table) } }))
 }
 
-async fn row(visit: &Visit, subject: &Subject<'_>, state: &OnCluster) -> Result<Markup> {
+async fn row(
+    visit: &Visit,
+    subject: &Subject<'_>,
+    state: &OnCluster,
+    pods: &[Arc<Pod>],
+) -> Result<Markup> {
     let application = &subject.application;
     let instance = application.instance_on(&state.name).and_then(|it| subject.row(it));
     let buttons = match instance.filter(|_| kinds::is_owner(&application.key)) {
@@ -48,7 +60,7 @@ async fn row(visit: &Visit, subject: &Subject<'_>, state: &OnCluster) -> Result<
     let counted: Vec<_> = shares.filter(|it| it.desired.is_some()).collect();
     let desired: i64 = counted.iter().filter_map(|it| it.desired).sum();
     let ready: i64 = counted.iter().filter_map(|it| it.report.ready).sum();
-    let is_unknown = counted.iter().any(|it| it.is_unknown);
+    let is_unknown = counted.iter().any(|it| !it.has_counts());
     Ok(html! {
         tr {
             td {
@@ -65,6 +77,7 @@ async fn row(visit: &Visit, subject: &Subject<'_>, state: &OnCluster) -> Result<
             td.wrap {
                 code { (short_revision(&state.revision)) }
                 @if let Some(it) = subject.commit(&state.revision) { small { (it.subject) } }
+                @for it in running_images(subject, &state.name, pods) { small { (it) } }
             }
             td {
                 @if is_unknown { "?/" (desired) }
@@ -73,4 +86,18 @@ async fn row(visit: &Visit, subject: &Subject<'_>, state: &OnCluster) -> Result<
             td { div.buttons { (buttons) } }
         }
     })
+}
+
+/// The hub records no commit for an earlier version of a template. So a cluster that lacks the newest
+/// one shows the images of the workloads that are behind or not healthy.
+fn running_images(subject: &Subject<'_>, cluster: &str, pods: &[Arc<Pod>]) -> Vec<String> {
+    let is_behind =
+        |workload: &&Workload| workload.on(cluster).is_some_and(|it| it.tone() != Tone::Good);
+    let behind: Vec<&Workload> = subject.workloads.iter().filter(is_behind).collect();
+    let own = pods
+        .iter()
+        .filter(|pod| pod.cluster == cluster && behind.iter().any(|it| pod.belongs_to(it.key())));
+    let images: BTreeSet<String> =
+        own.filter_map(|it| it.images.first()).map(|it| parts::short_image(it)).collect();
+    images.into_iter().take(MOST_IMAGES).collect()
 }

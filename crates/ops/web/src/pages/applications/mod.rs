@@ -12,7 +12,7 @@ mod subject;
 
 use std::collections::BTreeMap;
 
-use kogge_api::rollout::RolloutRequest;
+use kogge_api::rollout::{Phase, RolloutRequest};
 use kogge_model::{ObjectKey, Resource, command};
 use kogge_why::{OnCluster, instances};
 use maud::{Markup, html};
@@ -25,12 +25,13 @@ use crate::{
     data::Visit,
     kinds, link,
     problem::{Optional as _, Problem, Result},
-    rows::{Catalog, Hold, Status, Tone, Workload, short_revision},
+    rows::{Catalog, Hold, Status, Tone, Workload, short_revision, viewed},
     text::shorten,
     ui::{Page, Section, parts, tables, tabs},
 };
 
 const MOST_VERSIONS: usize = 3;
+const MOST_WAITS: usize = 3;
 
 pub async fn page(visit: &Visit, key: ObjectKey) -> Result<Page> {
     let catalog = Catalog::read(visit).await?;
@@ -49,7 +50,9 @@ pub async fn of_workload(visit: &Visit, key: &ObjectKey) -> Result<Option<Page>>
     let application = catalog.of_workload(workload);
     let owners = application.owners.clone();
     let subject = Subject::read(visit, &catalog, application, owners, workloads).await?;
-    render(visit, &subject).await.map(Some)
+    let page = render(visit, &subject).await?;
+    let warnings = parts::warnings(&viewed::warnings(visit, &key.namespace).await?);
+    Ok(Some(Page { body: html! { (warnings) (page.body) }, ..page }))
 }
 
 async fn render(visit: &Visit, subject: &Subject<'_>) -> Result<Page> {
@@ -103,7 +106,8 @@ async fn overview(visit: &Visit, subject: &Subject<'_>) -> Result<Markup> {
     held.extend(subject.rows.iter().flat_map(|it| it.holds.clone()));
     // The card of the rollout has the wait for a stage.
     let fault = subject.application.fault.as_ref();
-    let fault = fault.filter(|it| it.tone.is_problem() || subject.rollout.is_none());
+    let is_staged = subject.rollout.as_ref().is_some_and(|it| it.status.phase != Phase::Complete);
+    let fault = fault.filter(|it| it.tone.is_problem() || !is_staged);
     let held = holds::card(visit, &held).await?;
     let delivery = delivery::card(visit, subject).await?;
     let clusters = clusters::card(visit, subject).await?;
@@ -112,6 +116,9 @@ async fn overview(visit: &Visit, subject: &Subject<'_>) -> Result<Markup> {
         (held)
         div {
             @if let Some(it) = fault { (parts::notice(it.tone, shorten(&it.text, 600))) }
+            @for it in subject.rows.iter().filter_map(|it| it.prune_wait.as_ref()).take(MOST_WAITS) {
+                (parts::notice(Tone::Busy, it))
+            }
         }
         (delivery)
         (clusters)

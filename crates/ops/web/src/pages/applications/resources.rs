@@ -60,7 +60,8 @@ fn cluster(subject: &Subject<'_>, state: &OnCluster, pods: &[Arc<Pod>], others: 
 fn workload(workload: &Workload, share: &Share, pods: &[Arc<Pod>]) -> Branch {
     let key = workload.key();
     let own = pods.iter().filter(|it| it.cluster == share.cluster() && it.belongs_to(key));
-    let own: Vec<&Pod> = own.map(AsRef::as_ref).collect();
+    // The pods of a silent cluster are outdated.
+    let own: Vec<&Pod> = own.filter(|_| !share.is_unknown).map(AsRef::as_ref).collect();
     let link = Some(link::to(&workload.key_on(share.cluster())));
     let branch = Branch { link, ..Branch::of(key) };
     branch.described(share.tone(), share.counts()).with(pod_tree::owners(key, &own))

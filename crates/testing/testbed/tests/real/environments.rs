@@ -56,6 +56,15 @@ spec:
 const WHY: &str = "kogge why deploy/till -n till";
 const STATUS: &str = "kogge rollout status till -n kogge-system || true";
 
+/// Prints the console's page of the workload.
+const CONSOLE: &str = r#"cd "$(mktemp -d)"
+kogge console --port=0 >link 2>&1 &
+trap "kill $!; rm -r $PWD" EXIT
+for _ in $(seq 50); do grep -qs key= link && break; sleep 0.1; done
+link=$(grep -o 'http://[^ ]*' link)
+curl -fsS --noproxy '*' -c cookies -o /dev/null "$link"
+curl -fsS --noproxy '*' -b cookies "${link%/*}/ui/objects/Deployment.apps/till/till""#;
+
 fn commit(fleet: &Fleet, command: &str) -> Result<String> {
     let (folder, url) = fleet.testbed.site.repository("till");
     fs::create_dir_all(&folder)?;
@@ -75,7 +84,11 @@ pub fn fail_a_probe(fleet: &Fleet) -> Result<()> {
 }
 
 pub fn see_the_probe(fleet: &Fleet) -> Result<()> {
-    wait_for("container till was ready, and now fails its readiness probe", || fleet.hub(WHY))?;
+    for script in [WHY, CONSOLE] {
+        wait_for("container till was ready, and now fails its readiness probe", || {
+            fleet.hub(script)
+        })?;
+    }
     wait_for("is unhealthy on 1 of 2 clusters", || fleet.hub(WHY))
 }
 

@@ -36,7 +36,7 @@ fn a_fleet_is_installed_serves_from_git_and_survives_a_lost_cluster() {
     fleet.step("the pod of an instance begins to fail its probe", |it| {
         environments::fail_a_probe(it)
     });
-    fleet.step("why names that probe", |it| environments::see_the_probe(it));
+    fleet.step("why and the console name that probe", |it| environments::see_the_probe(it));
     fleet.step("a restart through the hub ends the outage", |it| environments::restart(it));
     fleet.step("a commit that crashes stops at staging, with its cause", |it| {
         environments::commit_a_crash(it)

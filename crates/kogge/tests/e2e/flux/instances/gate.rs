@@ -396,6 +396,27 @@ fn release_with_another_name_takes_the_data_over(fleet: &Fleet) {
     assert_eq!(case.uid("pvc data"), before);
 }
 
+/// The release has no history after its failed install, and only the leftovers name the claim.
+fn claim_outlives_a_failed_reinstall_and_a_rename(fleet: &Fleet) {
+    let typo = r#"{{ if .Values.bad }}{{ fail "typo" }}{{ end }}"#;
+    let case = Case::new(fleet, "retried", &[("retry", add_on("retried") + typo)]);
+    let commit = |name: &str, release: &str, values: &str| {
+        let text = case.release(name, "retry", &format!("values: {{{values}}}"));
+        let text = text.replace("releaseName: retry", &format!("releaseName: {release}"));
+        case.repository.commit(&[("fleet/all.yaml", policy(name, FIRST, "") + &text)]);
+    };
+    commit("before", "one", "tag: a");
+    case.hub.apply(kustomization("retried", "retried", "fleet", ""));
+    case.shows_ready("before", "1 of 1");
+    let before = case.uid("pvc data");
+    commit("before", "two", "bad: true");
+    case.shows_ready("before.member1", "typo");
+    commit("after", "two", "tag: b");
+    case.shows_value("settings", "b");
+    case.wait_gone("before.member1");
+    assert_eq!(case.uid("pvc data"), before);
+}
+
 #[test]
 fn uninstalls_take_no_data_along() {
     play(&[
@@ -403,6 +424,7 @@ fn uninstalls_take_no_data_along() {
         uninstall_leaves_the_namespace_of_a_kept_claim,
         uninstall_leaves_the_definition_of_another_releases_hook,
         release_with_another_name_takes_the_data_over,
+        claim_outlives_a_failed_reinstall_and_a_rename,
     ]);
 }
 

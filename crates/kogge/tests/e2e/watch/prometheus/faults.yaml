@@ -70,7 +70,9 @@ apiVersion: policy.karmada.io/v1alpha1
 kind: PropagationPolicy
 metadata: {name: parent, namespace: faults}
 spec:
-  resourceSelectors: [{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: parent}]
+  resourceSelectors:
+  - {apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: parent}
+  - {apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, name: crashing}
   placement: {clusterAffinity: {clusterNames: [member1]}}
 ---
 apiVersion: kustomize.toolkit.fluxcd.io/v1
@@ -80,6 +82,18 @@ spec:
   interval: 1m
   path: ./nope
   prune: true
+  sourceRef: {kind: GitRepository, name: my-project, namespace: kogge-system}
+---
+# The pods of the instance for member1 crash.
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: crashing, namespace: faults}
+spec:
+  interval: 1m
+  path: ./manifests
+  prune: true
+  targetNamespace: crashing
+  images: [{name: nginx, newTag: sim-crash}]
   sourceRef: {kind: GitRepository, name: my-project, namespace: kogge-system}
 ---
 # The health check waits for a Deployment that never gets ready.

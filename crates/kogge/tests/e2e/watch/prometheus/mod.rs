@@ -73,6 +73,7 @@ fn faults_of_objects_and_clusters_fire(fleet: &Scraped, prometheus: &mut Prometh
         "KoggeDriftPersists",
         "KoggeFederationBlocked",
         "KoggeGitSyncFailing",
+        "KoggeInstanceUnhealthy",
         "KoggeNotificationsFailing",
         "KoggeObjectsNotApplied",
         "KoggeObjectsUnscheduled",

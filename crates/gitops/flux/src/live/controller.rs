@@ -17,7 +17,10 @@ use kogge_model::{ObjectKey, locks, object};
 use serde_json::json;
 
 use super::{AFTER_START, summary::as_result, watchlist, with_health};
-use crate::{context::Shared, lineage};
+use crate::{
+    context::{Shared, Sight},
+    lineage,
+};
 
 /// The time until the hub looks again at an instance without a report. Its agent may be an old one.
 const WHILE_PENDING: Duration = Duration::from_secs(10);
@@ -38,7 +41,7 @@ impl LiveController {
 
 impl Controller for LiveController {
     const NAME: &'static str = "instance-health";
-    const DEBOUNCE: Duration = Duration::from_millis(100);
+    const DEBOUNCE: Duration = Duration::from_millis(200);
     const PAUSED_IN_RECOVERY: bool = true;
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
@@ -76,8 +79,6 @@ impl Controller for LiveController {
             return Ok(None);
         };
         let status = with_health(hub, &stored, stored["status"].clone());
-        let is_pending = object::condition_in(&status, condition::WORKLOADS_HEALTHY)
-            .is_some_and(|it| it["reason"] == LiveHealth::ReportPending.name());
         if status != stored["status"] {
             // A run's own status must not be overwritten. Its write enqueues the owner again.
             let patch = json!({"metadata": {"resourceVersion": object::resource_version(&stored)},
@@ -95,8 +96,10 @@ impl Controller for LiveController {
             }
         }
         let has_just_started = hub.clients.started.elapsed() < AFTER_START;
-        let is_instance = Instance::of(&stored).is_some();
-        Ok((is_instance && (is_pending || has_just_started)).then_some(WHILE_PENDING))
+        let is_waiting = Instance::of(&stored).is_some_and(|instance| {
+            has_just_started || matches!(hub.fleet.sight(instance.cluster, key), Sight::NoReport)
+        });
+        Ok(is_waiting.then_some(WHILE_PENDING))
     }
 }
 

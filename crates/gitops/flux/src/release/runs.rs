@@ -21,8 +21,9 @@ use tokio::{
 
 use super::slots::{self, Slot, Slots};
 
-/// The time after which a queued run names the runs that it waits for.
-pub(super) const LONG_QUEUE: std::time::Duration = std::time::Duration::from_secs(5);
+/// A queued run names the runs ahead of it that have lasted this long. Naming short runs too would
+/// rewrite the status of each queued release again and again.
+pub(super) const LONG_QUEUE: std::time::Duration = std::time::Duration::from_secs(15);
 
 pub(super) struct Runs {
     all: Mutex<BTreeMap<ObjectKey, Run>>,
@@ -39,7 +40,6 @@ struct Run {
     generation: i64,
     /// The limit of its cluster.
     place: Arc<Semaphore>,
-    queued: Instant,
     state: Arc<Mutex<State>>,
     interrupt: Arc<Notify>,
     _task: JoinSet<()>,
@@ -133,10 +133,8 @@ impl Runs {
             report(Progress::Ended(started, Box::new(done)));
         });
         let (uid, generation) = (release.metadata.uid.clone(), release.metadata.generation);
-        locks::lock(&self.all).insert(
-            key.clone(),
-            Run { uid, generation, place, queued: Instant::now(), state, interrupt, _task: task },
-        );
+        locks::lock(&self.all)
+            .insert(key.clone(), Run { uid, generation, place, state, interrupt, _task: task });
     }
 
     /// `None` if a HelmRelease has no run. A change drops a run that is still queued.
@@ -153,16 +151,15 @@ impl Runs {
         Some(progress)
     }
 
-    /// For a queued run, the names of the releases that run on its cluster. Empty during a short wait.
+    /// For a queued run, the names of the releases that have been running on its cluster for long.
     pub fn ahead_of(&self, key: &ObjectKey) -> Option<Vec<String>> {
         let all = locks::lock(&self.all);
         let own = all
             .get(key)
             .filter(|it| matches!(locks::lock(&it.state).progress, Progress::Queued))?;
         let is_ahead = |other: &Run| {
-            own.queued.elapsed() >= LONG_QUEUE
-                && Arc::ptr_eq(&other.place, &own.place)
-                && matches!(locks::lock(&other.state).progress, Progress::Running(..))
+            Arc::ptr_eq(&other.place, &own.place)
+                && matches!(locks::lock(&other.state).progress, Progress::Running(_, since) if since.elapsed() >= LONG_QUEUE)
         };
         Some(all.iter().filter(|(_, it)| is_ahead(it)).map(|(key, _)| key.name.clone()).collect())
     }

@@ -34,8 +34,8 @@ fn stored(instance: &Value) -> (LiveHealth, &str) {
 pub(super) fn as_result(instance: &Value) -> (LiveHealth, String) {
     let (health, message) = stored(instance);
     let ready = object::condition(instance, condition::READY).filter(|it| it["status"] == "False");
-    let failure = ready.filter(|it| {
-        let why = text(it, "/reason");
+    let failure = ready.filter(|found| {
+        let why = text(found, "/reason");
         !reason::is_wait(why) && !PASSING.contains(&why) && instance["spec"]["suspend"] != true
     });
     let name = object::name(instance);

@@ -38,7 +38,7 @@ pub(super) async fn card(visit: &Visit, subject: &Subject<'_>) -> Result<Markup>
         rows.push(row(visit, subject, it, &pods).await?);
     }
     let rows = html! { @for it in rows { (it) } };
-    let table = parts::table(["Cluster", "Health", "Version", "Ready", "Actions"], rows);
+    let table = parts::table(["Cluster", "Health", "Version", "Ready pods", "Actions"], rows);
     Ok(parts::card("Clusters", &page, html! { div.on-clusters { (table) } }))
 }
 

@@ -46,12 +46,14 @@ pub(super) async fn card(visit: &Visit, subject: &Subject<'_>) -> Result<Markup>
         )),
     }
     let rollout = subject.rollout.as_ref().filter(|it| it.holds.is_empty());
-    let progress = rollout.filter(|it| it.status.phase != Phase::Complete).and_then(|it| {
-        Some((
-            status_of(it.status.phase).tone,
-            find_condition(&it.status.conditions, condition::READY)?,
-        ))
-    });
+    let progress = rollout.filter(|it| it.status.phase != Phase::Complete).and_then(
+        |Rollout { status, .. }| {
+            Some((
+                status_of(status.phase).tone,
+                find_condition(&status.conditions, condition::READY)?,
+            ))
+        },
+    );
     let body = html! {
         ol.pipeline { @for it in &steps { (it) } }
         @if let Some(it) = source.as_ref().filter(|it| it.status.tone == Tone::Bad) {

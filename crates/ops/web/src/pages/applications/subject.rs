@@ -35,7 +35,7 @@ pub(super) struct Subject<'a> {
     pub owners: Vec<Arc<Owner>>,
     /// The application's own owners, with their commits.
     pub rows: Rows<GitObject>,
-    /// Those with a problem come first.
+    /// Workloads with a problem come first.
     pub workloads: Vec<Workload>,
     pub rollout: Option<Rollout>,
 }

@@ -236,9 +236,8 @@ fn mistyped_image_with_application_failover_keeps_the_old_pods() {
     assert_eq!(ready(&rig, "web"), [0, 0, 2]);
 }
 
-#[test]
-fn failover_avoids_a_canary_that_has_failed() {
-    let mut rig = start(&weights([1, 1, 1]), &[&deployment("web", 6)]);
+fn with_failed_canary() -> Rig {
+    let rig = start(&weights([1, 1, 1]), &[&deployment("web", 6)]);
     let stages = json!([{"name": "canary", "targetCluster": {"clusterNames": ["asia"]}, "timeout": "10s"}, {"name": "rest"}]);
     rig.hub().apply(with_spec(
         plain(&ROLLOUT.api_version(), ROLLOUT.name, NAMESPACE, "web"),
@@ -247,9 +246,27 @@ fn failover_avoids_a_canary_that_has_failed() {
     rig.pass_seconds(10);
     rig.hub().apply(with_image("i:sim-missing-image", 6));
     rig.pass_seconds(30);
+    rig
+}
+
+#[test]
+fn failover_avoids_a_canary_that_has_failed() {
+    let mut rig = with_failed_canary();
     rig.kill_agent("eu");
     rig.pass_seconds(90);
     assert_eq!(ready(&rig, "web")[2], 4);
+}
+
+#[test]
+fn planned_move_waits_for_a_canary_that_has_failed() {
+    let rig = with_failed_canary();
+    set_policy(&rig, json!({"placement": weights([4, 1, 1])}));
+    rig.pass_seconds(30);
+    assert_eq!(rig.cluster("asia").get("deploy web -n shop -o jsonpath={.spec.replicas}"), "2");
+    assert_eq!(ready(&rig, "web"), [2, 2, 2]);
+    rig.hub().apply(with_image("i:2", 6));
+    rig.pass_seconds(60);
+    assert_eq!(ready(&rig, "web"), [4, 1, 1]);
 }
 
 #[test]

@@ -400,6 +400,9 @@ impl Controller for PlacementController {
         if spec.is_some_and(|it| !it.surplus.is_empty()) {
             return Ok(Some(surplus::CHECK));
         }
+        if reason == Some(Reason::Unschedulable.as_str()) && !seen.moving.unproven.is_empty() {
+            return Ok(Some(unproven::CHECK));
+        }
         Ok(spec.filter(|_| seen.policy.is_some()).and_then(|it| spill::next_check(&seen, it)))
     }
 }

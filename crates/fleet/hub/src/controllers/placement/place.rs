@@ -247,6 +247,7 @@ fn plan(
         .or_else(|| follow_autoscalers(seen, &request))
         .or_else(|| unproven::avoid(&seen.moving.unproven, &request))
         .unwrap_or_else(|| plan_placement(&request));
+    unproven::delay(seen, &request, &mut decided);
     spill::correct(seen, template, &request, &mut decided);
     for it in decided.targets.iter_mut().filter(|_| is_one_replica) {
         it.replicas = None;

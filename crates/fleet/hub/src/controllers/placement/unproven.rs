@@ -1,15 +1,22 @@
-//! Keeps the replicas of a failover or a drain off clusters whose staged revision has not passed.
+//! Keeps moving replicas off clusters whose staged revision has not passed.
+//!
+//! A failover and a drain choose other clusters. A planned move waits, since its replicas can stay.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use kogge_api::rollout::Phase;
-use kogge_model::{ObjectKey, well_known::CORDON_TAINT};
+use kogge_model::{ObjectKey, text::list, well_known::CORDON_TAINT};
 use kogge_placement::{
-    Cluster, Decision, Reason, Request, cluster::Taint, decide, filter::Omitted,
+    Cluster, Decision, Reason, Request, Target, cluster::Taint, decide, filter::Omitted,
 };
 
-use super::decide::Observed;
+use super::{binding::previous, decide::Observed};
 use crate::context::Context;
+
+/// The time between two checks of a planned move that waits.
+pub(super) const CHECK: Duration = Duration::from_secs(5);
+
+const MOST_NAMED: usize = 5;
 
 /// Finds the clusters that have a newer revision of a workload than others, and no healthy copy of it.
 pub(super) fn observe(hub: &Context, key: &ObjectKey, seen: &Observed) -> BTreeSet<String> {
@@ -50,4 +57,35 @@ pub(super) fn avoid(unproven: &BTreeSet<String>, request: &Request<'_>) -> Optio
         }
     }
     (decided.reason == Reason::Success).then_some(decided)
+}
+
+/// Takes back a planned move to such a cluster. Scaling passes, and so does the return after a drain,
+/// which has waited for a ready copy already.
+pub(super) fn delay(seen: &Observed, request: &Request<'_>, decided: &mut Decision) {
+    let unproven = &seen.moving.unproven;
+    let Some(binding) = seen.binding.as_ref().filter(|_| !unproven.is_empty()) else { return };
+    let before = previous(Some(binding));
+    let may_stay = |name: &String| {
+        let cluster = seen.clusters.iter().find(|it| it.name == *name);
+        !request.moved_off.contains_key(name) && cluster.is_some_and(|it| !it.deleting)
+    };
+    let is_planned = decided.reason == Reason::Success
+        && binding.spec.replicas == request.template.replicas
+        && before == *request.previous
+        && before.keys().all(may_stay);
+    let share_of = |name: &String| decided.targets.iter().find(|it| it.name == *name)?.replicas;
+    let loses = before.iter().any(|(name, share)| share_of(name) < Some(*share));
+    let gaining: Vec<&String> =
+        unproven.iter().filter(|it| share_of(it) > before.get(*it).copied()).collect();
+    if !is_planned || !loses || gaining.is_empty() {
+        return;
+    }
+    decided.reason = Reason::Unschedulable;
+    decided.message = format!(
+        "the replicas stay where they are until the staged revision is healthy on {}, or is undone",
+        list(gaining, MOST_NAMED)
+    );
+    decided.omitted.retain(|name, _| !before.contains_key(name));
+    let targets = before.into_iter().map(|(name, share)| Target { name, replicas: Some(share) });
+    decided.targets = targets.collect();
 }

@@ -25,7 +25,8 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
-    let (hub, names) = (args.target.access()?.client().await?, &args.namespaces);
+    let hub = args.target.access()?.client().await?;
+    let names = &args.namespaces;
     let trusted = trust::list(&hub).await.context("could not read the trusted namespaces")?;
     if names.is_empty() {
         for name in [SYSTEM_NAMESPACE].into_iter().chain(trusted.iter().map(String::as_str)) {

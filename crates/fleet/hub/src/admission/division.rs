@@ -23,7 +23,8 @@ pub(super) fn advise(
     hub: &Context,
     policies: &Policies,
 ) -> Vec<String> {
-    let (written, kind) = (&request.object, (&*request.resource.group, &*request.resource.kind));
+    let written = &request.object;
+    let kind = (&*request.resource.group, &*request.resource.kind);
     let is_relevant = kind == BUDGET || WORKLOADS.contains(&kind);
     let is_changed = || written["spec"] != request.old["spec"];
     if !is_relevant

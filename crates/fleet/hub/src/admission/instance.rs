@@ -49,7 +49,8 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
 
 /// Keeps the user behind a new spec, for the audit events of its instances.
 pub(super) fn record_author(request: &AdmissionRequest, hub: &Context) {
-    let (owner, key) = (&request.object, kogge_model::ObjectKey::of(&request.object));
+    let owner = &request.object;
+    let key = kogge_model::ObjectKey::of(&request.object);
     let is_owner = KUSTOMIZATION.matches(&key) || HELM_RELEASE.matches(&key);
     let is_new = owner["spec"] != request.old["spec"] && !request.dry_run;
     if is_owner && is_new && Instance::of(owner).is_none() {

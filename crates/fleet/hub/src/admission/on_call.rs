@@ -30,7 +30,8 @@ pub(super) fn lesser_verb(request: &RequestInfo) -> Option<&'static str> {
 
 /// Checks the update of a user who has no other right to it.
 pub(super) fn review(request: &AdmissionRequest, server: &ApiServer) -> Result<(), Failure> {
-    let (resource, user) = (&request.resource, &request.user);
+    let resource = &request.resource;
+    let user = &request.user;
     let may = |verb: &str| {
         let wanted = RequestInfo {
             is_resource: true,
@@ -50,7 +51,8 @@ pub(super) fn review(request: &AdmissionRequest, server: &ApiServer) -> Result<(
     {
         return Ok(());
     }
-    let (old, new) = (&request.old, &request.object);
+    let old = &request.old;
+    let new = &request.object;
     // An apply gives its author fields, and accepts an adopted cluster.
     let is_applied = !request.is_partial || is_reapplied(old) != is_reapplied(new);
     let field = first_difference(&fixed(old), &fixed(new));

@@ -190,7 +190,8 @@ fn check_exemption(request: &AdmissionRequest, hub: &Context) -> Result<(), Fail
 }
 
 fn breaches(hub: &Context, policies: &Policies, limits: &Limits, written: &Value) -> Vec<String> {
-    let (key, clusters) = (ObjectKey::of(written), policies.clusters());
+    let key = ObjectKey::of(written);
+    let clusters = policies.clusters();
     if let Some(spec) = placement_of(written) {
         return forbidden_clusters(limits, &spec, &clusters);
     }
@@ -250,7 +251,8 @@ impl Arriving {
         hub: &Context,
         limits: &Limits,
     ) -> Result<(), String> {
-        let (key, counted) = (ObjectKey::of(&request.object), Counted::of(&request.object));
+        let key = ObjectKey::of(&request.object);
+        let counted = Counted::of(&request.object);
         let labels = kogge_flux::namespace_labels(&hub.cache, &key.namespace);
         let own = limits.0.iter().filter(|it| it.spec.selects(&key.namespace, &labels));
         let bounds = own.flat_map(|policy| {

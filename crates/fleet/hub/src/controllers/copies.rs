@@ -1,7 +1,7 @@
 //! The readiness of a template's copy on one cluster. Every kind of move asks here.
 
 use kogge_agent::link::Outcome;
-use kogge_api::work::ResourceBinding;
+use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
 use kogge_model::{ObjectKey, command, object, shell::Command, well_known::STOP_FIRST};
 use kogge_placement::failover::drain::CopyState;
 use kogge_sync::{health::State, status::is_reported};
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::{
     context::Context,
-    reports::Reports,
+    reports::{ObjectReport, Reports},
     state::{policies::is_parent_kind, services::is_export_or_import, templates},
 };
 
@@ -19,6 +19,18 @@ pub(super) fn state(
     reports: &Reports,
     binding: &ResourceBinding,
     cluster: &str,
+) -> CopyState {
+    let report = reports.object_on(&binding.spec.resource.key(), cluster);
+    state_by(hub, reports, binding, cluster, report.as_ref())
+}
+
+/// Like [`state`], for a caller that has read the cluster's report already.
+pub(super) fn state_by(
+    hub: &Context,
+    reports: &Reports,
+    binding: &ResourceBinding,
+    cluster: &str,
+    report: Option<&ObjectReport>,
 ) -> CopyState {
     let key = &binding.spec.resource.key();
     let judged = binding.status.aggregated_status.iter().find(|it| it.cluster_name == cluster);
@@ -34,7 +46,7 @@ pub(super) fn state(
     if is_old && is_unreported(hub, reports, key, cluster) {
         return if is_cron_job(key) { CopyState::Busy } else { CopyState::Starting };
     }
-    let Some(report) = reports.object_on(key, cluster) else { return CopyState::Absent };
+    let Some(report) = report else { return CopyState::Absent };
     let Some(work) = hub.works.get(cluster, key) else { return CopyState::Starting };
     let is_applied = report.hash == work.hash && report.outcome == Some(Outcome::Applied);
     if is_cron_job(key) && report.status.as_ref().is_some_and(has_running_jobs) && !is_placed {
@@ -47,21 +59,8 @@ pub(super) fn state(
         binding.spec.clusters.iter().find(|it| it.name == cluster).and_then(|it| it.replicas);
     let share = share.filter(|_| is_plain && !is_scaled);
     if kogge_health::is_custom(key) && is_placed {
-        let count = |name: &str| available(key, reports.object_on(key, name)?.status.as_ref()?);
-        // Operators leave a zero out, so an old copy shows whether this kind counts its pods.
-        let mut old =
-            binding.spec.old_copies().chain(binding.spec.surplus.iter().map(|it| &it.name));
-        let least = u32::from(old.any(|it| count(it) > Some(0)));
-        let counted = count(cluster).or((least > 0).then_some(0));
-        let lacks_pods = counted.is_some_and(|pods| pods < share.unwrap_or(least));
-        // Without a rule for its kind, the hub has no verdict on a copy.
-        let is_healthy = judged.is_some_and(|copy| {
-            let lacks_rule = copy.state == State::Unknown.as_str();
-            copy.applied
-                && copy.health != "Unhealthy"
-                && (lacks_rule || copy.state == State::Current.as_str())
-        });
-        return ready_if(is_applied && is_healthy && !lacks_pods);
+        let is_healthy = judged.is_some_and(is_healthy_or_unjudged);
+        return ready_if(is_applied && is_healthy && !lacks_pods(reports, binding, report, share));
     }
     if key.group != "apps" || binding.spec.replicas.is_none() {
         return ready_if(is_applied);
@@ -81,6 +80,32 @@ pub(super) fn state(
         0 => CopyState::Down,
         _ => CopyState::Starting,
     }
+}
+
+/// Without a rule for its kind, the hub has no verdict on the copy of a custom resource.
+fn is_healthy_or_unjudged(copy: &AggregatedStatusItem) -> bool {
+    let lacks_rule = copy.state == State::Unknown.as_str();
+    copy.applied
+        && copy.health != "Unhealthy"
+        && (lacks_rule || copy.state == State::Current.as_str())
+}
+
+/// Whether the copy of a custom resource has fewer pods than its share.
+fn lacks_pods(
+    reports: &Reports,
+    binding: &ResourceBinding,
+    report: &ObjectReport,
+    share: Option<u32>,
+) -> bool {
+    let key = &binding.spec.resource.key();
+    let count = |report: &ObjectReport| available(key, report.status.as_ref()?);
+    // A cluster with a surplus may still be in the goal, and is then no old copy.
+    let givers = binding.spec.old_copies().chain(binding.spec.surplus.iter().map(|it| &it.name));
+    // Operators leave a zero out, so a cluster that gives pods away shows whether this kind counts them.
+    let is_counted =
+        givers.filter_map(|it| reports.object_on(key, it)).any(|it| count(&it) > Some(0));
+    let pods = count(report).or(is_counted.then_some(0));
+    pods.is_some_and(|it| it < share.unwrap_or(is_counted.into()))
 }
 
 /// Whether a copy may run without the hub's knowledge. After a start of the hub, a cluster is ready

@@ -121,7 +121,8 @@ impl TenantsController {
     }
 
     fn outside(&self, policy: &TenantPolicy, namespaces: &[String]) -> Vec<Outside> {
-        let (cache, name) = (&self.hub.cache, &policy.metadata.name);
+        let cache = &self.hub.cache;
+        let name = &policy.metadata.name;
         let limits_of = |stored: &Value| {
             let mut limits = self.hub.tenants.limits_of(stored);
             limits.0.retain(|it| it.metadata.name == *name);

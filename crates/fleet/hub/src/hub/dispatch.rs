@@ -243,7 +243,8 @@ impl Dispatch {
 
     /// Enqueues all that a TenantPolicy may limit. `cluster` is the state before the change.
     fn enqueue_limited(&self, change: &Changed, cluster: Option<&Cluster>) {
-        let (cache, key) = (&self.hub.cache, &change.key);
+        let cache = &self.hub.cache;
+        let key = &change.key;
         if !crate::controllers::tenants::changes_limits(
             &self.hub,
             change,

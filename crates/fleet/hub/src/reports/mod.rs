@@ -32,7 +32,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 pub(crate) use self::events::{ReportEvent, ReportEvents};
-use self::newest::Newest;
+use self::newest::{Newest, StoredReport};
 
 /// The newest report of one cluster about one object.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -198,10 +198,9 @@ impl Reports {
 
     /// Whether the first status of a workload is still to come, if the cluster has a work for it.
     pub fn awaits_status(&self, key: &ObjectKey, cluster: &str) -> bool {
-        let Some(report) = self.object_on(key, cluster) else { return !self.lock().is_fork };
-        report.outcome == Some(Outcome::Applied)
-            && report.generation == 0
-            && report.status.is_none()
+        let inner = self.lock();
+        let stored = inner.objects.get(key).and_then(|it| it.get(cluster));
+        stored.map_or(!inner.is_fork, StoredReport::awaits_status)
     }
 
     pub fn cluster(&self, name: &str) -> Option<ClusterState> {

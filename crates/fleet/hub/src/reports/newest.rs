@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
-use kogge_agent::link::{ClusterState, Report};
+use kogge_agent::link::{ClusterState, Outcome, Report};
 use kogge_api::nodes::Decisions;
 use kogge_model::ObjectKey;
 use kogge_sync::{
@@ -33,6 +33,12 @@ pub(super) struct StoredReport {
 }
 
 impl StoredReport {
+    pub fn awaits_status(&self) -> bool {
+        self.report.outcome == Some(Outcome::Applied)
+            && self.report.generation == 0
+            && self.status.is_none()
+    }
+
     pub fn unpack(self, fault: Option<Fault>) -> ObjectReport {
         let status = self.status.and_then(|it| serde_json::from_str(&it).ok());
         ObjectReport { status, fault, ..self.report }

@@ -45,7 +45,8 @@ const KINDS_OF_GROUPS: [(&str, &str); 5] = [
 /// Adds the annotation if the template's kind holds no data. The template's own annotation wins, and
 /// then that of its definition.
 pub(crate) fn marked<'a>(hub: &Engine, template: &'a Value) -> Cow<'a, Value> {
-    let (group, kind) = (object::group(template), object::text(template, "/kind"));
+    let group = object::group(template);
+    let kind = object::text(template, "/kind");
     if !is_custom(group) || object::annotation(template, STATELESS).is_some() {
         return Cow::Borrowed(template);
     }

@@ -45,7 +45,8 @@ pub(crate) async fn read(
     reader: &Value,
     keys: Vec<ObjectKey>,
 ) -> Result<Cache, Unread> {
-    let (root, found) = (sharing::root_of(hub, reader), Cache::default());
+    let root = sharing::root_of(hub, reader);
+    let found = Cache::default();
     for key in keys {
         let from_hub = || {
             let copy = sharing::from_hub(hub, reader, root.as_ref(), &key);

@@ -91,7 +91,8 @@ fn keys_read<'a>(reader: &'a Value, input: &ObjectKey) -> Vec<Option<&'a str>> {
 /// Whether the root names the `stored` input for the same use. Its key for SOPS only decrypts on the
 /// hub, so it must not become a variable or a login.
 fn passes_on(root: &Value, reader: &Value, input: &ObjectKey, stored: &Value) -> bool {
-    let (named, wanted) = (keys_read(root, input), keys_read(reader, input));
+    let named = keys_read(root, input);
+    let wanted = keys_read(reader, input);
     let is_named =
         named.contains(&None) || !wanted.is_empty() && wanted.iter().all(|it| named.contains(it));
     // Without a list of addresses, an encrypted file chooses the server that gets the token.

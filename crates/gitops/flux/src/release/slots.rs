@@ -169,7 +169,8 @@ impl Slots {
         let (start, started) = oneshot::channel();
         let slot = {
             let mut queue = locks::lock(&self.queue);
-            let (id, is_free) = (queue.next, queue.blockers(&ask).is_empty());
+            let id = queue.next;
+            let is_free = queue.blockers(&ask).is_empty();
             queue.next += 1;
             queue.waiting.insert(id, Waiting { ask, start });
             if is_free {
@@ -272,7 +273,8 @@ mod tests {
     #[test]
     fn free_run_goes_to_the_namespace_with_the_fewest() {
         let slots = Slots::new(8);
-        let (_busy, mut other) = (fill(&slots, &ask("a", "")), fill(&slots, &ask("b", "")));
+        let _busy = fill(&slots, &ask("a", ""));
+        let mut other = fill(&slots, &ask("b", ""));
         let mut early = Box::pin(slots.acquire(ask("b", "")));
         let mut late = Box::pin(slots.acquire(ask("c", "")));
         assert!((&mut early).now_or_never().is_none() && (&mut late).now_or_never().is_none());

@@ -24,7 +24,8 @@ impl ReleaseController {
         if subject.to.is_remote() || subject.it.spec.upgrade.disable_wait || limits.is_empty() {
             return None;
         }
-        let (used, all) = (self.clusters_of(subject, stored).await, self.hub.fleet.clusters());
+        let used = self.clusters_of(subject, stored).await;
+        let all = self.hub.fleet.clusters();
         let mut in_use = all.iter().filter(|it| used.contains(&it.name));
         let why = in_use.find_map(|it| limits.cluster_refusal(it))?;
         let message = format!(

@@ -201,7 +201,9 @@ fn writers(written: &Value) -> impl Iterator<Item = ObjectKey> + use<> {
 
 /// The URL of a source, and those of all sources that an object reads.
 fn urls(cache: &Cache, reader: &Value) -> BTreeSet<String> {
-    let (mut found, mut seen, mut level) = (BTreeSet::new(), BTreeSet::new(), vec![reader.clone()]);
+    let mut found = BTreeSet::new();
+    let mut seen = BTreeSet::new();
+    let mut level = vec![reader.clone()];
     while !level.is_empty() {
         found.extend(level.iter().filter_map(|it| it["spec"]["url"].as_str()).map(str::to_owned));
         let keys = level.iter().flat_map(sources_of).filter(|it| seen.insert(it.clone()));

@@ -111,7 +111,8 @@ fn of_applied(
     resource: Option<&Resource>,
     wanted: Wanted<'_>,
 ) -> Chosen {
-    let (mut key, mut owners) = (None, Vec::new());
+    let mut key = None;
+    let mut owners = Vec::new();
     for instance in all.values() {
         if let Some(id) = entry(instance, resource, wanted) {
             key = Some((ObjectKey::new(&id.group, &id.kind, &id.namespace, wanted.name), id));

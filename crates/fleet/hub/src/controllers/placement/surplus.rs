@@ -33,7 +33,8 @@ pub(super) fn observe(
     seen: &Observed,
 ) -> BTreeMap<String, Running> {
     let Some(binding) = &seen.binding else { return BTreeMap::new() };
-    let (spec, key) = (&binding.spec, &binding.spec.resource.key());
+    let spec = &binding.spec;
+    let key = &binding.spec.resource.key();
     // The old copy of a drain may get its replicas back.
     let names = spec.clusters.iter().map(|it| &it.name).chain(spec.old_copies());
     if copies::is_cron_job(key) {
@@ -50,16 +51,18 @@ pub(super) fn observe(
     }
     let count = |status: &Value| copies::available(key, status).unwrap_or(0);
     let running = |name: &String| {
+        let report = reports.object_on(key, name);
         let available = if copies::is_unreported(hub, reports, key, name) {
             let stored =
                 binding.status.aggregated_status.iter().find(|it| it.cluster_name == *name);
             stored.and_then(|it| it.status.as_ref()).map(count)
         } else {
-            reports.object_on(key, name).and_then(|it| it.status).as_ref().map(count)
+            report.as_ref().and_then(|it| it.status.as_ref()).map(count)
         };
         Running {
             available: available.unwrap_or(0),
-            is_ready: copies::state(hub, reports, binding, name) == CopyState::Ready,
+            is_ready: copies::state_by(hub, reports, binding, name, report.as_ref())
+                == CopyState::Ready,
             lacks_nodes: reports.waiting_pods(key, name).is_some_and(|it| it.waiting > 0),
         }
     };

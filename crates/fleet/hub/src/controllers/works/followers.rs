@@ -21,21 +21,25 @@ pub(super) struct HeadStarts(Mutex<BTreeMap<ObjectKey, Instant>>);
 /// Only a binding with this text has eviction tasks.
 pub(super) const HAS_TASKS: &str = r#""fromCluster":"#;
 
+/// The failovers and drains that have brought one of these templates to a cluster.
+pub(super) fn arrivals(moving: &[BindingSpec], cluster: &str) -> Vec<EvictionTask> {
+    let is_new_there = |task: &&EvictionTask| {
+        let before = &task.clusters_before_failover;
+        !before.is_empty() && before.iter().all(|it| it != cluster)
+    };
+    let placed = moving.iter().filter(|it| it.is_placed_on(cluster));
+    placed.flat_map(|it| &it.graceful_eviction_tasks).filter(is_new_there).cloned().collect()
+}
+
 impl WorksController {
-    /// The failovers and drains that have brought a template to a cluster, or a workload that it follows.
-    pub(super) fn arrivals(&self, key: &ObjectKey, cluster: &str) -> Vec<EvictionTask> {
+    /// The bindings with eviction tasks, among those of a template and of the workloads that it follows.
+    pub(super) fn moving(&self, key: &ObjectKey) -> Vec<BindingSpec> {
         let cache = &self.hub.cache;
         let workloads = self.policies.units.workloads(&self.hub, key);
         let moving = workloads.iter().chain([key]).filter(|template| {
             cache.stored_binding(template).is_some_and(|it| it.mentions(HAS_TASKS))
         });
-        let bindings =
-            moving.filter_map(|it| cache.binding(it)).filter(|it| it.spec.is_placed_on(cluster));
-        let is_new_there = |task: &EvictionTask| {
-            let before = &task.clusters_before_failover;
-            !before.is_empty() && before.iter().all(|it| it != cluster)
-        };
-        bindings.flat_map(|it| it.spec.graceful_eviction_tasks).filter(is_new_there).collect()
+        moving.filter_map(|it| Some(cache.binding(it)?.spec)).collect()
     }
 
     /// A new workload does not wait, and neither does one that the hub renders at its start.

@@ -1,7 +1,7 @@
 //! Renders a template for its clusters, from the hub's present objects or from the revisions of its
 //! staged rollout.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
 
 use kogge_agent::link::Marks;
 use kogge_api::work::{BindingSpec, ResourceBinding};
@@ -17,7 +17,7 @@ use kogge_sync::{
 };
 use serde_json::Value;
 
-use super::{WorksController, admitted, grown::Grown, ignored, namespace_of};
+use super::{WorksController, admitted, followers, grown::Grown, ignored, namespace_of};
 use crate::{
     state::{
         interpreters, marks, overrides,
@@ -95,6 +95,7 @@ impl WorksController {
         let capacity = self.policies.quotas().capacity(&self.hub.cache, key);
         let stored = self.hub.cache.binding(key).unwrap_or_default();
         let dependent_overrides = template.map(|it| self.dependent_overrides(it, &stored));
+        let moving = LazyCell::new(|| self.moving(key));
         let input = StagingInput {
             key,
             template: written.as_ref(),
@@ -104,7 +105,7 @@ impl WorksController {
             has_binding: &|it| self.hub.cache.stored_binding(it).is_some(),
             dependencies: &|it| self.dependencies_of_written(it),
             dependent_overrides: &dependent_overrides.unwrap_or_default(),
-            arrivals: &|cluster| self.arrivals(key, cluster),
+            arrivals: &|cluster| followers::arrivals(&moving, cluster),
             created_at: &|number| storage::created_at(&self.hub.cache, &rollout.key, number),
             has_copy: &|cluster| has_copy(&stored, cluster),
             is_older_than_freeze: &|cluster| {
@@ -135,7 +136,8 @@ impl WorksController {
         let (Some(template), tenants) = (template, &self.hub.tenants) else { return };
         let without_exemption = &tenants.limits_without_exemption(template);
         if !without_exemption.is_empty() {
-            let (limits, clusters) = (&tenants.limits_of(template), &self.policies.clusters());
+            let limits = &tenants.limits_of(template);
+            let clusters = &self.policies.clusters();
             limited::apply(
                 &LimitInput { template: key, limits, without_exemption, clusters },
                 rendered,

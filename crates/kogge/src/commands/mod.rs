@@ -14,6 +14,7 @@ pub mod decide;
 pub mod doctor;
 pub mod events;
 pub mod failover;
+mod follow;
 pub mod get;
 pub mod gossip;
 pub mod hub;

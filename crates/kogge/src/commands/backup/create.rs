@@ -9,11 +9,14 @@ use kogge_model::{command, terminal::printable, text::count};
 use super::{
     Output,
     access::hub::{Hub, Kind},
-    follow::{ProgressLine, interruptible, until_done},
     list,
     request::Request,
 };
-use crate::{clock, kubeconfig::Target};
+use crate::{
+    clock,
+    commands::follow::{ProgressLine, interruptible, until_done},
+    kubeconfig::Target,
+};
 
 /// Back up the hub and all clusters, or a part of them
 ///

@@ -8,11 +8,8 @@ use kogge_backup::names;
 use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
-use super::{
-    access::hub::{Hub, Kind},
-    follow::until_done,
-};
-use crate::kubeconfig::Target;
+use super::access::hub::{Hub, Kind};
+use crate::{commands::follow::until_done, kubeconfig::Target};
 
 /// Delete backups and their files for good
 ///

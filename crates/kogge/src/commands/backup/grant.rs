@@ -15,8 +15,8 @@ use kogge_model::{
 };
 use serde_json::{Value, json};
 
-use super::{access::hub::Hub, follow::poll, request};
-use crate::{kubeconfig::Target, selection};
+use super::{access::hub::Hub, request};
+use crate::{commands::follow::poll, kubeconfig::Target, selection};
 
 /// The time for the agents to apply the objects. A cluster that is away gets them when it returns.
 const DELIVERY_TIME: Duration = Duration::from_secs(20);

@@ -4,7 +4,7 @@
 //! `verify` and `drill` read the files of a backup themselves.
 //!
 //! Reading order: `access` reaches the hub and the files. `request` has the flags that `create`
-//! and `schedule` share, and `follow` waits for the result. Each other module is one command.
+//! and `schedule` share. Each other module is one command.
 
 pub(super) mod access;
 mod create;
@@ -12,7 +12,6 @@ mod delete;
 mod describe;
 mod drill;
 pub(super) mod filters;
-pub(super) mod follow;
 mod grant;
 mod list;
 mod location;

@@ -8,10 +8,12 @@ use kogge_bucket::{File, read_restore_file};
 use kogge_model::{text::count, well_known};
 use serde_json::json;
 
-use crate::commands::backup::{
-    Output,
-    access::hub::{Hub, Kind},
-    follow::{ProgressLine, until_done},
+use crate::{
+    commands::backup::{
+        Output,
+        access::hub::{Hub, Kind},
+    },
+    commands::follow::{ProgressLine, until_done},
 };
 
 pub const INTERRUPTED: &str =

@@ -18,7 +18,7 @@ use kogge_transfer::{Checkpoint, Contents, Restoring};
 use super::{Args, Destination};
 use crate::{
     clock,
-    commands::backup::follow::{ProgressLine, interruptible},
+    commands::follow::{ProgressLine, interruptible},
 };
 
 pub async fn run(

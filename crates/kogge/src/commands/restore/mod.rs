@@ -23,9 +23,8 @@ use super::backup::{
         store,
     },
     filters::Filters,
-    follow::interruptible,
 };
-use crate::{clock, kubeconfig::Target, selection::cluster_names};
+use crate::{clock, commands::follow::interruptible, kubeconfig::Target, selection::cluster_names};
 
 /// Restore a backup into a cluster or into the hub, or replace a lost hub
 ///

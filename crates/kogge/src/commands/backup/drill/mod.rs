@@ -22,10 +22,9 @@ use self::{
 use super::{
     Output,
     access::{Catalog, FromArgs, KeyArgs},
-    follow::ProgressLine,
     verify::{self, Grade},
 };
-use crate::{clock, kubeconfig::Target};
+use crate::{clock, commands::follow::ProgressLine, kubeconfig::Target};
 
 /// Restore a backup into a simulated cluster, and compare each object with the backup
 ///

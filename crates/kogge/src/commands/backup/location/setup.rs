@@ -17,12 +17,12 @@ use kogge_client::DeleteOptions;
 use kogge_model::{Resource, object, terminal::printable, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
-use crate::commands::backup::{
-    access::{
+use crate::{
+    commands::backup::access::{
         hub::{Hub, Kind},
         store,
     },
-    follow::poll,
+    commands::follow::poll,
 };
 
 /// The hub gives up on a silent store before this time.

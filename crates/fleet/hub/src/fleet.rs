@@ -4,7 +4,13 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use kogge_agent::link::{Outcome, Report};
-use kogge_api::{fleet, flux::InstanceStage, kind::CLUSTER, policy::Placement, rollout::Phase};
+use kogge_api::{
+    fleet,
+    flux::{Artifact, InstanceStage},
+    kind::CLUSTER,
+    policy::Placement,
+    rollout::Phase,
+};
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
 use kogge_flux::{Copies, Fleet, Sight, Staged};
@@ -102,11 +108,10 @@ impl Fleet for HubState {
         })
     }
 
-    fn staged_digests(&self, source: &ObjectKey) -> Vec<String> {
-        let id = InstanceStage::id(source);
+    fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact> {
         let rollouts = self.hub.rollouts.all();
-        let versions = rollouts.iter().flat_map(|it| it.versions());
-        versions.filter_map(|it| it.sources.get(&id)).map(|it| it.digest.clone()).collect()
+        let pinned = rollouts.iter().flat_map(|it| it.versions()).flat_map(|it| &it.sources);
+        kogge_flux::stages::artifacts_of(source, pinned)
     }
 
     fn client(&self, cluster: &str, user: Option<String>) -> Client {

@@ -7,7 +7,10 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use kogge_api::{flux::InstanceStage, policy::Placement};
+use kogge_api::{
+    flux::{Artifact, InstanceStage},
+    policy::Placement,
+};
 use kogge_client::Client;
 use kogge_engine::{Engine, links::Links};
 use kogge_health::FleetRules;
@@ -71,8 +74,8 @@ pub trait Fleet: Send + Sync {
     /// The version of a parent that a cluster gets, if a staged rollout selects the parent.
     fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged>;
 
-    /// The digests of a source's artifacts that staged rollouts run, or need for an undo.
-    fn staged_digests(&self, source: &ObjectKey) -> Vec<String>;
+    /// The artifacts of a source that staged rollouts run, or need for an undo.
+    fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact>;
 
     /// A client that impersonates `user` on a cluster, or else has the rights of its agent.
     fn client(&self, cluster: &str, user: Option<String>) -> Client;

@@ -67,6 +67,18 @@ impl SourceFiles {
         Ok(Self { artifact, is_pinned: true, ..newest })
     }
 
+    /// An artifact that a source had before. Without a digest, the files are those of its commit.
+    pub fn earlier(key: &ObjectKey, url: &str, artifact: Artifact) -> Self {
+        Self {
+            key: key.clone(),
+            url: url.to_owned(),
+            artifact,
+            ignore: None,
+            has_includes: false,
+            is_pinned: true,
+        }
+    }
+
     pub fn read(key: &ObjectKey, source: &Value) -> Result<Self, Unavailable> {
         let (spec, status) = (&source["spec"], &source["status"]);
         let waits = |message: &str| Unavailable::NoArtifact(message.to_owned());
@@ -117,9 +129,16 @@ impl SourceFiles {
             Some(commit) => repository.root(digest, &format!("commit {commit}")),
             None => repository.root(digest, &format!("revision {revision}")),
         });
-        let end =
-            if self.is_pinned { "the rollout goes on" } else { "the source is fetched again" };
-        let lost = || format!("the hub has no copy of {revision} until {end}");
+        let lost = || {
+            if self.is_pinned {
+                format!(
+                    "the hub has no copy of {revision} yet; if that lasts, the Events of {} have the reason",
+                    self.key
+                )
+            } else {
+                format!("the hub has no copy of {revision} until the source is fetched again")
+            }
+        };
         let root = root.ok_or_else(|| Unavailable::NoArtifact(lost()))?;
         root.at(path).map_err(|it| Unavailable::Unreadable(chain(&it)))
     }

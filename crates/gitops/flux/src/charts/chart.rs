@@ -24,7 +24,10 @@ use super::{
     repository::StoredRepository,
 };
 use crate::{
-    artifacts::sources::{SourceFiles, Unavailable, artifact_changed},
+    artifacts::{
+        chart_commit,
+        sources::{SourceFiles, Unavailable, artifact_changed},
+    },
     destination::{
         Clients,
         credentials::{self, Credentials},
@@ -110,6 +113,9 @@ impl Charts {
                 return Ok(archive);
             }
             let build = |mut it: StoredChart| {
+                if let Some(commit) = chart_commit::read(&artifact, &source_of(&it)) {
+                    return charts.package(&it, request(&it), Some(commit));
+                }
                 // A staged rollout may need a version that is no longer the newest of its range.
                 if it.typed.spec.values_files.is_empty() {
                     it.typed.spec.version.clone_from(&artifact.revision);
@@ -246,7 +252,6 @@ impl Charts {
         keys: Option<PublicKeys>,
         known: Option<Version>,
     ) -> Result<Found, Failure> {
-        let spec = &chart.typed.spec;
         let request = Request { known, keys, ..request(chart) };
         if let Some(found) = &secrets.repository {
             let (repository, credentials) = found.as_ref().map_err(Clone::clone)?;
@@ -254,7 +259,7 @@ impl Charts {
         } else if request.keys.is_some() {
             Err(needs_registry())
         } else {
-            self.package(&source_of(chart), request, spec.reconcile_strategy == "Revision")
+            self.package(chart, request, None)
         }
     }
 
@@ -294,17 +299,21 @@ impl Charts {
         Ok((built.map_err(|it| Failure::of_chart(&it))?, revision))
     }
 
+    /// `earlier` replaces the newest artifact of the chart's source.
     fn package(
         &self,
-        source: &ObjectKey,
+        chart: &StoredChart,
         request: Request,
-        follows_commits: bool,
+        earlier: Option<Artifact>,
     ) -> Result<Found, Failure> {
+        let source = &source_of(chart);
+        let follows_commits = chart.typed.spec.reconcile_strategy == "Revision";
         let unavailable = |cause| match cause {
             Unavailable::NoSource(message) => Failure::new(NO_SOURCE, message),
             other => Failure::new(NO_ARTIFACT, format!("{}: {other}", named(source))),
         };
-        let snapshot = SourceFiles::of(&self.hub.cache, source).map_err(unavailable)?;
+        let mut snapshot = SourceFiles::of(&self.hub.cache, source).map_err(unavailable)?;
+        snapshot.artifact = earlier.unwrap_or(snapshot.artifact);
         let root = snapshot.tree(&self.git, "").map_err(unavailable)?;
         let revision = snapshot.artifact.revision;
         let commit = revision.rsplit(':').next().filter(|_| follows_commits).map(str::to_owned);

@@ -176,9 +176,10 @@ impl Charts {
         }
         // A reader may still have the previous status.
         let previous = typed.status.artifact.as_ref().map_or("", |it| &it.digest);
-        // An earlier version of a chart from Git cannot be built again.
-        let staged = self.hub.fleet.staged_digests(key);
-        let kept = staged.iter().map(String::as_str).chain([artifact.digest.as_str(), previous]);
+        // An undo must not depend on the chart's server.
+        let staged = self.hub.fleet.staged_artifacts(key);
+        let kept =
+            staged.iter().map(|it| it.digest.as_str()).chain([artifact.digest.as_str(), previous]);
         self.storage.retain(key, &kept.collect::<Vec<_>>());
         self.measure(key);
         Ok(twins::due(plan.next_check, age))

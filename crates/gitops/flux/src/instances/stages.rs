@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 use super::{has_instances, key_on};
 pub use crate::lineage::{instances, top_parent};
 use crate::{
-    artifacts::sources::artifact_changed,
+    artifacts::{chart_commit, sources::artifact_changed},
     context::Fleet,
     kinds,
     live::{self, Verdict},
@@ -84,14 +84,33 @@ pub fn sources(cache: &Cache, parent: &Value) -> BTreeMap<String, Artifact> {
     let keys: BTreeSet<ObjectKey> = readers.iter().chain([parent]).flat_map(source_keys).collect();
     let staged = |key: &ObjectKey| {
         let source = cache.value(key)?;
-        let artifact = Artifact::deserialize(&source["status"]["artifact"]).ok()?;
+        let mut artifact = Artifact::deserialize(&source["status"]["artifact"]).ok()?;
         let origins: Vec<_> =
             source_keys(&source).iter().filter_map(|it| cache.value(it)).collect();
+        for origin in &origins {
+            chart_commit::record(&mut artifact, &source, &ObjectKey::of(origin));
+        }
         let is_shared = origins.iter().chain([&source]).all(|it| Instance::of(it).is_none());
         let is_exact = source["spec"]["version"] == artifact.revision.as_str();
         (is_shared && !is_exact).then(|| (InstanceStage::id(key), artifact))
     };
     keys.iter().filter_map(staged).collect()
+}
+
+/// The artifacts of one source that results of [`sources`] need, also as the commits of their charts.
+pub fn artifacts_of<'a>(
+    source: &ObjectKey,
+    pinned: impl Iterator<Item = (&'a String, &'a Artifact)>,
+) -> Vec<Artifact> {
+    let own = InstanceStage::id(source);
+    let needed = pinned.filter_map(|(id, artifact)| match id.split_once('/')? {
+        _ if *id == own => Some(artifact.clone()),
+        ("HelmChart", _) => chart_commit::read(artifact, source),
+        _ => None,
+    });
+    let distinct: BTreeMap<_, _> =
+        needed.map(|it| ([it.revision.clone(), it.digest.clone()], it)).collect();
+    distinct.into_values().collect()
 }
 
 /// Whether a source has another artifact now than an earlier result of [`sources`].

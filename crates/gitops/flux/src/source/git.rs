@@ -72,6 +72,14 @@ impl Fetch for GitFetch {
         })
     }
 
+    fn go_back_to(&mut self, revision: &str) {
+        let commit = revision.rsplit(':').next().map(str::to_owned);
+        // Some servers give a commit only with the history of its branch.
+        let branch = self.reference.branch.take();
+        self.reference = Reference { branch, commit, ..Reference::default() };
+        self.check = None;
+    }
+
     fn run(mut self, git: &Git, account: &Arc<Account>) -> Result<Fetched<GitObserved>, Failure> {
         self.charge_to(account);
         let repository = git.repository(&self.key, &self.remote.url)?;

@@ -3,10 +3,12 @@
 //!
 //! Reading order: [`decide`] holds the rules of the status, and this file writes around it. `git`
 //! and `oci` fetch. `inputs` reads the objects that a source refers to. With `twins` and `copy`, equal
-//! sources share one fetch. `standby` fetches on a replica that does not lead.
+//! sources share one fetch. `standby` fetches on a replica that does not lead, and `earlier`
+//! fetches the revisions of staged rollouts.
 
 mod copy;
 mod decide;
+mod earlier;
 mod failure;
 mod git;
 mod includes;
@@ -76,6 +78,9 @@ const DIGEST: &str = "/status/artifact/digest";
 /// A fetch that takes longer reports its progress. A faster one writes its status only once.
 const SLOW: Duration = Duration::from_secs(1);
 
+/// The time between two attempts to fetch an earlier revision of a suspended source.
+const EARLIER_RETRY: Duration = Duration::from_mins(1);
+
 type Source<F> = Object<<F as Fetch>::Spec, SourceStatus<<F as Fetch>::Settings>>;
 
 /// The result of a fetch, and its age.
@@ -96,6 +101,9 @@ trait Fetch: Send + Sized + 'static {
 
     /// Reads all that the fetch needs from the hub.
     fn prepare(inputs: &Inputs<'_>, source: &Source<Self>) -> Result<Self, Failure>;
+
+    /// Selects the revision of an earlier artifact, whose signature was checked in its time.
+    fn go_back_to(&mut self, revision: &str);
 
     /// Blocks.
     fn run(self, git: &Git, account: &Arc<Account>) -> Result<Fetched<Self::Settings>, Failure>;
@@ -316,15 +324,23 @@ impl Controller for SourceController {
         if object["status"]["observedGeneration"] != object["metadata"]["generation"] {
             self.sweep(key).await;
         }
-        if object["spec"]["suspend"] == true || object::is_deleting(&object) {
+        if object::is_deleting(&object) {
             return Ok(None);
+        }
+        if object["spec"]["suspend"] == true {
+            // People suspend a source before an undo, and an earlier revision is nothing new.
+            return Ok((!self.keep_earlier(key, &object).await).then_some(EARLIER_RETRY));
         }
         if credentials::must_wait(&self.hub, &object).await {
             return Ok(Some(Clients::NEXT_TRY));
         }
-        match key.kind.as_str() {
-            GIT => self.reconcile_as::<GitFetch>(key, &object).await,
-            _ => self.reconcile_as::<OciFetch>(key, &object).await,
+        let requeue = match key.kind.as_str() {
+            GIT => self.reconcile_as::<GitFetch>(key, &object).await?,
+            _ => self.reconcile_as::<OciFetch>(key, &object).await?,
+        };
+        if let Some(fetched) = self.hub.cache.value(key) {
+            self.keep_earlier(key, &fetched).await;
         }
+        Ok(requeue)
     }
 }

@@ -74,6 +74,12 @@ impl Fetch for OciFetch {
         })
     }
 
+    fn go_back_to(&mut self, revision: &str) {
+        let digest = revision.rsplit('@').next().unwrap_or_default().to_owned();
+        self.reference = OciRef { digest, ..OciRef::default() };
+        self.keys = None;
+    }
+
     fn run(self, git: &Git, account: &Arc<Account>) -> Result<Fetched<OciObserved>, Failure> {
         let repository = git.repository(&self.key, &self.url)?;
         let known = self.before.artifact.clone().unwrap_or_default();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use kogge_model::ObjectKey;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
     kind,
     policy::resource_selectors,
     row::{Column, Row},
-    schema::{HasSchema, Schema, boolean, duration, list, object, text},
+    schema::{HasSchema, Schema, boolean, duration, list, object, one_of, text},
 };
 
 pub const GROUP: &str = kind::ROLLOUT.group;
@@ -21,6 +22,13 @@ pub const CLUSTER_KIND: &str = kind::CLUSTER_ROLLOUT.name;
 
 /// The ClusterStagedRollout with which the hub holds changes that are in no other rollout.
 pub const FOR_WINDOWS: &str = "kogge-change-windows";
+
+pub const ARGO_GROUP: &str = "argoproj.io";
+
+/// The condition of an undone rollout. It is true once all clusters are healthy with the stable revision.
+pub const ROLLED_BACK: &str = "RolledBack";
+/// A reason of [`ROLLED_BACK`]: the remaining clusters are dead, or their objects are suspended.
+pub const BLOCKED: &str = "Blocked";
 
 /// Also the type of `ClusterStagedRollout`. The typed spec is in `kogge-placement`.
 pub type StagedRollout = crate::Object<IgnoredAny, RolloutStatus>;
@@ -48,7 +56,66 @@ pub struct RolloutStatus {
     pub stages: Vec<StageStatus>,
     /// Last stage that has received the newest revision.
     pub progress: Option<Progress>,
+    /// Checks of the current stage, and the last ones that did not pass.
+    pub checks: Vec<CheckStatus>,
+    /// Undo that has not reached all clusters yet.
+    pub undo: Option<UndoStatus>,
+    /// After an automatic undo, clusters keep the objects that the stable revision lacks.
+    pub keeps_objects: bool,
     pub conditions: Vec<Condition>,
+}
+
+/// An undo on its way.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(default)]
+pub struct UndoStatus {
+    /// Clusters that had a later revision, and are not healthy with the stable one yet.
+    #[schema(each("Name of a cluster."))]
+    pub clusters: Vec<String>,
+    /// Time when the last clusters got their turn.
+    pub since: Timestamp,
+}
+
+/// One check on one cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(default)]
+pub struct CheckStatus {
+    /// Revision under test.
+    pub revision: u32,
+    /// Name of the cluster.
+    pub cluster: String,
+    /// Job or AnalysisRun.
+    pub kind: String,
+    /// Namespace of that object on the cluster.
+    pub namespace: String,
+    /// Name of that object on the cluster.
+    pub name: String,
+    /// Only Failed counts against the revision. Error means that the check has no verdict.
+    pub result: CheckResult,
+    /// Reason of the result, or of the wait.
+    pub message: String,
+    /// Time of the start.
+    pub since: Timestamp,
+}
+
+impl CheckStatus {
+    /// The object on the cluster.
+    pub fn key(&self) -> ObjectKey {
+        let group = if self.kind == "Job" { "batch" } else { ARGO_GROUP };
+        ObjectKey::new(group, &self.kind, &self.namespace, &self.name)
+    }
+}
+
+/// A stage has the greatest result of its checks.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, HasSchema,
+)]
+pub enum CheckResult {
+    Passed,
+    #[default]
+    Running,
+    Error,
+    Failed,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
@@ -98,6 +165,8 @@ pub struct Progress {
     pub since: Timestamp,
     /// Number of times that the stage became unhealthy during its soak.
     pub relapses: u32,
+    /// Time since which the stage has no reports. Only set with onFailure Undo.
+    pub silent_since: Option<Timestamp>,
 }
 
 /// A user's request. It is an annotation with the revision in its value, so it never applies to a
@@ -150,7 +219,9 @@ impl RolloutRequest {
             (Self::Retry, _) => Some("the rollout is neither stopped nor undone"),
             (Self::Promote, WaitingForApproval) => Some("the next stage needs an approval"),
             (Self::Promote, Undone | Complete) => Some("no stage is in progress"),
-            (Self::Undo, Undone) => Some("the newest revision is undone already"),
+            (Self::Undo, Undone) if !status.keeps_objects => {
+                Some("the newest revision is undone already")
+            }
             (Self::Undo, Complete) if status.previous_revision == 0 => Some(
                 "there is no earlier revision, or some of its objects were deleted; apply the \
                  earlier manifests",
@@ -218,13 +289,35 @@ fn spec() -> Schema {
         ("maxConcurrency", at_a_time.range(1, 100_000)),
         ("timeout", duration("Time to become healthy. Then the rollout stops.").default("10m")),
         ("soak", duration("Time that the stage must stay healthy before the next one begins.")),
+        ("verification", verification()),
     ];
     let stages = "Stages in order. A cluster belongs to the first one that matches it. Clusters \
                   that match none form a last stage, named others.";
     let selectors = "Objects that roll out together, with their dependencies. By default all.";
     let fields = [
         ("resourceSelectors", resource_selectors(selectors)),
+        ("onFailure", one_of("Effect of a failed stage. By default Stop.", &["Stop", "Undo"])),
         ("stages", list(stages, object("A stage.", stage).required(&["name"])).at_least_one()),
     ];
     object("The objects and the stages.", fields).required(&["stages"])
+}
+
+fn verification() -> Schema {
+    let name = |about| ("name", text(about).not_empty());
+    let kinds =
+        one_of("By default AnalysisTemplate.", &["AnalysisTemplate", "ClusterAnalysisTemplate"]);
+    let template = object("A template on the hub.", [name("Its name."), ("kind", kinds)]);
+    let value = text("Its value, which may contain ${MEMBER-CLUSTER-NAME}.");
+    let argument = object("An argument.", [name("Its name."), ("value", value)]);
+    let job = object("A suspended CronJob on the hub.", [name("Its name.")]);
+    let fields = [
+        ("namespace", text("Namespace of the checks. Only a ClusterStagedRollout needs it.")),
+        (
+            "analysisTemplates",
+            list("Analyses that Argo Rollouts runs.", template.required(&["name"])),
+        ),
+        ("args", list("Arguments of the analyses.", argument.required(&["name", "value"]))),
+        ("jobs", list("Jobs that must complete.", job.required(&["name"]))),
+    ];
+    object("Checks that run on each cluster of the stage, once it is healthy.", fields)
 }

@@ -101,7 +101,9 @@ impl Fleet for HubState {
             stage: InstanceStage {
                 revision: number,
                 sources: version.sources.clone(),
-                is_undo: rollout.status.phase == Phase::Undone,
+                is_undo: rollout.status.phase == Phase::Undone
+                    && number <= rollout.status.stable_revision,
+                keeps_objects: rollout.keeps_objects(number),
             },
             overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
             wait: is_behind.then(wait),

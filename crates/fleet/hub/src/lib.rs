@@ -9,6 +9,7 @@
 mod access;
 mod admission;
 mod archive;
+mod checks;
 mod connectors;
 mod context;
 mod controllers;

@@ -34,6 +34,7 @@ pub mod stages;
 pub mod surplus;
 pub mod tenants;
 pub mod variables;
+pub mod verification;
 pub mod webster;
 pub mod workload_affinity;
 

@@ -1,9 +1,12 @@
 //! The spec of a staged rollout: its objects, and the stage of each cluster.
 
+use std::time::Duration;
+
 use kogge_api::{
     fleet::ChangeTimes,
     policy::{ClusterAffinity, ResourceSelector},
 };
+use kogge_model::duration;
 use serde::Deserialize;
 
 use crate::{
@@ -11,7 +14,11 @@ use crate::{
     cluster::Cluster,
     filter::matches,
     select::{Template, best_match},
+    verification::Verification,
 };
+
+/// The default of a Deployment's `progressDeadlineSeconds`.
+const DEFAULT_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The stage of the clusters that match no other.
 const OTHERS: &str = "others";
@@ -21,7 +28,15 @@ const OTHERS: &str = "others";
 pub struct RolloutSpec {
     /// An empty list selects every object.
     pub resource_selectors: Vec<ResourceSelector>,
+    pub on_failure: OnFailure,
     pub stages: Vec<Stage>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+pub enum OnFailure {
+    #[default]
+    Stop,
+    Undo,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -36,9 +51,15 @@ pub struct Stage {
     /// This field and the next are Go durations, or empty.
     pub timeout: String,
     pub soak: String,
+    pub verification: Verification,
 }
 
 impl Stage {
+    /// The time to become healthy, and the time of each check.
+    pub fn time_limit(&self) -> Duration {
+        duration::parse_go(&self.timeout).unwrap_or(DEFAULT_TIMEOUT)
+    }
+
     fn matches_all(&self) -> bool {
         self.target_cluster == ClusterAffinity::default()
     }
@@ -87,6 +108,9 @@ impl RolloutSpec {
             }
             if let Some((field, why)) = it.changes.fault() {
                 add(&format!("changes.{field}"), &why);
+            }
+            if let Some((field, why)) = it.verification.fault(namespace) {
+                add(&format!("verification.{field}"), why);
             }
             if it.name == OTHERS && !it.matches_all() {
                 add("name", "others is the stage without a targetCluster");

@@ -1,6 +1,6 @@
 //! Names the settings of a Receiver, an Alert or a Provider that have no effect in kogge.
 
-use kogge_api::upstream;
+use kogge_api::{rollout, upstream};
 use serde_json::{Value, json};
 
 use crate::{provider::Service, selector::group_of, webhook};
@@ -23,8 +23,12 @@ pub fn unsupported(kind: &str, spec: &Value) -> Vec<String> {
         found.push(format!("spec.events has no effect with the type {kind_of_sender}"));
     }
     for field in ["resources", "eventSources"] {
+        let is_known = |kind: &str| {
+            group_of(kind).is_some()
+                || field == "eventSources" && [rollout::KIND, rollout::CLUSTER_KIND].contains(&kind)
+        };
         for (index, it) in spec[field].as_array().into_iter().flatten().enumerate() {
-            if let Some(kind) = it["kind"].as_str().filter(|it| group_of(it).is_none()) {
+            if let Some(kind) = it["kind"].as_str().filter(|it| !is_known(it)) {
                 found.push(format!("spec.{field}[{index}].kind {kind} is not supported yet"));
             }
         }

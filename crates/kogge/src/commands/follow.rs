@@ -6,6 +6,9 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
+use kogge_client::Client;
+use kogge_engine::recovery::Recovering;
+use kogge_hub::pull::RECOVERY_PATH;
 use kogge_model::terminal::printable;
 use tokio::time::{Instant, sleep};
 
@@ -22,6 +25,16 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A longer line would wrap in a small terminal, and could then not be erased.
 const WIDTH: usize = 79;
+
+/// Fails while the hub recovers, since it would store a request and not act on it. A caller who may
+/// not read that state goes on.
+pub async fn refuse_in_recovery(hub: &Client) -> anyhow::Result<()> {
+    let state = hub.raw(RECOVERY_PATH).await.unwrap_or_default();
+    if let Ok(recovering) = serde_json::from_str::<Recovering>(&state) {
+        bail!("nothing was changed: {}", recovering.message());
+    }
+    Ok(())
+}
 
 /// Calls `check` until it returns a value. Returns `None` after `limit`.
 pub async fn poll<T>(

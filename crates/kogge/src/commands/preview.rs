@@ -14,6 +14,10 @@ pub struct DryRun {
 }
 
 impl DryRun {
+    pub fn is_set(&self) -> bool {
+        self.dry_run
+    }
+
     /// Prints the effect, and returns whether the command goes on. Without `--dry-run` it always
     /// does, since scripts and emergencies must not depend on the list.
     pub async fn show(

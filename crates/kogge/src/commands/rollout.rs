@@ -1,17 +1,22 @@
 //! `kogge rollout`: shows a staged rollout, and sends requests to it.
 
+mod request;
+
 use std::{io::Write, time::Duration};
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use kogge_api::{
     condition, find_condition,
-    rollout::{API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, RolloutRequest, RolloutStatus},
+    rollout::{
+        API_VERSION, CLUSTER_KIND, GROUP, KIND, Phase, ROLLED_BACK, RolloutRequest, RolloutStatus,
+    },
 };
 use kogge_client::Client;
 use kogge_model::{ObjectKey, Resource, command, shell, text::Table, well_known::OPEN_UNTIL};
 use kogge_plan::{Approval, Request};
 use serde_json::json;
 
+use self::request::{UndoArgs, send, undo};
 use super::preview::{self, DryRun};
 use crate::{clock, kinds, kubeconfig::Target, output::Output};
 
@@ -41,11 +46,13 @@ enum Command {
     Approve(RequestArgs),
     /// Give all stages the revision from before, at once
     ///
+    /// The command waits until the clusters are healthy with that revision, and fails if one is not.
     /// The objects on the hub and in Git stay as they are. Their next change starts a new rollout.
-    Undo(RequestArgs),
+    /// After an automatic undo, it deletes the objects that the undone revision had added.
+    Undo(UndoArgs),
     /// Start a stopped or undone rollout again, at its first stage
     Retry(RequestArgs),
-    /// Pass the current stage without its health gate and its soak time
+    /// Pass the current stage without its health gate, its checks and its soak time
     Promote(RequestArgs),
     /// Let changes pass the windows and freezes of all stages for a time, in an emergency
     ///
@@ -111,7 +118,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             Ok(())
         }
         Command::Approve(args) => send(args, RolloutRequest::Approve, out).await,
-        Command::Undo(args) => send(args, RolloutRequest::Undo, out).await,
+        Command::Undo(args) => undo(args, out).await,
         Command::Retry(args) => send(args, RolloutRequest::Retry, out).await,
         Command::Unfreeze { rollout, time } => {
             let (client, until) = (rollout.target.client().await?, clock::after(*time)?);
@@ -176,45 +183,6 @@ impl RolloutName {
     }
 }
 
-async fn send(
-    args: &RequestArgs,
-    request: RolloutRequest,
-    out: &mut dyn Write,
-) -> anyhow::Result<()> {
-    let rollout = &args.rollout;
-    let client = rollout.target.client().await?;
-    let status = rollout.status(&client).await?;
-    let revision = status.revision;
-    if args.revision.is_some_and(|it| it != revision) {
-        bail!("the newest revision is {revision}, so nothing was changed");
-    }
-    if let Some(why) = request.refusal(&status) {
-        bail!("{why} ({})", message(&status));
-    }
-    if !args.dry_run.show(&client, &rollout.request(request, &status), out).await? {
-        return Ok(());
-    }
-    let value = request.value(&status);
-    let patch = json!({"metadata": {"annotations": {request.annotation(): value}}});
-    let (resource, namespace) = rollout.locate(&client).await?;
-    let written = client.merge(&resource, &namespace, &rollout.name, None, &patch).await;
-    written.with_context(|| format!("could not change rollout {}", rollout.name))?;
-    let stage = value.split_once('/').map_or("", |it| it.1);
-    match request {
-        RolloutRequest::Approve => {
-            writeln!(out, "revision {revision} is approved for stage {stage}")
-        }
-        RolloutRequest::Promote => writeln!(out, "revision {revision} has passed stage {stage}"),
-        RolloutRequest::Retry => writeln!(out, "the rollout starts again at its first stage"),
-        RolloutRequest::Undo => writeln!(
-            out,
-            "revision {revision} is undone on the clusters; the hub keeps its changes until you \
-             revert or correct them"
-        ),
-    }?;
-    Ok(())
-}
-
 /// A final phase counts only in two reads in a row, since the hub may not have seen a change yet.
 async fn watch(rollout: &RolloutName, out: &mut dyn Write) -> anyhow::Result<()> {
     let (client, mut last) = (rollout.target.client().await?, String::new());
@@ -241,6 +209,9 @@ fn message(status: &RolloutStatus) -> &str {
 
 fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
     let mut text = format!("{}\n", message(status));
+    if let Some(undo) = find_condition(&status.conditions, ROLLED_BACK) {
+        text.push_str(&format!("{}\n", undo.message));
+    }
     for change in &status.changes {
         text.push_str(&format!("  {change}\n"));
     }
@@ -249,9 +220,24 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
         [it.name.clone(), it.clusters.to_string(), it.revision.to_string(), state(status, index)]
     }));
     text.push_str(&format!("\n{}", Table::NARROW.format(&rows)));
+    if !status.checks.is_empty() {
+        let mut rows = vec![["CHECK", "CLUSTER", "REVISION", "RESULT"].map(str::to_owned)];
+        rows.extend(status.checks.iter().map(|check| {
+            [
+                check.key().to_string(),
+                check.cluster.clone(),
+                check.revision.to_string(),
+                format!("{:?}", check.result),
+            ]
+        }));
+        text.push_str(&format!("\n{}", Table::NARROW.format(&rows)));
+    }
     let (purpose, command) = match status.phase {
         Phase::WaitingForApproval => ("go on", "approve"),
         Phase::Stopped => ("roll back", "undo"),
+        Phase::Undone if status.keeps_objects => {
+            ("delete any objects that the revision has added", "undo")
+        }
         _ => return text,
     };
     let revision = status.revision;
@@ -265,6 +251,7 @@ fn show(status: &RolloutStatus, arguments: &shell::Command) -> String {
 fn state(status: &RolloutStatus, stage: usize) -> String {
     match stage.cmp(&status.current_stage().unwrap_or(stage)) {
         std::cmp::Ordering::Less => "Passed".to_owned(),
+        std::cmp::Ordering::Equal if status.undo.is_some() => "Undoing".to_owned(),
         std::cmp::Ordering::Equal => format!("{:?}", status.phase),
         std::cmp::Ordering::Greater => "Pending".to_owned(),
     }

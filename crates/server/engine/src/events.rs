@@ -1,6 +1,6 @@
 //! Records Kubernetes events about objects on the hub. Repeated events are counted.
 //!
-//! Events about Flux's kinds also go to the Alerts, through a queue of their own.
+//! Events about Flux's kinds and staged rollouts also go to the Alerts, through a queue of their own.
 
 use std::{
     borrow::Cow,
@@ -13,6 +13,7 @@ use std::{
 
 use futures::future::join_all;
 use jiff::Timestamp;
+use kogge_api::kind::{CLUSTER_ROLLOUT, ROLLOUT};
 use kogge_client::Client;
 use kogge_model::{ObjectKey, Resource, object};
 use prometheus_client::metrics::counter::Counter;
@@ -43,7 +44,7 @@ pub struct Event {
     pub warning: bool,
     pub reason: Cow<'static, str>,
     pub message: String,
-    /// `None` unless the object has one of Flux's kinds.
+    /// `None` unless the object has one of Flux's kinds, or is a staged rollout.
     pub for_alerts: Option<Box<ForAlerts>>,
 }
 
@@ -85,7 +86,9 @@ impl Event {
         message: String,
     ) -> Self {
         let about = ObjectKey::of(object);
-        let is_flux = about.group.ends_with(".fluxcd.io");
+        let has_alerts = about.group.ends_with(".fluxcd.io")
+            || ROLLOUT.matches(&about)
+            || CLUSTER_ROLLOUT.matches(&about);
         Self {
             about,
             api_version: object::text(object, "/apiVersion").to_owned(),
@@ -93,7 +96,7 @@ impl Event {
             warning,
             reason: reason.into(),
             message,
-            for_alerts: is_flux.then(|| Box::new(ForAlerts::of(object))),
+            for_alerts: has_alerts.then(|| Box::new(ForAlerts::of(object))),
         }
     }
 

@@ -13,8 +13,11 @@ use crate::{
 
 pub const NOTIFICATION_GROUP: &str = "notification.toolkit.fluxcd.io";
 
-/// The kinds that Flux's Alerts and Receivers may refer to. The Flux Operator adds the last three.
-const KINDS: [&str; 15] = [
+/// The kinds that Flux's Alerts and Receivers may refer to. kogge adds the first two, and the Flux
+/// Operator the last three.
+const KINDS: [&str; 17] = [
+    "StagedRollout",
+    "ClusterStagedRollout",
     "Bucket",
     "GitRepository",
     "Kustomization",

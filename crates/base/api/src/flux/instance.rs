@@ -50,6 +50,9 @@ pub struct InstanceStage {
     /// The rollout was undone, so this revision also reaches a closed cluster.
     #[serde(rename = "undo", skip_serializing_if = "std::ops::Not::not")]
     pub is_undo: bool,
+    /// No person has agreed to the undo yet, so objects that this revision lacks stay.
+    #[serde(rename = "keep", skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_objects: bool,
 }
 
 impl InstanceStage {

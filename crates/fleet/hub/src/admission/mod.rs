@@ -36,6 +36,7 @@ mod secrets;
 mod taint_policy;
 mod template;
 mod tenant;
+mod verification;
 
 use std::{
     collections::BTreeSet,
@@ -225,7 +226,7 @@ impl HubAdmission {
         let hub = self.hub.get();
         let server = hub.as_ref().map(|it| &it.server);
         if is_rollout(&id.0, &id.1) {
-            return rollout::review(request, &self.policies, server);
+            return rollout::review(request, &self.policies, &self.cache, server);
         }
         hub.as_ref().map_or(Ok(()), |it| namespace::review(request, it))?;
         if !request.subresource.is_empty() {

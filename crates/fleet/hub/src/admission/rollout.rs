@@ -2,7 +2,7 @@
 
 use kogge_api::rollout::{FOR_WINDOWS, Phase, RolloutRequest, RolloutStatus};
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, status::Failure};
-use kogge_engine::HUB_USER;
+use kogge_engine::{HUB_USER, cache::Cache};
 use kogge_model::{
     ObjectKey, duration,
     object::{self, group_of},
@@ -16,6 +16,7 @@ use super::{
     invalid,
     overrides::check_rights,
     policy::{cause, read},
+    verification,
 };
 use crate::state::{policies::Policies, rollouts::may_be_staged};
 
@@ -23,6 +24,7 @@ use crate::state::{policies::Policies, rollouts::may_be_staged};
 pub(super) fn review(
     request: &mut AdmissionRequest,
     policies: &Policies,
+    cache: &Cache,
     server: Option<&ApiServer>,
 ) -> Result<Vec<String>, Failure> {
     if !request.subresource.is_empty() {
@@ -58,8 +60,9 @@ pub(super) fn review(
     if let Some(server) = server.filter(|_| !request.user.is_master()) {
         let power = "a staged rollout can hold back and undo changes";
         check_rights(request, &spec.resource_selectors, power, server)?;
+        verification::check_rights(request, &spec, server)?;
     }
-    Ok(warnings(&spec, policies))
+    Ok([warnings(&spec, policies), verification::review(request, &spec, policies, cache)?].concat())
 }
 
 /// A copy of a rollout counts its revisions from 1 again, so old requests would apply to new ones.

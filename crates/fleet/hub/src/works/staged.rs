@@ -108,6 +108,13 @@ pub(crate) fn clusters(binding: &BindingSpec) -> impl Iterator<Item = &String> {
     binding.clusters.iter().map(|it| &it.name).chain(evicted)
 }
 
+/// Whether an object stays on its cluster after the undo of the revision that has added it.
+pub(crate) fn outlasts_undo(key: &ObjectKey) -> bool {
+    is_data(key)
+        || ["Namespace", "PersistentVolume", "CustomResourceDefinition"]
+            .contains(&key.kind.as_str())
+}
+
 /// Moves the part of one cluster.
 fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
     to.0.by_cluster.extend(from.0.by_cluster.remove_entry(cluster));
@@ -258,14 +265,12 @@ impl StagingInput<'_> {
         }
         let newest = rollout.revision(rollout.status.revision);
         let is_new = newest.and_then(|it| it.objects.get(self.key)).is_some_and(|it| it.is_new);
-        let is_removed =
-            is_new && !rollout.is_for_windows() && rollout.revision(revision).is_some();
-        let withheld = |work: &Arc<Work>| {
-            let holds_data = is_data(&work.key)
-                || ["Namespace", "PersistentVolume", "CustomResourceDefinition"]
-                    .contains(&work.key.kind.as_str());
-            (holds_data || !is_removed).then(|| held(work))
-        };
+        let is_removed = is_new
+            && !rollout.is_for_windows()
+            && !rollout.keeps_objects(revision)
+            && rollout.revision(revision).is_some();
+        let withheld =
+            |work: &Arc<Work>| (outlasts_undo(&work.key) || !is_removed).then(|| held(work));
         if let Some(works) = wanted.by_cluster.get_mut(cluster) {
             *works = works.iter().filter_map(withheld).collect();
         }

@@ -157,6 +157,56 @@ pub fn health(
     all.iter().map(|it| rate((fleet, cache), it, revision)).max()
 }
 
+/// Like [`health`], but a suspended instance counts if it has run a later revision. An instance that the
+/// undo keeps does not.
+pub fn health_after_undo(
+    fleet: &dyn Fleet,
+    cache: &Cache,
+    parent: &ObjectKey,
+    cluster: &str,
+    stage: &InstanceStage,
+) -> Option<Health> {
+    let root = cache.value(&key_on(cluster, parent)).filter(|it| !object::is_deleting(it))?;
+    let has_terms = |instance: &Value| {
+        InstanceStage::of(instance).is_some_and(|own| {
+            own.revision == stage.revision && own.keeps_objects == stage.keeps_objects
+        })
+    };
+    let is_suspended = |it: &Value| it["spec"]["suspend"] == true;
+    // A failed run with the earlier revision may have applied nothing.
+    let has_failed =
+        |it: &Value| last_run(it) == Some(stage.revision) && !object::is_true(it, condition::READY);
+    let is_stuck =
+        |it: &Value| is_suspended(it) && (last_run(it) > Some(stage.revision) || has_failed(it));
+    if is_suspended(&root) {
+        return Some(if is_stuck(&root) { Health::Suspended } else { Health::Ready });
+    } else if !has_terms(&root) {
+        return Some(Health::Waiting(format!(
+            "{parent} on {cluster}: it has not run this revision yet"
+        )));
+    }
+    let mut all = with_results(cache, vec![root]);
+    all.retain(|it| !stage.keeps_objects || has_terms(it));
+    let health = all.iter().map(|it| rate((fleet, cache), it, stage.revision)).max()?;
+    let mut children = all.iter().flat_map(results).filter_map(|it| cache.value(&it));
+    let is_done = matches!(health, Health::Ready | Health::Unjudged(_));
+    Some(if is_done && children.any(|it| is_stuck(&it)) { Health::Suspended } else { health })
+}
+
+/// Whether `parent` is a parent with an instance for the cluster.
+pub fn has_instance(cache: &Cache, parent: &ObjectKey, cluster: &str) -> bool {
+    reads_sources(parent) && cache.get(&key_on(cluster, parent)).is_some()
+}
+
+/// The reason why an instance deletes nothing that has left its directory or its chart.
+pub(crate) fn reason_to_keep(instance: &ObjectMeta) -> Option<&'static str> {
+    let keeps = InstanceStage::of_metadata(instance)?.keeps_objects
+        && instance.deletion_timestamp.is_none();
+    keeps.then_some(
+        "its rollout has undone itself, and deletes nothing before you run kogge rollout undo",
+    )
+}
+
 fn rate((fleet, cache): (&dyn Fleet, &Cache), instance: &Value, revision: u32) -> Health {
     let key = ObjectKey::of(instance);
     let about = |why: &str| format!("{} {}/{}: {why}", key.kind, key.namespace, key.name);
@@ -167,13 +217,12 @@ fn rate((fleet, cache): (&dyn Fleet, &Cache), instance: &Value, revision: u32) -
         // The readers of a source report its faults.
         return if is_current { Health::Ready } else { waits() };
     }
-    if InstanceStage::of(instance).is_none_or(|it| it.revision != revision) {
+    let Some(stage) = InstanceStage::of(instance).filter(|it| it.revision == revision) else {
         return waits();
-    }
+    };
     let ready = object::condition(instance, condition::READY).map(Condition::deserialize);
     let Some(Ok(ready)) = ready else { return waits() };
-    let has_run =
-        is_current && reported(instance) == message(revision, &revisions(cache, instance));
+    let has_run = is_current && reported(instance) == message(&stage, &revisions(cache, instance));
     let live =
         (!ARTIFACT_GENERATOR.matches(&key)).then(|| live::of_instance(fleet, cache, instance));
     let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
@@ -211,8 +260,7 @@ pub(super) fn reads_sources(key: &ObjectKey) -> bool {
 
 /// Whether an instance has run with the revision in its annotation, if it has one.
 pub(super) fn is_handled(instance: &Value) -> bool {
-    InstanceStage::of(instance)
-        .is_none_or(|it| reported(instance).starts_with(&message(it.revision, "")))
+    InstanceStage::of(instance).is_none_or(|it| reported(instance).starts_with(&message(&it, "")))
 }
 
 /// The kind of change that a new version of an object is. An undo counts only for an instance that has
@@ -221,7 +269,7 @@ pub(crate) fn change_of(owner: &Value) -> Change {
     let Some(stage) = InstanceStage::of(owner).filter(|it| it.is_undo) else {
         return Change::Version;
     };
-    let last: Option<u32> = reported(owner).split(' ').nth(1).and_then(|it| it.parse().ok());
+    let last = last_run(owner);
     let is_after_apply = [reason::WAITING_FOR_WINDOW, reason::HEALTH_CHECK_FAILED];
     let has_failed = object::condition(owner, condition::READY).is_some_and(|it| {
         it["status"] == "False" && !is_after_apply.contains(&text(it, "/reason"))
@@ -262,13 +310,19 @@ pub(crate) fn report(
     let Some(stage) = InstanceStage::of_metadata(reader) else {
         return conditions.retain(|it| it.kind != condition::STAGED);
     };
-    let message = message(stage.revision, revisions);
+    let message = message(&stage, revisions);
     let staged = Condition::new(condition::STAGED, true, "ByRollout", message);
     set_condition(conditions, staged.observed(reader.generation), now);
 }
 
-fn message(revision: u32, revisions: &str) -> String {
-    format!("revision {revision} of the rollout, with {revisions}")
+fn message(stage: &InstanceStage, revisions: &str) -> String {
+    let terms = if stage.keeps_objects { " without deletions" } else { "" };
+    format!("revision {} of the rollout{terms}, with {revisions}", stage.revision)
+}
+
+/// The revision of an instance's last run.
+fn last_run(instance: &Value) -> Option<u32> {
+    reported(instance).split(' ').nth(1)?.parse().ok()
 }
 
 fn reported(instance: &Value) -> &str {
@@ -319,7 +373,8 @@ mod tests {
     fn check(last: u32, ready: (&str, &str), objects: usize, want: Change) {
         let annotations = json!({"kogge.dev/instance-home": "shop",
             "kogge.dev/instance-stage": r#"{"revision": 1, "undo": true}"#});
-        let conditions = json!([{"type": "Staged", "message": message(last, "main")},
+        let last = InstanceStage { revision: last, ..InstanceStage::default() };
+        let conditions = json!([{"type": "Staged", "message": message(&last, "main")},
             {"type": "Ready", "status": ready.0, "reason": ready.1}]);
         let instance = json!({
             "metadata": {"name": "a.eu", "labels": {"kogge.dev/cluster": "eu"}, "annotations": annotations},

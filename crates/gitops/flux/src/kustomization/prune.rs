@@ -40,7 +40,7 @@ pub(super) enum Fate {
     HandedOver(ObjectKey),
     /// The object stays until this Kustomization can be built.
     Waits(ObjectKey),
-    /// A Namespace stays while it has content. The text names an object in it.
+    /// The object stays for this reason, as a Namespace does while it has content.
     Kept(String),
     Deleted,
 }

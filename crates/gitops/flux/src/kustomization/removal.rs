@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     destination::{Admitted, Destination, Place},
-    instances::labels,
+    instances::{labels, stages},
     removal::{self, Departure},
     rules::ownership::named,
 };
@@ -75,9 +75,16 @@ impl KustomizationController {
             find_condition(conditions, PRUNED).is_some_and(|it| it.reason == PRUNE_HELD);
         let skips_wait = applier.is_same_revision && (ends_wait || has_ended);
         elsewhere.unknown = elsewhere.unknown.filter(|_| !skips_wait);
+        let keeps = stages::reason_to_keep(&kustomization.metadata);
         let fates = departed.into_iter().map(|entry| {
             let live = removable(&applier.to, &entry);
-            let fate = fate(&entry.id, live.as_ref(), me, &elsewhere);
+            let fate = match (
+                fate(&entry.id, live.as_ref(), me, &elsewhere),
+                keeps.zip(inventory::key(&entry)),
+            ) {
+                (Fate::Deleted, Some((why, key))) => Fate::Kept(format!("{key} is kept: {why}")),
+                (fate, _) => fate,
+            };
             (entry, fate)
         });
         let mut fates: Vec<_> = fates.collect();

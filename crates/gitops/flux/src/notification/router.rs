@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_engine::{events::Event, runner::Handle};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, well_known::SYSTEM_NAMESPACE};
 use kogge_notify::{Duplicates, Filter};
 use tokio::{sync::mpsc, task::JoinSet};
 
@@ -89,10 +89,12 @@ fn is_due(
 
 fn convert(event: Event, time: Timestamp) -> kogge_notify::Event {
     let details = event.for_alerts.unwrap_or_default();
+    // Alerts select by namespace, so a ClusterStagedRollout counts as an object of the hub's own.
+    let namespace = Some(event.about.namespace).filter(|it| !it.is_empty());
     kogge_notify::Event {
         api_version: event.api_version,
         kind: event.about.kind,
-        namespace: event.about.namespace,
+        namespace: namespace.unwrap_or_else(|| SYSTEM_NAMESPACE.to_owned()),
         name: event.about.name,
         uid: event.uid,
         resource_version: details.resource_version,

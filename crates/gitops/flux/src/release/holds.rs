@@ -24,7 +24,7 @@ use tokio::runtime::Handle;
 use super::{Subject, children, rivals, windows};
 use crate::{
     destination::Admitted,
-    instances::{approval, labels},
+    instances::{approval, labels, stages},
     removal::{self, is_approved},
     rules::ownership::named,
 };
@@ -185,6 +185,11 @@ pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) ->
 async fn hold_upgrade(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obstacle> {
     let content = rivals::defined_content(subject, &deleted).await;
     let content = content.map(|it| format!("the chart no longer has a definition: {it}"));
+    // The keeper leaves the other objects in place, but it does not see those on the hub.
+    let child = deleted.iter().find(|it| subject.to.is_child(it));
+    let kept = child.zip(stages::reason_to_keep(&subject.it.metadata));
+    let content =
+        content.or(kept.map(|(key, why)| format!("the chart no longer has {key}, but {why}")));
     hold(subject, deleted, content)
 }
 

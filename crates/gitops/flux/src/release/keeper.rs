@@ -32,6 +32,7 @@ use super::{
 };
 use crate::{
     destination::Place,
+    instances::stages,
     removal::is_approved,
     rules::ownership::{named, release_of},
 };
@@ -123,6 +124,12 @@ impl Keeper {
         }
         if is_listed && self.stays_for_next_install(live) {
             return Some(Stays::Left(format!("{key} is kept for the next install of the release")));
+        }
+        if is_listed
+            && self.action == Action::Upgrade
+            && let Some(why) = stages::reason_to_keep(&self.subject.it.metadata)
+        {
+            return Some(Stays::Left(format!("{key} is kept: {why}")));
         }
         let is_container = key.is_namespace() || key.is_definition();
         let may_wait = || !is_container && self.renders.lets_objects_wait(me);

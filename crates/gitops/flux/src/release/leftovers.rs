@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use super::{Subject, holds::is_kept, rivals, status::entries, windows::obstacle};
 use crate::{
+    instances::stages,
     removal::{self, Departure},
     rules::ownership::{named, release_of},
 };
@@ -112,6 +113,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
     let heir = awaited_heir(subject, status).filter(|_| !is_approved);
     to.load(listed(status).iter().filter_map(key).collect()).await?;
     let others = rivals::objects_of_others(to, me);
+    let keeps = stages::reason_to_keep(metadata);
     let mut waiting = Vec::new();
     for entry in listed(status) {
         let is_free = |live: &Value| {
@@ -123,7 +125,9 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
                 && entries(status).iter().all(|it| it.id != entry.id)
         };
         let Some(live) = key(entry).and_then(|it| to.value(&it)).filter(is_free) else { continue };
-        let Some(admitted) = to.admit(Change::Removal).ok().filter(|_| heir.is_none()) else {
+        let Some(admitted) =
+            to.admit(Change::Removal).ok().filter(|_| heir.is_none() && keeps.is_none())
+        else {
             waiting.push(entry.clone());
             continue;
         };
@@ -141,7 +145,8 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
     }
     let closed = to.admit(Change::Removal).err();
     let closed = closed.map(|it| Condition::new(condition::PRUNED, false, it.reason, it.message));
-    let wait = closed.or_else(|| Some(removal::prune_wait(me, &heir?, &waiting)));
+    let kept = keeps.map(|why| Condition::new(condition::PRUNED, false, "Kept", why));
+    let wait = kept.or(closed).or_else(|| Some(removal::prune_wait(me, &heir?, &waiting)));
     let wait = wait.filter(|_| !waiting.is_empty());
     removal::report_prune(&mut status.conditions, wait, metadata.generation, now);
     set(subject, status, waiting);

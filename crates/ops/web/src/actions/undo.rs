@@ -12,7 +12,7 @@ use serde_json::json;
 use super::plan::{Plan, Request, Write, on_clusters};
 use crate::problem::Result;
 
-const SUMMARY: &str = "All stages return to the revision from before, at once.";
+const SUMMARY: &str = "All stages return to the revision from before, at once. The rollout's condition RolledBack shows when the clusters run it.";
 const STAYS: &str = "The hub and Git keep the change, and the next revision includes it until you revert or correct it.";
 
 pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {

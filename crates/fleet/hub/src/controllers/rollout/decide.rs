@@ -1,95 +1,27 @@
 //! The rules of a staged rollout: its status and its health in, the next status out. Pure.
 
-use std::{collections::BTreeMap, time::Duration};
-
 use jiff::Timestamp;
 use kogge_api::{
     Condition, condition, find_condition,
     rollout::{Phase, Progress, RolloutRequest, RolloutStatus, StageStatus},
     set_condition,
 };
-use kogge_model::{
-    ObjectKey, duration,
-    text::{first_lines, list},
-};
+use kogge_model::text::list;
 use kogge_placement::stages::Stage;
 
-use super::gate::{Gate, Rating};
-use crate::state::rollouts::{Rollout, revision::Revision};
+use super::{
+    checks,
+    gate::{Gate, Rating},
+    health::{FAILURE_GRACE, check, gate_of},
+    observed::{Change, Observed, Step},
+    undo,
+};
+use crate::state::rollouts::Rollout;
 
-/// The default of a Deployment's `progressDeadlineSeconds`.
-const DEFAULT_TIMEOUT: Duration = Duration::from_mins(10);
-
-/// A failure in the first moments of a stage may be left from the revision before, or may end when
-/// the other objects arrive.
-const FAILURE_GRACE: Duration = Duration::from_secs(30);
-
-/// A workload that crashes again and again is never unhealthy for a whole timeout.
-const MAX_RELAPSES: u32 = 3;
-
-const MAX_LISTED_CHANGES: usize = 20;
 const MAX_LISTED_CLUSTERS: usize = 5;
 
 /// Present if a gate could not judge an object of the newest revision.
 const UNJUDGED: &str = "Unjudged";
-
-pub(super) struct Observed<'a> {
-    pub rollout: &'a Rollout,
-    /// `None` if the hub's objects equal the newest revision.
-    pub change: Option<Change>,
-    /// The names of each stage's clusters, sorted.
-    pub clusters: Vec<Vec<String>>,
-    /// One for each of the first stages, as far as they have the newest revision.
-    pub gates: Vec<Gate>,
-    /// The clusters that take no changes now, each with the reason.
-    pub closed: BTreeMap<String, String>,
-    /// The hub still has the templates of the stable revision.
-    pub can_restore_stable: bool,
-    pub now: Timestamp,
-}
-
-#[derive(Clone, Debug)]
-pub(super) enum Change {
-    /// Clusters have already run these objects, so they need no test.
-    Proven,
-    /// The newest revision has made instances read further sources. It goes on with their artifacts.
-    MoreSources,
-    /// The differences from the stable revision.
-    Untested(Vec<String>),
-}
-
-impl Change {
-    pub fn of(
-        rollout: &Rollout,
-        present: &Revision,
-        exists: impl Fn(&ObjectKey) -> bool,
-    ) -> Option<Self> {
-        let status = &rollout.status;
-        let since = |number| rollout.revision(number).map(|it| present.changes_since(it));
-        let complete =
-            rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
-        if since(status.revision).is_some_and(|it| it.is_empty()) {
-            rollout.revision(status.revision).filter(|it| present.adds_sources(it))?;
-            return match status.phase {
-                Phase::Complete => Some(Self::Proven),
-                Phase::Stopped | Phase::Undone => None,
-                _ => Some(Self::MoreSources),
-            };
-        }
-        let changes = since(status.stable_revision);
-        if status.revision == 0
-            || complete.is_some_and(|it| present.only_reselects(it, exists))
-            || changes.as_ref().is_some_and(Vec::is_empty)
-        {
-            return Some(Self::Proven);
-        }
-        let lines = changes.iter().flatten().map(|(key, how)| format!("{key} {how}"));
-        Some(Self::Untested(first_lines(lines, MAX_LISTED_CHANGES)))
-    }
-}
-
-/// The next phase, and its explanation.
-type Step = (Phase, String);
 
 pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     let Rollout { spec, status: before, metadata, .. } = seen.rollout;
@@ -101,6 +33,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     });
     let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
     release_passed(seen, &mut status);
+    undo::follow(seen, &mut status);
     let stepped = step(seen, &mut status);
     hold_closed(seen, &mut status);
     let is_complete = stepped.as_ref().map_or(status.phase, |it| it.0) == Phase::Complete;
@@ -118,6 +51,9 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
         let reason = format!("{phase:?}");
         let condition = |kind, holds: bool| Condition::new(kind, holds, &reason, &message);
         status.phase = phase;
+        if phase.is_final() {
+            checks::end(&mut status);
+        }
         set_condition(
             &mut status.conditions,
             condition(condition::READY, phase == Phase::Complete),
@@ -140,7 +76,8 @@ fn release_passed(seen: &Observed<'_>, status: &mut RolloutStatus) {
         _ => status.reached().saturating_sub(1),
     };
     for stage in &mut status.stages[..passed] {
-        stage.waiting.retain(|it, _| seen.closed.contains_key(it));
+        // A cluster with a later revision waits for its turn in an undo.
+        stage.waiting.retain(|it, own| seen.closed.contains_key(it) || *own > stage.revision);
     }
 }
 
@@ -190,13 +127,15 @@ fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
     let (undo, retry) = (asks(RolloutRequest::Undo), asks(RolloutRequest::Retry));
     let is_stopped = status.phase.is_final() && !asks(RolloutRequest::Promote);
     // An undo also counts if the objects have changed since the request.
-    let undone = undo.then(|| restore(status));
+    let undone = undo.then(|| undo::by_request(seen, status));
     let is_same = seen.change.as_ref().is_none_or(|it| undo && matches!(it, Change::MoreSources));
     if is_same && !retry {
         let next = || if is_stopped { late_cause(seen) } else { Some(advance(seen, status)) };
         return undone.or_else(next);
     }
     status.revision += 1;
+    undo::end(status);
+    checks::end(status);
     let progress = status.progress.take();
     match &seen.change {
         Some(Change::MoreSources) => {
@@ -229,8 +168,14 @@ fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
     if let Some(index) = reached.checked_sub(1) {
         if is_requested(seen, status, RolloutRequest::Promote) {
             status.stages[index].waiting.clear();
+            checks::end(status);
         } else if let Some((phase, state)) = check_stage(seen, status, index) {
-            return (phase, format!("revision {revision}: stage {} {state}", stages[index].name));
+            let message = format!("revision {revision}: stage {} {state}", stages[index].name);
+            return if phase == Phase::Undone {
+                undo::after_failure(seen, status, &message)
+            } else {
+                (phase, message)
+            };
         }
     }
     let Some(next) = stages.get(reached) else {
@@ -242,6 +187,7 @@ fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
         let message = format!("revision {revision}: stage {name} waits for an approval");
         return (Phase::WaitingForApproval, message);
     }
+    checks::end(status);
     let earlier =
         seen.clusters[reached].iter().map(|it| (it.clone(), status.revision_on(name, it)));
     status.stages[reached].waiting = earlier.collect();
@@ -257,15 +203,18 @@ fn check_stage(seen: &Observed<'_>, status: &mut RolloutStatus, index: usize) ->
     let progress = status.progress.take().filter(|it| it.stage == stage.name);
     let progress = status.progress.insert(progress.unwrap_or_else(|| begin(stage, seen.now)));
     let own = &mut status.stages[index];
-    if own.waiting.is_empty() {
-        return check(stage, &gate, progress, seen.now);
-    }
-    // The soak begins when all clusters have the revision.
-    let batch = Stage { soak: String::new(), ..stage.clone() };
-    if gate.rating != Rating::Skipped
-        && let Some(step) = check(&batch, &gate, progress, seen.now)
-    {
-        return Some(step);
+    let health = if own.waiting.is_empty() {
+        check(seen, stage, &gate, progress)
+    } else if gate.rating == Rating::Skipped {
+        None
+    } else {
+        // The soak begins when all clusters have the revision.
+        check(seen, &Stage { soak: String::new(), ..stage.clone() }, &gate, progress)
+    };
+    let checked = checks::advance(seen, stage, &mut status.checks);
+    let step = health.into_iter().chain(checked).min_by_key(|(phase, _)| !phase.is_final());
+    if step.is_some() || own.waiting.is_empty() {
+        return step;
     }
     let reasons: Option<Vec<_>> =
         own.waiting.keys().map(|it| seen.closed.get_key_value(it)).collect();
@@ -288,64 +237,14 @@ fn begin(stage: &Stage, now: Timestamp) -> Progress {
     Progress { stage: stage.name.clone(), since: now, ..Progress::default() }
 }
 
-/// The gate of a stage. Earlier stages have to stay healthy too, unless a user has promoted them.
-fn gate_of(seen: &Observed<'_>, index: usize) -> Gate {
-    let Rollout { spec, status, metadata, .. } = seen.rollout;
-    let promoted = metadata.annotations.get(RolloutRequest::Promote.annotation());
-    let is_promoted = |it: &Stage| promoted == Some(&format!("{}/{}", status.revision, it.name));
-    let first = spec.stages.iter().position(is_promoted).map_or(0, |it| it + 1);
-    let earlier = seen.gates.iter().take(index).skip(first);
-    let own = seen.gates.get(index).cloned().unwrap_or_else(Gate::unreported);
-    earlier.filter(|it| Rating::Unhealthy <= it.rating).cloned().fold(own, Gate::max)
-}
-
-/// Updates the progress of a stage. Returns `None` if the stage has passed.
-fn check(stage: &Stage, gate: &Gate, progress: &mut Progress, now: Timestamp) -> Option<Step> {
-    let (rating, why) = (gate.rating, &gate.reason);
-    let soak = duration::parse_go(&stage.soak).unwrap_or_default();
-    let age = |it| Duration::try_from(now.duration_since(it)).unwrap_or_default();
-    let healthy = match rating {
-        Rating::Empty => return None,
-        Rating::Healthy | Rating::Unjudged => true,
-        Rating::Unhealthy | Rating::Failed => false,
-        // Time without reports is no soak.
-        Rating::Skipped | Rating::Silent => progress.healthy && soak <= age(progress.since),
-        Rating::Unknown | Rating::Changing => progress.healthy,
-    };
-    if healthy != progress.healthy {
-        progress.relapses += u32::from(Rating::Unhealthy <= rating);
-        (progress.healthy, progress.since) = (healthy, now);
-    }
-    let elapsed = age(progress.since);
-    let timeout = duration::parse_go(&stage.timeout).unwrap_or(DEFAULT_TIMEOUT);
-    Some(match rating {
-        Rating::Skipped | Rating::Unknown | Rating::Silent => {
-            (Phase::Progressing, format!("waits: {why}"))
-        }
-        _ if healthy && elapsed < soak => {
-            (Phase::Soaking, format!("is healthy, and soaks for {}", stage.soak))
-        }
-        Rating::Healthy | Rating::Unjudged => {
-            // An approval may take days, and rare relapses in that time must not add up.
-            progress.relapses = 0;
-            return None;
-        }
-        _ if MAX_RELAPSES <= progress.relapses => {
-            (Phase::Stopped, format!("became unhealthy {MAX_RELAPSES} times: {why}"))
-        }
-        Rating::Failed if FAILURE_GRACE.min(timeout) <= elapsed => {
-            (Phase::Stopped, format!("has failed: {why}"))
-        }
-        _ if !healthy && timeout <= elapsed => (
-            Phase::Stopped,
-            format!("is not healthy after {}: {why}", duration::format_millis(timeout)),
-        ),
-        _ => (Phase::Progressing, format!("waits: {why}")),
-    })
-}
-
 fn complete(status: &mut RolloutStatus) -> Step {
-    assign_to_all(status, status.revision);
+    for stage in &mut status.stages {
+        stage.revision = status.revision;
+        stage.waiting.clear();
+    }
+    status.stable_revision = status.revision;
+    status.progress = None;
+    status.keeps_objects = false;
     completed(status)
 }
 
@@ -357,23 +256,4 @@ fn completed(status: &RolloutStatus) -> Step {
         format!(", and waits for the windows of {waiting}")
     };
     (Phase::Complete, format!("revision {} is on all stages{rest}", status.revision))
-}
-
-fn restore(status: &mut RolloutStatus) -> Step {
-    let earlier = match status.phase {
-        Phase::Complete => std::mem::take(&mut status.previous_revision),
-        _ => status.stable_revision,
-    };
-    assign_to_all(status, earlier);
-    let undone = status.revision;
-    (Phase::Undone, format!("revision {undone} was undone; all stages get revision {earlier}"))
-}
-
-fn assign_to_all(status: &mut RolloutStatus, revision: u32) {
-    for stage in &mut status.stages {
-        stage.revision = revision;
-        stage.waiting.clear();
-    }
-    status.stable_revision = revision;
-    status.progress = None;
 }

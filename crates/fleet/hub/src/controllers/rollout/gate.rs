@@ -1,20 +1,24 @@
 //! The health gate: rates the newest revision on the clusters of each stage.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{condition, flux::LiveHealth, reason, work::APPLICATION_FAILURE};
 use kogge_flux::stages::{self, Health};
 use kogge_health::{FleetRules, UNJUDGED};
 use kogge_model::{ObjectKey, object};
-use kogge_placement::{Cluster, instances, stages::Stage};
+use kogge_placement::{Cluster, instances};
 use kogge_sync::{live, status::is_built_in};
 use serde_json::Value;
 
 use super::RolloutController;
 use crate::{
-    fleet::HubState,
     reports::{ObjectReport, copy::on_cluster},
-    state::{policies::is_parent_kind, rollouts::Rollout},
+    state::{
+        policies::is_parent_kind,
+        rollouts::{Rollout, revision::Revision},
+    },
 };
 
 /// The longest reason, in characters. A cluster's refusal may list every field.
@@ -42,6 +46,12 @@ pub(super) enum Rating {
     Failed,
 }
 
+impl Rating {
+    pub fn is_healthy(self) -> bool {
+        matches!(self, Self::Healthy | Self::Unjudged)
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Gate {
     pub rating: Rating,
@@ -57,50 +67,72 @@ impl Gate {
         Self::new(Rating::Unknown, "no report yet")
     }
 
-    fn about(self, key: &ObjectKey, cluster: &str) -> Self {
+    pub fn about(self, key: &ObjectKey, cluster: &str) -> Self {
         Self { reason: format!("{key} on {cluster}: {}", self.reason), ..self }
     }
 }
 
+/// The gates of the first stages, as far as they have the newest revision. `stages` has their clusters.
+pub(super) fn of_stages(
+    rollout: &Rollout,
+    stages: &[Vec<&Cluster>],
+    rated: &BTreeMap<String, Gate>,
+) -> Vec<Gate> {
+    let status = &rollout.status;
+    let reached =
+        rollout.spec.stages.iter().take_while(|it| status.revision_of(&it.name) == status.revision);
+    let worst = |clusters: &Vec<&Cluster>| {
+        clusters.iter().filter_map(|it| rated.get(&it.name)).max().cloned().unwrap_or_default()
+    };
+    stages.iter().take(reached.count()).map(worst).collect()
+}
+
 impl RolloutController {
-    /// Rates the first stages and their clusters, as far as they have the newest revision.
-    pub(super) fn gates(&self, rollout: &Rollout, clusters: &[Vec<&Cluster>]) -> Vec<Gate> {
+    /// Rates each cluster that has the newest revision.
+    pub(super) fn rate_clusters(&self, rollout: &Rollout) -> BTreeMap<String, Gate> {
         let status = &rollout.status;
-        let Some(newest) = rollout.revision(status.revision) else { return Vec::new() };
+        let Some(newest) = rollout.revision(status.revision) else { return BTreeMap::new() };
         let is_placed = |it: &&ObjectKey| self.hub.cache.stored_binding(it).is_some();
         let stable = rollout.revision(status.stable_revision).into_iter();
         let deleted =
             stable.flat_map(|it| it.objects.keys()).filter(|it| self.hub.cache.get(it).is_none());
         let templates: Vec<_> = newest.objects.keys().chain(deleted).filter(is_placed).collect();
-        let parents = newest.objects.keys().filter(|it| is_parent_kind(&it.group, &it.kind));
-        let parents = parents.filter_map(|it| self.hub.cache.value(it));
-        let parents: Vec<_> = parents.filter(stages::is_parent).collect();
-        let of_cluster = |cluster: &&Cluster| {
-            let instances = parents.iter().map(|it| self.rate_parent(it, cluster, status.revision));
-            templates
+        let parents = self.parents_in(newest);
+        let fleet = self.state();
+        let of_cluster = |cluster: &Cluster| {
+            let instances = parents.iter().map(|parent| {
+                let key = ObjectKey::of(parent);
+                let health =
+                    stages::health((&fleet, &self.hub.cache), &key, &cluster.name, status.revision);
+                self.rate_parent(parent, cluster, health)
+            });
+            let copies = templates
                 .iter()
-                .map(|it| self.rate_template(rollout, it, cluster))
-                .chain(instances)
-                .max()
+                .map(|it| self.rate_template(rollout, it, cluster, status.revision));
+            (cluster.name.clone(), copies.chain(instances).max().unwrap_or_default())
         };
-        let of_stage = |(stage, clusters): (&Stage, &Vec<&Cluster>)| {
-            let has_it =
-                |it: &&&Cluster| status.revision_on(&stage.name, &it.name) == status.revision;
-            clusters.iter().filter(has_it).filter_map(of_cluster).max().unwrap_or_default()
-        };
-        let stages = rollout.spec.stages.iter().zip(clusters);
-        let reached = stages.take_while(|it| status.revision_of(&it.0.name) == status.revision);
-        reached.map(of_stage).collect()
+        let clusters = self.policies.clusters();
+        clusters
+            .iter()
+            .filter(|it| rollout.revision_on(it) == Some(status.revision))
+            .map(of_cluster)
+            .collect()
     }
 
-    fn rate_parent(&self, parent: &Value, cluster: &Cluster, revision: u32) -> Gate {
-        let (key, name) = (ObjectKey::of(parent), &cluster.name);
-        let fleet = HubState {
-            hub: self.hub.clone(),
-            policies: self.policies.clone(),
-            reports: self.reports.clone(),
-        };
-        let health = stages::health((&fleet, &self.hub.cache), &key, name, revision);
+    /// The hub's present version of the parents in a revision.
+    pub(super) fn parents_in(&self, revision: &Revision) -> Vec<Value> {
+        let keys = revision.objects.keys().filter(|it| is_parent_kind(&it.group, &it.kind));
+        keys.filter_map(|it| self.hub.cache.value(it)).filter(stages::is_parent).collect()
+    }
+
+    pub(super) fn rate_parent(
+        &self,
+        parent: &Value,
+        cluster: &Cluster,
+        health: Option<Health>,
+    ) -> Gate {
+        let key = ObjectKey::of(parent);
+        let name = &cluster.name;
         let policy = || self.policies.select_for_instances(parent);
         let is_forbidden = self.hub.tenants.limits_of(parent).forbidding(cluster).is_some();
         if is_forbidden
@@ -136,7 +168,13 @@ impl RolloutController {
         }
     }
 
-    fn rate_template(&self, rollout: &Rollout, key: &ObjectKey, cluster: &Cluster) -> Gate {
+    pub(super) fn rate_template(
+        &self,
+        rollout: &Rollout,
+        key: &ObjectKey,
+        cluster: &Cluster,
+        revision: u32,
+    ) -> Gate {
         let (works, name) = (&self.hub.works, &cluster.name);
         let rated = |rating, reason: &str| Gate::new(rating, reason).about(key, name);
         let Some(staging) = works.staging(key) else { return Gate::unreported().about(key, name) };
@@ -146,7 +184,11 @@ impl RolloutController {
         if cluster.is_dead() {
             return Gate::new(Rating::Skipped, &format!("cluster {name} is dead"));
         }
-        if let Some(task) = staging.evictions.iter().find(|it| it.from_cluster == *name) {
+        // A move says nothing about the earlier revision to which an undo returns.
+        let is_newest = revision == rollout.status.revision;
+        if let Some(task) =
+            staging.evictions.iter().find(|it| is_newest && it.from_cluster == *name)
+        {
             let has_failed = task.reason == APPLICATION_FAILURE;
             let rating = if has_failed { Rating::Failed } else { Rating::Skipped };
             return rated(rating, &format!("moved away {}", task.message));
@@ -154,7 +196,7 @@ impl RolloutController {
         if !cluster.ready {
             return Gate::new(Rating::Silent, &format!("cluster {name} is not ready"));
         }
-        if copy.revision != rollout.status.revision {
+        if copy.revision != revision {
             return Gate::unreported().about(key, name);
         }
         if let Some(failure) = works.overridden(name, key).iter().find_map(|it| it.failure.as_ref())

@@ -1,20 +1,35 @@
 //! Runs staged rollouts: stores a revision for each change, and assigns it to one stage after the
 //! other. `works/staged` renders the assigned revisions.
 //!
-//! Reading order: `snapshot` builds a revision, `gate` rates the health of stages, and [`decide`]
-//! holds the rules. `windows` adds the times of clusters. This file reads and writes around them. The invariants are in
-//! docs/internals/rollouts.md.
+//! Reading order: `snapshot` builds a revision, `gate`, `readings` and `arrival` fill `observed`. [`decide`]
+//! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters. This file
+//! reads and writes around them. The invariants are in docs/internals/rollouts.md.
 
+mod arrival;
+mod checks;
 mod decide;
 mod gate;
+mod health;
+mod observed;
+mod readings;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod undo;
 mod windows;
 
-use std::{collections::BTreeSet, sync::Mutex, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Mutex, OnceLock},
+    time::Duration,
+};
 
-use kogge_api::rollout::{API_VERSION, Phase, RolloutStatus};
+use jiff::Timestamp;
+use kogge_api::{
+    condition::READY,
+    find_condition,
+    rollout::{API_VERSION, Phase, ROLLED_BACK, RolloutStatus},
+};
 use kogge_client::Error;
 use kogge_engine::{
     bindings,
@@ -26,9 +41,13 @@ use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPA
 use kogge_placement::Cluster;
 use serde_json::json;
 
-use self::decide::{Change, Observed, awaits_cause, decide};
+use self::{
+    decide::{awaits_cause, decide},
+    observed::{Change, Observed},
+};
 use crate::{
     context::Shared,
+    fleet::HubState,
     reports::Reports,
     state::{
         kinds::is_cluster,
@@ -46,11 +65,21 @@ pub(crate) struct RolloutController {
     reports: Reports,
     /// The rollouts whose objects may differ from their newest revision.
     outdated: Mutex<BTreeSet<ObjectKey>>,
+    /// The time of the first decision.
+    started: OnceLock<Timestamp>,
 }
 
 impl RolloutController {
     pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
-        Self { hub, policies, reports, outdated: Mutex::default() }
+        Self { hub, policies, reports, outdated: Mutex::default(), started: OnceLock::new() }
+    }
+
+    fn state(&self) -> HubState {
+        HubState {
+            hub: self.hub.clone(),
+            policies: self.policies.clone(),
+            reports: self.reports.clone(),
+        }
     }
 
     fn is_checked(&self, status: &RolloutStatus) -> bool {
@@ -79,6 +108,10 @@ impl RolloutController {
             }
         }
         let is_checked = self.is_checked(&rollout.status);
+        let rated = if is_checked { self.rate_clusters(rollout) } else { BTreeMap::new() };
+        let gates =
+            if is_checked { gate::of_stages(rollout, &clusters, &rated) } else { Vec::new() };
+        let current = clusters[..gates.len()].last().map_or(&[][..], Vec::as_slice);
         let stable = rollout.revision(rollout.status.stable_revision);
         let exists = |key: &ObjectKey| self.hub.cache.get(key).is_some();
         let is_whole = |revision: &Revision| {
@@ -89,7 +122,10 @@ impl RolloutController {
             rollout,
             change: present.and_then(|it| Change::of(rollout, it, exists)),
             clusters: clusters.iter().map(names).collect(),
-            gates: if is_checked { self.gates(rollout, &clusters) } else { Vec::new() },
+            gates,
+            checks: self.read_checks(rollout, current, &rated),
+            unreached: self.unreached(rollout),
+            watched_since: *self.started.get_or_init(self.hub.now),
             closed: self.closed(rollout, present, &clusters),
             can_restore_stable: stable.is_some_and(is_whole),
             now: (self.hub.now)(),
@@ -128,9 +164,18 @@ impl RolloutController {
             client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await?;
         self.hub.revisions.reached(&written).await;
         let step = |it: &RolloutStatus| (it.revision, it.reached(), it.phase);
-        if let Some(ready) = status.conditions.first().filter(|_| step(status) != step(before)) {
-            let (warning, ready) = (status.phase == Phase::Stopped, ready.clone());
-            self.hub.events.record(Event::about(&written, warning, ready.reason, ready.message));
+        let record = |kind, is_warning| {
+            if let Some(it) = find_condition(&status.conditions, kind).cloned() {
+                let reason = if kind == READY { it.reason } else { it.kind };
+                self.hub.events.record(Event::about(&written, is_warning, reason, it.message));
+            }
+        };
+        if step(status) != step(before) {
+            let has_undone_itself = status.phase == Phase::Undone && status.keeps_objects;
+            record(READY, status.phase == Phase::Stopped || has_undone_itself);
+        }
+        if before.undo.is_some() && status.undo.is_none() {
+            record(ROLLED_BACK, false);
         }
         Ok(())
     }
@@ -202,6 +247,7 @@ impl Controller for RolloutController {
         }
         let awaits_window =
             status.phase != Phase::Stopped && status.stages.iter().any(|it| !it.waiting.is_empty());
-        Ok((self.is_checked(&status) || awaits_window).then_some(CHECK_INTERVAL))
+        Ok((self.is_checked(&status) || awaits_window || status.undo.is_some())
+            .then_some(CHECK_INTERVAL))
     }
 }

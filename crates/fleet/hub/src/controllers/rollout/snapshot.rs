@@ -59,7 +59,11 @@ impl RolloutController {
             let policy = json!({"metadata": metadata, "spec": cache.value(&key)?["spec"]});
             Some((key, Version::of(policy)))
         });
-        Revision::new(objects, policies.collect())
+        let checks = rollout.check_definitions().filter_map(|key| {
+            let written = self.hub.written.of(&cache.value(&key)?);
+            Some((key, Version::of(written)))
+        });
+        Revision { checks: checks.collect(), ..Revision::new(objects, policies.collect()) }
     }
 
     /// The Kustomizations and HelmReleases of a rollout that have instances.

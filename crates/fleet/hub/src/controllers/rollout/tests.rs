@@ -12,17 +12,19 @@ use kogge_api::{
 };
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
+use kogge_placement::stages::OnFailure;
 use kogge_sync::fault::Fault;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::{
-    decide::{Change, Observed, decide},
+    decide::decide,
     gate::{
         Gate,
         Rating::{self, *},
         rate,
     },
+    observed::{Change, Observed},
 };
 use crate::{
     reports::ObjectReport,
@@ -62,6 +64,9 @@ impl Run {
             clusters: [&["a"][..], &["b", "c", "d"]].map(names).into(),
             gates: ratings.iter().map(|it| Gate::new(*it, "why")).collect(),
             can_restore_stable: true,
+            checks: Vec::new(),
+            unreached: BTreeMap::new(),
+            watched_since: Timestamp::UNIX_EPOCH,
             now: self.now,
         });
         self
@@ -199,6 +204,22 @@ fn undo_restores_the_last_revision_that_passed() {
 #[test]
 fn reverted_change_reaches_all_stages_at_once() {
     Run::new().after(30, &[Failed]).decide(Some(Change::Proven), &[]).is(Complete, [3, 3]);
+}
+
+#[test]
+fn failed_stage_is_undone_and_a_silent_one_only_stops() {
+    let undoing = || {
+        let mut run = Run::new();
+        run.rollout.spec.on_failure = OnFailure::Undo;
+        run
+    };
+    for rating in [Changing, Unhealthy, Failed] {
+        undoing().after(300, &[rating]).is(Undone, [1, 1]);
+    }
+    for rating in [Silent, Skipped] {
+        undoing().after(0, &[rating]).after(300, &[rating]).is(Stopped, [2, 1]);
+        undoing().after(9, &[rating]).after(299, &[Unhealthy]).is(Progressing, [2, 1]);
+    }
 }
 
 proptest! {

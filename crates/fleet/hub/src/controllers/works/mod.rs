@@ -25,11 +25,13 @@ use serde_json::Value;
 use self::{followers::HeadStarts, frozen::Freezer};
 use crate::{
     context::Shared,
+    fleet::HubState,
     reports::{Reports, is_silent},
     state::{
         interpreters,
         kinds::{cluster_key, is_cluster},
         policies::Policies,
+        rollouts::is_rollout,
         services, stateless,
         templates::{self, namespace_of},
         wide::WideTurn,
@@ -204,6 +206,9 @@ impl Controller for WorksController {
     }
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        if is_rollout(&change.key.group, &change.key.kind) {
+            return vec![change.key.clone()];
+        }
         if change.is_status_only() {
             return Vec::new();
         }
@@ -247,6 +252,15 @@ impl Controller for WorksController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
+        if is_rollout(&key.group, &key.kind) {
+            let state = HubState {
+                hub: self.hub.clone(),
+                policies: self.policies.clone(),
+                reports: self.reports.clone(),
+            };
+            state.desire_checks(key);
+            return Ok(None);
+        }
         let _turn = self.turn.take(&self.hub.cache, key).await;
         let mut template = self.hub.cache.value(key);
         // A namespace deletes its policies and bindings in any order. That must move nothing.

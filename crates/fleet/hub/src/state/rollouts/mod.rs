@@ -73,7 +73,19 @@ impl Rollout {
     /// Whether the rollout may select an object with this key.
     pub fn covers(&self, key: &ObjectKey) -> bool {
         let is_kind = may_be_staged(key) || self.is_for_windows() && runs_once(key);
-        is_kind && ["", key.namespace.as_str()].contains(&self.key.namespace.as_str())
+        is_kind
+            && ["", key.namespace.as_str()].contains(&self.key.namespace.as_str())
+            && self.check_definitions().all(|it| it != *key)
+    }
+
+    /// The objects that define the checks of all stages. They are not staged themselves.
+    pub fn check_definitions(&self) -> impl Iterator<Item = ObjectKey> {
+        self.spec.stages.iter().flat_map(|it| it.verification.definitions(&self.key.namespace))
+    }
+
+    /// Whether a cluster with this revision keeps the objects that a later one has added.
+    pub fn keeps_objects(&self, revision: u32) -> bool {
+        self.status.keeps_objects && revision <= self.status.stable_revision
     }
 
     /// A change of the template's labels is staged too. So the rollout selects a template as long as
@@ -198,8 +210,9 @@ impl Rollouts {
             Some(it) => locks::write(&self.0).insert(key.clone(), it.clone()),
             None => locks::write(&self.0).remove(key),
         };
-        let effect = |it: &Arc<Rollout>| {
-            (it.spec.clone(), it.status.stages.clone(), it.status.revision, it.status.phase)
+        let effect = |rollout: &Arc<Rollout>| {
+            let RolloutStatus { stages, revision, phase, keeps_objects, .. } = &rollout.status;
+            (rollout.spec.clone(), stages.clone(), *revision, *phase, *keeps_objects)
         };
         if before.as_ref().map(effect) == now.as_ref().map(effect) {
             return BTreeSet::new();

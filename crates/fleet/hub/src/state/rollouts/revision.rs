@@ -13,6 +13,8 @@ use crate::state::overrides::Overrides;
 pub(crate) struct Revision {
     pub objects: BTreeMap<ObjectKey, Version>,
     pub policies: BTreeMap<ObjectKey, Version>,
+    /// The definitions of the stages' checks, as they were at the start of the revision.
+    pub checks: BTreeMap<ObjectKey, Version>,
     /// The index of `policies`.
     pub overrides: Overrides,
 }
@@ -83,7 +85,7 @@ impl Revision {
         policies: BTreeMap<ObjectKey, Version>,
     ) -> Self {
         let overrides = Overrides::new(policies.values().map(Version::object));
-        Self { objects, policies, overrides }
+        Self { objects, policies, checks: BTreeMap::new(), overrides }
     }
 
     /// Whether the only difference is that running templates have entered or left the rollout, with

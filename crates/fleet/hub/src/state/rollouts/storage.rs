@@ -3,6 +3,8 @@
 //! A revision may contain Secrets, so it must be encrypted at rest. Its content reaches clusters,
 //! so tenants must not be able to write it.
 
+use std::collections::BTreeMap;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_api::rollout::{CLUSTER_KIND, GROUP, KIND};
@@ -36,7 +38,10 @@ fn owner(rollout: &ObjectKey) -> String {
 
 /// Returns the Secrets of a revision.
 pub(crate) fn secrets(rollout: &ObjectKey, number: u32, revision: &Revision) -> Vec<Value> {
-    let lists = [&revision.objects, &revision.policies].map(Vec::from_iter);
+    // Earlier releases read exactly two lists.
+    let checks = Some(&revision.checks).filter(|it| !it.is_empty());
+    let lists = [&revision.objects, &revision.policies].into_iter().chain(checks);
+    let lists: Vec<_> = lists.map(Vec::from_iter).collect();
     let secret = |(part, bytes): (usize, &[u8])| {
         let name = format!("{}{number}-{part:04}", prefix(rollout).name);
         json!({"apiVersion": "v1", "kind": "Secret", "type": kogge_model::well_known::ROLLOUT_REVISION_TYPE,
@@ -58,8 +63,10 @@ pub(super) fn read(cache: &Cache, rollout: &ObjectKey, number: u32) -> Option<Re
     let secrets = find(cache, rollout, |it| it == number);
     let bytes: Vec<u8> =
         secrets.iter().filter_map(|it| secret_data(it, "part")).flatten().collect();
-    let [objects, policies]: [Versions; 2] = serde_json::from_slice(&bytes).ok()?;
-    Some(Revision::new(objects.into_iter().collect(), policies.into_iter().collect()))
+    let lists: Vec<Versions> = serde_json::from_slice(&bytes).ok()?;
+    let mut lists = lists.into_iter().map(BTreeMap::from_iter);
+    let revision = Revision::new(lists.next()?, lists.next()?);
+    Some(Revision { checks: lists.next().unwrap_or_default(), ..revision })
 }
 
 pub(crate) fn created_at(cache: &Cache, rollout: &ObjectKey, number: u32) -> Option<Timestamp> {

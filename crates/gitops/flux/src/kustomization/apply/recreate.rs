@@ -7,7 +7,7 @@ use kogge_sync::gate::Deletion;
 use super::{Applier, MANAGER, Mode, Refused};
 use crate::{
     destination::Admitted,
-    instances::{approval, labels},
+    instances::{approval, labels, stages},
     kustomization::{item::Item, resolve::refused},
 };
 
@@ -35,7 +35,8 @@ impl Applier<'_> {
             metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
         let deletion = Deletion {
             keys: vec![item.key.clone()],
-            unasked: labels::unasked(metadata, self.labels.as_ref()),
+            unasked: labels::unasked(metadata, self.labels.as_ref())
+                .or(stages::reason_to_keep(metadata).map(str::to_owned)),
             content: self.to.reason_to_keep(&item.key, &|_| false).await,
             excess: None,
             is_approved,

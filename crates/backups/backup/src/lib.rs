@@ -17,6 +17,7 @@ mod summary;
 #[cfg(test)]
 mod testing;
 mod text;
+mod unsaved;
 
 pub use kinds::{
     AccessMode, Backup, BackupPhase, BackupProgress, BackupSpec, BackupStatus, GoDuration, Keep,
@@ -32,8 +33,9 @@ pub use report::{Cause, Counts, Example, Messages, Mode, Outcome, Report, Result
 pub use resources::{ApiResource, LEARNT_DEFINITIONS, ObjectRef};
 pub use restore::{
     Action, Difference, EarlierPlacement, Modifiers, Preparation, Prepared, RestoreRules, Skip,
-    StorageClasses, compare, waves,
+    StorageClasses, compare, volumes, waves,
 };
 pub use retention::{DeleteReason, KeepReason, Retained, Retention, retention};
 pub use select::BackupSelection;
 pub use summary::{BackupSummary, Protection, ProtectionState, newest_first, protection};
+pub use unsaved::Unsaved;

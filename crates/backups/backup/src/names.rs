@@ -34,6 +34,8 @@ pub const EARLIER_CLUSTERS: &str = "kogge.dev/earlier-clusters";
 pub const FILESYSTEM: &str = "kogge.dev/filesystem";
 /// With `true` on a Restore, a cluster's backup may give rights on the hub.
 pub const IMPORT_RIGHTS: &str = "kogge.dev/import-rights";
+/// With `true` on a Restore, a PVC that has another volume is replaced by one with its old volume.
+pub const REBIND_VOLUMES: &str = "kogge.dev/rebind-volumes";
 /// The key of a location's `config` with its public age keys.
 pub const RECIPIENTS: &str = "kogge.dev/recipients";
 

@@ -45,6 +45,8 @@ pub struct BackupSummary {
     pub filtered: bool,
     pub errors: u64,
     pub warnings: u64,
+    /// The bound PVCs whose data the backup lacks.
+    pub volumes_without_data: u64,
     /// The reason why it failed or waits.
     pub problem: Option<String>,
 }
@@ -83,8 +85,15 @@ impl BackupSummary {
             filtered: !backup.spec.filters().is_empty(),
             errors: status.errors,
             warnings: status.warnings,
+            volumes_without_data: status.volumes_without_data,
             problem: problems.iter().find(|it| !it.is_empty()).map(|it| shorten(it, 600)),
         }
+    }
+
+    /// The sentence about [`Self::volumes_without_data`], if there are any.
+    pub fn lacking_data(&self) -> Option<String> {
+        let claims = self.volumes_without_data;
+        (claims > 0).then(|| format!("it lacks the data of {}", count(claims, "bound PVC")))
     }
 
     /// Returns the texts for [`Self::COLUMNS`].

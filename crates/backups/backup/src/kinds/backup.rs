@@ -77,6 +77,8 @@ go_struct! {
         pub warnings: u64,
         pub errors: u64,
         pub progress: Option<BackupProgress>,
+        /// The bound PVCs of the backup, whose data it lacks. Velero does not have this field.
+        pub volumes_without_data: u64,
         pub volume_snapshots_attempted: u64,
         pub volume_snapshots_completed: u64,
         pub csi_volume_snapshots_attempted: u64,

@@ -113,6 +113,16 @@ impl Restore {
         {
             errors.add("includedResources", format!("{it} are never restored"));
         }
+        for it in spec.included_resources.iter().filter(|it| it.contains('/')) {
+            if it.split('/').count() > 2 || it.split('/').any(str::is_empty) {
+                errors.add(
+                    "includedResources",
+                    format!("{it:?} is neither a resource nor RESOURCE/NAME"),
+                );
+            }
+        }
+        let excludes_name = spec.excluded_resources.iter().any(|it| it.contains('/'));
+        errors.add_if(excludes_name, "excludedResources", "cannot name a single object");
         errors.selectors(spec.label_selector.as_ref(), &spec.or_label_selectors);
         errors.mapping(&spec.namespace_mapping);
         let is_policy = matches!(spec.existing_resource_policy.as_str(), "" | "none" | "update");

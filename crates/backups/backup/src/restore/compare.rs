@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::{
     marks::remove_marks,
+    requests::remove_requests,
     scrub::{BINDING_ANNOTATIONS, JOB_LABELS},
 };
 use crate::{
@@ -104,6 +105,7 @@ fn content(object: &Value) -> Value {
         remove(&mut content, "", &["rules"]);
     }
     remove_marks(&mut content);
+    remove_requests(&mut content);
     remove(&mut content, "/metadata/labels", &[BACKUP_NAME_LABEL, RESTORE_NAME_LABEL]);
     remove(&mut content, "/metadata/annotations", &IGNORED_ANNOTATIONS);
     remove(&mut content, "/metadata/annotations", &BINDING_ANNOTATIONS);

@@ -9,9 +9,11 @@ mod decide;
 mod mapping;
 mod marks;
 mod modifiers;
+mod named;
 mod order;
 mod parents;
 mod placement;
+mod requests;
 mod rights;
 mod scrub;
 mod selection;
@@ -19,6 +21,7 @@ mod skip;
 mod storage_classes;
 #[cfg(test)]
 mod tests;
+pub mod volumes;
 
 use kogge_model::{
     json::text,
@@ -93,6 +96,8 @@ pub struct Prepared {
     pub object: Value,
     /// The status to write after the object is created.
     pub status: Option<Value>,
+    /// The volume that a PVC had, and must have again for the restore to succeed.
+    pub volume: Option<String>,
     pub warnings: Vec<Problem>,
 }
 
@@ -210,6 +215,17 @@ impl RestoreRules {
         unknown.chain(loses_data.then(|| Problem::new("VolumeData", volumes))).collect()
     }
 
+    /// Returns an error for each object that the Restore names and the backup lacks. `objects` are those
+    /// that the restore may select.
+    pub fn missing_names(&self, objects: impl Iterator<Item = ObjectRef>) -> Vec<Problem> {
+        let missing = self.selection.named.missing(objects).into_iter();
+        missing
+            .map(|it| {
+                Problem::new("NotInBackup", format!("the selected part of the backup has no {it}"))
+            })
+            .collect()
+    }
+
     /// Turns an object of the backup into the one to create.
     pub fn prepare(&self, resource: &str, mut object: Value) -> Preparation {
         let at = ObjectRef::of(resource, &object);
@@ -223,7 +239,9 @@ impl RestoreRules {
             return Preparation::Skip(at, reason);
         }
         let was_placed = self.was_placed(&at, &object);
+        let volume = self.volume_of(&at, &object);
         parents::mark(&mut object);
+        requests::remove_requests(&mut object);
         let status = self.scrub(resource, &mut object);
         self.storage_classes.apply(resource, &mut object);
         if let Err(reason) = self.modify(resource, &mut object) {
@@ -253,8 +271,19 @@ impl RestoreRules {
             at: ObjectRef::of(resource, &object),
             object,
             status,
+            volume,
             warnings,
         })
+    }
+
+    /// The hub has no volumes, and a copy in another namespace is not meant to have the original's.
+    fn volume_of(&self, at: &ObjectRef, object: &Value) -> Option<String> {
+        let is_bound = at.resource == CLAIMS && object["status"]["phase"] == "Bound";
+        let is_expected = !self.is_from_hub
+            && !self.is_into_hub
+            && self.restores_volumes != Some(false)
+            && self.mapping.target(&at.namespace) == at.namespace;
+        object["spec"]["volumeName"].as_str().filter(|_| is_bound && is_expected).map(str::to_owned)
     }
 
     /// Whether the hub may place an object of the same name. Agents share existing Namespaces.

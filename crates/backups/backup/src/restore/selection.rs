@@ -8,6 +8,7 @@ use kogge_model::{
 };
 use serde_json::Value;
 
+use super::named::{Named, resource_of};
 use crate::{
     ApiResource, FieldError, ObjectRef, RestoreSpec,
     resources::{
@@ -30,6 +31,7 @@ const CONTROLLERS: [&str; 6] = [
 pub(super) struct Selection {
     namespaces: NameFilter,
     resources: NameFilter,
+    pub named: Named,
     labels: LabelFilter,
     cluster_resources: Option<bool>,
 
@@ -45,10 +47,11 @@ pub(super) struct Selection {
 
 impl Selection {
     pub fn new(spec: &RestoreSpec, known: &[ApiResource]) -> Result<Self, FieldError> {
-        let (included, excluded) = (&spec.included_resources, &spec.excluded_resources);
+        let included: Vec<_> = spec.included_resources.iter().map(|it| resource_of(it)).collect();
         Ok(Self {
             namespaces: NameFilter::new(&spec.included_namespaces, &spec.excluded_namespaces),
-            resources: NameFilter::of_resources(included, excluded, known),
+            resources: NameFilter::of_resources(&included, &spec.excluded_resources, known),
+            named: Named::new(&spec.included_resources, known),
             labels: LabelFilter::new(spec.label_selector.as_ref(), &spec.or_label_selectors)?,
             cluster_resources: spec.include_cluster_resources,
             needed: BTreeSet::new(),
@@ -81,6 +84,7 @@ impl Selection {
     /// Resolves names of a resource that the target does not have yet.
     pub fn resolve(&mut self, resource: &ApiResource) {
         self.resources.resolve(resource);
+        self.named.resolve(resource);
     }
 
     pub fn unknown_resources(&self) -> &[String] {
@@ -104,7 +108,9 @@ impl Selection {
 
     pub fn selects(&self, resource: &str, object: &Value) -> bool {
         if resource == NAMESPACES {
-            return self.namespaces.selects(name(object));
+            let is_named =
+                !self.named.has_one_of(resource) || self.named.selects(resource, name(object));
+            return is_named && self.namespaces.selects(name(object));
         }
         self.passes_filters(resource, object) || self.is_needed(&ObjectRef::of(resource, object))
     }
@@ -126,6 +132,7 @@ impl Selection {
 
     fn passes_filters(&self, resource: &str, object: &Value) -> bool {
         self.lists(resource, namespace(object))
+            && self.named.selects(resource, name(object))
             && self.labels.selects(&super::marks::without_copied_label(object))
     }
 
@@ -139,7 +146,10 @@ impl Selection {
 
     /// Whether the restore takes an object of a resource because a selected object needs it.
     fn admits(&self, resource: &str) -> bool {
-        self.resources.selects(resource)
+        let is_of_named_claim = resource == VOLUMES
+            && self.named.has_one_of(CLAIMS)
+            && !self.resources.excludes(resource);
+        (self.resources.selects(resource) || is_of_named_claim)
             && (resource == CLAIMS || self.cluster_resources != Some(false))
     }
 

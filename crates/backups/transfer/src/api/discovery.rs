@@ -21,7 +21,7 @@ const FORMATS: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDi
 /// Velero saves a resource only if it has these verbs.
 const VERBS: [&str; 4] = ["list", "create", "get", "delete"];
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Discovery {
     /// All versions of each resource that can be saved. The preferred one is first.
     served: Vec<ApiResource>,
@@ -29,7 +29,7 @@ pub struct Discovery {
 }
 
 /// A version of an aggregated API that does not answer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct BrokenApi {
     pub group: String,
     pub version: String,

@@ -94,6 +94,15 @@ impl Api {
         self.send(Call::new(Method::PATCH, path, Some(patch))).await
     }
 
+    /// Deletes this very object, and no later one of its name.
+    pub async fn delete(&self, path: &str, object: &Value) -> Result<Answer<Bytes>, Error> {
+        let options = serde_json::json!({"preconditions": {"uid": object["metadata"]["uid"]}});
+        Ok(match self.send(Call::new(Method::DELETE, path, Some(&options))).await? {
+            Err(refusal) if refusal.is(404) || refusal.is(409) => Ok(Bytes::new()),
+            answer => answer,
+        })
+    }
+
     async fn send(&self, call: Call<'_>) -> Result<Answer<Bytes>, Error> {
         let (start, mut repeats) = (Instant::now(), 0);
         let refusal = loop {

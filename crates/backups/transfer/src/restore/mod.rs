@@ -2,7 +2,7 @@
 //!
 //! Reading order: `plan` (the objects in order), `run` (rounds and waves), `round` and `write` (one
 //! object), `checkpoint` (the state after an interruption). `preview` makes the same decisions from
-//! the objects that `read_back` finds.
+//! the objects that `read_back` finds. `volumes` then checks the PVCs, and `rebind` replaces one.
 
 mod checkpoint;
 mod failure;
@@ -12,9 +12,11 @@ mod placement;
 mod plan;
 mod preview;
 mod read_back;
+mod rebind;
 mod restored;
 mod round;
 mod run;
+mod volumes;
 mod write;
 
 pub use self::{

@@ -84,12 +84,19 @@ impl Plan {
         format!("{:x}", hasher.finish())
     }
 
-    /// Returns a report with the warnings about the whole restore.
+    /// Returns a report with the warnings and errors about the whole restore.
     pub fn first_report(&self) -> Report {
         let mut report = Report::default();
         let unplaced = self.rules.missing_bindings(|id| !self.objects.entries(id).is_empty());
         for warning in self.rules.warnings().into_iter().chain(unplaced) {
             report.warn(None, warning);
+        }
+        let candidates =
+            (0..self.candidates.len()).filter(|it| self.candidates[*it]).map(|it| self.entry(it));
+        let objects =
+            candidates.map(|(id, entry)| ObjectRef::new(id, entry.namespace(), entry.name()));
+        for error in self.rules.missing_names(objects) {
+            report.fail(None, error);
         }
         report
     }
@@ -109,9 +116,19 @@ impl Plan {
 
     /// Returns the backup's Namespace of this name as the restore would create it.
     pub fn namespace(&self, name: &str, target: &Discovery) -> Result<Option<Value>, Error> {
-        let Some(entry) = self.objects.find(NAMESPACES, "", name) else { return Ok(None) };
-        Ok(match self.load_entry(NAMESPACES, entry, target)? {
-            Some(Loaded { step: Step::Ready(_, prepared), .. }) => Some(prepared.object),
+        Ok(self.prepared(NAMESPACES, name, target)?.map(|it| it.object))
+    }
+
+    /// Returns an object without a namespace, if the restore would write it.
+    pub fn prepared(
+        &self,
+        id: &str,
+        name: &str,
+        target: &Discovery,
+    ) -> Result<Option<Prepared>, Error> {
+        let Some(entry) = self.objects.find(id, "", name) else { return Ok(None) };
+        Ok(match self.load_entry(id, entry, target)? {
+            Some(Loaded { step: Step::Ready(_, prepared), .. }) => Some(*prepared),
             _ => None,
         })
     }

@@ -14,6 +14,7 @@ use super::{
     placement::{Bindings, Target},
     plan::{Loaded, Plan, Step},
     read_back::{Live, ReadBack},
+    volumes::VolumeCheck,
 };
 use crate::{
     api::{Api, NAMESPACES, defines_kinds, discovery::Discovery, path},
@@ -90,6 +91,14 @@ async fn report(
             .await?;
         preview.check_policies().await?;
         preview.warn_of_namespaces(&api).await?;
+        let volumes = VolumeCheck {
+            api: &api,
+            plan: &plan,
+            discovery: &discovery,
+            options: &options,
+            is_dry_run: true,
+        };
+        volumes.run(&mut preview.report).await?;
         Ok(preview.report)
     })
     .await

@@ -17,6 +17,7 @@ use super::{
     read_back::{Live, ReadBack},
     restored::{ResourceList, Restored},
     round::{Attempt, Hangs, Round},
+    volumes::VolumeCheck,
     write::earlier_write,
 };
 use crate::{
@@ -40,8 +41,16 @@ pub async fn restore(
         let discovery = Discovery::read(&api).await?;
         let plan = Plan::new(&api, &backup, &options, &discovery).await?;
         let mut run = Run::new(&api, &plan, &options);
-        run.rounds(discovery).await?;
+        run.rounds(discovery.clone()).await?;
         run.check_rights()?;
+        let volumes = VolumeCheck {
+            api: &api,
+            plan: &plan,
+            discovery: &discovery,
+            options: &options,
+            is_dry_run: false,
+        };
+        volumes.run(&mut run.report).await?;
         run.report.fail_if_empty();
         run.list_earlier_runs().await?;
         Ok(Restored::new(&options, &run.checkpoint, run.report, run.list))

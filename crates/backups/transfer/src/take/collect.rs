@@ -1,6 +1,8 @@
 //! Reads the selected objects, and passes them to the tarball.
 
-use kogge_backup::{ApiResource, BackupSelection, ObjectRef, Outcome, Problem, Report};
+use kogge_backup::{
+    ApiResource, BackupSelection, ObjectRef, Outcome, Problem, Report, Source, Unsaved,
+};
 use kogge_bucket::Writer;
 use kogge_model::{
     Resource,
@@ -29,6 +31,7 @@ pub struct Collection<'a> {
     log: &'a mut Log,
     pub report: Report,
     pub denials: Denials,
+    pub volumes_without_data: u64,
 }
 
 /// The requests that RBAC denied.
@@ -64,7 +67,7 @@ impl<'a> Collection<'a> {
         log: &'a mut Log,
     ) -> Self {
         let (report, denials) = (Report::default(), Denials::default());
-        Self { api, take, selection, writer, log, report, denials }
+        Self { api, take, selection, writer, log, report, denials, volumes_without_data: 0 }
     }
 
     pub async fn run(&mut self) -> Result<(), Error> {
@@ -168,7 +171,8 @@ impl<'a> Collection<'a> {
             name: name(object),
         };
         match self.writer.add(&entry, &item.complete(&pass.resource)).await {
-            Ok(_) => {}
+            Ok(true) => self.record_unsaved(&pass.id, object),
+            Ok(false) => {}
             Err(
                 error
                 @ (kogge_bucket::Error::Invalid { .. } | kogge_bucket::Error::TooLarge { .. }),
@@ -179,6 +183,17 @@ impl<'a> Collection<'a> {
             Err(error) => return Err(error.into()),
         }
         Ok(())
+    }
+
+    /// The pods and PVCs of the hub are templates, and their copies count on each cluster.
+    fn record_unsaved(&mut self, resource: &str, object: &Value) {
+        let Unsaved { has_data, warnings } = Unsaved::of(resource, object);
+        if self.take.backup.source() != Source::Hub {
+            self.volumes_without_data += u64::from(has_data);
+            for warning in warnings {
+                self.report.warn(Some(&ObjectRef::of(resource, object)), warning);
+            }
+        }
     }
 
     /// An object or a resource that was deleted during the backup is only a warning.

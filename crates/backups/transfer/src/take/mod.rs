@@ -63,7 +63,8 @@ async fn fill(
 
     let mut collection = Collection::new(api, take, selection, writer, &mut log);
     collection.run().await?;
-    let Collection { mut report, denials, .. } = collection;
+    let Collection { mut report, denials, volumes_without_data, .. } = collection;
+    backup.status.volumes_without_data = volumes_without_data;
     if let Some(reason) = denials.first.filter(|_| writer.count() == 0) {
         return Err(Error::Denied { reason });
     }

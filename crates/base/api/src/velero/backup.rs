@@ -71,6 +71,12 @@ fn status() -> Schema {
         [
             ("phase", text(phases)),
             ("progress", object("Numbers of objects.", progress)),
+            (
+                "volumesWithoutData",
+                integer(
+                    "Number of bound PVCs whose data the backup lacks. Velero has no such field.",
+                ),
+            ),
             ("expiration", time("Time after which the backup is deleted.")),
             ("attempts", integer("Number of attempts so far. Velero has no such field.")),
             ("formatVersion", text("Version of the layout of the files.")),

@@ -124,8 +124,11 @@ fn note(backup: &Backup) -> Option<String> {
             run = command!("kogge backup describe {}", name)
         )
     };
-    let problem = BackupSummary::of(backup).problem;
+    let summary = BackupSummary::of(backup);
+    let lacking = summary.lacking_data();
+    let problem = summary.problem;
     let warned = (0 < warnings && (problem.is_none() || backup.is_empty())).then(warned);
-    let note = problem.into_iter().chain(warned).reduce(|a, b| format!("{a}; {b}"))?;
+    let note =
+        problem.into_iter().chain(lacking).chain(warned).reduce(|a, b| format!("{a}; {b}"))?;
     Some(format!("{name}: {}\n", printable(&note)))
 }

@@ -100,6 +100,7 @@ fn facts(backup: &Backup) -> String {
         ("Source", Some(source)),
         ("Kubernetes", annotation(names::SOURCE_VERSION)),
         ("Phase", Some(status.phase.to_string())),
+        ("Volumes", summary.lacking_data()),
         ("Problem", summary.problem),
         ("Filters", Some(filters)),
         ("Location", Some(backup.spec.storage_location.clone())),

@@ -14,7 +14,7 @@ pub struct Filters {
     /// Namespaces to leave out
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = HEADING)]
     exclude_namespaces: Vec<String>,
-    /// Resources, as deployments.apps,secrets [default: all]
+    /// Resources, as deployments.apps,secrets. A restore also takes objects, as deploy/web [default: all]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = HEADING)]
     include_resources: Vec<String>,
     /// Resources to leave out

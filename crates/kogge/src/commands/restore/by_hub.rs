@@ -62,7 +62,13 @@ pub async fn run(
 async fn start(hub: &Hub, mut wanted: Restore) -> anyhow::Result<String> {
     let all = hub.list(Kind::Restore, "").await?;
     let all: Vec<_> = all.iter().filter_map(|it| Restore::from_value(it).ok()).collect();
-    let is_same = |it: &Restore| it.spec == wanted.spec && it.source() == wanted.source();
+    let is_same = |other: &Restore| {
+        other.spec == wanted.spec
+            && other.source() == wanted.source()
+            && [names::IMPORT_RIGHTS, names::REBIND_VOLUMES]
+                .iter()
+                .all(|mark| other.annotation(mark) == wanted.annotation(mark))
+    };
     if let Some(running) = all.iter().find(|it| is_same(it) && !it.status.phase.is_finished()) {
         eprintln!("Following restore {}, which is still running.", running.name());
         return Ok(running.name().to_owned());

@@ -11,7 +11,10 @@ mod revive;
 use std::io::Write;
 
 use anyhow::{bail, ensure};
-use kogge_backup::{Backup, Restore, RestoreSpec, Source};
+use kogge_backup::{
+    Backup, Restore, RestoreSpec, Source,
+    names::{IMPORT_RIGHTS, REBIND_VOLUMES},
+};
 use kogge_client::Client;
 use kogge_model::{command, names::dns_label, terminal::printable};
 
@@ -29,7 +32,7 @@ use crate::{clock, commands::follow::interruptible, kubeconfig::Target, selectio
 /// Restore a backup into a cluster or into the hub, or replace a lost hub
 ///
 /// The target is the source of the backup, unless a flag names another one. With --from, it is the
-/// cluster of the kubeconfig, and no hub is needed. A restore deletes nothing. By default it leaves
+/// cluster of the kubeconfig, and no hub is needed. A restore deletes no data. By default it leaves
 /// existing objects as they are. If it is interrupted, run the same command again.
 ///
 /// A restore into the hub also changes clusters, since the hub places the restored workloads.
@@ -57,6 +60,13 @@ pub struct Args {
     /// Keep the node ports of Services, also those that the cluster assigned
     #[arg(long)]
     preserve_nodeports: bool,
+    /// Give a PVC that now has another volume its retained old one. This replaces the PVC and
+    /// restarts its pods. The newer volume stays
+    #[arg(long, conflicts_with_all = ["into_hub", "restore_volumes"])]
+    rebind_volumes: bool,
+    /// With false, accept PVCs that lack their old data. Otherwise each one is an error
+    #[arg(long, value_name = "BOOL", require_equals = true)]
+    restore_volumes: Option<bool>,
     /// Show the difference by object and field, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -120,6 +130,7 @@ impl Args {
             namespace_mapping: self.namespace_mappings.iter().cloned().collect(),
             existing_resource_policy: self.existing_resource_policy.clone(),
             preserve_node_ports: self.preserve_nodeports.then_some(true),
+            restore_pvs: self.restore_volumes,
             ..serde_json::from_value(self.filters.spec())?
         };
         ensure!(
@@ -128,9 +139,13 @@ impl Args {
         );
         let name = kogge_backup::names::stamped(backup, clock::now());
         let mut restore = Restore::new(name, spec);
-        if self.import_rights {
-            let mark = kogge_backup::names::IMPORT_RIGHTS.to_owned();
-            restore.metadata.annotations.insert(mark, "true".to_owned());
+        for (mark, is_set) in
+            [(IMPORT_RIGHTS, self.import_rights), (REBIND_VOLUMES, self.rebind_volumes)]
+        {
+            restore
+                .metadata
+                .annotations
+                .extend(is_set.then(|| (mark.to_owned(), "true".to_owned())));
         }
         if let Some(error) = restore.validate().first() {
             bail!("{error}");

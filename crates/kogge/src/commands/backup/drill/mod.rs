@@ -109,6 +109,7 @@ fn options(backup: &Backup, simulation: &Simulation, left_out: Vec<String>) -> R
         excluded_resources: left_out,
         // Like any cluster, the simulation has objects of its own.
         existing_resource_policy: "update".to_owned(),
+        restore_pvs: Some(false),
         ..RestoreSpec::default()
     };
     let mut options = Restoring::new(Restore::new("drill", spec), clock::now);

@@ -59,6 +59,7 @@ fn backup(backup: &Backup, may_restore: bool, now: Timestamp) -> Markup {
             td {
                 (parts::status(tone, &cells[2]))
                 @if let Some(problem) = &it.problem { small.message { (problem) } }
+                @if let Some(lacking) = it.lacking_data() { small.message { (lacking) } }
             }
             @for cell in &cells[3..] { td { (cell) } }
             @for key in [names::VERIFIED, names::DRILLED] {

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, command, object};
 use kogge_plan::{Hold, Request};
 use serde_json::json;
 
@@ -71,5 +71,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let patch = json!({"metadata": {"annotations": {approval.annotation: approval.value}}});
     let written = hub.merge(&resource, namespace, name, None, &patch).await;
     written.with_context(|| format!("could not approve the deletions of {key}"))?;
-    Ok(writeln!(out, "the deletions of {key} are approved")?)
+    writeln!(out, "the deletions of {key} are approved")?;
+    Ok(writeln!(
+        out,
+        "They happen next. To follow them, run: {}",
+        command!("kubectl get {} --watch", key)
+    )?)
 }

@@ -25,7 +25,7 @@ use kogge_plan::{Approval, Request};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::preview::DryRun;
+use super::{each::each, follow::refuse_in_recovery, preview::DryRun};
 use crate::{
     kinds::{readable, served},
     kubeconfig::Target,
@@ -85,19 +85,22 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let clusters = list(&client, CLUSTER).await?;
             let names =
                 chosen(&clusters, &crate::selection::resolve(&client, &args.clusters).await?)?;
+            refuse_in_recovery(&client).await?;
             let objects = names.iter().map(|it| CLUSTER.key("", it)).collect();
             let approval =
                 Approval { objects, annotation: APPROVE_FAILOVER.into(), value: "true".into() };
             if !args.dry_run.show(&client, &Request::Approval(approval), out).await? {
                 return Ok(());
             }
-            for name in names {
+            each(names, async |name| {
                 approve(&client, name).await?;
-                writeln!(
+                Ok(writeln!(
                     out,
                     "failover of {name} is approved; workloads that can run elsewhere move there"
-                )?;
-            }
+                )?)
+            })
+            .await?;
+            writeln!(out, "To follow them, run: kogge failover status")?;
         }
     }
     Ok(())

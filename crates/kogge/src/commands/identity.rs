@@ -157,5 +157,6 @@ async fn recovered(args: &Recovered, out: &mut dyn Write) -> anyhow::Result<()> 
     ended.context("could not end the recovery")?;
     writeln!(out, "The recovery since {:.0} has ended: {}", recovering.since, recovering.why)?;
     writeln!(out, "The hub places, moves and deletes workloads again")?;
+    writeln!(out, "The clusters change next. To follow that, run: kogge check health")?;
     Ok(())
 }

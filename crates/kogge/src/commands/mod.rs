@@ -12,6 +12,7 @@ pub mod console;
 pub mod cost;
 pub mod decide;
 pub mod doctor;
+mod each;
 pub mod events;
 pub mod failover;
 mod follow;

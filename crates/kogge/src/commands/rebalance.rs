@@ -13,6 +13,7 @@ use kogge_client::Client;
 use kogge_model::{ObjectKey, command};
 use serde_json::json;
 
+use super::follow::refuse_in_recovery;
 use crate::{
     kinds::{self, readable, resource_named, served},
     kubeconfig::Target,
@@ -42,6 +43,7 @@ pub struct Args {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let client = args.target.client().await?;
+    refuse_in_recovery(&client).await?;
     let workloads =
         if args.crowded { crowded(&client).await? } else { named(&client, args).await? };
     let Some(first) = workloads.first() else {

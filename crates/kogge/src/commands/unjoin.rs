@@ -5,6 +5,9 @@ use std::io::Write;
 use anyhow::{Context as _, anyhow, bail};
 use kogge_agent::Namespaces;
 use kogge_api::{
+    Condition,
+    condition::READY,
+    find_condition,
     fleet::{Cluster, Federation, SyncMode},
     kind::{CLUSTER, FEDERATION},
     read, reason,
@@ -60,6 +63,12 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         // The hub notifies the cluster's agent, which then stops.
         ignore_missing(hub.delete(&clusters, "", name, &DeleteOptions::default()).await)?;
         writeln!(out, "{name} left the fleet; its agent stops, its workloads keep running")?;
+        if !find_condition(&typed.status.conditions, READY).is_some_and(Condition::is_true) {
+            writeln!(
+                out,
+                "{name} is not ready, so its agent may go on repairing its objects until it reaches the hub; to end that now, uninstall the agent"
+            )?;
+        }
         return Ok(());
     }
     let member = match connect(&hub, &cluster).await {
@@ -82,7 +91,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     )?;
     // Labels of another hub, or of another Cluster of this hub, must stay.
     if let Some(member) = member.filter(|_| !has_other_owner(&typed)) {
-        clean(&member).await.with_context(|| format!("could not remove kogge from {name}"))?;
+        clean(&member).await.with_context(|| {
+            format!("{name} left the fleet, but kogge's labels or its account stay there")
+        })?;
     }
     writeln!(out, "{name} left the fleet; its workloads keep running")?;
     Ok(())

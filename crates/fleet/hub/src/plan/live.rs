@@ -10,7 +10,7 @@ use std::{
 use futures::{StreamExt as _, stream};
 use kogge_agent::{
     IMPORTED_SLICE_LABEL,
-    link::{Mode, Work},
+    link::{Marks, Mode, Work},
 };
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::User;
@@ -20,12 +20,18 @@ use kogge_model::{
     well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
 };
 use kogge_plan::{Action, Change, Field, Plan, Remark};
-use kogge_sync::ownership::{is_applied, may_hold_data, own_entry};
+use kogge_sync::{
+    cluster_fields, node_ports,
+    ownership::{is_applied, may_hold_data, own_entry},
+    steered,
+};
 use serde_json::Value;
 use tokio::{runtime::Handle, time::timeout};
 
 use super::{compare::fields, reader::Reader};
-use crate::{context::Shared, reports::notices::removal, state::kinds::cluster_key};
+use crate::{
+    context::Shared, reports::notices::removal, state::kinds::cluster_key, works::written::Written,
+};
 
 const CONCURRENCY: usize = 16;
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -95,8 +101,10 @@ fn compare(
     mut live: Objects,
     plan: &mut Plan,
 ) {
-    let mut changes: Vec<Change> =
-        works.iter().filter_map(|it| change(it, live.remove(&it.key).as_ref())).collect();
+    let mut changes: Vec<Change> = works
+        .iter()
+        .filter_map(|it| change(&reader.copy.hub.written, it, live.remove(&it.key).as_ref()))
+        .collect();
     live.retain(|_, it| !object::is_deleting(it));
     let is_preserved = |it: &Value| object::annotation(it, PRESERVE_ON_DELETION) == Some("true");
     let is_left = |it: &Value| may_hold_data(it) && !is_preserved(it);
@@ -127,26 +135,45 @@ fn compare(
     plan.add_cluster(cluster, changes);
 }
 
-fn change(work: &Work, live: Option<&Value>) -> Option<Change> {
+fn change(written: &Written, work: &Work, live: Option<&Value>) -> Option<Change> {
     if work.handling.suspended || work.hash.is_empty() || work.mode == Mode::Ensure {
         return None;
     }
     let key = &work.key;
     let Some(live) = live else { return Some(Change::new(Action::Create, key.clone())) };
-    let wanted: Value = serde_json::from_slice(&work.manifest).ok()?;
+    let wanted = as_applied(written, work, live)?;
     let mut fields = fields(key, &applied(live, &wanted, own_entry(live)?.fields), &wanted);
     fields.retain(|field| {
         let initial = field.path.strip_prefix("spec.");
         let is_initial = work.handling.initial.iter().any(|it| Some(it.as_str()) == initial);
-        !is_initial && !field.path.contains("kogge.dev/")
+        let is_mark = Marks::LABELS
+            .iter()
+            .chain(&Marks::ANNOTATIONS)
+            .any(|it| field.path.ends_with(&format!("[{it}]")));
+        !is_initial && !is_mark && !field.path.contains("kogge.dev/")
     });
     (!fields.is_empty()).then(|| Change { fields, ..Change::new(Action::Change, key.clone()) })
 }
 
+/// The manifest with the changes that the agent makes before an apply, in the form in which a cluster
+/// stores it. An override may have written `1000m` where the cluster has `1`.
+fn as_applied(written: &Written, work: &Work, live: &Value) -> Option<Value> {
+    let mut wanted: Value = serde_json::from_slice(&work.manifest).ok()?;
+    let annotated = steered::annotated(&wanted).filter(|it| it.starts_with('/')).map(str::to_owned);
+    let ignored: Vec<String> = annotated.chain(work.handling.ignored.clone()).collect();
+    steered::keep(&mut wanted, live, &ignored, true);
+    cluster_fields::spare(&mut wanted, live, false);
+    node_ports::add(&mut wanted, &work.handling.node_ports, live);
+    let stored = written.with_defaults(&wanted).ok();
+    Some(stored.map(|it| applied(&it, &wanted, &Value::Null)).unwrap_or(wanted))
+}
+
 /// Returns the part of a live value that kogge has applied or would apply. `owned` is its `FieldsV1`.
 fn applied(live: &Value, wanted: &Value, owned: &Value) -> Value {
+    let owns_fields =
+        owned.as_object().is_some_and(|all| all.keys().any(|it| it.starts_with("f:")));
     match live {
-        Value::Object(fields) if wanted.is_object() => {
+        Value::Object(fields) if wanted.is_object() || owns_fields => {
             let field = |(name, value): (&String, &Value)| {
                 let (wanted, owned) = (&wanted[name], &owned[format!("f:{name}")]);
                 let is_kept = !wanted.is_null() || !owned.is_null();

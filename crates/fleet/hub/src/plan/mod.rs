@@ -21,7 +21,7 @@ mod stages;
 use std::{io, time::Duration};
 
 use kogge_apiserver::User;
-use kogge_flux::{Git, Versions};
+use kogge_flux::{Git, Versions, preview};
 use kogge_model::well_known::APPROVE_DELETIONS;
 use kogge_plan::{Action, Plan, Request};
 use serde_json::value::RawValue;
@@ -106,12 +106,13 @@ async fn run(
         }
         Request::Loss(_) | Request::Drain(_) | Request::Resilience => {}
         Request::Recovery => {
+            let [live_git, _] = git;
+            let instances = runtime.spawn(preview::after_recovery(live.flux(), live_git));
             approval::recover((&mut sandbox, &mut placer), &mut plan).await?;
-            remarks::add_unplaced(&reader, &sandbox, &mut plan);
-            render::render(&mut sandbox).await?;
-            let (clusters, works) = (reader.copy.policies.clusters(), &reader.copy.hub.works);
-            let works = clusters.iter().map(|it| (it.name.clone(), works.of_cluster(&it.name)));
-            live::describe(&reader, &runtime, works.collect(), &mut plan).await;
+            describe_recovery(&reader, &runtime, &mut sandbox, &mut plan).await?;
+            let instances = instances.await.map_err(io::Error::from)??;
+            plan.incomplete |= instances.is_cut_short;
+            charts::describe(&reader, instances, &mut plan);
             return Ok(plan);
         }
     }
@@ -141,4 +142,23 @@ async fn run(
         remarks::add_waits(&reader, &mut plan);
     }
     Ok(plan)
+}
+
+/// Compares the works of the recovered copy with the clusters.
+async fn describe_recovery(
+    reader: &Reader,
+    runtime: &Handle,
+    sandbox: &mut Sandbox,
+    plan: &mut Plan,
+) -> Result<(), PlanError> {
+    let copy = &reader.copy;
+    remarks::add_unplaced(reader, sandbox, plan);
+    render::render(sandbox).await?;
+    for rollout in copy.hub.rollouts.all() {
+        copy.desire_checks(&rollout.key);
+    }
+    let clusters = copy.policies.clusters();
+    let works = clusters.iter().map(|it| (it.name.clone(), copy.hub.works.of_cluster(&it.name)));
+    live::describe(reader, runtime, works.collect(), plan).await;
+    Ok(())
 }

@@ -77,11 +77,21 @@ pub(crate) struct Destination {
 
 impl Destination {
     pub async fn open(hub: &Shared, writer: Writer<'_>) -> Self {
+        Self::open_with(hub, writer, false).await
+    }
+
+    /// Also reads a cluster whose gate is closed, as in a recovery. It still admits no write there.
+    pub async fn open_to_read(hub: &Shared, writer: Writer<'_>) -> Self {
+        Self::open_with(hub, writer, true).await
+    }
+
+    async fn open_with(hub: &Shared, writer: Writer<'_>, only_reads: bool) -> Self {
         let place = writer.place();
         let identity = hub.tenants.identity_in(&writer.metadata.namespace, writer.account);
         let standing = open::standing(hub, &place);
         let opened = match &place {
             Place::Hub => Ok([hub.tenants.client(&identity).into(), hub.client.clone().into()]),
+            _ if only_reads => hub.clients.open(hub, writer, &identity, &Standing::default()).await,
             _ => hub.clients.open(hub, writer, &identity, &standing).await,
         };
         let ([client, own], unavailable) = match opened {

@@ -125,7 +125,7 @@ impl KustomizationController {
         self.build(&it, self.files(&it).ok()?).await.ok()
     }
 
-    async fn build(
+    pub(super) async fn build(
         &self,
         kustomization: &Kustomization,
         source: SourceFiles,

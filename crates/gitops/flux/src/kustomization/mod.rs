@@ -15,6 +15,7 @@ mod children;
 mod decide;
 mod deletion;
 mod dependencies;
+mod forecast;
 mod health;
 mod history;
 mod inventory;

@@ -4,9 +4,11 @@
 //! cannot make a plan print a secret, and values that only a cluster has cause no difference.
 //!
 //! Reading order: `side` expands the instances of one version, `releases` renders charts, and this
-//! file pairs the results. `commits` lists the commits between two revisions of a rollout.
+//! file pairs the results. `commits` lists the commits between two revisions of a rollout. `recovery`
+//! compares the hub's version with the clusters instead.
 
 mod commits;
+mod recovery;
 mod releases;
 mod side;
 
@@ -30,6 +32,7 @@ use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
 pub use self::commits::{Log, logs};
+pub use self::recovery::after_recovery;
 use self::{
     releases::{Renderer, hidden_values, reinstall},
     side::{Expanded, Owner, Side},

@@ -189,6 +189,17 @@ fn present(why: String) -> Obstacle {
     Obstacle::Waits(format!("not planned, since its present version fails: {why}"))
 }
 
+/// The name of an instance's HelmChart depends on the defaults that the API adds.
+pub(super) fn with_defaults(manifest: &Value) -> Result<HelmRelease, String> {
+    let mut release = HelmRelease::deserialize(manifest).map_err(|it| it.to_string())?;
+    if let Some(chart) = &mut release.spec.chart {
+        for (field, default) in [("version", "*"), ("reconcileStrategy", "ChartVersion")] {
+            chart.spec.rest.entry(field.to_owned()).or_insert(default.into());
+        }
+    }
+    Ok(release)
+}
+
 fn input(
     side: &Side,
     manifest: &Value,
@@ -196,13 +207,7 @@ fn input(
     cluster: &str,
 ) -> Result<Input, String> {
     let (hub, mut is_whole) = (&side.hub, true);
-    let mut release = HelmRelease::deserialize(manifest).map_err(|it| it.to_string())?;
-    // The name of an instance's HelmChart depends on the defaults that the API adds.
-    if let Some(chart) = &mut release.spec.chart {
-        for (field, default) in [("version", "*"), ("reconcileStrategy", "ChartVersion")] {
-            chart.spec.rest.entry(field.to_owned()).or_insert(default.into());
-        }
-    }
+    let mut release = with_defaults(manifest)?;
     let (home, named) = (release.metadata.namespace.clone(), source_of(&release));
     let named = named.ok_or("spec.chart or spec.chartRef must be set")?;
     if !hub.tenants.allows_reference(&home, &named.namespace) {

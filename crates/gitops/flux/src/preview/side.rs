@@ -29,7 +29,7 @@ pub(super) struct Side {
     pub charts: Charts,
     /// Reads the archives that the hub has stored.
     pub stored_charts: Charts,
-    kustomizations: KustomizationController,
+    pub kustomizations: KustomizationController,
 }
 
 /// An instance of a Kustomization or of a HelmRelease.

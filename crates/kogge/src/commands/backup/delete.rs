@@ -9,7 +9,10 @@ use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 
 use super::access::hub::{Hub, Kind};
-use crate::{commands::follow::until_done, kubeconfig::Target};
+use crate::{
+    commands::{each::each, follow::until_done},
+    kubeconfig::Target,
+};
 
 /// Delete backups and their files for good
 ///
@@ -30,15 +33,14 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     for name in &args.names {
         hub.backup(name).await?;
     }
-    for name in &args.names {
+    each(args.names.iter().map(String::as_str), async |name| {
         if args.dry_run {
-            writeln!(out, "Backup {name} would be deleted.")?;
-            continue;
+            return Ok(writeln!(out, "Backup {name} would be deleted.")?);
         }
         delete(&hub, name).await.with_context(|| format!("could not delete backup {name}"))?;
-        writeln!(out, "Backup {name} is deleted.")?;
-    }
-    Ok(())
+        Ok(writeln!(out, "Backup {name} is deleted.")?)
+    })
+    .await
 }
 
 async fn delete(hub: &Hub, name: &str) -> anyhow::Result<()> {

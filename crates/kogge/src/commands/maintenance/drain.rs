@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{Clusters, POLL_INTERVAL, Selected};
 use crate::{
-    commands::{check::Failed, preview},
+    commands::{check::Failed, each::each, preview},
     output::Output,
 };
 
@@ -62,22 +62,25 @@ pub struct Drain {
 
 pub async fn cordon(args: &Cordon, out: &mut dyn Write) -> anyhow::Result<()> {
     let selected = args.clusters.select().await?;
-    for name in selected.names() {
+    each(selected.names(), async |name| {
         take(&selected, name, Step::Cordon).await?;
-        writeln!(out, "cluster/{name} cordoned{}", selected.note())?;
-    }
-    Ok(())
+        Ok(writeln!(out, "cluster/{name} cordoned{}", selected.note())?)
+    })
+    .await
 }
 
 pub async fn uncordon(args: &Uncordon, out: &mut dyn Write) -> anyhow::Result<()> {
     let selected = args.clusters.select().await?;
-    for cluster in &selected.clusters {
-        let (name, taints) = (&cluster.metadata.name, &cluster.spec.taints);
+    each(selected.names(), async |name| {
+        let taints = selected.get(name).await?.spec.taints;
         let already = if taints.iter().any(|it| it.key == CORDON_TAINT) { "" } else { "already " };
         take(&selected, name, Step::Uncordon).await?;
         writeln!(out, "cluster/{name} {already}uncordoned{}", selected.note())?;
-    }
-    Ok(())
+        if Step::is_draining(&taints) && !selected.dry_run {
+            eprintln!("The workloads of {name} have not returned yet. To follow them, run: kogge failover status");
+        }
+        Ok(())
+    }).await
 }
 
 async fn take(selected: &Selected, name: &str, step: Step) -> anyhow::Result<()> {
@@ -94,11 +97,13 @@ pub async fn drain(args: &Drain, out: &mut dyn Write) -> anyhow::Result<()> {
     if selected.dry_run {
         writeln!(out, "This was a dry run. Nothing was changed.")?;
     } else {
-        for name in selected.names() {
-            take(&selected, name, Step::Drain { is_forced: args.force }).await?;
-        }
+        let step = Step::Drain { is_forced: args.force };
+        each(selected.names(), async |name| take(&selected, name, step).await).await?;
         let undo = command!("kogge uncordon {}", Command::of(selected.names()));
         writeln!(out, "The drain has begun. To undo it: {undo}")?;
+        if args.no_wait {
+            writeln!(out, "To follow it, run: kubectl get clusters --watch")?;
+        }
     }
     if !selected.dry_run && !args.no_wait {
         let followed = timeout(args.timeout.unwrap_or(Duration::MAX), follow(&selected, out)).await;

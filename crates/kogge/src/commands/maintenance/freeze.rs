@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::{Clusters, POLL_INTERVAL, Selected};
-use crate::clock;
+use crate::{clock, commands::each::each};
 
 /// The hub needs seconds to store the objects of a large fleet.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -108,15 +108,15 @@ async fn write(
         change(&mut cluster);
         cluster
     };
-    for name in selected.names() {
+    each(selected.names(), async |name| {
         let patch = |cluster| {
             let Cluster { metadata, spec, .. } = changed(cluster);
             let changes =
                 (!spec.changes.is_empty()).then(|| json!({"freezes": spec.changes.freezes}));
             json!({"metadata": {"annotations": {OPEN_UNTIL: metadata.annotations.get(OPEN_UNTIL)}}, "spec": {"changes": changes}})
         };
-        selected.change(name, patch).await?;
-    }
+        selected.change(name, patch).await
+    }).await?;
     for Cluster { metadata, spec, .. } in selected.clusters.iter().cloned().map(changed) {
         let (name, state) = (&metadata.name, spec.changes.state(&metadata, clock::now()));
         let followed = async {
@@ -130,7 +130,7 @@ async fn write(
         };
         let late = || {
             format!(
-                "the hub has not followed the change of {name}; it may be of an earlier release"
+                "the hub has not followed the change of {name}; it may recover, or be of an earlier release"
             )
         };
         timeout(PATIENCE, followed).await.ok().with_context(late)??;

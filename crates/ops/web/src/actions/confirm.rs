@@ -5,12 +5,12 @@
 
 use http::StatusCode;
 use jiff::Timestamp;
-use kogge_model::{ObjectKey, command};
+use kogge_model::{ObjectKey, command, text::list};
 use maud::{Markup, html};
 
 use super::{
     Action,
-    plan::{Plan, Request},
+    plan::{Plan, Request, Write},
 };
 use crate::{
     data::Visit,
@@ -60,10 +60,21 @@ pub async fn submit(
             Page { status: StatusCode::CONFLICT, ..confirmation.page(visit, key, Some(OUTDATED)) };
         return Ok(Submitted::Outdated(Box::new(page)));
     }
-    for write in &confirmation.plan.writes {
-        write.apply(visit).await?;
+    let writes = &confirmation.plan.writes;
+    for (done, write) in writes.iter().enumerate() {
+        write.apply(visit).await.map_err(|it| with_rest(it, writes, done))?;
     }
     Ok(Submitted::Done)
+}
+
+/// Names both parts of an action that has failed after `done` of its writes.
+fn with_rest(mut problem: Problem, writes: &[Write], done: usize) -> Problem {
+    if done > 0 {
+        let [written, rest] = [&writes[..done], &writes[done..]]
+            .map(|part| list(part.iter().map(|it| &it.key), part.len()));
+        problem.message = format!("{}; {written} changed, but {rest} did not", problem.message);
+    }
+    problem
 }
 
 impl Confirmation {

@@ -1,0 +1,91 @@
+//! Finds the changes that an instance's next run makes on its cluster, by a dry run there.
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use kogge_api::flux::Kustomization;
+use kogge_client::Fault;
+use kogge_engine::cache::without_status;
+use kogge_model::{
+    ObjectKey,
+    well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
+};
+use serde_json::Value;
+
+use super::{
+    KustomizationController, inventory,
+    marks::{self, Treatment},
+};
+use crate::{destination::Destination, kinds::KUSTOMIZATION_MANAGER};
+
+const AT_ONCE: usize = 8;
+
+#[derive(Default)]
+pub(crate) struct Forecast {
+    /// The instances in the result.
+    pub children: Vec<Value>,
+    /// Each object of the result as it is on the cluster, and as it will be.
+    pub applied: Vec<(ObjectKey, [Option<Value>; 2])>,
+    /// The objects of the inventory that the run deletes unless a result has them.
+    pub prunable: Vec<(ObjectKey, Value)>,
+}
+
+impl KustomizationController {
+    pub(crate) async fn forecast(&self, instance: &Kustomization) -> Result<Forecast, String> {
+        if !self.may_use_source(instance) {
+            return Err("the hub blocks references to other namespaces".to_owned());
+        }
+        let to = Destination::open_to_read(&self.hub, instance.into()).await;
+        let files = self.files(instance).map_err(|it| it.to_string())?;
+        let built = self.build(instance, files).await.map_err(|(_, why, _)| why)?;
+        let rendered = built.iter().map(|it| it.value.clone());
+        let (children, objects): (_, Vec<_>) =
+            rendered.partition(|it| to.is_child(&ObjectKey::of(it)));
+        let runs = stream::iter(objects).map(|it| dry_run(&to, it)).buffered(AT_ONCE);
+        let applied: Vec<_> = runs.try_collect().await?;
+
+        let stored = self
+            .find(&instance.metadata.namespace, &instance.metadata.name)
+            .filter(|_| instance.spec.prune);
+        let mut owned: Vec<ObjectKey> =
+            stored.iter().flat_map(inventory::entries).filter_map(inventory::key).collect();
+        owned.retain(|key| applied.iter().all(|(other, _)| other != key));
+        to.load(owned.clone()).await.map_err(|it| it.chain())?;
+        let prunable = owned.into_iter().filter_map(|key| Some((key.clone(), to.value(&key)?)));
+        Ok(Forecast {
+            children,
+            applied,
+            prunable: prunable.filter(|(_, live)| !marks::is_kept(live)).collect(),
+        })
+    }
+}
+
+async fn dry_run(
+    to: &Destination,
+    rendered: Value,
+) -> Result<(ObjectKey, [Option<Value>; 2]), String> {
+    let (resource, mut manifest) =
+        match to.locate(vec![rendered.clone()], "default").await.remove(0) {
+            // The same commit may bring the definition of its kind.
+            Err(error) if matches!(error.fault, Fault::NoSuchKind { .. }) => {
+                return Ok((ObjectKey::of(&rendered), [None, Some(rendered)]));
+            }
+            located => located.map_err(|it| it.chain())?,
+        };
+    let key = ObjectKey::of(&manifest);
+    let live = match to.client.get(&resource, &key.namespace, &key.name).await {
+        Err(error) if error.is_not_found() => None,
+        found => Some(found.map_err(|it| it.chain())?),
+    };
+    if marks::treatment(&manifest, live.as_ref()) == Treatment::LeaveAlone {
+        return Ok((key, [None, None]));
+    }
+    let Some(live) = live else { return Ok((key, [None, Some(manifest)])) };
+    for label in [KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE] {
+        if let Some(value) = live["metadata"]["labels"].get(label) {
+            manifest["metadata"]["labels"][label] = value.clone();
+        }
+    }
+    to.spare(&mut manifest, &live, &|_| false).await;
+    let next = to.dry_run(&resource, &manifest, KUSTOMIZATION_MANAGER).await;
+    let next = next.map_err(|it| kogge_model::secrets::without_values_of(&manifest, it.chain()))?;
+    Ok((key, [live, next].map(|it| Some(without_status(it)))))
+}

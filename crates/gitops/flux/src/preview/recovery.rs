@@ -1,0 +1,230 @@
+//! The changes that instances make when a recovery ends.
+//!
+//! A restored hub has no record of the versions that clusters run, so this asks the clusters. A
+//! Kustomization makes a dry run there. A release is compared with Helm's record of it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+};
+
+use futures::{StreamExt as _, stream};
+use kogge_api::{
+    flux::{Artifact, HelmRelease, Instance, Kustomization},
+    kind::{HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
+};
+use kogge_model::{
+    ObjectKey, Resource,
+    object::{items, text},
+};
+use kogge_release::{Storage, Target, values};
+use kogge_sync::inventory::Id;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+use tokio::time::{Instant, timeout_at};
+
+use super::{
+    Difference, Origin, Preview, TIME,
+    releases::with_defaults,
+    side::{Owner, Side},
+};
+use crate::{
+    artifacts::{git::Git, sources::pinned},
+    context::{Context, Versions},
+    destination::{Destination, inputs, sharing},
+    kustomization::Obstacle,
+    release::source_of,
+};
+
+const CLUSTERS_AT_ONCE: usize = 8;
+
+pub async fn after_recovery(hub: Arc<Context>, git: Git) -> io::Result<Preview> {
+    let scratch = tempfile::tempdir()?;
+    let side = Side::new(hub, git, scratch.path());
+    let (roots, obstacles) = side.roots(Versions::Staged);
+    let mut all = Preview { obstacles, ..Preview::default() };
+    let runs: Vec<_> = roots.into_values().map(|it| Box::pin(of_cluster(&side, it))).collect();
+    let mut clusters = stream::iter(runs).buffered(CLUSTERS_AT_ONCE);
+    let collect = async {
+        while let Some(found) = clusters.next().await {
+            all.differences.extend(found.differences);
+            all.obstacles.extend(found.obstacles);
+        }
+    };
+    let done = timeout_at(Instant::now() + TIME, collect).await;
+    Ok(Preview { is_cut_short: done.is_err(), ..all })
+}
+
+/// The state of the walk through one cluster's instances.
+#[derive(Default)]
+struct Walk {
+    found: Preview,
+    next: Vec<(Origin, Value)>,
+    /// The objects that some result has.
+    wanted: BTreeSet<ObjectKey>,
+}
+
+async fn of_cluster(side: &Side, roots: BTreeMap<ObjectKey, Owner>) -> Preview {
+    let mut walk = Walk { wanted: roots.keys().cloned().collect(), ..Walk::default() };
+    // An instance that cannot be written keeps its stored version.
+    let manifest = |key: &ObjectKey, planned: Value| {
+        if planned.is_null() { side.hub.cache.value(key) } else { Some(planned) }
+    };
+    walk.next.extend(
+        roots.into_iter().filter_map(|(key, it)| Some((it.origin, manifest(&key, it.manifest)?))),
+    );
+    while let Some((origin, instance)) = walk.next.pop() {
+        let key = ObjectKey::of(&instance);
+        let stored = side.hub.cache.value(&key).unwrap_or_default();
+        let compared = match &key {
+            _ if instance["spec"]["suspend"] == true || stored["spec"]["suspend"] == true => Ok(()),
+            it if KUSTOMIZATION.matches(it) => {
+                walk.add_kustomization(side, &origin, &instance).await
+            }
+            it if HELM_RELEASE.matches(it) => walk.add_release(side, &origin, &instance).await,
+            _ => Ok(()),
+        };
+        if let Err(why) = compared {
+            walk.found
+                .obstacles
+                .push((origin, Obstacle::Fails(format!("its changes are not listed: {why}"))));
+        }
+    }
+    walk.found.differences.retain(|Difference { key, versions: [now, next], .. }| {
+        now != next && (next.is_some() || !walk.wanted.contains(key))
+    });
+    walk.add_removals(&side.hub);
+    walk.found
+}
+
+/// The objects in the inventory of a stored instance.
+fn inventory(instance: &Value) -> impl Iterator<Item = ObjectKey> {
+    items(instance, "/status/inventory/entries")
+        .iter()
+        .filter_map(|it| Some(Id::parse(text(it, "/id"))?.key()))
+}
+
+impl Walk {
+    /// Adds the objects that go with each deleted instance.
+    fn add_removals(&mut self, hub: &Context) {
+        let all = &mut self.found.differences;
+        let mut listed = self.wanted.clone();
+        let mut next = 0;
+        while let Some(Difference { origin, key, versions: [_, after] }) = all.get(next) {
+            let removes = |instance: &Value| {
+                HELM_RELEASE.matches(key)
+                    || KUSTOMIZATION.matches(key) && instance["spec"]["prune"] == true
+            };
+            let removed = hub
+                .cache
+                .value(key)
+                .filter(|it| after.is_none() && removes(it))
+                .unwrap_or_default();
+            let origin = origin.clone();
+            let own = inventory(&removed).filter(|it| listed.insert(it.clone()));
+            all.extend(own.map(|key| Difference {
+                origin: origin.clone(),
+                key,
+                versions: [Some(json!({})), None],
+            }));
+            next += 1;
+        }
+    }
+
+    fn add_child(&mut self, origin: &Origin, child: Value) {
+        let key = ObjectKey::of(&child);
+        let Some(name) = Instance::of(&child).map(|it| it.name.to_owned()) else { return };
+        if self.wanted.insert(key.clone()) {
+            self.next.push((Origin { owner: ObjectKey { name, ..key }, ..origin.clone() }, child));
+        }
+    }
+
+    async fn add_kustomization(
+        &mut self,
+        side: &Side,
+        origin: &Origin,
+        instance: &Value,
+    ) -> Result<(), String> {
+        let instance = Kustomization::deserialize(instance).map_err(|it| it.to_string())?;
+        let forecast = side.kustomizations.forecast(&instance).await?;
+        self.wanted.extend(forecast.applied.iter().map(|(key, _)| key.clone()));
+        let pruned = forecast.prunable.into_iter().map(|(key, live)| (key, [Some(live), None]));
+        let changes =
+            forecast.applied.into_iter().chain(pruned).filter(|(_, [now, next])| now != next);
+        self.found.differences.extend(changes.map(|(key, versions)| Difference {
+            origin: origin.clone(),
+            key,
+            versions,
+        }));
+        for child in forecast.children {
+            self.add_child(origin, child);
+        }
+        Ok(())
+    }
+
+    /// Values may be secret, so the difference only says that they change.
+    async fn add_release(
+        &mut self,
+        side: &Side,
+        origin: &Origin,
+        instance: &Value,
+    ) -> Result<(), String> {
+        let stored = side.hub.cache.value(&ObjectKey::of(instance)).unwrap_or_default();
+        for child in inventory(&stored).filter_map(|it| side.hub.cache.value(&it)) {
+            self.add_child(origin, child);
+        }
+        let release = with_defaults(instance)?;
+        let to = Destination::open_to_read(&side.hub, (&release).into()).await;
+        let target = Target::wanted(&release);
+        let records = to
+            .client
+            .list(&Resource::secrets(), &target.storage, &target.selector())
+            .await
+            .map_err(|it| it.chain())?;
+        let installed = Storage::of(&records).map_err(|it| it.to_string())?.latest;
+        let read = inputs::read(&side.hub, instance, sharing::values_of(instance))
+            .await
+            .map_err(|it| it.message)?;
+        let values = values::compose(&release, |it| {
+            read.value(&ObjectKey::new("", &it.kind, &release.metadata.namespace, &it.name))
+        })?
+        .values;
+        let versions = match installed {
+            None => [None, Some(json!({}))],
+            Some(now) => {
+                let next_values = if now.values == values { "as installed" } else { "others" };
+                let next_chart = next_chart(&side.hub, &release, &now.chart_version)?;
+                [
+                    json!({"chart": now.chart_version, "values": "as installed"}),
+                    json!({"chart": next_chart, "values": next_values}),
+                ]
+                .map(Some)
+            }
+        };
+        self.found.differences.push(Difference {
+            origin: origin.clone(),
+            key: origin.owner.clone(),
+            versions,
+        });
+        Ok(())
+    }
+}
+
+/// The version of a release's next chart, or its revision if only the archive has the version.
+fn next_chart(hub: &Context, release: &HelmRelease, installed: &str) -> Result<String, String> {
+    let source = source_of(release).ok_or("spec.chart or spec.chartRef must be set")?;
+    let newest = || Artifact::deserialize(&hub.cache.value(&source)?["status"]["artifact"]).ok();
+    let Some(Artifact { revision, .. }) = pinned(&source, &release.metadata).or_else(newest) else {
+        let asked =
+            release.spec.chart.as_ref().and_then(|it| it.spec.rest.get("version")?.as_str());
+        return asked
+            .filter(|it| *it == installed)
+            .map(str::to_owned)
+            .ok_or_else(|| format!("the hub has not fetched {source} yet"));
+    };
+    // The version of a chart from an OCIRepository ends with the start of its digest.
+    let has_digest =
+        installed.split_once('+').is_some_and(|(_, start)| revision.contains(&format!(":{start}")));
+    Ok(if !HELM_CHART.matches(&source) && has_digest { installed.to_owned() } else { revision })
+}

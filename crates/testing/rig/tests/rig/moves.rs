@@ -491,3 +491,18 @@ fn old_copies_outlast_restarts_of_the_hub() {
         }
     }
 }
+
+#[test]
+fn old_copy_of_a_drain_serves_on_if_the_policy_refuses_its_return() {
+    let rig = start(&eu_then_us(), &[&deployment("web", 2)]);
+    fill(&rig, "us");
+    take(&rig, "eu", DRAIN);
+    rig.pass_seconds(10);
+    set_policy(&rig, json!({"placement": only_on("us")}));
+    take(&rig, "eu", Step::Uncordon);
+    rig.pass_seconds(90);
+    assert_eq!(ready(&rig, "web"), [0, 2, 0]);
+    rig.cluster("us").delete("deployment other -n default");
+    rig.pass_seconds(30);
+    assert_eq!(ready(&rig, "web"), [0, 0, 2]);
+}

@@ -17,7 +17,10 @@ use kogge_placement::{
 };
 use serde_json::Value;
 
-use super::{binding::shares, decide::Observed};
+use super::{
+    binding::{returns, shares},
+    decide::Observed,
+};
 use crate::{context::Context, controllers::copies, reports::Reports, state::templates};
 
 /// The longest time between two checks. The binding's status has no report of an old copy.
@@ -72,7 +75,12 @@ pub(super) fn observe(
 /// The surplus of a binding that gets `spec`.
 pub(super) fn decide(seen: &Observed, template: &Value, spec: &BindingSpec) -> Vec<TargetCluster> {
     let Some(stored) = seen.binding.as_ref().map(|it| &it.spec) else { return Vec::new() };
-    if stored.clusters == spec.clusters && stored.surplus.is_empty() {
+    let mut old = with_numbers(&stored.surplus);
+    // The end of a drain ends its task, also if the policy no longer lets the replicas return.
+    let refused = returns(seen.binding.as_ref())
+        .filter(|it| it.keeps_place() && !spec.is_placed_on(&it.from_cluster));
+    old.extend(refused.map(|it| (it.from_cluster.clone(), it.replicas.unwrap_or(1))));
+    if stored.clusters == spec.clusters && old.is_empty() {
         return Vec::new();
     }
     let is_direct =
@@ -90,7 +98,7 @@ pub(super) fn decide(seen: &Observed, template: &Value, spec: &BindingSpec) -> V
     }
     let mut kept = surplus(&Move {
         before: &with_numbers(&stored.clusters),
-        kept: &with_numbers(&stored.surplus),
+        kept: &old,
         after: &with_numbers(&spec.clusters),
         running: &running,
         is_divided: templates::is_divided(spec),

@@ -35,9 +35,9 @@ impl InProcess {
         Self(state)
     }
 
-    /// Whether the hub has started far enough to serve agents.
+    /// Whether the hub has started far enough to serve agents. In a recovery it serves them, and sends no works.
     pub fn serves_agents(&self) -> bool {
-        self.0.hub.works.is_all_rendered()
+        self.0.hub.works.is_all_rendered() || self.0.hub.recovery.is_active()
     }
 
     /// The desired state of a cluster, and its later changes.

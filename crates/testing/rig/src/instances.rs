@@ -179,3 +179,24 @@ fn webhook(bundle: &str) -> Value {
     json!({"name": "web.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
         "clientConfig": {"service": {"name": "web", "namespace": "default"}, "caBundle": bundle}})
 }
+
+/// The CronJob `smoke` for a stage's check. Its pod ends with this code after 20 seconds.
+pub fn smoke_test(namespace: &str, exit_code: u8) -> String {
+    format!(
+        "---
+apiVersion: batch/v1
+kind: CronJob
+metadata: {{name: smoke, namespace: {namespace}}}
+spec:
+  schedule: '@yearly'
+  suspend: true
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      ttlSecondsAfterFinished: 0
+      template:
+        metadata: {{annotations: {{kogge.dev/sim-duration: 20s, kogge.dev/sim-exit-code: '{exit_code}'}}}}
+        spec: {{restartPolicy: Never, containers: [{{name: test, image: test, args: ['${{MEMBER-CLUSTER-NAME}}']}}]}}
+"
+    )
+}

@@ -6,6 +6,7 @@ mod capacity;
 mod freezes;
 mod gate;
 mod git;
+mod going_back;
 mod histories;
 mod inputs;
 mod learnt;

@@ -1,0 +1,81 @@
+//! An undo by a user, and after a failure.
+
+use kogge_rig::instances::{claim, config_map, freeze};
+
+use super::{CANARY, Way, both_ways, lose_copies, reports, start, tags, web};
+
+const BACK: &str = "the clusters are back on revision 1";
+const UNDO: &str = "kogge.dev/undo-revision=2";
+
+#[test]
+fn bad_release_undoes_itself_and_deletes_only_with_consent() {
+    both_ways(|way| {
+        let shop = start(way, &format!("onFailure: Undo, stages: [{{{CANARY}}}]"));
+        shop.commit(
+            "app",
+            &(web("sim-crash") + &config_map("default", "new", 1) + &claim("default", "data")),
+        );
+        shop.cluster.shows("get pvc data", "data");
+        shop.hub.patch("cluster member1", freeze(true));
+        reports(&shop, BACK);
+        shop.hub.patch("cluster member1", freeze(false));
+        shop.rig.pass_seconds(60);
+        assert_eq!(tags(&shop), ["1", "1"]);
+        shop.cluster.get("configmap new");
+        assert_eq!(shop.cluster.get("pvc data -o jsonpath={.metadata.deletionTimestamp}"), "");
+        shop.hub.shows("get events -A", "Warning Undone");
+
+        shop.hub.annotate("clusterstagedrollout all", UNDO);
+        shop.cluster.wait_gone("get configmap new");
+        reports(&shop, BACK);
+        shop.commit("app", &web("3"));
+        reports(&shop, "is on all stages");
+        assert_eq!(tags(&shop), ["3", "3"]);
+    });
+}
+
+#[test]
+fn automatic_undo_keeps_the_limit_of_its_stage() {
+    both_ways(|way| {
+        let shop = start(
+            way,
+            "onFailure: Undo, stages: [{name: all, maxConcurrency: 1, soak: 1h, timeout: 1m}]",
+        );
+        shop.commit("app", &web("2"));
+        reports(&shop, "soaks");
+        shop.cluster.annotate("pods -l app=web", "kogge.dev/sim-fault=crash");
+        reports(&shop, "so it was undone");
+        shop.rig.pass_seconds(1);
+        assert_eq!(tags(&shop), ["1", "2"]);
+        reports(&shop, BACK);
+        assert_eq!(tags(&shop), ["1", "1"]);
+    });
+}
+
+#[test]
+fn silent_cluster_stops_a_rollout_and_an_undo_names_it() {
+    both_ways(|way| {
+        let mut shop = start(way, &format!("onFailure: Undo, stages: [{{{CANARY}, soak: 1h}}]"));
+        shop.commit("app", &web("2"));
+        reports(&shop, "soaks");
+        shop.rig.kill_agent("member1");
+        reports(&shop, "has no verdict after 1m");
+        shop.hub.annotate("clusterstagedrollout all", UNDO);
+        reports(&shop, "revision 1 is not back on member1; cluster member1 is not ready");
+        shop.rig.start_agent("member1");
+        reports(&shop, BACK);
+        assert_eq!(tags(&shop), ["1", "1"]);
+    });
+}
+
+#[test]
+fn new_leader_undoes_a_commit_of_a_suspended_source() {
+    let mut shop = start(Way::Instances, &format!("stages: [{{{CANARY}, soak: 1h}}]"));
+    shop.commit("app", &web("2"));
+    reports(&shop, "soaks");
+    shop.hub.patch("gitrepository shop -n kogge-system", r#"{"spec": {"suspend": true}}"#);
+    lose_copies(&mut shop);
+    shop.hub.annotate("clusterstagedrollout all", UNDO);
+    reports(&shop, BACK);
+    assert_eq!(tags(&shop), ["1", "1"]);
+}

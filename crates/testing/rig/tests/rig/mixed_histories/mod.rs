@@ -42,6 +42,9 @@ fn history(seed: u64, way: Way) -> History {
     let mut dice = Dice(seed);
     // Approvals and undos need stages, and a change in them.
     let start = dice.pick(&[&[][..], &[(Step::AddOrRemoveStages, 1), (Step::Commit, 12)]]);
+    let has_check = !start.is_empty() && seed % 4 == 1;
+    let start =
+        if has_check { &[start[0], (Step::AddFailingCheck, 1), (Step::Commit, 40)] } else { start };
     // The application has no chart.
     let has_application = way == Way::Rig && seed.is_multiple_of(3);
     let application = has_application.then_some((Step::AddApplication(seed.is_multiple_of(2)), 1));
@@ -233,7 +236,26 @@ fn each_check_can_fail() {
     promises.check(&world);
     promises.check_status(&world);
     promises.check_end(&world);
-    let broken: Vec<_> =
-        promises::ALL.into_iter().filter(|it| promises.broken.contains_key(it)).collect();
-    assert_eq!(broken, promises::ALL);
+    let kept: Vec<_> =
+        promises::ALL.into_iter().filter(|it| !promises.broken.contains_key(it)).collect();
+    assert_eq!(kept, [promises::UNDONE]);
+}
+
+/// An undone rollout makes no parent ready, so this check needs a history of its own.
+#[test]
+fn check_of_undos_can_fail() {
+    let mut world = World::start(Way::Rig);
+    let mut promises = Promises::new(&world);
+    for step in [Step::AddOrRemoveStages, Step::AddFailingCheck, Step::Commit] {
+        let outcome = world.take(step);
+        promises.notice(&world, step, outcome);
+        promises.watch(&world, 1);
+    }
+    world.settle(World::is_rolled_back);
+    promises.check(&world);
+    assert_eq!(promises.broken, BTreeMap::new());
+    world.take(Step::StopOrStartAgent(0));
+    world.host.cluster(0).patch("configmap track", r#"{"data": {"version": "7"}}"#);
+    promises.check(&world);
+    assert!(promises.broken.contains_key(promises::UNDONE));
 }

@@ -28,10 +28,12 @@ const SECRET: &str = "a Secret that nobody has shared stays in its place";
 const WHOLE: &str = "a running pod has the objects of its policy on its cluster";
 const SERVES: &str = "no move lowers the available replicas";
 const ONCE: &str = "each index and each scheduled run happens once, unless its cluster was lost";
+pub const UNDONE: &str =
+    "after a successful undo, no cluster has a version that nobody has approved";
 pub const OF_MOVES: [&str; 3] = [WHOLE, SERVES, ONCE];
-pub const ALL: [&str; 13] = [
+pub const ALL: [&str; 14] = [
     STAYS, FROZEN, PLANNED, GREEN, SEEN, ARRIVES, ALLOWED, ENDS, LIMITED, SECRET, WHOLE, SERVES,
-    ONCE,
+    ONCE, UNDONE,
 ];
 
 /// The seconds after which the hub's statuses have followed a step.
@@ -99,6 +101,8 @@ pub struct Promises {
     excuses: BTreeSet<Excuse>,
     /// The uid of the first pod of each [run](application::Sample::runs).
     runs: BTreeMap<String, String>,
+    /// The newest version that may have passed all stages.
+    approved: usize,
     /// The kinds of the steps.
     pub played: Vec<String>,
     /// How often each promise was at stake.
@@ -123,6 +127,7 @@ impl Promises {
             expected: Vec::new(),
             excuses: BTreeSet::new(),
             runs: BTreeMap::new(),
+            approved: 0,
             played: Vec::new(),
             checked: BTreeMap::new(),
             broken: BTreeMap::new(),
@@ -148,7 +153,8 @@ impl Promises {
         self.expected.extend(outcome.planned);
         self.excuses.extend(outcome.is_unplanned.then_some(Excuse::Unplanned));
         match step {
-            Step::Undo => drop(self.excuses.insert(Excuse::Undo)),
+            Step::AddOrRemoveStages | Step::Approve => self.approved = world.content.version,
+            Step::Undo | Step::AddFailingCheck => drop(self.excuses.insert(Excuse::Undo)),
             Step::DrainOrUncordon(_) => drop(self.excuses.insert(Excuse::Move)),
             Step::StopOrStartAgent(_) | Step::Rejoin(_) => {
                 self.excuses.extend([Excuse::Move, Excuse::Lost]);
@@ -210,6 +216,7 @@ impl Promises {
     }
 
     pub fn check(&mut self, world: &World) {
+        let was_rolled_back = world.is_rolled_back();
         for (at, now) in take_both(world).into_iter().enumerate() {
             for name in LASTING {
                 let stays = now.get(name).is_some_and(|it| it.uid == self.first[at][name].uid);
@@ -221,6 +228,21 @@ impl Promises {
             }
             self.last[at] = now;
             self.check_guests(world, at);
+        }
+        if was_rolled_back && world.is_rolled_back() {
+            self.check_undo(world);
+        }
+    }
+
+    /// A cluster that has left the fleet may keep the objects of a parent that it no longer has.
+    fn check_undo(&mut self, world: &World) {
+        for at in (0..CLUSTERS.len()).filter(|it| !world.is(State::Rejoined(*it))) {
+            for name in [TRACK, WEB] {
+                let version = self.last[at].get(name).map_or(0, |it| it.version);
+                self.expect(UNDONE, version <= self.approved, || {
+                    format!("{name} on {} has version {version}", CLUSTERS[at])
+                });
+            }
         }
     }
 

@@ -28,6 +28,8 @@ pub enum Step {
     AddOrRemoveStages,
     Approve,
     Undo,
+    /// Only a first step. From then on the canary's check fails, and the rollout undoes each revision.
+    AddFailingCheck,
     FreezeOrThaw(usize),
     CordonOrUncordon(usize),
     DrainOrUncordon(usize),

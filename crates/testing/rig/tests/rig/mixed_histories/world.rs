@@ -4,13 +4,13 @@ use kogge_api::{
     fleet::Cluster,
     kind::{CLUSTER, CLUSTER_ROLLOUT},
     read,
-    rollout::{Phase, RolloutRequest, StagedRollout},
+    rollout::{Phase, ROLLED_BACK, RolloutRequest, StagedRollout},
 };
 use kogge_model::{ObjectKey, object, well_known::DEAD_AFTER};
 use kogge_plan::{Action, Plan, maintenance};
 use kogge_rig::{
     Repository,
-    instances::{freeze, kustomization, namespace, policy},
+    instances::{freeze, kustomization, namespace, policy, smoke_test},
 };
 use serde_json::json;
 
@@ -160,6 +160,7 @@ impl World {
             Step::RenameTemplateOwner(at) => self.rename_store_owner(at),
             Step::DeleteOrApplyApp(is_first) => self.delete_or_apply("tool", is_first),
             Step::DeleteOrApplyPreservedApp(is_first) => self.delete_or_apply("kept", is_first),
+            Step::AddFailingCheck => self.add_failing_check(),
             Step::RunJob => self.run_job(),
             Step::CrashOrRecoverPods(at) => self.crash_or_recover(at),
             Step::AddOrRemoveStages => self.add_or_remove(State::Staged),
@@ -358,6 +359,21 @@ impl World {
         } else {
             self.host.hub().delete(format!("{name} --wait=false"));
         }
+    }
+
+    fn add_failing_check(&self) {
+        let hub = self.host.hub();
+        hub.apply(namespace("checks") + &smoke_test("checks", 1).replace("20s", "2s"));
+        let canary = "name: canary, verification: {namespace: checks, jobs: [{name: smoke}]}";
+        hub.apply(repository::STAGES.replace("name: canary", canary) + "\n  onFailure: Undo");
+    }
+
+    /// Whether the hub reports that an undo has had its effect.
+    pub fn is_rolled_back(&self) -> bool {
+        self.host
+            .hub()
+            .find(&CLUSTER_ROLLOUT.key("", "all"))
+            .is_some_and(|it| object::is_true(&it, ROLLED_BACK))
     }
 
     fn ask(&self, request: RolloutRequest) -> Outcome {

@@ -16,6 +16,7 @@ mod shared;
 mod sources;
 mod stages;
 mod tenants;
+mod undo;
 mod windows;
 
 use std::thread;

@@ -207,3 +207,16 @@ fn tenant_reaches_neither_the_machine_nor_events_of_others() {
     hub.wait_condition("shop", "provider/nats", "Unsupported", "spec.type nats is not supported");
     assert!(server.requests("POST /tenant").is_empty());
 }
+
+#[test]
+fn alert_selects_staged_rollouts() {
+    let Some(hub) = Notified::start() else { return };
+    let server = Server::start(|_| respond(200, "[]"));
+    let [secret, provider, mut alert] =
+        alerting(SYSTEM, "chat", "generic", &format!("{}/chat", server.url));
+    alert["spec"]["eventSources"] = json!([{"kind": "ClusterStagedRollout", "name": "*"}]);
+    let rollout = json!({"apiVersion": "kogge.dev/v1alpha1", "kind": "ClusterStagedRollout",
+        "metadata": {"name": "all"}, "spec": {"stages": [{"name": "all"}]}});
+    hub.apply(&[secret, provider, alert, rollout]);
+    server.wait("POST /chat", "revision 1 is on all stages");
+}

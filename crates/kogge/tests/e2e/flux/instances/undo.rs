@@ -1,0 +1,99 @@
+//! A release with a chart from Git undoes itself, on a hub that has never had the earlier chart.
+
+use std::fs;
+
+use jiff::Timestamp;
+use kogge_git::{commit_all, init_with};
+use kogge_testkit::git;
+
+use super::{
+    Instances, author,
+    stages::{HOME, reaches, start_rollout},
+};
+use crate::scenarios::helm::{
+    charts::apply,
+    instances::{policy, ready},
+};
+
+const CHART: &str = "{apiVersion: v2, name: web, version: 1.0.0}";
+const CLAIM: &str = "---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+
+fn deployment(tag: &str) -> String {
+    format!(
+        "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: web}}
+spec:
+  selector: {{matchLabels: {{app: web}}}}
+  template:
+    metadata: {{labels: {{app: web}}}}
+    spec: {{containers: [{{name: web, image: 'web:{tag}'}}]}}
+"
+    )
+}
+
+fn release(url: &str) -> String {
+    format!("
+apiVersion: source.toolkit.fluxcd.io/v1
+kind: GitRepository
+metadata: {{name: web, namespace: {HOME}}}
+spec: {{url: '{url}/web', interval: 1h, ref: {{branch: main}}}}
+---
+apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {{name: web, namespace: {HOME}}}
+spec:
+  interval: 1h
+  targetNamespace: default
+  upgrade: {{disableWait: true}}
+  chart: {{spec: {{chart: ./chart, reconcileStrategy: Revision, sourceRef: {{kind: GitRepository, name: web}}}}}}
+")
+}
+
+#[test]
+fn new_hub_fetches_the_earlier_chart_and_its_undo_keeps_a_new_claim() {
+    let Some(mut fleet) = Instances::or_skip(&[]) else { return };
+    let hub = fleet.hub.clone();
+    let repository = fleet.running.dir().join("served/web");
+    let files = [("chart/Chart.yaml", CHART), ("chart/templates/all.yaml", &deployment("1"))];
+    init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    let server = git::Server::start(fleet.running.dir().join("served"), None);
+    apply(&hub, &(release(&server.url) + &policy("HelmRelease", "web", "clusterNames: [member1]")));
+    ready(&hub, HOME, "hr/web", "True ReconciliationSucceeded");
+    start_rollout(
+        &fleet,
+        ("helm.toolkit.fluxcd.io/v2", "HelmRelease"),
+        "web",
+        "{name: all, soak: 1h}",
+    );
+
+    fs::write(repository.join("chart/templates/all.yaml"), deployment("2") + CLAIM).unwrap();
+    commit_all(&repository, "second", &author(), Timestamp::UNIX_EPOCH).unwrap();
+    hub.annotate(format!("-n {HOME} gitrepository web"), "reconcile.fluxcd.io/requestedAt=1");
+    reaches(&fleet, "web", "Soaking");
+    for copies in ["hub/git", "hub/charts"] {
+        fs::remove_dir_all(fleet.running.data().join(copies)).unwrap();
+    }
+    fleet.running.restart();
+
+    let cluster = fleet.running.member("member1");
+    cluster.annotate("pods -l app=web", "kogge.dev/sim-fault=crash");
+    let rollout = format!("stagedrollout web -n {HOME}");
+    hub.shows(format!("get {rollout}"), "CrashLoopBackOff");
+    hub.patch(&rollout, r#"{"spec": {"onFailure": "Undo", "stages": [{"name": "all", "soak": "1h", "timeout": "1s"}]}}"#);
+    hub.shows(
+        format!("get {rollout} -o jsonpath={{.status.conditions[*].message}}"),
+        "are back on revision",
+    );
+    assert_eq!(
+        cluster.get("deploy web -o jsonpath={.spec.template.spec.containers[0].image}"),
+        "web:1"
+    );
+    assert_eq!(cluster.get("pvc data -o jsonpath={.metadata.deletionTimestamp}"), "");
+
+    hub.kogge(format!("rollout undo web -n {HOME}")).ok();
+    cluster.wait_gone("get pvc data");
+}

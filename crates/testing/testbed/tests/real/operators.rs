@@ -1,5 +1,7 @@
 //! The real controller of Argo Rollouts, on two clusters. `cargo xtask judge operators` builds it.
 
+mod analysis;
+
 use std::{env, time::Duration};
 
 use anyhow::{Result, ensure};
@@ -157,4 +159,5 @@ fn argo_rollouts_decide_their_stages_and_keep_their_selector() {
         contains(&get(it, "us-1", "rollout web", ".spec.template.spec..image")?, "nginx:1.29")?;
         keeps_selecting(it, 2)
     });
+    analysis::play(&mut fleet);
 }

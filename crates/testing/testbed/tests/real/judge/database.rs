@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use super::{create_namespace, main_and_spare, on_shared_fleet, workload};
-use crate::fleet::{Fleet, wait, wait_for};
+use crate::fleet::{Fleet, contains, wait, wait_for};
 
 const SERVER: &str = "containers: [{name: db, image: 'busybox:1', \
     command: [httpd, -f, -h, /data], volumeMounts: [{name: data, mountPath: /data}]}]";
@@ -80,6 +80,36 @@ fn a_database_keeps_its_service_through_an_outage_and_a_drain() {
             wait_gone(it, "us-1", "deployments,services")?;
             is_whole(it, "deploy/client")?;
             it.hub("kubectl delete namespace bank")
+        });
+    });
+}
+
+#[test]
+fn a_restore_binds_the_old_volume_of_a_deleted_namespace() {
+    let read = |fleet: &Fleet| {
+        fleet.on("eu-1", "kubectl -n orders exec db-0 -- sh -c 'cat /data/file || echo empty'")
+    };
+    let restore = "kogge restore monday --include-namespaces orders";
+    on_shared_fleet(|fleet| {
+        fleet.step("a backup lacks the file of the database", |it| {
+            create_namespace(it, "orders", "{clusterAffinity: {clusterNames: [eu-1]}}")?;
+            it.apply(&(workload("StatefulSet", "orders", "db", SERVER) + &CLAIM_AND_SERVICE.replace("bank", "orders")))?;
+            it.wait_rollout("eu-1", "orders", "statefulset/db")?;
+            it.on("eu-1", "kubectl -n orders exec db-0 -- sh -c 'echo balance > /data/file'")?;
+            it.on("us-1", "kubectl -n kogge exec deployment/kogge-hub -- mkdir /var/lib/kogge/vault")?;
+            let create = "kogge backup create monday --cluster eu-1 --include-namespaces orders --to /var/lib/kogge/vault";
+            contains(&it.hub(create)?, "it lacks the data of 1 bound PVC")
+        });
+        fleet.step("the database returns empty, and the restore fails", |it| {
+            it.on("eu-1", "kubectl delete namespace orders --wait=false")?;
+            wait_for("empty", || read(it))?;
+            it.hub("kogge backup grant --restore")?;
+            contains(&it.hub(&format!("! {restore}"))?, "--rebind-volumes")
+        });
+        fleet.step("the restore binds the old volume on request", |it| {
+            it.hub(&format!("{restore} --rebind-volumes"))?;
+            wait_for("balance", || read(it))?;
+            it.hub("kubectl delete namespace orders")
         });
     });
 }

@@ -264,6 +264,9 @@ fn planned_move_waits_for_a_canary_that_has_failed() {
     rig.pass_seconds(30);
     assert_eq!(rig.cluster("asia").get("deploy web -n shop -o jsonpath={.spec.replicas}"), "2");
     assert_eq!(ready(&rig, "web"), [2, 2, 2]);
+    rig.hub().apply(with_image("i:sim-missing-image", 3));
+    rig.pass_seconds(30);
+    assert_eq!(rig.cluster("asia").get("deploy web -n shop -o jsonpath={.spec.replicas}"), "1");
     rig.hub().apply(with_image("i:2", 6));
     rig.pass_seconds(60);
     assert_eq!(ready(&rig, "web"), [4, 1, 1]);
@@ -505,4 +508,17 @@ fn old_copy_of_a_drain_serves_on_if_the_policy_refuses_its_return() {
     rig.cluster("us").delete("deployment other -n default");
     rig.pass_seconds(30);
     assert_eq!(ready(&rig, "web"), [0, 0, 2]);
+}
+
+#[test]
+fn old_copy_of_a_drain_serves_on_if_its_weight_has_fallen() {
+    let rig = start(&weights([0, 3, 1]), &[&deployment("web", 4)]);
+    fill(&rig, "us");
+    take(&rig, "eu", DRAIN);
+    rig.pass_seconds(10);
+    set_policy(&rig, json!({"placement": weights([0, 1, 3])}));
+    take(&rig, "eu", Step::Uncordon);
+    rig.pass_seconds(90);
+    // Without capacity, one of four replicas may stop first.
+    assert_eq!(ready(&rig, "web"), [0, 2, 1]);
 }

@@ -76,10 +76,7 @@ pub(super) fn observe(
 pub(super) fn decide(seen: &Observed, template: &Value, spec: &BindingSpec) -> Vec<TargetCluster> {
     let Some(stored) = seen.binding.as_ref().map(|it| &it.spec) else { return Vec::new() };
     let mut old = with_numbers(&stored.surplus);
-    // The end of a drain ends its task, also if the policy no longer lets the replicas return.
-    let refused = returns(seen.binding.as_ref())
-        .filter(|it| it.keeps_place() && !spec.is_placed_on(&it.from_cluster));
-    old.extend(refused.map(|it| (it.from_cluster.clone(), it.replicas.unwrap_or(1))));
+    old.extend(refused_returns(seen, spec));
     if stored.clusters == spec.clusters && old.is_empty() {
         return Vec::new();
     }
@@ -108,6 +105,19 @@ pub(super) fn decide(seen: &Observed, template: &Value, spec: &BindingSpec) -> V
     let target =
         |(name, replicas)| TargetCluster { name, replicas: spec.replicas.and(Some(replicas)) };
     kept.into_iter().map(target).collect()
+}
+
+/// The end of a drain ends its task, also if the policy no longer gives the cluster all its replicas back.
+/// Returns the serving pods of such old copies.
+fn refused_returns(seen: &Observed, spec: &BindingSpec) -> Shares {
+    let old_copies = returns(seen.binding.as_ref()).filter(|it| it.keeps_place());
+    let refused = old_copies.filter_map(|task| {
+        let name = &task.from_cluster;
+        let serving = seen.moving.running.get(name)?.available.min(task.replicas.unwrap_or(1));
+        let share = with_numbers(&spec.clusters).remove(name).unwrap_or(0);
+        (serving > share).then(|| (name.clone(), serving))
+    });
+    refused.collect()
 }
 
 /// A copy without replicas counts as one.

@@ -4,14 +4,19 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use kogge_api::rollout::Phase;
+use kogge_api::{rollout::Phase, work::BindingSpec};
 use kogge_model::{ObjectKey, text::list, well_known::CORDON_TAINT};
 use kogge_placement::{
-    Cluster, Decision, Reason, Request, Target, cluster::Taint, decide, filter::Omitted,
+    Cluster, Decision, Mode, Reason, Request, Target,
+    cluster::Taint,
+    decide,
+    filter::Omitted,
+    surplus::Shares,
+    webster::{Party, Tie, divide},
 };
 
 use super::{binding::previous, decide::Observed};
-use crate::context::Context;
+use crate::{context::Context, state::templates};
 
 /// The time between two checks of a planned move that waits.
 pub(super) const CHECK: Duration = Duration::from_secs(5);
@@ -70,9 +75,10 @@ pub(super) fn delay(seen: &Observed, request: &Request<'_>, decided: &mut Decisi
         !request.moved_off.contains_key(name) && cluster.is_some_and(|it| !it.deleting)
     };
     let is_planned = decided.reason == Reason::Success
-        && binding.spec.replicas == request.template.replicas
+        && (request.mode != Mode::SameRules || binding.spec.replicas == request.template.replicas)
         && before == *request.previous
         && before.keys().all(may_stay);
+    let before = scaled(before, &binding.spec, request.template.replicas.unwrap_or(0));
     let share_of = |name: &String| decided.targets.iter().find(|it| it.name == *name)?.replicas;
     let loses = before.iter().any(|(name, share)| share_of(name) < Some(*share));
     let gaining: Vec<&String> =
@@ -88,4 +94,16 @@ pub(super) fn delay(seen: &Observed, request: &Request<'_>, decided: &mut Decisi
     decided.omitted.retain(|name, _| !before.contains_key(name));
     let targets = before.into_iter().map(|(name, share)| Target { name, replicas: Some(share) });
     decided.targets = targets.collect();
+}
+
+/// The shares of a binding, in the same proportion for another total.
+fn scaled(shares: Shares, binding: &BindingSpec, total: u32) -> Shares {
+    if !templates::is_divided(binding) {
+        return shares.into_keys().map(|it| (it, total)).collect();
+    }
+    let parties: Vec<_> =
+        shares.iter().map(|(name, share)| Party { name, votes: (*share).into() }).collect();
+    let seats = divide(total.into(), &parties, Tie::of(&binding.resource.uid));
+    let seats = seats.into_iter().map(|it| u32::try_from(it).unwrap_or(total));
+    shares.into_keys().zip(seats).filter(|(_, share)| *share > 0).collect()
 }

@@ -1,6 +1,6 @@
 //! An application with a main and a spare cluster, which has to move as one.
 
-use kogge_model::{ObjectKey, object};
+use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
 use kogge_rig::instances::{config_map, namespace};
 use kogge_testkit::Api;
 use serde_json::Value;
@@ -100,10 +100,17 @@ pub fn has(cluster: &Api, kind: &str, name: &str) -> bool {
 pub fn sample(cluster: &Api) -> Sample {
     let listed: Value = serde_json::from_str(&cluster.get("pods -n bank -o json")).unwrap();
     let pods = object::items(&listed, "/items");
+    // A cluster that has left the fleet keeps a database that is no longer kogge's, also after a new join.
+    let is_released = |pod: &Value| {
+        let database = || cluster.find(&ObjectKey::new("apps", "StatefulSet", NAMESPACE, "db"));
+        object::name(pod) == "db-0"
+            && database().is_some_and(|it| object::label(&it, MANAGED_LABEL).is_none())
+    };
     let has_pods = pods.iter().any(|pod| {
         pod["status"]["phase"] == "Running"
             && !object::is_deleting(pod)
             && !object::name(pod).starts_with("shards")
+            && !is_released(pod)
     });
     let run = |pod: &Value| {
         let job = object::label(pod, "job-name")?;

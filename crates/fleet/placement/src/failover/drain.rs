@@ -172,7 +172,11 @@ fn undo_all(seen: &Observed<'_>, moves: &mut Moves) -> bool {
             continue;
         }
         let key = (placed.id.clone(), task.from.clone());
-        let change = undo(seen.now, placed, task, !starting.contains(&place));
+        let change = if would_repeat_a_run(seen, placed, task) {
+            (!task.purged).then_some(Change::Purge)
+        } else {
+            undo(seen.now, placed, task, !starting.contains(&place))
+        };
         moves.changes.extend(change.map(|it| (key.clone(), it)));
         moves.report.insert(key, MoveStatus::Returning);
         is_active = true;
@@ -194,6 +198,17 @@ fn is_starting(seen: &Observed<'_>, placed: &Placed, task: &Task) -> bool {
     let state = |cluster: &String| (seen.copies)(placed, cluster);
     let is_broken = placed.clusters.iter().all(|it| state(it) == CopyState::Down);
     task.purged || !is_broken && !state(&task.from).is_ready()
+}
+
+/// Whether the old copy of a CronJob still exists although its new one has been active. Once resumed, it
+/// would make up for the last run that it has missed. So it is deleted before the return.
+fn would_repeat_a_run(seen: &Observed<'_>, placed: &Placed, task: &Task) -> bool {
+    let state = |cluster: &String| (seen.copies)(placed, cluster);
+    placed.is_periodic
+        && task.purge == PurgeMode::Gracefully
+        && task.returned.is_none()
+        && !matches!(state(&task.from), CopyState::Absent | CopyState::Busy)
+        && placed.clusters.iter().all(|it| state(it) != CopyState::Absent)
 }
 
 /// The cluster of each task, with the template's namespace and with that of cluster-wide objects.

@@ -522,3 +522,20 @@ fn old_copy_of_a_drain_serves_on_if_its_weight_has_fallen() {
     // Without capacity, one of four replicas may stop first.
     assert_eq!(ready(&rig, "web"), [0, 2, 1]);
 }
+
+#[test]
+fn cron_job_that_returns_from_an_unfinished_drain_repeats_no_run() {
+    let mut cron = cron_job("*/5 * * * *");
+    cron["spec"]["jobTemplate"]["spec"]["template"] = pods_that_last("5s");
+    let rig = start(&eu_then_us(), &[&cron, &deployment("web", 2)]);
+    let runs = |cluster| rig.cluster(cluster).get("jobs -n shop -o name");
+    fill(&rig, "us");
+    take(&rig, "eu", DRAIN);
+    rig.pass_seconds(330);
+    let done = runs("us");
+    assert_eq!(done.lines().count(), 1);
+    take(&rig, "eu", Step::Uncordon);
+    rig.pass_seconds(330);
+    let later = runs("eu");
+    assert!(!later.is_empty() && !later.contains(&done), "us ran {done}, and eu {later}");
+}

@@ -323,7 +323,10 @@ impl Promises {
                 census::owners(&hub).into_iter().find(|it| object::name(it) == track).unwrap();
             let revision = object::text(&parent, "/status/lastAttemptedRevision");
             if object::is_true(&parent, "Ready") && revision.contains(&world.head[..12]) {
-                let found = self.last[at].get(TRACK).map(|it| (it.value.clone(), it.version));
+                // In real time, an upgrade may have ended since the last census.
+                let found = census::take(&world.host.cluster(at))
+                    .remove(TRACK)
+                    .map(|it| (it.value, it.version));
                 // A cordoned or dead cluster takes no new instance, and the parent has to say so.
                 let message = object::condition(&parent, "Ready").unwrap()["message"].to_string();
                 let is_excepted = message.contains(&format!("no instance yet on {cluster} "));

@@ -322,8 +322,11 @@ fn agent_with_a_hundred_works_needs_little_memory() {
         POLICY.replace(r#""clusterAffinity": {}"#, r#""clusterAffinity": {"exclude": ["eu"]}"#);
     hub.api.apply(&elsewhere);
     hub.api.shows("get cluster eu -o yaml", "objects would be deleted at once");
-    hub.api.annotate("cluster eu", "kogge.dev/approve-deletions=true");
     wait_until(SOON, "the Deployments are deleted", || {
+        // Each old copy goes when its new one is ready, so later ones may be held again.
+        if hub.api.get("cluster eu -o yaml").contains("objects would be deleted at once") {
+            hub.api.annotate("cluster eu", "kogge.dev/approve-deletions=true");
+        }
         member.api.get("deployments -o name").is_empty().then_some(())
     });
 }

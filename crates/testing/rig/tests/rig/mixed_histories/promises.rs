@@ -159,6 +159,12 @@ impl Promises {
             Step::StopOrStartAgent(_) | Step::Rejoin(_) => {
                 self.excuses.extend([Excuse::Move, Excuse::Lost]);
             }
+            // A policy that selects only a cordoned cluster takes effect with the uncordon, which has no plan.
+            Step::CordonOrUncordon(at)
+                if !world.is(State::Cordoned(at)) && !world.places[at ^ 1] =>
+            {
+                self.expected.push((at ^ 1, WEB.to_owned()));
+            }
             Step::DeleteOrApplyApp(_) if world.is(State::Deleted("tool")) => {
                 self.expected.extend([0, 1].map(|at| (at, TOOL.to_owned())));
             }

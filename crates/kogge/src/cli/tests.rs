@@ -74,7 +74,7 @@ fn help_warns_of_deletions() {
         (&["backup", "schedule"], "The hub deletes the others"),
         (&["failover", "approve"], "deleted"),
         (&["identity", "recovered"], "DELETED"),
-        (&["restore"], "A restore deletes nothing"),
+        (&["restore"], "A restore deletes no data"),
         (&["token", "delete"], "Delete"),
         (&["unjoin"], "not deleted"),
         (&["up"], "Delete the fleet of earlier runs"),

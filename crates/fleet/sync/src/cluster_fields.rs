@@ -6,7 +6,7 @@
 
 use jiff::Timestamp;
 use kogge_model::{
-    ObjectKey,
+    ObjectKey, Quantity,
     object::{group, group_of, namespace, text},
     well_known::{DEFINITION_GROUP, RESTARTED_AT},
 };
@@ -39,6 +39,7 @@ pub struct Ownership<'a> {
 }
 
 const REPLICAS: &str = "replicas";
+const CLAIM: &str = "PersistentVolumeClaim";
 
 /// Field managers of interactive tools. Replicas that they set are drift. `node-fetch` is Lens, and
 /// `Mozilla` a browser with a web console, such as that of OpenShift.
@@ -64,6 +65,7 @@ pub fn needs_live(work: &Value, ownership: &Ownership<'_>) -> bool {
         || ownership.scaler != Scaler::None
         || restarted_at(work).is_some()
         || pod::is_pod(work)
+        || work["kind"] == CLAIM
 }
 
 /// Removes the cluster's fields from `work`, which is about to be applied. `live` is the cluster's
@@ -83,6 +85,7 @@ pub fn omit(
     }
     let Some(live) = live else { return Map::new() };
     omit_restart(work, live, ownership.ours);
+    keep_size(work, live);
     let initial = ownership.initial.iter().map(String::as_str).filter(|it| *it != REPLICAS);
     let fields = initial.chain([REPLICAS]);
     fields.filter_map(|it| omit_field(it, work, live, ownership)).collect()
@@ -93,6 +96,7 @@ pub fn omit(
 pub fn spare(payload: &mut Value, live: &Value, has_autoscaler: bool) {
     omit_aggregated_rules(payload);
     omit_ca_bundles(payload);
+    keep_size(payload, live);
     let present = &live["spec"][REPLICAS];
     if let Some(replicas) = payload.pointer_mut("/spec/replicas").filter(|_| present.is_number())
         && (has_autoscaler && *replicas != 0 && *present != 0 || is_scaled_by_program(live))
@@ -103,7 +107,7 @@ pub fn spare(payload: &mut Value, live: &Value, has_autoscaler: bool) {
 
 /// Whether [`spare`] may change a payload with this text.
 pub fn may_spare(payload: &str) -> bool {
-    [REPLICAS, "caBundle", "aggregationRule"].iter().any(|it| payload.contains(it))
+    [REPLICAS, CLAIM, "caBundle", "aggregationRule"].iter().any(|it| payload.contains(it))
 }
 
 /// The workload whose replicas a HorizontalPodAutoscaler sets.
@@ -111,6 +115,18 @@ pub fn scale_target(autoscaler: &Value) -> Option<ObjectKey> {
     let target = autoscaler.pointer("/spec/scaleTargetRef")?;
     let group = group_of(text(target, "/apiVersion"));
     Some(ObjectKey::new(group, text(target, "/kind"), namespace(autoscaler), text(target, "/name")))
+}
+
+/// Repeats the size of a PVC that a restore or a resize has made larger, since no volume can shrink. A
+/// size above the volume's capacity still applies: that is how a user takes back a failed expansion.
+fn keep_size(work: &mut Value, live: &Value) {
+    const SIZE: &str = "/spec/resources/requests/storage";
+    let size = |object: &Value, path| text(object, path).parse::<Quantity>().ok();
+    let Some(wanted) = size(work, SIZE).filter(|_| live["kind"] == CLAIM) else { return };
+    let is_larger = size(live, SIZE).is_some_and(|it| it > wanted);
+    if is_larger && size(live, "/status/capacity/storage").is_none_or(|it| it >= wanted) {
+        work["spec"]["resources"]["requests"]["storage"] = text(live, SIZE).into();
+    }
 }
 
 /// Removes the rules of an aggregated ClusterRole. The cluster collects them from other roles.

@@ -119,17 +119,19 @@ pub fn unreachable(why: String) -> Client {
     from_service(service_fn(fail))
 }
 
-/// Creates a client that reads from a cluster through the hub. It shares the connections and
+/// Creates a client that reaches a cluster through the hub. It shares the connections and
 /// credentials of `hub`, so that a credential plugin does not run for each cluster. `prepare` may
 /// change the headers of each request.
 pub fn through_hub(hub: &Client, cluster: &str, prepare: fn(&mut HeaderMap)) -> Client {
     let (hub, cluster) = (hub.clone(), encode(cluster));
     from_service(service_fn(move |request: Request<Body>| {
-        let (hub, mut request) = (hub.clone(), request.map(|_| Bytes::new()));
-        let uri = format!("/clusters/{cluster}{}", request.uri()).parse();
-        prepare(request.headers_mut());
+        let hub = hub.clone();
+        let (mut head, body) = request.into_parts();
+        let uri = format!("/clusters/{cluster}{}", head.uri).parse();
+        prepare(&mut head.headers);
         async move {
-            *request.uri_mut() = uri?;
+            head.uri = uri?;
+            let request = Request::from_parts(head, body.collect_bytes().await?);
             Ok::<_, BoxError>(hub.forward(request).await?)
         }
     }))

@@ -57,6 +57,14 @@ impl Resource {
         Self::new("", "v1", "Pod", "pods", true)
     }
 
+    pub fn claims() -> Self {
+        Self::new("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", true)
+    }
+
+    pub fn volumes() -> Self {
+        Self::new("", "v1", "PersistentVolume", "persistentvolumes", false)
+    }
+
     pub fn nodes() -> Self {
         Self::new("", "v1", "Node", "nodes", false)
     }

@@ -17,6 +17,8 @@ pub const CONNECTED: &str = "Connected";
 pub const DEAD: &str = "Dead";
 pub const MAINTENANCE: &str = "Maintenance";
 pub const FROZEN: &str = "Frozen";
+/// kogge changes nothing in some namespaces of the cluster, since their data is being restored.
+pub const REPAIR_PAUSED: &str = "RepairPaused";
 pub const FAILOVER_HELD: &str = "FailoverHeld";
 pub const DELETIONS_HELD: &str = "DeletionsHeld";
 pub const DATA_LEFT: &str = "DataLeft";

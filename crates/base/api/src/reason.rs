@@ -98,6 +98,8 @@ pub const INSTANCE_NOT_WRITTEN: &str = "InstanceNotWritten";
 pub const WAITING_FOR_WINDOW: &str = "WaitingForWindow";
 /// A staged rollout has not given the cluster its newest revision.
 pub const WAITING_FOR_STAGE: &str = "WaitingForStage";
+/// The data of a namespace is being restored.
+pub const WAITING_FOR_RESTORE: &str = "WaitingForRestore";
 pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";
 pub const OUTSIDE_TENANT_POLICY: &str = "OutsideTenantPolicy";
 pub const CLUSTER_NOT_ACCEPTED: &str = "ClusterNotAccepted";
@@ -111,5 +113,12 @@ pub fn is_wait(reason: &str) -> bool {
 
 /// Whether a change waits at the gate of a cluster for this reason.
 pub fn is_at_gate(reason: &str) -> bool {
-    [WAITING_FOR_WINDOW, WAITING_FOR_STAGE, CLUSTER_NOT_ACCEPTED, REMOVAL_WAITS].contains(&reason)
+    [
+        WAITING_FOR_WINDOW,
+        WAITING_FOR_STAGE,
+        WAITING_FOR_RESTORE,
+        CLUSTER_NOT_ACCEPTED,
+        REMOVAL_WAITS,
+    ]
+    .contains(&reason)
 }

@@ -105,6 +105,8 @@ pub const PARTED: &str = "kogge.dev/parted";
 pub const FAILED_OVER_FROM: &str = "kogge.dev/failed-over-from";
 /// The annotation of a Cluster or a rollout with the time until which no window or freeze applies.
 pub const OPEN_UNTIL: &str = "kogge.dev/open-until";
+/// The annotation of a Cluster with the namespaces in which kogge changes nothing, with commas.
+pub const PAUSED_NAMESPACES: &str = "kogge.dev/paused-namespaces";
 /// The annotation with the time after which the hub alone declares an unreachable cluster dead: a
 /// duration, or `never`. A time above the default also binds observers.
 pub const DEAD_AFTER: &str = "kogge.dev/dead-after";

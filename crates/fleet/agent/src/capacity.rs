@@ -11,6 +11,7 @@ use tokio::{sync::watch, time::Instant};
 use crate::{
     config::Config,
     link::{ClusterState, HubLink, Report, Unready},
+    times::Times,
     view::View,
 };
 
@@ -63,7 +64,8 @@ impl Capacity {
     }
 
     /// Probes the cluster, and reports each change. Never returns.
-    pub async fn run(mut self) {
+    pub async fn run(mut self, times: &Times) {
+        let mut new_times = times.changes();
         let mut state = ClusterState {
             accepts_slices: true,
             watches_instances: true,
@@ -97,6 +99,7 @@ impl Capacity {
             limits.mark_unchanged();
             self.view.summarise(&mut state, (self.now)());
             state.faults = self.view.faults((self.now)());
+            state.paused = times.paused();
             state.owned = *self.owned.borrow_and_update();
             if let Some(hub) = &*self.other_hub.borrow_and_update() {
                 state.ready = Some(Err(owned_by_other_hub(hub)));
@@ -120,6 +123,7 @@ impl Capacity {
                     extra = EXTRA_DISCOVERIES;
                     probe_at = probe_at.min(Instant::now() + AFTER_DEFINITION);
                 }
+                Ok(()) = new_times.changed() => {}
                 Ok(()) = changes.changed() => debounce().await,
                 Ok(()) = self.owned.changed() => debounce().await,
             }

@@ -4,7 +4,11 @@
 mod handling;
 mod text;
 
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -129,7 +133,7 @@ pub enum Desired {
     Complete,
     /// Names and specs of all ClusterAutoscalers that cover this cluster.
     Autoscalers(BTreeMap<String, Value>),
-    /// The cluster's freezes and windows. Older agents skip it.
+    /// The cluster's freezes, windows and paused namespaces. Older agents skip it.
     Times(AgentTimes),
     /// The objects of an instance, whose health the agent reports. `None` ends that, and so does a
     /// complete set that lacks the instance. Older agents skip it.
@@ -302,6 +306,9 @@ pub struct ClusterState {
     /// False for older agents, which skip [`Desired::Watch`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub watches_instances: bool,
+    /// The namespaces in which the agent changes nothing. Older agents cannot pause.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub paused: BTreeSet<String>,
     /// `None` for older agents, for agents in the hub, and until the agent has read these facts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent: Option<AgentSummary>,

@@ -73,7 +73,7 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
         () = stopped => {}
         () = reconcile_repeatedly(&config, &shared, &meter, &mut requests) => {}
         () = meter.run(view) => {}
-        () = capacity.run() => {}
+        () = capacity.run(&shared.times) => {}
         () = view.follow(&config.client, config.now) => {}
         () = crate::other_autoscalers::follow(&config.client, view, config.now) => {}
         () = scaler.run() => {}
@@ -147,6 +147,7 @@ async fn reconcile(
     }
     let (link, now) = (config.link.clone(), config.now);
     let mut state = State::new(link.clone(), now, watches, awaited, shared.autoscalers.clone());
+    state.standing.cluster.clone_from(&config.cluster);
     let mut autoscaled = shared.autoscaled.subscribe();
     state.set_autoscaled(autoscaled.borrow_and_update().clone());
     let mut running = JoinSet::new();

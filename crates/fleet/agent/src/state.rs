@@ -23,7 +23,7 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_model::ObjectKey;
-use kogge_sync::cluster_fields::Scaler;
+use kogge_sync::{cluster_fields::Scaler, gate::Standing};
 use tokio::{sync::watch, time::Instant};
 
 pub(crate) use self::step_log::StepLog;
@@ -43,6 +43,8 @@ pub(crate) enum Step {
 }
 
 pub(crate) struct State {
+    /// The cluster's name and its paused namespaces. The works have passed the rest of the gate.
+    pub standing: Standing,
     link: Arc<dyn HubLink>,
     now: fn() -> Timestamp,
     watches: Watches,
@@ -85,6 +87,7 @@ impl State {
         autoscalers: watch::Sender<Option<Autoscalers>>,
     ) -> Self {
         Self {
+            standing: Standing::default(),
             link,
             now,
             watches,

@@ -1,31 +1,47 @@
-//! The freezes and windows of the cluster, for the changes that the agent begins by itself. It reads
-//! them by its own clock, so they hold without the hub.
+//! The freezes, windows and paused namespaces of the cluster, for the changes that the agent begins by
+//! itself. It reads them by its own clock, so they hold without the hub.
 
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use kogge_api::fleet::AgentTimes;
-use kogge_model::locks;
-use kogge_sync::gate::{self, Change, Pass, Standing, Wait};
+use kogge_sync::gate::{self, Pass, Request, Standing, Wait};
+use tokio::sync::watch;
 
 /// Empty until the hub has sent them. Older hubs send none.
 #[derive(Clone, Default)]
-pub(crate) struct Times(Arc<Mutex<Option<AgentTimes>>>);
+pub(crate) struct Times(watch::Sender<Option<AgentTimes>>);
 
 impl Times {
     pub fn set(&self, times: AgentTimes) {
-        *locks::lock(&self.0) = Some(times);
+        self.0.send_replace(Some(times));
     }
 
     pub fn is_known(&self) -> bool {
-        locks::lock(&self.0).is_some()
+        self.0.borrow().is_some()
     }
 
-    pub fn ask(&self, cluster: &str, now: Timestamp, change: Change) -> Result<Pass, Wait> {
-        let times = locks::lock(&self.0).as_ref().map(|it| it.state(now));
-        gate::decide(
-            &Standing { cluster: cluster.to_owned(), times, ..Standing::default() },
-            change,
-        )
+    pub fn changes(&self) -> watch::Receiver<Option<AgentTimes>> {
+        self.0.subscribe()
+    }
+
+    pub fn paused(&self) -> BTreeSet<String> {
+        self.0.borrow().as_ref().map(|it| it.paused.clone()).unwrap_or_default()
+    }
+
+    pub fn ask(
+        &self,
+        cluster: &str,
+        now: Timestamp,
+        request: impl Into<Request>,
+    ) -> Result<Pass, Wait> {
+        let times = self.0.borrow().as_ref().map(|it| it.state(now));
+        let standing = Standing {
+            cluster: cluster.to_owned(),
+            times,
+            paused: self.paused(),
+            ..Standing::default()
+        };
+        gate::decide(&standing, request)
     }
 }

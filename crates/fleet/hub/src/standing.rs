@@ -1,6 +1,11 @@
 //! Gathers the facts of a cluster for its [gate](kogge_sync::gate).
 
-use kogge_api::{condition::FROZEN, find_condition, reason};
+use kogge_api::{
+    condition::FROZEN,
+    find_condition,
+    fleet::{AgentTimes, paused_namespaces},
+    reason,
+};
 use kogge_sync::gate::{self, Request, Standing, Wait};
 
 use crate::{context::Context, pull::adopt, state::kinds::stored_cluster};
@@ -14,8 +19,24 @@ impl Context {
             cluster: cluster.to_owned(),
             is_recovering: self.recovery.is_active(),
             unaccepted: adopt::pending(self, cluster),
+            paused: stored.as_ref().map(|it| paused_namespaces(&it.metadata)).unwrap_or_default(),
             times: stored.map(|it| it.spec.changes.state(&it.metadata, (self.now)())),
         }
+    }
+
+    /// The standing for a new stream of works. After the hub's start, no work may arrive before the paused
+    /// namespaces.
+    pub fn standing_for_agent(&self, cluster: &str) -> Standing {
+        if let Some(it) = stored_cluster(&self.cache, cluster) {
+            self.works.set_first_times(cluster, AgentTimes::of(&it.spec.changes, &it.metadata));
+        }
+        self.standing(cluster)
+    }
+
+    /// The message of a restore of data in one of the namespaces that `matters` selects.
+    pub fn pause_of(&self, cluster: &str, matters: impl Fn(&str) -> bool) -> Option<String> {
+        let paused = paused_namespaces(&stored_cluster(&self.cache, cluster)?.metadata);
+        paused.iter().find(|it| matters(it)).map(|it| gate::pause(cluster, it).message)
     }
 
     /// The reason why a cluster still has an older revision.

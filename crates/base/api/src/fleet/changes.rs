@@ -1,7 +1,12 @@
 //! The times at which a cluster, or a stage of a rollout, takes changes.
 
+use std::collections::BTreeSet;
+
 use jiff::{SignedDuration, Timestamp, civil, tz::TimeZone};
-use kogge_model::{duration, well_known::OPEN_UNTIL};
+use kogge_model::{
+    duration,
+    well_known::{OPEN_UNTIL, PAUSED_NAMESPACES},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -71,17 +76,30 @@ impl ChangeState {
 
 const OUTSIDE_WINDOW: &str = "OutsideWindow";
 
+/// The namespaces of a cluster whose data is being restored.
+pub fn paused_namespaces(cluster: &ObjectMeta) -> BTreeSet<String> {
+    let names = cluster.annotations.get(PAUSED_NAMESPACES).into_iter().flat_map(|it| it.split(','));
+    names.map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+}
+
 /// The times of a cluster for its agent, which reads them by its own clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AgentTimes {
     changes: ChangeTimes,
     open_until: Option<String>,
+    /// See [`paused_namespaces`]. Older agents skip them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub paused: BTreeSet<String>,
 }
 
 impl AgentTimes {
     pub fn of(changes: &ChangeTimes, cluster: &ObjectMeta) -> Self {
-        Self { changes: changes.clone(), open_until: cluster.annotations.get(OPEN_UNTIL).cloned() }
+        Self {
+            changes: changes.clone(),
+            open_until: cluster.annotations.get(OPEN_UNTIL).cloned(),
+            paused: paused_namespaces(cluster),
+        }
     }
 
     pub fn state(&self, now: Timestamp) -> ChangeState {

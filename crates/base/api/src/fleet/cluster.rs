@@ -154,6 +154,10 @@ pub struct ClusterStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(each("Name of an autoscaler."))]
     pub other_autoscalers: Vec<String>,
+    /// Namespaces in which the agent has paused its work, for a restore of data.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Name of a namespace."))]
+    pub paused_namespaces: Vec<String>,
     /// Facts from an agent that dials the hub. The hub uses them while the agent is silent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<AgentSummary>,

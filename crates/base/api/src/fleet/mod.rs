@@ -7,7 +7,7 @@ mod federation;
 mod selection;
 
 pub use agent::{AgentSummary, ApiServerAddress};
-pub use changes::{AgentTimes, ChangeState, ChangeTimes, Freeze, Window};
+pub use changes::{AgentTimes, ChangeState, ChangeTimes, Freeze, Window, paused_namespaces};
 pub use cluster::{
     ApiEnablement, ApiResource, Cluster, ClusterAffinity, ClusterSpec, ClusterStatus,
     FieldSelector, NodeSummary, ResourceModel, ResourceModelRange, ResourceSummary, SyncMode,

@@ -17,12 +17,12 @@ use kogge_model::{
 use kogge_sync::{
     abandoned::PREFIX,
     applied::{AppliedSet, LABEL},
-    gate::Change,
+    gate::{Change, Request},
 };
 use serde_json::Value;
 use tokio::{
     sync::{mpsc, watch},
-    time::{Instant, sleep, sleep_until},
+    time::{Instant, sleep, sleep_until, timeout},
 };
 
 use super::{
@@ -40,6 +40,10 @@ use crate::{
 const GATHER: Duration = Duration::from_millis(100);
 /// The wait of an agent whose role lacks the Secrets.
 const AFTER_DENIAL: Duration = Duration::from_mins(1);
+/// The longest wait of a new agent for the paused namespaces. Without a hub it repairs all of them.
+const FIRST_CONTACT: Duration = Duration::from_secs(10);
+/// The time between two checks whether a pause has ended.
+const WHILE_PAUSED: Duration = Duration::from_secs(2);
 /// The time between two checks whether an abandoned object is empty.
 const SWEEP: Duration = Duration::from_secs(30);
 /// The waits after a failed check. An object may wait for its namespace or its kind.
@@ -199,11 +203,19 @@ impl Sets {
         }
     }
 
-    async fn check_due(&mut self, config: &Config) {
+    async fn check_due(&mut self, config: &Config, times: &Times) {
         let mut has_restored_basis = false;
         for (secret, objects) in &mut self.0 {
             let now = Instant::now();
             let is_due = |tracked: &Tracked| tracked.due.is_some_and(|it| it <= now);
+            for (key, tracked) in objects.iter_mut().filter(|(_, it)| is_due(it)) {
+                if times
+                    .ask(&config.cluster, (config.now)(), Request::repair_in(&key.namespace))
+                    .is_err()
+                {
+                    tracked.due = Some(now + WHILE_PAUSED);
+                }
+            }
             if !objects.values().any(is_due) {
                 continue;
             }
@@ -246,6 +258,7 @@ pub(super) async fn run(
     (watches, mut changes): (&Watches, mpsc::UnboundedReceiver<watches::Change>),
     failures: &watch::Sender<Failures>,
 ) {
+    drop(timeout(FIRST_CONTACT, times.changes().wait_for(Option::is_some)).await);
     let scope = Scope {
         namespace: SYSTEM_NAMESPACE.into(),
         label_selector: LABEL.into(),
@@ -273,7 +286,7 @@ pub(super) async fn run(
                 next_sweep = Instant::now() + SWEEP;
             }
             () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
-                sets.check_due(config).await;
+                sets.check_due(config, times).await;
             }
         }
     }

@@ -39,6 +39,9 @@ impl State {
             Desired::Autoscalers(autoscalers) => {
                 self.autoscalers.send_replace(Some(autoscalers));
             }
+            Desired::Times(times) if times.paused != self.standing.paused => {
+                self.set_paused(times.paused);
+            }
             // Other tasks of the agent get these.
             Desired::Times(_) | Desired::Watch { .. } => {}
             Desired::DeletionsApproved => {
@@ -46,6 +49,19 @@ impl State {
                 self.enqueue_all();
             }
         }
+    }
+
+    /// A restore may have changed any object of its namespaces, so the agent applies these again.
+    fn set_paused(&mut self, paused: BTreeSet<String>) {
+        for (key, tracked) in &mut self.objects {
+            let resumes =
+                self.standing.paused.contains(&key.namespace) && !paused.contains(&key.namespace);
+            if resumes && !tracked.has_finished {
+                tracked.applied = None;
+            }
+        }
+        self.standing.paused = paused;
+        self.enqueue_all();
     }
 
     fn put(&mut self, work: Arc<Work>, request: Option<Arc<str>>) {

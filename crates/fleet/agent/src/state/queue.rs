@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use kogge_model::ObjectKey;
+use kogge_sync::gate::{self, Request, Wait};
 use tokio::time::Instant;
 
 use super::{State, Step, StepLog};
 use crate::{
     decide::{Action, ApplyReason, decide},
     guard::GuardDecision,
-    link::Report,
+    link::{Outcome, Report},
     tracked_object::{Live, Removal, TrackedObject},
 };
 
@@ -30,6 +31,11 @@ impl State {
                     if tracked.is_done() {
                         self.objects.remove(&key);
                     }
+                }
+                _ if let Err(wait) =
+                    gate::decide(&self.standing, Request::repair_in(&key.namespace)) =>
+                {
+                    self.hold(&key, wait);
                 }
                 Action::Apply(_) if self.namespace_comes_first(&key) => {
                     self.retry_in(&key, Duration::from_millis(10));
@@ -63,6 +69,20 @@ impl State {
             }
         }
         None
+    }
+
+    /// Reports that an object waits for a restore.
+    fn hold(&mut self, key: &ObjectKey, wait: Wait) {
+        let Some(tracked) = self.objects.get_mut(key) else { return };
+        let Some(work) = &tracked.desired else { return };
+        tracked.pending_repair = None;
+        self.link.report(Report::Applied {
+            key: key.clone(),
+            hash: work.hash.clone(),
+            generation: 0,
+            outcome: Outcome::Failed(wait.message),
+            scaled: false,
+        });
     }
 
     /// The facts for the log line of a step that has just started.

@@ -42,7 +42,7 @@ impl InProcess {
 
     /// The desired state of a cluster, and its later changes.
     pub fn desired(&self, cluster: &str) -> BoxStream<'static, Desired> {
-        self.0.hub.works.listen(&self.0.hub.standing(cluster))
+        self.0.hub.works.listen(&self.0.hub.standing_for_agent(cluster))
     }
 
     pub fn is_desired(&self, cluster: &str, key: &ObjectKey) -> bool {

@@ -35,7 +35,7 @@ pub(crate) fn lines(
     (name, id, known): (&str, &str, Option<&str>),
     draining: Option<Draining>,
 ) -> impl Stream<Item = Bytes> + Send + use<> {
-    let standing = hub.standing(name);
+    let standing = hub.standing_for_agent(name);
     let (desired, pause_reason) = match gate::decide(&standing, Change::Repair) {
         Ok(pass) => {
             let (first, changes) = hub.works.open(name, pass);

@@ -66,6 +66,11 @@ impl Works {
         }
     }
 
+    /// Like [`Self::set_times`], unless the cluster has times. Call it before a stream opens.
+    pub fn set_first_times(&self, cluster: &str, times: AgentTimes) {
+        self.lock().clusters.entry(cluster.to_owned()).or_default().times.get_or_insert(times);
+    }
+
     /// Replaces the freezes and windows of a cluster.
     pub fn set_times(&self, cluster: &str, times: AgentTimes) {
         let mut inner = self.lock();

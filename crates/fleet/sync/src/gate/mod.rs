@@ -4,15 +4,20 @@
 //! client with which a Kustomization or a HelmRelease writes to a cluster. Rollouts, placement and the
 //! node autoscaler ask before they give a cluster a revision, take an object from it, or evict a pod.
 //!
-//! The first obstacle answers, in this order: recovery, acceptance, a tenant's limit, the cluster's
-//! times, its stage, and data.
+//! The first obstacle answers, in this order: recovery, acceptance, a restore of data, a tenant's limit,
+//! the cluster's times, its stage, and data.
 
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use kogge_api::{condition, fleet::ChangeState, reason};
-use kogge_model::{ObjectKey, command, well_known::DEFINITION_GROUP};
+use kogge_model::{
+    ObjectKey, command,
+    well_known::{DEFINITION_GROUP, PAUSED_NAMESPACES},
+};
 
 use crate::ownership::is_custom;
 
@@ -23,6 +28,8 @@ pub struct Standing {
     pub is_recovering: bool,
     /// The hub has adopted the cluster, and nobody has accepted it. The text has the command for that.
     pub unaccepted: Option<String>,
+    /// The namespaces whose data is being restored.
+    pub paused: BTreeSet<String>,
     /// The effect of the cluster's freezes and windows now.
     pub times: Option<ChangeState>,
     /// The time at which the hub has noticed that the cluster is closed.
@@ -47,6 +54,8 @@ pub enum Change {
 #[derive(Clone, Debug, Default)]
 pub struct Request {
     pub change: Change,
+    /// The namespaces of the objects that the change may write.
+    pub namespaces: BTreeSet<String>,
     /// The message of a tenant's quota into which the change does not fit.
     pub over_limit: Option<String>,
     /// The message of a TenantPolicy that does not allow the cluster, a source or a kind.
@@ -58,6 +67,13 @@ pub struct Request {
 impl From<Change> for Request {
     fn from(change: Change) -> Self {
         Self { change, ..Self::default() }
+    }
+}
+
+impl Request {
+    /// The repair of an object in a namespace.
+    pub fn repair_in(namespace: &str) -> Self {
+        Self { namespaces: [namespace.to_owned()].into(), ..Change::Repair.into() }
     }
 }
 
@@ -101,13 +117,18 @@ pub struct Wait {
 }
 
 pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, Wait> {
-    let Request { change, over_limit, outside, stage, deletion } = request.into();
+    let Request { change, namespaces, over_limit, outside, stage, deletion } = request.into();
     if standing.is_recovering {
         let message = "the hub recovers, and changes no cluster until that ends";
         return Err(Wait { reason: reason::PROGRESSING, message: message.to_owned() });
     }
     if let Some(message) = standing.unaccepted.clone() {
         return Err(Wait { reason: reason::CLUSTER_NOT_ACCEPTED, message });
+    }
+    // The eviction of a pod would end the copy into its volume.
+    let is_touched = |it: &&String| change == Change::Eviction || namespaces.contains(*it);
+    if let Some(namespace) = standing.paused.iter().find(is_touched) {
+        return Err(pause(&standing.cluster, namespace));
     }
     if let Some(message) = outside.filter(|_| matches!(change, Change::Version | Change::Undo)) {
         return Err(Wait { reason: reason::OUTSIDE_TENANT_POLICY, message });
@@ -129,6 +150,16 @@ pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, 
     }
     deletion.map_or(Ok(()), check_deletion)?;
     Ok(Pass(()))
+}
+
+/// The answer for a namespace whose data is being restored.
+pub fn pause(cluster: &str, namespace: &str) -> Wait {
+    let message = format!(
+        "kogge changes nothing in namespace {namespace} of {cluster} while its data is restored; if that \
+         command has stopped, run it again, or give up with: {}",
+        command!("kubectl annotate cluster {} {}-", cluster, PAUSED_NAMESPACES)
+    );
+    Wait { reason: reason::WAITING_FOR_RESTORE, message }
 }
 
 fn check_times(

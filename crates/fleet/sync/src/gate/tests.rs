@@ -76,3 +76,11 @@ fn data_that_nobody_has_asked_for_and_content_need_an_approval() {
     assert_eq!(deleted("ConfigMap", label, None, false), "go");
     assert_eq!(deleted("Namespace", None, Some("in use"), false), "PruneHeld: in use; approve it");
 }
+
+#[test]
+fn restore_of_data_holds_its_namespaces_and_all_evictions() {
+    let restoring = Standing { paused: ["orders".to_owned()].into(), ..standing("Open") };
+    check(&restoring, ["go", "go", "go", "go", reason::WAITING_FOR_RESTORE]);
+    assert_eq!(answer(&restoring, Request::repair_in("shop")), "go");
+    assert!(answer(&restoring, Request::repair_in("orders")).starts_with("WaitingForRestore"));
+}

@@ -1,12 +1,18 @@
 //! Asks the gate of a cluster for a client that writes.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
-use kogge_api::{condition, reason};
+use kogge_api::{condition, flux::HelmRelease, kind::HELM_RELEASE, read, reason};
 use kogge_client::Client;
-use kogge_model::ObjectKey;
-use kogge_sync::gate::{self, Change, Deletion, Pass, Request, Wait};
+use kogge_model::{ObjectKey, object};
+use kogge_sync::{
+    gate::{self, Change, Deletion, Pass, Request, Standing, Wait},
+    inventory::Id,
+};
 
 use super::{Destination, open};
+use crate::{context::Context, kinds};
 
 /// A destination whose gate has let a change through.
 #[derive(Clone)]
@@ -15,9 +21,31 @@ pub(crate) struct Admitted {
     pass: Pass,
 }
 
+/// The namespaces of the objects that an owner has on its cluster, and those of its release.
+pub(super) fn namespaces_of(
+    hub: &Context,
+    owner: &serde_json::Value,
+    standing: &Standing,
+) -> BTreeSet<String> {
+    if standing.paused.is_empty() {
+        return BTreeSet::new();
+    }
+    let entries = object::items(owner, "/status/inventory/entries").iter();
+    let keys = entries.filter_map(|it| Some(Id::parse(object::text(it, "/id"))?.key()));
+    let mut all: BTreeSet<_> =
+        keys.filter(|it| !kinds::runs_on_hub(&hub.cache, it)).map(|it| it.namespace).collect();
+    if HELM_RELEASE.matches(&ObjectKey::of(owner))
+        && let Ok(release) = read::<HelmRelease>(owner)
+    {
+        all.extend([release.target_namespace(), release.storage_namespace()].map(str::to_owned));
+    }
+    all
+}
+
 impl Destination {
     pub fn admit(&self, request: impl Into<Request>) -> Result<Admitted, Wait> {
-        let request = Request { outside: self.outside.clone(), ..request.into() };
+        let mut request = Request { outside: self.outside.clone(), ..request.into() };
+        request.namespaces.extend(self.namespaces.iter().cloned());
         let pass = gate::decide(&self.standing, request)?;
         Ok(Admitted { to: self.clone(), pass })
     }
@@ -43,11 +71,22 @@ impl Destination {
         None
     }
 
+    /// A paused namespace that one of these objects is in.
+    pub fn paused_namespace<'a>(
+        &self,
+        objects: impl IntoIterator<Item = &'a serde_json::Value>,
+    ) -> Option<String> {
+        let paused =
+            objects.into_iter().filter(|it| self.standing.paused.contains(object::namespace(it)));
+        paused.map(ObjectKey::of).find(|it| !self.is_on_hub(it)).map(|it| it.namespace)
+    }
+
     /// Lets the gate know the objects of a new version.
     pub fn delivering<'a>(
         mut self,
-        objects: impl IntoIterator<Item = &'a serde_json::Value>,
+        objects: impl IntoIterator<Item = &'a serde_json::Value> + Clone,
     ) -> Self {
+        self.namespaces.extend(self.paused_namespace(objects.clone()));
         self.outside = self.outside.take().or_else(|| self.kind_refusal(objects));
         self
     }
@@ -67,8 +106,10 @@ impl Destination {
             (&self.hub.tenants, self.hub.cache.value(&self.owner).unwrap_or_default());
         let breaches =
             tenants.breaches(&tenants.limits_of(&owner), &owner, &self.hub.fleet.clusters());
-        let request = Request { outside: breaches.into_iter().next(), ..change.into() };
-        gate::decide(&open::standing(&self.hub, &self.place), request).map(drop)
+        let standing = open::standing(&self.hub, &self.place);
+        let namespaces = namespaces_of(&self.hub, &owner, &standing);
+        let request = Request { outside: breaches.into_iter().next(), namespaces, ..change.into() };
+        gate::decide(&standing, request).map(drop)
     }
 
     /// The wait of a version that deletes objects, if it needs an approval.

@@ -18,7 +18,7 @@ mod open;
 mod repair;
 pub(crate) mod sharing;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use kogge_api::{Kind, ObjectMeta, flux::Instance};
@@ -72,6 +72,8 @@ pub(crate) struct Destination {
     pub limits: kogge_placement::tenants::Limits,
     /// The refusal of a new version by a TenantPolicy.
     outside: Option<String>,
+    /// The namespaces of the owner's objects. They are gathered only while the cluster has paused ones.
+    namespaces: BTreeSet<String>,
     loaded: Cache,
 }
 
@@ -106,6 +108,7 @@ impl Destination {
             owner: writer.key(),
             limits,
             outside,
+            namespaces: admitted::namespaces_of(hub, &owner, &standing),
             hub: hub.clone(),
             place,
             identity,

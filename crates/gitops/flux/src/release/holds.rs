@@ -17,7 +17,7 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
 use kogge_release::{Action, Carried, Obstacle, Plan, Stored, Wanted, helm::Guard};
-use kogge_sync::gate::Deletion;
+use kogge_sync::gate::{Deletion, Request};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
@@ -37,6 +37,8 @@ pub(super) struct Renders(Arc<Mutex<BTreeMap<ObjectKey, Found>>>);
 struct Found {
     /// The inputs of an upgrade that was held, and the objects that it would delete.
     held: Option<(Wanted, Vec<ObjectKey>)>,
+    /// A namespace of the last render whose data was being restored.
+    paused: Option<String>,
     /// The last run was queued, and the gate has closed before its start.
     is_stopped: bool,
     /// The objects that the last render has dropped, without the namespace of the release.
@@ -64,6 +66,12 @@ impl Renders {
         Arc::new(move |rendered, hooks| {
             let Subject { key, it: release, to, .. } = &subject;
             to.kind_refusal(rendered.iter().chain(hooks)).map_or(Ok(()), Err)?;
+            if let Some(namespace) = to.paused_namespace(rendered.iter().chain(hooks)) {
+                let message = format!("namespace {namespace} is paused");
+                locks::lock(&this.0).entry(key.clone()).or_default().paused = Some(namespace);
+                this.stop(key);
+                return Err(message);
+            }
             let kept: BTreeSet<_> = keys(&rendered, release.target_namespace()).collect();
             let deleted: Vec<_> = before.difference(&kept).cloned().collect();
             if let Some(obstacle) = runtime.block_on(hold_upgrade(&subject, deleted.clone())) {
@@ -99,6 +107,12 @@ impl Renders {
 
     pub fn lets_objects_wait(&self, key: &ObjectKey) -> bool {
         locks::lock(&self.0).get(key).is_some_and(|it| it.lets_objects_wait)
+    }
+
+    /// The wait for a namespace that only the last render has shown.
+    pub fn pause(&self, subject: &Subject) -> Option<Obstacle> {
+        let namespace = locks::lock(&self.0).get(&subject.key)?.paused.clone()?;
+        subject.to.admit(Request::repair_in(&namespace)).err().map(windows::obstacle)
     }
 
     /// The reason why an action on the revision `stored` has to wait.

@@ -244,38 +244,6 @@ impl ReleaseController {
         Ok(again.map(|it| if has_leftovers { it.min(WHILE_BLOCKED) } else { it }))
     }
 
-    /// The reason why an action has to wait.
-    async fn why_held(
-        &self,
-        subject: &Subject,
-        action: Option<Action>,
-        inputs: &Inputs,
-        stored: Option<&Stored>,
-    ) -> Option<Obstacle> {
-        if let Err(closed) = windows::admit(subject, action) {
-            return Some(closed);
-        }
-        if let Some(breach) = subject.to.breach().filter(|_| action.is_none()) {
-            return Some(Obstacle::new(breach.reason, breach.message));
-        }
-        if let Some(stored) = stored.filter(|_| action == Some(Action::Upgrade))
-            && let Some(outside) = self.await_tenant_policy(subject, stored).await
-        {
-            return Some(outside);
-        }
-        if let Some((action, stored)) = action.zip(stored)
-            && let Some(held) = self.renders.hold(subject, action, &inputs.wanted, stored).await
-        {
-            return Some(held);
-        }
-        if action == Some(Action::Upgrade)
-            && let Some(early) = self.await_upgrades(subject).await
-        {
-            return Some(early);
-        }
-        self.await_windows(subject, action, stored).await
-    }
-
     fn decide(
         &self,
         subject: &Subject,

@@ -7,19 +7,50 @@ use kogge_release::{Action, Obstacle, Stored, Target};
 use kogge_sync::gate::{self, Change, Wait};
 use serde_json::json;
 
-use super::{ReleaseController, Subject};
+use super::{ReleaseController, Subject, inputs::Inputs};
 use crate::destination::Admitted;
 
 const MOST_NAMED: usize = 5;
 
 impl ReleaseController {
-    /// A release for the fleet waits while a TenantPolicy holds one of its objects. That object would
-    /// never become ready, so Helm would roll back or uninstall the others.
-    pub(super) async fn await_tenant_policy(
+    /// The reason why an action has to wait.
+    pub(super) async fn why_held(
         &self,
         subject: &Subject,
-        stored: &Stored,
+        action: Option<Action>,
+        inputs: &Inputs,
+        stored: Option<&Stored>,
     ) -> Option<Obstacle> {
+        if let Err(closed) = admit(subject, action) {
+            return Some(closed);
+        }
+        if let Some(paused) = self.renders.pause(subject) {
+            return Some(paused);
+        }
+        if let Some(breach) = subject.to.breach().filter(|_| action.is_none()) {
+            return Some(Obstacle::new(breach.reason, breach.message));
+        }
+        if let Some(stored) = stored.filter(|_| action == Some(Action::Upgrade))
+            && let Some(outside) = self.await_tenant_policy(subject, stored).await
+        {
+            return Some(outside);
+        }
+        if let Some((action, stored)) = action.zip(stored)
+            && let Some(held) = self.renders.hold(subject, action, &inputs.wanted, stored).await
+        {
+            return Some(held);
+        }
+        if action == Some(Action::Upgrade)
+            && let Some(early) = self.await_upgrades(subject).await
+        {
+            return Some(early);
+        }
+        self.await_windows(subject, action, stored).await
+    }
+
+    /// A release for the fleet waits while a TenantPolicy holds one of its objects. That object would
+    /// never become ready, so Helm would roll back or uninstall the others.
+    async fn await_tenant_policy(&self, subject: &Subject, stored: &Stored) -> Option<Obstacle> {
         let limits = self.hub.tenants.limits_at(&subject.key);
         if subject.to.is_remote() || subject.it.spec.upgrade.disable_wait || limits.is_empty() {
             return None;
@@ -37,7 +68,7 @@ impl ReleaseController {
 
     /// A release for the fleet waits for all its clusters, and runs its hooks on them. Its objects would
     /// not arrive on a closed one, so Helm would fail and roll the others back.
-    pub(super) async fn await_windows(
+    async fn await_windows(
         &self,
         subject: &Subject,
         action: Option<Action>,

@@ -214,6 +214,12 @@ fn status(seen: &Observed, cluster: &Cluster) -> ClusterStatus {
         fill(&mut status, state);
     }
     set_condition(&mut status.conditions, ready(seen, cluster), seen.now);
+    super::pause::update(
+        &mut status,
+        &cluster.metadata,
+        seen.state.as_ref().map(|it| &it.paused),
+        seen.now,
+    );
     route::update(&mut status.conditions, seen, cluster);
     recovery::update(&mut status.conditions, seen, cluster);
     if let Some(all) = &seen.notices {

@@ -19,7 +19,7 @@ impl ClusterLink {
 
 impl HubLink for ClusterLink {
     fn desired(&self) -> BoxStream<'static, Desired> {
-        self.hub.works.listen(&self.hub.standing(&self.cluster))
+        self.hub.works.listen(&self.hub.standing_for_agent(&self.cluster))
     }
 
     fn report(&self, report: Report) {

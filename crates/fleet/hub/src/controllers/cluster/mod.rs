@@ -9,6 +9,7 @@ mod duplicates;
 mod endpoint;
 mod link;
 mod notices;
+mod pause;
 mod recovery;
 mod renewal;
 mod route;

@@ -153,6 +153,10 @@ impl RolloutController {
             }
             Some(Health::Ready) => Gate::new(Rating::Healthy, ""),
             Some(Health::Unjudged(why)) => Gate::new(Rating::Unjudged, &why),
+            // A restore stops workloads, which is no fault of the revision.
+            _ if let Some(why) = self.hub.pause_of(name, |_| true) => {
+                Gate::new(Rating::Silent, &why)
+            }
             Some(Health::Unreported(why)) => Gate::new(Rating::Unknown, &why),
             Some(Health::Unready(why)) => Gate::new(Rating::Unhealthy, &why),
             Some(Health::Stalled(why)) => Gate::new(Rating::Failed, &why),
@@ -195,6 +199,9 @@ impl RolloutController {
         }
         if !cluster.ready {
             return Gate::new(Rating::Silent, &format!("cluster {name} is not ready"));
+        }
+        if let Some(why) = self.hub.pause_of(name, |it| it == key.namespace) {
+            return Gate::new(Rating::Silent, &why);
         }
         if copy.revision != revision {
             return Gate::unreported().about(key, name);

@@ -69,7 +69,7 @@ impl FilesRoute {
         if !file.chars().all(is_plain) {
             return Err(Failure::bad_request("name: only a-z, 0-9, . and - are allowed"));
         }
-        if file.starts_with(&File::Identity.of_backup(name)) {
+        if file.contains(&File::Identity.of_backup("")) {
             return Err(Failure::forbidden("the hub does not serve the file with its identity"));
         }
         let missing = || Failure::new(404, "NotFound", format!("{name} has no file {file:?}"));
@@ -78,9 +78,15 @@ impl FilesRoute {
             return Err(missing());
         }
         let location = self.backups.open(&backup.spec.storage_location).await;
-        let location = location.map_err(|it| unavailable(it.message))?;
-        let folder =
-            if is_backup { location.backup_files(name) } else { location.restore_files(name) };
+        let mut location = location.map_err(|it| unavailable(it.message))?;
+        if backup.is_of_volumes() {
+            location = location.of_cluster(backup.source().name()).map_err(failure)?;
+        }
+        let folder = if is_backup {
+            location.backup_files(backup.stored_name())
+        } else {
+            location.restore_files(name)
+        };
         let chunks = folder.map_err(failure)?.open(file).await.map_err(failure)?;
         let chunks = chunks.ok_or_else(missing)?.map_err(io::Error::other);
         let mut response = Response::new(Body::try_stream(chunks));

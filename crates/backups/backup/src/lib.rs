@@ -2,8 +2,10 @@
 //!
 //! `kinds` has Velero's objects. `select` selects the objects of a backup, and `restore` prepares
 //! them for a target and compares them with it. `retention` decides which backups to delete.
+//! `data` has the rules for the data of volumes, which Velero copies on each cluster.
 //! `report` and `summary` have the results that the command and the console show.
 
+pub mod data;
 mod json;
 mod kinds;
 pub mod names;
@@ -30,7 +32,7 @@ pub use kinds::{
 pub use kogge_model::Error as FieldError;
 pub use problem::Problem;
 pub use report::{Cause, Counts, Example, Messages, Mode, Outcome, Report, Results, Section};
-pub use resources::{ApiResource, LEARNT_DEFINITIONS, ObjectRef};
+pub use resources::{ApiResource, CLAIMS, LEARNT_DEFINITIONS, ObjectRef, VOLUMES};
 pub use restore::{
     Action, Difference, EarlierPlacement, Modifiers, Preparation, Prepared, RestoreRules, Skip,
     StorageClasses, compare, volumes, waves,

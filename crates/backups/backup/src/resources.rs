@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub(crate) const BINDINGS: &str = "clusterrolebindings.rbac.authorization.k8s.io";
-pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
+pub const CLAIMS: &str = "persistentvolumeclaims";
 pub(crate) const CLUSTER_ROLES: &str = "clusterroles.rbac.authorization.k8s.io";
 pub(crate) const DEFINITIONS: &str = "customresourcedefinitions.apiextensions.k8s.io";
 /// The kinds that a hub has learnt from its clusters.
@@ -23,7 +23,7 @@ pub(crate) const ROLE_BINDINGS: &str = "rolebindings.rbac.authorization.k8s.io";
 pub(crate) const SERVICE_ACCOUNTS: &str = "serviceaccounts";
 pub(crate) const VALIDATING_WEBHOOKS: &str =
     "validatingwebhookconfigurations.admissionregistration.k8s.io";
-pub(crate) const VOLUMES: &str = "persistentvolumes";
+pub const VOLUMES: &str = "persistentvolumes";
 pub(crate) const WORKS: &str = "works.work.karmada.io";
 
 pub(crate) const CLUSTER_OVERRIDES: &str = "clusteroverridepolicies.policy.karmada.io";

@@ -34,7 +34,7 @@ pub struct BackupSummary {
     pub location: String,
     pub started: Option<Timestamp>,
     pub completed: Option<Timestamp>,
-    /// `None` if this hub does not delete it by its time to live.
+    /// `None` if the fleet does not delete it by its time to live.
     pub expires: Option<Timestamp>,
     pub objects: u64,
     /// The backup has completed, and has objects.
@@ -47,6 +47,8 @@ pub struct BackupSummary {
     pub warnings: u64,
     /// The bound PVCs whose data the backup lacks.
     pub volumes_without_data: u64,
+    /// The PVCs whose data it has. `None` unless a cluster's own Velero took it.
+    pub volumes_with_data: Option<usize>,
     /// The reason why it failed or waits.
     pub problem: Option<String>,
 }
@@ -77,7 +79,9 @@ impl BackupSummary {
             location: location.unwrap_or(&backup.spec.storage_location).to_owned(),
             started: backup.started(),
             completed: status.completion_timestamp,
-            expires: backup.expiration().filter(|_| !is_counted && !backup.is_foreign()),
+            expires: backup
+                .expiration()
+                .filter(|_| !is_counted && !backup.is_foreign() || backup.is_of_volumes()),
             objects: status.progress.map_or(0, |it| it.items_backed_up),
             good: backup.is_good(),
             size: backup.size(),
@@ -86,6 +90,7 @@ impl BackupSummary {
             errors: status.errors,
             warnings: status.warnings,
             volumes_without_data: status.volumes_without_data,
+            volumes_with_data: backup.is_of_volumes().then_some(status.volumes_with_data.len()),
             problem: problems.iter().find(|it| !it.is_empty()).map(|it| shorten(it, 600)),
         }
     }
@@ -99,6 +104,9 @@ impl BackupSummary {
     /// Returns the texts for [`Self::COLUMNS`].
     pub fn cells(&self, now: Timestamp) -> Vec<String> {
         let source = match (&self.source, self.foreign) {
+            (source, _) if let Some(claims) = self.volumes_with_data => {
+                format!("{} (data of {})", source.name(), count(claims, "PVC"))
+            }
             (Source::Hub, true) => "(foreign)".to_owned(),
             (Source::Cluster(name), true) => format!("{name} (foreign)"),
             (source, false) => source.name().to_owned(),

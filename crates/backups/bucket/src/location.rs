@@ -10,7 +10,7 @@ use crate::{
     error::{Error, Result},
     folder::Folder,
     gzip,
-    layout::{BACKUPS, File, RESTORES, TOP_FOLDERS, WRITE_TEST, is_name},
+    layout::{BACKUPS, File, RESTORES, TOP_FOLDERS, WRITE_TEST, check_name, is_name},
     read::Stored,
     settings::{Secrets, Settings},
     write::Writer,
@@ -72,7 +72,26 @@ impl Location {
 
     /// The names of all backups, complete or not, in order.
     pub async fn backups(&self) -> Result<Vec<String>> {
-        let mut names = self.0.store.list(BACKUPS).await?.folders;
+        self.folders(&self.0.backups).await
+    }
+
+    /// The top folders of a location that has a prefix for each cluster.
+    pub async fn clusters(&self) -> Result<Vec<String>> {
+        self.folders("").await
+    }
+
+    /// The backups below one of these folders, read-only.
+    pub fn of_cluster(&self, cluster: &str) -> Result<Self> {
+        check_name(cluster)?;
+        Ok(Self(Settings {
+            backups: format!("{cluster}/{BACKUPS}"),
+            is_read_only: true,
+            ..self.0.clone()
+        }))
+    }
+
+    async fn folders(&self, parent: &str) -> Result<Vec<String>> {
+        let mut names = self.0.store.list(parent).await?.folders;
         names.retain(|it| is_name(it));
         names.sort();
         Ok(names)
@@ -83,7 +102,7 @@ impl Location {
     }
 
     pub fn backup_files(&self, backup: &str) -> Result<Folder> {
-        Folder::new(self.0.store.clone(), BACKUPS, backup)
+        Folder::new(self.0.store.clone(), &self.0.backups, backup)
     }
 
     pub fn restore_files(&self, restore: &str) -> Result<Folder> {

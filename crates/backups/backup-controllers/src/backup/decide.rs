@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kogge_api::velero::BACKUP;
+use kogge_api::velero::{BACKUP, PREFIX_PER_CLUSTER};
 use kogge_backup::{Backup, Location, names};
 use kogge_model::{duration, well_known};
 use serde_json::{Value, json};
@@ -80,11 +80,13 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
 
 /// The name of the location: the one in the spec, else the default one, else the only one.
 fn location(seen: &Observed) -> Result<&str, String> {
-    let (named, all) = (&seen.backup.spec.storage_location, &seen.locations);
+    let named = &seen.backup.spec.storage_location;
+    let all: Vec<&Location> =
+        seen.locations.iter().filter(|it| it.annotation(PREFIX_PER_CLUSTER).is_none()).collect();
     let candidates: Vec<&Location> = if named.is_empty() {
-        all.iter().filter(|it| it.spec.default || all.len() == 1).collect()
+        all.iter().copied().filter(|it| it.spec.default || all.len() == 1).collect()
     } else {
-        all.iter().filter(|it| it.name() == named).collect()
+        seen.locations.iter().filter(|it| it.name() == named).collect()
     };
     let fault = match candidates.as_slice() {
         [it] if !it.spec.is_read_only() => return Ok(it.name()),

@@ -3,9 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use jiff::Timestamp;
-use kogge_api::velero::{API_VERSION, BACKUP, LOCATION};
-use kogge_backup::{Backup, GoDuration, Location, names};
-use kogge_model::well_known::SYSTEM_NAMESPACE;
+use kogge_api::velero::{API_VERSION, BACKUP, CRON, LOCATION, VELERO_NAME};
+use kogge_backup::{Backup, GoDuration, Location, data::SavedClaim, names};
+use kogge_model::{
+    object,
+    well_known::{CLUSTER_LABEL, SYSTEM_NAMESPACE},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -75,7 +78,7 @@ pub(super) fn needs_test_write(location: &Value) -> bool {
 pub(super) fn sync(location: &Target, listing: &Listing, hub_id: &str) -> Vec<Effect> {
     let is_gone = |backup: &&Backup| {
         backup.spec.storage_location == location.name
-            && backup.status.phase.is_restorable()
+            && (backup.status.phase.is_restorable() || backup.is_of_volumes())
             && !listing.folders.contains(backup.name())
     };
     let gone = listing.known.iter().filter(is_gone);
@@ -90,6 +93,27 @@ pub(super) fn sync(location: &Target, listing: &Listing, hub_id: &str) -> Vec<Ef
         }
     }
     effects
+}
+
+/// Adds the cluster and the volumes to a marker. A cluster has written it, so it keeps no label or
+/// annotation on which the hub acts.
+pub(super) fn marker_of_cluster(
+    marker: &Value,
+    name: &str,
+    cluster: &str,
+    claims: &[SavedClaim],
+) -> Value {
+    let mut annotations = json!({VELERO_NAME: name, CLUSTER_LABEL: cluster});
+    for key in [CRON, names::SOURCE_VERSION] {
+        if let Some(value) = object::annotation(marker, key) {
+            annotations[key] = value.into();
+        }
+    }
+    let saved: Vec<&String> = claims.iter().filter(|it| it.has_data).map(|it| &it.volume).collect();
+    let mut status = marker["status"].as_object().cloned().unwrap_or_default();
+    status.insert("volumesWithData".to_owned(), json!(saved));
+    status.insert("volumesWithoutData".to_owned(), json!(claims.len() - saved.len()));
+    json!({"metadata": {"name": name, "annotations": annotations}, "spec": marker["spec"], "status": status})
 }
 
 /// `None` while Velero is still working on the backup. The hub would take it for one to run.

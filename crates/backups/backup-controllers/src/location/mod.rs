@@ -1,38 +1,34 @@
 //! Checks each BackupStorageLocation, and keeps a Backup for each backup in it.
 
 mod decide;
+mod listing;
 #[cfg(test)]
 mod tests;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
-use futures::{StreamExt as _, stream};
-use kogge_api::velero::LOCATION;
+use kogge_api::velero::{LOCATION, PREFIX_PER_CLUSTER};
 use kogge_backup::Location;
-use kogge_bucket::{Error as BucketError, Keys};
 use kogge_client::Error;
 use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, locks, well_known::SYSTEM_NAMESPACE};
+use kogge_model::{ObjectKey, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use self::decide::{Listing, needs_test_write, periods, sync, validated};
+use self::decide::{needs_test_write, periods, sync, validated};
 use super::{
     Backups,
     effects::Target,
     objects,
     storage::{Failure, secrets_of},
 };
-
-/// The number of files that a listing reads at a time.
-const CONCURRENT_READS: usize = 8;
 
 pub(crate) struct LocationController {
     backups: Arc<Backups>,
@@ -74,7 +70,7 @@ impl Controller for LocationController {
         let after = |period: Option<Duration>| Instant::now().checked_add(period?);
         let is_listing = is_due(timers.listing) && periods.listing.is_some();
         if is_due(timers.check) || is_listing {
-            let result = self.visit(&target, needs_test_write(&object), is_listing).await;
+            let result = self.visit(&target, &object, is_listing).await;
             timers.check = after(if result.is_ok() { periods.check } else { Some(periods.retry) });
             if is_due(timers.listing) {
                 timers.listing = if result.is_ok() { after(periods.listing) } else { timers.check };
@@ -103,31 +99,28 @@ impl LocationController {
     }
 
     /// Checks a location. With `is_listing`, also creates and deletes its Backups.
-    async fn visit(&self, target: &Target, writes: bool, is_listing: bool) -> Result<(), Failure> {
-        let (hub, location) = (&self.backups.hub, self.backups.open(&target.name).await?);
-        location.validate().await?;
-        if writes {
+    async fn visit(
+        &self,
+        target: &Target,
+        stored: &Value,
+        is_listing: bool,
+    ) -> Result<(), Failure> {
+        let hub = &self.backups.hub;
+        let location = self.backups.open(&target.name).await?;
+        let is_per_cluster = object::annotation(stored, PREFIX_PER_CLUSTER) == Some("true");
+        if is_per_cluster {
+            location.clusters().await?;
+        } else {
+            location.validate().await?;
+        }
+        if needs_test_write(stored) {
             location.test_write().await?;
         }
         if !is_listing {
             return Ok(());
         }
-        // A Backup that completes during the listing must not look like one without files.
-        let known = objects::backups(&hub.cache, "");
-        let folders: BTreeSet<String> = location.backups().await?.into_iter().collect();
-        let names: BTreeSet<String> = known.iter().map(|it| it.name().to_owned()).collect();
-        let unknown: Vec<String> = folders.difference(&names).cloned().collect();
-        let reads = stream::iter(unknown).map(|name| read_marker(location.clone(), name));
-        let markers: Vec<_> = reads.buffered(CONCURRENT_READS).collect().await;
-        let mut listing = Listing { known, folders, markers: Vec::new() };
-        for (name, marker) in markers {
-            match marker {
-                Ok(marker) => listing.markers.push((name, Ok(marker))),
-                // The backup is not complete.
-                Err(BucketError::NotFound(_)) => {}
-                Err(error) => listing.markers.push((name, Err(error.to_string()))),
-            }
-        }
+        let listing =
+            listing::read(&location, is_per_cluster, objects::backups(&hub.cache, "")).await?;
         for effect in sync(target, &listing, &hub.server.store().id().to_string()) {
             // One backup with invalid metadata must not hide the others.
             if let Err(error) = self.backups.apply(vec![effect]).await {
@@ -136,12 +129,4 @@ impl LocationController {
         }
         Ok(())
     }
-}
-
-async fn read_marker(
-    location: kogge_bucket::Location,
-    name: String,
-) -> (String, Result<Value, BucketError>) {
-    let marker = location.open(&name, Keys::default()).await.map(|it| it.marker().clone());
-    (name, marker)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kogge_api::velero::RESTORE;
 use kogge_backup::{Backup, BackupPhase, Restore, Source, names};
-use kogge_model::well_known;
+use kogge_model::{command, well_known};
 use serde_json::{Value, json};
 
 use crate::{
@@ -47,6 +47,12 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     }
     if !phase.is_restorable() {
         return refuse(format!("spec.backupName: the backup {name} has the phase {phase}"));
+    }
+    if backup.is_of_volumes() {
+        let run = command!("kogge restore {}", name);
+        return refuse(format!(
+            "the backup {name} has data of volumes, which the hub cannot copy; run: {run}"
+        ));
     }
     if backup.is_foreign() && !names_target(restore) {
         return refuse(format!(

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 use jiff::Timestamp;
+use kogge_api::velero::VELERO_NAME;
 use kogge_model::well_known;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -79,6 +80,8 @@ go_struct! {
         pub progress: Option<BackupProgress>,
         /// The bound PVCs of the backup, whose data it lacks. Velero does not have this field.
         pub volumes_without_data: u64,
+        /// The PersistentVolumes whose data it has. Velero does not have this field.
+        pub volumes_with_data: Vec<String>,
         pub volume_snapshots_attempted: u64,
         pub volume_snapshots_completed: u64,
         pub csi_volume_snapshots_attempted: u64,
@@ -222,6 +225,16 @@ impl Backup {
         // Velero's server sets this annotation on every backup.
         self.annotation("velero.io/resource-timeout").is_some()
             && self.annotation(names::FLEET_ID).is_none()
+    }
+
+    /// Whether the Velero of one of the fleet's clusters took it, with the data of volumes.
+    pub fn is_of_volumes(&self) -> bool {
+        self.annotation(VELERO_NAME).is_some()
+    }
+
+    /// Returns the name of its folder and its files.
+    pub fn stored_name(&self) -> &str {
+        self.annotation(VELERO_NAME).unwrap_or(self.name())
     }
 
     /// Returns the time of its start, or else of its creation.

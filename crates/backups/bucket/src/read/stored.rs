@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kogge_backup::data::{SavedClaim, saved_claims};
 use kogge_sops::age::Keys;
 use serde_json::Value;
 
@@ -79,6 +80,13 @@ impl Stored {
             Some(it) => it.gunzip().await.map(Some),
             None => Ok(None),
         }
+    }
+
+    /// The bound PVCs of a backup of Velero.
+    pub async fn claims(&self) -> Result<Vec<SavedClaim>> {
+        let Some(file) = self.read(File::VolumeInfo).await? else { return Ok(Vec::new()) };
+        saved_claims(&file)
+            .map_err(|it| Error::damaged(self.file_name(File::VolumeInfo), it.to_string()))
     }
 
     /// Downloads and unpacks the tarball. Returns no object unless the whole file is intact.

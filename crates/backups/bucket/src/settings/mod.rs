@@ -26,6 +26,7 @@ use self::{
 };
 use crate::{
     error::{Error, Result},
+    layout::BACKUPS,
     store::{Directory, Store},
 };
 
@@ -45,6 +46,8 @@ pub struct Secrets {
 pub(crate) struct Settings {
     pub url: String,
     pub store: Arc<dyn Store>,
+    /// The folder of the backups in the store.
+    pub backups: String,
     pub recipients: Option<Recipients>,
     pub is_read_only: bool,
 }
@@ -115,7 +118,13 @@ impl Settings {
     fn directory(directory: Directory, mut config: Config) -> Result<Self> {
         let (url, recipients) = (directory.root.display().to_string(), recipients(&mut config)?);
         config.refuse_rest()?;
-        Ok(Self { url, store: Arc::new(directory), recipients, is_read_only: false })
+        Ok(Self {
+            url,
+            store: Arc::new(directory),
+            backups: BACKUPS.to_owned(),
+            recipients,
+            is_read_only: false,
+        })
     }
 
     fn bucket(bucket: &Bucket<'_>, mut config: Config, variables: Variables<'_>) -> Result<Self> {
@@ -123,7 +132,7 @@ impl Settings {
             format!("s3://{}/{}", bucket.name, bucket.prefix).trim_end_matches('/').to_owned();
         let recipients = recipients(&mut config)?;
         let store = Arc::new(bucket.connect(config, variables)?);
-        Ok(Self { url, store, recipients, is_read_only: false })
+        Ok(Self { url, store, backups: BACKUPS.to_owned(), recipients, is_read_only: false })
     }
 }
 

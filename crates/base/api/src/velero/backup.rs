@@ -77,6 +77,10 @@ fn status() -> Schema {
                     "Number of bound PVCs whose data the backup lacks. Velero has no such field.",
                 ),
             ),
+            (
+                "volumesWithData",
+                names("PersistentVolumes whose data the backup has. Velero has no such field."),
+            ),
             ("expiration", time("Time after which the backup is deleted.")),
             ("attempts", integer("Number of attempts so far. Velero has no such field.")),
             ("formatVersion", text("Version of the layout of the files.")),

@@ -28,6 +28,13 @@ pub const LOCATION: &str = "BackupStorageLocation";
 pub const RESTORE: &str = "Restore";
 pub const SCHEDULE: &str = "Schedule";
 
+/// With `true` on a location, each of its folders is the prefix of one cluster's Velero.
+pub const PREFIX_PER_CLUSTER: &str = "kogge.dev/prefix-per-cluster";
+/// The annotation of a Backup from such a location, with the name that it has in Velero.
+pub const VELERO_NAME: &str = "kogge.dev/velero-name";
+/// The annotation of such a Backup with the cron expression of its Schedule.
+pub const CRON: &str = "kogge.dev/schedule";
+
 /// The subresource of Backups and Restores that serves their files.
 pub const FILES: &str = "files";
 

@@ -46,6 +46,9 @@ pub(super) async fn restore(request: &Request<'_>) -> Result<Plan> {
             Markup::default(),
             format!("The backup is {phase}, so it cannot be restored."),
         ));
+    } else if backup.is_of_volumes() {
+        let reason = "The backup has data of volumes. Restore it with the command, which asks before it replaces a PVC.";
+        return Ok(Plan { command, ..Plan::nothing(Markup::default(), reason) });
     } else if backup.is_foreign() || backup.is_from_velero() {
         let reason = "The backup is from another installation. Restore it with the command, and --cluster or --into-hub.";
         return Ok(Plan { command, ..Plan::nothing(Markup::default(), reason) });

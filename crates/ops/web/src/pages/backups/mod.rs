@@ -61,6 +61,11 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     };
     let may_restore =
         Action::Restore.is_allowed(visit, &kind::BACKUP.key(SYSTEM_NAMESPACE, "")).await?;
+    let data = if backups.iter().any(Backup::is_of_volumes) {
+        "Only the backups that count PVCs have data of volumes."
+    } else {
+        "Backups have no data of volumes."
+    };
     let body = html! {
         @if backups.is_empty() {
             (first_backup(has_no_location))
@@ -78,7 +83,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let protected = sources.iter().filter(|it| it.state == ProtectionState::Protected).count();
     let is_unavailable = |it: &&Location| it.status.phase == Some(LocationPhase::Unavailable);
     let lead = html! {
-        "Protected sources: " (protected) " of " (sources.len()) ". Backups have no data of volumes."
+        "Protected sources: " (protected) " of " (sources.len()) ". " (data)
         @for it in locations.iter().flatten().filter(is_unavailable) {
             " " (parts::status(Tone::Bad, format!("The location {} is unavailable", it.metadata.name)))
         }

@@ -1,0 +1,105 @@
+//! The PVCs of a backup of Velero, from its file `volumeinfo`.
+
+use std::collections::BTreeMap;
+
+use kogge_model::object::{label, text, uid};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::names::RESTORE_NAME_LABEL;
+
+const WORD: &str = "volumes";
+
+/// The label of a PodVolumeRestore with the uid of the PVC that it fills.
+const CLAIM_UID: &str = "velero.io/pvc-uid";
+
+/// The Schedule has its cluster's name, so that another cluster can list its backups beside its own.
+pub fn schedule_name(cluster: &str) -> String {
+    format!("{cluster}-{WORD}")
+}
+
+/// The hub's name for a backup of a cluster's Velero. It differs from those of the hub's own backups.
+pub fn name_on_hub(name: &str, cluster: &str) -> String {
+    let short = name.strip_prefix(&(schedule_name(cluster) + "-")).unwrap_or(name);
+    format!("{WORD}-{short}.{cluster}")
+}
+
+/// A PVC that was bound at the time of a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SavedClaim {
+    pub namespace: String,
+    pub name: String,
+    /// Its PersistentVolume at that time.
+    pub volume: String,
+    pub has_data: bool,
+    /// The data returns file by file. A snapshot and an empty volume need no such copy.
+    pub has_files: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct VolumeInfo {
+    pvc_namespace: String,
+    pvc_name: String,
+    pv_name: String,
+    result: String,
+    pvb_info: PodVolumeInfo,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct PodVolumeInfo {
+    snapshot_handle: String,
+}
+
+/// Returns each PVC once. The file has an entry for each pod that mounts it.
+pub fn saved_claims(volume_info: &[u8]) -> Result<Vec<SavedClaim>, serde_json::Error> {
+    let entries: Option<Vec<VolumeInfo>> = serde_json::from_slice(volume_info)?;
+    let mut all = BTreeMap::new();
+    for entry in entries.into_iter().flatten().filter(|it| !it.pvc_name.is_empty()) {
+        let key = (entry.pvc_namespace.clone(), entry.pvc_name.clone());
+        let claim = all.entry(key).or_insert(SavedClaim {
+            namespace: entry.pvc_namespace,
+            name: entry.pvc_name,
+            volume: entry.pv_name,
+            has_data: false,
+            has_files: false,
+        });
+        if entry.result == "succeeded" {
+            claim.has_data = true;
+            claim.has_files |= !entry.pvb_info.snapshot_handle.is_empty();
+        }
+    }
+    Ok(all.into_values().collect())
+}
+
+impl SavedClaim {
+    /// The reason why the PVC lacks its data after a Restore, whose PodVolumeRestores are `copies`.
+    ///
+    /// The phase of a Restore proves nothing: Velero skips a PVC or a pod that exists, and completes.
+    pub fn fault(&self, live: Option<&Value>, restore: &str, copies: &[Value]) -> Option<String> {
+        let Some(live) = live else { return Some("it does not exist".to_owned()) };
+        if !self.has_data {
+            let has_old_volume = live["spec"]["volumeName"] == *self.volume;
+            return (!has_old_volume).then(|| "the backup has no copy of it".to_owned());
+        }
+        if label(live, RESTORE_NAME_LABEL) != Some(restore) {
+            return Some("something else has created it before Velero".to_owned());
+        }
+        let mut own = copies.iter().filter(|it| label(it, CLAIM_UID) == Some(uid(live))).peekable();
+        if self.has_files && own.peek().is_none() {
+            return Some(
+                "Velero has copied no files, since it could not create the pod".to_owned(),
+            );
+        }
+        let failed = own.find(|it| it["status"]["phase"] != "Completed")?;
+        Some(format!("the copy has not completed: {}", text(failed, "/status/message")))
+    }
+}
+
+impl std::fmt::Display for SavedClaim {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.namespace, self.name)
+    }
+}

@@ -74,6 +74,8 @@ impl Request {
         };
         let (mut kinds, mut hub_kinds) = (of(Target::Cluster), of(Target::Hub));
         hub_kinds.insert(kind::KUSTOMIZATION);
+        // Only the hub's Backups show whether a PVC has a copy.
+        hub_kinds.extend(kinds.contains(&kinds::VOLUME_CLAIM).then_some(kind::BACKUP));
         if [kinds::POD, kinds::REPLICA_SET, kinds::JOB].iter().any(|it| kinds.contains(it)) {
             kinds.extend(kinds::WORKLOADS.into_iter().chain([kinds::REPLICA_SET]));
             hub_kinds.extend(kinds::WORKLOADS);
@@ -140,7 +142,10 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     async fn list(&self, source: Source<'_>, kind: Kind) -> Result<Vec<Packed>, Failure> {
-        let namespace = self.request.namespace.as_deref().unwrap_or_default();
+        let namespace = match source {
+            Source::Hub if kind == kind::BACKUP => well_known::SYSTEM_NAMESPACE,
+            _ => self.request.namespace.as_deref().unwrap_or_default(),
+        };
         list(self.hub, source, kind, namespace, self.request.timeout).await
     }
 

@@ -6,6 +6,7 @@
 //! Reading order: `status`, `pods::fault`, then the rules in the order of [`RULES`].
 
 mod api_server;
+mod copies;
 mod events;
 #[cfg(test)]
 pub(crate) mod fixture;
@@ -46,6 +47,7 @@ pub const RULES: &[crate::Rule] = &[
     nodes::NOT_READY,
     nodes::PRESSURE,
     storage::UNBOUND,
+    copies::NO_COPY,
     traffic::services::NO_ENDPOINTS,
     traffic::services::PORT_MISMATCH,
     traffic::services::NO_ADDRESS,
@@ -67,6 +69,7 @@ pub const RULES: &[crate::Rule] = &[
     fleet::division::DIVISION_BREAKS,
     fleet::halted::HUB_RECOVERING,
     fleet::halted::ROLLOUT_HALTED,
+    fleet::halted::REPAIR_PAUSED,
     fleet::objects::DATA_LEFT,
     fleet::objects::DELETION_HANGS,
     fleet::objects::FIELD_CONTESTED,

@@ -63,7 +63,10 @@ fn failure<'a>(
         reason::DEPENDENCY_NOT_READY | reason::PROGRESSING => has_lasted(START),
         reason::ARTIFACT_FAILED | reason::SOURCE_NOT_READY => has_lasted(SETTLE),
         // The instance has the finding of a failure, and a user has asked for these waits.
-        reason::INSTANCE_FAILED | reason::WAITING_FOR_WINDOW | reason::WAITING_FOR_STAGE => false,
+        reason::INSTANCE_FAILED
+        | reason::WAITING_FOR_WINDOW
+        | reason::WAITING_FOR_STAGE
+        | reason::WAITING_FOR_RESTORE => false,
         _ => true,
     };
     (has_failed && !is_suspended && metadata.deletion_timestamp.is_none()).then_some(ready)

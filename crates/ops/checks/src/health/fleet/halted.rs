@@ -33,6 +33,20 @@ pub const ROLLOUT_HALTED: Rule = Rule {
     ..BASE
 };
 
+pub const REPAIR_PAUSED: Rule = Rule {
+    id: "repair-paused",
+    title: "A restore of data has paused namespaces",
+    severity: Severity::Warning,
+    check: |_, hub| {
+        let paused = hub.typed().clusters.iter().filter_map(|(key, cluster)| {
+            let found = having(&cluster.status.conditions, condition::REPAIR_PAUSED, true)?;
+            Some(Finding::about(key.clone(), found.message.clone()).fix(Fix::Advice))
+        });
+        paused.collect()
+    },
+    ..HUB_RECOVERING
+};
+
 /// The hub sets the same condition on each Cluster, so the first Cluster is enough.
 fn recovery(hub: &Cluster) -> Option<Finding> {
     let (key, found) = hub.typed().clusters.iter().find_map(|(key, cluster)| {

@@ -50,6 +50,7 @@ use crate::{
         VOLUMES,
     },
     select::NameFilter,
+    select::related,
 };
 
 /// The annotation by which an object overrides `restoreStatus`.
@@ -278,12 +279,12 @@ impl RestoreRules {
 
     /// The hub has no volumes, and a copy in another namespace is not meant to have the original's.
     fn volume_of(&self, at: &ObjectRef, object: &Value) -> Option<String> {
-        let is_bound = at.resource == CLAIMS && object["status"]["phase"] == "Bound";
-        let is_expected = !self.is_from_hub
+        let is_expected = at.resource == CLAIMS
+            && !self.is_from_hub
             && !self.is_into_hub
             && self.restores_volumes != Some(false)
             && self.mapping.target(&at.namespace) == at.namespace;
-        object["spec"]["volumeName"].as_str().filter(|_| is_bound && is_expected).map(str::to_owned)
+        related(CLAIMS, object).pop().filter(|_| is_expected).map(|it| it.name)
     }
 
     /// Whether the hub may place an object of the same name. Agents share existing Namespaces.

@@ -4,14 +4,18 @@
 //! agent or a StatefulSet creates the PVC again within seconds, with a new and empty volume.
 
 use kogge_model::{
-    json::{items, text},
+    json::text,
     object::{is_deleting, label, name, namespace},
     well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
 use serde_json::Value;
 
 use super::{marks::is_managed, selection::controller};
-use crate::Problem;
+use crate::{
+    Problem,
+    resources::{CLAIMS, PODS},
+    select::related,
+};
 
 /// The place of a PVC's old data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,9 +83,7 @@ impl OldData {
 
 /// Whether a pod has a PVC as one of its volumes.
 pub fn mounts(pod: &Value, claim: &str) -> bool {
-    items(&pod["spec"]["volumes"])
-        .iter()
-        .any(|it| it["persistentVolumeClaim"]["claimName"] == claim)
+    related(PODS, pod).iter().any(|it| it.resource == CLAIMS && it.name == claim)
 }
 
 /// Whether a controller or the agent creates an object again after its deletion.

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use kogge_backup::{
-    ObjectRef, Prepared, Problem,
+    CLAIMS, ObjectRef, Prepared, Problem, VOLUMES,
     volumes::{comes_back, fits, mounts},
 };
 use kogge_model::{
@@ -21,9 +21,6 @@ use crate::{
     api::{Api, Refusal, pages::Pages, path},
     error::Error,
 };
-
-pub const CLAIMS: &str = "persistentvolumeclaims";
-pub const VOLUMES: &str = "persistentvolumes";
 
 const OWNERS_TIME: Duration = Duration::from_secs(15);
 

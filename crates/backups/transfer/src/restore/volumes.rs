@@ -1,7 +1,7 @@
 //! The last step of a restore and of its dry run: each PVC must have its old volume.
 
 use kogge_backup::{
-    Action, Prepared, Problem, Report,
+    Action, CLAIMS, Prepared, Problem, Report, VOLUMES,
     names::REBIND_VOLUMES,
     volumes::{OldData, locate},
 };
@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{
     options::Restoring,
     plan::{Loaded, Plan, Step},
-    rebind::{CLAIMS, Fault, Rebind, VOLUMES, claim_path, volume_path},
+    rebind::{Fault, Rebind, claim_path, volume_path},
 };
 use crate::{
     api::{Api, discovery::Discovery},

@@ -23,10 +23,10 @@ pub(super) fn by_request(seen: &Observed<'_>, status: &mut RolloutStatus) -> Ste
     if status.phase == Phase::Complete {
         status.stable_revision = mem::take(&mut status.previous_revision);
     }
+    let reached = reached_stages(status);
     let mut clusters = turn_back(seen, status);
     if mem::take(&mut status.keeps_objects) {
-        // The status has no record of the clusters that keep objects.
-        clusters.extend(seen.clusters.iter().flatten().cloned());
+        clusters.extend(seen.clusters.iter().take(reached).flatten().cloned());
     }
     for stage in &mut status.stages {
         stage.waiting.clear();
@@ -46,7 +46,13 @@ pub(super) fn after_failure(
     status: &mut RolloutStatus,
     failure: &str,
 ) -> Step {
+    let reached = reached_stages(status);
+    let progress = status.progress.take();
     let clusters = turn_back(seen, status);
+    // The failed stage is the last one that keeps objects, unless an earlier revision may have got further.
+    let is_last =
+        !status.keeps_objects && status.stages[reached..].iter().all(|it| it.waiting.is_empty());
+    status.progress = progress.filter(|_| is_last);
     status.keeps_objects = true;
     begin(seen, status, clusters);
     (
@@ -56,6 +62,13 @@ pub(super) fn after_failure(
             status.stable_revision
         ),
     )
+}
+
+/// The number of stages up to the one in `status.progress`, or of all stages without that record.
+fn reached_stages(status: &RolloutStatus) -> usize {
+    let last = status.progress.as_ref().map(|it| &it.stage);
+    let index = status.stages.iter().position(|it| Some(&it.name) == last);
+    index.map_or(status.stages.len(), |it| it + 1)
 }
 
 /// Gives each stage the stable revision. Returns the clusters with a later one, which wait for their turn.

@@ -35,6 +35,25 @@ fn bad_release_undoes_itself_and_deletes_only_with_consent() {
 }
 
 #[test]
+fn undo_after_an_automatic_one_waits_only_for_the_stages_that_had_the_revision() {
+    both_ways(|way| {
+        let mut shop = start(way, &format!("onFailure: Undo, stages: [{{{CANARY}}}]"));
+        shop.commit("app", &(web("sim-crash") + &config_map("default", "new", 1)));
+        reports(&shop, BACK);
+        shop.rig.restart_hub();
+        shop.rig.pass_seconds(30);
+        shop.rig.kill_agent("member1");
+        shop.rig.kill_agent("member2");
+        shop.rig.pass_seconds(60);
+        shop.hub.annotate("clusterstagedrollout all", UNDO);
+        reports(&shop, "revision 1 is not back on member1;");
+        shop.rig.start_agent("member1");
+        reports(&shop, BACK);
+        shop.cluster.lacks("configmap new");
+    });
+}
+
+#[test]
 fn automatic_undo_keeps_the_limit_of_its_stage() {
     both_ways(|way| {
         let shop = start(

@@ -14,6 +14,7 @@ use kogge_model::{
         HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
     },
 };
+use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 /// The longest chain of instances that have written each other. It also ends a circle.
@@ -32,6 +33,12 @@ pub(crate) fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
 pub fn instances(cache: &Cache, parent: &ObjectKey) -> Vec<Value> {
     let all = cache.with_prefix(&key_on("", parent), |_| true).into_iter().map(|it| it.value());
     all.filter(|it| object::annotation(it, INSTANCE_OF) == Some(&parent.name)).collect()
+}
+
+/// The objects in the inventory of a Kustomization or a HelmRelease.
+pub(crate) fn inventory(owner: &Value) -> impl Iterator<Item = ObjectKey> {
+    let entries = object::items(owner, "/status/inventory/entries").iter();
+    entries.filter_map(|it| Some(Id::parse(object::text(it, "/id"))?.key()))
 }
 
 /// The parent of an instance that a policy has made.

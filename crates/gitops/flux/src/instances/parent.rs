@@ -24,7 +24,7 @@ use kogge_placement::{
     Cluster, Policy,
     instances::{obstacle, selects},
 };
-use kogge_sync::gate::{self, Change};
+use kogge_sync::gate::{self, Change, Standing};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -60,6 +60,8 @@ pub(crate) struct Previewed {
     pub instances: BTreeMap<String, Result<Value, String>>,
     /// The clusters that its policy no longer selects. Their instance may stay until it is taken over.
     pub given_up: BTreeSet<String>,
+    /// The clusters whose instance is deleted without a further approval.
+    pub removed: Vec<String>,
     /// The message about instances that wait for an approval or a policy.
     pub held: Option<String>,
 }
@@ -136,7 +138,7 @@ impl Parents {
             self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters()),
         );
         let (policy, is_recovering) = (policy.as_ref(), self.hub.recovery.is_active());
-        let dropped = &self.dropped(policy, instances);
+        let dropped = &self.dropped(policy, instances, is_recovering);
         let mut plan = decide(&Observed {
             parent,
             policy,
@@ -167,13 +169,14 @@ impl Parents {
         &self,
         policy: Option<&Policy>,
         instances: &BTreeMap<String, Value>,
+        is_recovering: bool,
     ) -> BTreeMap<String, Dropped> {
         let mut all = BTreeMap::new();
         let Some(policy) = policy else { return all };
         for cluster in self.hub.fleet.clusters().iter() {
             let has_it = instances.get(&cluster.name).is_some_and(|it| !object::is_deleting(it));
             if has_it && !selects(policy, cluster, true) {
-                let standing = self.hub.fleet.standing(&cluster.name);
+                let standing = Standing { is_recovering, ..self.hub.fleet.standing(&cluster.name) };
                 let waits = gate::decide(&standing, Change::Removal).err();
                 let taken = leaving::taken_on(&self.hub, &cluster.name);
                 all.insert(cluster.name.clone(), Dropped { taken, waits });
@@ -204,7 +207,7 @@ impl Parents {
             self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters()),
         );
         let (policy, instances) = (policy.as_ref(), &self.instances(&ObjectKey::of(parent)));
-        let dropped = &self.dropped(policy, instances);
+        let dropped = &self.dropped(policy, instances, false);
         let seen = Observed {
             parent,
             policy,
@@ -236,6 +239,7 @@ impl Parents {
         Previewed {
             instances: all.collect(),
             given_up: dropped.keys().cloned().collect(),
+            removed: plan.removed,
             held: plan.refusal.or(plan.held),
         }
     }

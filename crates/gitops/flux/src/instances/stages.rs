@@ -21,7 +21,7 @@ use kogge_model::{
         APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, REQUESTED_AT,
     },
 };
-use kogge_sync::{gate::Change, inventory::Id};
+use kogge_sync::gate::Change;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -345,10 +345,7 @@ fn results(instance: &Value) -> Vec<ObjectKey> {
     if instance["kind"] == ARTIFACT_GENERATOR.name {
         return Vec::new();
     }
-    let entries = items(instance, "/status/inventory/entries").iter();
-    let ids = entries.filter_map(|it| Id::parse(text(it, "/id")));
-    let ids = ids.filter(|it| kinds::is_served(&it.group, &it.kind));
-    ids.map(|it| it.key()).collect()
+    crate::lineage::inventory(instance).filter(|it| kinds::is_served(&it.group, &it.kind)).collect()
 }
 
 fn source_keys(reader: &Value) -> Vec<ObjectKey> {

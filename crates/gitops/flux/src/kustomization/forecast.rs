@@ -1,7 +1,7 @@
 //! Finds the changes that an instance's next run makes on its cluster, by a dry run there.
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use kogge_api::flux::Kustomization;
+use kogge_api::{flux::Kustomization, kind::KUSTOMIZATION};
 use kogge_client::Fault;
 use kogge_engine::cache::without_status;
 use kogge_model::{
@@ -13,19 +13,20 @@ use serde_json::Value;
 use super::{
     KustomizationController, inventory,
     marks::{self, Treatment},
+    owner,
 };
-use crate::{destination::Destination, kinds::KUSTOMIZATION_MANAGER};
+use crate::{destination::Destination, instances::stages, kinds::KUSTOMIZATION_MANAGER};
 
 const AT_ONCE: usize = 8;
 
-#[derive(Default)]
 pub(crate) struct Forecast {
+    pub to: Destination,
     /// The instances in the result.
     pub children: Vec<Value>,
     /// Each object of the result as it is on the cluster, and as it will be.
     pub applied: Vec<(ObjectKey, [Option<Value>; 2])>,
     /// The objects of the inventory that the run deletes unless a result has them.
-    pub prunable: Vec<(ObjectKey, Value)>,
+    pub prunable: Vec<Value>,
 }
 
 impl KustomizationController {
@@ -42,20 +43,24 @@ impl KustomizationController {
         let runs = stream::iter(objects).map(|it| dry_run(&to, it)).buffered(AT_ONCE);
         let applied: Vec<_> = runs.try_collect().await?;
 
-        let stored = self
-            .find(&instance.metadata.namespace, &instance.metadata.name)
-            .filter(|_| instance.spec.prune);
+        let stored =
+            self.find(&instance.metadata.namespace, &instance.metadata.name).filter(|_| {
+                instance.spec.prune && stages::reason_to_keep(&instance.metadata).is_none()
+            });
         let mut owned: Vec<ObjectKey> =
             stored.iter().flat_map(inventory::entries).filter_map(inventory::key).collect();
         owned.retain(|key| applied.iter().all(|(other, _)| other != key));
         to.load(owned.clone()).await.map_err(|it| it.chain())?;
-        let prunable = owned.into_iter().filter_map(|key| Some((key.clone(), to.value(&key)?)));
-        Ok(Forecast {
-            children,
-            applied,
-            prunable: prunable.filter(|(_, live)| !marks::is_kept(live)).collect(),
-        })
+        let prunable = owned.iter().filter_map(|key| to.value(key));
+        let me = KUSTOMIZATION.key(&instance.metadata.namespace, &instance.metadata.name);
+        let prunable = prunable.filter(|live| is_prunable(&to, live, &me)).collect();
+        Ok(Forecast { to, children, applied, prunable })
     }
+}
+
+/// Whether the Kustomization `me` deletes a live object that no result has.
+pub(crate) fn is_prunable(to: &Destination, live: &Value, me: &ObjectKey) -> bool {
+    !to.is_copy(live) && !marks::is_kept(live) && owner(live).as_ref() == Some(me)
 }
 
 async fn dry_run(

@@ -56,7 +56,6 @@ use kogge_model::{
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-pub(crate) use self::masking::restore;
 pub use self::sandbox::Obstacle;
 use self::{
     apply::Applier,
@@ -64,9 +63,9 @@ use self::{
     decide::{Attempt, requeue_after},
     inventory::entries,
     memory::Memory,
-    prune::deletes_objects,
     triggers::Triggers,
 };
+pub(crate) use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};
 use super::rules::{
     IgnoreRules,
     ownership::kustomization_of as owner,

@@ -5,11 +5,12 @@
 //!
 //! Reading order: `side` expands the instances of one version, `releases` renders charts, and this
 //! file pairs the results. `commits` lists the commits between two revisions of a rollout. `recovery`
-//! compares the hub's version with the clusters instead.
+//! compares the hub's version with the clusters instead, with `removals` for the deletions.
 
 mod commits;
 mod recovery;
 mod releases;
+mod removals;
 mod side;
 
 use std::{

@@ -14,12 +14,8 @@ use kogge_api::{
     flux::{Artifact, HelmRelease, Instance, Kustomization},
     kind::{HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
 };
-use kogge_model::{
-    ObjectKey, Resource,
-    object::{items, text},
-};
+use kogge_model::{ObjectKey, Resource};
 use kogge_release::{Storage, Target, values};
-use kogge_sync::inventory::Id;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
@@ -27,6 +23,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{
     Difference, Origin, Preview, TIME,
     releases::with_defaults,
+    removals::Removals,
     side::{Owner, Side},
 };
 use crate::{
@@ -34,6 +31,7 @@ use crate::{
     context::{Context, Versions},
     destination::{Destination, inputs, sharing},
     kustomization::Obstacle,
+    lineage::inventory,
     release::source_of,
 };
 
@@ -42,9 +40,18 @@ const CLUSTERS_AT_ONCE: usize = 8;
 pub async fn after_recovery(hub: Arc<Context>, git: Git) -> io::Result<Preview> {
     let scratch = tempfile::tempdir()?;
     let side = Side::new(hub, git, scratch.path());
-    let (roots, obstacles) = side.roots(Versions::Staged);
+    let (mut roots, obstacles) = side.roots(Versions::Staged);
+    let mut removals = Removals::of_roots(&side);
+    for cluster in removals.keys() {
+        roots.entry(cluster.clone()).or_default();
+    }
     let mut all = Preview { obstacles, ..Preview::default() };
-    let runs: Vec<_> = roots.into_values().map(|it| Box::pin(of_cluster(&side, it))).collect();
+    let runs: Vec<_> = roots
+        .into_iter()
+        .map(|(cluster, own)| {
+            Box::pin(of_cluster(&side, own, removals.remove(&cluster).unwrap_or_default()))
+        })
+        .collect();
     let mut clusters = stream::iter(runs).buffered(CLUSTERS_AT_ONCE);
     let collect = async {
         while let Some(found) = clusters.next().await {
@@ -60,13 +67,14 @@ pub async fn after_recovery(hub: Arc<Context>, git: Git) -> io::Result<Preview> 
 #[derive(Default)]
 struct Walk {
     found: Preview,
+    removals: Removals,
     next: Vec<(Origin, Value)>,
     /// The objects that some result has.
     wanted: BTreeSet<ObjectKey>,
 }
 
-async fn of_cluster(side: &Side, roots: BTreeMap<ObjectKey, Owner>) -> Preview {
-    let mut walk = Walk { wanted: roots.keys().cloned().collect(), ..Walk::default() };
+async fn of_cluster(side: &Side, roots: BTreeMap<ObjectKey, Owner>, removals: Removals) -> Preview {
+    let mut walk = Walk { wanted: roots.keys().cloned().collect(), removals, ..Walk::default() };
     // An instance that cannot be written keeps its stored version.
     let manifest = |key: &ObjectKey, planned: Value| {
         if planned.is_null() { side.hub.cache.value(key) } else { Some(planned) }
@@ -91,47 +99,12 @@ async fn of_cluster(side: &Side, roots: BTreeMap<ObjectKey, Owner>) -> Preview {
                 .push((origin, Obstacle::Fails(format!("its changes are not listed: {why}"))));
         }
     }
-    walk.found.differences.retain(|Difference { key, versions: [now, next], .. }| {
-        now != next && (next.is_some() || !walk.wanted.contains(key))
-    });
-    walk.add_removals(&side.hub);
+    walk.found.differences.retain(|Difference { versions: [now, next], .. }| now != next);
+    walk.removals.list(&side.hub, &walk.wanted, &mut walk.found).await;
     walk.found
 }
 
-/// The objects in the inventory of a stored instance.
-fn inventory(instance: &Value) -> impl Iterator<Item = ObjectKey> {
-    items(instance, "/status/inventory/entries")
-        .iter()
-        .filter_map(|it| Some(Id::parse(text(it, "/id"))?.key()))
-}
-
 impl Walk {
-    /// Adds the objects that go with each deleted instance.
-    fn add_removals(&mut self, hub: &Context) {
-        let all = &mut self.found.differences;
-        let mut listed = self.wanted.clone();
-        let mut next = 0;
-        while let Some(Difference { origin, key, versions: [_, after] }) = all.get(next) {
-            let removes = |instance: &Value| {
-                HELM_RELEASE.matches(key)
-                    || KUSTOMIZATION.matches(key) && instance["spec"]["prune"] == true
-            };
-            let removed = hub
-                .cache
-                .value(key)
-                .filter(|it| after.is_none() && removes(it))
-                .unwrap_or_default();
-            let origin = origin.clone();
-            let own = inventory(&removed).filter(|it| listed.insert(it.clone()));
-            all.extend(own.map(|key| Difference {
-                origin: origin.clone(),
-                key,
-                versions: [Some(json!({})), None],
-            }));
-            next += 1;
-        }
-    }
-
     fn add_child(&mut self, origin: &Origin, child: Value) {
         let key = ObjectKey::of(&child);
         let Some(name) = Instance::of(&child).map(|it| it.name.to_owned()) else { return };
@@ -149,9 +122,10 @@ impl Walk {
         let instance = Kustomization::deserialize(instance).map_err(|it| it.to_string())?;
         let forecast = side.kustomizations.forecast(&instance).await?;
         self.wanted.extend(forecast.applied.iter().map(|(key, _)| key.clone()));
-        let pruned = forecast.prunable.into_iter().map(|(key, live)| (key, [Some(live), None]));
-        let changes =
-            forecast.applied.into_iter().chain(pruned).filter(|(_, [now, next])| now != next);
+        for live in forecast.prunable {
+            self.removals.add(origin, &forecast.to, live);
+        }
+        let changes = forecast.applied.into_iter().filter(|(_, [now, next])| now != next);
         self.found.differences.extend(changes.map(|(key, versions)| Difference {
             origin: origin.clone(),
             key,
@@ -174,6 +148,7 @@ impl Walk {
         for child in inventory(&stored).filter_map(|it| side.hub.cache.value(&it)) {
             self.add_child(origin, child);
         }
+        self.wanted.extend(inventory(&stored));
         let release = with_defaults(instance)?;
         let to = Destination::open_to_read(&side.hub, (&release).into()).await;
         let target = Target::wanted(&release);

@@ -110,7 +110,7 @@ impl Side {
         (roots, waiting)
     }
 
-    fn parents(&self, kind: Kind) -> Vec<(Kind, Value)> {
+    pub fn parents(&self, kind: Kind) -> Vec<(Kind, Value)> {
         let all = self.hub.cache.all(kind.group, kind.name).into_iter();
         let all = all.filter(|it| !self.hub.is_left_to_clusters(&it.0)).map(|it| it.1.value());
         all.filter(|it| is_parent(&self.hub, it) && !object::is_deleting(it))

@@ -7,7 +7,7 @@ use kogge_model::{ObjectKey, command, object};
 use kogge_plan::{Hold, Request};
 use serde_json::json;
 
-use super::preview::DryRun;
+use super::{follow::warn_in_recovery, preview::DryRun};
 use crate::{kinds, kubeconfig::Target};
 
 /// List and approve the held deletions of a Cluster, a Kustomization or a Federation
@@ -68,9 +68,13 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     if object::uid(&now) != object::uid(&found) || !Hold::all_of(&now).contains(hold) {
         bail!("the held deletions have changed meanwhile, so nothing was approved");
     }
+    if now["spec"]["suspend"] == true {
+        bail!("{key} is suspended and deletes nothing, so nothing was approved; resume it first");
+    }
     let patch = json!({"metadata": {"annotations": {approval.annotation: approval.value}}});
     let written = hub.merge(&resource, namespace, name, None, &patch).await;
     written.with_context(|| format!("could not approve the deletions of {key}"))?;
+    warn_in_recovery(&hub).await;
     writeln!(out, "the deletions of {key} are approved")?;
     Ok(writeln!(
         out,

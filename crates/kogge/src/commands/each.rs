@@ -21,8 +21,9 @@ pub async fn each<'a>(
         return Err(failures.remove(0));
     }
     let lines: Vec<String> = failures.iter().map(|it| format!("{it:#}")).collect();
+    // A change that has failed may have had a part of its effect.
     let summary = if done.is_empty() {
-        "nothing was changed".to_owned()
+        "the command has failed for each name".to_owned()
     } else {
         format!("the command has worked only for {}", done.join(", "))
     };

@@ -26,14 +26,26 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// A longer line would wrap in a small terminal, and could then not be erased.
 const WIDTH: usize = 79;
 
-/// Fails while the hub recovers, since it would store a request and not act on it. A caller who may
-/// not read that state goes on.
+/// The message about the hub's recovery. `None` also for a caller who may not read that state.
+async fn recovery(hub: &Client) -> Option<String> {
+    let state = hub.raw(RECOVERY_PATH).await.ok()?;
+    serde_json::from_str::<Recovering>(&state).ok().map(|it| it.message())
+}
+
+/// Fails while the hub recovers, since it would store a request and not act on it.
 pub async fn refuse_in_recovery(hub: &Client) -> anyhow::Result<()> {
-    let state = hub.raw(RECOVERY_PATH).await.unwrap_or_default();
-    if let Ok(recovering) = serde_json::from_str::<Recovering>(&state) {
-        bail!("nothing was changed: {}", recovering.message());
+    if let Some(why) = recovery(hub).await {
+        bail!("nothing was changed: {why}");
     }
     Ok(())
+}
+
+/// Warns about a stored change that the hub follows only later. Users need such changes to complete a
+/// restored hub.
+pub async fn warn_in_recovery(hub: &Client) {
+    if let Some(why) = recovery(hub).await {
+        eprintln!("warning: this takes effect only after the recovery: {}", printable(&why));
+    }
 }
 
 /// Calls `check` until it returns a value. Returns `None` after `limit`.
@@ -62,6 +74,23 @@ pub async fn until_done<T>(
     check: impl AsyncFnMut() -> anyhow::Result<Option<T>>,
 ) -> anyhow::Result<T> {
     poll(Duration::MAX, check).await?.context("the wait has ended")
+}
+
+/// Waits until `check` names nothing that is pending, and shows that meanwhile. After `limit`, the last
+/// text is the error.
+pub async fn await_end(
+    limit: Duration,
+    mut check: impl AsyncFnMut() -> anyhow::Result<Option<String>>,
+) -> anyhow::Result<()> {
+    let mut line = ProgressLine::start();
+    let mut last = "the time was too short for an answer".to_owned();
+    let ended = poll(limit, async || {
+        let Some(pending) = check().await? else { return Ok(Some(())) };
+        line.show(&pending);
+        last = pending;
+        Ok(None)
+    });
+    ended.await?.context(last)
 }
 
 /// Runs `work`. Ctrl-C ends it with the error `interrupted`.

@@ -63,6 +63,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let (timeout, mut stop) = ((!args.no_wait).then_some(args.timeout), Stop::listen()?);
     join.write(&hub, &object, options(timeout), stop.requested()).await?;
     writeln!(out, "{} joined the fleet", args.name)?;
+    if args.no_wait {
+        let follow = command!("kubectl get cluster {} --watch", args.name);
+        eprintln!("The hub may not reach the cluster yet. To follow that, run: {follow}");
+    }
     let bind = command!(
         "kubectl create clusterrolebinding fleet-admins --clusterrole=cluster-admin --group={}",
         CLUSTER_ADMINS

@@ -17,7 +17,10 @@ use kogge_plan::{Approval, Request};
 use serde_json::json;
 
 use self::request::{UndoArgs, send, undo};
-use super::preview::{self, DryRun};
+use super::{
+    follow::warn_in_recovery,
+    preview::{self, DryRun},
+};
 use crate::{clock, kinds, kubeconfig::Target, output::Output};
 
 /// The hub takes less time than this to notice a change.
@@ -126,6 +129,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let (resource, namespace) = rollout.locate(&client).await?;
             let patch = json!({"metadata": {"annotations": {OPEN_UNTIL: until}}});
             client.merge(&resource, &namespace, &rollout.name, None, &patch).await?;
+            warn_in_recovery(&client).await;
             Ok(writeln!(out, "the stages of {} take changes until {until}", rollout.name)?)
         }
         Command::Promote(args) => send(args, RolloutRequest::Promote, out).await,

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use kogge_agent::Namespaces;
 use kogge_api::{
     Condition,
@@ -86,15 +86,21 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     ignore_missing(hub.delete(&clusters, "", name, &DeleteOptions::default()).await)?;
     let secrets = Resource::secrets();
     let secret = kogge_join::secret_name(name);
-    ignore_missing(
-        hub.delete(&secrets, SYSTEM_NAMESPACE, &secret, &DeleteOptions::default()).await,
-    )?;
+    let deleted = hub.delete(&secrets, SYSTEM_NAMESPACE, &secret, &DeleteOptions::default()).await;
     // Labels of another hub, or of another Cluster of this hub, must stay.
-    if let Some(member) = member.filter(|_| !has_other_owner(&typed)) {
-        clean(&member).await.with_context(|| {
-            format!("{name} left the fleet, but kogge's labels or its account stay there")
-        })?;
-    }
+    let cleaned = match member.filter(|_| !has_other_owner(&typed)) {
+        Some(member) => clean(&member).await,
+        None => Ok(()),
+    };
+    // The command cannot be repeated without the Cluster, so one failure must not hide the other.
+    let steps = [
+        ignore_missing(deleted)
+            .context(format!("Secret {SYSTEM_NAMESPACE}/{secret} stays on the hub")),
+        cleaned.context("kogge's labels or its account stay there"),
+    ];
+    let rest: Vec<_> =
+        steps.into_iter().filter_map(Result::err).map(|it| format!("{it:#}")).collect();
+    ensure!(rest.is_empty(), "{name} left the fleet, but {}", rest.join("; "));
     writeln!(out, "{name} left the fleet; its workloads keep running")?;
     Ok(())
 }

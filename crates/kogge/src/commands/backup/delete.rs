@@ -2,15 +2,18 @@
 
 use std::io::Write;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, ensure};
 use kogge_api::velero::API_VERSION;
 use kogge_backup::names;
-use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
-use serde_json::{Value, json};
+use kogge_model::{json::strings, object, well_known::SYSTEM_NAMESPACE};
+use serde_json::json;
 
 use super::access::hub::{Hub, Kind};
 use crate::{
-    commands::{each::each, follow::until_done},
+    commands::{
+        each::each,
+        follow::{refuse_in_recovery, until_done},
+    },
     kubeconfig::Target,
 };
 
@@ -33,6 +36,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     for name in &args.names {
         hub.backup(name).await?;
     }
+    refuse_in_recovery(&hub.client).await?;
     each(args.names.iter().map(String::as_str), async |name| {
         if args.dry_run {
             return Ok(writeln!(out, "Backup {name} would be deleted.")?);
@@ -53,16 +57,12 @@ async fn delete(hub: &Hub, name: &str) -> anyhow::Result<()> {
         let request = hub.get(Kind::DeleteRequest, object::name(&request)).await?;
         // The parts may go after their backup. The hub keeps the request until all are gone.
         let is_open = request.as_ref().is_some_and(|it| it["status"]["phase"] != "Processed");
-        if !is_open && hub.get(Kind::Backup, name).await?.is_none() {
-            return Ok(Some(()));
-        }
         let request = request.unwrap_or_default();
-        if let Some(error) =
-            object::items(&request, "/status/errors").iter().find_map(Value::as_str)
-        {
-            bail!("{error}");
-        }
-        Ok(None)
+        let errors = strings(&request["status"]["errors"]);
+        // An earlier name of the command may have taken this part along.
+        let is_gone = errors == [format!("backup {name:?} not found")];
+        ensure!(errors.is_empty() || is_gone, "{}", errors.join("; "));
+        Ok((!is_open && hub.get(Kind::Backup, name).await?.is_none()).then_some(()))
     })
     .await
 }

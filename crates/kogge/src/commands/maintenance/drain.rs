@@ -7,7 +7,7 @@ use kogge_api::{condition::MAINTENANCE, reason};
 use kogge_model::{command, duration, shell::Command, well_known::CORDON_TAINT};
 use kogge_plan::{Loss, Request, maintenance::Step};
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{Clusters, POLL_INTERVAL, Selected};
 use crate::{
@@ -106,10 +106,7 @@ pub async fn drain(args: &Drain, out: &mut dyn Write) -> anyhow::Result<()> {
         }
     }
     if !selected.dry_run && !args.no_wait {
-        let followed = timeout(args.timeout.unwrap_or(Duration::MAX), follow(&selected, out)).await;
-        followed
-            .ok()
-            .context("the time is over, and the drain goes on; see: kubectl get clusters")??;
+        follow_all(&selected, args.timeout.unwrap_or(Duration::MAX), out).await?;
         plan = preview::plan(&selected.hub, &request).await?;
         for it in plan.losses.iter().flat_map(|it| &it.stranded).filter(|it| it.impact.is_harm()) {
             writeln!(out, "{}: {}", it.object, it.reason)?;
@@ -122,26 +119,44 @@ pub async fn drain(args: &Drain, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints each step, until all clusters are drained.
-async fn follow(selected: &Selected, out: &mut dyn Write) -> anyhow::Result<()> {
-    for name in selected.names() {
-        let mut last = String::new();
-        loop {
-            out.flush()?;
-            sleep(POLL_INTERVAL).await;
-            let cluster = selected.get(name).await?;
-            ensure!(Step::is_draining(&cluster.spec.taints), "the drain of {name} was undone");
-            let step = kogge_api::find_condition(&cluster.status.conditions, MAINTENANCE);
-            let Some(step) = step.filter(|it| it.reason != reason::CORDONED) else { continue };
-            if step.reason == reason::DRAINED {
-                writeln!(out, "cluster/{name} drained")?;
-                break;
-            }
-            if last != step.message {
-                writeln!(out, "{name}: {}", step.message)?;
-                last.clone_from(&step.message);
-            }
-        }
+/// Waits for all clusters. The error names the first one that is not drained, and the unchecked ones.
+async fn follow_all(
+    selected: &Selected,
+    limit: Duration,
+    out: &mut dyn Write,
+) -> anyhow::Result<()> {
+    let start = Instant::now();
+    let names: Vec<&str> = selected.names().collect();
+    for (done, name) in names.iter().enumerate() {
+        let followed =
+            timeout(limit.saturating_sub(start.elapsed()), follow(selected, name, out)).await;
+        followed
+            .ok()
+            .context("the time is over, and the drain goes on; see: kubectl get clusters")
+            .flatten()
+            .with_context(|| {
+                format!("could not confirm the drain of {}", names[done..].join(", "))
+            })?;
     }
     Ok(())
+}
+
+/// Prints each step, until the cluster is drained.
+async fn follow(selected: &Selected, name: &str, out: &mut dyn Write) -> anyhow::Result<()> {
+    let mut last = String::new();
+    loop {
+        out.flush()?;
+        sleep(POLL_INTERVAL).await;
+        let cluster = selected.get(name).await?;
+        ensure!(Step::is_draining(&cluster.spec.taints), "the drain of {name} was undone");
+        let step = kogge_api::find_condition(&cluster.status.conditions, MAINTENANCE);
+        let Some(step) = step.filter(|it| it.reason != reason::CORDONED) else { continue };
+        if step.reason == reason::DRAINED {
+            return Ok(writeln!(out, "cluster/{name} drained")?);
+        }
+        if last != step.message {
+            writeln!(out, "{name}: {}", step.message)?;
+            last.clone_from(&step.message);
+        }
+    }
 }

@@ -31,7 +31,7 @@ spec:
     spec: {storageClassName: retained, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 ";
 
-fn has_programs() -> bool {
+pub(super) fn has_programs() -> bool {
     kubectl::or_skip(kubectl::Version::V1_37).is_some()
 }
 

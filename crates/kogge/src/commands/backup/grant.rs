@@ -6,6 +6,7 @@ use anyhow::{Context as _, ensure};
 use kogge_api::{
     kind::CLUSTER_POLICY, placing, policy::PropagationPolicy, read, work::ResourceBinding,
 };
+use kogge_backup::Source;
 use kogge_client::{Apply, Client};
 use kogge_model::{
     ObjectKey, command, object,
@@ -76,6 +77,18 @@ pub async fn for_backup(hub: &Client, patterns: &[String]) {
     match grant(hub, right, patterns, old.as_deref(), &rbac).await {
         Ok(granted) => eprintln!("{granted}"),
         Err(error) => eprintln!("warning: {}", printable(&format!("{error:#}"))),
+    }
+}
+
+/// Warns if the hub has not placed the right to restore on a cluster. A dry run reads with the caller's
+/// rights, and would not notice that. The owner of the cluster may have granted the right instead.
+pub async fn warn_before_restore(hub: &Client, target: &Source) {
+    let Source::Cluster(name) = target else { return };
+    if lacking(hub, Right::Write, std::slice::from_ref(name)).await.is_ok_and(|it| !it.is_empty()) {
+        let grant = command!("kogge backup grant --restore --cluster {}", name);
+        eprintln!(
+            "warning: the hub may lack the rights for this restore; to give them, run: {grant}"
+        );
     }
 }
 

@@ -36,10 +36,15 @@ impl Pages {
 
     /// The whole response, with its head.
     pub fn get(&self, path: &str) -> String {
+        self.send("GET", path, "")
+    }
+
+    /// Like `get`, with a method and an encoded form.
+    pub fn send(&self, method: &str, path: &str, form: &str) -> String {
         let Self { address, cookie, .. } = self;
         let mut stream = TcpStream::connect(address).unwrap();
-        write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\nCookie: {cookie}\r\n\r\n")
-            .unwrap();
+        let head = format!("Host: {address}\r\nCookie: {cookie}\r\nContent-Length: {}", form.len());
+        write!(stream, "{method} {path} HTTP/1.0\r\n{head}\r\n\r\n{form}").unwrap();
         io::read_to_string(stream).unwrap()
     }
 }

@@ -7,13 +7,14 @@ use http::StatusCode;
 use jiff::Timestamp;
 use kogge_model::{ObjectKey, command, text::list};
 use maud::{Markup, html};
+use serde_json::Value;
 
 use super::{
     Action,
     plan::{Plan, Request, Write},
 };
 use crate::{
-    data::Visit,
+    data::{Visit, api},
     link::{self, Params},
     problem::{Problem, Result},
     rows::Tone,
@@ -24,8 +25,12 @@ use crate::{
 const OUTDATED: &str =
     "Nothing was changed, since the effect differs from your preview. Check it again.";
 
+const RECOVERING: &str = "The hub is in recovery. It stores this change, but places, moves and \
+    deletes nothing until you run kogge identity recovered.";
+
 pub enum Submitted {
-    Done,
+    /// The hub has all writes, and the clusters follow later. The next page shows this notice.
+    Stored(Markup),
     /// The user has not seen this effect yet. The page shows it.
     Outdated(Box<Page>),
 }
@@ -64,7 +69,19 @@ pub async fn submit(
     for (done, write) in writes.iter().enumerate() {
         write.apply(visit).await.map_err(|it| with_rest(it, writes, done))?;
     }
-    Ok(Submitted::Done)
+    let label = confirmation.action.label();
+    Ok(Submitted::Stored(if is_recovering(visit).await {
+        parts::notice(Tone::Warn, RECOVERING)
+    } else {
+        let text =
+            format!("{label}: the hub has stored the request. Follow its effect on this page.");
+        parts::notice(Tone::Busy, text)
+    }))
+}
+
+/// Returns `false` for a user who may not read that state.
+async fn is_recovering(visit: &Visit) -> bool {
+    api::get::<Value>(visit.client(), "/kogge/v1/recovery").await.is_ok_and(|it| it.is_object())
 }
 
 /// Names both parts of an action that has failed after `done` of its writes.
@@ -97,6 +114,7 @@ impl Confirmation {
         if plan.command.is_empty() {
             plan.command = command!("kubectl get {}", key).into();
         }
+        plan.warnings.extend(is_recovering(visit).await.then(|| RECOVERING.to_owned()));
         let differences = dry_run(visit, &mut plan).await.unwrap_or_else(|refusal| {
             plan.writes.clear();
             parts::problem(&refusal)

@@ -12,7 +12,10 @@ use crate::problem::Result;
 pub(super) async fn drain(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, .. } = request;
     let Some(write) = write(request, Step::Drain { is_forced: false })? else {
-        return Ok(Plan::nothing(Markup::default(), "The cluster is drained already."));
+        return Ok(Plan::nothing(
+            Markup::default(),
+            "The drain has begun already. The cluster's page shows its state.",
+        ));
     };
     Ok(Plan {
         summary: "Replicas start on other clusters. When all are ready, the old ones are deleted. Uncordon brings them back, except for Jobs and workloads with data.".to_owned(),

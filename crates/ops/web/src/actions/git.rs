@@ -22,7 +22,7 @@ const SUSPENDED: &str = "It is suspended. Resume it first.";
 /// The hub lists this many held objects at most.
 const MAX_HELD: usize = 50;
 
-/// A Kustomization also fetches its repository, if the user may request that.
+/// A Kustomization also fetches its repository, unless that is suspended or the user may not request it.
 pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
     let Request { visit, key, object, time, .. } = request;
     let row = GitObject::of(object);
@@ -32,7 +32,7 @@ pub(super) async fn sync(request: &Request<'_>) -> Result<Plan> {
     let mut keys = vec![(*key).clone()];
     if let Some(source) = row.source
         && Action::Sync.is_allowed(visit, &source).await?
-        && visit.get(&source).await.optional()?.is_some()
+        && visit.get(&source).await.optional()?.is_some_and(|it| it["spec"]["suspend"] != true)
     {
         keys.insert(0, source);
     }

@@ -81,7 +81,8 @@ impl Target {
             return Ok(done);
         }
         match Box::pin(actions::submit(&visit, action, &key, form)).await {
-            Ok(Submitted::Done) => {
+            Ok(Submitted::Stored(notice)) => {
+                *self.session.notice.lock().await = Some(notice);
                 last.clone_from(form);
                 Ok(done)
             }
@@ -91,9 +92,11 @@ impl Target {
     }
 
     async fn respond(&self, visit: &Visit, page: &Page) -> Response<Body> {
+        let notice = self.session.notice.lock().await.take();
         let frame = layout::Frame {
             sections: pages::sections(visit).await.unwrap_or_default(),
             can_sign_out: matches!(self.session.method, Method::Token | Method::Oidc),
+            notice,
         };
         response::html(page.status, layout::document(visit, &frame, page))
     }

@@ -46,6 +46,8 @@ pub(super) struct Session {
     pub form_token: String,
     /// The form of the last completed action. A double click sends it twice.
     pub last_form: tokio::sync::Mutex<Params>,
+    /// The notice about the last action, until a page has shown it.
+    pub notice: tokio::sync::Mutex<Option<maud::Markup>>,
     /// Closed when the session ends.
     pub streams: Arc<Semaphore>,
     forms: Semaphore,
@@ -107,6 +109,7 @@ impl Sessions {
             method,
             form_token: secret(),
             last_form: tokio::sync::Mutex::default(),
+            notice: tokio::sync::Mutex::default(),
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             forms: Semaphore::new(MAX_FORMS),
             id_hash: hash(id),

@@ -17,6 +17,8 @@ const SEARCH_ICON: &str = "M14 9A5 5 0 1 1 4 9a5 5 0 0 1 10 0M13 13l4 4";
 pub struct Frame {
     pub sections: Vec<Section>,
     pub can_sign_out: bool,
+    /// The notice about an action. It stands outside the part that live updates replace.
+    pub notice: Option<Markup>,
 }
 
 pub fn document(visit: &Visit, frame: &Frame, page: &Page) -> Markup {
@@ -25,6 +27,7 @@ pub fn document(visit: &Visit, frame: &Frame, page: &Page) -> Markup {
         (sidebar(visit, frame, page.section))
         div.sheet {
             p #stale.notice.warn role="alert" hidden {}
+            @if let Some(it) = &frame.notice { div #stored role="status" { (it) } }
             main #main tabindex="-1" data-live[page.is_live] { (page.content()) }
         }
         dialog #palette aria-label="Search" {

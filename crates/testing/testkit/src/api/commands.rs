@@ -50,9 +50,14 @@ impl Api {
     /// Runs a command of `kubectl_command` or `kogge_command`. A rig answers only during this call.
     #[track_caller]
     pub fn output(&self, command: &mut Command) -> Printed {
+        self.beside(|| Printed::of(command))
+    }
+
+    /// Runs `work`, which waits for a program that uses this server. A rig answers meanwhile.
+    pub fn beside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
         match &self.in_process {
-            Some(in_process) => in_process.time.beside(|| Printed::of(command)),
-            None => Printed::of(command),
+            Some(in_process) => in_process.time.beside(work),
+            None => work(),
         }
     }
 

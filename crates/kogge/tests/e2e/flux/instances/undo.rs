@@ -1,10 +1,11 @@
-//! A release with a chart from Git undoes itself, on a hub that has never had the earlier chart.
+//! Undos on a hub that has never had the earlier chart or OCI artifact.
 
 use std::fs;
 
 use jiff::Timestamp;
+use kogge_fetch::archive;
 use kogge_git::{commit_all, init_with};
-use kogge_testkit::git;
+use kogge_testkit::{git, registry};
 
 use super::{
     Instances, author,
@@ -96,4 +97,54 @@ fn new_hub_fetches_the_earlier_chart_and_its_undo_keeps_a_new_claim() {
 
     hub.kogge(format!("rollout undo web -n {HOME}")).ok();
     cluster.wait_gone("get pvc data");
+}
+
+/// Moves the tag `latest` to an artifact with this version of the Deployment.
+fn push(registry: &registry::Server, tag: &str) {
+    let layer =
+        archive::write(&archive::Files::from([("all.yaml".into(), deployment(tag).into())]));
+    let config: (&str, &[u8]) = ("application/vnd.cncf.flux.config.v1+json", b"{}");
+    let layers = [("application/vnd.cncf.flux.content.v1.tar+gzip", &*layer)];
+    registry.push("web", "latest", config, &layers, &[]);
+}
+
+#[test]
+fn new_hub_fetches_the_earlier_oci_artifact_whose_tag_has_moved() {
+    let Some(mut fleet) = Instances::or_skip(&[]) else { return };
+    let hub = fleet.hub.clone();
+    let registry = registry::Server::start();
+    push(&registry, "1");
+    let objects = format!("
+apiVersion: source.toolkit.fluxcd.io/v1
+kind: OCIRepository
+metadata: {{name: web, namespace: {HOME}}}
+spec: {{url: 'oci://{}/web', insecure: true, interval: 1h}}
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {{name: web, namespace: {HOME}}}
+spec: {{interval: 1h, prune: true, targetNamespace: default, sourceRef: {{kind: OCIRepository, name: web}}}}
+", registry.host());
+    apply(&hub, &(objects + &policy("Kustomization", "web", "clusterNames: [member1]")));
+    ready(&hub, HOME, "ks/web", "True ReconciliationSucceeded");
+    start_rollout(
+        &fleet,
+        ("kustomize.toolkit.fluxcd.io/v1", "Kustomization"),
+        "web",
+        "{name: all, soak: 1h}",
+    );
+
+    push(&registry, "2");
+    hub.annotate(format!("-n {HOME} ocirepository web"), "reconcile.fluxcd.io/requestedAt=1");
+    reaches(&fleet, "web", "Soaking");
+    fs::remove_dir_all(fleet.running.data().join("hub/git")).unwrap();
+    let earlier = registry.requests().len();
+    fleet.running.restart();
+
+    let cluster = fleet.running.member("member1");
+    let image = || cluster.get("deploy web -o jsonpath={.spec.template.spec.containers[0].image}");
+    assert_eq!(image(), "web:2");
+    hub.kogge(format!("rollout undo web -n {HOME} --timeout 1m")).ok();
+    assert_eq!(image(), "web:1");
+    assert!(registry.requests()[earlier..].iter().any(|it| it.path.contains("/manifests/sha256:")));
 }

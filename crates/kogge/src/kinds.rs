@@ -6,6 +6,19 @@ use kogge_model::Resource;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+/// Returns `None` if the server lacks the object or its kind.
+pub async fn find(
+    client: &Client,
+    resource: &Resource,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<Value>, Error> {
+    match client.get(resource, namespace, name).await {
+        Err(error) if error.is_not_found() => Ok(None),
+        found => found.map(Some),
+    }
+}
+
 /// Returns the resource of one of the hub's kinds. The error names a kind that the server lacks.
 pub async fn served(client: &Client, kind: Kind) -> Result<Resource, Error> {
     client.resource(&kind.api_version(), kind.name).await

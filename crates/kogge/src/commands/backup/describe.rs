@@ -5,13 +5,16 @@ use std::{collections::BTreeMap, io::Write};
 use anyhow::Context as _;
 use jiff::Timestamp;
 use kogge_backup::{Backup, BackupSummary, Results, names};
-use kogge_bucket::{File, Keys, Stored};
-use kogge_model::{terminal::printable, text::Table};
-use serde::{Serialize, de::DeserializeOwned};
+use kogge_bucket::{File, Keys};
+use kogge_model::{
+    terminal::printable,
+    text::{Table, count},
+};
+use serde::Serialize;
 
 use super::{
     Output,
-    access::{Catalog, FromArgs},
+    access::{Catalog, FromArgs, json_of},
     list,
 };
 use crate::{clock, kubeconfig::Target};
@@ -92,14 +95,18 @@ fn facts(backup: &Backup) -> String {
     let (summary, status) = (BackupSummary::of(backup), &backup.status);
     let time = |when: Option<Timestamp>| when.map(|it| format!("{it:.0}"));
     let annotation = |key| backup.annotation(key).map(str::to_owned);
-    let source =
-        if summary.foreign { "another installation".into() } else { backup.source().to_string() };
+    let source = if summary.foreign && !backup.is_of_volumes() {
+        "another installation".into()
+    } else {
+        backup.source().to_string()
+    };
     let filters = backup.spec.filters().join(", ");
     let facts = [
         ("Name", Some(backup.name().to_owned())),
         ("Source", Some(source)),
         ("Kubernetes", annotation(names::SOURCE_VERSION)),
         ("Phase", Some(status.phase.to_string())),
+        ("Data", summary.volumes_with_data.map(|it| count(it, "PVC"))),
         ("Volumes", summary.lacking_data()),
         ("Problem", summary.problem),
         ("Filters", Some(filters)),
@@ -116,10 +123,4 @@ fn facts(backup: &Backup) -> String {
         Some(vec![format!("{label}:"), printable(&value.filter(|it| !it.is_empty())?)])
     });
     Table::KUBECTL.format(&rows.collect::<Vec<_>>())
-}
-
-async fn json_of<T: DeserializeOwned + Default>(stored: &Stored, file: File) -> anyhow::Result<T> {
-    let Some(bytes) = stored.read(file).await? else { return Ok(T::default()) };
-    let parsed = serde_json::from_slice(&bytes);
-    parsed.with_context(|| format!("{} is damaged", file.of_backup(stored.name())))
 }

@@ -12,12 +12,13 @@ mod delete;
 mod describe;
 mod drill;
 pub(super) mod filters;
-mod grant;
+pub(super) mod grant;
 mod list;
 mod location;
 mod request;
 mod schedule;
 mod verify;
+pub(super) mod volumes;
 
 use std::io::Write;
 
@@ -29,8 +30,8 @@ pub(super) use crate::output::Output;
 
 /// Back up the hub and its clusters, and test the backups
 ///
-/// A backup has Kubernetes objects, and no data of volumes. Its files are those of Velero. To
-/// restore one, use `kogge restore`.
+/// A backup has Kubernetes objects, and no data of volumes: `kogge backup volumes` adds that. Its
+/// files are those of Velero. To restore one, use `kogge restore`.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -47,6 +48,7 @@ enum Command {
     Describe(describe::Args),
     Delete(delete::Args),
     Schedule(schedule::Args),
+    Volumes(volumes::Args),
     Location(location::Args),
     Grant(grant::Args),
     Verify(verify::Args),
@@ -61,6 +63,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Command::Describe(args) => describe::run(args, target, out).await,
         Command::Delete(args) => delete::run(args, target, out).await,
         Command::Schedule(args) => schedule::run(args, target, out).await,
+        Command::Volumes(args) => volumes::run(args, target, out).await,
         Command::Location(args) => location::run(args, target, out).await,
         Command::Grant(args) => grant::run(args, target, out).await,
         Command::Verify(args) => verify::run(args, target, out).await,

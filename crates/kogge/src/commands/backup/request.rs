@@ -100,7 +100,7 @@ impl Request {
             all => all?,
         };
         ensure!(
-            !all.is_empty(),
+            all.iter().any(location::is_for_objects),
             "the hub has no location for backups; set one with --to DIR or --to s3://BUCKET/PREFIX"
         );
         if !name.is_empty() && all.iter().all(|it| object::name(it) != name) {

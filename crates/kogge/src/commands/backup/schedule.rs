@@ -12,7 +12,7 @@ use super::{
     access::hub::{Hub, Kind},
     request::Request,
 };
-use crate::{clock, kubeconfig::Target};
+use crate::{clock, commands::follow::warn_in_recovery, kubeconfig::Target};
 
 const APPLY: Apply<'_> = Apply { manager: "kogge-backup", force: true, dry_run: false };
 
@@ -77,6 +77,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
             "note: a cluster that matches later needs the right too: kogge backup grant --cluster NAME"
         );
     }
+    warn_in_recovery(&hub.client).await;
     Ok(writeln!(out, "{text}")?)
 }
 
@@ -97,21 +98,36 @@ async fn list(hub: &Hub, out: &mut dyn Write) -> anyhow::Result<()> {
 }
 
 fn summary(schedule: &Schedule, now: Timestamp) -> anyhow::Result<String> {
-    let (name, zone) = (schedule.name(), schedule.time_zone()?);
-    let next = Cron::parse(schedule.cron())?.next(now, &zone);
-    let next = next.context("--schedule matches no day of the next years")?;
+    let name = schedule.name();
+    let next = next_time(schedule.cron(), schedule.time_zone()?, now)?;
     if schedule.spec.paused {
         return Ok(format!("Schedule {name} is paused."));
     }
-    let next = next.to_zoned(zone).strftime("%Y-%m-%d %H:%M %Z");
     Ok(format!("Schedule {name} takes its next backup at {next}."))
+}
+
+/// The next time of an expression in UTC, for people.
+pub fn next_run(cron: &str) -> anyhow::Result<String> {
+    next_time(cron, TimeZone::UTC, clock::now())
+}
+
+fn next_time(cron: &str, zone: TimeZone, now: Timestamp) -> anyhow::Result<String> {
+    let next = Cron::parse(cron)?
+        .next(now, &zone)
+        .context("--schedule matches no day of the next years")?;
+    Ok(next.to_zoned(zone).strftime("%Y-%m-%d %H:%M %Z").to_string())
 }
 
 fn cron(text: &str) -> Result<String, String> {
     if text.starts_with("CRON_TZ=") || text.starts_with("TZ=") {
         return Err("set the time zone with --time-zone".to_owned());
     }
-    Cron::parse(text).map(|_| text.to_owned()).map_err(|it| it.to_string())
+    plain_cron(text)
+}
+
+/// Parses an expression without a time zone that has a next run.
+pub fn plain_cron(text: &str) -> Result<String, String> {
+    next_run(text).map(|_| text.to_owned()).map_err(|it| it.to_string())
 }
 
 fn zone(text: &str) -> Result<String, &'static str> {

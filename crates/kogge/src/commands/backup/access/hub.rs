@@ -64,10 +64,7 @@ impl Hub {
     }
 
     pub async fn get(&self, kind: Kind, name: &str) -> Result<Option<Value>, Error> {
-        match self.client.get(&kind.resource(), SYSTEM_NAMESPACE, name).await {
-            Err(error) if error.is_not_found() => Ok(None),
-            found => found.map(Some),
-        }
+        crate::kinds::find(&self.client, &kind.resource(), SYSTEM_NAMESPACE, name).await
     }
 
     pub async fn list(&self, kind: Kind, selector: &str) -> Result<Vec<Value>, Error> {

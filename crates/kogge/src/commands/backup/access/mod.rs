@@ -12,6 +12,7 @@ use jiff::Timestamp;
 use kogge_api::kind::CLUSTER;
 use kogge_backup::{Backup, BackupPhase};
 use kogge_bucket::{Error, File, Files, Keys, Location, Stored};
+use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use self::hub::{Hub, Kind};
@@ -144,7 +145,7 @@ impl Catalog {
     pub async fn open(&self, backup: &Backup, keys: Keys) -> anyhow::Result<Stored> {
         let (name, phase) = (backup.name(), backup.status.phase);
         ensure!(phase.is_restorable(), "backup {name} is {phase}, so it has no files");
-        Ok(Stored::open(self.files(name)?, name, keys).await?)
+        Ok(Stored::open(self.files(name)?, backup.stored_name(), keys).await?)
     }
 
     fn files(&self, backup: &str) -> anyhow::Result<Arc<dyn Files>> {
@@ -207,4 +208,14 @@ async fn described(location: &Location, name: &str) -> anyhow::Result<Option<Bac
     let mut backup = Backup::from_value(stored.marker()).with_context(failed)?;
     name.clone_into(&mut backup.metadata.name);
     Ok(Some(backup))
+}
+
+/// Reads a small file of a backup. A missing one is the default.
+pub async fn json_of<T: DeserializeOwned + Default>(
+    stored: &Stored,
+    file: File,
+) -> anyhow::Result<T> {
+    let Some(bytes) = stored.read(file).await? else { return Ok(T::default()) };
+    let parsed = serde_json::from_slice(&bytes);
+    parsed.with_context(|| format!("{} is damaged", file.of_backup(stored.name())))
 }

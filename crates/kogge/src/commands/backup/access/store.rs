@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 /// The id of the argument with the URL. Each command that has [`Args`] defines it.
 pub const URL: &str = "url";
 
-#[derive(Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[group(skip)]
 pub struct Args {
     /// Address of an S3 server other than AWS, such as https://s3.example.com

@@ -11,7 +11,7 @@ use crate::commands::backup::verify::Grade;
 
 pub const LIMITS: &str = "\
 A drill cannot show that images can be pulled, that programs start, that webhooks accept the
-objects, or that a cluster has capacity. No backup has the data of volumes.
+objects, or that a cluster has capacity. A drill restores no data of volumes.
 ";
 
 /// The text names no more workloads. JSON has all.

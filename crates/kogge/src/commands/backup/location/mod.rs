@@ -8,11 +8,12 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use kogge_api::velero::PREFIX_PER_CLUSTER;
 use kogge_model::{command, object, terminal::printable, text::Table};
 use serde_json::{Value, json};
 
-pub use self::setup::Settings;
-use self::setup::{is_encrypted, write};
+use self::setup::is_encrypted;
+pub use self::setup::{Settings, write};
 use super::{
     Output,
     access::{
@@ -95,7 +96,7 @@ pub async fn for_url(hub: &Hub, url: &str, settings: &Settings) -> anyhow::Resul
     let is_free = |name: &String| all.iter().all(|it| object::name(it) != name);
     let name = ["default".to_owned()].into_iter().chain(names).find(is_free).unwrap_or_default();
     let mut objects = settings.objects(&name, url)?;
-    objects.location["spec"]["default"] = all.is_empty().into();
+    objects.location["spec"]["default"] = (!all.iter().any(is_for_objects)).into();
     refuse_nested(&spec, &all)?;
     eprintln!("{}", write(hub, &objects, None).await?);
     Ok(name)
@@ -106,13 +107,19 @@ async fn add(args: &AddArgs, hub: &Hub, out: &mut dyn Write) -> anyhow::Result<(
     let all = hub.list(Kind::Location, "").await?;
     let (old, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| object::name(it) == args.name);
     let was_default = old.first().is_some_and(|it| it["spec"]["default"] == true);
+    ensure!(
+        old.iter().copied().all(is_for_objects),
+        "to change location {}, run: kogge backup volumes",
+        args.name
+    );
     let spec = &mut objects.location["spec"];
     ensure!(
         old.iter().all(|it| !is_encrypted(&it["spec"])) || is_encrypted(spec),
         "location {} encrypts its backups; set --key-file or --recipient again",
         args.name
     );
-    spec["default"] = (args.default || was_default || others.is_empty()).into();
+    spec["default"] =
+        (args.default || was_default || !others.iter().copied().any(is_for_objects)).into();
     if let Some(mode) = &args.access_mode {
         spec["accessMode"] = mode.as_str().into();
     }
@@ -127,8 +134,13 @@ async fn add(args: &AddArgs, hub: &Hub, out: &mut dyn Write) -> anyhow::Result<(
     Ok(writeln!(out, "{done}")?)
 }
 
+/// Whether the hub may store its own backups there, unlike the location of `kogge backup volumes`.
+pub fn is_for_objects(location: &Value) -> bool {
+    object::annotation(location, PREFIX_PER_CLUSTER).is_none()
+}
+
 /// A location refuses foreign folders, so one location inside another would stop its backups.
-fn refuse_nested<'a>(
+pub fn refuse_nested<'a>(
     spec: &Value,
     others: impl IntoIterator<Item = &'a Value>,
 ) -> anyhow::Result<()> {

@@ -54,6 +54,12 @@ pub struct Objects {
     secrets: Vec<Value>,
 }
 
+impl From<store::Args> for Settings {
+    fn from(store: store::Args) -> Self {
+        Self { store, key_file: None, recipient: Vec::new() }
+    }
+}
+
 impl Settings {
     pub fn objects(&self, name: &str, url: &str) -> anyhow::Result<Objects> {
         let (mut spec, mut secrets) = (self.store.spec(url)?, Vec::new());

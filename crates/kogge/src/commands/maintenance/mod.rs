@@ -75,23 +75,31 @@ impl Selected {
         Ok(find_condition(&self.get(name).await?.status.conditions, kind).cloned())
     }
 
-    /// Writes the merge patch for a Cluster's newest version, since the hub changes its lists too.
     pub async fn change(&self, name: &str, patch: impl Fn(Cluster) -> Value) -> anyhow::Result<()> {
         if self.dry_run {
             return Ok(());
         }
-        loop {
-            let cluster = self.get(name).await?;
-            let version = cluster.metadata.resource_version.clone();
-            let mut patch = patch(cluster);
-            patch["metadata"]["resourceVersion"] = version.into();
-            match self.hub.merge(&CLUSTER.resource(), "", name, None, &patch).await {
-                Err(error) if error.is_conflict() => {}
-                written => {
-                    return written
-                        .map(drop)
-                        .with_context(|| format!("could not change cluster {name}"));
-                }
+        change_cluster(&self.hub, name, patch).await
+    }
+}
+
+/// Writes the merge patch for a Cluster's newest version, since the hub changes its lists too.
+pub async fn change_cluster(
+    hub: &Client,
+    name: &str,
+    patch: impl Fn(Cluster) -> Value,
+) -> anyhow::Result<()> {
+    loop {
+        let cluster: Cluster = read(&hub.get(&CLUSTER.resource(), "", name).await?)?;
+        let version = cluster.metadata.resource_version.clone();
+        let mut patch = patch(cluster);
+        patch["metadata"]["resourceVersion"] = version.into();
+        match hub.merge(&CLUSTER.resource(), "", name, None, &patch).await {
+            Err(error) if error.is_conflict() => {}
+            written => {
+                return written
+                    .map(drop)
+                    .with_context(|| format!("could not change cluster {name}"));
             }
         }
     }

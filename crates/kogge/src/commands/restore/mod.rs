@@ -2,21 +2,22 @@
 //!
 //! `by_hub` lets the hub do that, and follows its Restore. `direct` does it in this process, with
 //! the caller's rights: each dry run, and each restore with `--from`. `revive` writes the data
-//! directory of a lost hub.
+//! directory of a lost hub. `data` restores a backup of volumes, through the Velero of a cluster.
 
 mod by_hub;
+pub mod data;
 mod direct;
 mod revive;
 
 use std::io::Write;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use kogge_backup::{
     Backup, Restore, RestoreSpec, Source,
     names::{IMPORT_RIGHTS, REBIND_VOLUMES},
 };
 use kogge_client::Client;
-use kogge_model::{command, names::dns_label, terminal::printable};
+use kogge_model::{command, json::entries, names::dns_label, terminal::printable};
 
 use super::backup::{
     self, Output,
@@ -27,7 +28,12 @@ use super::backup::{
     },
     filters::Filters,
 };
-use crate::{clock, commands::follow::interruptible, kubeconfig::Target, selection::cluster_names};
+use crate::{
+    clock,
+    commands::follow::{interruptible, refuse_in_recovery},
+    kubeconfig::Target,
+    selection::{check_clusters, cluster_names},
+};
 
 /// Restore a backup into a cluster or into the hub, or replace a lost hub
 ///
@@ -36,6 +42,8 @@ use crate::{clock, commands::follow::interruptible, kubeconfig::Target, selectio
 /// existing objects as they are. If it is interrupted, run the same command again.
 ///
 /// A restore into the hub also changes clusters, since the hub places the restored workloads.
+///
+/// A backup of `kogge backup volumes` restores whole namespaces, with the data of their PVCs.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Name of the backup. For a cluster of a fleet backup it is NAME.CLUSTER
@@ -77,6 +85,8 @@ pub struct Args {
     #[command(flatten)]
     filters: Filters,
     #[command(flatten)]
+    data: data::Flags,
+    #[command(flatten)]
     from: FromArgs,
     #[command(flatten)]
     target: Target,
@@ -93,6 +103,15 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let restore = args.restore(name)?;
     let catalog = args.from.catalog(&args.target).await?;
     let backup = catalog.get(name).await?;
+    if let Catalog::Hub(hub) = &catalog
+        && backup.is_of_volumes()
+    {
+        return Box::pin(args.with_data(hub, backup, &restore.spec, out)).await;
+    }
+    ensure!(
+        args.data == data::Flags::default(),
+        "--replace-volumes and --timeout need a backup with data of volumes, which {name} is not; see: kogge backup list"
+    );
     let destination = match &catalog {
         Catalog::Hub(hub) => args.in_fleet(hub, &backup).await?,
         Catalog::Store(_) => args.of_kubeconfig(&backup).await?,
@@ -108,6 +127,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             interruptible(by_hub::INTERRUPTED, followed).await
         }
         _ => {
+            if let Catalog::Hub(hub) = &catalog {
+                backup::grant::warn_before_restore(&hub.client, &destination.target).await;
+            }
             let stored = catalog.open(&backup, catalog.keys(&backup, &args.key).await?).await?;
             Box::pin(direct::run(&stored, restore, destination, args, out)).await
         }
@@ -116,7 +138,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 
 /// The server that gets the objects.
 struct Destination {
-    /// A client with the caller's rights. One that leads through the hub can only read.
+    /// A client with the caller's rights.
     client: Client,
     target: Source,
     /// The name of the target in messages.
@@ -151,6 +173,46 @@ impl Args {
             bail!("{error}");
         }
         Ok(restore)
+    }
+
+    async fn with_data(
+        &self,
+        hub: &Hub,
+        backup: Backup,
+        spec: &RestoreSpec,
+        out: &mut dyn Write,
+    ) -> anyhow::Result<()> {
+        let filters = self.filters.spec();
+        let unfit = [
+            ("--into-hub", self.into_hub),
+            ("--namespace-mappings", !self.namespace_mappings.is_empty()),
+            ("--preserve-nodeports", self.preserve_nodeports),
+            ("--rebind-volumes", self.rebind_volumes),
+            ("--key-file", self.key.is_set()),
+            (
+                "a filter of resources or labels",
+                entries(&filters).any(|(field, _)| !field.ends_with("Namespaces")),
+            ),
+        ];
+        if let Some((flag, _)) = unfit.iter().find(|(_, is_set)| *is_set) {
+            bail!(
+                "a backup of volumes restores whole namespaces on a cluster, so {flag} does not apply"
+            );
+        }
+        let source = backup.source().name().to_owned();
+        let cluster = self.cluster.as_ref().or(hub.context_cluster.as_ref()).unwrap_or(&source);
+        check_clusters(&hub.client, std::slice::from_ref(cluster))
+            .await
+            .context("set the target with --cluster")?;
+        let mut job = data::Job::new(hub, backup, cluster, self.data).await?;
+        job.select(&spec.included_namespaces, &spec.excluded_namespaces)?;
+        job.updates = self.existing_resource_policy == "update";
+        job.accepts_lack = self.restore_volumes == Some(false);
+        if self.dry_run {
+            return data::preview(&job, self.output, out).await;
+        }
+        refuse_in_recovery(&hub.client).await?;
+        data::run(&job, self.output, out).await
     }
 
     async fn in_fleet(&self, hub: &Hub, backup: &Backup) -> anyhow::Result<Destination> {

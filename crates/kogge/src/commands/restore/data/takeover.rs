@@ -1,0 +1,111 @@
+//! Follows kogge's own work around a restore: the add-ons before it, and the takeover after it.
+//!
+//! Velero restores the field managers, so the agent and the instances recognise their objects.
+
+use std::collections::BTreeSet;
+
+use kogge_api::{
+    condition::READY,
+    kind::{BINDING, HELM_RELEASE, KUSTOMIZATION},
+    read, reason,
+    work::ResourceBinding,
+};
+use kogge_backup::{data::uses, names::RESTORE_NAME_LABEL};
+use kogge_model::{
+    ObjectKey, Resource, command,
+    object::{self, text},
+    well_known::{CLUSTER_LABEL, MANAGED_LABEL},
+};
+use kogge_sync::ownership::{may_hold_data, own_entry};
+use serde_json::Value;
+
+use super::{Job, clear, job::apps};
+use crate::{commands::follow::await_end, kinds::find};
+
+/// The cluster's instances that are not ready, with their condition `Ready`.
+async fn unready_instances(job: &Job) -> anyhow::Result<Vec<(ObjectKey, Value)>> {
+    let mut all = Vec::new();
+    for kind in [KUSTOMIZATION, HELM_RELEASE] {
+        for it in
+            job.hub.list(&kind.resource(), "", &format!("{CLUSTER_LABEL}={}", job.name)).await?
+        {
+            if !object::is_ready(&it) && it["spec"]["suspend"] != true {
+                let key = kind.key(object::namespace(&it), object::name(&it));
+                all.push((key, object::condition(&it, READY).cloned().unwrap_or_default()));
+            }
+        }
+    }
+    Ok(all)
+}
+
+/// Velero skips the objects whose CRD is missing, so a new cluster first gets its add-ons. One that has
+/// failed or hangs must not hold up the data.
+pub async fn await_add_ons(job: &Job) -> anyhow::Result<()> {
+    let is_running = |ready: &Value| {
+        ready["status"] != "False" || ready["reason"] == reason::CLUSTER_NOT_REACHABLE
+    };
+    let installed = await_end(job.timeout(), async || {
+        let running =
+            unready_instances(job).await?.into_iter().find(|(_, ready)| is_running(ready));
+        Ok(running.map(|(key, _)| format!("{key} is still being applied")))
+    });
+    if let Err(error) = installed.await {
+        eprintln!("warning: {error:#}");
+    }
+    Ok(())
+}
+
+/// The instances that wait for the end of this restore's pause.
+pub async fn waiting_instances(job: &Job) -> anyhow::Result<BTreeSet<ObjectKey>> {
+    let waits: Vec<_> =
+        job.namespaces().iter().map(|it| kogge_sync::gate::pause(&job.name, it).message).collect();
+    let mut all = unready_instances(job).await?;
+    all.retain(|(_, ready)| waits.iter().any(|it| text(ready, "/message").contains(it)));
+    Ok(all.into_iter().map(|(key, _)| key).collect())
+}
+
+/// Waits until the agent has applied the restored workloads and PVCs, and the instances are ready.
+pub async fn run(job: &Job, restore: &str, instances: &BTreeSet<ObjectKey>) -> anyhow::Result<()> {
+    let resources =
+        [apps("Deployment"), apps("StatefulSet"), apps("DaemonSet"), Resource::claims()];
+    let restored =
+        job.list(&resources, &format!("{MANAGED_LABEL},{RESTORE_NAME_LABEL}={restore}")).await?;
+    let mut placed = Vec::new();
+    for object in restored.iter().filter(|it| own_entry(it).is_some()) {
+        let key = ObjectKey::of(object);
+        let clusters = binding(job, &key).await?.spec.clusters;
+        let has_data = may_hold_data(object) || job.claims.iter().any(|it| uses(object, it));
+        if clusters.iter().any(|it| it.name == job.name) {
+            placed.push(key);
+        } else if !has_data && !clusters.is_empty() {
+            clear::delete(job, &key, "Background").await?;
+            eprintln!("Removed the restored {key} again, since it now runs on other clusters.");
+        } else if key.group == "apps" {
+            let why = command!("kogge why {}", key);
+            eprintln!(
+                "warning: the restored {key} runs on {}, but gets no updates until a policy places it there; see: {why}",
+                job.name
+            );
+        }
+    }
+    await_end(job.timeout(), async || {
+        for key in &placed {
+            let shares = binding(job, key).await?.status.aggregated_status;
+            let own = shares.into_iter().find(|it| it.cluster_name == job.name).unwrap_or_default();
+            if !own.applied {
+                return Ok(Some(format!("{key} is not applied: {}", own.applied_message)));
+            }
+        }
+        let unready =
+            unready_instances(job).await?.into_iter().find(|(key, _)| instances.contains(key));
+        Ok(unready.map(|(key, ready)| format!("{key} is not ready: {}", text(&ready, "/message"))))
+    })
+    .await
+}
+
+/// An object that the hub lacks has an empty binding.
+async fn binding(job: &Job, template: &ObjectKey) -> anyhow::Result<ResourceBinding> {
+    let key = kogge_engine::bindings::key_for(template);
+    let found = find(&job.hub, &BINDING.resource(), &key.namespace, &key.name).await?;
+    Ok(found.as_ref().map(read).transpose()?.unwrap_or_default())
+}

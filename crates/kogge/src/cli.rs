@@ -9,8 +9,8 @@ use crate::{
         adopt, agent, apply, approve, backup, chart, check, completion, console, cost, decide,
         doctor, events, failover, get, gossip, hub, identity, import, init, join, kubeconfig,
         maintenance::{drain, freeze},
-        man, migrate_store, plan, rebalance, reference, render, restore, rollout, sim, token,
-        trust, unjoin, up, upgrade, version, why,
+        man, migrate_store, plan, rebalance, reference, render, replace, restore, rollout, sim,
+        token, trust, unjoin, up, upgrade, version, why,
     },
     examples,
     logs::{self, LogFormat, Role},
@@ -67,6 +67,8 @@ enum Command {
     Backup(Box<backup::Args>),
     #[command(after_long_help = examples::RESTORE)]
     Restore(Box<restore::Args>),
+    #[command(after_long_help = examples::REPLACE)]
+    Replace(Box<replace::Args>),
     #[command(after_long_help = examples::MIGRATE_STORE)]
     MigrateStore(migrate_store::Args),
     #[command(after_long_help = examples::ROLLOUT)]
@@ -165,6 +167,7 @@ impl Cli {
             | Command::MigrateStore(_)
             | Command::Rebalance(_)
             | Command::Restore(_)
+            | Command::Replace(_)
             | Command::Token(_)
             | Command::Trust(_)
             | Command::Unjoin(_) => true,
@@ -214,6 +217,7 @@ impl Cli {
             Command::Cost(args) => Box::pin(cost::run(args, out)).await,
             Command::Backup(args) => Box::pin(backup::run(args, out)).await,
             Command::Restore(args) => Box::pin(restore::run(args, out)).await,
+            Command::Replace(args) => Box::pin(replace::run(args, out)).await,
             Command::MigrateStore(args) => Box::pin(migrate_store::run(args, out)).await,
             Command::Reference(_) => reference::run(Self::command(), out),
             Command::Decide(args) => decide::run(args, out),

@@ -183,6 +183,9 @@ Examples:
   kogge backup schedule nightly --schedule @daily --keep daily=7,weekly=4 \\
     --to s3://backups/fleet --credentials-file aws.ini --key-file backup.agekey
                                   Encrypted backups in S3, each night
+  kogge backup volumes s3://backups/volumes --region eu-central-1 \\
+    --credentials-file aws.ini --password-file volumes.password
+                                  The data of volumes too, by Velero
   kogge backup drill before-upgrade
                                   Test that a backup restores";
 
@@ -212,6 +215,12 @@ pub const REBALANCE: &str = "\
 Examples:
   kogge rebalance deploy/web -n shop      Place it as a new one would be placed
   kogge rebalance --crowded               All workloads whose failed cluster is back";
+
+pub const REPLACE: &str = "\
+Examples:
+  kogge replace eu-1 --cluster-kubeconfig new.yaml --dry-run
+                                  The backup that it would take, and its PVCs
+  kogge replace eu-1 --cluster-kubeconfig new.yaml";
 
 pub const UNJOIN: &str = "\
 Examples:

@@ -52,8 +52,14 @@ pub async fn has_every_right(cluster: &Client) -> Result<bool, kogge_client::Err
     cluster.can_i(Access { verb: "*", group: "*", resource: "*", ..Access::default() }).await
 }
 
-/// Refuses a cluster that is a member already, and a name that another cluster has.
-pub(super) async fn refuse_duplicate(hub: &Client, name: &str, uid: &str) -> Result<()> {
+/// Refuses a cluster that is a member already, and a name that another cluster has unless that one is
+/// being replaced.
+pub(super) async fn refuse_duplicate(
+    hub: &Client,
+    name: &str,
+    uid: &str,
+    replaces: bool,
+) -> Result<()> {
     let clusters = clusters(hub).await?;
     for member in
         hub.list(&clusters, "", "").await.context("could not list the fleet's clusters")?
@@ -66,7 +72,7 @@ pub(super) async fn refuse_duplicate(hub: &Client, name: &str, uid: &str) -> Res
                 run = command!("kogge unjoin {}", other)
             ));
         }
-        if other == name && !id.is_empty() && id != uid {
+        if other == name && !id.is_empty() && id != uid && !replaces {
             return refuse(format!(
                 "another cluster is already a member as {name}; choose another name, or run: {run}",
                 run = command!("kogge unjoin {}", name)

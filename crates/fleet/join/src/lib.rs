@@ -90,7 +90,7 @@ impl Join {
     /// Runs all checks and writes nothing. Returns the Cluster object for [`Self::write`].
     pub async fn check(&self, hub: &Client, facts: Facts<'_>) -> Result<Value> {
         let uid = check(&self.cluster).await?;
-        refuse_duplicate(hub, &self.name, &uid).await?;
+        refuse_duplicate(hub, &self.name, &uid, false).await?;
         let object = cluster_object(&self.name, facts, &self.address, &uid);
         let dry_run = Apply { dry_run: true, ..APPLY };
         hub.apply(&clusters(hub).await?, &object, dry_run)
@@ -98,6 +98,23 @@ impl Join {
             .context("the hub rejects the cluster")?;
         if !self.take_over {
             refuse_foreign(hub, &self.cluster, &self.name).await?;
+        }
+        Ok(object)
+    }
+
+    /// Like [`Self::check`], for a cluster that takes the name and the properties of the Cluster `lost`.
+    pub async fn check_replacement(&self, hub: &Client, lost: &Value) -> Result<Value> {
+        let uid = check(&self.cluster).await?;
+        refuse_duplicate(hub, &self.name, &uid, true).await?;
+        refuse_foreign(hub, &self.cluster, &self.name).await?;
+        let mut object = cluster_object(&self.name, Facts::default(), &self.address, &uid);
+        // An apply without these fields would remove those that the first join has set.
+        for (part, field) in
+            [("metadata", "labels"), ("spec", "region"), ("spec", "zones"), ("spec", "provider")]
+        {
+            if let Some(value) = lost[part].get(field) {
+                object[part][field] = value.clone();
+            }
         }
         Ok(object)
     }

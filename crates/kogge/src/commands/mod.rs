@@ -32,6 +32,7 @@ mod preview;
 pub mod rebalance;
 pub mod reference;
 pub mod render;
+pub mod replace;
 pub mod restore;
 pub mod rollout;
 pub mod sim;

@@ -3,7 +3,11 @@
 
 mod checks;
 mod commands;
+mod obstacles;
+mod pause;
+mod removals;
 mod undo;
+mod volumes;
 
 use kogge_rig::{Rig, instances::kustomization};
 

@@ -6,7 +6,7 @@
 //! break the promise. A new feature is finished when it is a [`Step`].
 //!
 //! Reading order: this file, `steps`, `world` with `host`, `repository`, `guests`, `application`,
-//! `promises` with `census`.
+//! `restores`, `promises` with `census`.
 
 mod application;
 mod census;
@@ -14,6 +14,7 @@ mod guests;
 mod host;
 mod promises;
 mod repository;
+mod restores;
 mod steps;
 mod world;
 
@@ -212,6 +213,8 @@ fn each_check_can_fail() {
         Step::ChooseInput(1),
         Step::ForbidOrAllow(0),
         Step::FreezeOrThaw(0),
+        Step::LoseAndRestore(0, true),
+        Step::PauseOrResume(0),
     ] {
         let outcome = world.take(step);
         promises.notice(&world, step, outcome);
@@ -220,6 +223,7 @@ fn each_check_can_fail() {
     let cluster = world.host.cluster(0);
     cluster.delete("pvc data -n shop --wait=false");
     cluster.delete("configmap only-v1");
+    cluster.delete("configmap own -n lost-0");
     cluster.patch("configmap track", r#"{"data": {"version": "7"}}"#);
     cluster.apply(kogge_rig::instances::config_map("team", "new-9", guests::MARK));
     world.places[0] = false;

@@ -30,10 +30,12 @@ const SERVES: &str = "no move lowers the available replicas";
 const ONCE: &str = "each index and each scheduled run happens once, unless its cluster was lost";
 pub const UNDONE: &str =
     "after a successful undo, no cluster has a version that nobody has approved";
+const RESTORED: &str = "a restore that has completed has brought its objects and volumes back";
+const PAUSED: &str = "kogge changes nothing in a namespace whose data is being restored";
 pub const OF_MOVES: [&str; 3] = [WHOLE, SERVES, ONCE];
-pub const ALL: [&str; 14] = [
+pub const ALL: [&str; 16] = [
     STAYS, FROZEN, PLANNED, GREEN, SEEN, ARRIVES, ALLOWED, ENDS, LIMITED, SECRET, WHOLE, SERVES,
-    ONCE, UNDONE,
+    ONCE, UNDONE, RESTORED, PAUSED,
 ];
 
 /// The seconds after which the hub's statuses have followed a step.
@@ -94,6 +96,8 @@ pub struct Promises {
     last: [Census; 2],
     /// The objects of each frozen cluster at the start of its freeze.
     frozen: [Option<Census>; 2],
+    /// The objects of the paused namespaces of each cluster, at the start of the pause.
+    paused: [Option<Census>; 2],
     /// The objects of the tenant on each cluster, at the time when it was forbidden.
     forbidden: [Option<Census>; 2],
     /// The deletions that a plan has named or a user has asked for, and that have not happened yet.
@@ -123,6 +127,7 @@ impl Promises {
             last: first.clone(),
             first,
             frozen: [None, None],
+            paused: [None, None],
             forbidden: [None, None],
             expected: Vec::new(),
             excuses: BTreeSet::new(),
@@ -171,6 +176,9 @@ impl Promises {
             Step::FreezeOrThaw(at) if world.is(State::Frozen(at)) => {
                 self.excuses.extend(world.is(State::Stopped(at)).then_some(Excuse::Backlog(at)));
                 self.frozen[at] = Some(census::take(&world.host.cluster(at)));
+            }
+            Step::PauseOrResume(at) => {
+                self.paused[at] = Some(census::take(&world.host.cluster(at)));
             }
             Step::ForbidOrAllow(at) => {
                 let is_forbidden = world.is(State::Forbidden(at));
@@ -235,8 +243,25 @@ impl Promises {
             self.last[at] = now;
             self.check_guests(world, at);
         }
+        self.check_restores(world);
         if was_rolled_back && world.is_rolled_back() {
             self.check_undo(world);
+        }
+    }
+
+    fn check_restores(&mut self, world: &World) {
+        for it in world.restores.iter().filter(|it| it.is_completed(&world.host)) {
+            self.expect(RESTORED, it.is_back(&world.host), || format!("{} is not back", it.name));
+        }
+        for at in (0..CLUSTERS.len()).filter(|it| world.is(State::Paused(*it))) {
+            let [before, now] =
+                [self.paused[at].clone().unwrap(), self.last[at].clone()].map(|mut all| {
+                    all.retain(|name, _| name.contains(" shop/") || name.contains(" store/"));
+                    all
+                });
+            self.expect(PAUSED, before == now, || {
+                format!("{} had {before:?}, and has {now:?}", CLUSTERS[at])
+            });
         }
     }
 

@@ -38,6 +38,10 @@ pub enum Step {
     Rejoin(usize),
     RestartHub,
     Restore,
+    /// A namespace of the cluster is restored from a backup. With `true`, its PVC gets the old volume.
+    LoseAndRestore(usize, bool),
+    /// A restore of data pauses a namespace of instances and one of templates.
+    PauseOrResume(usize),
     TenantWrites,
     /// A TenantPolicy closes a cluster to the tenant, or is deleted.
     ForbidOrAllow(usize),
@@ -53,7 +57,7 @@ pub enum Step {
 
 impl Step {
     /// Each kind of step. Some come twice, since the others need them.
-    pub fn all(index: usize, file: usize) -> [Self; 35] {
+    pub fn all(index: usize, file: usize) -> [Self; 37] {
         [
             Self::Commit,
             Self::Commit,
@@ -86,6 +90,8 @@ impl Step {
             Self::Rejoin(index),
             Self::RestartHub,
             Self::Restore,
+            Self::LoseAndRestore(index, file > 0),
+            Self::PauseOrResume(index),
             Self::TenantWrites,
             Self::ForbidOrAllow(index),
             Self::ForbidOrAllow(index),

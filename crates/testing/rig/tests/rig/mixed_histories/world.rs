@@ -6,7 +6,10 @@ use kogge_api::{
     read,
     rollout::{Phase, ROLLED_BACK, RolloutRequest, StagedRollout},
 };
-use kogge_model::{ObjectKey, object, well_known::DEAD_AFTER};
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{DEAD_AFTER, PAUSED_NAMESPACES},
+};
 use kogge_plan::{Action, Plan, maintenance};
 use kogge_rig::{
     Repository,
@@ -18,6 +21,7 @@ use super::{
     application, census, guests,
     host::{CLUSTERS, Host, Way},
     repository::{self, Content, Part, STORES, TRACKS},
+    restores::Restored,
     steps::{Outcome, Step},
 };
 
@@ -28,6 +32,7 @@ const MOST_ROUNDS: usize = 90;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum State {
     Frozen(usize),
+    Paused(usize),
     Cordoned(usize),
     Drained(usize),
     Stopped(usize),
@@ -65,6 +70,7 @@ pub struct World {
     /// The version of the template that the tenant applies by hand.
     pub tenant_version: usize,
     requests: usize,
+    pub restores: Vec<Restored>,
 }
 
 impl World {
@@ -84,6 +90,7 @@ impl World {
             jobs: 0,
             tenant_version: 0,
             requests: 0,
+            restores: Vec::new(),
         };
         let hub = world.host.hub();
         world.head = world.repository.commit(&world.files());
@@ -198,6 +205,19 @@ impl World {
                 self.jobs += 1;
                 application::run_indexed_job(&self.host.hub(), self.jobs);
             }
+            // Both commands need the cluster.
+            Step::PauseOrResume(at)
+                if self.is(State::Stopped(at)) && !self.is(State::Paused(at)) =>
+            {
+                return Outcome { is_skipped: true, ..Outcome::default() };
+            }
+            Step::LoseAndRestore(at, _) if self.is(State::Stopped(at)) => {
+                return Outcome { is_skipped: true, ..Outcome::default() };
+            }
+            Step::LoseAndRestore(at, rebinds) => {
+                self.restores.push(Restored::start(&self.host, at, self.restores.len(), rebinds));
+            }
+            Step::PauseOrResume(at) => self.pause_or_resume(at),
             Step::RestartHub => self.host.restart_hub(),
             Step::Restore => {
                 let rig = self.host.rig();
@@ -395,16 +415,30 @@ impl World {
         rollout.is_none_or(|it| read::<StagedRollout>(&it).unwrap().status.phase == Phase::Complete)
     }
 
-    /// The changes that have begun may end first.
+    fn pause_or_resume(&mut self, at: usize) {
+        let paused = self.toggle(State::Paused(at)).then_some("shop,store");
+        self.host.hub().patch(
+            ["cluster", CLUSTERS[at]],
+            json!({"metadata": {"annotations": {PAUSED_NAMESPACES: paused}}}),
+        );
+        if paused.is_some() {
+            self.await_running_changes();
+        }
+    }
+
+    fn await_running_changes(&self) {
+        self.host.pass(6);
+        self.host.hub().wait_for("get helmreleases -A -o json", "runs no Helm", |it| {
+            !it.contains("Running '")
+        });
+    }
+
     fn freeze_or_thaw(&mut self, at: usize) {
         let is_frozen = self.toggle(State::Frozen(at));
         let hub = self.host.hub();
         hub.patch(["cluster", CLUSTERS[at]], freeze(is_frozen));
         if is_frozen {
-            self.host.pass(6);
-            hub.wait_for("get helmreleases -A -o json", "runs no Helm", |it| {
-                !it.contains("Running '")
-            });
+            self.await_running_changes();
         }
     }
 
@@ -423,13 +457,14 @@ impl World {
         self.host.hub().merge(&key, None, &json!({"spec": {"taints": taints}})).unwrap();
     }
 
-    /// The new Cluster has no freeze and no taint.
+    /// The new Cluster has no freeze, no pause and no taint.
     fn rejoin(&mut self, at: usize) -> Outcome {
         if self.is(State::Stopped(at)) {
             return Outcome { is_skipped: true, ..Outcome::default() };
         }
         self.states.retain(|it| {
-            ![State::Frozen(at), State::Cordoned(at), State::Drained(at)].contains(it)
+            ![State::Frozen(at), State::Paused(at), State::Cordoned(at), State::Drained(at)]
+                .contains(it)
         });
         self.states.push(State::Rejoined(at));
         let rig = self.host.rig();
@@ -444,6 +479,7 @@ impl World {
     pub fn repairs(&self) -> Vec<Step> {
         let repair = |state: &State| match *state {
             State::Frozen(at) => Some(Step::FreezeOrThaw(at)),
+            State::Paused(at) => Some(Step::PauseOrResume(at)),
             State::Cordoned(at) => Some(Step::CordonOrUncordon(at)),
             State::Drained(at) => Some(Step::DrainOrUncordon(at)),
             State::Stopped(at) => Some(Step::StopOrStartAgent(at)),

@@ -41,6 +41,8 @@ enum Judge {
     Operators,
     /// The real Gatekeeper on a cluster, as a webhook of the hub. Needs root and Go
     Gatekeeper,
+    /// The real Velero and MinIO: data returns after a deleted namespace and a lost cluster. Needs root and Go
+    Volumes,
     /// The real kube-apiserver: the same requests get the same answers. Then `conformance`. Needs Go
     ///
     /// KOGGE_TEST_APPS names the folder with the manifests to edit.
@@ -87,6 +89,11 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         Judge::Operators => {
             tests.env("KOGGE_ARGO_ROLLOUTS", argo_rollouts()?);
             "operators::"
+        }
+        Judge::Volumes => {
+            tests.env("KOGGE_VELERO", crate::velero::for_pods()?);
+            tests.env("KOGGE_SERVICES", kogge_testbed::tools::services()?);
+            "volumes::"
         }
         Judge::Gatekeeper => {
             tests.env("KOGGE_GATEKEEPER", gatekeeper()?);

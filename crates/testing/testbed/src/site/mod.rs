@@ -83,6 +83,18 @@ impl Site {
         tags.iter().try_for_each(|tag| self.push(&format!("kogge:{tag}"), &image))
     }
 
+    /// Uploads an image with the static programs of a folder, under each of the names.
+    pub fn push_programs(
+        &self,
+        files: &Path,
+        instruction: &str,
+        names: &[String],
+    ) -> anyhow::Result<()> {
+        let out = tempfile::tempdir_in(self.dir())?;
+        let image = tools::images::programs(files, instruction, out.path())?;
+        names.iter().try_for_each(|name| self.push(name, &image))
+    }
+
     pub(crate) fn push(&self, image: &str, folder: &Path) -> anyhow::Result<()> {
         let url = format!("http://{ADDRESS}:5000/v2/");
         let pushed = self.network.inside(|| registry::push(&url, image, folder));

@@ -25,6 +25,13 @@ const KOGGE: &str = r#"
     buildah rmi kogge
 "#;
 
+const PROGRAMS: &str = r#"
+    printf 'FROM localhost/busybox\nCOPY . /\n%s\n' "$INSTRUCTION" >"$OUT/Containerfile"
+    build --file "$OUT/Containerfile" --tag programs "$FILES"
+    save programs "$OUT/image"
+    buildah rmi programs
+"#;
+
 /// The folder of one of [`SMALL`].
 pub(crate) fn small(image: &str) -> PathBuf {
     folder().join("small").join(image)
@@ -35,6 +42,15 @@ pub(crate) fn small(image: &str) -> PathBuf {
 pub(crate) fn kogge(binary: &Path, out: &Path) -> anyhow::Result<PathBuf> {
     let _lock = super::lock()?;
     run::output(buildah(KOGGE)?.env("BINARY", binary).env("OUT", out))?;
+    Ok(out.join("image"))
+}
+
+/// Like [`kogge`], for an image of busybox with the content of `files` and one further instruction.
+pub(crate) fn programs(files: &Path, instruction: &str, out: &Path) -> anyhow::Result<PathBuf> {
+    let _lock = super::lock()?;
+    run::output(
+        buildah(PROGRAMS)?.env("FILES", files).env("INSTRUCTION", instruction).env("OUT", out),
+    )?;
     Ok(out.join("image"))
 }
 

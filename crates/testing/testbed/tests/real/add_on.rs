@@ -60,7 +60,7 @@ fn wait_for_refusal(fleet: &Fleet, cluster: &str) -> Result<()> {
     wait_for(&format!("{cluster} has no gates"), || fleet.on(cluster, &create))
 }
 
-const NOTES: &str = "
+pub const NOTES: &str = "
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: notes}

@@ -77,6 +77,12 @@ impl Fleet {
         self.run(&self.kubeconfig(cluster), script)
     }
 
+    /// Like [`Self::hub`], for a script that may take ten minutes.
+    #[cfg(feature = "judge")]
+    pub fn hub_patiently(&self, script: &str) -> Result<String> {
+        run::output(&mut self.shell(&self.testbed.site.dir().join("fleet.yaml"), 600, script))
+    }
+
     /// Applies manifests to the hub.
     pub fn apply(&self, manifests: &str) -> Result<()> {
         self.hub(&apply(manifests)).map(drop)
@@ -183,7 +189,7 @@ impl Fleet {
         self.wait_ready(cluster)
     }
 
-    fn kubeconfig(&self, cluster: &str) -> PathBuf {
+    pub fn kubeconfig(&self, cluster: &str) -> PathBuf {
         let found = self.testbed.clusters.iter().find(|it| it.name() == cluster);
         found.expect("the test started it").kubeconfig()
     }

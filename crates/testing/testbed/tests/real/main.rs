@@ -18,3 +18,5 @@ mod main_job;
 #[cfg(feature = "judge")]
 mod operators;
 mod pool;
+#[cfg(feature = "judge")]
+mod volumes;

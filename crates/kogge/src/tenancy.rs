@@ -4,8 +4,8 @@
 use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 
 use kogge_fetch::{Gate, Network};
-use kogge_flux::Tenancy;
 use kogge_model::Quantity;
+use kogge_owners::tenancy::Tenancy;
 use kogge_placement::reserved::PolicyRights;
 use tokio::task::JoinSet;
 

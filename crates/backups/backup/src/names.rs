@@ -25,11 +25,6 @@ pub const ENCRYPTION: &str = "kogge.dev/encryption";
 pub const VERIFIED: &str = "kogge.dev/verified";
 pub const DRILLED: &str = "kogge.dev/drilled";
 
-/// The annotation of a ResourceBinding that an administrator creates just before its template.
-pub const HANDED_OVER: &str = "kogge.dev/handed-over";
-/// The annotation of such a binding with the `spec.clusters` of the backup, as JSON.
-pub const EARLIER_CLUSTERS: &str = "kogge.dev/earlier-clusters";
-
 /// The provider of a location in a directory. `objectStorage.bucket` is its absolute path.
 pub const FILESYSTEM: &str = "kogge.dev/filesystem";
 /// With `true` on a Restore, a cluster's backup may give rights on the hub.
@@ -40,7 +35,6 @@ pub const REBIND_VOLUMES: &str = "kogge.dev/rebind-volumes";
 pub const RECIPIENTS: &str = "kogge.dev/recipients";
 
 pub const BACKUP_NAME_LABEL: &str = "velero.io/backup-name";
-pub const RESTORE_NAME_LABEL: &str = "velero.io/restore-name";
 pub const SCHEDULE_NAME_LABEL: &str = "velero.io/schedule-name";
 pub const STORAGE_LOCATION_LABEL: &str = "velero.io/storage-location";
 /// The label of an object or namespace that no backup contains. Its value is `true`.

@@ -1,7 +1,10 @@
 //! The policies that kogge's commands write, and their selectors for the objects of Flux.
 
-use kogge_model::well_known::{
-    HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+use kogge_model::{
+    object,
+    well_known::{
+        HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
+    },
 };
 use serde_json::{Value, json};
 
@@ -32,4 +35,12 @@ pub fn policy(name: &str, selectors: &[Value], affinity: &Value) -> Value {
         "metadata": {"name": name},
         "spec": {"priority": PRIORITY, "resourceSelectors": selectors,
             "placement": {"clusterAffinity": affinity}}})
+}
+
+/// The namespace and the name of the HelmRelease that made an object.
+pub fn origin(object: &Value) -> Option<(&str, &str)> {
+    Some((
+        object::label(object, HELM_RELEASE_NAMESPACE)?,
+        object::label(object, HELM_RELEASE_NAME)?,
+    ))
 }

@@ -155,3 +155,12 @@ pub const ROLLOUT_REVISION_TYPE: &str = "kogge.dev/rollout-revision";
 pub const EVENT_ARCHIVE_KEY: &str = "kogge-event-archive";
 /// The entry of a BackupStorageLocation's `spec.config` that names the Secret with its private keys.
 pub const BACKUP_KEY_SECRET: &str = "kogge.dev/keySecret";
+
+/// The annotation of a ResourceBinding that an administrator creates just before its template.
+pub const HANDED_OVER: &str = "kogge.dev/handed-over";
+
+/// The annotation of such a binding with the `spec.clusters` of the backup, as JSON.
+pub const EARLIER_CLUSTERS: &str = "kogge.dev/earlier-clusters";
+
+/// The label that a restore gives each object, with the name of the Restore.
+pub const RESTORE_NAME_LABEL: &str = "velero.io/restore-name";

@@ -7,8 +7,8 @@ use std::{
 
 use kogge_client::Error;
 use kogge_engine::Engine;
-use kogge_flux::Tenants;
 use kogge_model::{ObjectKey, Resource, well_known::SYSTEM_NAMESPACE};
+use kogge_owners::tenancy::Tenants;
 use kogge_plan::HubLocations;
 use serde_json::json;
 
@@ -46,7 +46,7 @@ pub(crate) type Shared = Arc<Context>;
 impl Context {
     /// Whether an object of the hub is an instance for this cluster.
     pub fn has_instance(&self, cluster: &str, key: &ObjectKey) -> bool {
-        let stored = self.cache.value(key).filter(|_| kogge_flux::kinds::is_flux(&key.group));
+        let stored = self.cache.value(key).filter(|_| kogge_owners::kinds::is_flux(&key.group));
         stored
             .as_ref()
             .and_then(kogge_api::flux::Instance::of)

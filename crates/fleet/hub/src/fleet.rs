@@ -13,14 +13,14 @@ use kogge_api::{
 };
 use kogge_backup_controllers::Clusters;
 use kogge_client::Client;
-use kogge_flux::{Copies, Fleet, Sight, Staged};
+use kogge_flux::{Copies, Fleet, Staged};
 use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
 use kogge_sync::{
     gate::{Request, Standing},
     health::State,
-    live::Watchlist,
+    live::{Sight, Watchlist},
     status::is_aggregated,
 };
 use serde_json::Value;

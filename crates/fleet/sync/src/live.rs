@@ -94,3 +94,11 @@ pub fn images(workload: &Value) -> Vec<String> {
     let containers = items(object::pod_template(workload), "/spec/containers");
     containers.iter().map(|it| text(it, "/image").to_owned()).collect()
 }
+
+/// The hub's knowledge of an instance's objects.
+pub enum Sight {
+    Report(Arc<LiveReport>),
+    NoReport,
+    OldAgent,
+    ClusterNotReady,
+}

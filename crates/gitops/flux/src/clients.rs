@@ -9,12 +9,13 @@ use std::{
 };
 
 use kogge_model::locks;
+use kogge_owners::place::Place;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::Instant,
 };
 
-use crate::{place::Place, reader::Reader};
+use crate::reader::Reader;
 
 /// The attempts that one cluster may have at the same time.
 const IN_CLUSTER: usize = 4;

@@ -15,14 +15,15 @@ use kogge_client::Client;
 use kogge_engine::{Engine, links::Links};
 use kogge_health::FleetRules;
 use kogge_model::ObjectKey;
+use kogge_owners::{kinds, tenancy::Tenants};
 use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
 use kogge_sync::{
     gate::{Standing, Wait},
-    live::{LiveReport, Watchlist},
+    live::{Sight, Watchlist},
 };
 use serde_json::Value;
 
-use crate::{clients::Clients, creations::Creations, kinds, tenancy::Tenants};
+use crate::{clients::Clients, creations::Creations};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -36,14 +37,6 @@ pub struct Staged {
     pub overrides: Vec<OverridePolicy>,
     /// The gate's answer, if the hub has a newer version of the parent, its overrides or its sources.
     pub wait: Option<Wait>,
-}
-
-/// The hub's knowledge of an instance's objects.
-pub enum Sight {
-    Report(Arc<LiveReport>),
-    NoReport,
-    OldAgent,
-    ClusterNotReady,
 }
 
 /// The versions of parents and of their sources that a plan renders.

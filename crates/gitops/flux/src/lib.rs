@@ -16,12 +16,9 @@ mod creations;
 mod destination;
 mod generator;
 mod instances;
-pub mod kinds;
 mod kustomization;
-mod lineage;
 mod live;
 mod notification;
-mod place;
 pub mod preview;
 mod reader;
 mod release;
@@ -29,7 +26,6 @@ mod removal;
 mod rules;
 mod source;
 mod system_objects;
-mod tenancy;
 
 use std::sync::Arc;
 
@@ -37,18 +33,16 @@ use kogge_engine::controllers::Starter;
 
 pub use self::{
     artifacts::git::Git,
-    context::{Context, Copies, Fleet, Sight, Staged, Versions},
+    context::{Context, Copies, Fleet, Staged, Versions},
     generator::GeneratorController,
     instances::{for_cluster, stages},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
     live::LiveController,
     notification::Webhooks,
-    rules::ignore::IgnoreRules,
     source::{
         API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController,
         StandbyController, Unsupported,
     },
-    tenancy::{Tenancy, Tenants, namespace_labels, trust},
 };
 use self::{
     charts::{ChartController, Charts, RepositoryController},
@@ -71,6 +65,3 @@ pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
     start.add(KustomizationController::new(hub, git));
     webhooks
 }
-
-/// The group of the hub's user while it writes the objects of a Kustomization or a HelmRelease.
-pub const SOURCES_GROUP: &str = "system:kogge:sources";

@@ -20,5 +20,5 @@ pub use decide::{
     next_check, record, shorten_timeouts, timeout,
 };
 pub use stored::{InstallHook, Storage, Stored, StoredError, mark};
-pub use target::{GROUP, Target, origin, origin_labels};
+pub use target::{GROUP, Target, origin_labels};
 pub use wanted::{ChartVersion, Wanted};

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, io::Read as _};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
+use kogge_api::placing::origin;
 use kogge_api::{ObjectMeta, flux::Instance};
 use kogge_api::{
     flux::{ReleaseSnapshot, Test, TestHook},
@@ -16,7 +17,7 @@ use kogge_model::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::{target::origin, values};
+use crate::values;
 
 /// The label of a revision with [`Wanted::inputs`](crate::Wanted::inputs). A rollback copies it.
 pub(crate) const INPUTS: &str = "kogge.dev/inputs";

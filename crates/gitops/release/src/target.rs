@@ -3,11 +3,7 @@
 use std::collections::BTreeMap;
 
 use kogge_api::flux::{HelmRelease, Instance};
-use kogge_model::{
-    object,
-    well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, HELM_REVISION_PREFIX},
-};
-use serde_json::Value;
+use kogge_model::well_known::{HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, HELM_REVISION_PREFIX};
 
 pub const GROUP: &str = "helm.toolkit.fluxcd.io";
 
@@ -73,14 +69,6 @@ pub fn origin_labels(release: &HelmRelease) -> BTreeMap<String, String> {
         (HELM_RELEASE_NAMESPACE, &meta.namespace),
     ];
     labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
-}
-
-/// The namespace and the name of the HelmRelease that made an object.
-pub fn origin(object: &Value) -> Option<(&str, &str)> {
-    Some((
-        object::label(object, HELM_RELEASE_NAMESPACE)?,
-        object::label(object, HELM_RELEASE_NAME)?,
-    ))
 }
 
 #[cfg(test)]

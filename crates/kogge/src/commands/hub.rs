@@ -21,9 +21,9 @@ use std::{
 use anyhow::Context as _;
 use kogge_apiserver::{audit::Audit, pki::CurrentAuthority};
 use kogge_backup_controllers::Host;
-use kogge_flux::Tenancy;
 use kogge_hub::{FleetGossip, GossipOptions, Hub, Options, pull::AgentCertificates};
 use kogge_model::duration::parse_flag;
+use kogge_owners::tenancy::Tenancy;
 use kogge_store::{Embedded, Store};
 
 pub use self::encryption::EncryptionArgs;

@@ -3,8 +3,8 @@
 use std::io::Write;
 
 use anyhow::{Context as _, bail};
-use kogge_flux::trust;
 use kogge_model::well_known::SYSTEM_NAMESPACE;
+use kogge_owners::tenancy::trust;
 
 use crate::kubeconfig::Target;
 

@@ -9,9 +9,9 @@ use kogge_apiserver::{
     serve::{Extensions, Serving},
 };
 use kogge_client::Client;
-use kogge_flux::Tenancy;
 use kogge_hub::InProcess;
 use kogge_model::{ObjectKey, well_known::SYSTEM_NAMESPACE};
+use kogge_owners::tenancy::Tenancy;
 use kogge_plan::{Loss, Request};
 use kogge_sim::SimMember;
 use kogge_store::{Entry, Store as _};

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use kogge_model::object::{label, text, uid};
+use kogge_model::{
+    object::{label, text, uid},
+    well_known::RESTORE_NAME_LABEL,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use crate::names::RESTORE_NAME_LABEL;
 
 const WORD: &str = "volumes";
 

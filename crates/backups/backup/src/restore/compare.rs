@@ -8,6 +8,7 @@ use kogge_model::{
     secrets::is_secret_field,
     well_known::{
         ACCOUNT_TOKEN_TYPE, ACCOUNT_UID, DEPLOYMENT_REVISION, LAST_APPLIED, NAMESPACE_NAME_LABEL,
+        RESTORE_NAME_LABEL,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,7 @@ use super::{
 };
 use crate::{
     json::{is_empty, remove, set},
-    names::{BACKUP_NAME_LABEL, RESTORE_NAME_LABEL},
+    names::BACKUP_NAME_LABEL,
     text::shorten,
 };
 

@@ -3,14 +3,14 @@
 use kogge_model::{
     json::{items, text},
     object::{annotation, label},
-    well_known::LAST_APPLIED,
+    well_known::{LAST_APPLIED, RESTORE_NAME_LABEL},
 };
 use serde_json::{Value, json};
 
 use super::{Difference, Prepared, RestoreRules, Skip, compare, marks::is_managed, parents, skip};
 use crate::{
     json::set,
-    names::{BACKUP_NAME_LABEL, RESTORE_NAME_LABEL},
+    names::BACKUP_NAME_LABEL,
     resources::{BINDINGS, ROLE_BINDINGS, SERVICE_ACCOUNTS, VOLUMES},
 };
 

@@ -26,6 +26,7 @@ pub mod volumes;
 use kogge_model::{
     json::text,
     object::{annotation, name},
+    well_known::RESTORE_NAME_LABEL,
 };
 use mapping::Mapping;
 use selection::{Selection, controller, defined_resource};
@@ -44,13 +45,12 @@ pub use self::{
 use crate::{
     ApiResource, Backup, FieldError, ObjectRef, Problem, Restore, Source,
     json::{remove, set},
-    names::{BACKUP_NAME_LABEL, IMPORT_RIGHTS, RESTORE_NAME_LABEL, label_value},
+    names::{BACKUP_NAME_LABEL, IMPORT_RIGHTS, label_value},
     resources::{
         CLAIMS, CLUSTER_OVERRIDES, CLUSTER_POLICIES, DEFINITIONS, NAMESPACES, PODS, REPLICA_SETS,
         VOLUMES,
     },
-    select::NameFilter,
-    select::related,
+    select::{NameFilter, related},
 };
 
 /// The annotation by which an object overrides `restoreStatus`.

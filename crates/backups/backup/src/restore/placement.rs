@@ -11,7 +11,10 @@ use kogge_api::{
 use kogge_model::{
     json::text,
     object::{annotation, name, namespace},
-    well_known::{AFFINITY_NAME, CLUSTER_POLICY_NAME, POLICY_NAME, POLICY_NAMESPACE},
+    well_known::{
+        AFFINITY_NAME, CLUSTER_POLICY_NAME, EARLIER_CLUSTERS, HANDED_OVER, POLICY_NAME,
+        POLICY_NAMESPACE,
+    },
 };
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
@@ -19,7 +22,6 @@ use serde_json::{Map, Value, json};
 use super::{Prepared, RestoreRules};
 use crate::{
     ObjectRef, Problem,
-    names::{EARLIER_CLUSTERS, HANDED_OVER},
     resources::{CLUSTER_OVERRIDES, CLUSTER_POLICIES, DECISIONS, OVERRIDES, POLICIES},
 };
 

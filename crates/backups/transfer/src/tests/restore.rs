@@ -12,7 +12,7 @@ use std::{
 
 use flate2::{Compression, write::GzEncoder};
 use kogge_apiserver::intent::strip_defaults;
-use kogge_backup::{RestorePhase, names};
+use kogge_backup::RestorePhase;
 use kogge_bucket::{File, read_restore_file};
 use kogge_client::DeleteOptions;
 use kogge_model::{Resource, object};
@@ -53,7 +53,7 @@ async fn a_restore_brings_back_content_owners_and_status() {
     let deployments = Resource::deployments();
     let (old, new) = (source.get(&deployments, "web").await, target.get(&deployments, "web").await);
     assert_eq!(new["metadata"]["managedFields"], old["metadata"]["managedFields"]);
-    assert_eq!(object::label(&new, names::RESTORE_NAME_LABEL), Some("again"));
+    assert_eq!(object::label(&new, kogge_model::well_known::RESTORE_NAME_LABEL), Some("again"));
     // A hub sends only the fields that users have set to its clusters.
     let registry = target.server.registry();
     let intent =

@@ -5,11 +5,10 @@
 //! An object of an earlier release has no record. Clusters get it in the storage version.
 
 use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, content, status::Failure};
-use kogge_backup::names::RESTORE_NAME_LABEL;
 use kogge_engine::cache::Cache;
 use kogge_model::{
     object::{self, annotation},
-    well_known::{LAST_APPLIED, WRITTEN_AS},
+    well_known::{LAST_APPLIED, RESTORE_NAME_LABEL, WRITTEN_AS},
     yaml::{self, Reading},
 };
 use serde_json::Value;

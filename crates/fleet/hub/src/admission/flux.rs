@@ -3,11 +3,9 @@
 use kogge_api::{flux::INSTANCES, policy::PolicySpec};
 use kogge_apiserver::{AdmissionRequest, Operation, status::Failure};
 use kogge_engine::{HUB_USER, cache::Cache};
-use kogge_flux::{
-    SOURCE_GROUP,
-    kinds::{self, ON_CLUSTERS},
-};
+use kogge_flux::SOURCE_GROUP;
 use kogge_model::{ObjectKey, object, well_known::APPROVE_DELETIONS};
+use kogge_owners::kinds::{self, ON_CLUSTERS};
 use serde_json::Value;
 
 use super::{invalid, invalid_value};

@@ -22,7 +22,7 @@ use crate::context::Context;
 pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Failure> {
     let (old, new) = (&request.old, &request.object);
     let is_marked = |it: &Value| object::annotation(it, INSTANCE_HOME).is_some();
-    if !kogge_flux::kinds::is_served(&request.resource.group, &request.resource.kind)
+    if !kogge_owners::kinds::is_served(&request.resource.group, &request.resource.kind)
         || !(is_marked(old) || is_marked(new))
         || request.user.name == HUB_USER
     {

@@ -56,8 +56,9 @@ use kogge_engine::{
     HUB_USER,
     cache::{Cache, GroupKind},
 };
-use kogge_flux::{KUSTOMIZATION_GROUP, SOURCE_GROUP, Unsupported, kinds};
+use kogge_flux::{KUSTOMIZATION_GROUP, SOURCE_GROUP, Unsupported};
 use kogge_model::{ObjectKey, well_known};
+use kogge_owners::kinds;
 use serde_json::Value;
 
 use self::{agents::Pace, enforcer::HubEnforcer};

@@ -253,7 +253,7 @@ impl Arriving {
     ) -> Result<(), String> {
         let key = ObjectKey::of(&request.object);
         let counted = Counted::of(&request.object);
-        let labels = kogge_flux::namespace_labels(&hub.cache, &key.namespace);
+        let labels = kogge_owners::tenancy::namespace_labels(&hub.cache, &key.namespace);
         let own = limits.0.iter().filter(|it| it.spec.selects(&key.namespace, &labels));
         let bounds = own.flat_map(|policy| {
             counted.iter().filter_map(move |it| {

@@ -13,8 +13,8 @@ use kogge_engine::{
     cache::{Changed, Object},
     runner::{Controller, Requeue},
 };
-use kogge_flux::{kinds, namespace_labels};
 use kogge_model::{ObjectKey, object, text::count};
+use kogge_owners::{kinds, tenancy::namespace_labels};
 use kogge_placement::{Cluster, tenants::Limits};
 use kogge_sync::inventory::Id;
 use serde_json::{Value, json};

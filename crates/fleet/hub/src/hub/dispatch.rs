@@ -19,8 +19,8 @@ use kogge_engine::{
     causes::Causes,
     events::Event,
 };
-use kogge_flux::kinds;
 use kogge_model::ObjectKey;
+use kogge_owners::kinds;
 use kogge_placement::Cluster;
 use tokio::sync::Notify;
 

@@ -19,7 +19,8 @@ use kogge_engine::{
     controllers::{Queues, Starter},
     recovery::Recovery,
 };
-use kogge_flux::{Git, SourceController, StandbyController, Tenants};
+use kogge_flux::{Git, SourceController, StandbyController};
+use kogge_owners::tenancy::Tenants;
 use kogge_store::replica::Replica;
 use tokio::task::JoinSet;
 

@@ -2,8 +2,8 @@
 
 use kogge_api::learnt;
 use kogge_apiserver::{Column, KindRow, OnDefinition, Scope, VersionRow, resource_metrics};
-use kogge_flux::kinds;
 use kogge_model::well_known;
+use kogge_owners::kinds;
 
 pub(crate) fn rows() -> Vec<KindRow> {
     kogge_api::rows().into_iter().map(row).chain(resource_metrics::rows()).collect()

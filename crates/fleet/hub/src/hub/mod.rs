@@ -26,9 +26,10 @@ use kogge_engine::{
     events,
     recovery::{Recovering, Recovery},
 };
-use kogge_flux::{Tenancy, Tenants, Webhooks};
+use kogge_flux::Webhooks;
 use kogge_metrics::Registration;
 use kogge_model::well_known::KUBE_SYSTEM;
+use kogge_owners::tenancy::{Tenancy, Tenants};
 use kogge_plan::HubLocations;
 use kogge_store::{Embedded, Store, replica::Replica};
 use tokio::task::JoinSet;

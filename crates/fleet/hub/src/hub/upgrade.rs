@@ -20,11 +20,11 @@ use kogge_api::{
 };
 use kogge_client::{Client, Error};
 use kogge_engine::upgrades::{annotate, is_done, list, mark_done, namespaces};
-use kogge_flux::kinds::{self, ON_CLUSTERS};
 use kogge_model::{
     Resource, object,
     well_known::{self, INACTIVE, UNPLACED},
 };
+use kogge_owners::kinds::{self, ON_CLUSTERS};
 use kogge_placement::{
     reserved::{ALLOW_OVERWRITE, RESERVED},
     select::system::SYSTEM_OBJECTS,

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use kogge_api::kind::HELM_RELEASE;
 use kogge_flux::{
-    Git, Obstacle, Versions, kinds,
+    Git, Obstacle, Versions,
     preview::{self, Difference, Origin, Preview},
 };
 use kogge_model::{ObjectKey, object, secrets::without_values};
+use kogge_owners::kinds;
 use kogge_plan::{Action, Change, Plan, Remark, list};
 use serde_json::json;
 use tokio::runtime::Handle;

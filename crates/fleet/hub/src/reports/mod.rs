@@ -25,9 +25,8 @@ use kogge_agent::{
     metrics::Sample,
 };
 use kogge_api::nodes::Decisions;
-use kogge_flux::Sight;
 use kogge_model::{ObjectKey, locks};
-use kogge_sync::fault::Fault;
+use kogge_sync::{fault::Fault, live::Sight};
 use serde_json::Value;
 use tokio::time::Instant;
 

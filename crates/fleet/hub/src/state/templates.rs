@@ -5,8 +5,8 @@ use kogge_api::{
     work::{BindingSpec, ResourceBinding, policy_name},
 };
 use kogge_engine::{bindings, cache::Cache};
-use kogge_flux::kinds;
 use kogge_model::{ObjectKey, object, well_known::WRITTEN_AS};
+use kogge_owners::kinds;
 use kogge_placement::LastPolicy;
 use serde::Deserialize as _;
 use serde_json::Value;

@@ -12,9 +12,11 @@ use kogge_api::{
     kind::BINDING,
     work::{BindingSpec, DRAIN_ENDED, TargetCluster, policy_key},
 };
-use kogge_backup::names::EARLIER_CLUSTERS;
 use kogge_engine::{Engine, cache::Object};
-use kogge_model::{ObjectKey, locks, well_known::AFFINITY_NAME};
+use kogge_model::{
+    ObjectKey, locks,
+    well_known::{AFFINITY_NAME, EARLIER_CLUSTERS},
+};
 use kogge_placement::{follow::Anchors, has_movable_pods};
 use kogge_sync::ownership::{is_custom, may_hold_data};
 use serde::Deserialize;

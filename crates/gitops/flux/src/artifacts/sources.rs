@@ -12,10 +12,10 @@ use kogge_cosign::Proof;
 use kogge_engine::cache::{Cache, Changed, Object};
 use kogge_git::{Commit, Tree};
 use kogge_model::{ObjectKey, chain};
+use kogge_owners::kinds;
 use serde_json::Value;
 
 use super::{external, git::Git};
-use crate::kinds;
 
 /// The annotation of an OCI artifact that names the commit that it was built from.
 pub(crate) const ORIGIN_REVISION: &str = "org.opencontainers.image.revision";

@@ -15,6 +15,7 @@ use kogge_engine::{
 };
 use kogge_fetch::{Access, Options, digest};
 use kogge_model::{ObjectKey, object};
+use kogge_owners::kinds;
 use serde_json::{Value, json};
 
 use super::{
@@ -32,7 +33,6 @@ use crate::{
         Clients,
         credentials::{self, Credentials},
     },
-    kinds,
     rules::ownership::named,
     source::{
         Unsupported, VERIFICATION_ERROR, key_secret,

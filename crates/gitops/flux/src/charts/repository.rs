@@ -15,6 +15,7 @@ use kogge_engine::{
 };
 use kogge_fetch::{Access, Options, Saved, SecretData, Tls};
 use kogge_model::{ObjectKey, duration, locks, object, sources::AllowedSources};
+use kogge_owners::tenancy;
 
 use super::{
     Aged, Charts, GROUP, REPOSITORY, Stored,
@@ -27,7 +28,6 @@ use crate::{
         credentials::{self, Credentials},
     },
     source::twins::{self, Twin},
-    tenancy,
 };
 
 pub(super) type StoredRepository = Stored<HelmRepositorySpec>;

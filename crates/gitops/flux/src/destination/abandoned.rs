@@ -8,11 +8,11 @@ use kogge_model::{
         HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
     },
 };
+use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
 use kogge_sync::abandoned::Abandoned;
 use serde_json::json;
 
 use super::{Admitted, Place};
-use crate::kinds::KUSTOMIZATION_MANAGER;
 
 impl Admitted {
     /// After a failure the object only stays, so that holds no removal.

@@ -6,13 +6,14 @@ use jiff::Timestamp;
 use kogge_api::{condition, flux::HelmRelease, kind::HELM_RELEASE, read, reason};
 use kogge_client::Client;
 use kogge_model::{ObjectKey, object};
+use kogge_owners::kinds;
 use kogge_sync::{
     gate::{self, Change, Deletion, Pass, Request, Standing, Wait},
     inventory::Id,
 };
 
 use super::{Destination, open};
-use crate::{context::Context, kinds};
+use crate::context::Context;
 
 /// A destination whose gate has let a change through.
 #[derive(Clone)]

@@ -11,10 +11,10 @@ use kogge_model::{
     ObjectKey, Resource, object,
     well_known::{FOR_INSTANCES, UNPLACED},
 };
+use kogge_owners::tenancy::Action;
 use serde_json::{Value, json};
 
 use super::Destination;
-use crate::tenancy::Action;
 
 /// Labels of these domains give a Namespace an owner or other rules on the hub.
 const OWN_DOMAINS: [&str; 4] =

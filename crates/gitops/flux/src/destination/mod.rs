@@ -29,19 +29,19 @@ use kogge_model::{
     ObjectKey, Resource, object,
     well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
 };
+pub(crate) use kogge_owners::place::{Place, Writer};
+use kogge_owners::{
+    kinds,
+    tenancy::{Cause, Identity},
+};
 use kogge_sync::gate::{Change, Standing};
 use serde_json::Value;
 
 pub(crate) use self::{admitted::Admitted, open::Unavailable};
-pub(crate) use crate::{
-    clients::Clients,
-    place::{Place, Writer},
-};
+pub(crate) use crate::clients::Clients;
 use crate::{
     context::{Fleet, Shared},
-    kinds,
     reader::Reader,
-    tenancy::{Cause, Identity},
 };
 
 /// The requests of one attempt that are open at the same time.

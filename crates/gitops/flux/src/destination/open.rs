@@ -6,10 +6,11 @@ use kogge_api::{condition, reason};
 use kogge_engine::cache::Object;
 use kogge_fetch::Access;
 use kogge_model::{ObjectKey, well_known::INACTIVE};
+use kogge_owners::tenancy::Identity;
 use kogge_sync::gate::{self, Change, Standing};
 
 use super::{Clients, Place, Writer, kubeconfig};
-use crate::{context::Context, reader::Reader, tenancy::Identity};
+use crate::{context::Context, reader::Reader};
 
 /// The time after the hub's start in which agents connect again.
 const CONNECTING: Duration = Duration::from_secs(30);

@@ -9,9 +9,10 @@ use kogge_api::{
 };
 use kogge_engine::{cache::Object, fleet_secrets};
 use kogge_model::{ObjectKey, command, glob, object, well_known::SHARE_WITH_CLUSTERS};
+use kogge_owners::{lineage, tenancy::Identity};
 use serde_json::Value;
 
-use crate::{context::Context, lineage, tenancy::Identity};
+use crate::context::Context;
 
 const VALUES: [&str; 2] = ["/spec/valuesFrom", "/spec/postBuild/substituteFrom"];
 

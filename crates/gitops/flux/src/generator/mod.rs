@@ -31,6 +31,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, locks, object};
+use kogge_owners::{kinds, tenancy};
 use serde_json::{Value, json};
 
 use self::{
@@ -42,9 +43,7 @@ use crate::{
     charts::Charts,
     context::Shared,
     instances::stages,
-    kinds,
     source::{self, Unsupported},
-    tenancy,
 };
 
 pub struct GeneratorController {

@@ -10,10 +10,11 @@ use kogge_api::{
 };
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, well_known::RBAC_GROUP};
+use kogge_owners::{kinds, tenancy::Identity};
 use serde_json::Value;
 
 use super::{manifest, stages, triggers::Targets};
-use crate::{context::Context, kinds, tenancy::Identity};
+use crate::context::Context;
 
 /// The name of the Kustomization that `flux bootstrap` writes.
 const BOOTSTRAP: &str = "flux-system";

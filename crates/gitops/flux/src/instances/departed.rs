@@ -14,17 +14,17 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
+use kogge_owners::{
+    kinds,
+    tenancy::{Cause, Identity},
+};
 use kogge_sync::{
     abandoned, applied,
     gate::{self, Change},
 };
 use serde_json::{Value, json};
 
-use crate::{
-    context::{Context, Shared},
-    kinds,
-    tenancy::{Cause, Identity},
-};
+use crate::context::{Context, Shared};
 
 /// The time until the next sweep of a cluster that does not answer.
 const NEXT_SWEEP: Duration = Duration::from_secs(10);
@@ -112,7 +112,8 @@ pub(crate) async fn delete(
 ) -> Result<(), Error> {
     let Some(stored) = hub.cache.value(key) else { return Ok(()) };
     let resource = hub.resource(object::text(&stored, "/apiVersion"), &key.kind).await?;
-    let writer = crate::lineage::parent_of(&stored).or_else(|| crate::lineage::writer(&stored));
+    let writer = kogge_owners::lineage::parent_of(&stored)
+        .or_else(|| kogge_owners::lineage::writer(&stored));
     let client =
         writer.map_or_else(|| hub.client.clone(), |it| hub.tenants.client_for(Cause::new(it)));
     let steps = async {

@@ -7,14 +7,14 @@ use kogge_api::{
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, object};
-use kogge_placement::instances::selects;
-use serde_json::Value;
-
-use crate::{
-    context::Context,
+use kogge_owners::{
     lineage::{MAX_DEPTH, parent_of, writer, writers},
     place::Place,
 };
+use kogge_placement::instances::selects;
+use serde_json::Value;
+
+use crate::context::Context;
 
 /// Whether an owner is deleted, or will be: its parent is deleted or has given up its cluster, or
 /// the same holds for the instance that has written it.

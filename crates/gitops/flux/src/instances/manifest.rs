@@ -5,6 +5,7 @@
 
 use kogge_api::flux::{HelmRelease, INSTANCE_HOME, INSTANCE_OF, INSTANCE_STAGE, Instance};
 use kogge_model::{ObjectKey, object, well_known::CLUSTER_LABEL};
+use kogge_owners::kinds;
 use kogge_placement::{
     Cluster,
     overrides::{self, OverridePolicy},
@@ -12,8 +13,6 @@ use kogge_placement::{
 use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
-
-use crate::kinds;
 
 /// The kind of an object, the path of a reference or of a list of them, the path within an item,
 /// and the kind of a target that names none.

@@ -26,6 +26,7 @@ use kogge_api::{
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, object};
+pub(crate) use kogge_owners::lineage::{has_instances, key_on};
 use serde_json::Value;
 
 pub use self::manifest::for_cluster;
@@ -34,7 +35,6 @@ pub(crate) use self::{
     departed::DepartedController,
     parent::Parents,
 };
-pub(crate) use crate::lineage::{has_instances, key_on};
 use crate::{context::Context, destination::Place};
 
 /// Whether an object has instances, or is about to get them.

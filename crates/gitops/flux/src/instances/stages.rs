@@ -21,16 +21,16 @@ use kogge_model::{
         APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, REQUESTED_AT,
     },
 };
+use kogge_owners::kinds;
+pub use kogge_owners::lineage::{instances, top_parent};
 use kogge_sync::gate::Change;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{has_instances, key_on};
-pub use crate::lineage::{instances, top_parent};
 use crate::{
     artifacts::{chart_commit, sources::artifact_changed},
     context::Fleet,
-    kinds,
     live::{self, Verdict},
 };
 
@@ -345,7 +345,9 @@ fn results(instance: &Value) -> Vec<ObjectKey> {
     if instance["kind"] == ARTIFACT_GENERATOR.name {
         return Vec::new();
     }
-    crate::lineage::inventory(instance).filter(|it| kinds::is_served(&it.group, &it.kind)).collect()
+    kogge_owners::lineage::inventory(instance)
+        .filter(|it| kinds::is_served(&it.group, &it.kind))
+        .collect()
 }
 
 fn source_keys(reader: &Value) -> Vec<ObjectKey> {

@@ -11,9 +11,10 @@ use kogge_api::{
 };
 use kogge_engine::cache::{Changed, Object};
 use kogge_model::{ObjectKey, locks, object};
+use kogge_owners::kinds;
 
 use super::{is_asked, is_parent, key_on};
-use crate::{artifacts::sources::artifact_changed, context::Context, kinds};
+use crate::{artifacts::sources::artifact_changed, context::Context};
 
 /// Decides for one writer whether a reference means the cluster's own instance of its target.
 pub(super) struct Targets<'a> {

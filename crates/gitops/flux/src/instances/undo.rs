@@ -13,7 +13,7 @@ use super::stages;
 use crate::destination::{Destination, Writer, inputs};
 
 /// The field managers of works, Kustomizations and releases. On a cluster, their writes have passed the gate.
-const ADMITTED: [&str; 3] = [FIELD_MANAGER, crate::kinds::KUSTOMIZATION_MANAGER, "helm"];
+const ADMITTED: [&str; 3] = [FIELD_MANAGER, kogge_owners::kinds::KUSTOMIZATION_MANAGER, "helm"];
 
 impl Destination {
     pub async fn for_version_of(mut self, owner: &Value, writer: Writer<'_>) -> Self {

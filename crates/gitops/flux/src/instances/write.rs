@@ -13,6 +13,7 @@ use kogge_model::{
     secrets::without_values_of,
     well_known::{APPROVE_DELETIONS, REQUESTED_AT},
 };
+use kogge_owners::tenancy::Cause;
 use kogge_placement::{Cluster, variables};
 use kogge_sync::canonical;
 use serde_json::{Map, Value, json};
@@ -25,7 +26,7 @@ use super::{
     status,
     triggers::Targets,
 };
-use crate::{context::Staged, tenancy::Cause};
+use crate::context::Staged;
 
 const MANAGER: &str = "kogge-instances";
 /// The annotation with the hash of an instance's manifest.

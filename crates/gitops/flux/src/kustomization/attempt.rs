@@ -5,6 +5,7 @@ use std::{mem, sync::Arc, time::Duration};
 use kogge_api::{Condition, condition, flux::Kustomization, reason};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, locks};
+use kogge_owners::ignore::IgnoreRules;
 use kogge_sync::gate::Change;
 use serde_json::Value;
 
@@ -19,7 +20,7 @@ use super::{
 use crate::{
     destination::{Clients, Destination},
     removal,
-    rules::{HealthRules, IgnoreRules},
+    rules::HealthRules,
 };
 
 /// The time between two attempts on a closed cluster. Its opening starts one at once.

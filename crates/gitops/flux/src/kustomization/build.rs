@@ -106,7 +106,7 @@ impl KustomizationController {
         if !rendered.iter().any(|it| to.is_child(&ObjectKey::of(&it.value))) {
             return to;
         }
-        to.because_of(crate::tenancy::Cause {
+        to.because_of(kogge_owners::tenancy::Cause {
             writer: destination::Writer::from(kustomization).key(),
             revision: Some(revision.to_owned()),
             author: self.read_commit(kustomization, revision).await.map(|it| it.author),

@@ -9,6 +9,7 @@ use kogge_api::{
     reason, set_condition,
 };
 use kogge_model::{duration, well_known::REQUESTED_AT};
+use kogge_owners::tenancy;
 
 use super::{
     history::{self, Details},
@@ -18,7 +19,6 @@ use crate::{
     instances::stages,
     removal,
     rules::placeable::{NEVER_PLACED, PLACEABLE},
-    tenancy,
 };
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);

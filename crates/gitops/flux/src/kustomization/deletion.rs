@@ -9,6 +9,7 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, duration, object, well_known::FLUX_FINALIZER};
+use kogge_owners::tenancy::Identity;
 use kogge_sync::gate::{self, Wait};
 use serde_json::Value;
 
@@ -24,7 +25,6 @@ use crate::{
     destination::{Clients, Destination, Place},
     removal,
     rules::ownership::named,
-    tenancy::Identity,
 };
 
 /// The time between two checks whether the objects are deleted.

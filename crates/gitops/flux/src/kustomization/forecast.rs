@@ -8,6 +8,7 @@ use kogge_model::{
     ObjectKey,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
+use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
 use serde_json::Value;
 
 use super::{
@@ -15,7 +16,7 @@ use super::{
     marks::{self, Treatment},
     owner,
 };
-use crate::{destination::Destination, instances::stages, kinds::KUSTOMIZATION_MANAGER};
+use crate::{destination::Destination, instances::stages};
 
 const AT_ONCE: usize = 8;
 

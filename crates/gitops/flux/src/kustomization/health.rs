@@ -112,7 +112,7 @@ fn unfinished(key: &ObjectKey, live: &Value) -> Option<&'static str> {
         // These kinds have no status.
         (_, "Alert" | "Provider") => None,
         (_, "HelmRepository") if live["spec"]["type"] == "oci" => None,
-        (group, _) if crate::kinds::is_flux(group) && !has(condition::READY) => {
+        (group, _) if kogge_owners::kinds::is_flux(group) && !has(condition::READY) => {
             Some("not reconciled yet")
         }
         _ => None,

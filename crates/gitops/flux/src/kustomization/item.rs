@@ -3,10 +3,10 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, Resource, object};
+use kogge_owners::ignore::IgnoreRules;
 use serde_json::{Map, Value};
 
 use super::memory::Manifest;
-use crate::rules::IgnoreRules;
 
 pub(super) struct Item {
     pub key: ObjectKey,

@@ -8,11 +8,11 @@ use std::{
 
 use kogge_engine::cache::{self, Object};
 use kogge_model::{ObjectKey, locks, object};
+use kogge_owners::ignore;
 use kogge_sync::{canonical, drift};
 use serde_json::Value;
 
 use super::{apply::MANAGER, owner};
-use crate::rules::ignore;
 
 /// An object in Git, with its paths of `spec.ignore`.
 #[derive(Clone, Copy)]

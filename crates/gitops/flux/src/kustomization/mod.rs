@@ -53,6 +53,7 @@ use kogge_model::{
     ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
 };
+use kogge_owners::{ignore::IgnoreRules, tenancy};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -66,18 +67,19 @@ use self::{
     triggers::Triggers,
 };
 pub(crate) use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};
-use super::rules::{
-    IgnoreRules,
-    ownership::kustomization_of as owner,
-    placeable::{self, Before},
+use super::{
+    rules::{
+        ownership::kustomization_of as owner,
+        placeable::{self, Before},
+    },
+    source,
 };
-use super::source;
 use crate::{
     artifacts::git::Git,
     context::Shared,
     destination::{Clients, Destination, Place},
     instances::{Parents, labels},
-    live, system_objects, tenancy,
+    live, system_objects,
 };
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";

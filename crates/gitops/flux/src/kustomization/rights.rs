@@ -6,6 +6,7 @@ use kogge_api::{
 };
 use kogge_client::{Error, Fault};
 use kogge_model::{ObjectKey, Resource, object};
+use kogge_owners::tenancy::{Action, Identity, no_account};
 
 use super::{
     KustomizationController,
@@ -20,7 +21,6 @@ use super::{
 use crate::{
     context::Context,
     destination::{Destination, Place, Writer},
-    tenancy::{Action, Identity, no_account},
 };
 
 impl KustomizationController {

@@ -14,13 +14,12 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, locks, object};
+use kogge_owners::lineage;
+use kogge_sync::live::Sight;
 use serde_json::json;
 
 use super::{AFTER_START, summary::as_result, watchlist, with_health};
-use crate::{
-    context::{Shared, Sight},
-    lineage,
-};
+use crate::context::Shared;
 
 /// The time until the hub looks again at an instance without a report. Its agent may be an old one.
 const WHILE_PENDING: Duration = Duration::from_secs(10);

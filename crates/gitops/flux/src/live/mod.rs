@@ -25,16 +25,14 @@ use kogge_engine::{
     events::Event,
 };
 use kogge_model::{ObjectKey, locks, object};
+use kogge_owners::{lineage::has_instances, place::Place};
+use kogge_sync::live::Sight;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 pub use self::controller::LiveController;
 pub(crate) use self::verdict::{Verdict, of_instance};
-use crate::{
-    context::{Context, Fleet, Sight},
-    lineage::has_instances,
-    place::Place,
-};
+use crate::context::{Context, Fleet};
 
 /// The time after the start of the hub in which a stored condition stays while its agent reports again.
 const AFTER_START: Duration = Duration::from_secs(30);

@@ -11,11 +11,12 @@ use kogge_model::{
     object::{self, items, text},
     text::{count, cut, list},
 };
+use kogge_owners::lineage;
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::Verdict;
-use crate::{context::Context, lineage};
+use crate::context::Context;
 
 const MOST_NAMED: usize = 5;
 /// The characters of a failed instance's message that its writer quotes.

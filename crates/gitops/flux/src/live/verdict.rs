@@ -7,11 +7,11 @@ use kogge_model::{
     object::{items, text},
     text::count,
 };
-use kogge_sync::inventory::Id;
+use kogge_sync::{inventory::Id, live::Sight};
 use serde_json::Value;
 
 use super::watchlist;
-use crate::context::{Fleet, Sight};
+use crate::context::Fleet;
 
 const PENDING: &str = "its agent has not reported the last change yet";
 

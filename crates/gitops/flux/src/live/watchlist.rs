@@ -8,11 +8,10 @@ use kogge_api::{
 use kogge_engine::cache::Cache;
 use kogge_health::{FleetRules, is_custom};
 use kogge_model::object::{self, items};
+use kogge_owners::kinds;
 use kogge_sync::{canonical, inventory, live::Watchlist};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-
-use crate::kinds;
 
 /// The fields of a status that change when a run has changed objects.
 const RESULTS: [&str; 5] = [

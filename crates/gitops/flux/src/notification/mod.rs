@@ -25,6 +25,7 @@ use kogge_engine::{cache::Changed, controllers::Starter};
 use kogge_fetch::SecretData;
 use kogge_model::ObjectKey;
 use kogge_notify::namespace_of;
+use kogge_owners::tenancy;
 use serde::de::DeserializeOwned;
 
 pub use self::webhooks::Webhooks;
@@ -32,7 +33,6 @@ use self::{outbox::Outbox, receiver::ReceiverController, status::NotificationSta
 use crate::{
     context::{Context, Shared},
     destination::credentials::{self, Credentials},
-    tenancy,
 };
 
 pub(crate) fn start(hub: &Shared, start: &mut Starter<'_>) -> Webhooks {

@@ -15,6 +15,7 @@ use kogge_api::{
     kind::{HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, Resource};
+use kogge_owners::lineage::inventory;
 use kogge_release::{Storage, Target, values};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -31,7 +32,6 @@ use crate::{
     context::{Context, Versions},
     destination::{Destination, inputs, sharing},
     kustomization::Obstacle,
-    lineage::inventory,
     release::source_of,
 };
 

@@ -7,6 +7,7 @@ use kogge_api::{
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, object};
+use kogge_owners::lineage::{inventory, key_on, parent_of};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -16,7 +17,6 @@ use crate::{
     destination::Destination,
     instances::Parents,
     kustomization::{Obstacle, deletes_objects, is_prunable},
-    lineage::{inventory, key_on, parent_of},
     removal::keeps_objects,
 };
 

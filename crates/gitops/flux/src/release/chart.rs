@@ -6,12 +6,14 @@ use std::fmt::Display;
 use kogge_api::{
     condition, find_condition,
     flux::{Artifact, ChartTemplate, HelmChart, HelmRelease, INSTANCE_HOME, INSTANCE_OF, Instance},
+    placing::origin,
     reason,
 };
 use kogge_charts::Chart;
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_model::{ObjectKey, chain, object};
-use kogge_release::{ChartVersion, Obstacle, origin, origin_labels};
+use kogge_owners::tenancy::Cause;
+use kogge_release::{ChartVersion, Obstacle, origin_labels};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
@@ -23,7 +25,6 @@ use crate::{
     },
     charts::Charts,
     source,
-    tenancy::Cause,
 };
 
 const HELM_CHART: &str = "HelmChart";

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use kogge_api::{
     flux::{HelmReleaseStatus, Instance, InventoryEntry},
     kind::HELM_RELEASE,
+    placing::origin,
     reason,
 };
 use kogge_client::{Apply, Error};
@@ -18,7 +19,7 @@ use kogge_model::{
         HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
     },
 };
-use kogge_release::{Carried, Obstacle, origin};
+use kogge_release::{Carried, Obstacle};
 use kogge_sync::inventory;
 use serde_json::{Value, json};
 

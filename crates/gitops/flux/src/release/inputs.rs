@@ -8,6 +8,10 @@ use kogge_api::{
 };
 use kogge_cel::Expression;
 use kogge_model::{ObjectKey, Resource, object};
+use kogge_owners::{
+    ignore::IgnoreRules,
+    tenancy::{self, Action},
+};
 use kogge_release::{
     Obstacle, Target, Wanted,
     values::{self, Composed, Secrets},
@@ -22,9 +26,8 @@ use super::{
 use crate::{
     destination,
     removal::releases::{is_passed_on, repository_of},
-    rules::{HealthRules, IgnoreRules},
+    rules::HealthRules,
     source::Unsupported,
-    tenancy::{self, Action},
 };
 
 const VALUES_ERROR: &str = "ValuesError";

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use kogge_api::flux::{HelmRelease, Instance, Inventory, InventoryEntry};
+use kogge_api::{
+    flux::{HelmRelease, Instance, Inventory, InventoryEntry},
+    placing::origin,
+};
 use kogge_client::{Apply, Client, Error};
 use kogge_engine::cache::without_status;
 use kogge_model::{
@@ -10,7 +13,11 @@ use kogge_model::{
     text::first_lines,
     well_known::{DEFINITION_GROUP, HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE},
 };
-use kogge_release::{GROUP, Stored, crds::Policy, origin};
+use kogge_owners::{
+    ignore::{IgnoreRules, Owner, preserving, without},
+    kinds::DEFINITION,
+};
+use kogge_release::{GROUP, Stored, crds::Policy};
 use kogge_sync::{gate::Change, inventory::Id};
 use serde_json::Value;
 use tokio::time::sleep;
@@ -18,9 +25,7 @@ use tokio::time::sleep;
 use super::{ReleaseController, Subject, children, rivals::is_taken, triggers::mentions};
 use crate::{
     destination::{Admitted, Destination},
-    kinds::DEFINITION,
     reader::Reader,
-    rules::{IgnoreRules, Owner, preserving, without},
 };
 
 /// Helm's own field manager, so that its next upgrade can remove the fields.

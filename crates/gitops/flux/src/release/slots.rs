@@ -9,12 +9,11 @@ use std::{
 };
 
 use kogge_model::{ObjectKey, locks};
+use kogge_owners::place::Place;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, oneshot},
     time::Instant,
 };
-
-use crate::place::Place;
 
 const ON_CLUSTER: usize = 8;
 /// Processes that load and render a chart. The others only wait for objects, which needs memory but

@@ -4,6 +4,7 @@ use kogge_api::{
     condition, find_condition,
     flux::{DriftMode, HelmRelease},
     kind::HELM_CHART,
+    placing::origin,
     reason,
 };
 use kogge_engine::{
@@ -11,10 +12,11 @@ use kogge_engine::{
     cache::{Cache, Changed, Object},
 };
 use kogge_model::{ObjectKey, object, well_known::SHARE_WITH_CLUSTERS};
-use kogge_release::{GROUP, origin};
+use kogge_owners::tenancy;
+use kogge_release::GROUP;
 
 use super::{KIND, chart, hooks::RAN_ON, inputs::dependencies, key_of};
-use crate::{rules::ownership::release_of, source, tenancy};
+use crate::{rules::ownership::release_of, source};
 
 /// The label of a ConfigMap or Secret whose changes are released at once, as in Flux. Others wait
 /// for the interval, since a commit may change them together with the HelmRelease.

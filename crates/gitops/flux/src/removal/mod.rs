@@ -25,6 +25,7 @@ use kogge_api::{
 };
 use kogge_client::Error;
 use kogge_model::{ObjectKey, object, text::list, well_known::APPROVE_DELETIONS};
+use kogge_owners::{kinds, lineage, place::Place};
 use kogge_sync::{
     gate::{Wait, holds_data},
     inventory::{self, Id},
@@ -36,8 +37,6 @@ pub(crate) use self::{ending::ending, namesake::name_is_taken};
 use crate::{
     context::Context,
     instances::{approval, is_parent, leaving},
-    kinds, lineage,
-    place::Place,
     rules::ownership::named,
 };
 

@@ -3,13 +3,12 @@
 
 use kogge_api::{condition, flux::Instance};
 use kogge_model::{ObjectKey, object};
+use kogge_owners::{lineage, place::Place};
 use serde_json::Value;
 
 use crate::{
     context::Context,
     instances::{is_parent, leaving},
-    lineage,
-    place::Place,
 };
 
 /// The part of a writer's failure that shows which name it waits for.

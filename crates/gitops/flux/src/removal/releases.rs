@@ -8,11 +8,12 @@ use kogge_api::{
 };
 use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, object};
+use kogge_owners::lineage;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::ready_reason;
-use crate::{artifacts::sources::pinned, lineage};
+use crate::artifacts::sources::pinned;
 
 /// Whether a release is behind its spec, its parent or its chart, or is running Helm.
 pub(super) fn is_behind(cache: &Cache, stored: &Value) -> bool {

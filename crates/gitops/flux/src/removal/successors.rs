@@ -17,6 +17,7 @@ use kogge_api::{
     reason,
 };
 use kogge_model::{ObjectKey, object};
+use kogge_owners::place::Place;
 use kogge_release::Target;
 use kogge_sync::{gate::holds_data, inventory::Id};
 use serde::Deserialize as _;
@@ -26,7 +27,6 @@ use super::{LONGEST_PRUNE_WAIT, RETURNS, ready_reason, releases, time};
 use crate::{
     context::Context,
     instances::{is_parent, key_on, leaving, stages},
-    place::Place,
 };
 
 /// An object that was created at most this long before a removal may have come with it.

@@ -1,16 +1,10 @@
-//! Rules that users write into Flux's objects: [`HealthRules`] for `healthCheckExprs`,
-//! [`IgnoreRules`] for fields that may drift, and [`Target`] for the objects that a rule selects.
+//! Rules that users write into Flux's objects, such as [`HealthRules`] for `healthCheckExprs`, and
+//! those for objects with several owners.
 
 mod health;
-pub(crate) mod ignore;
 pub(crate) mod ownership;
 pub(crate) mod placeable;
 pub(crate) mod released;
 pub(crate) mod sharers;
-mod target;
 
-pub(crate) use self::{
-    health::{HealthRules, Observed},
-    ignore::{IgnoreRules, Owner, preserving, without},
-    target::Target,
-};
+pub(crate) use self::health::{HealthRules, Observed};

@@ -20,13 +20,11 @@ use kogge_model::{
         KUSTOMIZATION_NAMESPACE,
     },
 };
+use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
 use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
-use crate::{
-    context::Fleet, destination::Destination, instances::leaving::yields,
-    kinds::KUSTOMIZATION_MANAGER,
-};
+use crate::{context::Fleet, destination::Destination, instances::leaving::yields};
 
 /// Labels and annotations that name the owner of an object, or that its tool adds.
 const MARKS: [&str; 9] = [
@@ -53,7 +51,7 @@ pub(crate) fn kustomization_of(object: &Value) -> Option<ObjectKey> {
 
 /// The HelmRelease that an object's labels name.
 pub(crate) fn release_of(object: &Value) -> Option<ObjectKey> {
-    let (namespace, name) = kogge_release::origin(object)?;
+    let (namespace, name) = kogge_api::placing::origin(object)?;
     Some(HELM_RELEASE.key(namespace, name))
 }
 

@@ -9,9 +9,8 @@ use std::collections::BTreeSet;
 use kogge_api::{Condition, find_condition, flux::InventoryEntry};
 use kogge_engine::bindings;
 use kogge_model::{ObjectKey, command, text::first_lines, well_known};
+use kogge_owners::kinds::is_flux;
 pub(crate) use kogge_sync::inventory::key as key_of;
-
-use crate::kinds::is_flux;
 
 /// The type of the condition. It exists only while it is false.
 pub(crate) const PLACEABLE: &str = "Placeable";

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::kind::KUSTOMIZATION;
 use kogge_model::{ObjectKey, object};
+use kogge_owners::tenancy::Identity;
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
@@ -17,7 +18,7 @@ use super::{
     },
     released::{listing_any, released_by},
 };
-use crate::{destination::Destination, tenancy::Identity};
+use crate::destination::Destination;
 
 /// A manifest that is new for its owner, and the object on the hub.
 pub(crate) struct Change<'a> {

@@ -11,12 +11,12 @@ use kogge_api::{
 use kogge_cosign::Proof;
 use kogge_fetch::Retry;
 use kogge_model::{duration, well_known::REQUESTED_AT};
+use kogge_owners::tenancy;
 
 use super::{
     failure::{Failure, INCLUDE_UNAVAILABLE, SOURCE_VERIFIED},
     unsupported::Unsupported,
 };
-use crate::tenancy;
 
 /// The shortest interval between two requests to a remote.
 const MIN_INTERVAL: Duration = Duration::from_millis(500);

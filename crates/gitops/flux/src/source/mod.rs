@@ -36,6 +36,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, duration, object};
+use kogge_owners::tenancy;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
@@ -62,7 +63,6 @@ use crate::{
         Clients,
         credentials::{self, Credentials},
     },
-    tenancy,
 };
 
 pub const GROUP: &str = "source.toolkit.fluxcd.io";

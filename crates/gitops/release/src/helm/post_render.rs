@@ -135,7 +135,8 @@ mod tests {
         let all = yaml::objects(&text, Reading::Kubectl).unwrap();
         assert_eq!((all.len(), &all[0].value["data"]["a"]), (2, &json!("yes")));
         let has_labels = |it: &&Value| {
-            crate::origin(it) == Some(("shop", "web")) && object::label(it, "team") == Some("a")
+            kogge_api::placing::origin(it) == Some(("shop", "web"))
+                && object::label(it, "team") == Some("a")
         };
         let found = all.iter().map(|it| &it.value).filter(has_labels).map(object::name);
         assert_eq!(found.collect::<Vec<_>>(), labelled);

@@ -24,8 +24,8 @@ use std::{
 use anyhow::{Context as _, bail};
 use kogge_apiserver::{User, authn::StaticTokens, user::ADMIN};
 use kogge_client::kubeconfig_files::{Access, Loaded};
-use kogge_flux::Tenancy;
 use kogge_model::well_known::CLUSTER_ADMINS;
+use kogge_owners::tenancy::Tenancy;
 use kogge_store::{Embedded, OpenError};
 use serde_json::json;
 use uuid::Uuid;

@@ -42,7 +42,7 @@ pub(super) async fn read(
         }
         None => Value::Null,
     };
-    let is_flux = |it: &&Resource| kogge_flux::kinds::is_served(&it.group, &it.kind);
+    let is_flux = |it: &&Resource| kogge_owners::kinds::is_served(&it.group, &it.kind);
     let mut owners = BTreeMap::new();
     let chosen = if let Some(resource) = resource.filter(is_flux) {
         of_flux(client, resource, wanted, found).await?

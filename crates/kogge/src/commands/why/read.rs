@@ -52,7 +52,7 @@ pub(super) async fn read(
     Ok(Observed {
         decisions: if has_pods { on_pods(client, namespace).await? } else { Vec::new() },
         may_run: kogge_engine::bindings::may_be_placed(&key)
-            && !(binding.is_null() && kogge_flux::kinds::is_run_by_hub(client, &key).await),
+            && !(binding.is_null() && kogge_owners::kinds::is_run_by_hub(client, &key).await),
         source: source(client, &found).await?,
         clusters: clusters(client, &found, &binding).await?,
         binding,

@@ -23,12 +23,12 @@ use kogge_engine::{
     cache::{Cache, Changed, Object},
     runner::{Controller, Requeue},
 };
-use kogge_flux::kinds::DEFINITION;
 use kogge_model::{
     ObjectKey, Resource, locks,
     object::{self, group_of, text},
     well_known::{DEFINITION_GROUP, MANAGED_LABEL, WRITTEN_AS},
 };
+use kogge_owners::kinds::DEFINITION;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

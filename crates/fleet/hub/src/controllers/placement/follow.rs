@@ -9,8 +9,11 @@ use kogge_api::{
     whole_seconds,
     work::{BindingSpec, EvictionTask, WORKLOADS_LEFT, policy_key},
 };
-use kogge_backup::names::HANDED_OVER;
-use kogge_model::{ObjectKey, command, object, text::list, well_known::PARTED};
+use kogge_model::{
+    ObjectKey, command, object,
+    text::list,
+    well_known::{HANDED_OVER, PARTED},
+};
 use kogge_placement::{Decision, Request, follow};
 use serde_json::Value;
 

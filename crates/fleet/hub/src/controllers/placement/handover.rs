@@ -12,11 +12,13 @@ use kogge_api::{
     kind::BINDING,
     work::{ResourceBinding, TargetCluster},
 };
-use kogge_backup::names::{EARLIER_CLUSTERS, HANDED_OVER};
 use kogge_engine::bindings;
 use kogge_model::{
     object::{annotation, name, text},
-    well_known::{CLUSTER_POLICY_NAME, FOLLOWS_AUTOSCALERS, POLICY_NAME, POLICY_NAMESPACE},
+    well_known::{
+        CLUSTER_POLICY_NAME, EARLIER_CLUSTERS, FOLLOWS_AUTOSCALERS, HANDED_OVER, POLICY_NAME,
+        POLICY_NAMESPACE,
+    },
 };
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
 //! A lazy policy does not start the objects that were on the hub before it. Pure.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_backup::names::RESTORE_NAME_LABEL;
-use kogge_model::object;
+use kogge_model::{object, well_known::RESTORE_NAME_LABEL};
 use kogge_placement::Policy;
 use kogge_sync::{fields::entries, strip::INTERNAL_MANAGER};
 use serde_json::Value;

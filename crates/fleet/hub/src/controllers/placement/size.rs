@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use kogge_api::work::{BindingSpec, Component, ReplicaRequirements, ResourceBinding};
-use kogge_backup::names::HANDED_OVER;
 use kogge_interpreter::Interpreter;
-use kogge_model::{PodSpec, ResourceName, Resources, object::pod_template, quota::Demand};
+use kogge_model::{
+    PodSpec, ResourceName, Resources, object::pod_template, quota::Demand, well_known::HANDED_OVER,
+};
 use kogge_placement::Policy;
 use serde_json::Value;
 

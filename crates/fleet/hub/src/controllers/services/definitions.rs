@@ -13,8 +13,8 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_flux::kinds::DEFINITION;
 use kogge_model::{ObjectKey, well_known::DEFINITION_GROUP};
+use kogge_owners::kinds::DEFINITION;
 
 use crate::context::Shared;
 

@@ -3,11 +3,11 @@
 
 use kogge_api::flux::IgnoreRule;
 use kogge_engine::cache::{Cache, Changed, Object};
-use kogge_flux::IgnoreRules;
 use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
+use kogge_owners::ignore::IgnoreRules;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -15,7 +15,8 @@ use serde_json::Value;
 type Owner = (&'static str, &'static str, &'static str);
 
 const KUSTOMIZATION: Owner = ("kustomize.toolkit.fluxcd.io", "Kustomization", "/spec/ignore");
-const RELEASE: Owner = (kogge_release::GROUP, "HelmRelease", "/spec/driftDetection/ignore");
+const RELEASE: Owner =
+    (kogge_api::kind::HELM_RELEASE.group, "HelmRelease", "/spec/driftDetection/ignore");
 
 /// Returns JSON pointers. Invalid rules ignore nothing, and their owner's condition names them.
 pub(super) fn paths(cache: &Cache, object: &Value) -> Vec<String> {
@@ -27,7 +28,7 @@ pub(super) fn paths(cache: &Cache, object: &Value) -> Vec<String> {
         let rules = IgnoreRules::compile(Vec::<IgnoreRule>::deserialize(rules).ok()?, place);
         Some(rules.ok()?.paths(object))
     };
-    let owners = [(KUSTOMIZATION, synced), (RELEASE, kogge_release::origin(object))];
+    let owners = [(KUSTOMIZATION, synced), (RELEASE, kogge_api::placing::origin(object))];
     owners.into_iter().filter_map(of).flatten().collect()
 }
 

@@ -23,9 +23,9 @@ use kogge_engine::{
     bindings,
     cache::{Cache, Object},
 };
-use kogge_flux::kinds;
 use kogge_metrics::{DescriptorEncoder, Encode as _};
 use kogge_model::{ObjectKey, locks, well_known};
+use kogge_owners::kinds;
 use serde_json::Value;
 
 use self::{

@@ -9,8 +9,8 @@ use kogge_api::{
     policy::QuotaStatus,
     rollout::{self, RolloutStatus},
 };
-use kogge_flux::kinds::is_flux;
 use kogge_model::{ObjectKey, object};
+use kogge_owners::kinds::is_flux;
 use serde::Deserialize as _;
 use serde_json::Value;
 

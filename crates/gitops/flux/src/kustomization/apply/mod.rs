@@ -19,6 +19,8 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
+use kogge_owners::ignore::{IgnoreRules, Owner, preserving};
+pub(super) use kogge_owners::kinds::KUSTOMIZATION_MANAGER as MANAGER;
 use kogge_sync::{applied::AppliedSet, gate::Wait};
 use serde_json::{Value, json};
 
@@ -34,12 +36,11 @@ use super::{
     rivals::Rivals,
     takeover::{Takeover, take_over},
 };
-pub(super) use crate::kinds::KUSTOMIZATION_MANAGER as MANAGER;
-use crate::rules::{IgnoreRules, Owner, ownership::named, preserving};
 use crate::{
     context::Shared,
     destination::{Admitted, Destination},
     removal::record_return,
+    rules::ownership::named,
 };
 
 const OWNER: Owner = Owner {

@@ -10,11 +10,11 @@ use kogge_api::{
     read, reason,
     work::ResourceBinding,
 };
-use kogge_backup::{data::uses, names::RESTORE_NAME_LABEL};
+use kogge_backup::data::uses;
 use kogge_model::{
     ObjectKey, Resource, command,
     object::{self, text},
-    well_known::{CLUSTER_LABEL, MANAGED_LABEL},
+    well_known::{CLUSTER_LABEL, MANAGED_LABEL, RESTORE_NAME_LABEL},
 };
 use kogge_sync::ownership::{may_hold_data, own_entry};
 use serde_json::Value;

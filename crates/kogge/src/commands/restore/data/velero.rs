@@ -8,14 +8,14 @@ use kogge_api::{
     kind::HELM_RELEASE,
     velero::{API_VERSION, GROUP, LOCATION},
 };
-use kogge_backup::{Restore, data::SavedClaim, names::RESTORE_NAME_LABEL};
+use kogge_backup::{Restore, data::SavedClaim};
 use kogge_client::Apply;
 use kogge_model::{
     ObjectKey, Resource, command,
     json::{strings, time},
     object::{self, text},
     text::size,
-    well_known::{MANAGED_LABEL, SYSTEM_NAMESPACE},
+    well_known::{MANAGED_LABEL, RESTORE_NAME_LABEL, SYSTEM_NAMESPACE},
 };
 use serde_json::{Value, json};
 

@@ -46,7 +46,7 @@ impl Start {
         if self.trusted.is_empty() {
             return Ok(());
         }
-        Ok(kogge_flux::trust::add(hub, &Vec::from_iter(self.trusted.clone())).await?)
+        Ok(kogge_owners::tenancy::trust::add(hub, &Vec::from_iter(self.trusted.clone())).await?)
     }
 
     async fn write_inventory(&self, hub: &Client, stored: &Value) -> Result<()> {

@@ -113,7 +113,7 @@ impl Installation {
         let is_removed = |it: &str| kogge_api::policy::is_record(it) || is_grant(it);
         let mut unmarked = tool::without(object.clone(), is_removed);
         // Karmada places Flux's objects, so the hub must not run them.
-        kogge_flux::kinds::leave_to_clusters(&mut unmarked);
+        kogge_owners::kinds::leave_to_clusters(&mut unmarked);
         self.items.push(Item::new(&unmarked, binding.with_context(failed)?.as_ref()));
         Ok(())
     }

@@ -184,11 +184,11 @@ async fn helm_releases_stay_templates_even_if_the_hub_has_their_definition() {
         let mut hub = Hub::empty_sandbox(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
         let client = hub.client();
         assert!(hub.run(copy::write(&client, &present, false)).await.unwrap().is_empty());
-        assert!(kogge_flux::kinds::is_run_by_hub(&client, &release).await);
+        assert!(kogge_owners::kinds::is_run_by_hub(&client, &release).await);
         assert!(
             hub.run(copy::write(&client, &installation.items, false)).await.unwrap().is_empty()
         );
-        assert!(!kogge_flux::kinds::is_run_by_hub(&client, &release).await);
+        assert!(!kogge_owners::kinds::is_run_by_hub(&client, &release).await);
     }
 }
 

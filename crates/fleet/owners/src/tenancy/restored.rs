@@ -38,7 +38,8 @@ pub(super) async fn unrestored(
 
 /// The HelmReleases that the hub runs itself.
 async fn releases(client: &Client) -> Result<Vec<Value>, Error> {
-    let resource = client.resource_of_kind(kogge_release::GROUP, "HelmRelease").await?;
+    let resource =
+        client.resource_of_kind(kogge_api::kind::HELM_RELEASE.group, "HelmRelease").await?;
     let definitions =
         client.resource_of_kind(well_known::DEFINITION_GROUP, kinds::DEFINITION).await?;
     match client.get(&definitions, "", &format!("{}.{}", resource.plural, resource.group)).await {

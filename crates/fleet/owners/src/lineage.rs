@@ -18,14 +18,14 @@ use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 /// The longest chain of instances that have written each other. It also ends a circle.
-pub(crate) const MAX_DEPTH: usize = 10;
+pub const MAX_DEPTH: usize = 10;
 
 /// Whether the hub has found that an object has instances. It then never runs for the fleet.
-pub(crate) fn has_instances(object: &Value) -> bool {
+pub fn has_instances(object: &Value) -> bool {
     object::is_true(object, condition::INSTANCES)
 }
 
-pub(crate) fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
+pub fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
     ObjectKey { name: Instance::name_on_hub(&plain.name, cluster), ..plain.clone() }
 }
 
@@ -36,19 +36,19 @@ pub fn instances(cache: &Cache, parent: &ObjectKey) -> Vec<Value> {
 }
 
 /// The objects in the inventory of a Kustomization or a HelmRelease.
-pub(crate) fn inventory(owner: &Value) -> impl Iterator<Item = ObjectKey> {
+pub fn inventory(owner: &Value) -> impl Iterator<Item = ObjectKey> {
     let entries = object::items(owner, "/status/inventory/entries").iter();
     entries.filter_map(|it| Some(Id::parse(object::text(it, "/id"))?.key()))
 }
 
 /// The parent of an instance that a policy has made.
-pub(crate) fn parent_of(instance: &Value) -> Option<ObjectKey> {
+pub fn parent_of(instance: &Value) -> Option<ObjectKey> {
     let name = object::annotation(instance, INSTANCE_OF)?.to_owned();
     Some(ObjectKey { name, ..ObjectKey::of(instance) })
 }
 
 /// The instance that has written this one, then the one that has written that, and so on.
-pub(crate) fn writers<'a>(
+pub fn writers<'a>(
     cache: &'a Cache,
     instance: &Value,
 ) -> impl Iterator<Item = ObjectKey> + use<'a> {
@@ -56,7 +56,7 @@ pub(crate) fn writers<'a>(
 }
 
 /// The instance whose result has this one.
-pub(crate) fn writer(instance: &Value) -> Option<ObjectKey> {
+pub fn writer(instance: &Value) -> Option<ObjectKey> {
     let cluster = Instance::of(instance)?.cluster;
     let label = |name| object::label(instance, name);
     if let Some(name) = label(KUSTOMIZATION_NAME) {

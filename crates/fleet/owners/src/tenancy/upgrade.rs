@@ -20,7 +20,7 @@ const FORCED_APPLY: Apply<'_> = Apply { manager: "kogge-hub", force: true, dry_r
 
 /// Writes the list if no release with tenants has run with this store. Must run before users can
 /// write to the hub.
-pub(crate) async fn record(client: &Client) -> Result<(), Error> {
+pub async fn record(client: &Client) -> Result<(), Error> {
     if is_done(client, RECORDED).await? {
         return Ok(());
     }

@@ -18,7 +18,7 @@ const MAX_AUTHORS: usize = 10_000;
 
 /// The cause of a write.
 #[derive(Clone, Debug)]
-pub(crate) struct Cause {
+pub struct Cause {
     /// The parent, or the instance whose result has the written object.
     pub writer: ObjectKey,
     /// The revision of the writer's source.
@@ -71,7 +71,7 @@ impl Authors {
     }
 
     /// `None` unless the parent has the spec that was recorded last.
-    pub(crate) fn of(&self, parent: &Value) -> Option<String> {
+    pub fn of(&self, parent: &Value) -> Option<String> {
         let all = locks::lock(&self.0);
         let change = all.get(&ObjectKey::of(parent)).filter(|it| it.spec == spec_hash(parent));
         change.filter(|_| !object::is_deleting(parent)).map(|it| it.user.clone())

@@ -115,13 +115,13 @@ impl Tenants {
     }
 
     /// For an object that need not be stored.
-    pub(crate) fn limits_of_kustomization(&self, owner: &Kustomization) -> Limits {
+    pub fn limits_of_kustomization(&self, owner: &Kustomization) -> Limits {
         let account = &owner.spec.service_account_name;
         self.limits_of(&serde_json::json!({"apiVersion": KUSTOMIZATION.api_version(),
             "kind": KUSTOMIZATION.name, "metadata": owner.metadata, "spec": {"serviceAccountName": account}}))
     }
 
-    pub(crate) fn limits_at(&self, key: &ObjectKey) -> Limits {
+    pub fn limits_at(&self, key: &ObjectKey) -> Limits {
         self.hub.cache.value(key).map(|it| self.limits_of(&it)).unwrap_or_default()
     }
 
@@ -193,8 +193,8 @@ fn writers(written: &Value) -> impl Iterator<Item = ObjectKey> + use<> {
         Some(it) => KUSTOMIZATION.key(namespace, &Instance::name_on_hub(name, it.cluster)),
         None => KUSTOMIZATION.key(namespace, name),
     });
-    let released =
-        kogge_release::origin(written).map(|(namespace, name)| HELM_RELEASE.key(namespace, name));
+    let released = kogge_api::placing::origin(written)
+        .map(|(namespace, name)| HELM_RELEASE.key(namespace, name));
     let parent = instance.and_then(|_| lineage::parent_of(written));
     synced.into_iter().chain(released).chain(parent)
 }

@@ -14,7 +14,7 @@ use kogge_model::{ObjectKey, command, object, well_known::DEFINITION_GROUP};
 use serde_json::Value;
 
 /// The field manager of everything that comes from Git.
-pub(crate) const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
+pub const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
 
 /// The annotation of a CustomResourceDefinition. Its value is `true`.
 pub const ON_CLUSTERS: &str = "kogge.dev/flux-on-clusters";
@@ -39,7 +39,7 @@ pub fn is_flux(group: &str) -> bool {
 }
 
 /// The group and the version of one of Flux's kinds that the hub serves.
-pub(crate) fn group_and_version(kind: &str) -> Option<(&'static str, &'static str)> {
+pub fn group_and_version(kind: &str) -> Option<(&'static str, &'static str)> {
     static SERVED: LazyLock<BTreeMap<&str, (&str, &str)>> = LazyLock::new(|| {
         let rows = kogge_api::rows().into_iter().filter(|it| it.group.ends_with(".fluxcd.io"));
         rows.map(|it| (it.kind, (it.group, it.version))).collect()

@@ -17,11 +17,11 @@ mod upgrade;
 
 use std::time::Duration;
 
-use kogge_git::Access;
+use kogge_fetch::Access;
 use kogge_model::{ObjectKey, Resource, well_known::SYSTEM_NAMESPACE};
 use kogge_placement::reserved::PolicyRights;
 
-pub(crate) use self::{
+pub use self::{
     advice::{no_account, report},
     authors::Cause,
 };
@@ -84,14 +84,14 @@ pub(crate) enum Trust {
 
 /// The user that a Kustomization acts as.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Identity {
+pub enum Identity {
     Hub,
     ServiceAccount { namespace: String, name: String },
 }
 
 /// A request that a Kustomization is about to make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Action<'a> {
+pub struct Action<'a> {
     pub verb: &'static str,
     pub resource: &'a Resource,
     pub namespace: &'a str,
@@ -177,7 +177,7 @@ fn is_system(namespace: &str) -> bool {
 }
 
 /// Whether an object is the list of trusted namespaces.
-pub(crate) fn is_trust_list(key: &ObjectKey) -> bool {
+pub fn is_trust_list(key: &ObjectKey) -> bool {
     let (kind, name) = (key.kind.as_str(), key.name.as_str());
     key.group.is_empty() && is_system(&key.namespace) && (kind, name) == ("ConfigMap", LIST)
 }

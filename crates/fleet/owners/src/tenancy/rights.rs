@@ -5,7 +5,7 @@ use kogge_api::flux::{GitRepository, Kustomization};
 use kogge_apiserver::{RequestInfo, User};
 use kogge_client::{Client, Error};
 use kogge_engine::Engine;
-use kogge_git::Access;
+use kogge_fetch::Access;
 use kogge_model::{ObjectKey, object, rbac::TENANT_ROLE, well_known::SYSTEM_NAMESPACE};
 use kogge_placement::reserved::Reserved;
 use serde_json::Value;
@@ -61,7 +61,7 @@ impl Tenants {
     }
 
     /// The user that a Kustomization acts as.
-    pub(crate) fn identity(&self, kustomization: &Kustomization) -> Identity {
+    pub fn identity(&self, kustomization: &Kustomization) -> Identity {
         self.identity_in(
             &kustomization.metadata.namespace,
             kustomization.spec.service_account_name.as_deref(),
@@ -69,27 +69,27 @@ impl Tenants {
     }
 
     /// The user for an object of a namespace. `given` is its `spec.serviceAccountName`.
-    pub(crate) fn identity_in(&self, namespace: &str, given: Option<&str>) -> Identity {
+    pub fn identity_in(&self, namespace: &str, given: Option<&str>) -> Identity {
         self.tenancy.identity(self.trust(namespace), namespace, given)
     }
 
     /// Whether a Kustomization of namespace `from` may refer to objects of namespace `to`.
-    pub(crate) fn allows_reference(&self, from: &str, to: &str) -> bool {
+    pub fn allows_reference(&self, from: &str, to: &str) -> bool {
         self.tenancy.allows_reference(self.trust(from), from, to)
     }
 
     /// The parts of the hub's machine that GitRepositories of a namespace may use.
-    pub(crate) fn access(&self, namespace: &str) -> Access {
+    pub fn access(&self, namespace: &str) -> Access {
         self.tenancy.access(self.trust(namespace))
     }
 
     /// The bytes that the sources of all tenants may have on disk. `None` for a trusted namespace.
-    pub(crate) fn source_storage(&self, namespace: &str) -> Option<u64> {
+    pub fn source_storage(&self, namespace: &str) -> Option<u64> {
         self.storage_for(self.access(namespace))
     }
 
     /// [`Self::source_storage`] for a fetch that may have less access than its namespace.
-    pub(crate) fn storage_for(&self, access: Access) -> Option<u64> {
+    pub fn storage_for(&self, access: Access) -> Option<u64> {
         (access == Access::Network).then_some(self.tenancy.source_storage)
     }
 
@@ -97,11 +97,11 @@ impl Tenants {
         self.access(namespace) == Access::Network
     }
 
-    pub(crate) fn allows_kubeconfig(&self, namespace: &str) -> bool {
+    pub fn allows_kubeconfig(&self, namespace: &str) -> bool {
         self.tenancy.kubeconfigs || !self.is_tenant(namespace)
     }
 
-    pub(crate) fn helm_runs(&self) -> usize {
+    pub fn helm_runs(&self) -> usize {
         self.tenancy.helm_runs
     }
 
@@ -110,19 +110,19 @@ impl Tenants {
         self.is_tenant(namespace).then_some(self.tenancy.helm_timeout)
     }
 
-    pub(crate) fn remote_bases(&self) -> bool {
+    pub fn remote_bases(&self) -> bool {
         self.tenancy.remote_bases
     }
 
     /// The parts of the machine that a build may use if it involves both namespaces.
-    pub(crate) fn shared_access(&self, one: &str, other: &str) -> Access {
+    pub fn shared_access(&self, one: &str, other: &str) -> Access {
         let is_trusted = [one, other].iter().all(|it| self.access(it) == Access::Machine);
         if is_trusted { Access::Machine } else { Access::Network }
     }
 
     /// The user that a Kustomization will act as when its namespace is switched. `None` if it does
     /// not have the hub's rights, or keeps them.
-    pub(crate) fn identity_after_switch(&self, kustomization: &Kustomization) -> Option<Identity> {
+    pub fn identity_after_switch(&self, kustomization: &Kustomization) -> Option<Identity> {
         let namespace = &kustomization.metadata.namespace;
         let changes =
             self.identity(kustomization) == Identity::Hub && self.is_unswitched(namespace);
@@ -130,13 +130,13 @@ impl Tenants {
     }
 
     /// Like [`Tenants::allows_reference`], when namespace `from` is switched.
-    pub(crate) fn allows_reference_after_switch(&self, from: &str, to: &str) -> bool {
+    pub fn allows_reference_after_switch(&self, from: &str, to: &str) -> bool {
         self.tenancy.allows_reference(Trust::No, from, to)
     }
 
     /// The warning for a GitRepository that may use the hub's files or SSH keys only until its
     /// namespace is switched.
-    pub(crate) fn source_warning(&self, repository: &GitRepository) -> Option<String> {
+    pub fn source_warning(&self, repository: &GitRepository) -> Option<String> {
         let namespace = &repository.metadata.namespace;
         let needs_it = uses_machine(&repository.spec.url, repository.spec.secret_ref.is_some());
         (needs_it && self.is_unswitched(namespace)).then(|| advice::switch_source(namespace))
@@ -148,7 +148,7 @@ impl Tenants {
     }
 
     /// Whether any namespace lacks the hub's own rights.
-    pub(crate) fn has_tenants(&self) -> bool {
+    pub fn has_tenants(&self) -> bool {
         self.tenancy.default_service_account.is_some()
     }
 
@@ -160,12 +160,12 @@ impl Tenants {
     }
 
     /// A client with the rights of `identity` and no others.
-    pub(crate) fn client(&self, identity: &Identity) -> Client {
+    pub fn client(&self, identity: &Identity) -> Client {
         self.client_of(user(identity).unwrap_or_else(checked_hub))
     }
 
     /// The client for all that the hub writes because a parent or an instance says so.
-    pub(crate) fn client_for(&self, cause: Cause) -> Client {
+    pub fn client_for(&self, cause: Cause) -> Client {
         self.client_of(cause.user())
     }
 
@@ -174,7 +174,7 @@ impl Tenants {
     }
 
     /// Whether the ServiceAccount exists. Each namespace has one named `default`.
-    pub(crate) fn exists(&self, identity: &Identity) -> bool {
+    pub fn exists(&self, identity: &Identity) -> bool {
         identity.service_account().is_none_or(|(namespace, name)| {
             let key = ObjectKey::new("", "ServiceAccount", namespace, name);
             name == DEFAULT || self.hub.cache.get(&key).is_some()
@@ -182,24 +182,20 @@ impl Tenants {
     }
 
     /// The actions that the API server would refuse.
-    pub(crate) fn refused<'a>(
-        &self,
-        identity: &Identity,
-        actions: &[Action<'a>],
-    ) -> Vec<Action<'a>> {
+    pub fn refused<'a>(&self, identity: &Identity, actions: &[Action<'a>]) -> Vec<Action<'a>> {
         let Some(user) = user(identity) else { return Vec::new() };
         let is_refused = |it: &&Action<'_>| !self.hub.server.allows(&user, &request(it));
         actions.iter().filter(is_refused).copied().collect()
     }
 
     /// Names the rights that a ServiceAccount lacks for these actions. `None` if it lacks none.
-    pub(crate) fn missing(&self, identity: &Identity, actions: &[Action<'_>]) -> Option<String> {
+    pub fn missing(&self, identity: &Identity, actions: &[Action<'_>]) -> Option<String> {
         advice::missing(identity, &self.remedies(identity, actions))
     }
 
     /// The steps to a namespace without the hub's rights. `identity` is the user that the
     /// Kustomization will act as, and `obstacles` would keep it from being built.
-    pub(crate) fn steps_to_switch(
+    pub fn steps_to_switch(
         &self,
         identity: &Identity,
         obstacles: Vec<String>,

@@ -15,7 +15,7 @@ const HUB_RIGHTS: &str = "HubRights";
 const MAX_NAMED: usize = 3;
 
 /// Sets the condition with a warning, or removes it.
-pub(crate) fn report(
+pub fn report(
     conditions: &mut Vec<Condition>,
     warning: Option<&str>,
     generation: i64,
@@ -29,7 +29,7 @@ pub(crate) fn report(
 }
 
 /// The message for a ServiceAccount that does not exist.
-pub(crate) fn no_account(identity: &Identity) -> String {
+pub fn no_account(identity: &Identity) -> String {
     let (namespace, name) = identity.service_account().unwrap_or_default();
     if let Err(why) = names::dns_subdomain(name) {
         return format!("spec.serviceAccountName is not a valid name: {why}");

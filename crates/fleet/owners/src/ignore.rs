@@ -11,7 +11,7 @@ use kogge_sync::{
 };
 use serde_json::{Value, json};
 
-use super::Target;
+use crate::target::Target;
 
 /// Each rule has up to five regular expressions.
 const MAX_RULES: usize = 100;
@@ -21,7 +21,7 @@ const MAX_RULES: usize = 100;
 pub struct IgnoreRules(Vec<(Target, Vec<String>)>);
 
 /// The controller that applies an object.
-pub(crate) struct Owner {
+pub struct Owner {
     /// The labels that no rule can leave to others.
     pub labels: &'static [&'static str],
     /// Whether its next apply would remove the fields of this field manager.
@@ -60,7 +60,7 @@ impl IgnoreRules {
 }
 
 /// Removes the ignored fields of an object.
-pub(crate) fn without(mut object: Value, paths: &[String]) -> Value {
+pub fn without(mut object: Value, paths: &[String]) -> Value {
     for path in paths.iter().rev() {
         remove(&mut object, &tokens(path));
     }
@@ -68,7 +68,7 @@ pub(crate) fn without(mut object: Value, paths: &[String]) -> Value {
 }
 
 /// Returns the manifest to apply, so that the ignored fields of `live` stay as they are.
-pub(crate) fn preserving(manifest: &Value, live: &Value, paths: &[String], owner: &Owner) -> Value {
+pub fn preserving(manifest: &Value, live: &Value, paths: &[String], owner: &Owner) -> Value {
     let (mut payload, mut omitted) = (manifest.clone(), Vec::new());
     let content = content(live);
     for path in paths.iter().filter(|it| content.pointer(it) != manifest.pointer(it)) {
@@ -105,7 +105,7 @@ pub(crate) fn preserving(manifest: &Value, live: &Value, paths: &[String], owner
 }
 
 /// Removes the ignored paths from a `FieldsV1` of `live`.
-pub(crate) fn without_fields(mut fields: Value, live: &Value, paths: &[String]) -> Value {
+pub fn without_fields(mut fields: Value, live: &Value, paths: &[String]) -> Value {
     for path in paths {
         let Some(mut keys) = field_keys(&fields, live, &tokens(path)) else { continue };
         // An empty set would own the whole parent.

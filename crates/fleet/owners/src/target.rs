@@ -10,7 +10,7 @@ const MAX_PATTERN: usize = 256 << 10;
 
 /// The default selects every object.
 #[derive(Debug, Default)]
-pub(crate) struct Target {
+pub struct Target {
     /// The patterns of group, version, kind, namespace and name. Each has to match a whole value.
     patterns: [Option<Regex>; 5],
     labels: kogge_model::Selector,

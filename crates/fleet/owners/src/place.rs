@@ -14,7 +14,7 @@ use serde_json::Value;
 const KUBE_CONFIG: &str = "kubeConfig";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Place {
+pub enum Place {
     /// The objects become templates.
     Hub,
     /// The cluster of an instance.
@@ -25,7 +25,7 @@ pub(crate) enum Place {
 
 /// The parts of a Kustomization or a HelmRelease that choose its place and its rights.
 #[derive(Clone, Copy)]
-pub(crate) struct Writer<'a> {
+pub struct Writer<'a> {
     pub kind: Kind,
     pub metadata: &'a ObjectMeta,
     /// `spec.serviceAccountName`

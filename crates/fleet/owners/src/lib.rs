@@ -1,0 +1,15 @@
+//! The rules about Kustomizations and HelmReleases that both the fleet and Flux's controllers need.
+//!
+//! These *owners* apply objects. [`kinds`] decides which of them the hub runs, [`place`] has the server to
+//! which one writes, and [`lineage`] links parents and instances. [`tenancy`] has their rights and limits.
+//! [`ignore`] has the fields that they leave to others, on the objects of a [`target`].
+
+pub mod ignore;
+pub mod kinds;
+pub mod lineage;
+pub mod place;
+pub mod target;
+pub mod tenancy;
+
+/// The group of the hub's user while it writes the objects of a Kustomization or a HelmRelease.
+pub const SOURCES_GROUP: &str = "system:kogge:sources";

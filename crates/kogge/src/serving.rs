@@ -14,11 +14,11 @@ use kogge_apiserver::{
     serve::{self, Extensions, Serving, TlsConfig},
     user::ADMIN,
 };
-use kogge_hub::pull::CLUSTERS;
 use kogge_model::{
     Resource,
     well_known::{CLUSTER_ADMINS, RBAC_GROUP},
 };
+use kogge_protocol::CLUSTERS;
 use serde_json::json;
 use tokio::{net::TcpListener, task::JoinSet};
 

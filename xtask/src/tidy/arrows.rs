@@ -28,6 +28,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("content", "client"),
     ("agent", "client content files metrics net"),
     ("owners", "apiserver client engine fetch"),
+    ("protocol", "agent client"),
     ("provider", "client"),
     ("aws", "bucket fetch provider"),
     ("cluster-api", "client provider"),
@@ -43,11 +44,11 @@ const WITH_IO: &[(&str, &str)] = &[
     (
         "hub",
         "agent apiserver archive backup-controllers client engine files flux interpreter metrics net \
-         owners release store",
+         owners protocol release store",
     ),
-    ("join", "agent client hub"),
-    ("migrate", "agent client engine flux git hub join owners release"),
-    ("doctor", "agent client engine hub join release"),
+    ("join", "agent client protocol"),
+    ("migrate", "agent client engine flux git hub join owners protocol release"),
+    ("doctor", "agent client engine join protocol release"),
     ("survey", "client"),
     ("web", "client survey"),
     ("testkit", "client"),

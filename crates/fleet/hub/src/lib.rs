@@ -13,7 +13,6 @@ mod checks;
 mod connectors;
 mod context;
 mod controllers;
-pub mod diagnosis;
 mod fleet;
 mod gossip;
 mod hub;
@@ -31,8 +30,8 @@ mod works;
 
 pub use controllers::placement::RUNS_EVERYWHERE;
 pub use controllers::{
-    cluster::{ENDPOINT, Record as EndpointRecord, member_client},
-    federation::{ACCOUNT, clean_member},
+    cluster::member_client,
+    federation::clean_member,
     placement::handover::{from_karmada as binding_from_karmada, handed_over},
     placement::replay::{InvalidCase, replay},
 };

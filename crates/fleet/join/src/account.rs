@@ -7,11 +7,11 @@ use kogge_client::{
     Client,
     command_error::{Context as _, Result},
 };
-use kogge_hub::ACCOUNT;
 use kogge_model::{
     Resource, chain, object,
     well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, RBAC_GROUP, SYSTEM_NAMESPACE},
 };
+use kogge_protocol::ACCOUNT;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 

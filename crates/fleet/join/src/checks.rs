@@ -5,8 +5,8 @@ use kogge_client::{
     Access, Client,
     command_error::{CommandError, Context as _, Result, refuse},
 };
-use kogge_hub::pull::IDENTITY_PATH;
 use kogge_model::{Resource, command, well_known::KUBE_SYSTEM};
+use kogge_protocol::IDENTITY_PATH;
 use serde_json::Value;
 
 use super::clusters;

@@ -20,8 +20,11 @@ use kogge_client::{
     kubeconfig::file_or_data,
     kubeconfig_files::{Access, Loaded},
 };
-use kogge_hub::{ENDPOINT, EndpointRecord, pull::set_location};
 use kogge_model::{Resource, chain, command, object::text, well_known::SYSTEM_NAMESPACE};
+use kogge_protocol::{
+    endpoint::{ENDPOINT, Record as EndpointRecord},
+    set_location,
+};
 use serde_json::{Value, json};
 
 pub use self::checks::{OLDEST_MINOR, check, check_version, cluster_id, has_every_right};

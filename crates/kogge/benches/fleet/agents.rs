@@ -16,8 +16,8 @@ use kogge_agent::{
 };
 use kogge_apiserver::pki::{self, Authority, CertificateSubject};
 use kogge_client::Client;
-use kogge_hub::pull::{CLUSTERS, IDENTITY_PATH, user_of};
 use kogge_model::locks;
+use kogge_protocol::{CLUSTERS, IDENTITY_PATH, user_of};
 use serde_json::{Value, json};
 use tokio::{task::JoinSet, time::sleep};
 

@@ -8,8 +8,8 @@ use std::{
 use anyhow::{Context as _, bail};
 use kogge_client::Client;
 use kogge_engine::recovery::Recovering;
-use kogge_hub::pull::RECOVERY_PATH;
 use kogge_model::terminal::printable;
+use kogge_protocol::RECOVERY_PATH;
 use tokio::time::{Instant, sleep};
 
 use crate::stop::Stop;

@@ -11,8 +11,8 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use kogge_engine::recovery::Recovering;
-use kogge_hub::pull::{FLEET_KEY_PATH, RECOVERY_PATH};
 use kogge_net::KeyReport;
+use kogge_protocol::{FLEET_KEY_PATH, RECOVERY_PATH};
 
 use super::preview::DryRun;
 use crate::{data_dir, hub_identity::HubIdentity, kubeconfig::Target};

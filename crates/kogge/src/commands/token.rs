@@ -14,11 +14,11 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use kogge_apiserver::pki;
 use kogge_client::{Apply, Client, DeleteOptions};
-use kogge_hub::pull::{AUTHORITY_PATH, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
 use kogge_model::{
     Resource, command, duration::parse_flag, names, object, shell::Command as Line,
     well_known::SYSTEM_NAMESPACE,
 };
+use kogge_protocol::{AUTHORITY_PATH, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
 use serde_json::{Value, json};
 use uuid::Uuid;
 

@@ -9,11 +9,9 @@ use std::{collections::BTreeMap, sync::Mutex};
 use jiff::{SignedDuration, Timestamp};
 use kogge_apiserver::{AdmissionRequest, Operation, RequestInfo, User, status::Failure};
 use kogge_model::{ObjectKey, locks, object, well_known::CERTIFICATES_GROUP};
+use kogge_protocol::{AUTHORITY_PATH, BOOTSTRAPPERS, CLUSTERS, IDENTITY_PATH, SIGNER};
 
-use crate::{
-    context::Context,
-    pull::{AUTHORITY_PATH, BOOTSTRAPPERS, CLUSTERS, IDENTITY_PATH, SIGNER, refusal_of},
-};
+use crate::{context::Context, pull::refusal_of};
 
 const KIND: &str = "CertificateSigningRequest";
 const PLURAL: &str = "certificatesigningrequests";

@@ -29,12 +29,13 @@ use kogge_placement::{
     reserved::{ALLOW_OVERWRITE, RESERVED},
     select::system::SYSTEM_OBJECTS,
 };
+use kogge_protocol::endpoint::ENDPOINT;
 use serde_json::{Value, json};
 
 use super::binding_names;
 use crate::{
     controllers::{
-        cluster::{ENDPOINT, missing_record, secret_key},
+        cluster::{missing_record, secret_key},
         failover::taint_policy,
     },
     state::{kinds::CLUSTER_API_VERSION, overrides, policies},

@@ -11,10 +11,10 @@ use kogge_apiserver::{
 };
 use kogge_client::{Apply, Error};
 use kogge_model::Resource;
+use kogge_protocol::user_of;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::user_of;
 use crate::context::Context;
 
 /// The path at which an administrator revokes certificates, by a POST with [`Revoked::query`].

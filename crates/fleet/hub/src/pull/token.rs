@@ -13,9 +13,8 @@ use kogge_model::{
     object::{self, secret_data},
     well_known::SYSTEM_NAMESPACE,
 };
+use kogge_protocol::{BOOTSTRAPPERS, Introduction, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
 use serde_json::Value;
-
-use super::{BOOTSTRAPPERS, Introduction, TOKEN_FACTS, TOKEN_TYPE, USED_BY, token_secret};
 
 const USER: &str = "system:bootstrap:";
 

@@ -4,13 +4,14 @@ use http::{Method, Response};
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::{Body, User};
 use kogge_net::AuthorityError;
+use kogge_protocol::{CLUSTERS, GOSSIP_PATH};
 
 use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
 use crate::{
-    pull::{CLUSTERS, GOSSIP_PATH, adopt, cluster_of},
+    pull::{adopt, cluster_of},
     state::kinds::cluster_key,
 };
 

@@ -15,6 +15,7 @@ use kogge_apiserver::{
 };
 use kogge_gossip::Name;
 use kogge_model::locks;
+use kogge_protocol::{AdmissionRequest, CLUSTERS, user_of};
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use super::{
@@ -25,11 +26,9 @@ use super::{
 use crate::{
     gossip::uid_of,
     pull::{
-        AdmissionRequest, CLUSTERS,
         adopt::{self, AgentStatus},
         desired_stream,
         intake::LARGEST_POST,
-        user_of,
     },
 };
 

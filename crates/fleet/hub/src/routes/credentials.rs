@@ -6,15 +6,13 @@ use kogge_api::{
     kind::CLUSTER,
 };
 use kogge_apiserver::{Body, authn::revocation::Revoked, pki::PkiError, serve::Draining};
+use kogge_protocol::user_of;
 
 use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
-use crate::pull::{
-    credentials::{CaReport, FINISH, FORCE, ROTATE, revoke},
-    user_of,
-};
+use crate::pull::credentials::{CaReport, FINISH, FORCE, ROTATE, revoke};
 
 impl Routes {
     pub(super) async fn revoke(&self, query: Option<&str>) -> Result<Response<Body>, Refusal> {

@@ -6,17 +6,14 @@ use http::Response;
 use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::Body;
 use kogge_model::object::secret_data;
+use kogge_protocol::diagnosis::{self, Diagnosis, Measured, Validity};
 use tokio::time::timeout;
 
 use super::{
     Routes,
     response::{Refusal, error, json_answer},
 };
-use crate::{
-    controllers::cluster::secret_key,
-    diagnosis::{self, Diagnosis, Measured, Validity},
-    state::kinds::cluster_key,
-};
+use crate::{controllers::cluster::secret_key, state::kinds::cluster_key};
 
 const TIMEOUT: Duration = Duration::from_secs(8);
 

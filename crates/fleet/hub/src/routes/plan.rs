@@ -18,6 +18,7 @@ use kogge_apiserver::{
 use kogge_flux::KUSTOMIZATION_GROUP;
 use kogge_model::{chain, locks, rbac::share_of};
 use kogge_plan::Request;
+use kogge_protocol::RECOVERY_PATH;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     task::spawn_blocking,
@@ -32,7 +33,6 @@ use super::{
 use crate::{
     fleet::HubState,
     plan::{PlanError, RawObject, compute},
-    pull::RECOVERY_PATH,
 };
 
 /// The number of plans that run at a time. Each one needs a core and a copy of the hub's indexes.

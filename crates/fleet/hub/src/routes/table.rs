@@ -3,15 +3,13 @@
 
 use http::{Method, request::Parts};
 use kogge_apiserver::{User, serve::Limited};
+use kogge_protocol::{AUTHORITY_PATH, FLEET_KEY_PATH, GOSSIP_PATH, IDENTITY_PATH, RECOVERY_PATH};
 
 use super::{
     Routes, placement,
     response::{Refusal, error},
 };
-use crate::pull::{
-    AUTHORITY_PATH, FLEET_KEY_PATH, GOSSIP_PATH, IDENTITY_PATH, RECOVERY_PATH,
-    credentials::{CA_PATH, REVOCATIONS_PATH},
-};
+use crate::pull::credentials::{CA_PATH, REVOCATIONS_PATH};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Route {

@@ -10,11 +10,9 @@ use kogge_apiserver::{
     serve::{self, Serving, TlsConfig},
 };
 use kogge_client::{Client, Error};
-use kogge_hub::{
-    Hub, Options,
-    pull::{AgentCertificates, BOOTSTRAPPERS, CLUSTERS, INTRODUCTION, SIGNER, TOKEN_TYPE},
-};
+use kogge_hub::{Hub, Options, pull::AgentCertificates};
 use kogge_model::{Resource, object};
+use kogge_protocol::{BOOTSTRAPPERS, CLUSTERS, INTRODUCTION, SIGNER, TOKEN_TYPE};
 use kogge_store::{Embedded, Store};
 use kogge_testkit::{SOON, wait_until_async};
 use serde_json::{Value, json};

@@ -14,12 +14,9 @@ use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;
 use kogge_agent::{Announcement, identity};
 use kogge_gossip::{MemberInfo, Name};
-use kogge_hub::{
-    Admission,
-    pull::{AdmissionRequest, admission_path},
-    uid_of,
-};
+use kogge_hub::{Admission, uid_of};
 use kogge_net::{Gossip, MemberKey, Options, StartError};
+use kogge_protocol::{AdmissionRequest, admission_path};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::sleep};
 

@@ -6,8 +6,8 @@ use anyhow::{Context as _, bail};
 use kogge_agent::identity::{self, Identity};
 use kogge_apiserver::pki;
 use kogge_client::Client;
-use kogge_hub::pull::{AUTHORITY_PATH, Introduction};
 use kogge_model::{Resource, object, well_known::KUBE_SYSTEM};
+use kogge_protocol::{AUTHORITY_PATH, Introduction};
 use tokio::time::sleep;
 
 use super::{

@@ -11,7 +11,7 @@ use anyhow::{Context as _, bail};
 use clap::ValueEnum;
 use kogge_api::gossip::{FleetReport, PATH};
 use kogge_engine::recovery::Recovering;
-use kogge_hub::pull::RECOVERY_PATH;
+use kogge_protocol::RECOVERY_PATH;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     time::{sleep, timeout},

@@ -18,8 +18,9 @@ use kogge_apiserver::{
     user::ADMIN,
 };
 use kogge_client::kubeconfig_files::{Access, Loaded};
-use kogge_hub::pull::{credentials::REVOCATIONS_PATH, user_of};
+use kogge_hub::pull::credentials::REVOCATIONS_PATH;
 use kogge_model::{command, object};
+use kogge_protocol::user_of;
 
 use crate::{flags, kinds::served, kubeconfig::Target};
 

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path};
 
-use kogge_hub::pull::AUTHORITY_PATH;
+use kogge_protocol::AUTHORITY_PATH;
 use kogge_testkit::{
     Api,
     kube::{self, Cluster, Options},

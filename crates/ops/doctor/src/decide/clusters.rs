@@ -6,8 +6,8 @@ use kogge_api::{
     fleet::{Cluster, SyncMode},
     reason,
 };
-use kogge_hub::diagnosis::{Diagnosis, Rights, Validity};
 use kogge_join::OLDEST_MINOR;
+use kogge_protocol::diagnosis::{Diagnosis, Rights, Validity};
 
 use super::{given, hub::kogge, minor, time};
 use crate::{

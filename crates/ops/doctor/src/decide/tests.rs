@@ -1,7 +1,7 @@
 //! The limits of rules whose faults take days or a full disk to play.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_hub::diagnosis::Validity;
+use kogge_protocol::diagnosis::Validity;
 
 use super::*;
 use crate::report::Status::{Failed, Ok as Passed, Skipped, Warning};

@@ -1,8 +1,8 @@
 //! The rules for clocks, and for certificates and tokens that expire.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_hub::diagnosis::Validity;
 use kogge_model::CERTIFICATE_GRACE;
+use kogge_protocol::diagnosis::Validity;
 
 use crate::report::{Outcome, failed, ok, warning};
 

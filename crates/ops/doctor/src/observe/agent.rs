@@ -10,11 +10,11 @@ use kogge_client::{
     command_error::refuse,
     kubeconfig_files::{Access, Loaded, in_pod},
 };
-use kogge_hub::{
-    diagnosis::{self, Rights},
-    pull::GOSSIP_PATH,
-};
 use kogge_model::{Resource, chain, object, well_known::KUBE_SYSTEM};
+use kogge_protocol::{
+    GOSSIP_PATH,
+    diagnosis::{self, Rights},
+};
 
 use super::{
     Clock, Fact, Kubeconfig, ask,

@@ -10,8 +10,8 @@ use kogge_client::{
     kubeconfig_files::Access,
     tls_config,
 };
-use kogge_hub::diagnosis::Validity;
 use kogge_model::{chain, object};
+use kogge_protocol::diagnosis::Validity;
 use kube::Config;
 use serde_json::Value;
 use tokio::net::{TcpStream, lookup_host};

@@ -11,11 +11,11 @@ use kogge_api::{
 };
 use kogge_client::{Client, Error, Fault, encode};
 use kogge_engine::recovery::Recovering;
-use kogge_hub::{
-    diagnosis::{self, Diagnosis},
-    pull::{GOSSIP_PATH, RECOVERY_PATH},
-};
 use kogge_model::{Resource, object};
+use kogge_protocol::{
+    GOSSIP_PATH, RECOVERY_PATH,
+    diagnosis::{self, Diagnosis},
+};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

@@ -11,9 +11,10 @@ use kogge_engine::{
     bindings::{hashed_key_for, template_of},
     recovery::RECOVERED,
 };
-use kogge_hub::{Sandbox, handed_over, pull::RECOVERY_PATH};
+use kogge_hub::{Sandbox, handed_over};
 use kogge_model::{ObjectKey, object, well_known::LAST_APPLIED};
 use kogge_owners::kinds::ON_CLUSTERS;
+use kogge_protocol::RECOVERY_PATH;
 use kogge_sync::{fields::entries, order, strip::strip};
 use serde_json::{Value, json};
 

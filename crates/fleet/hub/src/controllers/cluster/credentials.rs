@@ -17,9 +17,10 @@ use kogge_model::{
     well_known,
     yaml::{Reading, documents},
 };
+use kogge_protocol::endpoint::{Record, comparable_url};
 use serde_json::Value;
 
-use super::endpoint::{self, Record};
+use super::endpoint;
 
 /// Fields of a kubeconfig's user that refer to files or programs outside the Secret.
 const EXTERNAL_FIELDS: [&str; 5] =
@@ -220,12 +221,6 @@ fn from_kubeconfig(text: &str, endpoint: &str) -> Result<Access, String> {
     }
     let text = single("it", cluster, user).to_string();
     Ok(Access::Kubeconfig { server: server_of(cluster), text })
-}
-
-/// Strips a trailing slash and the default port, so that equal URLs compare equal.
-pub(super) fn comparable_url(url: &str) -> &str {
-    let url = url.trim_end_matches('/');
-    if url.starts_with("https://") { url.trim_end_matches(":443") } else { url }
 }
 
 /// The key of a referenced Secret. The default namespace is the hub's own.

@@ -6,61 +6,11 @@
 //! there.
 
 use kogge_api::fleet::Cluster;
-use kogge_model::{
-    ObjectKey, command,
-    object::{self, secret_data},
-    well_known::SYSTEM_NAMESPACE,
-};
-use kogge_sync::canonical;
-use serde::{Deserialize, Serialize};
+use kogge_model::{ObjectKey, command, object::secret_data, well_known::SYSTEM_NAMESPACE};
+use kogge_protocol::endpoint::{ENDPOINT, Record, comparable_url};
 use serde_json::Value;
 
-use super::credentials::{Missing, comparable_url, join_command};
-
-/// The annotation of a Secret that holds its [`Record`].
-pub const ENDPOINT: &str = "kogge.dev/endpoint";
-
-/// The server that credentials may be sent to.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Record {
-    server: String,
-    #[serde(rename = "insecureSkipTLSVerification")]
-    insecure: bool,
-    /// SHA-256 of the credentials, in hex. Other credentials are new and may be for another server.
-    credentials: String,
-}
-
-impl Record {
-    pub fn new(server: &str, insecure: bool, credentials: &[u8]) -> Self {
-        let credentials = canonical::hash(credentials);
-        Self { server: server.to_owned(), insecure, credentials }
-    }
-
-    /// The value of [`ENDPOINT`].
-    pub fn text(&self) -> String {
-        serde_json::to_string(self).expect("a record is plain JSON")
-    }
-
-    fn of(secret: &Value) -> Option<Self> {
-        serde_json::from_str(object::annotation(secret, ENDPOINT)?).ok()
-    }
-
-    /// The record for a Cluster's endpoint and the Secret's current credentials.
-    fn wanted(cluster: &Cluster, secret: &Value) -> Option<Self> {
-        let credentials =
-            secret_data(secret, "token").or_else(|| secret_data(secret, "kubeconfig"))?;
-        let spec = &cluster.spec;
-        Some(Self::new(&spec.api_endpoint, spec.insecure_skip_tls_verification, &credentials))
-    }
-
-    /// Whether credentials for this server may be sent to `wanted`. A server stays the same when
-    /// certificate checks are turned on.
-    fn fits(&self, wanted: &Self) -> bool {
-        comparable_url(&self.server) == comparable_url(&wanted.server)
-            && (self.insecure || !wanted.insecure)
-    }
-}
+use super::credentials::{Missing, join_command};
 
 /// Returns the record that must be written before the credentials are used, if any.
 ///

@@ -39,14 +39,14 @@ use kogge_model::{
     Interned, ObjectKey, Resource, locks, object,
     well_known::{APPROVE_DELETIONS, KUBE_SYSTEM},
 };
+use kogge_protocol::endpoint::ENDPOINT;
 use serde_json::{Value, json};
 use tokio::{sync::watch, task::JoinSet};
 
-pub(crate) use self::credentials::{Access, access, secret_key};
-pub(crate) use self::endpoint::missing_record;
-pub use self::{
-    credentials::member_client,
-    endpoint::{ENDPOINT, Record},
+pub use self::credentials::member_client;
+pub(crate) use self::{
+    credentials::{Access, access, secret_key},
+    endpoint::missing_record,
 };
 use self::{
     credentials::{Missing, Unrecorded},

@@ -3,12 +3,12 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::fleet::Cluster;
 use kogge_model::{ObjectKey, Resource};
+use kogge_protocol::endpoint::{ENDPOINT, Record};
 use serde_json::{Value, json};
 
 use super::{
     REQUEST_TIMEOUT,
     credentials::{Access, access, secret_key},
-    endpoint::{ENDPOINT, Record},
     token::Renewal,
 };
 use crate::context::Shared;

@@ -6,12 +6,10 @@ use kogge_model::{
     Resource,
     well_known::{MANAGED_LABEL, RBAC_GROUP, SYSTEM_NAMESPACE},
 };
+use kogge_protocol::ACCOUNT;
 
 use super::decide::Remaining;
 use crate::controllers::ignore_not_found;
-
-/// The ServiceAccount of the hub on a cluster, and its ClusterRoleBinding.
-pub const ACCOUNT: &str = "kogge";
 
 /// Counts the objects with the fleet's label, of the kinds that the cluster's inventory names.
 pub(super) async fn objects(member: &Client) -> Result<usize, Error> {

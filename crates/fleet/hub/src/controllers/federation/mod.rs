@@ -12,7 +12,6 @@ mod status;
 #[cfg(test)]
 mod tests;
 
-pub use self::member::{ACCOUNT, clean as clean_member};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Mutex,
@@ -36,6 +35,7 @@ use kogge_engine::{
 use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
 use serde_json::json;
 
+pub use self::member::clean as clean_member;
 use self::{
     decide::{APPROVE_REMOVAL, About, Effect, LABEL, Observed, Remaining, Sighting, decide},
     status::{Refused, SEEN_INTERVAL, conclude},

@@ -6,12 +6,11 @@ use kogge_apiserver::{
     authn::revocation::Revoked, pki::CertificateSubject, user::CERTIFICATE_URIS,
 };
 use kogge_model::{command, object};
+use kogge_protocol::{BOOTSTRAPPERS, CLUSTERS, INTRODUCTION, Introduction, user_of};
 use serde_json::{Value, json};
 
 use super::facts;
-use crate::pull::{
-    BOOTSTRAPPERS, Bootstrap, CLUSTERS, INTRODUCTION, Introduction, origin, user_of,
-};
+use crate::pull::{Bootstrap, origin};
 
 /// Answered requests are kept this long, as in Kubernetes.
 const ANSWERED_TTL: SignedDuration = SignedDuration::from_hours(1);

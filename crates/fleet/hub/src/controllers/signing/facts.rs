@@ -4,10 +4,11 @@
 
 use kogge_agent::remote_link::Facts;
 use kogge_api::fleet::Cluster;
+use kogge_protocol::{Introduction, set_location};
 use serde_json::{Value, json};
 
 use crate::{
-    pull::{Bootstrap, Introduction, adopt::facts_of, set_location},
+    pull::{Bootstrap, adopt::facts_of},
     state::kinds::CLUSTER_API_VERSION,
 };
 

@@ -27,6 +27,7 @@ use kogge_model::{
     ObjectKey, Resource, locks, object,
     well_known::{self, CERTIFICATES_GROUP},
 };
+use kogge_protocol::{APPROVED_WITH_WARNING, SIGNER, TOKEN_TYPE, USED_BY};
 use serde_json::{Value, json};
 
 use self::{
@@ -36,10 +37,7 @@ use self::{
 };
 use crate::{
     context::Shared,
-    pull::{
-        ADMITTER, APPROVED_WITH_WARNING, AgentCertificates, Bootstrap, SIGNER, TOKEN_TYPE, USED_BY,
-        credentials::revoke,
-    },
+    pull::{ADMITTER, AgentCertificates, Bootstrap, credentials::revoke},
     state::kinds::cluster_key,
 };
 

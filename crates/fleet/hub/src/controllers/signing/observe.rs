@@ -9,13 +9,11 @@ use jiff::Timestamp;
 use kogge_api::{fleet::Cluster, kind::CLUSTER};
 use kogge_engine::cache::Cache;
 use kogge_model::ObjectKey;
+use kogge_protocol::BOOTSTRAPPERS;
 use serde_json::Value;
 
 use super::decide::{Observed, Request};
-use crate::{
-    pull::{BOOTSTRAPPERS, Bootstrap},
-    state::kinds::cluster_key,
-};
+use crate::{pull::Bootstrap, state::kinds::cluster_key};
 
 /// The objects of the hub.
 pub(super) trait Objects {
@@ -122,6 +120,7 @@ mod tests {
     use kogge_apiserver::user::CERTIFICATE_URIS;
     use kogge_engine::cache::Object;
     use kogge_model::well_known::CERTIFICATES_GROUP;
+    use kogge_protocol::{CLUSTERS, INTRODUCTION, user_of};
     use serde_json::json;
 
     use super::{
@@ -131,7 +130,7 @@ mod tests {
         },
         *,
     };
-    use crate::pull::{CLUSTERS, INTRODUCTION, origin, user_of};
+    use crate::pull::origin;
 
     const FLEET: usize = 1_000;
 

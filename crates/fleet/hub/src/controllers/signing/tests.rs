@@ -1,9 +1,9 @@
 use jiff::Timestamp;
 use kogge_api::fleet::Cluster;
+use kogge_protocol::{BOOTSTRAPPERS, CLUSTERS, Introduction};
 use serde_json::json;
 
 use super::{decide::Observed, *};
-use crate::pull::{BOOTSTRAPPERS, CLUSTERS, Introduction};
 
 fn token(cluster: &str, expiration: &str) -> Bootstrap {
     let b64 = |text: &str| STANDARD.encode(text);

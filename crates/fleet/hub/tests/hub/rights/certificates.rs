@@ -2,7 +2,8 @@
 
 use futures::StreamExt as _;
 use kogge_client::{Client, DeleteOptions, Error};
-use kogge_hub::{GossipOptions, pull::GOSSIP_PATH};
+use kogge_hub::GossipOptions;
+use kogge_protocol::GOSSIP_PATH;
 use kogge_testkit::SOON;
 use serde_json::json;
 

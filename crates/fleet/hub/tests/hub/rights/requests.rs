@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use jiff::{SignedDuration, Timestamp};
 use kogge_apiserver::User;
 use kogge_client::{DeleteOptions, Fault};
-use kogge_hub::pull::CLUSTERS;
+use kogge_protocol::CLUSTERS;
 use kogge_testkit::{SOON, wait_until_async};
 
 use crate::local::{LocalHub, answer, now, request, requests};

@@ -50,7 +50,7 @@ fn faults_of_users_clusters_and_agents_are_found() {
     assert_documented(&data, &["a hub"]);
     assert_documented(&state, &["an agent"]);
 
-    pushed.api.delete(["clusterrolebinding", kogge_hub::ACCOUNT]);
+    pushed.api.delete(["clusterrolebinding", kogge_protocol::ACCOUNT]);
     Report::wait(fleet, "pushed/rights", "failed").has("pushed/rights", "failed", "watch nodes");
     drop(pushed);
     Report::wait(fleet, "pushed/ready", "failed").has("pushed/clock", "skipped", "");

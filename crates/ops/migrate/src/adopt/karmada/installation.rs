@@ -13,9 +13,9 @@ use kogge_client::{
     Client,
     command_error::{CommandError, Context as _, Result, require},
 };
-use kogge_hub::pull::IDENTITY_PATH;
 use kogge_model::{ObjectKey, object, well_known};
 use kogge_placement::reserved::{PolicyRights, RESERVED};
+use kogge_protocol::IDENTITY_PATH;
 use serde_json::Value;
 
 use super::marks;

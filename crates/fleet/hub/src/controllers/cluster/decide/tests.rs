@@ -63,7 +63,7 @@ fn server_of_a_token_is_recorded_before_the_token_is_sent() {
     let unrecorded = Unrecorded {
         secret: ObjectKey::new("", "Secret", SYSTEM_NAMESPACE, "cluster-eu"),
         resource_version: "1".into(),
-        record: super::super::endpoint::Record::new("https://a", false, b"token"),
+        record: kogge_protocol::endpoint::Record::new("https://a", false, b"token"),
     };
     seen.running = None;
     seen.unrecorded = Some(unrecorded.clone());

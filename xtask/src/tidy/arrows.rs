@@ -41,10 +41,30 @@ const WITH_IO: &[(&str, &str)] = &[
     ("bucket", "fetch files"),
     ("transfer", "bucket client"),
     ("backup-controllers", "apiserver bucket client engine store transfer"),
+    ("view", "agent apiserver archive client engine metrics store"),
+    ("state", "agent apiserver client engine files interpreter net owners view"),
+    ("members", "agent apiserver client engine net protocol state view"),
+    ("controllers", "agent apiserver client engine interpreter owners state view"),
+    ("stages", "agent client engine flux state"),
+    (
+        "admission",
+        "agent apiserver backup-controllers client controllers engine flux interpreter members \
+         owners protocol release state",
+    ),
+    (
+        "plans",
+        "admission agent apiserver client controllers engine flux owners stages state store \
+         view",
+    ),
+    (
+        "serving",
+        "admission agent apiserver archive client controllers engine flux members metrics net \
+         owners plans protocol state view",
+    ),
     (
         "hub",
-        "agent apiserver archive backup-controllers client engine files flux interpreter metrics net \
-         owners protocol release store",
+        "admission agent apiserver archive backup-controllers client controllers engine flux \
+         members metrics owners plans protocol serving stages state store view",
     ),
     ("join", "agent client protocol"),
     ("migrate", "agent client engine flux git hub join owners protocol release"),
@@ -107,7 +127,7 @@ fn allows(name: &str, dependency: &str) -> bool {
 
 /// Reads the names under `[dependencies]`, also for a single target or in a table of their own.
 /// Expects one dependency a line, as in all manifests of this repository.
-fn dependencies(manifest: &str) -> Vec<String> {
+pub(super) fn dependencies(manifest: &str) -> Vec<String> {
     let mut names = Vec::new();
     let mut inside = false;
     for line in manifest.lines().map(str::trim).filter(|it| !it.starts_with('#')) {

@@ -2,16 +2,13 @@
 
 use kogge_api::velero::{BACKUP, GROUP, LOCATION, RESTORE};
 use kogge_apiserver::{
-    AdmissionRequest, Operation, User,
+    AdmissionRequest, Operation,
     status::{Cause, Failure},
 };
 use kogge_backup::names::FILESYSTEM;
 use kogge_bucket::{Error, Location, Secrets};
 use kogge_engine::HUB_USER;
-use kogge_model::{
-    object,
-    well_known::{self, SYSTEM_NAMESPACE},
-};
+use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
 use serde_json::Value;
 
 use crate::{faults::Faults, objects};
@@ -70,13 +67,4 @@ pub fn advise(request: &AdmissionRequest) -> Option<String> {
     (request.resource.group == GROUP && request.operation == Operation::Create).then(|| {
         format!("the hub itself acts on a {kind} only in the namespace {SYSTEM_NAMESPACE}")
     })
-}
-
-/// Refuses the names that clusters trust with backups and restores. The bindings of these names are
-/// templates, and so also apply on the hub.
-pub fn check_name(user: &User) -> Result<(), String> {
-    if [well_known::BACKUP_USER, well_known::RESTORE_USER].contains(&user.name.trim()) {
-        return Err(format!("the user {:?} is reserved for the hub's backups", user.name));
-    }
-    Ok(())
 }

@@ -21,7 +21,8 @@ use std::{
 use anyhow::Context as _;
 use kogge_apiserver::{audit::Audit, pki::CurrentAuthority};
 use kogge_backup_controllers::Host;
-use kogge_hub::{FleetGossip, GossipOptions, Hub, Options, pull::AgentCertificates};
+use kogge_hub::{FleetGossip, GossipOptions, Hub, Options};
+use kogge_members::pull::AgentCertificates;
 use kogge_model::duration::parse_flag;
 use kogge_owners::tenancy::Tenancy;
 use kogge_store::{Embedded, Store};

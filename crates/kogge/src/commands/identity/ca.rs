@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use anyhow::Context as _;
-use kogge_hub::pull::credentials::{CA_PATH, CaReport, FINISH, FORCE, ROTATE};
+use kogge_members::pull::credentials::{CA_PATH, CaReport, FINISH, FORCE, ROTATE};
 
 use crate::{kubeconfig::Target, output::Output};
 

@@ -18,7 +18,7 @@ use kogge_apiserver::{
     user::ADMIN,
 };
 use kogge_client::kubeconfig_files::{Access, Loaded};
-use kogge_hub::pull::credentials::REVOCATIONS_PATH;
+use kogge_members::pull::credentials::REVOCATIONS_PATH;
 use kogge_model::{command, object};
 use kogge_protocol::user_of;
 

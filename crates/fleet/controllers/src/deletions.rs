@@ -1,0 +1,149 @@
+//! Stores the deletions that clusters have not carried out, so that they survive a restart.
+//!
+//! Most end within moments, and are never written. If the hub stops before a write, the agent
+//! treats the object as moved: it keeps data, and holds a mass deletion for approval. Only orphaned
+//! pods would be lost, so their owner stays on the hub until [`is_stored`].
+
+use std::{collections::BTreeSet, sync::Mutex, time::Duration};
+
+use kogge_agent::link::Propagation;
+use kogge_client::{Apply, Error};
+use kogge_engine::{
+    bindings,
+    cache::{Changed, Object},
+    runner::{Controller, Handle, Requeue},
+};
+use kogge_model::{ObjectKey, Resource, locks, object};
+use kogge_state::{
+    context::{Context, Shared},
+    deletions,
+    kinds::cluster_key,
+    templates,
+    works::deletions::Deletions,
+};
+use kogge_sync::{ownership::may_hold_data, strip::INTERNAL_MANAGER};
+use serde_json::{Value, json};
+
+/// The time that connected agents get before a deletion is written.
+const GRACE: Duration = Duration::from_secs(1);
+
+pub struct DeletionsController {
+    hub: Shared,
+    /// Deleted objects whose write may wait for [`GRACE`].
+    patient: Mutex<BTreeSet<ObjectKey>>,
+}
+
+impl DeletionsController {
+    pub fn new(hub: Shared) -> Self {
+        Self { hub, patient: Mutex::default() }
+    }
+}
+
+/// Records a deletion that a change begins or ends. Call it before the cache has the change.
+/// `is_listed`: the object comes from a list, so it may have replaced the cached one.
+pub fn observe(hub: &Context, key: &ObjectKey, now: Option<&Object>, is_listed: bool) {
+    if !bindings::may_be_placed(key) {
+        return;
+    }
+    let before = || hub.cache.value(key);
+    let last = match now {
+        None => before(),
+        Some(now) if now.is_deleting() => Some(now.value()),
+        Some(now) if is_listed => {
+            before().filter(|it| object::uid(it) != object::uid(&now.value()))
+        }
+        Some(_) => None,
+    };
+    if let Some(last) = last {
+        hub.works.record_deletion(key, &last, || bound_clusters(hub, key));
+    }
+}
+
+fn bound_clusters(hub: &Context, key: &ObjectKey) -> Vec<String> {
+    let binding = hub.cache.binding(key).map(|it| it.spec);
+    let binding = binding.filter(|it| it.preserve_resources_on_deletion != Some(true));
+    binding.into_iter().flat_map(templates::clusters).collect()
+}
+
+/// Continues a stored deletion at the hub's start. A hub in recovery has an older store, whose
+/// deletions may name objects that were created again since.
+pub fn restore(hub: &Context) {
+    let mut records = hub.cache.with_prefix(&deletions::prefix(), |_| !hub.recovery.is_active());
+    records.retain(|it| !it.is_deleting());
+    for (key, mut clusters) in
+        records.iter().filter_map(|it| deletions::read::<Deletions>(&it.value()))
+    {
+        clusters.retain(|name, _| hub.cache.get(&cluster_key(name)).is_some());
+        hub.works.restore_deletions(&key, clusters);
+    }
+}
+
+/// Enqueues all stored deletions. Call it after some were forgotten. The next start of the hub would
+/// otherwise carry them out, on objects that users have created since.
+pub fn enqueue_stored(hub: &Context, queue: &Handle) {
+    let records = hub.cache.with_prefix(&deletions::prefix(), |_| true);
+    for (key, _) in records.iter().filter_map(|it| deletions::read::<Value>(&it.value())) {
+        queue.enqueue(key);
+    }
+}
+
+/// Whether the store has the present deletion of an object, or no cluster waits for one.
+pub fn is_stored(hub: &Context, key: &ObjectKey) -> bool {
+    let (pending, stored) = (hub.works.deletions(key), stored(hub, key).unwrap_or_default());
+    pending.iter().all(|(cluster, it)| stored.get(cluster) == Some(it))
+}
+
+fn stored(hub: &Context, key: &ObjectKey) -> Option<Deletions> {
+    let record = hub.cache.value(&deletions::record_key(key))?;
+    Some(deletions::read(&record).map(|it| it.1).unwrap_or_default())
+}
+
+impl Controller for DeletionsController {
+    const NAME: &'static str = "deletions";
+
+    fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        let Some(last) = change.object.as_ref().or(change.previous.as_ref()) else {
+            return Vec::new();
+        };
+        if deletions::is_record(key) {
+            return Vec::from_iter(deletions::read::<Value>(&last.value()).map(|it| it.0));
+        }
+        // Without its previous state, a listed object may have replaced another one.
+        let may_be_deleted =
+            change.object.is_none() || change.previous.is_none() || last.is_deleting();
+        if !may_be_deleted || self.hub.works.deletions(key).is_empty() {
+            return Vec::new();
+        }
+        if !may_hold_data(&last.value()) {
+            locks::lock(&self.patient).insert(key.clone());
+        }
+        vec![key.clone()]
+    }
+
+    fn affected_keys(&self, _: &Changed) -> Vec<ObjectKey> {
+        Vec::new()
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        let (hub, resource) = (&self.hub, Resource::config_maps());
+        let is_patient = locks::lock(&self.patient).remove(key);
+        let (pending, stored) = (hub.works.deletions(key), stored(hub, key));
+        let orphans = pending.values().any(|it| it.propagation == Propagation::Orphan);
+        if is_patient && stored.is_none() && !orphans && hub.works.are_listening(pending.keys()) {
+            return Ok(Some(GRACE));
+        }
+        let (finished, pending) = hub.works.begin_record(key);
+        if pending.is_empty() && (stored.is_some() || !finished.is_empty()) {
+            let ObjectKey { namespace, name, .. } = deletions::record_key(key);
+            hub.delete(&resource, &namespace, &name).await?;
+        } else if !pending.is_empty() && stored.as_ref() != Some(&pending) {
+            let options = Apply { manager: INTERNAL_MANAGER, force: true, dry_run: false };
+            let record = deletions::record(key, &json!(pending));
+            let written = hub.client.apply(&resource, &record, options).await?;
+            hub.revisions.reached(&written).await;
+        }
+        hub.works.end_deletions(key, &finished);
+        Ok(None)
+    }
+}

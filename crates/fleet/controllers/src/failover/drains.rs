@@ -1,0 +1,122 @@
+//! Reads the copies for the planner of drains, and writes the condition `Maintenance`.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kogge_api::{Condition, condition::MAINTENANCE, reason};
+use kogge_client::Error;
+use kogge_model::{
+    command, locks,
+    text::{count, list},
+    well_known::CORDON_TAINT,
+};
+use kogge_placement::failover::{
+    Fleet, Millis, MoveStatus, Moves, Placed,
+    drain::{self, Drain, Observed},
+    serving,
+};
+use kogge_state::kinds::is_withdrawn;
+
+use super::{FailoverController, memory::Subject};
+use crate::copies;
+
+const MOST_NAMED: usize = 3;
+
+impl FailoverController {
+    pub(super) fn plan_drains(
+        &self,
+        now: Millis,
+        fleet: &Fleet,
+        subjects: &[Arc<Subject>],
+        planned: &mut Moves,
+    ) -> BTreeMap<String, Drain> {
+        let memory = locks::lock(&self.memory);
+        // A hub that has just started knows only the conditions.
+        let stored =
+            memory.clusters.iter().filter(|it| is_withdrawn(it.1)).map(|it| (it.0.clone(), now));
+        let withdrawn = stored.chain(memory.withdrawn.clone()).collect();
+        drop(memory);
+        let by_id: BTreeMap<&str, &Subject> =
+            subjects.iter().map(|it| (&*it.placed.id, &**it)).collect();
+        let copies = |placed: &Placed, cluster: &str| {
+            copies::state(&self.hub, &self.reports, &by_id[&*placed.id].binding, cluster)
+        };
+        let placed: Vec<&Placed> = subjects.iter().map(|it| &it.placed).collect();
+        let seen = Observed { now, fleet, placed: &placed, copies: &copies, withdrawn: &withdrawn };
+        serving::keep_old_copies(&seen, planned);
+        let drains = drain::plan(&seen, planned);
+        let withdrawn = drains.iter().filter_map(|(name, it)| Some((name.clone(), it.withdrawn?)));
+        locks::lock(&self.memory).withdrawn = withdrawn.collect();
+        drains
+    }
+
+    pub(super) async fn report_maintenance(
+        &self,
+        fleet: &Fleet,
+        drains: &BTreeMap<String, Drain>,
+        planned: &Moves,
+    ) -> Result<(), Error> {
+        for (name, cluster) in &fleet.clusters {
+            let mut taints = cluster.taints.iter();
+            let wanted = match drains.get(name) {
+                Some(drain) => Some(progress(name, drain, planned)),
+                None => taints.any(|it| it.taint.key == CORDON_TAINT).then(|| cordoned(name)),
+            };
+            self.hub.set_cluster_condition(name, MAINTENANCE, wanted).await?;
+        }
+        Ok(())
+    }
+}
+
+fn cordoned(name: &str) -> Condition {
+    let message = format!(
+        "it gets no further pods; to end that, run: {}",
+        command!("kogge uncordon {}", name)
+    );
+    Condition::new(MAINTENANCE, true, reason::CORDONED, message)
+}
+
+fn named(all: &[String]) -> String {
+    format!("{}: {}", count(all.len(), "object"), list(all, MOST_NAMED))
+}
+
+fn waiting_for(cluster: &str, starting: &[String], planned: &Moves) -> String {
+    let is_job = |id: &String| {
+        planned.report.get(&(id.clone(), cluster.to_owned())).is_some_and(MoveStatus::awaits_jobs)
+    };
+    let (jobs, others): (Vec<_>, Vec<_>) = starting.iter().cloned().partition(is_job);
+    let mut parts = Vec::new();
+    if !others.is_empty() {
+        parts.push(format!("waiting for the new copies of {}", named(&others)));
+    }
+    if !jobs.is_empty() {
+        let force = command!("kogge drain {} --force", cluster);
+        parts.push(format!(
+            "waiting for the Jobs of {}; to end them now, run: {force}",
+            named(&jobs)
+        ));
+    }
+    parts.join("; ")
+}
+
+fn progress(
+    name: &str,
+    Drain { starting, stopping, withdrawn }: &Drain,
+    planned: &Moves,
+) -> Condition {
+    let (reason, message) = if !starting.is_empty() {
+        let reason =
+            if withdrawn.is_some() { reason::DRAIN_STOPPING } else { reason::DRAIN_STARTING };
+        (reason, waiting_for(name, starting, planned))
+    } else if !stopping.is_empty() {
+        (reason::DRAIN_STOPPING, format!("stopping the old copies of {}", named(stopping)))
+    } else {
+        let own = planned.report.iter().filter(|it| it.0.1 == name);
+        let moved = own.filter(|it| *it.1 == MoveStatus::Moved).count();
+        let list = command!("kogge drain {} --dry-run", name);
+        (
+            reason::DRAINED,
+            format!("{} moved; for the workloads that stay, run: {list}", count(moved, "object")),
+        )
+    };
+    Condition::new(MAINTENANCE, true, reason, message)
+}

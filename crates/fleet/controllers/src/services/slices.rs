@@ -1,0 +1,117 @@
+//! Reads the EndpointSlices of clusters, and builds their imported copies. Pure.
+
+use std::net::IpAddr;
+
+use kogge_agent::IMPORTED_SLICE_LABEL;
+use kogge_api::services::{GROUP, IMPORT};
+use kogge_apiserver::decode::count_values;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{HEADLESS_LABEL, SERVICE_NAME_LABEL},
+};
+use kogge_state::services::{DERIVED, derived_key, is_headless};
+use serde_json::{Value, json};
+
+pub(super) const API_VERSION: &str = "discovery.k8s.io/v1";
+
+/// The labels that KEP-1645 requires.
+const IMPORT_NAME: &str = "multicluster.kubernetes.io/service-name";
+const SOURCE_CLUSTER: &str = "multicluster.kubernetes.io/source-cluster";
+
+/// The limits of one service on one exporter. Each importer gets a copy of all its slices. They
+/// allow about 30,000 endpoints.
+const MAX_SLICES: usize = 1000;
+const MAX_BYTES: usize = 8 << 20;
+const MAX_VALUES: usize = 500_000;
+
+/// The part of a slice that the hub keeps in memory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Slice {
+    /// The name, ports and endpoints as JSON text, which is far smaller than its parsed form.
+    Local(String),
+    /// A copy from this cluster. It is never exported again.
+    Imported(String),
+}
+
+impl Slice {
+    /// Returns the slice with the key of the import that it would belong to. That is always in the
+    /// slice's own namespace.
+    pub fn read(slice: &Value) -> Option<(ObjectKey, Self)> {
+        let key = |name| ObjectKey::new(GROUP, IMPORT, object::namespace(slice), name);
+        let service = object::label(slice, SERVICE_NAME_LABEL)?;
+        let manager = object::label(slice, IMPORTED_SLICE_LABEL.0);
+        if manager.is_some_and(|it| it.ends_with(".karmada.io")) {
+            let import = service.strip_prefix(DERIVED)?;
+            // A copy that was adopted from Karmada has its source only in its name.
+            let name = object::name(slice).strip_prefix("imported-")?;
+            let in_name = name.rsplit_once(&format!("-{import}-")).map(|it| it.0);
+            let source = object::label(slice, SOURCE_CLUSTER).or(in_name)?.to_owned();
+            return Some((key(import), Self::Imported(source)));
+        }
+        let mut kept = json!({"metadata": {"name": object::name(slice)}});
+        for field in ["addressType", "endpoints", "ports"] {
+            if !slice[field].is_null() && slice[field] != json!([]) {
+                kept[field] = slice[field].clone();
+            }
+        }
+        Some((key(service), Self::Local(kept.to_string())))
+    }
+
+    pub fn bytes(&self) -> usize {
+        let (Self::Local(text) | Self::Imported(text)) = self;
+        text.len()
+    }
+}
+
+/// Parses the slices of one service on one exporter. An error names the limit that they exceed.
+pub(super) fn parse(local: &[&str]) -> Result<Vec<Value>, String> {
+    if MAX_SLICES < local.len() {
+        Err(format!("more than {MAX_SLICES} EndpointSlices"))
+    } else if MAX_BYTES < local.iter().map(|it| it.len()).sum() {
+        Err(format!("more than {} MiB of EndpointSlices", MAX_BYTES >> 20))
+    } else if MAX_VALUES < local.iter().map(|it| count_values(it.as_bytes())).sum() {
+        Err(format!("more than {MAX_VALUES} values in its EndpointSlices"))
+    } else {
+        Ok(local.iter().filter_map(|it| serde_json::from_str(it).ok()).collect())
+    }
+}
+
+/// Whether the importers can use the addresses of a slice. Kubernetes refuses the others, since
+/// they lead to the importer's own node or to the metadata service of its cloud.
+pub(super) fn has_valid_addresses(slice: &Value) -> bool {
+    let is_valid = |address: &Value| {
+        let text = address.as_str().unwrap_or_default();
+        match (object::text(slice, "/addressType"), text.parse::<IpAddr>()) {
+            (_, Ok(it)) if it.is_unspecified() || it.is_loopback() || it.is_multicast() => false,
+            ("IPv4", Ok(IpAddr::V4(it))) => !it.is_link_local(),
+            ("IPv6", Ok(IpAddr::V6(it))) => {
+                !it.is_unicast_link_local() && it.to_ipv4_mapped().is_none()
+            }
+            ("FQDN", Err(_)) => {
+                kogge_model::names::dns_subdomain(text.trim_end_matches('.')).is_ok()
+            }
+            _ => false,
+        }
+    };
+    let endpoints = object::items(slice, "/endpoints").iter();
+    endpoints.flat_map(|it| object::items(it, "/addresses")).all(is_valid)
+}
+
+/// The copy of an exporter's slice, with Karmada's name and labels.
+pub(super) fn imported(import: &Value, exporter: &str, slice: &Value) -> Value {
+    let key = ObjectKey::of(import);
+    let (managed_by, manager) = IMPORTED_SLICE_LABEL;
+    let mut labels = json!({
+        SERVICE_NAME_LABEL: derived_key(&key).name, managed_by: manager,
+        IMPORT_NAME: key.name, SOURCE_CLUSTER: exporter,
+    });
+    if is_headless(import) {
+        labels[HEADLESS_LABEL] = "".into();
+    }
+    let name = format!("imported-{exporter}-{}", object::name(slice));
+    let mut copy = slice.clone();
+    copy["apiVersion"] = API_VERSION.into();
+    copy["kind"] = "EndpointSlice".into();
+    copy["metadata"] = json!({"name": name, "namespace": key.namespace, "labels": labels});
+    copy
+}

@@ -1,0 +1,122 @@
+//! The statuses of a ServiceExport and its ServiceImport. Pure.
+//!
+//! They name clusters and count no endpoints, so that pods come and go without a write to the store.
+
+use kogge_api::{Condition, ConditionStatus, condition, reason, services::IMPORT, set_condition};
+use kogge_model::object::{self, items, text};
+use kogge_state::policies;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::decide::{Exporter, Observed};
+
+/// The most clusters whose faults a message explains.
+const MAX_FAULTS: usize = 5;
+
+pub(super) fn of_export(seen: &Observed, export: &Value) -> Value {
+    let ready = if seen.exporters.is_empty() { not_placed(export) } else { exported(seen, export) };
+    // KEP-1645 has both. The hub has no step between the check of an export and its use.
+    let valid = Condition { kind: "Valid".to_owned(), ..ready.clone() };
+    json!({"conditions": stamped(seen, export, vec![valid, ready])})
+}
+
+pub(super) fn of_import(seen: &Observed, import: &Value) -> Value {
+    let outdated = seen.importers.iter().find(|it| it.1.accepts_slices == Some(false));
+    let ready = if seen.importers.is_empty() {
+        not_placed(import)
+    } else if let Some((name, _)) = outdated {
+        let message = format!("{name} gets no endpoints until you update its kogge agent");
+        Condition::new(condition::READY, false, "AgentOutdated", message)
+    } else if seen.exporters.is_empty() {
+        let name = object::name(import);
+        let message = format!("no ServiceExport {name} of this namespace is placed on a cluster");
+        Condition::new(condition::READY, false, "NoExport", message)
+    } else {
+        port_mismatch(seen, import).unwrap_or_else(|| exported(seen, import))
+    };
+    let mut conditions = vec![ready];
+    let ignored = policies::ignored(IMPORT, import);
+    if !ignored.is_empty() {
+        let message = format!("without effect: {}", ignored.join(", "));
+        conditions.push(Condition::new(
+            condition::UNSUPPORTED,
+            true,
+            reason::NOT_ACTED_ON,
+            message,
+        ));
+    }
+    let clusters: Value = serving(seen).iter().map(|it| json!({"cluster": it})).collect();
+    json!({"clusters": clusters, "conditions": stamped(seen, import, conditions)})
+}
+
+fn not_placed(object: &Value) -> Condition {
+    let message = format!("no policy places this {} on a cluster", text(object, "/kind"));
+    Condition::new(condition::READY, false, "NotPlaced", message)
+}
+
+fn serving(seen: &Observed) -> Vec<&str> {
+    seen.exporters.iter().filter(|it| !it.1.slices().is_empty()).map(|it| it.0.as_str()).collect()
+}
+
+/// The condition is true if any exporter has the Service. Its message explains the others.
+fn exported(seen: &Observed, object: &Value) -> Condition {
+    let (serving, service) = (serving(seen), object::name(object));
+    let faults = seen.exporters.iter().filter_map(|(name, exporter)| match exporter {
+        Exporter::Live(slices) if slices.is_empty() => {
+            Some(format!("{name} has no Service {service} with EndpointSlices"))
+        }
+        Exporter::Silent(why) => Some(format!("the last endpoints of {name} stay ({why})")),
+        Exporter::Oversized(why) => Some(format!(
+            "the last endpoints of {name} stay, since Service {service} has {why} there"
+        )),
+        Exporter::Invalid => Some(format!(
+            "the last endpoints of {name} stay, since Service {service} has a loopback, \
+             link-local or invalid address there"
+        )),
+        Exporter::Dead => Some(format!("{name} is dead, so its endpoints are withdrawn")),
+        Exporter::Live(_) | Exporter::Connecting => None,
+    });
+    let mut parts: Vec<String> = faults.take(MAX_FAULTS).collect();
+    let (status, reason) = if !serving.is_empty() {
+        parts.insert(0, format!("exported by {}", serving.join(", ")));
+        (ConditionStatus::True, "Exported")
+    } else if seen.exporters.values().any(|it| matches!(it, Exporter::Silent(_))) {
+        (ConditionStatus::Unknown, "ClusterUnreachable")
+    } else if seen.exporters.values().any(|it| matches!(it, Exporter::Oversized(_))) {
+        (ConditionStatus::False, "TooManyEndpoints")
+    } else if seen.exporters.values().any(|it| *it == Exporter::Invalid) {
+        (ConditionStatus::False, "InvalidEndpoints")
+    } else if seen.exporters.values().any(|it| *it == Exporter::Dead) {
+        (ConditionStatus::False, reason::CLUSTER_DEAD)
+    } else {
+        (ConditionStatus::False, "NoService")
+    };
+    Condition::new(condition::READY, status, reason, parts.join("; "))
+}
+
+/// Finds a port that would refuse all connections. kube-proxy matches ports by name and protocol.
+fn port_mismatch(seen: &Observed, import: &Value) -> Option<Condition> {
+    let id = |it: &Value| {
+        format!("{:?} ({})", text(it, "/name"), it["protocol"].as_str().unwrap_or("TCP"))
+    };
+    let slices = seen.exporters.values().flat_map(Exporter::slices);
+    let mut exported: Vec<String> = slices.flat_map(|it| items(it, "/ports")).map(id).collect();
+    exported.sort_unstable();
+    exported.dedup();
+    let missing = items(import, "/spec/ports").iter().map(id).find(|it| !exported.contains(it))?;
+    let message = format!("no exported port is named {missing}; use {}", exported.join(" or "));
+    // The slice of a Service without pods has no ports.
+    (!exported.is_empty()).then(|| Condition::new(condition::READY, false, "PortMismatch", message))
+}
+
+/// Adds the generation and the transition times.
+fn stamped(seen: &Observed, object: &Value, conditions: Vec<Condition>) -> Vec<Condition> {
+    let mut all =
+        Vec::<Condition>::deserialize(&object["status"]["conditions"]).unwrap_or_default();
+    all.retain(|old| conditions.iter().any(|it| it.kind == old.kind));
+    let generation = object::number(object, "/metadata/generation").unwrap_or(0);
+    for condition in conditions {
+        set_condition(&mut all, condition.observed(generation), seen.now);
+    }
+    all
+}

@@ -1,0 +1,78 @@
+//! Counts the managed objects of a leaving cluster, and cleans it up.
+
+use kogge_agent::link::ClusterState;
+use kogge_client::{Client, DeleteOptions, Error};
+use kogge_model::{
+    Resource,
+    well_known::{MANAGED_LABEL, RBAC_GROUP, SYSTEM_NAMESPACE},
+};
+use kogge_protocol::ACCOUNT;
+use kogge_state::writes::ignore_not_found;
+
+use super::decide::Remaining;
+
+/// Counts the objects with the fleet's label, of the kinds that the cluster's inventory names.
+pub(super) async fn objects(member: &Client) -> Result<usize, Error> {
+    let mut count = 0;
+    for (api_version, kind) in kogge_agent::inventory_kinds(member).await? {
+        let resource = match member.resource(&api_version, &kind).await {
+            Ok(it) => it,
+            // The definition was deleted, and its objects with it.
+            Err(error) if matches!(error.fault, kogge_client::Fault::NoSuchKind { .. }) => continue,
+            Err(error) => return Err(error),
+        };
+        count += member.list(&resource, "", &format!("{MANAGED_LABEL}=true")).await?.len();
+    }
+    Ok(count)
+}
+
+/// Reads the remaining objects from the last report of an agent that dials. The hub cannot query
+/// such a cluster.
+pub(super) fn from_report(state: Option<&ClusterState>, is_silent: bool) -> Remaining {
+    let owned = state.and_then(|it| it.owned);
+    match owned {
+        _ if is_silent => Remaining::Unknown(
+            "its agent is silent; check that kogge agent runs on the cluster and reaches the hub"
+                .to_owned(),
+        ),
+        None => Remaining::Unknown("its agent has not reported it yet".to_owned()),
+        Some(0) => Remaining::Nothing,
+        Some(count) => Remaining::Objects(count),
+    }
+}
+
+/// Removes the hub's namespace and account from the cluster. The account's rights go last, since
+/// the removal uses them.
+pub async fn clean(member: &Client) -> Result<(), Error> {
+    let namespaces = Resource::namespaces();
+    let bindings =
+        Resource::new(RBAC_GROUP, "v1", "ClusterRoleBinding", "clusterrolebindings", false);
+    let options = DeleteOptions::default();
+    for (resource, name) in [(namespaces, SYSTEM_NAMESPACE), (bindings, ACCOUNT)] {
+        ignore_not_found(member.delete(&resource, "", name, &options).await)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(owned: Option<usize>, is_silent: bool, want: &Result<Remaining, &str>) {
+        let state = ClusterState { owned, ..ClusterState::default() };
+        match (from_report(Some(&state), is_silent), want) {
+            (Remaining::Unknown(why), Err(part)) => assert!(why.contains(part), "{why}"),
+            (remaining, want) => assert_eq!(Ok(remaining), *want),
+        }
+    }
+
+    #[test]
+    fn report_of_a_silent_agent_does_not_count() {
+        check(Some(0), false, &Ok(Remaining::Nothing));
+        check(Some(7), false, &Ok(Remaining::Objects(7)));
+        check(Some(0), true, &Err("its agent is silent"));
+        check(None, false, &Err("has not reported it yet"));
+        assert!(matches!(from_report(None, false), Remaining::Unknown(_)));
+    }
+}

@@ -1,0 +1,439 @@
+//! An index of the propagation and override policies, and the clusters from which they choose.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, RwLock},
+};
+
+use kogge_api::{
+    flux::INSTANCES,
+    kind::{CLUSTER, HELM_RELEASE, KUSTOMIZATION},
+    policy::{ConflictResolution, PolicySpec},
+};
+use kogge_engine::{bindings, cache::Cache};
+use kogge_model::{ObjectKey, locks, object};
+use kogge_placement::{
+    Cluster, LastPolicy, Policy, PolicyIndex, Template,
+    changes::{is_affected_by_labels, may_select},
+    reserved::{PolicyRights, Reserved},
+    select::system::{self, SYSTEM_OBJECTS},
+};
+use kogge_view::SMALL_FLEET;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::{
+    followers::Followers,
+    overrides::{self, Overrides},
+    peers::PeerIndex,
+    quotas::Quotas,
+    selections::Selections,
+    targets::cluster,
+    templates,
+    units::Units,
+};
+
+pub const GROUP: &str = "policy.karmada.io";
+
+/// The annotation by which a policy gets the objects that an earlier release left with a policy for
+/// `*`. Its value is `true`.
+pub const TAKE_OVER: &str = "kogge.dev/take-over";
+
+#[derive(Clone, Default)]
+pub struct Policies {
+    index: Arc<RwLock<Arc<PolicyIndex>>>,
+    /// The policies that make instances of Kustomizations and HelmReleases.
+    for_instances: Arc<RwLock<Arc<PolicyIndex>>>,
+    overrides: Arc<RwLock<Arc<Overrides>>>,
+    clusters: Arc<RwLock<Arc<Vec<Cluster>>>>,
+    reserved: Arc<RwLock<Reserved>>,
+    all_overwrite: bool,
+    quotas: Quotas,
+    pub followers: Followers,
+    pub selections: Selections,
+    pub peers: PeerIndex,
+    pub units: Units,
+}
+
+impl Policies {
+    pub fn new(options: PolicyRights) -> Self {
+        let reserved = Reserved::new(options.reserved);
+        let all_overwrite = options.overwrites;
+        Self { reserved: Arc::new(RwLock::new(reserved)), all_overwrite, ..Self::default() }
+    }
+
+    /// An empty index with the same options. It shares nothing with this one.
+    #[must_use]
+    pub fn fork(&self) -> Self {
+        let reserved = Arc::new(RwLock::new(locks::read(&self.reserved).clone()));
+        Self { reserved, all_overwrite: self.all_overwrite, ..Self::default() }
+    }
+
+    /// Whether policies of every namespace take over objects of other owners on a cluster.
+    pub fn all_overwrite(&self) -> bool {
+        self.all_overwrite
+    }
+
+    /// Reads a changed policy, quota, cluster or namespace. Returns whether placement decisions may
+    /// change.
+    pub fn refresh(&self, cache: &Cache, changed: &ObjectKey) -> bool {
+        if is_propagation_policy(changed) {
+            self.read_policies(cache);
+            return true;
+        }
+        if changed.group == GROUP && overrides::KINDS.contains(&changed.kind.as_str()) {
+            self.read_override(cache, changed);
+            let depends = |it: &Policy| it.spec.dependent_overrides.contains(&changed.name);
+            let is_awaited = self.index().policies().iter().any(depends);
+            if is_awaited {
+                self.read_policies(cache);
+            }
+            return is_awaited;
+        }
+        if changed.group == "cluster.karmada.io" && changed.kind == "Cluster" {
+            return self.read_cluster(cache, changed);
+        }
+        if changed.is_namespace() && self.read_namespace(cache, changed) {
+            self.read_overrides(cache);
+            self.read_policies(cache);
+            return true;
+        }
+        self.quotas.refresh(cache, changed)
+    }
+
+    pub fn quotas(&self) -> &Quotas {
+        &self.quotas
+    }
+
+    /// Reads all policies and clusters from the cache.
+    pub fn read(&self, cache: &Cache) {
+        for namespace in cache.keys(|it| it.0.is_empty() && it.1 == "Namespace") {
+            self.read_namespace(cache, &namespace);
+        }
+        self.read_overrides(cache);
+        self.read_policies(cache);
+        self.read_clusters(cache);
+        self.quotas.read(cache);
+        for (key, binding) in cache.all(bindings::GROUP, "ResourceBinding") {
+            self.peers.record(&key, Some(&binding));
+        }
+    }
+
+    /// The templates that a change of a cluster affects. `None` stands for all.
+    pub fn affected_by_cluster(
+        &self,
+        cache: &Cache,
+        [before, now]: [Option<&Cluster>; 2],
+    ) -> Option<Vec<ObjectKey>> {
+        let index = self.index();
+        let all = index.policies().iter();
+        if let Some((before, now)) = before.zip(now) {
+            let (labels, annotations) = (now.labels.clone(), now.annotations.clone());
+            if (Cluster { labels, annotations, ..before.clone() }) == *now {
+                let is_affected =
+                    |it: &&Policy| is_affected_by_labels(&it.spec.placement, before, now);
+                return Some(self.followers.of(all.filter(is_affected)));
+            }
+        }
+        // The first cluster beyond a small fleet changes the form of all messages.
+        let name = &before.or(now).filter(|_| SMALL_FLEET + 1 < self.clusters().len())?.name;
+        let selects = |policy: &&Policy| {
+            before.into_iter().chain(now).any(|it| may_select(&policy.spec.placement, it))
+        };
+        Some([self.followers.of(all.filter(selects)), cache.templates_on(name)].concat())
+    }
+
+    /// Returns whether the Namespace became reserved or open.
+    fn read_namespace(&self, cache: &Cache, key: &ObjectKey) -> bool {
+        let mut reserved = locks::write(&self.reserved);
+        reserved.set(&key.name, cache.value(key).as_ref())
+    }
+
+    /// Whether only cluster-wide policies place the objects of a namespace.
+    pub fn is_reserved(&self, namespace: &str) -> bool {
+        locks::read(&self.reserved).has(namespace)
+    }
+
+    fn read_overrides(&self, cache: &Cache) {
+        let all = overrides::KINDS.iter().flat_map(|kind| cache.all(GROUP, kind));
+        let open =
+            all.filter(|(key, _)| key.namespace.is_empty() || !self.is_reserved(&key.namespace));
+        let read = Arc::new(Overrides::new(open.map(|it| it.1.value())));
+        *locks::write(&self.overrides) = read;
+    }
+
+    fn read_override(&self, cache: &Cache, key: &ObjectKey) {
+        let is_open = key.namespace.is_empty() || !self.is_reserved(&key.namespace);
+        let read = self.overrides().replacing(key, cache.value(key).filter(|_| is_open));
+        *locks::write(&self.overrides) = Arc::new(read);
+    }
+
+    pub fn overrides(&self) -> Arc<Overrides> {
+        locks::read(&self.overrides).clone()
+    }
+
+    fn read_policies(&self, cache: &Cache) {
+        let kinds = ["PropagationPolicy", "ClusterPropagationPolicy"];
+        let all = kinds.into_iter().flat_map(|it| cache.all(GROUP, it));
+        // The hub refuses policies that it cannot read, but an older release may have stored one.
+        let may_place = |it: &Policy| {
+            it.namespace.as_deref().is_none_or(|namespace| !self.is_reserved(namespace))
+        };
+        let overrides = self.overrides();
+        let (mut policies, mut for_instances) = (Vec::new(), Vec::new());
+        for (key, stored) in all {
+            let parsed = stored.derive(|stored| {
+                let value = stored.value();
+                Some((policy(&value)?, object::annotation(&value, INSTANCES) != Some("false")))
+            });
+            let Some(parsed) = parsed.filter(|it| may_place(&it.0)) else { continue };
+            let read = overrides.resolve(parsed.0.clone());
+            // The ServiceAccounts in kube-* belong to the components of each cluster.
+            let is_allowed = parsed.1 && !key.namespace.starts_with("kube-");
+            for_instances.extend((is_allowed && names_parents(&read.spec)).then(|| read.clone()));
+            policies.push(read);
+        }
+        *locks::write(&self.for_instances) = Arc::new(PolicyIndex::new(for_instances));
+        let mut index = locks::write(&self.index);
+        *index = Arc::new(PolicyIndex::new(policies));
+    }
+
+    fn read_clusters(&self, cache: &Cache) {
+        let all = cache.shared_all(CLUSTER).into_iter().map(Arc::unwrap_or_clone);
+        let mut clusters = locks::write(&self.clusters);
+        *clusters = Arc::new(all.map(cluster).collect());
+    }
+
+    /// Reads one Cluster, so that a change costs no more in a large fleet than in a small one. The
+    /// list stays sorted by name.
+    fn read_cluster(&self, cache: &Cache, key: &ObjectKey) -> bool {
+        let mut now = cache.shared(key).map(Arc::unwrap_or_clone).map(cluster);
+        let mut clusters = locks::write(&self.clusters);
+        let place = clusters.binary_search_by(|it| it.name.cmp(&key.name));
+        if place.ok().map(|at| &clusters[at]) == now.as_ref() {
+            return false;
+        }
+        // Most clusters serve the same kinds, and share one list of them.
+        if let Some((now, first)) =
+            now.as_mut().zip(clusters.first()).filter(|it| it.0.apis == it.1.apis)
+        {
+            now.apis.clone_from(&first.apis);
+        }
+        let clusters = Arc::make_mut(&mut clusters);
+        match (place, now) {
+            (Ok(at), Some(now)) => clusters[at] = now,
+            (Err(at), Some(now)) => clusters.insert(at, now),
+            (Ok(at), None) => drop(clusters.remove(at)),
+            (Err(_), None) => {}
+        }
+        true
+    }
+
+    pub fn clusters(&self) -> Arc<Vec<Cluster>> {
+        locks::read(&self.clusters).clone()
+    }
+
+    pub fn cluster(&self, name: &str) -> Option<Cluster> {
+        let all = locks::read(&self.clusters);
+        all.binary_search_by_key(&name, |it| &it.name).ok().map(|at| all[at].clone())
+    }
+
+    /// The policy that a new object would get, if any selects it.
+    pub fn select(&self, object: &Value) -> Option<Policy> {
+        let labels = labels(object);
+        self.index().select(&template(object, &labels)).cloned()
+    }
+
+    /// The policy that makes instances of a Kustomization or a HelmRelease.
+    pub fn select_for_instances(&self, object: &Value) -> Option<Policy> {
+        let (index, labels) = (locks::read(&self.for_instances).clone(), labels(object));
+        index.select(&template(object, &labels)).filter(|it| names_kind_of(it, object)).cloned()
+    }
+
+    /// See [`follow`].
+    pub fn follow(
+        &self,
+        object: &Value,
+        recorded: Option<LastPolicy<'_>>,
+    ) -> (Option<Policy>, Option<Policy>) {
+        follow(&self.index(), object, recorded)
+    }
+
+    /// All policies, with one as it would be after its write.
+    pub fn index_with(&self, policy: &Policy) -> PolicyIndex {
+        let is_other =
+            |it: &&Policy| (&it.namespace, &it.name) != (&policy.namespace, &policy.name);
+        let others = self.index().policies().iter().filter(is_other).cloned().collect::<Vec<_>>();
+        PolicyIndex::new(
+            others.into_iter().chain([self.overrides().resolve(policy.clone())]).collect(),
+        )
+    }
+
+    /// A view of the same clusters, with one policy as it would be after its write.
+    #[must_use]
+    pub fn with(&self, policy: &Policy) -> Self {
+        if policy.namespace.as_deref().is_some_and(|it| self.is_reserved(it)) {
+            return self.clone();
+        }
+        Self { index: Arc::new(RwLock::new(Arc::new(self.index_with(policy)))), ..self.clone() }
+    }
+
+    fn index(&self) -> Arc<PolicyIndex> {
+        locks::read(&self.index).clone()
+    }
+}
+
+/// Returns the policy of an object that the policy `recorded` has placed, and the one that it would
+/// get if it were new, if that is a different one.
+pub fn follow(
+    index: &PolicyIndex,
+    object: &Value,
+    recorded: Option<LastPolicy<'_>>,
+) -> (Option<Policy>, Option<Policy>) {
+    let labels = labels(object);
+    let template = template(object, &labels);
+    let followed = index.follow(&template, recorded);
+    let id = |it: &Policy| (it.namespace.clone(), it.name.clone());
+    let passed_over = index.select(&template).filter(|it| followed.map(id) != Some(id(it)));
+    (followed.cloned(), passed_over.cloned())
+}
+
+pub fn is_propagation_policy(key: &ObjectKey) -> bool {
+    key.group == GROUP && key.kind.ends_with("PropagationPolicy")
+}
+
+/// Whether a policy selects an object by its kind, and not only by `*`.
+pub fn names_kind_of(policy: &Policy, object: &Value) -> bool {
+    policy.names_kind_of(&template(object, &labels(object)))
+}
+
+/// Whether a policy names a kind that can have instances.
+pub fn names_parents(spec: &PolicySpec) -> bool {
+    spec.resource_selectors
+        .iter()
+        .any(|it| is_parent_kind(object::group_of(&it.api_version), &it.kind))
+}
+
+pub fn is_parent_kind(group: &str, kind: &str) -> bool {
+    [KUSTOMIZATION, HELM_RELEASE].iter().any(|it| (it.group, it.name) == (group, kind))
+}
+
+/// For each selector that names system objects, whether the policy gets them.
+pub fn system_selectors(namespace: Option<&str>, spec: &PolicySpec) -> Vec<bool> {
+    let named = spec.resource_selectors.iter().filter(|it| system::is_named_by(it));
+    named.map(|it| system::may_select(namespace, it)).collect()
+}
+
+/// Whether the annotation of a policy keeps it from selecting system objects.
+pub fn spares_system(policy: &Value) -> bool {
+    object::annotation(policy, SYSTEM_OBJECTS) == Some("false")
+}
+
+pub fn takes_over(policy: &Value) -> bool {
+    object::annotation(policy, TAKE_OVER) == Some("true")
+}
+
+pub fn labels(object: &Value) -> BTreeMap<String, String> {
+    let labels = object.pointer("/metadata/labels").cloned().unwrap_or_default();
+    serde_json::from_value(labels).unwrap_or_default()
+}
+
+/// Converts an object for the planner.
+pub fn template<'a>(object: &'a Value, labels: &'a BTreeMap<String, String>) -> Template<'a> {
+    use kogge_model::object::{name, namespace, text, uid};
+
+    Template {
+        api_version: text(object, "/apiVersion"),
+        written_as: Some(templates::written_version(object))
+            .filter(|it| *it != text(object, "/apiVersion")),
+        kind: text(object, "/kind"),
+        namespace: namespace(object),
+        name: name(object),
+        uid: uid(object),
+        labels,
+        replicas: templates::replicas(object),
+        is_hook: object::annotation(object, kogge_model::well_known::HELM_HOOK).is_some(),
+        is_exempt: object::annotation(object, kogge_api::tenant::EXEMPT) == Some("true"),
+    }
+}
+
+/// Whether a policy takes over objects of other owners on a cluster.
+pub fn overwrites(policy: &Value) -> bool {
+    let spec = PolicySpec::deserialize(&policy["spec"]);
+    spec.is_ok_and(|it| it.conflict_resolution == ConflictResolution::Overwrite)
+}
+
+/// The fields of a policy that have no effect, as warnings and conditions name them.
+pub fn ignored(kind: &str, object: &Value) -> Vec<String> {
+    kogge_api::upstream::unsupported(kind, object).into_iter().map(str::to_owned).collect()
+}
+
+pub fn policy(object: &Value) -> Option<Policy> {
+    let mut spec: PolicySpec = serde_json::from_value(object.get("spec")?.clone()).ok()?;
+    spec.ignored = ignored(object::text(object, "/kind"), object);
+    spec.takes_over = takes_over(object);
+    spec.resource_selectors.retain(|it| !(spares_system(object) && system::is_named_by(it)));
+    let namespace = object::namespace(object);
+    Some(Policy {
+        namespace: Some(namespace.to_owned()).filter(|it| !it.is_empty()),
+        name: object::name(object).to_owned(),
+        spec,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use kogge_engine::cache::Object;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn one_changed_cluster_gives_the_same_list_as_reading_all() {
+        let (cache, policies) = (Cache::default(), Policies::default());
+        let change = |name: &str, region: Option<&str>| {
+            let key = ObjectKey::new("cluster.karmada.io", "Cluster", "", name);
+            let object = region.map(|region| {
+                let object = json!({"metadata": {"name": name}, "spec": {"region": region}});
+                Object::new(object.to_string().into(), 1)
+            });
+            cache.update(&key, object);
+            let changed = policies.refresh(&cache, &key);
+            let one = policies.clusters();
+            policies.read_clusters(&cache);
+            assert_eq!(one, policies.clusters(), "{name} {region:?}");
+            changed
+        };
+        assert!(change("b", Some("eu")) && change("a", Some("eu")) && change("c", Some("us")));
+        assert!(change("b", Some("us")) && !change("b", Some("us")));
+        assert!(change("a", None) && !change("a", None));
+        assert_eq!(policies.clusters().len(), 2);
+    }
+
+    #[test]
+    fn policy_of_a_reserved_namespace_places_nothing() {
+        let rights =
+            PolicyRights { reserved: vec!["velero".to_owned()], ..PolicyRights::default() };
+        let (cache, policies) = (Cache::default(), Policies::new(rights));
+        let write = |group: &str, kind: &str, namespace: &str, name: &str, object: &Value| {
+            let key = ObjectKey::new(group, kind, namespace, name);
+            cache.update(&key, Some(Object::new(object.to_string().into(), 1)));
+            policies.refresh(&cache, &key);
+        };
+        for namespace in ["shop", "velero"] {
+            let policy = json!({"metadata": {"namespace": namespace, "name": "all"}, "spec": {
+                "resourceSelectors": [{"apiVersion": "v1", "kind": "ConfigMap"}], "placement": {}}});
+            write(GROUP, "PropagationPolicy", namespace, "all", &policy);
+        }
+        let is_placed = |namespace: &str| {
+            let map = json!({"apiVersion": "v1", "kind": "ConfigMap",
+                "metadata": {"namespace": namespace, "name": "a"}});
+            policies.select(&map).is_some()
+        };
+        assert!(is_placed("shop") && !is_placed("velero"));
+        let open = json!({"metadata": {"name": "velero",
+            "annotations": {"kogge.dev/reserved": "false"}}});
+        write("", "Namespace", "", "velero", &open);
+        assert!(is_placed("velero"), "its annotation opens it");
+    }
+}

@@ -1,0 +1,265 @@
+//! An index of the staged rollouts, with the revisions that they refer to.
+
+pub mod revision;
+pub mod storage;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, RwLock},
+};
+
+use jiff::Timestamp;
+use kogge_api::{
+    Object, ObjectMeta,
+    rollout::{CLUSTER_KIND, FOR_WINDOWS, GROUP, KIND, Phase, RolloutStatus},
+};
+use kogge_engine::{bindings, cache::Cache};
+use kogge_model::{
+    ObjectKey, locks, object,
+    well_known::{HELM_HOOK, HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
+};
+use kogge_placement::{Cluster, stages::RolloutSpec};
+use kogge_sync::{gate, pod::runs_once};
+use serde_json::Value;
+
+use self::revision::Revision;
+use crate::{policies, templates};
+
+#[derive(Clone)]
+pub struct Rollout {
+    pub key: ObjectKey,
+    pub metadata: ObjectMeta,
+    /// Every cluster has a stage in it.
+    pub spec: RolloutSpec,
+    pub status: RolloutStatus,
+    /// A revision is missing if somebody has deleted its Secrets.
+    pub revisions: BTreeMap<u32, Arc<Revision>>,
+}
+
+impl Rollout {
+    /// `before` is the rollout's last state. Its revisions are not read again.
+    fn read(cache: &Cache, key: &ObjectKey, before: Option<&Self>) -> Option<Self> {
+        let stored: Object<RolloutSpec, RolloutStatus> = cache.read(key)?;
+        let Object { metadata, spec, status, .. } = stored;
+        let before = before.filter(|it| it.metadata.uid == metadata.uid);
+        let revisions = numbers(&status).into_iter().filter_map(|number| {
+            let known = before.and_then(|it| it.revisions.get(&number).cloned());
+            Some((number, known.or_else(|| storage::read(cache, key, number).map(Arc::new))?))
+        });
+        let revisions = revisions.collect();
+        let spec = if *key == windows_key() { RolloutSpec::default() } else { spec };
+        Some(Self { key: key.clone(), metadata, spec: spec.with_others(), status, revisions })
+    }
+
+    pub fn revision(&self, number: u32) -> Option<&Revision> {
+        self.revisions.get(&number).map(Arc::as_ref)
+    }
+
+    /// The objects of all stored revisions.
+    pub fn versions(&self) -> impl Iterator<Item = &revision::Version> {
+        self.revisions.values().flat_map(|it| it.objects.values())
+    }
+
+    pub fn is_for_windows(&self) -> bool {
+        self.key.namespace.is_empty() && self.key.name == FOR_WINDOWS
+    }
+
+    /// Whether a cluster gets the hub's present objects, and no revision.
+    pub fn passes(&self, cluster: &str) -> bool {
+        self.is_for_windows()
+            && self.status.stages.iter().all(|it| !it.waiting.contains_key(cluster))
+    }
+
+    /// Whether the rollout may select an object with this key.
+    pub fn covers(&self, key: &ObjectKey) -> bool {
+        let is_kind = may_be_staged(key) || self.is_for_windows() && runs_once(key);
+        is_kind
+            && ["", key.namespace.as_str()].contains(&self.key.namespace.as_str())
+            && self.check_definitions().all(|it| it != *key)
+    }
+
+    /// The objects that define the checks of all stages. They are not staged themselves.
+    pub fn check_definitions(&self) -> impl Iterator<Item = ObjectKey> {
+        self.spec.stages.iter().flat_map(|it| it.verification.definitions(&self.key.namespace))
+    }
+
+    /// Whether a cluster with this revision keeps the objects that a later one has added.
+    pub fn keeps_objects(&self, revision: u32) -> bool {
+        self.status.keeps_objects && revision <= self.status.stable_revision
+    }
+
+    /// A change of the template's labels is staged too. So the rollout selects a template as long as
+    /// it selects a version that a stage runs.
+    pub fn selects(&self, template: &Value) -> bool {
+        let key = ObjectKey::of(template);
+        let mut versions = self.in_use().filter_map(|it| it.objects.get(&key));
+        self.covers(&key)
+            && (self.matches(template) || versions.any(|it| self.matches(&it.object())))
+    }
+
+    fn matches(&self, template: &Value) -> bool {
+        if self.is_for_windows() {
+            return !runs_once(&ObjectKey::of(template)) || is_from_git_or_helm(template);
+        }
+        self.spec.selects(&policies::template(template, &policies::labels(template)))
+    }
+
+    /// The revisions that the stages run, and the stable one, which an undo restores.
+    fn in_use(&self) -> impl Iterator<Item = &Revision> {
+        self.status
+            .running()
+            .chain([self.status.stable_revision])
+            .filter_map(|it| self.revision(it))
+    }
+
+    /// The number of the revision that a cluster runs.
+    pub fn revision_on(&self, cluster: &Cluster) -> Option<u32> {
+        let stage = &self.spec.stages[self.spec.stage_of(cluster)?];
+        Some(self.status.revision_on(&stage.name, &cluster.name))
+    }
+
+    /// The stage of a cluster that has an older revision, for the gate. The rollout for windows has none.
+    pub fn stage(&self, cluster: &Cluster, now: Timestamp) -> Option<gate::Stage> {
+        let at = self.spec.stage_of(cluster).filter(|_| !self.is_for_windows())?;
+        let stage = &self.spec.stages[at];
+        Some(gate::Stage {
+            rollout: self.key.clone(),
+            times: stage.changes.state(&self.metadata, now),
+            not_reached: Some(self.explain(&stage.name, self.revision_on(cluster)?)),
+        })
+    }
+
+    fn explain(&self, stage: &str, revision: u32) -> String {
+        let Self { key, status, .. } = self;
+        let state = match status.phase {
+            Phase::WaitingForWindow | Phase::Complete => "waits for a window",
+            Phase::Stopped => "has stopped",
+            Phase::Undone => "was undone",
+            Phase::WaitingForApproval => "waits for an approval",
+            _ => "is in progress",
+        };
+        let has_turn = status.revision_of(stage) == revision;
+        let subject = if has_turn { "stage" } else { "this cluster of stage" };
+        let verb = match status.phase {
+            Phase::WaitingForApproval => Some("approve"),
+            Phase::Stopped | Phase::Undone => Some("retry"),
+            _ => None,
+        };
+        let advice = verb.map(|it| format!("; to go on, run: {}", gate::rollout_command(it, key)));
+        format!(
+            "{} {} {state}, and {subject} {stage} runs revision {revision}{}",
+            key.kind,
+            key.name,
+            advice.unwrap_or_default()
+        )
+    }
+
+    /// The objects of all its revisions. A key may come several times.
+    pub fn objects(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.revisions.values().flat_map(|it| it.objects.keys())
+    }
+}
+
+/// The numbers of the revisions that a status refers to.
+pub fn numbers(status: &RolloutStatus) -> BTreeSet<u32> {
+    let named = [status.revision, status.stable_revision, status.previous_revision];
+    // The rollout for windows has no stable revision, and needs only those of its clusters.
+    let named = named.into_iter().filter(|_| status.stable_revision != 0);
+    status.running().chain(named).filter(|it| *it != 0).collect()
+}
+
+pub fn windows_key() -> ObjectKey {
+    ObjectKey::new(GROUP, CLUSTER_KIND, "", FOR_WINDOWS)
+}
+
+/// Objects that run once are in no stage, and only closed clusters hold some. Objects of every revision
+/// need their Namespace.
+pub fn may_be_staged(key: &ObjectKey) -> bool {
+    bindings::may_be_placed(key) && !runs_once(key) && !key.is_namespace()
+        || policies::is_parent_kind(&key.group, &key.kind)
+}
+
+fn is_from_git_or_helm(template: &Value) -> bool {
+    [KUSTOMIZATION_NAME, HELM_RELEASE_NAME].iter().any(|it| object::label(template, it).is_some())
+        || [HELM_HOOK, "meta.helm.sh/release-name"]
+            .iter()
+            .any(|it| object::annotation(template, it).is_some())
+}
+
+pub fn is_rollout(group: &str, kind: &str) -> bool {
+    group == GROUP && [KIND, CLUSTER_KIND].contains(&kind)
+}
+
+/// The order of the keys is the precedence: cluster-wide rollouts first, then by name.
+#[derive(Default)]
+pub struct Rollouts(RwLock<BTreeMap<ObjectKey, Arc<Rollout>>>);
+
+impl Rollouts {
+    /// Reads all rollouts from the cache.
+    pub fn read(&self, cache: &Cache) {
+        for key in cache.keys(|it| is_rollout(&it.0, &it.1)) {
+            self.refresh(cache, &key);
+        }
+    }
+
+    /// Reads a changed rollout. Returns the templates that may have other works now.
+    pub fn refresh(&self, cache: &Cache, key: &ObjectKey) -> BTreeSet<ObjectKey> {
+        let before = self.get(key);
+        let now = Rollout::read(cache, key, before.as_deref()).map(Arc::new);
+        match &now {
+            Some(it) => locks::write(&self.0).insert(key.clone(), it.clone()),
+            None => locks::write(&self.0).remove(key),
+        };
+        let effect = |rollout: &Arc<Rollout>| {
+            let RolloutStatus { stages, revision, phase, keeps_objects, .. } = &rollout.status;
+            (rollout.spec.clone(), stages.clone(), *revision, *phase, *keeps_objects)
+        };
+        if before.as_ref().map(effect) == now.as_ref().map(effect) {
+            return BTreeSet::new();
+        }
+        let both = || before.iter().chain(&now);
+        let covered =
+            templates::all(cache).into_iter().filter(|key| both().any(|it| it.covers(key)));
+        covered.chain(both().flat_map(|it| it.objects().cloned())).collect()
+    }
+
+    pub fn get(&self, key: &ObjectKey) -> Option<Arc<Rollout>> {
+        locks::read(&self.0).get(key).cloned()
+    }
+
+    pub fn all(&self) -> Vec<Arc<Rollout>> {
+        locks::read(&self.0).values().cloned().collect()
+    }
+
+    /// The rollout of a template, which is `None` if it was deleted. That is the first rollout that
+    /// selects it. Otherwise it is the first one that still runs it, or needs it as a dependency.
+    /// The rollout for windows has all other templates.
+    pub fn of(&self, key: &ObjectKey, template: Option<&Value>) -> Option<Arc<Rollout>> {
+        let all = locks::read(&self.0);
+        let covering = || all.values().filter(|it| it.covers(key) && !it.is_for_windows());
+        let needs = |it: &Revision| {
+            it.objects.get(key).is_some_and(|found| found.is_dependency || template.is_none())
+        };
+        // A new rollout must not release the changes that another one holds back.
+        let is_busy = |rollout: &Rollout| {
+            rollout.status.phase != Phase::Complete
+                && rollout
+                    .in_use()
+                    .chain(rollout.revision(rollout.status.revision))
+                    .any(|it| it.objects.contains_key(key))
+        };
+        let selecting = covering().filter(|it| template.is_some_and(|found| it.selects(found)));
+        let is_relabelled = |it: &Rollout| template.is_some_and(|found| !it.matches(found));
+        let selecting = selecting.min_by_key(|it| !is_busy(it) && !is_relabelled(it));
+        let found = selecting.or_else(|| covering().find(|it| it.in_use().any(needs))).cloned();
+        drop(all);
+        found.or_else(|| self.for_windows(key, template))
+    }
+
+    /// The rollout for windows, if it may hold a template.
+    pub fn for_windows(&self, key: &ObjectKey, template: Option<&Value>) -> Option<Arc<Rollout>> {
+        let rollout = self.get(&windows_key()).filter(|it| it.covers(key))?;
+        (template.is_some() || rollout.in_use().any(|it| it.objects.contains_key(key)))
+            .then_some(rollout)
+    }
+}

@@ -1,0 +1,133 @@
+//! A revision of a staged rollout: its objects and their override policies, at one instant. Pure.
+
+use std::collections::BTreeMap;
+
+use kogge_api::flux::Artifact;
+use kogge_model::ObjectKey;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::overrides::Overrides;
+
+#[derive(Default)]
+pub struct Revision {
+    pub objects: BTreeMap<ObjectKey, Version>,
+    pub policies: BTreeMap<ObjectKey, Version>,
+    /// The definitions of the stages' checks, as they were at the start of the revision.
+    pub checks: BTreeMap<ObjectKey, Version>,
+    /// The index of `policies`.
+    pub overrides: Overrides,
+}
+
+/// An object in a revision. Later releases must be able to read this form.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Version {
+    /// Canonical JSON without `spec.replicas`, since scaling starts no rollout.
+    content: String,
+    replicas: Option<u64>,
+    /// Empty for policies, and in revisions of older releases.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub uid: String,
+    /// A workload of the revision refers to it.
+    pub is_dependency: bool,
+    pub has_binding: bool,
+    /// No cluster had it when it entered the rollout. So older revisions may delete it.
+    pub is_new: bool,
+    /// For a parent of instances: the artifacts of its sources.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sources: BTreeMap<String, Artifact>,
+}
+
+impl Version {
+    /// `object` is as its author wrote it.
+    pub fn of(mut object: Value) -> Self {
+        let replicas = object["spec"]["replicas"].as_u64();
+        if replicas.is_some()
+            && let Some(spec) = object["spec"].as_object_mut()
+        {
+            spec.remove("replicas");
+        }
+        let content = String::from_utf8_lossy(&kogge_sync::canonical::bytes(&object)).into_owned();
+        Self { content, replicas, ..Self::default() }
+    }
+
+    pub fn object(&self) -> Value {
+        self.with_replicas(self.replicas)
+    }
+
+    pub fn with_replicas(&self, replicas: Option<u64>) -> Value {
+        let mut object: Value = serde_json::from_str(&self.content).unwrap_or_default();
+        if let (Some(replicas), Some(Value::Object(spec))) = (replicas, object.get_mut("spec")) {
+            spec.insert("replicas".to_owned(), replicas.into());
+        }
+        object
+    }
+
+    /// An object that was deleted and created again differs, even with the same content. Sources
+    /// that only one version has do not count, since the rollout's progress adds and removes them.
+    pub fn differs_from(&self, other: &Self) -> bool {
+        let is_replaced = !self.uid.is_empty() && !other.uid.is_empty() && self.uid != other.uid;
+        let has_other_files = |(id, own): (&String, &Artifact)| {
+            other.sources.get(id).is_some_and(|it| it.digest != own.digest)
+        };
+        self.content != other.content || is_replaced || self.sources.iter().any(has_other_files)
+    }
+
+    pub fn has_replicas(&self) -> bool {
+        self.replicas.is_some()
+    }
+}
+
+impl Revision {
+    pub fn new(
+        objects: BTreeMap<ObjectKey, Version>,
+        policies: BTreeMap<ObjectKey, Version>,
+    ) -> Self {
+        let overrides = Overrides::new(policies.values().map(Version::object));
+        Self { objects, policies, checks: BTreeMap::new(), overrides }
+    }
+
+    /// Whether the only difference is that running templates have entered or left the rollout, with
+    /// their dependencies and their own override policies. `exists` looks at the hub's objects.
+    pub fn only_reselects(&self, older: &Self, exists: impl Fn(&ObjectKey) -> bool) -> bool {
+        let keys = || self.objects.keys().chain(older.objects.keys());
+        let is_untouched = |key| match (older.objects.get(key), self.objects.get(key)) {
+            (Some(_), Some(_)) => self.has_same(older, key),
+            (None, Some(now)) => !now.is_new,
+            (_, None) => exists(key),
+        };
+        self.templates().ne(older.templates()) && keys().all(is_untouched)
+    }
+
+    /// Whether both revisions have an object in one version, and with the same override policies.
+    pub fn has_same(&self, other: &Self, key: &ObjectKey) -> bool {
+        let versions = self.objects.get(key).zip(other.objects.get(key));
+        versions.is_some_and(|it| !it.0.differs_from(it.1))
+            && self.overrides.candidates(key) == other.overrides.candidates(key)
+    }
+
+    /// Whether a parent has a source that it lacks in the older revision.
+    pub fn adds_sources(&self, older: &Self) -> bool {
+        let knows = |key, id| older.objects.get(key).is_some_and(|it| it.sources.contains_key(id));
+        self.objects.iter().any(|(key, version)| version.sources.keys().any(|id| !knows(key, id)))
+    }
+
+    fn templates(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.objects.iter().filter(|it| !it.1.is_dependency).map(|it| it.0)
+    }
+
+    /// Returns the objects and policies that differ: `added`, `changed` or `removed`.
+    pub fn changes_since<'a>(&'a self, older: &'a Self) -> Vec<(&'a ObjectKey, &'static str)> {
+        let mut changes = Vec::new();
+        for (now, before) in [(&self.objects, &older.objects), (&self.policies, &older.policies)] {
+            changes.extend(now.iter().filter_map(|(key, version)| match before.get(key) {
+                Some(old) => old.differs_from(version).then_some((key, "changed")),
+                None => Some((key, "added")),
+            }));
+            let removed = before.keys().filter(|it| !now.contains_key(it));
+            changes.extend(removed.map(|it| (it, "removed")));
+        }
+        changes
+    }
+}

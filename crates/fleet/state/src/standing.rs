@@ -1,0 +1,49 @@
+//! Gathers the facts of a cluster for its [gate](kogge_sync::gate).
+
+use kogge_api::{
+    condition::FROZEN,
+    find_condition,
+    fleet::{AgentTimes, paused_namespaces},
+    reason,
+};
+use kogge_sync::gate::{self, Request, Standing, Wait};
+
+use crate::{adopt, context::Context, kinds::stored_cluster};
+
+impl Context {
+    pub fn standing(&self, cluster: &str) -> Standing {
+        let stored = stored_cluster(&self.cache, cluster);
+        let frozen = stored.as_ref().and_then(|it| find_condition(&it.status.conditions, FROZEN));
+        Standing {
+            closed_since: frozen.filter(|it| it.is_true()).and_then(|it| it.last_transition_time),
+            cluster: cluster.to_owned(),
+            is_recovering: self.recovery.is_active(),
+            unaccepted: adopt::pending(self, cluster),
+            paused: stored.as_ref().map(|it| paused_namespaces(&it.metadata)).unwrap_or_default(),
+            times: stored.map(|it| it.spec.changes.state(&it.metadata, (self.now)())),
+        }
+    }
+
+    /// The standing for a new stream of works. After the hub's start, no work may arrive before the paused
+    /// namespaces.
+    pub fn standing_for_agent(&self, cluster: &str) -> Standing {
+        if let Some(it) = stored_cluster(&self.cache, cluster) {
+            self.works.set_first_times(cluster, AgentTimes::of(&it.spec.changes, &it.metadata));
+        }
+        self.standing(cluster)
+    }
+
+    /// The message of a restore of data in one of the namespaces that `matters` selects.
+    pub fn pause_of(&self, cluster: &str, matters: impl Fn(&str) -> bool) -> Option<String> {
+        let paused = paused_namespaces(&stored_cluster(&self.cache, cluster)?.metadata);
+        paused.iter().find(|it| matters(it)).map(|it| gate::pause(cluster, it).message)
+    }
+
+    /// The reason why a cluster still has an older revision.
+    pub fn wait_of(&self, cluster: &str, request: Request) -> Wait {
+        gate::decide(&self.standing(cluster), request).err().unwrap_or_else(|| Wait {
+            reason: reason::WAITING_FOR_WINDOW,
+            message: format!("{cluster} has just opened"),
+        })
+    }
+}

@@ -1,0 +1,280 @@
+//! Replaces the works of a template with those of the revision that each cluster's stage runs.
+//!
+//! Only the content comes from the revision. Clusters and replicas come from the binding, so
+//! scaling and failover never wait for a rollout. Pure.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use jiff::Timestamp;
+use kogge_agent::link::Work;
+use kogge_api::work::{BindingSpec, EvictionTask};
+use kogge_model::ObjectKey;
+use kogge_placement::Cluster;
+use kogge_sync::{gate::Wait, pod::runs_once};
+use serde_json::Value;
+
+use super::{
+    desired::{DesiredObjects, StagedCopy, Staging, is_data},
+    overridden::{OverriddenWorks, held},
+};
+use crate::{
+    overrides::Overrides,
+    rollouts::{Rollout, revision::Revision},
+};
+
+pub type Rendered = (DesiredObjects, OverriddenWorks);
+
+/// The input of a template's works. The objects are as their authors wrote them.
+pub struct Content<'a> {
+    pub template: Value,
+    pub dependencies: Vec<Value>,
+    /// The failure of the script that names the dependencies.
+    pub unresolved: Option<String>,
+    /// The uids of these objects on the hub.
+    pub uids: BTreeMap<ObjectKey, String>,
+    pub overrides: &'a Overrides,
+}
+
+pub struct StagingInput<'a> {
+    pub key: &'a ObjectKey,
+    /// As its author wrote it. `None` if it was deleted.
+    pub template: Option<&'a Value>,
+    pub binding: &'a BindingSpec,
+    pub rollout: &'a Rollout,
+    /// Sorted by name.
+    pub clusters: &'a [Cluster],
+    pub has_binding: &'a dyn Fn(&ObjectKey) -> bool,
+    pub dependencies: &'a dyn Fn(&Value) -> Result<Vec<ObjectKey>, String>,
+    /// The `dependentOverrides` of the template's policy.
+    pub dependent_overrides: &'a [ObjectKey],
+    /// The moves that have brought the template to a cluster, or a workload that it follows.
+    pub arrivals: &'a dyn Fn(&str) -> Vec<EvictionTask>,
+    /// The time at which a revision began.
+    pub created_at: &'a dyn Fn(u32) -> Option<Timestamp>,
+    /// Whether a cluster has reported a copy of the template.
+    pub has_copy: &'a dyn Fn(&str) -> bool,
+    /// Whether the template is older than the freeze of a cluster.
+    pub is_older_than_freeze: &'a dyn Fn(&str) -> bool,
+    /// Returns a message if a version of the template does not fit into its quota.
+    pub quota_refusal: &'a dyn Fn(&Value) -> Option<String>,
+    /// Whether a cluster lacks the present version of an object that the template reads.
+    pub reads_waiting_object: &'a dyn Fn(&Cluster) -> bool,
+    /// Asks the gate why a cluster has an older revision. The text is the refusal of a quota.
+    pub wait: &'a dyn Fn(&Cluster, Option<String>) -> Wait,
+    pub render: &'a dyn Fn(&Content<'_>, &BindingSpec) -> Rendered,
+}
+
+/// `rendered` starts with the works of the hub's present objects.
+pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
+    let StagingInput { rollout, binding, .. } = input;
+    let (mut by_revision, mut copies) = (BTreeMap::new(), BTreeMap::new());
+    for name in clusters(binding) {
+        if copies.contains_key(name) || rollout.passes(name) {
+            continue;
+        }
+        let cluster = input.cluster(name);
+        let revision = cluster.and_then(|it| rollout.revision_on(it)).unwrap_or(0);
+        let newest = rendered.0.by_cluster.get(name).cloned().unwrap_or_default();
+        // An undo must not delete a volume claim that the newest revision has added.
+        rendered.0.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
+        let sent = input.revision_of_origin(name, revision).unwrap_or(revision);
+        let staged = by_revision.entry(sent).or_insert_with(|| input.render_revision(sent));
+        let quota_refusal = staged.as_ref().and_then(|it| it.1.clone());
+        match staged {
+            Some(_) if input.awaits_override(name, revision, &rendered.1) => hold(name, rendered),
+            Some(_) if input.would_start(name) => input.withhold(name, revision, rendered),
+            Some((staged, _)) => transfer(name, staged, rendered),
+            None if rollout.is_for_windows() && input.moves_to(name) => {}
+            None => input.withhold(name, revision, rendered),
+        }
+        let works = rendered.0.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
+        let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
+        let waiting = cluster.filter(|_| is_behind || quota_refusal.is_some());
+        let copy = StagedCopy {
+            revision,
+            objects: works.iter().map(|it| it.key.clone()).collect(),
+            waits: waiting.map(|it| (input.wait)(it, quota_refusal)),
+        };
+        copies.insert(name.clone(), copy);
+    }
+    let evictions = binding.graceful_eviction_tasks.clone();
+    rendered.0.staging =
+        Some(Arc::new(Staging { rollout: rollout.key.clone(), copies, evictions }));
+}
+
+/// The clusters of a binding, and those that may keep an old copy.
+pub fn clusters(binding: &BindingSpec) -> impl Iterator<Item = &String> {
+    let evicted = binding.graceful_eviction_tasks.iter().map(|it| &it.from_cluster);
+    binding.clusters.iter().map(|it| &it.name).chain(evicted)
+}
+
+/// Whether an object stays on its cluster after the undo of the revision that has added it.
+pub fn outlasts_undo(key: &ObjectKey) -> bool {
+    is_data(key)
+        || ["Namespace", "PersistentVolume", "CustomResourceDefinition"]
+            .contains(&key.kind.as_str())
+}
+
+/// Moves the part of one cluster.
+fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
+    to.0.by_cluster.extend(from.0.by_cluster.remove_entry(cluster));
+    to.0.evicted.extend(from.0.evicted.remove_entry(cluster));
+    to.0.outdated.remove(cluster);
+    to.0.outdated.extend(from.0.outdated.take(cluster));
+    to.1.remove(cluster);
+    to.1.extend(from.1.remove_entry(cluster));
+}
+
+/// Keeps the template off a new cluster. Its old copies on other clusters stay meanwhile.
+fn hold(cluster: &str, (wanted, overridden): &mut Rendered) {
+    for work in wanted.by_cluster.get_mut(cluster).into_iter().flatten() {
+        *work = held(work);
+    }
+    wanted.outdated.insert(cluster.to_owned());
+    overridden.remove(cluster);
+}
+
+impl StagingInput<'_> {
+    /// Whether another cluster of the template has failed or is drained. A closed cluster then takes it
+    /// although its revision lacks it. That also lets in the objects that a workload needs. No workload
+    /// needs a Job, so that has to move itself.
+    fn moves_to(&self, closed: &str) -> bool {
+        // Its version there came from a user's rollout, which was deleted since.
+        if (self.has_copy)(closed) && (self.is_older_than_freeze)(closed) {
+            return false;
+        }
+        let BindingSpec { clusters, graceful_eviction_tasks: evictions, .. } = self.binding;
+        let holds_it = |cluster: &Cluster| clusters.iter().any(|it| it.name == cluster.name);
+        let mut others = self.clusters.iter().filter(|it| it.name != closed);
+        evictions.iter().any(|it| it.from_cluster != closed)
+            || !runs_once(self.key) && others.any(|it| it.evicts() && holds_it(it))
+            || !(self.arrivals)(closed).is_empty()
+    }
+
+    /// The older revision of the cluster from which a copy has moved during a rollout. The new cluster's
+    /// stage had no such copy, so its revision may never have run.
+    fn revision_of_origin(&self, cluster: &str, own: u32) -> Option<u32> {
+        let rollout = self.rollout;
+        if rollout.is_for_windows() || own <= rollout.status.stable_revision {
+            return None;
+        }
+        let later = (self.arrivals)(cluster)
+            .into_iter()
+            .filter(|it| it.creation_timestamp >= (self.created_at)(own));
+        let origins = later.filter_map(|it| rollout.revision_on(self.cluster(&it.from_cluster)?));
+        let has_it =
+            |number| rollout.revision(number).is_some_and(|it| it.objects.contains_key(self.key));
+        origins.min().filter(|it| *it < own && has_it(*it))
+    }
+
+    /// Whether a Job from before a freeze would start only now, for example after an uncordon.
+    fn would_start(&self, cluster: &str) -> bool {
+        self.rollout.is_for_windows()
+            && runs_once(self.key)
+            && self.is_withheld(cluster)
+            && !self.moves_to(cluster)
+    }
+
+    /// Whether a new cluster needs one of the `dependentOverrides`, and its revision lacks that
+    /// policy. `present` has the overrides of the hub's present objects.
+    fn awaits_override(&self, cluster: &str, revision: u32, present: &OverriddenWorks) -> bool {
+        let Some(revision) = self.rollout.revision(revision) else { return false };
+        let is_needed = |policy: &ObjectKey| {
+            present.get(cluster).into_iter().flatten().any(|copy| {
+                let is_cluster_wide = policy.namespace.is_empty();
+                let names = if is_cluster_wide { &copy.cluster_policies } else { &copy.policies };
+                names.contains(&policy.name)
+            })
+        };
+        let mut needed = self.dependent_overrides.iter().filter(|it| is_needed(it));
+        needed.any(|it| !revision.policies.contains_key(it)) && !(self.has_copy)(cluster)
+    }
+
+    /// `None` for a cluster that is leaving the fleet.
+    fn cluster(&self, name: &str) -> Option<&Cluster> {
+        let at = self.clusters.binary_search_by(|it| it.name.as_str().cmp(name)).ok()?;
+        Some(&self.clusters[at])
+    }
+
+    /// Whether the template stays off a cluster whose revision lacks it.
+    fn is_withheld(&self, cluster: &str) -> bool {
+        let is_selected = self.template.is_some_and(|it| self.rollout.selects(it));
+        // Workloads outside of the rollout may need a dependency that is new in it.
+        if !runs_once(self.key) {
+            return is_selected;
+        }
+        let reads_waiting_object = || self.cluster(cluster).is_some_and(self.reads_waiting_object);
+        !(self.has_copy)(cluster) && (is_selected || reads_waiting_object())
+    }
+
+    /// Returns the works for a stage with this revision, and the refusal of a quota. After a
+    /// refusal, clusters stay on their version. `None` if the revision lacks the template.
+    fn render_revision(&self, revision: u32) -> Option<(Rendered, Option<String>)> {
+        let status = &self.rollout.status;
+        let content = self.content(self.rollout.revision(revision)?)?;
+        let refusal = (self.quota_refusal)(&content.template);
+        if refusal.is_none() {
+            return Some(((self.render)(&content, self.binding), None));
+        }
+        // A cluster may run a revision in between, and must not be rolled back.
+        let follows_stable = revision == status.revision && revision == status.stable_revision + 1;
+        let stable = self.rollout.revision(status.stable_revision).filter(|_| follows_stable);
+        if let Some(stable) = stable.and_then(|it| self.content(it))
+            && (self.quota_refusal)(&stable.template).is_none()
+        {
+            return Some(((self.render)(&stable, self.binding), refusal));
+        }
+        let mut suspended = self.binding.clone();
+        suspended.suspension.get_or_insert_default().dispatching = Some(true);
+        let (mut wanted, overridden) = (self.render)(&content, &suspended);
+        // A new cluster gets no copy, so the old copies and their dependencies must stay.
+        wanted.outdated.extend(wanted.by_cluster.keys().cloned());
+        Some(((wanted, overridden), refusal))
+    }
+
+    fn content<'a>(&self, revision: &'a Revision) -> Option<Content<'a>> {
+        let version = revision.objects.get(self.key)?;
+        let template = match (self.template, self.binding.replicas) {
+            (Some(it), _) => version.with_replicas(it["spec"]["replicas"].as_u64()),
+            (None, Some(last)) if version.has_replicas() || last != 1 => {
+                version.with_replicas(Some(last.into()))
+            }
+            (None, _) => version.object(),
+        };
+        let dependency = |key: &ObjectKey| {
+            let found = revision.objects.get(key)?;
+            // An undo also restores a generated ConfigMap that Git has pruned.
+            let is_pruned = found.has_binding && !(self.has_binding)(key);
+            (self.binding.propagate_deps || is_pruned).then(|| found.object())
+        };
+        let needed = (self.dependencies)(&template);
+        let unresolved = needed.as_ref().err().filter(|_| self.binding.propagate_deps).cloned();
+        let keys = needed.unwrap_or_default();
+        let dependencies = keys.iter().filter_map(dependency).collect();
+        let uid = |key: &ObjectKey| Some((key.clone(), revision.objects.get(key)?.uid.clone()));
+        let uids = keys.iter().chain([self.key]).filter_map(uid).collect();
+        Some(Content { template, dependencies, unresolved, uids, overrides: &revision.overrides })
+    }
+
+    /// Changes the works on a cluster whose revision lacks the template. The cluster keeps a copy
+    /// that it has, unless the rollout itself has created it.
+    fn withhold(&self, cluster: &str, revision: u32, (wanted, overridden): &mut Rendered) {
+        let rollout = self.rollout;
+        if !self.is_withheld(cluster) {
+            return;
+        }
+        let newest = rollout.revision(rollout.status.revision);
+        let is_new = newest.and_then(|it| it.objects.get(self.key)).is_some_and(|it| it.is_new);
+        let is_removed = is_new
+            && !rollout.is_for_windows()
+            && !rollout.keeps_objects(revision)
+            && rollout.revision(revision).is_some();
+        let withheld =
+            |work: &Arc<Work>| (outlasts_undo(&work.key) || !is_removed).then(|| held(work));
+        if let Some(works) = wanted.by_cluster.get_mut(cluster) {
+            *works = works.iter().filter_map(withheld).collect();
+        }
+        wanted.outdated.remove(cluster);
+        overridden.remove(cluster);
+    }
+}

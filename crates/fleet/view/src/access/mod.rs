@@ -1,0 +1,132 @@
+//! Access to the API of every cluster, whether the hub dials it or its agent has opened a tunnel.
+//!
+//! Reading order: [`ClusterApis`] lists the clusters, `cluster` sends requests to one, `headers`
+//! sets the caller's identity, and `proxy` serves `/clusters/NAME/`. `impersonated` has the
+//! clients of backups and restores.
+
+mod cluster;
+mod headers;
+mod impersonated;
+pub mod proxy;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kogge_api::{ConditionStatus, condition, find_condition, fleet::Cluster, reason};
+use kogge_placement::reserved;
+use tokio::{sync::watch, task::JoinSet};
+
+use self::cluster::Facts;
+pub use self::cluster::{ClusterApi, Connection, NamespaceFilter};
+use crate::SMALL_FLEET;
+
+/// Reasons of a `Ready` condition that is not true, although the cluster may answer.
+const MAY_ANSWER: [&str; 2] = [reason::CONNECTING, reason::CLUSTER_NOT_READY];
+
+pub(crate) type ByName = BTreeMap<String, Arc<ClusterApi>>;
+
+/// The APIs of all Clusters. Cheap to clone.
+#[derive(Clone)]
+pub struct ClusterApis {
+    clusters: watch::Sender<ByName>,
+    is_reserved: NamespaceFilter,
+}
+
+impl ClusterApis {
+    /// ServiceAccounts of reserved namespaces are never impersonated.
+    pub fn new(is_reserved: NamespaceFilter) -> Self {
+        Self { clusters: watch::Sender::default(), is_reserved }
+    }
+
+    /// The number of clusters in the fleet.
+    pub fn count(&self) -> usize {
+        self.clusters.borrow().len()
+    }
+
+    pub fn get(&self, name: &str) -> Option<Arc<ClusterApi>> {
+        self.clusters.borrow().get(name).cloned()
+    }
+
+    pub fn all(&self) -> Vec<Arc<ClusterApi>> {
+        self.clusters.borrow().values().cloned().collect()
+    }
+
+    /// Whether a namespace is reserved in the whole fleet or on this cluster.
+    pub fn is_reserved(&self, cluster: &str, namespace: &str) -> bool {
+        self.get(cluster)
+            .map_or_else(|| (self.is_reserved)(namespace), |it| it.is_reserved(namespace))
+    }
+
+    /// The clusters on which a namespace is not reserved. `None` if it is reserved nowhere.
+    pub fn not_reserving(&self, namespace: &str) -> Option<Vec<String>> {
+        let all = self.all();
+        let open = all.iter().filter(|it| !it.is_reserved(namespace));
+        let open: Vec<String> = open.map(|it| it.name.clone()).collect();
+        (open.len() < all.len() || (self.is_reserved)(namespace)).then_some(open)
+    }
+
+    /// Changes when a cluster joins or leaves.
+    pub fn subscribe(&self) -> watch::Receiver<ByName> {
+        self.clusters.subscribe()
+    }
+
+    /// Runs a task from `start` for each cluster, while it is in the fleet. Calls `on_left` with the
+    /// cluster's name after its task has stopped. Never returns.
+    pub async fn run_for_each<Task>(
+        &self,
+        start: impl Fn(Arc<ClusterApi>) -> Task,
+        on_left: impl Fn(&str),
+    ) where
+        Task: Future<Output = ()> + Send + 'static,
+    {
+        let mut tasks: BTreeMap<String, (Arc<ClusterApi>, JoinSet<()>)> = BTreeMap::new();
+        let mut clusters = self.subscribe();
+        clusters.mark_changed();
+        while clusters.changed().await.is_ok() {
+            let current = clusters.borrow_and_update().clone();
+            let has_left = |api: &Arc<ClusterApi>| {
+                current.get(&api.name).is_none_or(|it| !Arc::ptr_eq(it, api))
+            };
+            let left: Vec<_> = tasks.extract_if(.., |_, it| has_left(&it.0)).collect();
+            for (name, (_, mut task)) in left {
+                task.shutdown().await;
+                on_left(&name);
+            }
+            for (name, api) in current {
+                tasks
+                    .entry(name)
+                    .or_insert_with(|| (api.clone(), JoinSet::from_iter([start(api)])));
+            }
+            if SMALL_FLEET < tasks.len() {
+                // Each pass visits all clusters, and they often join in numbers.
+                tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+            }
+        }
+    }
+
+    /// Records a Cluster and its state, or its deletion.
+    pub fn update(&self, name: &str, cluster: Option<&Cluster>) {
+        self.clusters.send_if_modified(|all| {
+            let before = all.len();
+            if let Some(cluster) = cluster {
+                let new = || Arc::new(ClusterApi::new(name, self.is_reserved.clone()));
+                let api = all.entry(name.to_owned()).or_insert_with(new);
+                api.set_facts(facts(cluster));
+            } else if let Some(api) = all.remove(name) {
+                api.close();
+            }
+            all.len() != before
+        });
+    }
+}
+
+fn facts(cluster: &Cluster) -> Facts {
+    let condition = |kind| find_condition(&cluster.status.conditions, kind);
+    let unready = condition(condition::READY).filter(|it| it.status != ConditionStatus::True);
+    let outage = unready.filter(|it| !MAY_ANSWER.contains(&it.reason.as_str()));
+    Facts {
+        outage: outage.map(|it| it.message.clone()),
+        is_relayed: condition(condition::CONNECTED)
+            .is_some_and(|it| it.reason == reason::THROUGH_MEMBER),
+        reserved: reserved::on_cluster(&cluster.metadata.annotations),
+    }
+}

@@ -1,0 +1,169 @@
+//! Makes an approval in the copy, and runs the controllers that act on it. A Kustomization needs
+//! only its annotation, since `git` runs it after each change.
+
+use kogge_api::{
+    condition,
+    fleet::{Cluster, Federation, Taint},
+    rollout::{API_VERSION, RolloutRequest},
+};
+use kogge_client::Error;
+use kogge_controllers::{failover::FailoverController, quota::QuotaController};
+use kogge_engine::{cache::Changed, runner::Controller as _};
+use kogge_model::ObjectKey;
+use kogge_plan::{Action, Approval, Change, Plan, Remark};
+use kogge_stages::rollout::RolloutController;
+use kogge_state::{
+    HubState, adopt,
+    context::Context,
+    kinds::{LEAVING, cluster_key, is_cluster},
+    rollouts::is_rollout,
+};
+use serde_json::{Value, json};
+
+use super::{PlanError, reader::Reader};
+use crate::sandbox::{Sandbox, place::Placer};
+
+/// Returns the first object of an approval, if the caller may read all of them.
+pub(super) fn subject<'a>(
+    reader: &Reader,
+    approval: &'a Approval,
+) -> Result<&'a ObjectKey, PlanError> {
+    for key in &approval.objects {
+        if !reader.may("get", key) {
+            return Err(PlanError::Forbidden(format!("you may not get {key}")));
+        }
+        if reader.copy.hub.cache.get(key).is_none() {
+            return Err(PlanError::Invalid(format!("{key} does not exist")));
+        }
+    }
+    let first = approval.objects.first().filter(|first| {
+        let kind = first.kind.as_str();
+        let is_known = is_cluster(first)
+            || is_rollout(&first.group, kind)
+            || matches!(kind, "Federation" | "Kustomization");
+        is_known
+            && approval.annotation.starts_with("kogge.dev/")
+            && approval.objects.iter().all(|it| it.kind == kind)
+    });
+    first.ok_or_else(|| PlanError::Invalid("the request is not an approval".to_owned()))
+}
+
+pub(super) async fn approve(
+    reader: &Reader,
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    approval: &Approval,
+    plan: &mut Plan,
+) -> Result<(), PlanError> {
+    let (subject, hub) = (subject(reader, approval)?, &reader.copy.hub);
+    if is_rollout(&subject.group, &subject.kind) {
+        return Ok(step_rollout(reader, sandbox, subject, approval).await?);
+    }
+    let mut clusters = Vec::new();
+    if subject.kind == "Federation" {
+        let members = hub.cache.read::<Federation>(subject).unwrap_or_default().status.members;
+        for member in members.iter().filter(|it| it.reason == condition::REMOVAL_HELD) {
+            let key = cluster_key(&member.name);
+            sandbox.run(taint_as_leaving(hub, &key)).await?;
+            plan.hub.push(Change::new(Action::Delete, key.clone()));
+            clusters.push(key.name);
+        }
+    } else {
+        let patch = json!({"metadata": {"annotations": {&approval.annotation: approval.value}}});
+        for key in &approval.objects {
+            sandbox.run(merge(hub, key, &patch)).await?;
+            clusters.extend(is_cluster(key).then(|| key.name.clone()));
+        }
+    }
+    if !clusters.is_empty() {
+        evict(reader, (sandbox, placer), &clusters, plan).await?;
+    }
+    Ok(())
+}
+
+/// Moves the templates off clusters, to the point where their old copies go.
+async fn evict(
+    reader: &Reader,
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    clusters: &[String],
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let HubState { hub, policies, reports } = reader.copy.clone();
+    let failover = FailoverController::in_copy(hub, policies, reports);
+    let evicted = sandbox.run(failover.evict(clusters)).await?;
+    placer.settle(sandbox).await?;
+    for template in &evicted.moved {
+        sandbox.run(failover.end_tasks(template)).await?;
+    }
+    let staying = evicted.staying.iter().filter(|it| reader.sees_placement(&it.0));
+    plan.warnings.extend(staying.map(|(key, why)| Remark::new(key, why)));
+    Ok(())
+}
+
+/// The hub itself decides the next status, since only it has the health of the stages.
+async fn step_rollout(
+    reader: &Reader,
+    sandbox: &mut Sandbox,
+    key: &ObjectKey,
+    approval: &Approval,
+) -> Result<(), Error> {
+    let HubState { hub, policies, reports } = reader.live.clone();
+    let controller = RolloutController::new(hub, policies, reports);
+    if let Some(mut status) = controller.status_with(key, &approval.annotation, &approval.value) {
+        // An approval is also for the clusters of its stage that wait for their turn.
+        let approved = approval.value.split_once('/').map(|(_, stage)| stage);
+        let is_approval = approval.annotation == RolloutRequest::Approve.annotation();
+        for stage in status.stages.iter_mut().filter(|it| is_approval && approved == Some(&it.name))
+        {
+            stage.waiting.clear();
+        }
+        sandbox.run(reader.copy.hub.patch_status(API_VERSION, key, &json!(status))).await?;
+    }
+    follow_stages(sandbox);
+    Ok(())
+}
+
+/// Places and renders everything, as the end of a recovery does.
+pub(super) async fn recover(
+    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    plan: &mut Plan,
+) -> Result<(), Error> {
+    let HubState { hub, policies, reports } = sandbox.state.clone();
+    let refusal = sandbox.run(hub.tenants.unrestored()).await?;
+    plan.warnings.extend(refusal.map(|it| Remark::new("the recovery", it)));
+    sandbox.run(adopt::accept_all(&hub)).await?;
+    // A cluster can affect every template.
+    sandbox.scope.add(&cluster_key(""));
+    sandbox.has_new_rules = true;
+    follow_stages(sandbox);
+    placer.settle(sandbox).await?;
+    let quotas = policies.quotas();
+    let keys: Vec<ObjectKey> = quotas.namespaces().iter().flat_map(|it| quotas.keys(it)).collect();
+    let controller = QuotaController::new(hub, policies.clone(), reports);
+    for key in keys {
+        sandbox.run(controller.reconcile(&key)).await?;
+    }
+    Ok(())
+}
+
+/// Makes the copy render the revision of each stage. A revision may have deleted templates.
+fn follow_stages(sandbox: &mut Sandbox) {
+    let (rollouts, cache) = (&sandbox.state.hub.rollouts, &sandbox.state.hub.cache);
+    rollouts.read(cache);
+    for rollout in rollouts.all() {
+        let deleted = rollout.objects().filter(|it| cache.get(it).is_none());
+        let deleted = deleted.filter(|it| sandbox.scope.has(it));
+        sandbox.log.extend(deleted.map(|it| Changed::new(it.clone(), None, None)));
+    }
+}
+
+async fn taint_as_leaving(hub: &Context, key: &ObjectKey) -> Result<(), Error> {
+    let cluster: Cluster = hub.cache.read(key).unwrap_or_default();
+    let leaving = Taint { key: LEAVING.into(), effect: "NoExecute".into(), ..Taint::default() };
+    let taints = [cluster.spec.taints, vec![leaving]].concat();
+    merge(hub, key, &json!({"spec": {"taints": taints}})).await
+}
+
+async fn merge(hub: &Context, key: &ObjectKey, patch: &Value) -> Result<(), Error> {
+    let resource = hub.client.resource_of_kind(&key.group, &key.kind).await?;
+    hub.client.merge(&resource, &key.namespace, &key.name, None, patch).await.map(drop)
+}

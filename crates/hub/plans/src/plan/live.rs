@@ -1,0 +1,205 @@
+//! Compares works with the objects that clusters really have. The hub has no record of the objects
+//! that it has lost, or whose deletion an agent holds.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::{StreamExt as _, stream};
+use kogge_agent::{
+    IMPORTED_SLICE_LABEL,
+    link::{Marks, Mode, Work},
+};
+use kogge_api::fleet::{Cluster, SyncMode};
+use kogge_apiserver::User;
+use kogge_client::Client;
+use kogge_model::{
+    ObjectKey, object,
+    well_known::{MANAGED_LABEL, PRESERVE_ON_DELETION},
+};
+use kogge_plan::{Action, Change, Field, Plan, Remark};
+use kogge_state::{
+    context::Shared, kinds::cluster_key, reports::notices::removal, works::written::Written,
+};
+use kogge_sync::{
+    cluster_fields, node_ports,
+    ownership::{is_applied, may_hold_data, own_entry},
+    steered,
+};
+use serde_json::Value;
+use tokio::{runtime::Handle, time::timeout};
+
+use super::{compare::fields, reader::Reader};
+
+const CONCURRENCY: usize = 16;
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+type Objects = BTreeMap<ObjectKey, Value>;
+
+/// Adds the difference between each cluster and its works to the plan. `runtime` is that of the hub,
+/// which has the connections.
+pub(super) async fn describe(
+    reader: &Reader,
+    runtime: &Handle,
+    works: Vec<(String, Vec<Arc<Work>>)>,
+    plan: &mut Plan,
+) {
+    let reads = works.into_iter().map(|(name, works)| {
+        let task = runtime.spawn(read(reader.live.hub.clone(), reader.user.clone(), name.clone()));
+        async move { (name, works, task.await.unwrap_or_else(|it| Err(it.to_string()))) }
+    });
+    let mut reads = stream::iter(reads).buffered(CONCURRENCY);
+    while let Some((name, works, found)) = reads.next().await {
+        match found {
+            Ok(objects) => compare(reader, &name, &works, objects, plan),
+            Err(why) => {
+                let message = format!("its objects are not listed: {why}");
+                plan.errors.push(Remark::new(&cluster_key(&name), message));
+            }
+        }
+    }
+}
+
+/// An agent that dials the hub lends it no rights for this, so the hub reads there as the caller.
+async fn read(hub: Shared, user: User, name: String) -> Result<Objects, String> {
+    let api = hub.apis.get(&name).ok_or("it has left the fleet")?;
+    api.connected().await.map_err(|it| it.message)?;
+    let cluster: Option<Cluster> = hub.cache.read(&cluster_key(&name));
+    let client = match cluster.map(|it| it.spec.sync_mode) {
+        Some(SyncMode::Push) => api.client().await.map_err(|it| it.message)?,
+        _ => api.client_for(user),
+    };
+    match timeout(TIMEOUT, applied_objects(&client)).await {
+        Ok(Err(error)) if error.is_forbidden() => {
+            Err(format!("{}; you need the right to list them on that cluster", error.fault))
+        }
+        Ok(listed) => listed.map_err(|it| it.fault.to_string()),
+        Err(_) => Err(format!("it did not answer within {} s", TIMEOUT.as_secs())),
+    }
+}
+
+async fn applied_objects(client: &Client) -> Result<Objects, kogge_client::Error> {
+    let (label, value) = IMPORTED_SLICE_LABEL;
+    let selector = format!("{MANAGED_LABEL}=true,{label}!={value}");
+    let mut objects = Objects::new();
+    let kinds = kogge_agent::inventory_kinds(client).await?;
+    for resource in client.discover().await? {
+        if kinds.contains(&(resource.api_version(), resource.kind.clone())) {
+            let listed = client.list(&resource, "", &selector).await?.into_iter();
+            objects.extend(listed.filter(is_applied).map(|it| (ObjectKey::of(&it), it)));
+        }
+    }
+    Ok(objects)
+}
+
+fn compare(
+    reader: &Reader,
+    cluster: &str,
+    works: &[Arc<Work>],
+    mut live: Objects,
+    plan: &mut Plan,
+) {
+    let mut changes: Vec<Change> = works
+        .iter()
+        .filter_map(|it| change(&reader.copy.hub.written, it, live.remove(&it.key).as_ref()))
+        .collect();
+    live.retain(|_, it| !object::is_deleting(it));
+    let is_preserved = |it: &Value| object::annotation(it, PRESERVE_ON_DELETION) == Some("true");
+    let is_left = |it: &Value| may_hold_data(it) && !is_preserved(it);
+    let left = live.iter().filter(|it| is_left(it.1));
+    let kept: BTreeSet<&String> = left.map(|it| &it.0.namespace).collect();
+    for (key, object) in &live {
+        let mut warn = |message: String| {
+            plan.warnings.extend(reader.sees_placement(key).then(|| Remark::new(key, message)));
+        };
+        if is_left(object) {
+            warn(format!("left on {cluster}, since it may hold data; {}", removal(cluster, key)));
+        } else if is_preserved(object) {
+            changes.push(Change::new(Action::Release, key.clone()));
+        } else if !(key.is_namespace() && kept.contains(&key.name)) {
+            if key.is_definition() {
+                warn(format!("it stays on {cluster} while objects of its kind exist there"));
+            }
+            changes.push(Change::new(Action::Delete, key.clone()));
+        }
+    }
+    for it in changes.iter_mut().filter(|it| !reader.sees_overrides(&it.object)) {
+        it.fields.iter_mut().for_each(Field::hide);
+    }
+    let all = changes.len();
+    changes.retain(|it| reader.sees_placement(&it.object));
+    plan.incomplete |= changes.len() < all;
+    changes.sort_by(|a, b| a.object.cmp(&b.object));
+    plan.add_cluster(cluster, changes);
+}
+
+fn change(written: &Written, work: &Work, live: Option<&Value>) -> Option<Change> {
+    if work.handling.suspended || work.hash.is_empty() || work.mode == Mode::Ensure {
+        return None;
+    }
+    let key = &work.key;
+    let Some(live) = live else { return Some(Change::new(Action::Create, key.clone())) };
+    let wanted = as_applied(written, work, live)?;
+    let mut fields = fields(key, &applied(live, &wanted, own_entry(live)?.fields), &wanted);
+    fields.retain(|field| {
+        let initial = field.path.strip_prefix("spec.");
+        let is_initial = work.handling.initial.iter().any(|it| Some(it.as_str()) == initial);
+        let is_mark = Marks::LABELS
+            .iter()
+            .chain(&Marks::ANNOTATIONS)
+            .any(|it| field.path.ends_with(&format!("[{it}]")));
+        !is_initial && !is_mark && !field.path.contains("kogge.dev/")
+    });
+    (!fields.is_empty()).then(|| Change { fields, ..Change::new(Action::Change, key.clone()) })
+}
+
+/// The manifest with the changes that the agent makes before an apply, in the form in which a cluster
+/// stores it. An override may have written `1000m` where the cluster has `1`.
+fn as_applied(written: &Written, work: &Work, live: &Value) -> Option<Value> {
+    let mut wanted: Value = serde_json::from_slice(&work.manifest).ok()?;
+    let annotated = steered::annotated(&wanted).filter(|it| it.starts_with('/')).map(str::to_owned);
+    let ignored: Vec<String> = annotated.chain(work.handling.ignored.clone()).collect();
+    steered::keep(&mut wanted, live, &ignored, true);
+    cluster_fields::spare(&mut wanted, live, false);
+    node_ports::add(&mut wanted, &work.handling.node_ports, live);
+    let stored = written.with_defaults(&wanted).ok();
+    Some(stored.map(|it| applied(&it, &wanted, &Value::Null)).unwrap_or(wanted))
+}
+
+/// Returns the part of a live value that kogge has applied or would apply. `owned` is its `FieldsV1`.
+fn applied(live: &Value, wanted: &Value, owned: &Value) -> Value {
+    let owns_fields =
+        owned.as_object().is_some_and(|all| all.keys().any(|it| it.starts_with("f:")));
+    match live {
+        Value::Object(fields) if wanted.is_object() || owns_fields => {
+            let field = |(name, value): (&String, &Value)| {
+                let (wanted, owned) = (&wanted[name], &owned[format!("f:{name}")]);
+                let is_kept = !wanted.is_null() || !owned.is_null();
+                is_kept.then(|| (name.clone(), applied(value, wanted, owned)))
+            };
+            Value::Object(fields.iter().filter_map(field).collect())
+        }
+        Value::Array(items) if wanted.is_array() => {
+            let items = items.iter().filter_map(|it| Some((it, owned_item(it, owned)?)));
+            items.enumerate().map(|(at, (it, owned))| applied(it, &wanted[at], owned)).collect()
+        }
+        _ => live.clone(),
+    }
+}
+
+/// The `FieldsV1` of an item. `None` if the list has keys, and others have added the item.
+fn owned_item<'a>(item: &Value, list: &'a Value) -> Option<&'a Value> {
+    let keyed = list.as_object().into_iter().flatten();
+    let keyed = keyed.filter_map(|(key, it)| Some((key.strip_prefix("k:")?, it)));
+    let mut keyed = keyed.peekable();
+    if keyed.peek().is_none() {
+        return Some(list);
+    }
+    let is_key = |key: &str| {
+        let key: BTreeMap<String, Value> = serde_json::from_str(key).unwrap_or_default();
+        key.iter().all(|(name, value)| item[name] == *value)
+    };
+    keyed.find(|it| is_key(it.0)).map(|it| it.1)
+}

@@ -1,0 +1,162 @@
+//! Computes the effect of a change on each cluster, by making the change in a copy of the hub.
+//!
+//! The copy runs the hub's own API server, admission and controllers, so a plan has no rules of its
+//! own. It has no agents, writes no events, and ends with the plan.
+//!
+//! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
+//! renders it, with `charts`. `compare`, `live`, `stages` and `remarks` describe the result, as far as
+//! `reader` allows. `loss` needs no copy, since it calls only the planners.
+
+mod approval;
+mod charts;
+mod compare;
+mod files;
+mod git;
+mod live;
+pub mod loss;
+mod reader;
+mod remarks;
+mod stages;
+
+use std::{io, time::Duration};
+
+use kogge_apiserver::User;
+use kogge_flux::{Git, Versions, preview};
+use kogge_model::well_known::APPROVE_DELETIONS;
+use kogge_plan::{Action, Plan, Request};
+use kogge_stages::fleet::flux_context;
+use kogge_state::{HubState, kinds::is_cluster, rollouts::is_rollout};
+use serde_json::value::RawValue;
+use tokio::runtime::Handle;
+
+use self::{git::GitSync, reader::Reader};
+use crate::sandbox::{Sandbox, place::Placer, render};
+
+/// An object of a request as JSON text, which is far smaller than its parsed form.
+pub type RawObject = Box<RawValue>;
+
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+#[derive(Debug, thiserror::Error)]
+pub enum PlanError {
+    #[error("{0}")]
+    Forbidden(String),
+    #[error("{0}")]
+    Invalid(String),
+    #[error("the plan took longer than {} s", TIMEOUT.as_secs())]
+    Timeout,
+    #[error("could not copy the hub's store")]
+    Store(#[from] kogge_store::HistoryError),
+    #[error("could not start a copy of the hub")]
+    Start(#[from] io::Error),
+    #[error("a controller failed in the copy of the hub")]
+    Controller(#[from] kogge_client::Error),
+}
+
+/// Blocks. The copy has a runtime of its own on this thread, so it delays no task of the hub.
+pub fn compute(
+    live: &HubState,
+    git: &Git,
+    user: &User,
+    request: Request<RawObject>,
+) -> Result<Plan, PlanError> {
+    let (copy, _directory) = git.fork()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+    let plan = Box::pin(run((live, Handle::current()), [git.clone(), copy], user, request));
+    let plan = runtime.block_on(async { tokio::time::timeout(TIMEOUT, plan).await });
+    runtime.shutdown_background();
+    plan.map_err(|_| PlanError::Timeout)?
+}
+
+async fn run(
+    (live, runtime): (&HubState, Handle),
+    git: [Git; 2],
+    user: &User,
+    request: Request<RawObject>,
+) -> Result<Plan, PlanError> {
+    if matches!(request, Request::Loss(_) | Request::Drain(_) | Request::Resilience) {
+        return loss::plan(live, user, &request).await;
+    }
+    let mut sandbox = Sandbox::copy(live).await?;
+    let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
+    let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git.clone()));
+    let mut plan = Plan::default();
+    let is_approval = matches!(request, Request::Approval(_));
+    let steps_rollout = matches!(&request, Request::Approval(it) if it.objects.iter().any(|key| is_rollout(&key.group, &key.kind)));
+    match request {
+        Request::Files(it) => files::apply(&mut sandbox, &mut placer, user, it, &mut plan).await?,
+        Request::Revision(it) => sync.fetch(&mut sandbox, &it, &mut plan).await?,
+        Request::Approval(it)
+            if it.annotation == APPROVE_DELETIONS && it.objects.iter().all(is_cluster) =>
+        {
+            let name = &approval::subject(&reader, &it)?.name;
+            let works = vec![(name.clone(), live.hub.works.of_cluster(name))];
+            live::describe(&reader, &runtime, works, &mut plan).await;
+            // The agent makes all other changes without an approval.
+            for it in &mut plan.clusters {
+                it.changes.retain(|it| matches!(it.action, Action::Delete | Action::Release));
+            }
+            plan.clusters.retain(|it| !it.changes.is_empty());
+            return Ok(plan);
+        }
+        Request::Approval(it) => {
+            approval::approve(&reader, (&mut sandbox, &mut placer), &it, &mut plan).await?;
+        }
+        Request::Loss(_) | Request::Drain(_) | Request::Resilience => {}
+        Request::Recovery => {
+            let [live_git, _] = git;
+            let instances = runtime.spawn(preview::after_recovery(flux_context(live), live_git));
+            approval::recover((&mut sandbox, &mut placer), &mut plan).await?;
+            describe_recovery(&reader, &runtime, &mut sandbox, &mut plan).await?;
+            let instances = instances.await.map_err(io::Error::from)??;
+            plan.incomplete |= instances.is_cut_short;
+            charts::describe(&reader, instances, &mut plan);
+            return Ok(plan);
+        }
+    }
+    sync.settle(&mut sandbox, &mut plan).await;
+    let [live_git, git] = git;
+    let git = [live_git.clone(), if sync.is_trusted { git } else { git.restricted() }];
+    let versions = if steps_rollout { Versions::Staged } else { Versions::Newest };
+    let mut preview = charts::render((&reader, &runtime), &mut sandbox, git, versions).await?;
+    placer.settle(&mut sandbox).await?;
+    // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
+    sync.settle(&mut sandbox, &mut plan).await;
+    placer.settle(&mut sandbox).await?;
+    let rendered = render::render(&mut sandbox).await?;
+    compare::describe(&reader, &sandbox, &rendered, &mut plan);
+    remarks::add_unplaced(&reader, &sandbox, &mut plan);
+    if is_approval {
+        // These changes are the approval itself, and the taints that follow from it.
+        plan.hub.retain(|it| it.action != Action::Change);
+        if steps_rollout {
+            preview.differences.splice(..0, stages::describe(&reader, &live_git, &mut plan));
+        }
+    } else {
+        remarks::describe(&reader, &sandbox, &rendered, &mut plan);
+    }
+    charts::describe(&reader, preview, &mut plan);
+    if !is_approval {
+        remarks::add_waits(&reader, &mut plan);
+    }
+    Ok(plan)
+}
+
+/// Compares the works of the recovered copy with the clusters.
+async fn describe_recovery(
+    reader: &Reader,
+    runtime: &Handle,
+    sandbox: &mut Sandbox,
+    plan: &mut Plan,
+) -> Result<(), PlanError> {
+    let copy = &reader.copy;
+    remarks::add_unplaced(reader, sandbox, plan);
+    render::render(sandbox).await?;
+    for rollout in copy.hub.rollouts.all() {
+        copy.desire_checks(&rollout.key);
+    }
+    let clusters = copy.policies.clusters();
+    let works = clusters.iter().map(|it| (it.name.clone(), copy.hub.works.of_cluster(&it.name)));
+    live::describe(reader, runtime, works.collect(), plan).await;
+    Ok(())
+}

@@ -1,0 +1,104 @@
+//! The parents that get another version on a cluster after a request to their rollout, and the commits
+//! that come with it. `charts` renders their objects.
+
+use std::collections::BTreeMap;
+
+use kogge_flux::{
+    Fleet as _, Git, Staged,
+    preview::{self, Difference, Log, Origin},
+    stages,
+};
+use kogge_model::{ObjectKey, text::cut};
+use kogge_placement::{Cluster, instances, overrides::OverridePolicy};
+use kogge_plan::{Commit, Commits, Plan};
+use kogge_stages::fleet::{FluxFleet, flux_context};
+use kogge_state::policies;
+use kogge_sync::canonical;
+use serde_json::{Value, json};
+
+use super::reader::Reader;
+
+/// The characters of a commit's title or author.
+const LONGEST_TEXT: usize = 200;
+
+/// Adds the commits to the plan, and returns the other changes of the parents.
+pub(super) fn describe(reader: &Reader, git: &Git, plan: &mut Plan) -> Vec<Difference> {
+    let live = &reader.live;
+    let mut differences = Vec::new();
+    let keys = live.hub.cache.keys(|(group, kind)| policies::is_parent_kind(group, kind));
+    for parent in keys.iter().filter_map(|it| live.hub.cache.value(it)).filter(stages::is_parent) {
+        let key = ObjectKey::of(&parent);
+        let Some(policy) = live.policies.select_for_instances(&parent) else { continue };
+        let limits = live.hub.tenants.limits_of(&parent);
+        let is_selected = |cluster: &&Cluster| {
+            instances::selects(&policy, cluster, true) && limits.forbidding(cluster).is_none()
+        };
+        for cluster in live.policies.clusters().iter().filter(is_selected) {
+            let mut both =
+                [live, &reader.copy].map(|it| FluxFleet::of(it).staged(&parent, cluster));
+            if let [Some(old), Some(new)] = &mut both
+                && reader.may("get", &key)
+            {
+                move_commits(reader, git, old, new, plan);
+            }
+            let versions = both.map(|it| it.and_then(version));
+            if versions[1].is_some() && versions[0] != versions[1] {
+                let origin =
+                    Origin { owner: key.clone(), root: key.clone(), cluster: cluster.name.clone() };
+                differences.push(Difference { origin, key: key.clone(), versions });
+            }
+        }
+    }
+    differences
+}
+
+/// Takes the sources whose commits the plan can list out of both versions.
+fn move_commits(reader: &Reader, git: &Git, old: &mut Staged, new: &mut Staged, plan: &mut Plan) {
+    let hub = flux_context(&reader.live);
+    let is_undo = new.stage.is_undo;
+    new.stage.sources.retain(|id, planned| {
+        let Some(present) = old.stage.sources.get(id) else { return true };
+        let Some(logs) = preview::logs(&hub, git, id, [present, planned], is_undo) else {
+            return true;
+        };
+        for it in logs {
+            add(plan, it);
+        }
+        old.stage.sources.remove(id);
+        false
+    });
+}
+
+/// Clusters may start from different commits, so the longest list of a source counts.
+fn add(plan: &mut Plan, log: Log) {
+    let commits = log.commits.into_iter().map(|(id, it)| Commit {
+        id,
+        title: cut(&it.subject, LONGEST_TEXT, "..."),
+        author: cut(&it.author, LONGEST_TEXT, "..."),
+    });
+    let new = Commits {
+        source: log.source,
+        commits: commits.collect(),
+        undone: log.is_taken_back,
+        incomplete: !log.is_complete,
+    };
+    let length = |it: &Commits| (it.commits.len(), it.incomplete);
+    match plan.commits.iter_mut().find(|it| it.source == new.source && it.undone == new.undone) {
+        Some(known) if length(known) < length(&new) => *known = new,
+        Some(_) => {}
+        None => plan.commits.push(new),
+    }
+}
+
+/// The spec of a parent, with the revision of each source and a hash of each override policy.
+fn version(Staged { parent, stage, overrides, .. }: Staged) -> Option<Value> {
+    let sources: BTreeMap<_, _> =
+        stage.sources.into_iter().map(|(id, artifact)| (id, artifact.revision)).collect();
+    let hash =
+        |it: &OverridePolicy| canonical::hash(format!("{:?}", it.spec).as_bytes())[..8].to_owned();
+    let overrides: BTreeMap<_, _> = overrides.iter().map(|it| (&it.name, hash(it))).collect();
+    let mut version = parent?;
+    version["sources"] = json!(sources);
+    version["overridePolicies"] = json!(overrides);
+    Some(version)
+}

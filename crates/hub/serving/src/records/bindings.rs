@@ -1,0 +1,129 @@
+//! Bindings that the hub does not store: those of dependencies, and second names of stored ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_agent::link::{NoticeKind, Outcome};
+use kogge_api::{
+    kind::BINDING,
+    work::{AggregatedStatusItem, BindingSpec, ObjectReference, ResourceBinding, TargetCluster},
+};
+use kogge_engine::bindings;
+use kogge_model::{ObjectKey, object};
+use kogge_state::{interpreters, templates};
+use serde_json::{Value, json};
+
+use super::Records;
+
+pub(super) struct Computed {
+    pub object: Value,
+    pub template: ObjectKey,
+    /// The settings in which the policies of its dependents differ.
+    pub conflicts: Vec<&'static str>,
+}
+
+impl Records {
+    /// `None` if the binding is stored, or if no cluster has its template.
+    pub(super) fn unstored_binding(&self, key: &ObjectKey) -> Option<Computed> {
+        if self.cache.get(key).is_some() {
+            return None;
+        }
+        let template = self.template_of(key)?;
+        let (mut object, conflicts) = match self.cache.stored_binding(&template) {
+            // Karmada's name lacks the group.
+            Some(stored) => (stored.value(), Vec::new()),
+            None => self.of_dependency(&template)?,
+        };
+        object["metadata"]["name"] = key.name.as_str().into();
+        Some(Computed { object, template, conflicts })
+    }
+
+    /// Finds the template of `NAME-KIND` or `NAME-KIND.GROUP`, if only one has that name.
+    fn template_of(&self, binding: &ObjectKey) -> Option<ObjectKey> {
+        let named = self.cache.kinds().into_iter().filter_map(|(group, kind)| {
+            let name = binding.name.strip_suffix(&format!(".{group}")).unwrap_or(&binding.name);
+            let name = name.strip_suffix(&format!("-{}", kind.to_lowercase()))?;
+            Some(ObjectKey::new(&group, &kind, &binding.namespace, name))
+        });
+        let is_there = |it: &ObjectKey| {
+            self.cache.get(it).is_some() && templates::is_template(&self.cache, it)
+        };
+        let mut found: Vec<ObjectKey> = named.filter(is_there).collect();
+        found.pop().filter(|it| found.is_empty() && !it.is_namespace())
+    }
+
+    /// A volume claim that no workload uses any more has clusters, and no `requiredBy`.
+    fn of_dependency(&self, key: &ObjectKey) -> Option<(Value, Vec<&'static str>)> {
+        let (hub, stored) = (self.hub.upgrade()?, self.cache.value(key)?);
+        let (mut by_template, mut clusters) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        for cluster in self.works.clusters() {
+            for template in self.works.templates(&cluster, key) {
+                by_template.entry(template).or_default().push(json!({"name": cluster}));
+                clusters.insert(cluster.clone());
+            }
+        }
+        let left =
+            self.reports.notices_about(key).into_iter().filter(|it| it.1.kind == NoticeKind::Left);
+        clusters.extend(left.map(|it| it.0));
+        let needs =
+            |it: Value| interpreters::dependencies(&hub, &it).map_or(true, |all| all.contains(key));
+        let dependents =
+            by_template.into_iter().filter(|it| self.cache.value(&it.0).is_some_and(needs));
+        let dependents: Vec<_> =
+            dependents.filter_map(|it| Some((self.cache.binding(&it.0)?, it.1))).collect();
+        let share = |has: fn(&BindingSpec) -> bool| {
+            let all = || dependents.iter().map(|it| has(&it.0.spec));
+            (all().any(|it| it), all().any(|it| it) && !all().all(|it| it))
+        };
+        let overwrites = share(|it| it.conflict_resolution == "Overwrite");
+        let preserves = share(|it| it.preserve_resources_on_deletion == Some(true));
+        let required_by = |(it, clusters): &(ResourceBinding, Vec<Value>)| {
+            json!({"namespace": it.metadata.namespace, "name": it.metadata.name, "clusters": clusters,
+                "resource": it.spec.resource})
+        };
+        let ObjectKey { kind, namespace, name, .. } = key.clone();
+        let api_version = object::text(&stored, "/apiVersion").to_owned();
+        let spec = BindingSpec {
+            resource: ObjectReference {
+                api_version,
+                kind,
+                namespace,
+                name,
+                ..ObjectReference::default()
+            },
+            clusters: clusters
+                .iter()
+                .map(|it| TargetCluster { name: it.clone(), replicas: None })
+                .collect(),
+            required_by: dependents.iter().map(required_by).collect(),
+            conflict_resolution: if overwrites.0 { "Overwrite" } else { "Abort" }.to_owned(),
+            preserve_resources_on_deletion: Some(preserves.0),
+            ..BindingSpec::default()
+        };
+        let items: Vec<_> = clusters.iter().map(|it| self.item(it, key)).collect();
+        let mut object = json!({"apiVersion": BINDING.api_version(), "kind": bindings::key_for(key).kind,
+            "metadata": {"creationTimestamp": stored["metadata"]["creationTimestamp"]},
+            "spec": spec, "status": {"aggregatedStatus": items}});
+        if !key.namespace.is_empty() {
+            object["metadata"]["namespace"] = key.namespace.as_str().into();
+        }
+        let conflicts = [
+            overwrites.1.then_some("ConflictResolution conflicted (Overwrite vs Abort)"),
+            preserves.1.then_some("PreserveResourcesOnDeletion conflicted (true vs false)"),
+        ];
+        (!clusters.is_empty()).then(|| (object, conflicts.into_iter().flatten().collect()))
+    }
+
+    fn item(&self, cluster: &str, key: &ObjectKey) -> AggregatedStatusItem {
+        let report = self.reports.object_on(key, cluster).unwrap_or_default();
+        let is_newest = self.works.hash(cluster, key) == Some(report.hash);
+        AggregatedStatusItem {
+            cluster_name: cluster.to_owned(),
+            applied: is_newest && report.outcome == Some(Outcome::Applied),
+            applied_message: match report.outcome {
+                Some(Outcome::Conflict(message) | Outcome::Failed(message)) => message,
+                _ => String::new(),
+            },
+            ..AggregatedStatusItem::default()
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Answers the questions that the controllers of Flux have about the fleet.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use kogge_agent::link::{Outcome, Report};
+use kogge_api::{
+    flux::{Artifact, InstanceStage},
+    policy::Placement,
+    rollout::Phase,
+};
+use kogge_client::Client;
+use kogge_flux::{Copies, Fleet, Staged};
+use kogge_health::FleetRules;
+use kogge_model::{ObjectKey, object};
+use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
+use kogge_state::{
+    HubState,
+    context::{Context, Shared},
+    policies::{self, Policies},
+    reports::{ObjectReport, Reports, copy::on_cluster},
+};
+use kogge_sync::{
+    gate::{Request, Standing},
+    health::State,
+    live::{Sight, Watchlist},
+    status::is_aggregated,
+};
+use serde_json::Value;
+
+/// The state of the hub or of its copy, as Flux's controllers see it.
+#[derive(Clone)]
+pub struct FluxFleet {
+    hub: Shared,
+    policies: Policies,
+    reports: Reports,
+}
+
+impl FluxFleet {
+    pub fn of(state: &HubState) -> Self {
+        let HubState { hub, policies, reports } = state.clone();
+        Self { hub, policies, reports }
+    }
+}
+
+/// A new context for Flux's controllers.
+pub fn flux_context(state: &HubState) -> Arc<kogge_flux::Context> {
+    let hub = &state.hub;
+    kogge_flux::Context::new(
+        hub.engine.clone(),
+        hub.tenants.clone(),
+        Box::new(FluxFleet::of(state)),
+    )
+}
+
+impl Fleet for FluxFleet {
+    fn clusters(&self) -> Arc<Vec<Cluster>> {
+        self.policies.clusters()
+    }
+
+    fn standing(&self, cluster: &str) -> Standing {
+        self.hub.standing(cluster)
+    }
+
+    fn placement(&self, object: &Value) -> Option<Placement> {
+        self.policies.select(object).map(|it| it.spec.placement)
+    }
+
+    fn instance_policy(&self, object: &Value) -> Option<Policy> {
+        self.policies.select_for_instances(object)
+    }
+
+    fn overrides(&self, key: &ObjectKey) -> Vec<OverridePolicy> {
+        self.policies.overrides().candidates(key).into_iter().cloned().collect()
+    }
+
+    fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged> {
+        let key = ObjectKey::of(parent);
+        let rollout =
+            self.hub.rollouts.of(&key, Some(parent)).filter(|it| !it.passes(&cluster.name))?;
+        let number = rollout.revision_on(cluster)?;
+        let wait = || {
+            let stage = rollout.stage(cluster, (self.hub.now)());
+            self.hub.wait_of(&cluster.name, Request { stage, ..Request::default() })
+        };
+        let revision = rollout.revision(number);
+        let Some((revision, version)) = revision.and_then(|it| Some((it, it.objects.get(&key)?)))
+        else {
+            return Some(Staged { wait: Some(wait()), ..Staged::default() });
+        };
+        let newest = rollout.revision(rollout.status.revision);
+        let content = version.object();
+        // A frozen cluster's revision stays the newest one.
+        let has_new_inputs = || {
+            kogge_flux::stages::has_newer_artifact(&self.hub.cache, &version.sources)
+                || revision.overrides.candidates(&key) != self.policies.overrides().candidates(&key)
+        };
+        let is_behind = newest.is_none_or(|it| !it.has_same(revision, &key))
+            || content != kogge_flux::stages::content(parent)
+            || rollout.is_for_windows() && has_new_inputs();
+        Some(Staged {
+            parent: Some(content),
+            stage: InstanceStage {
+                revision: number,
+                sources: version.sources.clone(),
+                is_undo: rollout.status.phase == Phase::Undone
+                    && number <= rollout.status.stable_revision,
+                keeps_objects: rollout.keeps_objects(number),
+            },
+            overrides: revision.overrides.candidates(&key).into_iter().cloned().collect(),
+            wait: is_behind.then(wait),
+        })
+    }
+
+    fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact> {
+        let rollouts = self.hub.rollouts.all();
+        let pinned = rollouts.iter().flat_map(|it| it.versions()).flat_map(|it| &it.sources);
+        kogge_flux::stages::artifacts_of(source, pinned)
+    }
+
+    fn client(&self, cluster: &str, user: Option<String>) -> Client {
+        self.hub.apis.client(cluster, user)
+    }
+
+    fn outage<'a>(&'a self, cluster: &'a str) -> BoxFuture<'a, Option<String>> {
+        Box::pin(self.hub.outage(cluster))
+    }
+
+    fn with_policies(&self, objects: &[&Value]) -> Box<dyn Fleet> {
+        let is_policy = |object: &&Value| {
+            object::group(object) == policies::GROUP
+                && object::text(object, "kind").ends_with("PropagationPolicy")
+        };
+        let new = objects.iter().copied().filter(is_policy).filter_map(policies::policy);
+        let policies = new.fold(self.policies.clone(), |all, it| all.with(&it));
+        Box::new(Self { policies, ..self.clone() })
+    }
+
+    fn health_rules(&self) -> FleetRules {
+        self.hub.health_rules.get(&self.hub.cache)
+    }
+
+    fn copies(&self, key: &ObjectKey, template: &Value) -> Copies {
+        let Self { hub, reports, .. } = self;
+        let is_outdated = hub.rendered.is_outdated(key, template);
+        let staging = hub.works.staging(key);
+        // The status of a built-in kind, such as a Deployment, covers all its clusters.
+        let binding = hub.cache.binding(key).filter(|_| !is_aggregated(&key.group, &key.kind));
+        let copy = |cluster: &str| {
+            let mut items = binding.iter().flat_map(|it| &it.status.aggregated_status);
+            let item = items.find(|it| it.cluster_name == cluster).ok_or("no report yet")?;
+            if !item.applied || item.state == State::Unknown.as_str() {
+                return Err(item.applied_message.clone());
+            }
+            let report = reports.object_on(key, cluster).ok_or("no report yet")?;
+            // The binding may be older than the template.
+            if is_outdated || hub.works.hash(cluster, key).is_some_and(|it| it != report.hash) {
+                return Err("an older version runs there".to_owned());
+            }
+            if let Some(why) = staging.as_ref().and_then(|it| it.copies.get(cluster)?.waits.clone())
+            {
+                return Err(why.message);
+            }
+            let mut sent = template.clone();
+            if let Some(spec) = overridden_spec(hub, key, cluster) {
+                sent["spec"] = spec;
+            }
+            Ok(on_cluster(sent, &report, false))
+        };
+        let clusters = binding.iter().flat_map(|it| &it.spec.clusters);
+        clusters.map(|it| (it.name.clone(), copy(&it.name))).collect()
+    }
+
+    fn watch(&self, cluster: &str, instance: &ObjectKey, list: Option<Watchlist>) {
+        if list.is_none() {
+            self.reports
+                .record(cluster, Report::Instance { owner: instance.clone(), report: None });
+        }
+        self.hub.works.set_watchlist(cluster, instance, list);
+    }
+
+    fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight {
+        let clusters = self.policies.clusters();
+        let at = clusters.binary_search_by_key(&cluster, |it| &it.name);
+        if !at.is_ok_and(|it| clusters[it].ready) {
+            return Sight::ClusterNotReady;
+        }
+        self.reports.sight(cluster, instance)
+    }
+
+    fn running_on(&self, key: &ObjectKey) -> Vec<String> {
+        let runs = |it: &ObjectReport| it.status.is_some() || it.outcome == Some(Outcome::Applied);
+        let clusters = self.reports.object(key).into_iter().filter(|it| runs(&it.1)).map(|it| it.0);
+        clusters.filter(|it| self.reports.ready(it).is_some_and(|ready| ready.is_ok())).collect()
+    }
+}
+
+fn overridden_spec(hub: &Context, key: &ObjectKey, cluster: &str) -> Option<Value> {
+    let overridden = hub.works.overridden(cluster, key);
+    let own = overridden.iter().find(|it| it.work.key == *key)?;
+    serde_json::from_slice::<Value>(&own.work.manifest).ok()?.get_mut("spec").map(Value::take)
+}

@@ -1,0 +1,90 @@
+//! Finds the clusters that an undo has not reached. Unlike a stage's gate it skips nothing, since a dead
+//! cluster or a suspended object still has the bad revision.
+
+use std::collections::BTreeMap;
+
+use kogge_api::flux::InstanceStage;
+use kogge_flux::stages::{self, Health};
+use kogge_model::ObjectKey;
+use kogge_placement::Cluster;
+use kogge_state::{rollouts::Rollout, works::staged::outlasts_undo};
+
+use super::{
+    RolloutController,
+    gate::{Gate, Rating},
+};
+use crate::fleet::FluxFleet;
+
+impl RolloutController {
+    /// Each cluster that the undo has not reached, with the reason. One that has left the fleet is no longer listed.
+    pub(super) fn unreached(&self, rollout: &Rollout) -> BTreeMap<String, Gate> {
+        let names = rollout.status.undo.iter().flat_map(|it| &it.clusters);
+        let clusters = names.filter_map(|it| self.policies.cluster(it));
+        clusters.filter_map(|it| Some((it.name.clone(), self.obstacle(rollout, &it)?))).collect()
+    }
+
+    fn obstacle(&self, rollout: &Rollout, cluster: &Cluster) -> Option<Gate> {
+        let cache = &self.hub.cache;
+        let number = rollout.status.stable_revision;
+        let Some(stable) = rollout.revision(number) else {
+            return Some(Gate::new(
+                Rating::Skipped,
+                &format!("the Secrets of revision {number} were deleted"),
+            ));
+        };
+        let fleet = FluxFleet::of(&self.state());
+        let stage = InstanceStage {
+            revision: number,
+            keeps_objects: rollout.status.keeps_objects,
+            ..InstanceStage::default()
+        };
+        let parents = self.parents_in(stable);
+        let instances = parents.iter().map(|parent| {
+            let health = stages::health_after_undo(
+                &fleet,
+                cache,
+                &ObjectKey::of(parent),
+                &cluster.name,
+                &stage,
+            );
+            let is_behind = !matches!(health, None | Some(Health::Ready | Health::Unjudged(_)));
+            match self.hub.tenants.limits_of(parent).cluster_refusal(cluster) {
+                Some(why) if is_behind => Gate::new(Rating::Skipped, &why),
+                _ => self.rate_parent(parent, cluster, health),
+            }
+        });
+        let placed = stable.objects.keys().filter(|it| cache.stored_binding(it).is_some());
+        let copies = placed.map(|it| self.rate_template(rollout, it, cluster, number));
+        let newest =
+            rollout.revision(rollout.status.revision).filter(|_| !rollout.status.keeps_objects);
+        let added = newest
+            .iter()
+            .flat_map(|it| &it.objects)
+            .filter(|(key, it)| it.is_new && !stable.objects.contains_key(key));
+        let removals = added.filter_map(|(key, _)| self.open_removal(key, cluster, number));
+        let all = copies.chain(instances).chain(removals);
+        all.filter(|it| it.rating != Rating::Empty && !it.rating.is_healthy()).max()
+    }
+
+    /// `key` is an object that the undone revision has added. One with data keeps a work, and stays.
+    fn open_removal(&self, key: &ObjectKey, cluster: &Cluster, stable: u32) -> Option<Gate> {
+        let name = &cluster.name;
+        if stages::has_instance(&self.hub.cache, key, name) {
+            return Some(
+                Gate::new(Rating::Skipped, "it is new, and stays until you delete it on the hub")
+                    .about(key, name),
+            );
+        }
+        let works = &self.hub.works;
+        let is_rendered = works.staging(key)?.copies.get(name)?.revision == stable;
+        let may_exist = !cluster.ready || self.reports.object_on(key, name).is_some();
+        let is_open = match works.get(name, key) {
+            // An automatic undo has held it.
+            Some(work) => work.handling.suspended && !outlasts_undo(key) && may_exist,
+            None => may_exist,
+        };
+        let rating = if cluster.is_dead() { Rating::Skipped } else { Rating::Changing };
+        (!is_rendered || is_open)
+            .then(|| Gate::new(rating, "it is not deleted yet").about(key, name))
+    }
+}

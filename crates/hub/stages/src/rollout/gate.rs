@@ -1,0 +1,264 @@
+//! The health gate: rates the newest revision on the clusters of each stage.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use kogge_agent::link::{Outcome, Work};
+use kogge_api::{condition, flux::LiveHealth, reason, work::APPLICATION_FAILURE};
+use kogge_flux::stages::{self, Health};
+use kogge_health::{FleetRules, UNJUDGED};
+use kogge_model::{ObjectKey, object};
+use kogge_placement::{Cluster, instances};
+use kogge_state::{
+    policies::is_parent_kind,
+    reports::{ObjectReport, copy::on_cluster},
+    rollouts::{Rollout, revision::Revision},
+};
+use kogge_sync::{live, status::is_built_in};
+use serde_json::Value;
+
+use super::RolloutController;
+use crate::fleet::FluxFleet;
+
+/// The longest reason, in characters. A cluster's refusal may list every field.
+const MAX_REASON_CHARS: usize = 300;
+
+/// A stage has the greatest rating of its objects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rating {
+    /// The stage runs none of the objects.
+    #[default]
+    Empty,
+    /// The cluster is dead or suspended. Other clusters of the stage decide.
+    Skipped,
+    Healthy,
+    /// No rule can judge the object. The stage passes, and its rollout names the object.
+    Unjudged,
+    /// The workload serves, and replaces or adds pods.
+    Changing,
+    /// The hub has no current report.
+    Unknown,
+    /// The cluster does not answer.
+    Silent,
+    Unhealthy,
+    /// The object will not become healthy by itself.
+    Failed,
+}
+
+impl Rating {
+    pub fn is_healthy(self) -> bool {
+        matches!(self, Self::Healthy | Self::Unjudged)
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Gate {
+    pub rating: Rating,
+    pub reason: String,
+}
+
+impl Gate {
+    pub fn new(rating: Rating, reason: &str) -> Self {
+        Self { rating, reason: reason.chars().take(MAX_REASON_CHARS).collect() }
+    }
+
+    pub fn unreported() -> Self {
+        Self::new(Rating::Unknown, "no report yet")
+    }
+
+    pub fn about(self, key: &ObjectKey, cluster: &str) -> Self {
+        Self { reason: format!("{key} on {cluster}: {}", self.reason), ..self }
+    }
+}
+
+/// The gates of the first stages, as far as they have the newest revision. `stages` has their clusters.
+pub(super) fn of_stages(
+    rollout: &Rollout,
+    stages: &[Vec<&Cluster>],
+    rated: &BTreeMap<String, Gate>,
+) -> Vec<Gate> {
+    let status = &rollout.status;
+    let reached =
+        rollout.spec.stages.iter().take_while(|it| status.revision_of(&it.name) == status.revision);
+    let worst = |clusters: &Vec<&Cluster>| {
+        clusters.iter().filter_map(|it| rated.get(&it.name)).max().cloned().unwrap_or_default()
+    };
+    stages.iter().take(reached.count()).map(worst).collect()
+}
+
+impl RolloutController {
+    /// Rates each cluster that has the newest revision.
+    pub(super) fn rate_clusters(&self, rollout: &Rollout) -> BTreeMap<String, Gate> {
+        let status = &rollout.status;
+        let Some(newest) = rollout.revision(status.revision) else { return BTreeMap::new() };
+        let is_placed = |it: &&ObjectKey| self.hub.cache.stored_binding(it).is_some();
+        let stable = rollout.revision(status.stable_revision).into_iter();
+        let deleted =
+            stable.flat_map(|it| it.objects.keys()).filter(|it| self.hub.cache.get(it).is_none());
+        let templates: Vec<_> = newest.objects.keys().chain(deleted).filter(is_placed).collect();
+        let parents = self.parents_in(newest);
+        let fleet = FluxFleet::of(&self.state());
+        let of_cluster = |cluster: &Cluster| {
+            let instances = parents.iter().map(|parent| {
+                let key = ObjectKey::of(parent);
+                let health =
+                    stages::health((&fleet, &self.hub.cache), &key, &cluster.name, status.revision);
+                self.rate_parent(parent, cluster, health)
+            });
+            let copies = templates
+                .iter()
+                .map(|it| self.rate_template(rollout, it, cluster, status.revision));
+            (cluster.name.clone(), copies.chain(instances).max().unwrap_or_default())
+        };
+        let clusters = self.policies.clusters();
+        clusters
+            .iter()
+            .filter(|it| rollout.revision_on(it) == Some(status.revision))
+            .map(of_cluster)
+            .collect()
+    }
+
+    /// The hub's present version of the parents in a revision.
+    pub(super) fn parents_in(&self, revision: &Revision) -> Vec<Value> {
+        let keys = revision.objects.keys().filter(|it| is_parent_kind(&it.group, &it.kind));
+        keys.filter_map(|it| self.hub.cache.value(it)).filter(stages::is_parent).collect()
+    }
+
+    pub(super) fn rate_parent(
+        &self,
+        parent: &Value,
+        cluster: &Cluster,
+        health: Option<Health>,
+    ) -> Gate {
+        let key = ObjectKey::of(parent);
+        let name = &cluster.name;
+        let policy = || self.policies.select_for_instances(parent);
+        let is_forbidden = self.hub.tenants.limits_of(parent).forbidding(cluster).is_some();
+        if is_forbidden
+            || health.is_none()
+                && policy().is_none_or(|it| !instances::selects(&it, cluster, false))
+        {
+            return Gate::default();
+        }
+        match health {
+            _ if cluster.is_dead() => {
+                Gate::new(Rating::Skipped, &format!("cluster {name} is dead"))
+            }
+            _ if !cluster.ready => {
+                Gate::new(Rating::Silent, &format!("cluster {name} is not ready"))
+            }
+            Some(Health::Suspended) => {
+                Gate::new(Rating::Skipped, "it is suspended").about(&key, name)
+            }
+            Some(Health::Ready) => Gate::new(Rating::Healthy, ""),
+            Some(Health::Unjudged(why)) => Gate::new(Rating::Unjudged, &why),
+            // A restore stops workloads, which is no fault of the revision.
+            _ if let Some(why) = self.hub.pause_of(name, |_| true) => {
+                Gate::new(Rating::Silent, &why)
+            }
+            Some(Health::Unreported(why)) => Gate::new(Rating::Unknown, &why),
+            Some(Health::Unready(why)) => Gate::new(Rating::Unhealthy, &why),
+            Some(Health::Stalled(why)) => Gate::new(Rating::Failed, &why),
+            // Only the parent has the reason why an instance cannot be written.
+            waiting => match (object::condition(parent, condition::READY), waiting) {
+                (Some(ready), _) if ready["reason"] == reason::INSTANCE_NOT_WRITTEN => Gate::new(
+                    Rating::Changing,
+                    &format!("{key}: {}", object::text(ready, "/message")),
+                ),
+                (_, Some(Health::Waiting(why))) => Gate::new(Rating::Changing, &why),
+                _ => Gate::new(Rating::Changing, "it has no instance yet").about(&key, name),
+            },
+        }
+    }
+
+    pub(super) fn rate_template(
+        &self,
+        rollout: &Rollout,
+        key: &ObjectKey,
+        cluster: &Cluster,
+        revision: u32,
+    ) -> Gate {
+        let (works, name) = (&self.hub.works, &cluster.name);
+        let rated = |rating, reason: &str| Gate::new(rating, reason).about(key, name);
+        let Some(staging) = works.staging(key) else { return Gate::unreported().about(key, name) };
+        let Some(copy) = staging.copies.get(name).filter(|_| staging.rollout == rollout.key) else {
+            return Gate::default();
+        };
+        if cluster.is_dead() {
+            return Gate::new(Rating::Skipped, &format!("cluster {name} is dead"));
+        }
+        // A move says nothing about the earlier revision to which an undo returns.
+        let is_newest = revision == rollout.status.revision;
+        if let Some(task) =
+            staging.evictions.iter().find(|it| is_newest && it.from_cluster == *name)
+        {
+            let has_failed = task.reason == APPLICATION_FAILURE;
+            let rating = if has_failed { Rating::Failed } else { Rating::Skipped };
+            return rated(rating, &format!("moved away {}", task.message));
+        }
+        if !cluster.ready {
+            return Gate::new(Rating::Silent, &format!("cluster {name} is not ready"));
+        }
+        if let Some(why) = self.hub.pause_of(name, |it| it == key.namespace) {
+            return Gate::new(Rating::Silent, &why);
+        }
+        if copy.revision != revision {
+            return Gate::unreported().about(key, name);
+        }
+        if let Some(failure) = works.overridden(name, key).iter().find_map(|it| it.failure.as_ref())
+        {
+            let is_forbidden = failure.reason == reason::OUTSIDE_TENANT_POLICY;
+            return rated(
+                if is_forbidden { Rating::Skipped } else { Rating::Failed },
+                &failure.message,
+            );
+        }
+        if let Some(why) = copy.quota_refusal() {
+            return rated(Rating::Unknown, why);
+        }
+        let rules = self.hub.health_rules.get(&self.hub.cache);
+        let rate_object = |key: &ObjectKey| {
+            let report = self.reports.object_on(key, name).unwrap_or_default();
+            Some(rate(&*works.get(name, key)?, &report, &rules, (self.hub.now)()).about(key, name))
+        };
+        // A deleted template has no work. Its absence has to soak as well.
+        let own = rate_object(key).unwrap_or_else(|| Gate::new(Rating::Healthy, ""));
+        if own.rating == Rating::Skipped {
+            return own;
+        }
+        let dependencies = copy.objects.iter().filter(|it| *it != key && it.kind != "Namespace");
+        dependencies.filter_map(rate_object).fold(own, Gate::max)
+    }
+}
+
+/// Rates one object on one cluster.
+pub(super) fn rate(work: &Work, report: &ObjectReport, rules: &FleetRules, now: Timestamp) -> Gate {
+    if work.handling.suspended {
+        return Gate::new(Rating::Skipped, "its policy suspends changes there");
+    }
+    match report.outcome.as_ref().filter(|_| report.hash == work.hash) {
+        None => return Gate::unreported(),
+        Some(Outcome::Conflict(why) | Outcome::Failed(why)) => {
+            return Gate::new(Rating::Failed, why);
+        }
+        Some(Outcome::Applied) => {}
+    }
+    if report.status.is_none() && is_built_in(&work.key.group) {
+        // For most kinds a cluster reports only that they exist.
+        let is_workload = work.key.group == "apps";
+        return if is_workload { Gate::unreported() } else { Gate::new(Rating::Healthy, "") };
+    }
+    let sent: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
+    let has_number = sent["spec"]["replicas"].is_u64() && work.handling.initial.is_empty();
+    let live = on_cluster(sent, report, report.scaled || !has_number);
+    let Some(found) = rules.judge(&live, now) else { return Gate::new(Rating::Unjudged, UNJUDGED) };
+    let (health, message) = live::rate(found, &live, report.fault.as_ref());
+    let rating = match health {
+        LiveHealth::Healthy | LiveHealth::Pending => Rating::Healthy,
+        LiveHealth::Progressing => Rating::Changing,
+        LiveHealth::Failed => Rating::Failed,
+        // Faulty pods may be those of the revision before, so the stage keeps its whole timeout.
+        _ => Rating::Unhealthy,
+    };
+    Gate::new(rating, &message)
+}

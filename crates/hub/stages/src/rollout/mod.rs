@@ -1,0 +1,251 @@
+//! Runs staged rollouts: stores a revision for each change, and assigns it to one stage after the
+//! other. `works/staged` renders the assigned revisions.
+//!
+//! Reading order: `snapshot` builds a revision, `gate`, `readings` and `arrival` fill `observed`. [`decide`]
+//! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters. This file
+//! reads and writes around them. The invariants are in docs/internals/rollouts.md.
+
+mod arrival;
+mod checks;
+mod decide;
+mod gate;
+mod health;
+mod observed;
+mod readings;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+mod undo;
+mod windows;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Mutex, OnceLock},
+    time::Duration,
+};
+
+use jiff::Timestamp;
+use kogge_api::{
+    condition::READY,
+    find_condition,
+    rollout::{API_VERSION, Phase, ROLLED_BACK, RolloutStatus},
+};
+use kogge_client::Error;
+use kogge_engine::{
+    bindings,
+    cache::Changed,
+    events::Event,
+    runner::{Controller, Requeue},
+};
+use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPACE};
+use kogge_placement::Cluster;
+use kogge_state::{
+    HubState,
+    context::Shared,
+    kinds::is_cluster,
+    policies::{self, Policies},
+    reports::Reports,
+    rollouts::{self, Rollout, is_rollout, revision::Revision, storage},
+};
+use serde_json::json;
+
+use self::{
+    decide::{awaits_cause, decide},
+    observed::{Change, Observed},
+};
+
+/// The time between two health checks of a rollout in progress.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+pub struct RolloutController {
+    hub: Shared,
+    policies: Policies,
+    reports: Reports,
+    /// The rollouts whose objects may differ from their newest revision.
+    outdated: Mutex<BTreeSet<ObjectKey>>,
+    /// The time of the first decision.
+    started: OnceLock<Timestamp>,
+}
+
+impl RolloutController {
+    pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
+        Self { hub, policies, reports, outdated: Mutex::default(), started: OnceLock::new() }
+    }
+
+    fn state(&self) -> HubState {
+        HubState {
+            hub: self.hub.clone(),
+            policies: self.policies.clone(),
+            reports: self.reports.clone(),
+        }
+    }
+
+    fn is_checked(&self, status: &RolloutStatus) -> bool {
+        !status.phase.is_final() || awaits_cause(status, (self.hub.now)())
+    }
+
+    /// The status that a rollout would get with the annotation of a request. Writes nothing.
+    pub fn status_with(
+        &self,
+        key: &ObjectKey,
+        annotation: &str,
+        value: &str,
+    ) -> Option<RolloutStatus> {
+        let mut rollout = Rollout::clone(&*self.hub.rollouts.get(key)?);
+        rollout.metadata.annotations.insert(annotation.to_owned(), value.to_owned());
+        Some(decide(&self.observe(&rollout, None)))
+    }
+
+    /// `present` has the hub's objects as they are now, if they may have changed.
+    fn observe<'a>(&self, rollout: &'a Rollout, present: Option<&Revision>) -> Observed<'a> {
+        let mut clusters = vec![Vec::new(); rollout.spec.stages.len()];
+        let fleet = self.policies.clusters();
+        for cluster in fleet.iter() {
+            if let Some(stage) = rollout.spec.stage_of(cluster) {
+                clusters[stage].push(cluster);
+            }
+        }
+        let is_checked = self.is_checked(&rollout.status);
+        let rated = if is_checked { self.rate_clusters(rollout) } else { BTreeMap::new() };
+        let gates =
+            if is_checked { gate::of_stages(rollout, &clusters, &rated) } else { Vec::new() };
+        let current = clusters[..gates.len()].last().map_or(&[][..], Vec::as_slice);
+        let stable = rollout.revision(rollout.status.stable_revision);
+        let exists = |key: &ObjectKey| self.hub.cache.get(key).is_some();
+        let is_whole = |revision: &Revision| {
+            revision.objects.iter().all(|(key, it)| it.is_dependency || exists(key))
+        };
+        let names = |stage: &Vec<&Cluster>| stage.iter().map(|it| it.name.clone()).collect();
+        Observed {
+            rollout,
+            change: present.and_then(|it| Change::of(rollout, it, exists)),
+            clusters: clusters.iter().map(names).collect(),
+            gates,
+            checks: self.read_checks(rollout, current, &rated),
+            unreached: self.unreached(rollout),
+            watched_since: *self.started.get_or_init(self.hub.now),
+            closed: self.closed(rollout, present, &clusters),
+            can_restore_stable: stable.is_some_and(is_whole),
+            now: (self.hub.now)(),
+        }
+    }
+
+    /// Deletes the revisions that the status does not refer to, also those of an interrupted run.
+    async fn prune(&self, key: &ObjectKey, rollout: Option<&Rollout>) -> Result<(), Error> {
+        let in_use = rollout.map(|it| rollouts::numbers(&it.status)).unwrap_or_default();
+        for it in storage::find(&self.hub.cache, key, |it| !in_use.contains(&it)) {
+            self.hub.delete(&Resource::secrets(), SYSTEM_NAMESPACE, object::name(&it)).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores a new revision before the status that refers to it.
+    async fn apply(
+        &self,
+        rollout: &Rollout,
+        status: &RolloutStatus,
+        present: Option<&Revision>,
+    ) -> Result<(), Error> {
+        let (client, key, before) = (&self.hub.client, &rollout.key, &rollout.status);
+        let content = present.or(rollout.revision(before.revision));
+        if let Some(content) = content.filter(|_| status.revision != before.revision) {
+            self.hub.ensure_system_namespace().await?;
+            let secrets = self.hub.resource("v1", "Secret").await?;
+            for secret in storage::secrets(key, status.revision, content) {
+                client.create(&secrets, &secret).await?;
+            }
+        }
+        let resource = self.hub.resource(API_VERSION, &key.kind).await?;
+        let version = json!({"resourceVersion": rollout.metadata.resource_version});
+        let patch = json!({"metadata": version, "status": status});
+        let written =
+            client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await?;
+        self.hub.revisions.reached(&written).await;
+        let step = |it: &RolloutStatus| (it.revision, it.reached(), it.phase);
+        let record = |kind, is_warning| {
+            if let Some(it) = find_condition(&status.conditions, kind).cloned() {
+                let reason = if kind == READY { it.reason } else { it.kind };
+                self.hub.events.record(Event::about(&written, is_warning, reason, it.message));
+            }
+        };
+        if step(status) != step(before) {
+            let has_undone_itself = status.phase == Phase::Undone && status.keeps_objects;
+            record(READY, status.phase == Phase::Stopped || has_undone_itself);
+        }
+        if before.undo.is_some() && status.undo.is_none() {
+            record(ROLLED_BACK, false);
+        }
+        Ok(())
+    }
+}
+
+impl Controller for RolloutController {
+    const NAME: &'static str = "rollout";
+    const PAUSED_IN_RECOVERY: bool = true;
+    /// The objects of one `kubectl apply` or one commit should become one revision.
+    const DEBOUNCE: Duration = Duration::from_millis(300);
+
+    /// Records the rollouts whose objects may have changed.
+    fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        let is_input = rollouts::may_be_staged(key)
+            || bindings::is_binding(key)
+            || key.is_namespace()
+            || key.group == policies::GROUP
+            || is_rollout(&key.group, &key.kind);
+        // A rollout that completes may hand templates over to another one.
+        let is_complete =
+            || self.hub.rollouts.get(key).is_some_and(|it| it.status.phase == Phase::Complete);
+        let mut all = self.hub.rollouts.all();
+        all.retain(|it| !it.is_for_windows());
+        // A parent may read a source of another namespace.
+        let concerns_parents = !all.is_empty() && kogge_flux::stages::is_input(change);
+        let concerns_templates = is_input && (!change.is_status_only() || is_complete());
+        if !concerns_parents && !concerns_templates {
+            return Vec::new();
+        }
+        let is_in_scope = |it: &ObjectKey| {
+            it.namespace.is_empty() || ["", it.namespace.as_str()].contains(&key.namespace.as_str())
+        };
+        let keys = all.iter().map(|it| it.key.clone());
+        let affected: Vec<ObjectKey> =
+            keys.filter(|it| concerns_parents || is_in_scope(it)).collect();
+        locks::lock(&self.outdated).extend(affected.clone());
+        affected
+    }
+
+    fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        if is_rollout(&key.group, &key.kind) {
+            vec![key.clone()]
+        } else if is_cluster(key) && !change.is_status_only() {
+            let all = self.hub.rollouts.all();
+            all.iter().map(|it| it.key.clone()).chain([rollouts::windows_key()]).collect()
+        } else if key.kind == "Secret" && key.namespace == SYSTEM_NAMESPACE {
+            change.object.iter().filter_map(|it| storage::rollout_of(&it.value())).collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        self.prune(key, self.hub.rollouts.get(key).as_deref()).await?;
+        if *key == rollouts::windows_key() {
+            return self.reconcile_windows().await;
+        }
+        let is_outdated = locks::lock(&self.outdated).remove(key);
+        let Some(rollout) = self.hub.rollouts.get(key) else { return Ok(None) };
+        let is_outdated = is_outdated || rollout.status.revision == 0;
+        let present = is_outdated.then(|| self.snapshot(&rollout));
+        let status = decide(&self.observe(&rollout, present.as_ref()));
+        if status != rollout.status {
+            self.apply(&rollout, &status, present.as_ref()).await.inspect_err(|_| {
+                locks::lock(&self.outdated).insert(key.clone());
+            })?;
+        }
+        let awaits_window =
+            status.phase != Phase::Stopped && status.stages.iter().any(|it| !it.waiting.is_empty());
+        Ok((self.is_checked(&status) || awaits_window || status.undo.is_some())
+            .then_some(CHECK_INTERVAL))
+    }
+}

@@ -1,0 +1,104 @@
+//! The input of a rollout's decision. Pure.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use jiff::Timestamp;
+use kogge_api::rollout::{CheckStatus, Phase};
+use kogge_model::{ObjectKey, text::first_lines};
+use kogge_placement::stages::OnFailure;
+use kogge_state::rollouts::{Rollout, revision::Revision};
+
+use super::gate::Gate;
+
+const MAX_LISTED_CHANGES: usize = 20;
+
+pub(super) struct Observed<'a> {
+    pub rollout: &'a Rollout,
+    /// `None` if the hub's objects equal the newest revision.
+    pub change: Option<Change>,
+    /// The names of each stage's clusters, sorted.
+    pub clusters: Vec<Vec<String>>,
+    /// One for each of the first stages, as far as they have the newest revision.
+    pub gates: Vec<Gate>,
+    /// The clusters that take no changes now, each with the reason.
+    pub closed: BTreeMap<String, String>,
+    /// The hub still has the templates of the stable revision.
+    pub can_restore_stable: bool,
+    /// The checks that the current stage asks for, on its clusters that have the newest revision.
+    pub checks: Vec<ObservedCheck>,
+    /// The clusters that an undo has not reached.
+    pub unreached: BTreeMap<String, Gate>,
+    /// The time since which this hub runs rollouts.
+    pub watched_since: Timestamp,
+    pub now: Timestamp,
+}
+
+pub(super) struct ObservedCheck {
+    /// By the cluster's newest report.
+    pub status: CheckStatus,
+    /// The revision is healthy on the cluster.
+    pub may_start: bool,
+}
+
+impl Observed<'_> {
+    pub fn age(&self, since: Timestamp) -> Duration {
+        self.now.duration_since(since).try_into().unwrap_or_default()
+    }
+
+    /// Like [`Self::age`], but counts only from the hub's start, so that its downtime decides nothing.
+    pub fn watched_age(&self, since: Timestamp) -> Duration {
+        self.age(since.max(self.watched_since))
+    }
+
+    pub fn undoes_failures(&self) -> bool {
+        self.rollout.spec.on_failure == OnFailure::Undo
+    }
+
+    /// The step after a failure of the revision itself.
+    pub fn failure(&self, why: String) -> Step {
+        (if self.undoes_failures() { Phase::Undone } else { Phase::Stopped }, why)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Change {
+    /// Clusters have already run these objects, so they need no test.
+    Proven,
+    /// The newest revision has made instances read further sources. It goes on with their artifacts.
+    MoreSources,
+    /// The differences from the stable revision.
+    Untested(Vec<String>),
+}
+
+impl Change {
+    pub fn of(
+        rollout: &Rollout,
+        present: &Revision,
+        exists: impl Fn(&ObjectKey) -> bool,
+    ) -> Option<Self> {
+        let status = &rollout.status;
+        let since = |number| rollout.revision(number).map(|it| present.changes_since(it));
+        let complete =
+            rollout.revision(status.revision).filter(|_| status.phase == Phase::Complete);
+        if since(status.revision).is_some_and(|it| it.is_empty()) {
+            rollout.revision(status.revision).filter(|it| present.adds_sources(it))?;
+            return match status.phase {
+                Phase::Complete => Some(Self::Proven),
+                Phase::Stopped | Phase::Undone => None,
+                _ => Some(Self::MoreSources),
+            };
+        }
+        let changes = since(status.stable_revision);
+        if status.revision == 0
+            || complete.is_some_and(|it| present.only_reselects(it, exists))
+            || changes.as_ref().is_some_and(Vec::is_empty)
+        {
+            return Some(Self::Proven);
+        }
+        let lines = changes.iter().flatten().map(|(key, how)| format!("{key} {how}"));
+        Some(Self::Untested(first_lines(lines, MAX_LISTED_CHANGES)))
+    }
+}
+
+/// The next phase, and its explanation.
+pub(super) type Step = (Phase, String);

@@ -1,0 +1,122 @@
+//! Builds a revision from the hub's present objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
+use kogge_engine::cache::Object;
+use kogge_flux::stages;
+use kogge_model::ObjectKey;
+use kogge_placement::overrides::OverridePolicy;
+use kogge_state::{
+    interpreters, overrides, policies,
+    rollouts::{
+        Rollout,
+        revision::{Revision, Version},
+    },
+    templates,
+};
+use serde_json::{Value, json};
+
+use super::RolloutController;
+
+impl RolloutController {
+    pub(super) fn snapshot(&self, rollout: &Rollout) -> Revision {
+        let cache = &self.hub.cache;
+        let (templates, dependencies) = self.members(rollout);
+        let newest = rollout.revision(rollout.status.revision);
+        let (mut objects, mut policies) = (BTreeMap::new(), BTreeSet::new());
+        for (key, parent) in self.parents(rollout) {
+            let mut version = Version::of(stages::content(&parent));
+            version.sources = stages::sources(cache, &parent);
+            version.is_new = match newest.and_then(|it| it.objects.get(&key)) {
+                Some(known) => known.is_new,
+                None => stages::instances(cache, &key).is_empty(),
+            };
+            objects.insert(key, version);
+            policies.extend(self.overrides_of(&parent));
+        }
+        for key in templates.union(&dependencies) {
+            let Some(stored) = cache.value(key) else { continue };
+            let binding = cache.stored_binding(key);
+            let mut version = Version::of(self.hub.written.of(&stored));
+            kogge_model::object::uid(&stored).clone_into(&mut version.uid);
+            version.is_dependency = dependencies.contains(key);
+            version.has_binding = binding.is_some();
+            version.is_new = match newest.and_then(|it| it.objects.get(key)) {
+                Some(known) => known.is_new,
+                None => binding.is_some_and(|it| !self.has_copies(key, &it)),
+            };
+            objects.insert(key.clone(), version);
+            policies.extend(self.overrides_of(&stored));
+        }
+        let namespaces: BTreeSet<&String> = objects.keys().map(|it| &it.namespace).collect();
+        for name in namespaces {
+            let namespace = cache.value(&ObjectKey::new("", "Namespace", "", name));
+            policies.extend(namespace.iter().flat_map(|it| self.overrides_of(it)));
+        }
+        let policies = policies.into_iter().filter_map(|key| {
+            let metadata = json!({"namespace": key.namespace, "name": key.name});
+            let policy = json!({"metadata": metadata, "spec": cache.value(&key)?["spec"]});
+            Some((key, Version::of(policy)))
+        });
+        let checks = rollout.check_definitions().filter_map(|key| {
+            let written = self.hub.written.of(&cache.value(&key)?);
+            Some((key, Version::of(written)))
+        });
+        Revision { checks: checks.collect(), ..Revision::new(objects, policies.collect()) }
+    }
+
+    /// The Kustomizations and HelmReleases of a rollout that have instances.
+    fn parents(&self, rollout: &Rollout) -> Vec<(ObjectKey, Value)> {
+        let cache = &self.hub.cache;
+        let keys = cache.keys(|it| policies::is_parent_kind(&it.0, &it.1)).into_iter();
+        let stored = keys.filter(|it| rollout.covers(it)).filter_map(|it| cache.value(&it));
+        let is_own = |(key, parent): &(ObjectKey, Value)| {
+            self.hub.rollouts.of(key, Some(parent)).is_some_and(|it| it.key == rollout.key)
+        };
+        stored.filter(stages::is_parent).map(|it| (ObjectKey::of(&it), it)).filter(is_own).collect()
+    }
+
+    /// The placed templates of a rollout, and their placed dependencies.
+    fn members(&self, rollout: &Rollout) -> (BTreeSet<ObjectKey>, BTreeSet<ObjectKey>) {
+        let cache = &self.hub.cache;
+        let binding = |key: &ObjectKey| cache.stored_binding(key);
+        let (mut templates, mut dependencies) = (BTreeSet::new(), BTreeSet::new());
+        for key in templates::all(cache).into_iter().filter(|it| rollout.covers(it)) {
+            let Some((own_binding, template)) = binding(&key).zip(cache.value(&key)) else {
+                continue;
+            };
+            let owner = || self.hub.rollouts.of(&key, Some(&template));
+            if rollout.selects(&template) && owner().is_some_and(|it| it.key == rollout.key) {
+                let places_all =
+                    own_binding.read().is_some_and(|it: ResourceBinding| it.spec.propagate_deps);
+                let needed = interpreters::dependencies(&self.hub, &template)
+                    .unwrap_or_default()
+                    .into_iter();
+                dependencies.extend(needed.filter(|it| places_all || binding(it).is_some()));
+                templates.insert(key);
+            }
+        }
+        (templates, dependencies)
+    }
+
+    /// Whether a cluster may have the template. The binding has the reports from before the hub's
+    /// start.
+    fn has_copies(&self, key: &ObjectKey, binding: &Object) -> bool {
+        let is_reported = |it: &AggregatedStatusItem| it.applied || it.status.is_some();
+        let any_reported =
+            |it: ResourceBinding| it.status.aggregated_status.iter().any(is_reported);
+        !self.reports.object(key).is_empty() || binding.read().is_none_or(any_reported)
+    }
+
+    /// The override policies that may change an object.
+    fn overrides_of(&self, object: &Value) -> Vec<ObjectKey> {
+        let (all, labels) = (self.policies.overrides(), policies::labels(object));
+        let selects = |it: &OverridePolicy| it.selects(&policies::template(object, &labels));
+        let mut found = all.candidates(&ObjectKey::of(object));
+        // A ClusterOverridePolicy may add the label by which an OverridePolicy selects.
+        let may_get_labels = found.iter().any(|it| it.namespace.is_none() && selects(it));
+        found.retain(|it| selects(it) || (may_get_labels && it.namespace.is_some()));
+        found.into_iter().map(|it| overrides::key(it.namespace.as_deref(), &it.name)).collect()
+    }
+}

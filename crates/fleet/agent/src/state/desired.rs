@@ -51,12 +51,12 @@ impl State {
         }
     }
 
-    /// A restore may have changed any object of its namespaces, so the agent applies these again.
+    /// During a pause no object counts as applied, so that no failover takes its unready pods for a fault.
+    /// After it the agent applies all again, since the restore may have changed any of them.
     fn set_paused(&mut self, paused: BTreeSet<String>) {
+        let changed = &self.standing.paused ^ &paused;
         for (key, tracked) in &mut self.objects {
-            let resumes =
-                self.standing.paused.contains(&key.namespace) && !paused.contains(&key.namespace);
-            if resumes && !tracked.has_finished {
+            if changed.contains(&key.namespace) && !tracked.has_finished {
                 tracked.applied = None;
             }
         }

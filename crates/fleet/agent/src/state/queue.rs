@@ -6,7 +6,7 @@ use kogge_model::ObjectKey;
 use kogge_sync::gate::{self, Request, Wait};
 use tokio::time::Instant;
 
-use super::{State, Step, StepLog};
+use super::{State, Step, StepLog, events::report_status};
 use crate::{
     decide::{Action, ApplyReason, decide},
     guard::GuardDecision,
@@ -83,6 +83,9 @@ impl State {
             outcome: Outcome::Failed(wait.message),
             scaled: false,
         });
+        if tracked.live == Live::Absent {
+            report_status(&*self.link, key, tracked, (0, None), None);
+        }
     }
 
     /// The facts for the log line of a step that has just started.

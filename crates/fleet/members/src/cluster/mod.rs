@@ -225,8 +225,14 @@ impl ClusterController {
             status.api_enablements = Interned::default();
         }
         let version = json!({"resourceVersion": metadata.resource_version});
-        let (clusters, patch) =
-            (CLUSTER.resource(), json!({"metadata": version, "status": status}));
+        let clusters = CLUSTER.resource();
+        let mut patch = json!({"metadata": version, "status": status});
+        // Only a null removes a list that has become empty.
+        for list in ["otherAutoscalers", "pausedNamespaces"] {
+            if patch["status"].get(list).is_none() {
+                patch["status"][list] = json!(null);
+            }
+        }
         match self.hub.client.merge(&clusters, "", &metadata.name, Some("status"), &patch).await {
             // The change that caused the conflict triggers the next run.
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),

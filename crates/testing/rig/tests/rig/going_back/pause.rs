@@ -1,11 +1,14 @@
 //! kogge leaves a namespace alone while its data is restored, and then takes the restored objects over.
 
 use kogge_model::ObjectKey;
-use kogge_rig::instances::{claim, config_map, namespace};
+use kogge_rig::{
+    Rig,
+    instances::{claim, config_map, namespace},
+};
 use kogge_testkit::Api;
 use serde_json::{Value, json};
 
-use super::{CANARY, both_ways, reports, start, tags, web};
+use super::{CANARY, Way, both_ways, reports, start, tags, web};
 use crate::shop::Shop;
 
 fn pause(shop: &Shop) {
@@ -44,6 +47,9 @@ fn pause_outlasts_restarts_and_its_end_takes_the_copies_over() {
         for object in ["deploy web", "pvc data", "configmap repaired -n other"] {
             shop.cluster.delete(format!("{object} --wait=false"));
         }
+        if way == Way::Templates {
+            shop.hub.shows("get deploy web", "0/1");
+        }
         shop.commit("app", &version("2"));
         shop.rig.pass_seconds(20);
         shop.rig.restart();
@@ -59,6 +65,7 @@ fn pause_outlasts_restarts_and_its_end_takes_the_copies_over() {
         shop.hub.annotate("cluster member1", "kogge.dev/paused-namespaces-");
         shop.rig.pass_seconds(30);
         assert_eq!(tags(&shop), ["2", "2"]);
+        assert_eq!(shop.hub.get("cluster member1 -o jsonpath={.status.pausedNamespaces}"), "");
         assert_eq!(
             keys.map(|it| shop.cluster.find(&it).unwrap()["metadata"]["uid"].take()),
             copies
@@ -83,4 +90,25 @@ fn workload_that_a_restore_has_stopped_undoes_no_rollout() {
         reports(&shop, "has no verdict");
         shop.hub.shows("get clusterstagedrollout all", "Stopped");
     });
+}
+
+#[test]
+fn unready_pods_fail_over_only_after_the_pause() {
+    let shop = Shop::on(Rig::up(2), &[]);
+    shop.hub.apply(
+        "{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy, metadata: {name: web, namespace: default},
+          spec: {resourceSelectors: [{apiVersion: apps/v1, kind: Deployment}], propagateDeps: true,
+            failover: {application: {decisionConditions: {tolerationSeconds: 20}}},
+            placement: {clusterAffinities: [{affinityName: main, clusterNames: [member1]},
+              {affinityName: spare, clusterNames: [member2]}]}}}",
+    );
+    shop.hub.apply(web("1"));
+    shop.rig.pass_seconds(20);
+    pause(&shop);
+    shop.cluster.annotate("pods -l app=web", "kogge.dev/sim-fault=crash");
+    shop.rig.pass_seconds(120);
+    shop.rig.cluster("member2").lacks("deploy web");
+    shop.hub.annotate("cluster member1", "kogge.dev/paused-namespaces-");
+    shop.rig.pass_seconds(120);
+    shop.rig.cluster("member2").get("deploy web");
 }

@@ -32,7 +32,7 @@ const PLUGIN: &str = "velero/velero-plugin-for-aws:v1.14.3";
 const CLUSTER: &str = "${MEMBER-CLUSTER-NAME}";
 
 /// A restore of these would give a new cluster an old agent, a second hub, or an old network.
-const EXCLUDED: [&str; 4] = [NAMESPACE, SYSTEM_NAMESPACE, "kogge", KUBE_SYSTEM];
+pub const EXCLUDED: [&str; 4] = [NAMESPACE, SYSTEM_NAMESPACE, "kogge", KUBE_SYSTEM];
 
 /// Velero would also copy the scratch space of each pod.
 const VOLUME_POLICY: &str = "version: v1
@@ -108,6 +108,11 @@ impl AddOn<'_> {
             "nodeAgent": {"tolerations": [{"operator": "Exists"}]},
         });
         json_patch::merge(&mut values, &self.values);
+        // A merge replaces lists, but the user's first location only adds settings to this one.
+        if let Some(first) = values.pointer_mut("/configuration/backupStorageLocation/0") {
+            json_patch::merge(&mut location, first);
+            *first = location;
+        }
         let mut extra = values["extraObjects"].as_array().cloned().unwrap_or_default();
         extra.extend([password_secret(), self.schedule()]);
         values["extraObjects"] = extra.into();

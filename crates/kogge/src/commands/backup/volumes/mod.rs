@@ -1,24 +1,21 @@
 //! `kogge backup volumes`: installs Velero as an add-on, and lets the hub list its backups.
 
 mod add_on;
+mod arrival;
+mod password;
 
 use std::{io::Write, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
-use kogge_api::{
-    condition::{READY, STALLED},
-    kind::HELM_RELEASE,
-    velero::PREFIX_PER_CLUSTER,
-};
+use kogge_api::{fleet::Cluster, velero::PREFIX_PER_CLUSTER};
 use kogge_client::{Apply, Client};
 use kogge_model::{
-    ObjectKey, Resource, command, duration::parse_flag, object, well_known::SYSTEM_NAMESPACE, yaml,
+    ObjectKey, command, duration::parse_flag, object, well_known::SYSTEM_NAMESPACE, yaml,
 };
 use serde_json::{Value, json};
-use uuid::Uuid;
 
-use self::add_on::{AddOn, PASSWORD};
-pub use self::add_on::{NAME as ADD_ON, NAMESPACE};
+use self::add_on::AddOn;
+pub use self::add_on::{EXCLUDED, NAME as ADD_ON, NAMESPACE};
 use super::{
     access::{
         hub::{Hub, Kind},
@@ -28,7 +25,6 @@ use super::{
 };
 use crate::{
     commands::follow::{await_end, interruptible},
-    kinds::find,
     kubeconfig::Target,
     selection,
 };
@@ -84,10 +80,14 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     let storage = args.store.spec(&args.url)?;
     let credentials = args.store.credentials()?;
     let hub = Hub::connect(target).await?;
+    let all = ["*".to_owned()];
+    let clusters =
+        selection::select(&hub.client, if args.cluster.is_empty() { &all } else { &args.cluster })
+            .await?;
     let add_on = AddOn {
         storage: &storage,
         has_credentials: credentials.is_some(),
-        affinity: affinity(&hub.client, &args.cluster).await?,
+        affinity: affinity(&clusters, &args.cluster),
         cron: &args.schedule,
         ttl: args.ttl,
         charts: &args.chart_repository,
@@ -97,24 +97,25 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     listed.location["metadata"]["annotations"][PREFIX_PER_CLUSTER] = "true".into();
     listed.location["spec"]["accessMode"] = "ReadOnly".into();
     let old = earlier_location(&hub, &storage).await?;
-    let objects = add_on.objects();
+    let mut objects = add_on.objects();
     let Some(file) = args.password_file.as_ref().filter(|_| !args.dry_run) else {
         let documents: Vec<String> =
             objects.iter().chain([&listed.location]).map(yaml::to_string).collect();
         return Ok(out.write_all(documents.join("---\n").as_bytes())?);
     };
-    let secret = add_on::secret(&password(&hub.client, file).await?, credentials.as_deref());
+    let known = password::find(&hub, file).await?;
     location::write(&hub, &listed, old.as_ref()).await?;
-    for object in [&secret].into_iter().chain(&objects) {
-        let key = ObjectKey::of(object);
-        let resource = hub.client.resource(object::text(object, "/apiVersion"), &key.kind).await?;
-        let written = hub.client.apply(&resource, object, APPLY).await;
-        written.with_context(|| {
-            format!("could not write {key}, so Velero does not get these settings")
-        })?;
+    let password = password::keep(&hub, file, known).await?;
+    let secret = apply(&hub.client, &add_on::secret(&password, credentials.as_deref())).await?;
+    let [.., release] = &mut objects;
+    let mark = arrival::mark(release, &secret);
+    arrival::warn_of_others(&hub.client, &clusters).await?;
+    for object in &objects {
+        apply(&hub.client, object).await?;
     }
     let why = command!("kogge why helmrelease/{} -n {}", ADD_ON, SYSTEM_NAMESPACE);
-    let installed = await_end(args.timeout, async || pending(&hub.client).await);
+    let installed =
+        await_end(args.timeout, async || arrival::pending(&hub.client, &clusters, &mark).await);
     interruptible("the command was interrupted", installed).await.with_context(|| {
         format!("Velero does not run on all clusters yet; the hub goes on, see: {why}")
     })?;
@@ -138,22 +139,24 @@ impl Args {
     }
 }
 
-async fn affinity(hub: &Client, terms: &[String]) -> anyhow::Result<Value> {
+async fn apply(hub: &Client, object: &Value) -> anyhow::Result<Value> {
+    let key = ObjectKey::of(object);
+    let resource = hub.resource(object::text(object, "/apiVersion"), &key.kind).await?;
+    let written = hub.apply(&resource, object, APPLY).await;
+    written.with_context(|| format!("could not write {key}, so Velero does not get these settings"))
+}
+
+fn affinity(clusters: &[Cluster], terms: &[String]) -> Value {
     if terms.is_empty() {
-        ensure!(
-            !selection::cluster_names(hub).await?.is_empty(),
-            "the fleet has no cluster; join one first"
-        );
-        return Ok(json!({}));
+        return json!({});
     }
-    let clusters = selection::select(hub, terms).await?;
     if let [only] = terms
         && let Some((key, value)) = only.split_once('=')
         && clusters.iter().all(|it| it.metadata.labels.get(key).is_some_and(|own| own == value))
     {
-        return Ok(json!({"labelSelector": {"matchLabels": {key: value}}}));
+        return json!({"labelSelector": {"matchLabels": {key: value}}});
     }
-    Ok(json!({"clusterNames": clusters.iter().map(|it| &it.metadata.name).collect::<Vec<_>>()}))
+    json!({"clusterNames": clusters.iter().map(|it| &it.metadata.name).collect::<Vec<_>>()})
 }
 
 /// Returns the location of an earlier run. Fails if another location is in the way.
@@ -171,41 +174,4 @@ async fn earlier_location(hub: &Hub, storage: &Value) -> anyhow::Result<Option<V
         location::refuse_nested(spec, &others)?;
     }
     Ok(old.pop())
-}
-
-/// Velero cannot change the password of a repository, so the hub's password always stays.
-async fn password(hub: &Client, file: &std::path::Path) -> anyhow::Result<String> {
-    let secret = find(hub, &Resource::secrets(), SYSTEM_NAMESPACE, ADD_ON).await?;
-    let stored = secret.and_then(|it| String::from_utf8(object::secret_data(&it, PASSWORD)?).ok());
-    let path = file.display();
-    if !file.exists() {
-        let password = stored.unwrap_or_else(|| Uuid::new_v4().simple().to_string());
-        kogge_files::create(file, format!("{password}\n").as_bytes())
-            .with_context(|| format!("could not create {path}"))?;
-        eprintln!(
-            "The password is in {path}. Keep a copy away from the hub: nobody can restore without it."
-        );
-        return Ok(password);
-    }
-    let text = kogge_files::read_text(file).with_context(|| format!("could not read {path}"))?;
-    let password = text.trim();
-    ensure!(!password.is_empty(), "--password-file {path} is empty");
-    ensure!(
-        stored.is_none_or(|it| it == password),
-        "--password-file {path} has another password than the hub, and the existing backups need that one; \
-         name a new file to get it"
-    );
-    Ok(password.to_owned())
-}
-
-/// The state of the add-on, unless it is ready.
-async fn pending(hub: &Client) -> anyhow::Result<Option<String>> {
-    let release = hub.get(&HELM_RELEASE.resource(), SYSTEM_NAMESPACE, ADD_ON).await?;
-    let is_current = release["status"]["observedGeneration"] == release["metadata"]["generation"];
-    let Some(ready) = object::condition(&release, READY).filter(|_| is_current) else {
-        return Ok(Some("the hub has not read the release yet".to_owned()));
-    };
-    let message = object::text(ready, "/message");
-    ensure!(!object::is_true(&release, STALLED), "{message}");
-    Ok((ready["status"] != "True").then(|| message.to_owned()))
 }

@@ -1,0 +1,77 @@
+//! Finds out whether each cluster runs Velero with the settings of this command.
+//!
+//! The parent's `Ready` is no proof, since a change of its policy or its Secret leaves its generation as it is.
+
+use std::collections::BTreeMap;
+
+use anyhow::ensure;
+use kogge_api::{
+    condition::{READY, STALLED},
+    fleet::Cluster,
+    kind::HELM_RELEASE,
+};
+use kogge_client::Client;
+use kogge_model::{object, well_known::SYSTEM_NAMESPACE};
+use kogge_sync::canonical;
+use serde_json::{Value, json};
+
+use super::add_on::NAME;
+
+/// A value that the chart does not read.
+const MARK: &str = "koggeSettings";
+
+/// Gives the release a value that changes with its spec and with the stored Secret, and returns it.
+pub fn mark(release: &mut Value, secret: &Value) -> String {
+    let mark = canonical::hash(&canonical::bytes(&json!([
+        release["spec"],
+        object::resource_version(secret)
+    ])));
+    release["spec"]["values"][MARK] = mark.as_str().into();
+    mark
+}
+
+/// The instances by cluster.
+async fn instances(hub: &Client) -> anyhow::Result<BTreeMap<String, Value>> {
+    let all = hub.list(&HELM_RELEASE.resource(), SYSTEM_NAMESPACE, "").await?;
+    let prefix = format!("{NAME}.");
+    Ok(all
+        .into_iter()
+        .filter_map(|it| Some((object::name(&it).strip_prefix(&prefix)?.to_owned(), it)))
+        .collect())
+}
+
+pub async fn warn_of_others(hub: &Client, chosen: &[Cluster]) -> anyhow::Result<()> {
+    for name in instances(hub).await?.keys() {
+        if chosen.iter().all(|it| it.metadata.name != *name) {
+            eprintln!(
+                "warning: {name} is no longer among the clusters, so the hub will uninstall its Velero"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// The state of the first cluster that is not done.
+pub async fn pending(
+    hub: &Client,
+    chosen: &[Cluster],
+    mark: &str,
+) -> anyhow::Result<Option<String>> {
+    let all = instances(hub).await?;
+    let is_current = |it: &&Value| {
+        it["spec"]["values"][MARK] == mark
+            && it["status"]["observedGeneration"] == it["metadata"]["generation"]
+    };
+    for name in chosen.iter().map(|it| &it.metadata.name) {
+        let Some(instance) = all.get(name).filter(is_current) else {
+            return Ok(Some(format!("{name} does not have the new settings yet")));
+        };
+        if !object::is_ready(instance) {
+            let message =
+                object::condition(instance, READY).map_or("", |it| object::text(it, "/message"));
+            ensure!(!object::is_true(instance, STALLED), "{name}: {message}");
+            return Ok(Some(format!("{name}: {message}")));
+        }
+    }
+    Ok(None)
+}

@@ -21,7 +21,7 @@ const commands = (title) => page.locator(`${card(title)} .command code`).allText
 
 test("the commands of the page take, test and schedule a backup", async () => {
   await page.goto("/ui/backups");
-  const [first] = await commands("There is no backup");
+  const [first] = await commands("There is no backup of the hub");
   await kogge(`${first.replace("DIR", newDirectory())} --clusters member1`);
   await shows(page, ".lead", "2 of 3");
   await shows(page, `${card("Sources")} tr`, /member2Unprotected/);

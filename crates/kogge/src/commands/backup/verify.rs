@@ -62,6 +62,9 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
             Verified { result, problems, ..Verified::default() }
         });
         backup.name().clone_into(&mut verified.backup);
+        if backup.is_of_volumes() {
+            verified.not_checked.push("the data of volumes, which only a restore tests".to_owned());
+        }
         verified.result.record(&catalog, &backup, VERIFIED).await;
         if !args.output.is_data() {
             out.write_all(verified.text().as_bytes())?;
@@ -133,7 +136,9 @@ impl Grade {
 
     pub async fn record(self, catalog: &Catalog, backup: &Backup, annotation: &str) {
         if self != Self::NotTested {
-            catalog.record(backup.name(), annotation, &self.to_string(), clock::now()).await;
+            let is_partial = self == Self::Passed && backup.is_of_volumes();
+            let result = if is_partial { "Objects only".to_owned() } else { self.to_string() };
+            catalog.record(backup.name(), annotation, &result, clock::now()).await;
         }
     }
 }

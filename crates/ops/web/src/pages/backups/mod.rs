@@ -5,7 +5,10 @@
 mod history;
 mod setup;
 
-use kogge_api::{kind, velero::GROUP};
+use kogge_api::{
+    kind,
+    velero::{GROUP, PREFIX_PER_CLUSTER},
+};
 use kogge_backup::{
     Backup, Kind, Location, LocationPhase, Object, Protection, ProtectionState, Restore, Schedule,
     Source, protection,
@@ -53,7 +56,8 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     clusters.sort_by(|a, b| natural(a).cmp(&natural(b)));
     let sources =
         protection(&clusters, &backups, schedules.as_deref().unwrap_or_default(), visit.now);
-    let has_no_location = locations.as_ref().is_some_and(Vec::is_empty);
+    let is_of_clusters = |it: &Location| it.annotation(PREFIX_PER_CLUSTER).is_some();
+    let has_no_location = locations.as_ref().is_some_and(|it| it.iter().all(is_of_clusters));
     let writable = locations.iter().flatten().filter(|it| !it.spec.is_read_only());
     let buttons = match writable.max_by_key(|it| it.spec.default) {
         Some(it) => actions::buttons(visit, &key(it), &[Action::BackUp]).await?,
@@ -67,9 +71,10 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         "Backups have no data of volumes."
     };
     let body = html! {
-        @if backups.is_empty() {
+        @if backups.iter().all(Backup::is_of_volumes) {
             (first_backup(has_no_location))
-        } @else {
+        }
+        @if !backups.is_empty() {
             (form::filter(visit, &[], form::text(visit, "q", "Name, source or status")))
         }
         @if !(backups.is_empty() && has_no_location) {
@@ -110,7 +115,7 @@ fn first_backup(needs_location: bool) -> Markup {
     } else {
         parts::empty(text, "kogge backup create")
     };
-    parts::card("There is no backup", "", empty)
+    parts::card("There is no backup of the hub", "", empty)
 }
 
 fn sources_card(visit: &Visit, sources: &[Protection]) -> Markup {

@@ -16,7 +16,11 @@ use crate::{
 pub fn schedules(visit: &Visit, all: &[Schedule]) -> Markup {
     if all.is_empty() {
         let command = "kogge backup schedule nightly --schedule '0 3 * * *'";
-        return parts::card("Schedules", "", parts::empty("No backup runs by itself.", command));
+        return parts::card(
+            "Schedules",
+            "",
+            parts::empty("No backup runs by itself on the hub.", command),
+        );
     }
     let page = Paged::of(&visit.params, "schedules", all, 10);
     let rows = html! { @for it in page.items { (schedule(it, visit.now)) } };

@@ -76,15 +76,15 @@ pub fn saved_claims(volume_info: &[u8]) -> Result<Vec<SavedClaim>, serde_json::E
 }
 
 impl SavedClaim {
-    /// The reason why the PVC lacks its data after a Restore, whose PodVolumeRestores are `copies`.
+    pub fn has_old_volume(&self, live: &Value) -> bool {
+        live["spec"]["volumeName"] == *self.volume
+    }
+
+    /// The reason why the PVC lacks its saved data after a Restore, whose PodVolumeRestores are `copies`.
     ///
     /// The phase of a Restore proves nothing: Velero skips a PVC or a pod that exists, and completes.
     pub fn fault(&self, live: Option<&Value>, restore: &str, copies: &[Value]) -> Option<String> {
         let Some(live) = live else { return Some("it does not exist".to_owned()) };
-        if !self.has_data {
-            let has_old_volume = live["spec"]["volumeName"] == *self.volume;
-            return (!has_old_volume).then(|| "the backup has no copy of it".to_owned());
-        }
         if label(live, RESTORE_NAME_LABEL) != Some(restore) {
             return Some("something else has created it before Velero".to_owned());
         }

@@ -5,12 +5,15 @@
 
 use kogge_model::{
     ObjectKey,
-    object::{items, name, namespace, text},
+    object::{items, label, name, namespace, text},
 };
 use serde_json::Value;
 
 use super::SavedClaim;
 use crate::volumes::{comes_back, mounts};
+
+/// The label of each pod of a StatefulSet. It stays when the pod is orphaned.
+const SET_POD: &str = "statefulset.kubernetes.io/pod-name";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obstacle {
@@ -39,7 +42,8 @@ pub fn obstacles(claims: &[SavedClaim], live: &[Value]) -> Vec<Obstacle> {
     // The earlier ReplicaSets of a Deployment may name a PVC that it no longer uses.
     let is_history = |it: &Value| it["kind"] == "ReplicaSet" && it["spec"]["replicas"] == 0;
     let is_in_the_way = |object: &&Value| {
-        !is_history(object) && claims.iter().any(|it| it.has_data && uses(object, it))
+        !is_history(object)
+            && claims.iter().any(|it| it.has_data && (uses(object, it) || is_peer(object, it)))
     };
     let obstacle = |object: &Value| Obstacle {
         key: ObjectKey::of(object),
@@ -47,9 +51,17 @@ pub fn obstacles(claims: &[SavedClaim], live: &[Value]) -> Vec<Obstacle> {
             .first()
             .map(|it| format!("{} {}", text(it, "/kind"), text(it, "/name"))),
         volume: object["spec"]["volumeName"].as_str().map(str::to_owned),
-        comes_back: comes_back(object),
+        comes_back: comes_back(object) || label(object, SET_POD).is_some(),
     };
     live.iter().filter(is_in_the_way).map(obstacle).collect()
+}
+
+/// Whether a pod is another replica of the PVC's StatefulSet. A restored set with fewer replicas would
+/// adopt the pod, and with `whenScaled: Delete` delete its PVC. Without its pod, that PVC stays.
+fn is_peer(pod: &Value, claim: &SavedClaim) -> bool {
+    let ordinal = label(pod, SET_POD).and_then(|it| it.rsplit('-').next());
+    let Some(((stem, _), ordinal)) = claim.name.rsplit_once('-').zip(ordinal) else { return false };
+    namespace(pod) == claim.namespace && mounts(pod, &format!("{stem}-{ordinal}"))
 }
 
 /// Whether an object is the PVC, mounts it, or creates pods that do.

@@ -37,14 +37,18 @@ fn only_a_completed_copy_into_this_very_claim_counts() {
     assert!(!is_filled("earlier", "1", "Completed"));
     assert!(!is_filled("now", "2", "Completed"));
     assert!(!is_filled("now", "1", "Failed"));
-    assert!(claims()[1].fault(Some(&live), "now", &[]).is_some());
+    assert!(claims()[0].fault(None, "now", &[]).is_some());
 }
 
 #[test]
 fn only_the_users_of_saved_data_are_in_the_way() {
     let pod = |claim: &str| json!({"volumes": [{"persistentVolumeClaim": {"claimName": claim}}]});
     let set = json!({"volumeClaimTemplates": [{"metadata": {"name": "data"}}]});
+    let mut newer = object("Pod", "db-1", &pod("data-db-1"));
+    newer["metadata"]["labels"]["statefulset.kubernetes.io/pod-name"] = "db-1".into();
     let live = [
+        newer,
+        object("PersistentVolumeClaim", "data-db-1", &json!({})),
         object("StatefulSet", "db", &set),
         object("StatefulSet", "d", &set),
         object("Deployment", "reader", &json!({"template": {"spec": pod("data-db-0")}})),
@@ -54,7 +58,7 @@ fn only_the_users_of_saved_data_are_in_the_way() {
         object("PersistentVolumeClaim", "idle", &json!({})),
     ];
     let names: Vec<_> = obstacles(&claims(), &live).into_iter().map(|it| it.key.name).collect();
-    assert_eq!(names, ["db", "reader", "db-0", "data-db-0"]);
+    assert_eq!(names, ["db-1", "db", "reader", "db-0", "data-db-0"]);
 }
 
 #[test]

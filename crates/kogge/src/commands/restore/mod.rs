@@ -110,7 +110,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     }
     ensure!(
         args.data == data::Flags::default(),
-        "--replace-volumes and --timeout need a backup with data of volumes, which {name} is not; see: kogge backup list"
+        "the flags for the data of volumes need a backup that has such data, unlike {name}; see: kogge backup list"
     );
     let destination = match &catalog {
         Catalog::Hub(hub) => args.in_fleet(hub, &backup).await?,
@@ -207,12 +207,18 @@ impl Args {
         let mut job = data::Job::new(hub, backup, cluster, self.data).await?;
         job.select(&spec.included_namespaces, &spec.excluded_namespaces)?;
         job.updates = self.existing_resource_policy == "update";
-        job.accepts_lack = self.restore_volumes == Some(false);
+        job.flags.accept_empty_volumes |= self.restore_volumes == Some(false);
         if self.dry_run {
+            job.check_rights().await?;
+            data::missing_part(&job).await?;
             return data::preview(&job, self.output, out).await;
         }
         refuse_in_recovery(&hub.client).await?;
-        data::run(&job, self.output, out).await
+        data::run(&job, self.output, out).await?;
+        if let Some(pause) = data::remaining(&job).await? {
+            eprintln!("warning: {}", printable(&pause));
+        }
+        Ok(())
     }
 
     async fn in_fleet(&self, hub: &Hub, backup: &Backup) -> anyhow::Result<Destination> {

@@ -20,7 +20,7 @@ const BACKUP: &str = "volumes-monday.prod";
 
 /// The namespace of each workload, and a file on its volume.
 const FILES: [[&str; 3]; 2] =
-    [["orders", "statefulset/db", "/data/file"], ["notes", "deployment/notes", "/notes/file"]];
+    [["orders", "pod/db-0", "/data/file"], ["notes", "deployment/notes", "/notes/file"]];
 
 /// Starts MinIO, and publishes the images and the charts.
 fn serve(fleet: &Fleet, velero: &str, services: &str) -> Result<String> {
@@ -95,6 +95,13 @@ fn back_up(fleet: &Fleet) -> Result<String> {
     with_files(fleet, "prod", "sha256sum")
 }
 
+/// Gives the StatefulSet a second replica, and returns the volume of that one.
+fn add_replica(fleet: &Fleet) -> Result<String> {
+    fleet.hub("kubectl -n orders scale statefulset db --replicas=2")?;
+    wait("the replica runs", || fleet.on("prod", "kubectl -n orders exec db-1 -- true"))?;
+    fleet.on("prod", "kubectl -n orders get pvc data-db-1 -o 'jsonpath={.spec.volumeName}'")
+}
+
 /// Kills the cluster that is `prod` in the fleet. No other member can confirm its death.
 fn lose(fleet: &mut Fleet, cluster: &str) -> Result<String> {
     fleet.hub("kubectl annotate --overwrite cluster prod kogge.dev/dead-after=20s")?;
@@ -156,12 +163,14 @@ fn data_returns_after_a_deleted_namespace_and_on_a_new_cluster() {
         it.on("prod", "kubectl delete namespace orders notes --wait=false")?;
         with_files(it, "prod", "test ! -e")?;
         contains(&it.hub(&format!("! kogge restore {BACKUP} 2>&1"))?, "add --replace-volumes")?;
+        let newer = add_replica(it)?;
         eprintln!(
             "{}",
             it.hub_patiently(&format!(
                 "kogge backup list; kogge restore {BACKUP} --replace-volumes 2>&1"
             ))?
         );
+        ensure!(add_replica(it)? == newer, "the replica that the backup lacks has lost its PVC");
         it.on("prod", "kubectl -n orders get cronjob own")?;
         is_taken_over(it, "prod")?;
         has_files(it, "prod", &checksums)
@@ -187,7 +196,14 @@ fn data_returns_after_a_deleted_namespace_and_on_a_new_cluster() {
         has_files(it, "last", &checksums)
     });
     fleet.step("the data returns on a cluster with another name", |it| {
+        it.hub("kubectl -n kogge-system delete secret kogge-velero && mv volumes.password kept")?;
+        contains(&format!("{:?}", install(it, "")), "Velero has run before")?;
+        it.hub("mv kept volumes.password")?;
         install(it, "")?;
+        it.on(
+            "base",
+            "kubectl -n velero wait deployment/velero --for=condition=Available --timeout=0s",
+        )?;
         let printed = it.hub_patiently(&format!("kogge restore {BACKUP} --cluster base 2>&1"))?;
         contains(&printed, "gets no updates until a policy places it there")?;
         has_files(it, "base", &checksums)

@@ -13,6 +13,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: db, namespace: orders}
 spec:
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Delete}
   selector: {matchLabels: {app: db}}
   template:
     metadata: {labels: {app: db}}

@@ -28,11 +28,15 @@ pub struct Flags {
     /// present volumes are retained
     #[arg(long, help_heading = "Data of volumes")]
     pub replace_volumes: bool,
+    /// Go on if the backup lacks the data of some PVCs, which then start empty
+    #[arg(long, help_heading = "Data of volumes")]
+    pub accept_empty_volumes: bool,
     /// Longest wait for each step, except the copy of the data [default: 10m]
     #[arg(long, value_name = "DURATION", value_parser = parse_flag, help_heading = "Data of volumes")]
     timeout: Option<Duration>,
 }
 
+#[derive(Clone)]
 pub struct Job {
     pub hub: Client,
     pub backup: Backup,
@@ -44,8 +48,8 @@ pub struct Job {
     pub flags: Flags,
     /// Velero changes existing objects to match the backup.
     pub updates: bool,
-    /// A PVC of which the backup has no copy is no error.
-    pub accepts_lack: bool,
+    /// The namespaces in which an earlier attempt has failed.
+    pub retried: BTreeSet<String>,
     /// The objects of the backup as `NAMESPACE/NAME`, by `GROUP/VERSION/KIND`.
     objects: BTreeMap<String, BTreeSet<String>>,
 }
@@ -62,7 +66,7 @@ impl Job {
             claims: stored.claims().await?,
             flags,
             updates: false,
-            accepts_lack: false,
+            retried: BTreeSet::new(),
             objects: json_of(&stored, File::ResourceList).await?,
         })
     }
@@ -87,6 +91,47 @@ impl Job {
             "backup {backup} has no data in these namespaces"
         );
         Ok(())
+    }
+
+    /// The part of the job in some of its namespaces.
+    pub fn only(&self, namespaces: &BTreeSet<String>) -> Self {
+        let mut part = self.clone();
+        part.claims.retain(|it| namespaces.contains(&it.namespace));
+        part
+    }
+
+    pub async fn live_claim(&self, claim: &SavedClaim) -> anyhow::Result<Option<Value>> {
+        Ok(crate::kinds::find(&self.cluster, &Resource::claims(), &claim.namespace, &claim.name)
+            .await?)
+    }
+
+    /// Fails if a PVC would be empty after the restore. `lacking` names further objects without a copy.
+    pub async fn check_gaps(&self, mut lacking: Vec<String>) -> anyhow::Result<()> {
+        for claim in self.claims.iter().filter(|it| !it.has_data) {
+            if !self.live_claim(claim).await?.is_some_and(|it| claim.has_old_volume(&it)) {
+                lacking.push(format!("PVC {claim}"));
+            }
+        }
+        ensure!(
+            lacking.is_empty() || self.flags.accept_empty_volumes,
+            "backup {} has no data for {}; choose another backup, or add --accept-empty-volumes",
+            self.backup.name(),
+            list(&lacking, MOST_NAMED)
+        );
+        Ok(())
+    }
+
+    /// The kinds of the backup's objects in the namespaces, as far as the cluster serves them.
+    pub async fn saved_kinds(&self) -> anyhow::Result<Vec<Resource>> {
+        let namespaces = self.namespaces();
+        let is_inside =
+            |name: &String| name.split_once('/').is_some_and(|(it, _)| namespaces.contains(it));
+        let mut all = self.cluster.discover().await?;
+        all.retain(|it| {
+            let names = self.objects.get(&format!("{}/{}", it.api_version(), it.kind));
+            names.is_some_and(|names| names.iter().any(is_inside))
+        });
+        Ok(all)
     }
 
     pub fn timeout(&self) -> Duration {

@@ -10,7 +10,10 @@ mod pause;
 mod takeover;
 mod velero;
 
-use std::io::Write;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::Write,
+};
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_model::{terminal::printable, text::count};
@@ -18,11 +21,12 @@ use serde_json::{Value, json};
 
 pub use self::{
     job::{Flags, Job},
-    pause::{Attempt, begin},
+    pause::{attempts, begin, remaining},
+    velero::missing_part,
 };
 use crate::{commands::follow::interruptible, output::Output};
 
-pub const INTERRUPTED: &str = "the command was interrupted; to go on, run it again";
+const INTERRUPTED: &str = "the command was interrupted; to go on, run it again";
 
 /// Shows the data that a restore would bring back, and the objects that it would delete first.
 pub async fn preview(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -45,17 +49,24 @@ pub async fn preview(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::
     }
     let deleted: Vec<_> = obstacles.iter().map(|it| &it.key).collect();
     let text: String = lines.iter().map(|it| printable(it) + "\n").collect();
-    output.write(&json!({"claims": job.claims, "deleted": deleted}), &text, out)
+    output.write(&json!({"claims": job.claims, "deleted": deleted}), &text, out)?;
+    job.check_gaps(Vec::new()).await
 }
 
 pub async fn run(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Result<()> {
-    let attempt = interruptible(INTERRUPTED, prepare(job)).await?;
-    let restored = interruptible(INTERRUPTED, restore(job, &attempt)).await;
-    let (restore, mut rest) = restored.with_context(|| pause::stays(job))?;
+    let parts = interruptible(INTERRUPTED, prepare(job)).await?;
+    let mut restores = Vec::new();
+    for (name, part) in &parts {
+        let restored = interruptible(INTERRUPTED, restore(part, name)).await;
+        restores.extend(restored.with_context(|| pause::stays(job))?);
+    }
+    velero::remove_location(job).await.with_context(|| pause::stays(job))?;
+    let mut rest: Vec<String> = restores.iter().filter_map(|it| velero::failure(job, it)).collect();
     let waiting = takeover::waiting_instances(job).await?;
     pause::end(job).await?;
-    let handed_over = takeover::run(job, &attempt.name, &waiting);
-    if let Err(error) = interruptible("the command was interrupted", handed_over).await {
+    if let Err(error) =
+        interruptible("the command was interrupted", takeover::run(job, &waiting)).await
+    {
         rest.push(format!("kogge has not taken all objects over yet, and keeps trying: {error:#}"));
     }
     let filled = count(job.claims.iter().filter(|it| it.has_data).count(), "PVC");
@@ -64,52 +75,70 @@ pub async fn run(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Resu
         job.name,
         job.named_namespaces()
     );
-    output.write(&json!({"restore": restore, "claims": job.claims, "errors": rest}), &text, out)?;
+    output.write(
+        &json!({"restores": restores, "claims": job.claims, "errors": rest}),
+        &text,
+        out,
+    )?;
     ensure!(rest.is_empty(), "that data needs no second restore, but:\n  {}", rest.join("\n  "));
     Ok(())
 }
 
-/// Makes all checks that need no change, and then pauses the namespaces.
-async fn prepare(job: &Job) -> anyhow::Result<Attempt> {
+/// Makes all checks that need no change, and then pauses the namespaces. Returns the name of each Restore
+/// with its part of the job. A namespace that an earlier run has restored keeps its Restore.
+async fn prepare(job: &Job) -> anyhow::Result<BTreeMap<String, Job>> {
     job.check_rights().await?;
-    if let Some(earlier) = Attempt::of(&job.stored_cluster().await?)
-        && let Some(restore) = velero::find(job, &earlier.name).await?
-    {
-        if earlier.is_for(job) {
-            eprintln!("Following restore {}.", earlier.name);
-            return Ok(earlier);
+    let mut earlier = attempts(&job.stored_cluster().await?);
+    let mut open = job.namespaces();
+    earlier.retain(|namespace, _| open.contains(namespace));
+    let mut started = BTreeMap::<String, BTreeSet<String>>::new();
+    let mut retried = BTreeSet::new();
+    for (namespace, attempt) in earlier {
+        match velero::find(job, &attempt.name).await? {
+            Some(_) if attempt.backup == job.backup.name() => {
+                eprintln!("Following restore {} for {namespace}.", attempt.name);
+                open.remove(&namespace);
+                started.entry(attempt.name).or_default().insert(namespace);
+            }
+            Some(other) => ensure!(
+                velero::is_finished(&other),
+                "a restore of {} still runs in {namespace}; wait for its end",
+                attempt.backup
+            ),
+            None => retried.extend(attempt.is_retry.then_some(namespace)),
         }
-        ensure!(
-            velero::is_finished(&restore),
-            "a restore of {} still runs on {}; wait for its end",
-            earlier.backup,
-            job.name
-        );
     }
-    clear::check_consent(job, &clear::find(job).await?)?;
-    velero::await_backup(job).await?;
-    takeover::await_add_ons(job).await?;
-    begin(job).await
+    let mut parts: BTreeMap<_, _> =
+        started.into_iter().map(|(name, namespaces)| (name, job.only(&namespaces))).collect();
+    if !open.is_empty() {
+        let mut part = job.only(&open);
+        part.retried = retried;
+        part.check_gaps(Vec::new()).await?;
+        clear::check_consent(&part, &clear::find(&part).await?)?;
+        velero::await_backup(&part).await?;
+        takeover::await_add_ons(&part).await;
+        parts.insert(begin(&part).await?, part);
+        eprintln!("kogge's changes are paused in {} on {}.", job.named_namespaces(), job.name);
+    }
+    Ok(parts)
 }
 
-/// Returns Velero's Restore, and the faults that concern no restored data.
-async fn restore(job: &Job, attempt: &Attempt) -> anyhow::Result<(Value, Vec<String>)> {
-    let name = &attempt.name;
+/// Returns Velero's Restores. Fails unless each PVC has its data.
+async fn restore(job: &Job, name: &str) -> anyhow::Result<[Value; 2]> {
     if velero::find(job, name).await?.is_none() {
         pause::await_agent(job).await?;
         clear::run(job).await?;
     }
     let restore = velero::restore_data(job, name).await?;
-    let mut rest = Vec::from_iter(velero::failure(job, &restore));
     let faults = velero::faults(job, name).await?;
-    let is_incomplete = faults.iter().any(|(claim, _)| claim.has_data);
-    let named = faults.iter().filter(|(claim, _)| claim.has_data || !job.accepts_lack);
-    rest.extend(named.map(|(claim, why)| format!("PVC {claim} lacks its data: {why}")));
-    if is_incomplete {
-        pause::renew(job).await?;
-        bail!("the data is not back:\n  {}", rest.join("\n  "));
+    if !faults.is_empty() {
+        let mut failed =
+            job.only(&faults.iter().map(|(claim, _)| claim.namespace.clone()).collect());
+        failed.retried = failed.namespaces();
+        begin(&failed).await?;
+        let lines = faults.iter().map(|(claim, why)| format!("PVC {claim} lacks its data: {why}"));
+        let lines: Vec<String> = lines.chain(velero::failure(job, &restore)).collect();
+        bail!("the data is not back:\n  {}", lines.join("\n  "));
     }
-    rest.extend(velero::failure(job, &velero::restore_cron_jobs(job, name).await?));
-    velero::remove_location(job).await?;
-    Ok((restore, rest))
+    Ok([restore, velero::restore_cron_jobs(job, name).await?])
 }

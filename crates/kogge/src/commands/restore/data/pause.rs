@@ -1,6 +1,6 @@
 //! Pauses kogge's changes in the namespaces of a restore, and records the attempt on the Cluster.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use kogge_api::fleet::{Cluster, paused_namespaces};
 use kogge_backup::names::stamped;
@@ -15,68 +15,76 @@ use crate::{
     commands::{follow::await_end, maintenance::change_cluster},
 };
 
-/// The annotation of a Cluster with an [`Attempt`].
-const ATTEMPT: &str = "kogge.dev/data-restore";
+/// The annotation of a Cluster with an [`Attempt`] for each namespace.
+const ATTEMPTS: &str = "kogge.dev/data-restore";
 
 /// An agent that runs confirms within a second.
 const AGENT_TIME: Duration = Duration::from_mins(1);
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Attempt {
     pub backup: String,
-    namespaces: BTreeSet<String>,
     /// The name of Velero's Restore, which may not exist yet.
     pub name: String,
+    /// The PVCs of the namespace are from a failed attempt, so their replacement needs no consent.
+    pub is_retry: bool,
 }
 
-impl Attempt {
-    /// `None` also if a user has ended the pause. That Restore must not pass for a later one.
-    pub fn of(cluster: &Cluster) -> Option<Self> {
-        let attempt: Self =
-            serde_json::from_str(cluster.metadata.annotations.get(ATTEMPT)?).ok()?;
-        attempt.namespaces.is_subset(&paused_namespaces(&cluster.metadata)).then_some(attempt)
-    }
-
-    pub fn is_for(&self, job: &Job) -> bool {
-        self.backup == job.backup.name() && self.namespaces == job.namespaces()
-    }
+/// The attempts by namespace. One whose pause a user has ended must not pass for a later restore.
+pub fn attempts(cluster: &Cluster) -> BTreeMap<String, Attempt> {
+    let stored =
+        cluster.metadata.annotations.get(ATTEMPTS).and_then(|it| serde_json::from_str(it).ok());
+    let mut all: BTreeMap<String, Attempt> = stored.unwrap_or_default();
+    let paused = paused_namespaces(&cluster.metadata);
+    all.retain(|namespace, _| paused.contains(namespace));
+    all
 }
 
-/// Pauses the namespaces, unless an earlier run of the same command has done that.
-pub async fn begin(job: &Job) -> anyhow::Result<Attempt> {
-    if let Some(earlier) = Attempt::of(&job.stored_cluster().await?).filter(|it| it.is_for(job)) {
-        return Ok(earlier);
-    }
-    let attempt = renew(job).await?;
-    eprintln!("Paused kogge's changes in {} on {}.", job.named_namespaces(), job.name);
-    Ok(attempt)
-}
-
-/// Makes the next run start a new Restore.
-pub async fn renew(job: &Job) -> anyhow::Result<Attempt> {
+/// Pauses the namespaces for a new Restore, and returns its name.
+pub async fn begin(job: &Job) -> anyhow::Result<String> {
     let name = format!("{}-{:.4}", stamped("kogge", clock::now()), Uuid::new_v4().to_string());
-    let attempt =
-        Attempt { backup: job.backup.name().to_owned(), namespaces: job.namespaces(), name };
-    record(job, Some(&attempt)).await?;
-    Ok(attempt)
+    record(job, Some(&name)).await?;
+    Ok(name)
 }
 
 pub async fn end(job: &Job) -> anyhow::Result<()> {
     record(job, None).await
 }
 
-/// The namespaces of another restore that has failed stay paused.
-async fn record(job: &Job, attempt: Option<&Attempt>) -> anyhow::Result<()> {
-    let own = job.namespaces();
-    let text = attempt.map(serde_json::to_string).transpose()?;
+/// The namespaces of other restores stay as they are.
+async fn record(job: &Job, restore: Option<&str>) -> anyhow::Result<()> {
     let patch = |cluster: Cluster| {
-        let before = paused_namespaces(&cluster.metadata);
-        let paused =
-            Vec::from_iter(if attempt.is_some() { &before | &own } else { &before - &own });
-        let paused = (!paused.is_empty()).then(|| paused.join(","));
-        json!({"metadata": {"annotations": {PAUSED_NAMESPACES: paused, ATTEMPT: text}}})
+        let mut paused = paused_namespaces(&cluster.metadata);
+        let mut all = attempts(&cluster);
+        for namespace in job.namespaces() {
+            if let Some(name) = restore {
+                let is_retry = job.retried.contains(&namespace);
+                paused.insert(namespace.clone());
+                all.insert(
+                    namespace,
+                    Attempt {
+                        backup: job.backup.name().to_owned(),
+                        name: name.to_owned(),
+                        is_retry,
+                    },
+                );
+            } else {
+                paused.remove(&namespace);
+                all.remove(&namespace);
+            }
+        }
+        let paused = (!paused.is_empty()).then(|| Vec::from_iter(paused).join(","));
+        let all = (!all.is_empty()).then(|| json!(all).to_string());
+        json!({"metadata": {"annotations": {PAUSED_NAMESPACES: paused, ATTEMPTS: all}}})
     };
     change_cluster(&job.hub, &job.name, patch).await
+}
+
+/// The message about a namespace that is still paused after a restore.
+pub async fn remaining(job: &Job) -> anyhow::Result<Option<String>> {
+    let paused = paused_namespaces(&job.stored_cluster().await?.metadata);
+    Ok(paused.first().map(|it| kogge_sync::gate::pause(&job.name, it).message))
 }
 
 pub async fn await_agent(job: &Job) -> anyhow::Result<()> {

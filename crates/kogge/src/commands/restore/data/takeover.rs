@@ -19,7 +19,7 @@ use kogge_model::{
 use kogge_sync::ownership::{may_hold_data, own_entry};
 use serde_json::Value;
 
-use super::{Job, clear, job::apps};
+use super::{Job, clear};
 use crate::{commands::follow::await_end, kinds::find};
 
 /// The cluster's instances that are not ready, with their condition `Ready`.
@@ -40,7 +40,7 @@ async fn unready_instances(job: &Job) -> anyhow::Result<Vec<(ObjectKey, Value)>>
 
 /// Velero skips the objects whose CRD is missing, so a new cluster first gets its add-ons. One that has
 /// failed or hangs must not hold up the data.
-pub async fn await_add_ons(job: &Job) -> anyhow::Result<()> {
+pub async fn await_add_ons(job: &Job) {
     let is_running = |ready: &Value| {
         ready["status"] != "False" || ready["reason"] == reason::CLUSTER_NOT_REACHABLE
     };
@@ -52,7 +52,6 @@ pub async fn await_add_ons(job: &Job) -> anyhow::Result<()> {
     if let Err(error) = installed.await {
         eprintln!("warning: {error:#}");
     }
-    Ok(())
 }
 
 /// The instances that wait for the end of this restore's pause.
@@ -64,20 +63,25 @@ pub async fn waiting_instances(job: &Job) -> anyhow::Result<BTreeSet<ObjectKey>>
     Ok(all.into_iter().map(|(key, _)| key).collect())
 }
 
-/// Waits until the agent has applied the restored workloads and PVCs, and the instances are ready.
-pub async fn run(job: &Job, restore: &str, instances: &BTreeSet<ObjectKey>) -> anyhow::Result<()> {
-    let resources =
-        [apps("Deployment"), apps("StatefulSet"), apps("DaemonSet"), Resource::claims()];
-    let restored =
-        job.list(&resources, &format!("{MANAGED_LABEL},{RESTORE_NAME_LABEL}={restore}")).await?;
+/// Returns the restored templates that the hub places on the cluster. The agent would leave the others as
+/// they are for ever, so this removes or names them.
+async fn sort_copies(job: &Job) -> anyhow::Result<Vec<ObjectKey>> {
+    let restored = job
+        .list(&job.saved_kinds().await?, &format!("{MANAGED_LABEL},{RESTORE_NAME_LABEL}"))
+        .await?;
     let mut placed = Vec::new();
     for object in restored.iter().filter(|it| own_entry(it).is_some()) {
         let key = ObjectKey::of(object);
-        let clusters = binding(job, &key).await?.spec.clusters;
+        let spec = binding(job, &key).await?.spec;
         let has_data = may_hold_data(object) || job.claims.iter().any(|it| uses(object, it));
-        if clusters.iter().any(|it| it.name == job.name) {
+        if spec.clusters.iter().chain(&spec.surplus).any(|it| it.name == job.name) {
             placed.push(key);
-        } else if !has_data && !clusters.is_empty() {
+        } else if !is_on_hub(job, &key).await? {
+            let delete = command!("kubectl --context {} delete {}", job.name, key);
+            eprintln!(
+                "warning: {key} is back, although the hub no longer has it; to remove it, run: {delete}"
+            );
+        } else if key.group == "apps" && !has_data && !spec.clusters.is_empty() {
             clear::delete(job, &key, "Background").await?;
             eprintln!("Removed the restored {key} again, since it now runs on other clusters.");
         } else if key.group == "apps" {
@@ -88,6 +92,19 @@ pub async fn run(job: &Job, restore: &str, instances: &BTreeSet<ObjectKey>) -> a
             );
         }
     }
+    Ok(placed)
+}
+
+/// The agent also marks PVCs that a StatefulSet has created, and the advice must not be to delete these.
+async fn is_on_hub(job: &Job, key: &ObjectKey) -> anyhow::Result<bool> {
+    let resource = job.cluster.resource_of_kind(&key.group, &key.kind).await?;
+    Ok(key.kind == Resource::claims().kind
+        || find(&job.hub, &resource, &key.namespace, &key.name).await?.is_some())
+}
+
+/// Waits until the agent has applied the restored templates, and the instances are ready.
+pub async fn run(job: &Job, instances: &BTreeSet<ObjectKey>) -> anyhow::Result<()> {
+    let placed = sort_copies(job).await?;
     await_end(job.timeout(), async || {
         for key in &placed {
             let shares = binding(job, key).await?.status.aggregated_status;

@@ -63,7 +63,8 @@ pub async fn await_backup(job: &Job) -> anyhow::Result<()> {
     await_end(job.timeout(), async || missing_backup(job, location).await).await
 }
 
-async fn missing_part(job: &Job) -> anyhow::Result<Option<String>> {
+/// The reason why Velero is not ready. Fails if the cluster gets none.
+pub async fn missing_part(job: &Job) -> anyhow::Result<Option<String>> {
     let server = get(job, &apps("Deployment"), "velero").await?.unwrap_or_default();
     let copier = get(job, &apps("DaemonSet"), "node-agent").await?.unwrap_or_default();
     if object::count(&server, "/status/readyReplicas") > 0
@@ -74,7 +75,7 @@ async fn missing_part(job: &Job) -> anyhow::Result<Option<String>> {
     let name = Instance::name_on_hub(ADD_ON, &job.name);
     let instance = kinds::find(&job.hub, &HELM_RELEASE.resource(), SYSTEM_NAMESPACE, &name).await?;
     let instance = instance.with_context(|| {
-        format!("no Velero runs on {}; add the cluster with: kogge backup volumes", job.name)
+        format!("no Velero runs on {}; run kogge backup volumes again, with this cluster among the others", job.name)
     })?;
     let state = object::condition(&instance, "Ready").filter(|it| it["status"] != "True");
     Ok(Some(format!(
@@ -201,9 +202,8 @@ pub async fn faults<'a>(
 ) -> anyhow::Result<Vec<(&'a SavedClaim, String)>> {
     let copies = copies(job, restore).await?;
     let mut all = Vec::new();
-    for claim in &job.claims {
-        let live =
-            kinds::find(&job.cluster, &Resource::claims(), &claim.namespace, &claim.name).await?;
+    for claim in job.claims.iter().filter(|it| it.has_data) {
+        let live = job.live_claim(claim).await?;
         all.extend(claim.fault(live.as_ref(), restore, &copies).map(|why| (claim, why)));
     }
     Ok(all)

@@ -7,7 +7,7 @@ use flate2::{Compression, write::GzEncoder};
 use kogge_model::ObjectKey;
 use kogge_rig::{
     Rig,
-    instances::{claim, definition, namespace},
+    instances::{claim, definition, freeze, namespace},
 };
 use kogge_testkit::{Api, TempDir};
 use serde_json::{Value, json};
@@ -123,11 +123,15 @@ fn restore_fails_until_the_data_is_back_and_deletes_no_volume() {
         hub.kogge("check health --rule repair-paused").out.contains("while its data is restored")
     );
 
+    // The remains of a failed attempt need no consent.
+    restore(&cluster, &saved[0], "failed");
+    hub.kogge(RESTORE).fails("PVC default/data lacks its data");
+
     // The next attempt is interrupted, and Velero ends it alone.
     let stored = hub.find(&kogge_api::kind::CLUSTER.key("", "member1")).unwrap();
     let attempt = kogge_model::object::annotation(&stored, "kogge.dev/data-restore").unwrap();
     let attempt: Value = serde_json::from_str(attempt).unwrap();
-    let name = attempt["name"].as_str().unwrap();
+    let name = attempt["default"]["name"].as_str().unwrap();
     cluster.apply(of_velero("Restore", name, &json!({})));
     let [data, _] = saved.map(|it| restore(&cluster, &it, name));
     let mut copy = of_velero("PodVolumeRestore", "data", &json!({}));
@@ -149,13 +153,22 @@ fn replace_refuses_a_ready_cluster_and_pauses_before_the_new_one_joins() {
     );
     hub.kogge(&replace).fails("already a member, as member2");
     rig.unjoin("member2");
+    hub.apply(claim("default", "newer"));
+    rig.pass_seconds(5);
     hub.kogge(&replace).fails("member1 is Ready");
     rig.kill_agent("member1");
     rig.pass_seconds(60);
     hub.kogge(&replace).fails("no backup has data");
     let _vault = add_backup(&rig, "old", 1);
+    hub.patch("cluster member1", freeze(true));
+    rig.pass_seconds(5);
+    hub.kogge(&replace).fails("kogge unfreeze member1");
+    hub.patch("cluster member1", freeze(false));
+    rig.pass_seconds(5);
+    hub.kogge(&replace).fails("no data for persistentvolumeclaim/newer");
     for _ in 0..2 {
-        hub.kogge(&replace).fails("the new agent has not connected");
+        hub.kogge(format!("{replace} --accept-empty-volumes"))
+            .fails("the new agent has not connected");
     }
     hub.shows("get cluster member1 -o json", "RepairPaused");
 }

@@ -3,20 +3,21 @@
 //! The new cluster takes over the Cluster object. So policies, overrides, instances and the prefix of the
 //! backups stay as they are, and the pause can begin before the cluster gets its first object.
 
+mod source;
+
 use std::{io::Write, path::PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use kogge_api::{
     Condition,
-    condition::READY,
+    condition::{FROZEN, READY},
     find_condition,
     fleet::{Cluster, Federation, SyncMode},
     kind::{CLUSTER, FEDERATION},
     read,
 };
-use kogge_backup::{Backup, newest_first};
 use kogge_join::{Join, connect};
-use kogge_model::{command, object::text, text::ago, well_known::CLUSTER_ADMINS};
+use kogge_model::{command, object::text, well_known::CLUSTER_ADMINS};
 use serde_json::{Value, json};
 
 use super::{
@@ -24,11 +25,9 @@ use super::{
     follow::{await_end, interruptible, refuse_in_recovery},
     join,
     maintenance::change_cluster,
-    restore::data::{self, Attempt, Job},
+    restore::data::{self, Job},
 };
-use crate::{
-    clock, flags, kinds::readable, kubeconfig::Target, output::Output, selection, stop::Stop,
-};
+use crate::{flags, kinds::readable, kubeconfig::Target, output::Output, selection, stop::Stop};
 
 /// Replace a lost cluster by a new one, with the data of its volumes
 ///
@@ -73,29 +72,39 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         connect(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
     let join = Join { name: name.clone(), cluster, address, take_over: false };
     let successor = join.check_replacement(&hub.client, &stored).await?;
-    let attempt = Attempt::of(&lost);
-    if lost.spec.id == text(&successor, "/spec/id") {
+    let attempt = data::attempts(&lost).into_values().max_by_key(|it| it.name.clone());
+    let is_new = lost.spec.id != text(&successor, "/spec/id");
+    if is_new {
+        ensure!(
+            args.dry_run || !is_ready(&lost),
+            "{name} is Ready, so it is not lost; stop it first"
+        );
+        refuse_old_address(&hub, &lost, &join).await?;
+        ensure!(
+            !find_condition(&lost.status.conditions, FROZEN).is_some_and(Condition::is_true),
+            "{name} takes no changes now, so the new cluster would get no add-on; to let these and all waiting \
+             changes in, run: {}",
+            command!("kogge unfreeze {} --for 2h", name)
+        );
+    } else {
         ensure!(
             attempt.is_some(),
             "that cluster is {name} already; to restore its data, use: kogge restore"
         );
-    } else {
-        ensure!(
-            args.dry_run || !is_ready(&lost),
-            "{name} is Ready, so it is not lost; stop it first, or drain it"
-        );
-        refuse_old_address(&hub, &lost, &join).await?;
     }
     let named = args.backup.clone().or(attempt.map(|it| it.backup));
-    let mut job = Job::new(&hub, choose(&hub, name, named).await?, name, args.data).await?;
+    let mut job = Job::new(&hub, source::choose(&hub, name, named).await?, name, args.data).await?;
     job.select(&[], &args.exclude_namespaces)?;
     job.cluster = join.cluster.clone();
+    job.check_gaps(source::unsaved(&job, &args.exclude_namespaces).await?).await?;
     if args.dry_run {
         return data::preview(&job, args.output, out).await;
     }
     refuse_in_recovery(&hub.client).await?;
-    if !is_ready(&lost) {
+    if is_new {
         data::begin(&job).await?;
+    }
+    if !is_ready(&lost) {
         let joined = admit(&job, &lost, &join, &successor).await;
         joined.context("the new cluster has not joined; to go on, run the command again")?;
         eprintln!(
@@ -112,7 +121,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         ),
         command!("kogge restore BACKUP.{} --restore-volumes=false --dry-run", name)
     );
-    Ok(())
+    data::remaining(&job).await?.map_or(Ok(()), |it| bail!(it))
 }
 
 fn is_ready(cluster: &Cluster) -> bool {
@@ -135,39 +144,6 @@ async fn refuse_old_address(hub: &Hub, lost: &Cluster, join: &Join) -> anyhow::R
         );
     }
     Ok(())
-}
-
-async fn choose(hub: &Hub, cluster: &str, named: Option<String>) -> anyhow::Result<Backup> {
-    let mut all = newest_first(hub.backups("").await?);
-    all.retain(|it| {
-        it.source().cluster() == Some(cluster) && !it.status.volumes_with_data.is_empty()
-    });
-    let list = command!("kogge backup list --cluster {}", cluster);
-    // A backup that somebody took of a few namespaces would leave the others empty.
-    let is_whole =
-        |it: &&Backup| it.is_good() && it.spec.included_namespaces.iter().all(|name| name == "*");
-    let backup = match (named, all.iter().find(is_whole)) {
-        (Some(name), _) => hub.backup(&name).await?,
-        (None, Some(newest)) => newest.clone(),
-        (None, None) if all.is_empty() => bail!(
-            "no backup has data of the volumes of {cluster}; to go on without data, run {} and join the new cluster",
-            command!("kogge unjoin {} --force", cluster)
-        ),
-        (None, None) => bail!(
-            "no backup of all volumes of {cluster} has completed; choose one with --backup, from: {list}"
-        ),
-    };
-    ensure!(backup.is_of_volumes(), "backup {} has no data of volumes; see: {list}", backup.name());
-    let age = backup.started().map(|it| format!(", taken {}", ago(clock::now(), it)));
-    eprintln!("The data comes from backup {}{}.", backup.name(), age.unwrap_or_default());
-    if let Some(newer) = all.first().filter(|it| it.started() > backup.started()) {
-        eprintln!(
-            "note: backup {} is newer ({}); to take that one, set --backup",
-            newer.name(),
-            newer.status.phase
-        );
-    }
-    Ok(backup)
 }
 
 /// Connects the new cluster in the way of the lost one.

@@ -9,20 +9,23 @@ use kogge_model::{
 };
 use serde_json::Value;
 
+/// The kinds that configure others.
+const CLASSES: &[(&str, &str)] = &[
+    ("scheduling.k8s.io", "PriorityClass"),
+    ("node.k8s.io", "RuntimeClass"),
+    ("storage.k8s.io", "StorageClass"),
+    ("snapshot.storage.k8s.io", "VolumeSnapshotClass"),
+    ("networking.k8s.io", "IngressClass"),
+    ("gateway.networking.k8s.io", "GatewayClass"),
+    ("policy.karmada.io", "ClusterOverridePolicy"),
+    ("policy.karmada.io", "OverridePolicy"),
+];
+
 /// Each element is one stage. Group `""` is the core group.
 const STAGES: &[&[(&str, &str)]] = &[
     &[(DEFINITION_GROUP, "CustomResourceDefinition")],
     &[("", "Namespace")],
-    &[
-        ("scheduling.k8s.io", "PriorityClass"),
-        ("node.k8s.io", "RuntimeClass"),
-        ("storage.k8s.io", "StorageClass"),
-        ("snapshot.storage.k8s.io", "VolumeSnapshotClass"),
-        ("networking.k8s.io", "IngressClass"),
-        ("gateway.networking.k8s.io", "GatewayClass"),
-        ("policy.karmada.io", "ClusterOverridePolicy"),
-        ("policy.karmada.io", "OverridePolicy"),
-    ],
+    CLASSES,
     &[
         ("policy.karmada.io", "ClusterPropagationPolicy"),
         ("policy.karmada.io", "PropagationPolicy"),
@@ -68,11 +71,11 @@ const LAST: &[(&str, &str)] = &[
 /// stage, mostly custom resources, follow the workloads.
 pub fn stage(group: &str, kind: &str) -> u8 {
     let known = STAGES.iter().position(|stage| stage.contains(&(group, kind)));
+    // Such kinds configure others too, for example SecretClass and ClusterClass.
+    let of_class = || STAGES.iter().position(|it| kind.ends_with("Class") && *it == CLASSES);
     let custom = STAGES.len();
-    let stage = match known {
+    let stage = match known.or_else(of_class) {
         Some(stage) => stage,
-        // Such kinds configure others, for example SecretClass and ClusterClass.
-        None if kind.ends_with("Class") => 2,
         None if LATE.contains(&(group, kind)) => custom + 1,
         None if LAST.contains(&(group, kind)) => custom + 2,
         None => custom,
@@ -80,8 +83,17 @@ pub fn stage(group: &str, kind: &str) -> u8 {
     u8::try_from(stage).expect("there are a dozen stages")
 }
 
-/// The [`phase`] of all objects that follow the policies.
-pub const AFTER_POLICIES: u8 = 6;
+/// The results of [`phase`], in their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    BuiltInDefinitions,
+    ClusterOverrides,
+    ClusterPolicies,
+    Namespaces,
+    Overrides,
+    Policies,
+    AfterPolicies,
+}
 
 /// Whether the kind is one of Karmada's policies. A misspelt one counts too.
 pub fn is_policy(group: &str, kind: &str) -> bool {
@@ -92,18 +104,18 @@ pub fn is_policy(group: &str, kind: &str) -> bool {
 ///
 /// The hub places an object at once. So the object must follow its overrides, and its own policy
 /// must exist before a broader one selects it. Only Namespaces precede a part of the policies.
-pub fn phase(object: &Value) -> u8 {
+pub fn phase(object: &Value) -> Phase {
     let (group, kind) = (group(object), text(object, "/kind"));
     // The hub would create its own definition for a policy that names one of these.
     let is_built_in = text(object, "/metadata/name").ends_with(".multicluster.x-k8s.io");
     match (is_policy(group, kind), kind) {
-        (false, "CustomResourceDefinition") if is_built_in => 0,
-        (true, "ClusterOverridePolicy") => 1,
-        (true, "ClusterPropagationPolicy") => 2,
-        (false, "Namespace") if group.is_empty() => 3,
-        (true, "OverridePolicy") => 4,
-        (true, _) => 5,
-        (false, _) => AFTER_POLICIES,
+        (false, "CustomResourceDefinition") if is_built_in => Phase::BuiltInDefinitions,
+        (true, "ClusterOverridePolicy") => Phase::ClusterOverrides,
+        (true, "ClusterPropagationPolicy") => Phase::ClusterPolicies,
+        (false, "Namespace") if group.is_empty() => Phase::Namespaces,
+        (true, "OverridePolicy") => Phase::Overrides,
+        (true, _) => Phase::Policies,
+        (false, _) => Phase::AfterPolicies,
     }
 }
 

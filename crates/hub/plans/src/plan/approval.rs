@@ -94,7 +94,7 @@ async fn evict(
     for template in &evicted.moved {
         sandbox.run(failover.end_tasks(template)).await?;
     }
-    let staying = evicted.staying.iter().filter(|it| reader.sees_placement(&it.0));
+    let staying = evicted.staying.iter().filter(|(key, _)| reader.sees_placement(key));
     plan.warnings.extend(staying.map(|(key, why)| Remark::new(key, why)));
     Ok(())
 }
@@ -131,8 +131,7 @@ pub(super) async fn recover(
     let refusal = sandbox.run(hub.tenants.unrestored()).await?;
     plan.warnings.extend(refusal.map(|it| Remark::new("the recovery", it)));
     sandbox.run(adopt::accept_all(&hub)).await?;
-    // A cluster can affect every template.
-    sandbox.scope.add(&cluster_key(""));
+    sandbox.scope.add_everything();
     sandbox.has_new_rules = true;
     follow_stages(sandbox);
     placer.settle(sandbox).await?;

@@ -72,7 +72,7 @@ fn parse(manifest: &Manifest<RawObject>) -> Value {
     serde_json::from_str(manifest.value.get()).unwrap_or_default()
 }
 
-fn stage(object: &Value) -> (u8, u8) {
+fn stage(object: &Value) -> (order::Phase, u8) {
     let key = ObjectKey::of(object);
     (order::phase(object), order::stage(&key.group, &key.kind))
 }

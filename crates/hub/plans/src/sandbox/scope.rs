@@ -21,6 +21,10 @@ impl Scope {
         self.namespaces.insert(namespace(key).to_owned());
     }
 
+    pub fn add_everything(&mut self) {
+        self.is_everything = true;
+    }
+
     pub fn has(&self, key: &ObjectKey) -> bool {
         self.is_everything || self.namespaces.contains(namespace(key))
     }

@@ -49,7 +49,7 @@ impl<'a> Rounds<'a> {
         let mut tried = manifests.len();
         let has_policy = manifests.iter().any(|it| self.new.is_policy(&it.value));
         let is_first =
-            |it: &Manifest| has_policy && order::phase(&it.value) < order::AFTER_POLICIES;
+            |it: &Manifest| has_policy && order::phase(&it.value) < order::Phase::AfterPolicies;
         let (first, manifests): (Vec<_>, Vec<_>) = manifests.into_iter().partition(is_first);
         let policies =
             first.iter().map(|it| it.value.clone()).filter(|it| self.new.is_policy(it)).collect();

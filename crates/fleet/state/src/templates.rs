@@ -8,7 +8,6 @@ use kogge_engine::{bindings, cache::Cache};
 use kogge_model::{ObjectKey, object, well_known::WRITTEN_AS};
 use kogge_owners::kinds;
 use kogge_placement::LastPolicy;
-use serde::Deserialize as _;
 use serde_json::Value;
 
 /// [`bindings::may_be_placed`], without the objects of Flux that this hub runs itself.
@@ -58,9 +57,7 @@ pub fn clusters(binding: BindingSpec) -> impl Iterator<Item = String> {
 
 /// Whether the replicas are divided among the clusters.
 pub fn is_divided(binding: &BindingSpec) -> bool {
-    let placement = binding.placement.as_ref().map(Placement::deserialize);
-    binding.replicas.is_some()
-        && placement.is_some_and(|it| it.is_ok_and(|placement| placement.is_divided()))
+    binding.replicas.is_some() && binding.placement.as_ref().is_some_and(Placement::is_divided)
 }
 
 /// The number of replicas of a workload of Kubernetes. `None` for other kinds: the `spec.replicas` of

@@ -16,7 +16,6 @@ use kogge_model::{
         POLICY_NAMESPACE,
     },
 };
-use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use super::{Prepared, RestoreRules};
@@ -109,14 +108,12 @@ impl RestoreRules {
     }
 }
 
-/// An unreadable placement counts as confined.
 fn is_confined(binding: &ResourceBinding) -> bool {
-    let has_affinity = |placement: Placement| {
-        placement.cluster_affinity.is_some_and(|it| it != ClusterAffinity::default())
+    let has_affinity = |placement: &Placement| {
+        placement.cluster_affinity.as_ref().is_some_and(|it| *it != ClusterAffinity::default())
             || !placement.cluster_affinities.is_empty()
     };
-    let placement = binding.spec.placement.as_ref().map(Placement::deserialize);
-    placement.is_some_and(|it| it.ok().is_none_or(has_affinity))
+    binding.spec.placement.as_ref().is_some_and(has_affinity)
         && binding.status.conditions.iter().all(|it| it.reason != reason::POLICY_GONE)
 }
 

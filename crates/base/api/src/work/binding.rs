@@ -15,7 +15,7 @@ use crate::{
     Condition, Kind, condition, find_condition,
     fleet::Cluster,
     meta::{Object, ObjectMeta, is_zero},
-    policy::placement,
+    policy::{Failover, Placement, placement},
     row::{Column, Row},
     schema::{HasSchema, anything, list, quantities, text},
 };
@@ -81,9 +81,9 @@ pub struct BindingSpec {
     /// Clusters, and the division of replicas.
     ///
     /// The hub copies the policy's placement at the time of the decision.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "super::compact::serialize")]
     #[schema(with(|_| placement()))]
-    pub placement: Option<Value>,
+    pub placement: Option<Placement>,
     /// Whether the ConfigMaps, Secrets and other objects that it uses follow it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub propagate_deps: bool,
@@ -98,8 +98,9 @@ pub struct BindingSpec {
     #[schema(with(|about| list(about, anything("A move off a failed cluster."))))]
     pub graceful_eviction_tasks: Vec<EvictionTask>,
     /// As in the policy.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub failover: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "super::compact::serialize")]
+    #[schema(with(anything))]
+    pub failover: Option<Failover>,
     /// As in the policy.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(with(anything))]

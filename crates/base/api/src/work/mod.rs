@@ -2,6 +2,7 @@
 //! each cluster.
 
 mod binding;
+mod compact;
 mod manifest;
 
 pub use binding::{
@@ -10,6 +11,7 @@ pub use binding::{
     ReplicaRequirements, ResourceBinding, SuspendedClusters, Suspension, TAINT_UNTOLERATED,
     TargetCluster, WORKLOADS_LEFT, policy_key, policy_name, returned_clusters,
 };
+pub use compact::without_nulls;
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 
 use crate::{Row, kind};

@@ -13,7 +13,6 @@ use kogge_autoscale::fleet::{Holder, Host, divide_budget, divide_headroom};
 use kogge_model::{Resources, text};
 use kogge_placement::Cluster;
 use kogge_state::quotas::usage;
-use serde::Deserialize as _;
 
 use crate::placement::as_quantities;
 
@@ -38,13 +37,12 @@ pub(super) fn takes_workloads(cluster: &Cluster) -> bool {
 
 /// Adds the replicas of a binding to the loads of its clusters, if they can run elsewhere.
 pub(super) fn add_load(loads: &mut BTreeMap<String, Load>, spec: &BindingSpec) {
-    let can_move = |placement: Placement| {
+    let can_move = |placement: &Placement| {
         placement.is_divided()
             || 1 < placement.cluster_affinities.len()
             || placement.spread_constraints.iter().any(|it| 0 < it.max_groups)
     };
-    let placement = spec.placement.as_ref().and_then(|it| Placement::deserialize(it).ok());
-    if spec.replica_requirements.is_none() || !placement.is_some_and(can_move) {
+    if spec.replica_requirements.is_none() || !spec.placement.as_ref().is_some_and(can_move) {
         return;
     }
     let one = usage::of_pod(spec);

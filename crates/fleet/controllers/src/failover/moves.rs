@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::{
-    policy::{Failover, Placement, PurgeMode},
+    policy::PurgeMode,
     work::{
         APPLICATION_FAILURE, BindingSpec, DRAIN, DRAIN_ENDED, EvictionTask, ResourceBinding,
         TAINT_UNTOLERATED, WORKLOADS_LEFT,
@@ -32,10 +32,8 @@ pub fn placed(
     unhealthy: BTreeMap<String, Millis>,
 ) -> Placed {
     let spec = &binding.spec;
-    let placement = spec.placement.clone().and_then(|it| serde_json::from_value(it).ok());
-    let placement: Placement = placement.unwrap_or_default();
-    let failover = spec.failover.clone().and_then(|it| serde_json::from_value(it).ok());
-    let failover: Failover = failover.unwrap_or_default();
+    let placement = spec.placement.clone().unwrap_or_default();
+    let failover = spec.failover.clone().unwrap_or_default();
     let group = object::group(template);
     // An earlier release saw data in each custom resource, and its upgrade must move none.
     let stays_from_before = kogge_sync::ownership::is_custom(group)
@@ -125,8 +123,7 @@ pub(super) fn eviction_task(
     last: Option<&Value>,
 ) -> EvictionTask {
     let spec = &binding.spec;
-    let failover = spec.failover.clone().and_then(|it| serde_json::from_value(it).ok());
-    let failover: Failover = failover.unwrap_or_default();
+    let failover = spec.failover.clone().unwrap_or_default();
     let (behaviour, (reason, producer)) = match cause.failed {
         Failed::Cluster | Failed::Workloads => (failover.cluster, CLUSTER),
         Failed::Drain => (failover.cluster, (DRAIN, CLUSTER.1)),
@@ -211,8 +208,7 @@ pub(super) struct BindingState {
 /// Whether the policy moves the template off clusters where it is unhealthy. An object without
 /// replicas would serve no better elsewhere.
 fn may_leave_unhealthy(spec: &BindingSpec) -> bool {
-    spec.failover.as_ref().is_some_and(|it| it.get("application").is_some())
-        && spec.replicas.is_some()
+    spec.failover.as_ref().is_some_and(|it| it.application.is_some()) && spec.replicas.is_some()
 }
 
 impl BindingState {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use kogge_api::{
-    policy::{ConflictResolution, Failover, Placement, PolicySpec},
+    policy::{ConflictResolution, Placement, PolicySpec},
     work::{
         BindingSpec, DRAIN_ENDED, EvictionTask, ObjectReference, ReplicaRequirements,
-        ResourceBinding, TargetCluster, policy_name,
+        ResourceBinding, TargetCluster, policy_name, without_nulls,
     },
 };
 use kogge_engine::cache::Cache;
@@ -19,7 +19,6 @@ use kogge_model::{
 };
 use kogge_placement::{Policy, Target, workload_affinity::Groups};
 use kogge_state::{marks, overrides, policies, quotas, templates};
-use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{size::Size, suspended};
@@ -82,7 +81,7 @@ pub(super) fn last_policy(binding: &ResourceBinding) -> Option<Policy> {
     let spec = PolicySpec {
         placement: last_placement(Some(binding))?,
         propagate_deps: Some(stored.propagate_deps),
-        failover: stored.failover.as_ref().map(Failover::deserialize).transpose().ok()?,
+        failover: stored.failover.clone(),
         suspension: stored.suspension.as_ref().map(|it| json!(it)),
         preserve_resources_on_deletion: stored.preserve_resources_on_deletion,
         conflict_resolution: if overwrites {
@@ -101,7 +100,7 @@ pub(super) fn has_placement(binding: Option<&ResourceBinding>, placement: &Place
 }
 
 pub(super) fn last_placement(binding: Option<&ResourceBinding>) -> Option<Placement> {
-    Placement::deserialize(binding?.spec.placement.as_ref()?).ok()
+    binding?.spec.placement.clone()
 }
 
 pub(super) fn previous(binding: Option<&ResourceBinding>) -> BTreeMap<String, u32> {
@@ -182,13 +181,13 @@ pub(super) fn spec(
         replica_requirements: size.requirements.map(|it| ReplicaRequirements { namespace, ..it }),
         components: size.components,
         clusters: suspended::clusters(targets, suspension.as_ref(), binding),
-        placement: Some(without_nulls(json!(policy.spec.placement))),
+        placement: Some(policy.spec.placement.clone()),
         propagate_deps: policy.spec.brings_dependencies(),
         conflict_resolution: match policy.spec.conflict_resolution {
             ConflictResolution::Abort => "Abort".to_owned(),
             ConflictResolution::Overwrite => "Overwrite".to_owned(),
         },
-        failover: policy.spec.failover.as_ref().map(|it| without_nulls(json!(it))),
+        failover: policy.spec.failover.clone(),
         reschedule_triggered_at: binding.and_then(|it| it.spec.reschedule_triggered_at),
         graceful_eviction_tasks: next_tasks(binding, targets),
         moves_waiting_replicas: binding.is_some_and(|it| it.spec.moves_waiting_replicas),
@@ -201,20 +200,6 @@ pub(super) fn spec(
         workload_affinity_groups: groups.map(|it| without_nulls(json!(it))),
         ..BindingSpec::default()
     }
-}
-
-/// Removes nulls and empty lists. The API server does not store nulls, so a binding with them would
-/// always differ from the stored one.
-fn without_nulls(mut value: Value) -> Value {
-    if let Some(fields) = value.as_object_mut() {
-        let before = std::mem::take(fields);
-        let kept = before.into_iter().map(|(key, it)| (key, without_nulls(it)));
-        fields.extend(kept.filter(|(_, it)| !it.is_null() && *it != json!([])));
-    } else if let Some(items) = value.as_array_mut() {
-        let before = std::mem::take(items);
-        items.extend(before.into_iter().map(without_nulls));
-    }
-    value
 }
 
 /// The annotations that record a decision. `placed_template` is for a lazy policy.

@@ -76,7 +76,7 @@ pub struct Moving {
 
 impl Observed {
     pub fn has_workload_affinity(&self) -> bool {
-        let is_grouped = |it: &Value| it["workloadAffinity"].is_object();
+        let is_grouped = |it: &kogge_api::policy::Placement| it.workload_affinity.is_some();
         self.policy.as_ref().is_some_and(|it| it.spec.placement.workload_affinity.is_some())
             || self.binding.iter().flat_map(|it| &it.spec.placement).any(is_grouped)
     }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::{condition, kind::BINDING, policy::Placement, reason, work::policy_key};
+use kogge_api::{condition, kind::BINDING, reason, work::policy_key};
 use kogge_client::{Client, Error};
 use kogge_engine::upgrades::{annotate, is_done, list, mark_done};
 use kogge_model::{object, well_known::PARTED};
@@ -52,8 +52,7 @@ pub async fn record(client: &Client) -> Result<(), Error> {
 /// Whether an object might get other clusters if it followed this workload.
 fn differs(binding: &Decided, workload: &Anchors) -> bool {
     let own = binding.anchors();
-    let placement = binding.spec.placement.as_ref().and_then(|it| Placement::deserialize(it).ok());
-    let placement = placement.unwrap_or_default();
+    let placement = binding.spec.placement.clone().unwrap_or_default();
     if workload.clusters.is_empty() {
         false
     } else if !placement.spread_constraints.is_empty() {

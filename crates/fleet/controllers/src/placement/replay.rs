@@ -154,7 +154,7 @@ pub(super) fn binding(object: &Value) -> Result<ResourceBinding, InvalidCase> {
     let applied = annotation(object, APPLIED_PLACEMENT).map(serde_json::from_str::<Placement>);
     let field = format!("binding.metadata.annotations[{APPLIED_PLACEMENT}]");
     let applied = applied.transpose().map_err(|error| invalid(field, error))?;
-    binding.spec.placement = applied.map(|it| json!(it));
+    binding.spec.placement = applied;
     let scheduled = binding.status.last_scheduled_time;
     binding.spec.reschedule_triggered_at.take_if(|at| scheduled.is_none_or(|it| *at <= it));
     let annotations = &mut binding.metadata.annotations;

@@ -81,8 +81,8 @@ pub(super) fn decide(seen: &Observed, template: &Value, spec: &BindingSpec) -> V
     if stored.clusters == spec.clusters && old.is_empty() {
         return Vec::new();
     }
-    let is_direct =
-        spec.failover.as_ref().is_some_and(|it| it["cluster"]["purgeMode"] == "Directly");
+    let is_direct = spec.failover.as_ref().and_then(|it| it.cluster.as_ref()?.purge_mode)
+        == Some(kogge_api::policy::PurgeMode::Directly);
     let waits = !is_direct && !copies::stops_first(template);
     let mut running = seen.moving.running.clone();
     running.retain(|name, _| {

@@ -11,10 +11,14 @@ mod render;
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use kogge_agent::link::Propagation;
-use kogge_api::{Condition, condition, find_condition, fleet::Cluster, work::BindingSpec};
+use kogge_api::{
+    Condition, condition, find_condition,
+    fleet::Cluster,
+    work::{BindingSpec, ResourceBinding},
+};
 use kogge_engine::{
     bindings,
-    cache::Changed,
+    cache::{Changed, Object},
     links::Links,
     runner::{Controller, Requeue},
 };
@@ -268,7 +272,13 @@ impl Controller for WorksController {
         if is_doomed && self.hub.works.has_desired_objects(key) {
             return Ok(None);
         }
-        let stored = self.hub.cache.binding(key);
+        let unparsed = self.hub.cache.stored_binding(key);
+        let stored = unparsed.as_ref().and_then(Object::read::<ResourceBinding>);
+        // Without a binding the clusters would lose the template. Placement writes this one again.
+        if template.is_some() && unparsed.is_some() && stored.is_none() {
+            let fault = kogge_client::Fault::Invalid("its binding cannot be read".to_owned());
+            return Err(kogge_client::Error { verb: "render", target: key.to_string(), fault });
+        }
         let terms = stored.as_ref().map(|it| self.terms(template.as_ref(), it)).unwrap_or_default();
         let (mut binding, status) = stored.map(|it| (it.spec, it.status)).unzip();
         let placed = template.as_ref().zip(binding.as_mut());

@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use kogge_api::{
     Condition, condition, find_condition, kind,
-    policy::Placement,
     work::{BindingSpec, ResourceBinding},
 };
 pub use kogge_model::omissions::read as omission;
@@ -13,7 +12,6 @@ use kogge_model::{
     object::{group, text},
 };
 use kogge_why::{OnCluster, State};
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{Status, Tone, status::read_or_default};
@@ -174,9 +172,8 @@ fn division(spec: &BindingSpec) -> &'static str {
     if spec.clusters.first().is_none_or(|it| it.replicas.is_none()) {
         return "";
     }
-    match spec.placement.as_ref().map(Placement::deserialize) {
-        Some(Err(_)) => "its rule for replicas is unreadable",
-        Some(Ok(placement)) if placement.is_divided() => "they share the replicas",
+    match &spec.placement {
+        Some(placement) if placement.is_divided() => "they share the replicas",
         _ => "each runs all replicas",
     }
 }

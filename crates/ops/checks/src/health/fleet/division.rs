@@ -33,8 +33,7 @@ pub const DIVISION_BREAKS: Rule = Rule {
 fn findings(hub: &Cluster, binding: &BindingSpec) -> Vec<Finding> {
     let resource = &binding.resource;
     let kind = [DEPLOYMENT, STATEFUL_SET].into_iter().find(|it| it.matches(&resource.key()));
-    let placement = binding.placement.as_ref().and_then(|it| Placement::deserialize(it).ok());
-    let kind = kind.filter(|_| placement.is_some_and(|it| it.is_divided()));
+    let kind = kind.filter(|_| binding.placement.as_ref().is_some_and(Placement::is_divided));
     let Some(workload) = kind.and_then(|it| hub.get(it, &resource.namespace, &resource.name))
     else {
         return Vec::new();

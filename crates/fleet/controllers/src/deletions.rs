@@ -11,13 +11,14 @@ use kogge_client::{Apply, Error};
 use kogge_engine::{
     bindings,
     cache::{Changed, Object},
-    runner::{Controller, Handle, Requeue},
+    runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, Resource, locks, object};
 use kogge_state::{
     context::{Context, Shared},
     deletions,
     kinds::cluster_key,
+    signals::{Signal, Wakes},
     templates,
     works::deletions::Deletions,
 };
@@ -78,15 +79,6 @@ pub fn restore(hub: &Context) {
     }
 }
 
-/// Enqueues all stored deletions. Call it after some were forgotten. The next start of the hub would
-/// otherwise carry them out, on objects that users have created since.
-pub fn enqueue_stored(hub: &Context, queue: &Handle) {
-    let records = hub.cache.with_prefix(&deletions::prefix(), |_| true);
-    for (key, _) in records.iter().filter_map(|it| deletions::read::<Value>(&it.value())) {
-        queue.enqueue(key);
-    }
-}
-
 /// Whether the store has the present deletion of an object, or no cluster waits for one.
 pub fn is_stored(hub: &Context, key: &ObjectKey) -> bool {
     let (pending, stored) = (hub.works.deletions(key), stored(hub, key).unwrap_or_default());
@@ -96,6 +88,23 @@ pub fn is_stored(hub: &Context, key: &ObjectKey) -> bool {
 fn stored(hub: &Context, key: &ObjectKey) -> Option<Deletions> {
     let record = hub.cache.value(&deletions::record_key(key))?;
     Some(deletions::read(&record).map(|it| it.1).unwrap_or_default())
+}
+
+impl Wakes for DeletionsController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::DeletionConfirmed(key) => vec![key.clone()],
+            Signal::DeletionsDropped => {
+                let records = self.hub.cache.with_prefix(&deletions::prefix(), |_| true);
+                records
+                    .iter()
+                    .filter_map(|it| deletions::read::<Value>(&it.value()))
+                    .map(|(key, _)| key)
+                    .collect()
+            }
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl Controller for DeletionsController {

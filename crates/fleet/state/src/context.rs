@@ -23,6 +23,7 @@ use crate::{
     moves::Moves,
     node_history::NodeHistories,
     rendered::Rendered,
+    reports::ReportEvent,
     rollouts::Rollouts,
     works::{Works, written::Written},
 };
@@ -67,6 +68,16 @@ impl Context {
             Ok(api) => api.connected().await.err().map(|it| it.message),
             Err(why) => Some(why),
         }
+    }
+
+    /// The templates and quotas whose status follows from a report. All templates of a namespace desire
+    /// it, but only its own status shows it.
+    pub fn reported_templates(&self, event: &ReportEvent) -> Vec<ObjectKey> {
+        let (ReportEvent::Object { cluster, key } | ReportEvent::Removed { cluster, key }) = event
+        else {
+            return Vec::new();
+        };
+        if key.is_namespace() { vec![key.clone()] } else { self.works.templates(cluster, key) }
     }
 
     /// Creates the namespace of the hub's own objects. A new hub lacks it.

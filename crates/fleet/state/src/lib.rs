@@ -26,6 +26,7 @@ pub mod reports;
 pub mod rollouts;
 pub mod selections;
 pub mod services;
+pub mod signals;
 mod standing;
 pub mod stateless;
 pub mod targets;

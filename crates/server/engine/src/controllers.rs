@@ -37,7 +37,12 @@ pub struct Starter<'a> {
 impl Starter<'_> {
     /// Returns the controller's queue.
     pub fn add<C: Controller>(&mut self, controller: C) -> Handle {
-        let (controller, Engine { recovery, server, .. }) = (Arc::new(controller), self.engine);
+        self.add_shared(Arc::new(controller))
+    }
+
+    /// Like [`Self::add`], for a caller that keeps the controller.
+    pub fn add_shared<C: Controller>(&mut self, controller: Arc<C>) -> Handle {
+        let Engine { recovery, server, .. } = self.engine;
         let queue =
             runner::start(controller.clone(), recovery.subscribe(), server.metrics(), self.tasks);
         let observe: Box<Observe> = Box::new(move |change: &Changed| {

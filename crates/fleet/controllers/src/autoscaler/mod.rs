@@ -29,7 +29,8 @@ use kogge_state::{
     context::Shared,
     kinds::{is_cluster, is_usage_only},
     policies::Policies,
-    reports::Reports,
+    reports::{ReportEvent, Reports},
+    signals::{Signal, Wakes},
 };
 use serde_json::json;
 
@@ -108,6 +109,17 @@ impl AutoscalerController {
                 (autoscaler.metadata.name.clone(), autoscaler.spec.to_message(share))
             };
             self.hub.works.set_autoscalers(&cluster.name, covering.map(message).collect());
+        }
+    }
+}
+
+impl Wakes for AutoscalerController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::Report(ReportEvent::Autoscaler { name, .. }) => {
+                vec![AUTOSCALER.key("", name)]
+            }
+            _ => Vec::new(),
         }
     }
 }

@@ -43,10 +43,11 @@ use kogge_state::{
     kinds::is_cluster,
     policies::Policies,
     reports::{
-        Reports,
+        ReportEvent, Reports,
         failover_status::{FailoverStatus, FailoverStatuses},
         peer_health::FleetHealth,
     },
+    signals::{Signal, Wakes},
     stateless,
 };
 use kogge_view::SMALL_FLEET;
@@ -311,6 +312,15 @@ impl FailoverController {
         }
         for changed in self.failover_statuses.replace(all) {
             self.reports.notify_placement(&changed);
+        }
+    }
+}
+
+impl Wakes for FailoverController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::Report(ReportEvent::FleetHealth) => vec![key()],
+            _ => Vec::new(),
         }
     }
 }

@@ -58,7 +58,8 @@ use kogge_state::{
     kinds::cluster_key,
     policies::{self, Policies},
     quotas::{QUOTA_EXCEEDED, Reservation, usage},
-    reports::{Reports, placement_status::PlacementStatuses},
+    reports::{ReportEvent, Reports, placement_status::PlacementStatuses},
+    signals::{Signal, Wakes},
     stateless, templates, units,
     wide::WideTurn,
     writes::ignore_not_found,
@@ -306,6 +307,18 @@ fn wait_for_policy(seen: &Observed, now: Timestamp) -> Option<Duration> {
     let created = waits.then(|| object::text(template, "/metadata/creationTimestamp"))?;
     let age = now.duration_since(created.parse().ok()?);
     POLICY_GRACE.checked_sub(age.try_into().ok()?)
+}
+
+impl Wakes for PlacementController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::Selection { templates, .. } => templates.to_vec(),
+            Signal::Limits => templates::all(&self.hub.cache),
+            Signal::Report(ReportEvent::Waiting(template)) => vec![template.clone()],
+            Signal::Capacity => self.placement_statuses.unscheduled(),
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl Controller for PlacementController {

@@ -25,7 +25,8 @@ use kogge_state::{
     kinds::is_cluster,
     policies::Policies,
     quotas::{is_quota, usage},
-    reports::Reports,
+    reports::{ReportEvent, Reports},
+    signals::{Signal, Wakes},
     templates,
     works::DesiredObjects,
 };
@@ -81,6 +82,21 @@ impl QuotaController {
                 (!uncounted.is_empty()).then(|| format!("{template} on {cluster}"))
             },
         )
+    }
+}
+
+impl Wakes for QuotaController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            // The template's overrides may have changed.
+            Signal::Report(ReportEvent::Placement(template)) => {
+                self.policies.quotas().keys(&template.namespace)
+            }
+            Signal::Report(event) => {
+                self.hub.reported_templates(event).into_iter().filter(is_quota).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 }
 

@@ -32,8 +32,9 @@ use kogge_model::{ObjectKey, locks, object};
 use kogge_state::{
     context::Shared,
     kinds::{cluster_key, is_cluster, is_withdrawn},
-    reports::Reports,
+    reports::{ReportEvent, Reports},
     services::{exports_and_imports, import_key, is_export_or_import},
+    signals::{Signal, Wakes},
 };
 use serde_json::{Value, json};
 
@@ -143,6 +144,18 @@ fn is_dead(cluster: &Cluster) -> bool {
     let holds = |kind| find_condition(&cluster.status.conditions, kind).filter(|it| it.is_true());
     holds(condition::DEAD).is_some()
         && holds(condition::FAILOVER_HELD).is_none_or(|it| it.reason != reason::HUB_CUT_OFF)
+}
+
+impl Wakes for ServicesController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::Report(ReportEvent::Service(import)) => vec![import.clone()],
+            Signal::Report(ReportEvent::Importers) | Signal::Rendered => {
+                exports_and_imports(&self.hub.cache).iter().map(import_key).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl Controller for ServicesController {

@@ -40,7 +40,12 @@ use kogge_state::{
     interpreters,
     kinds::is_cluster,
     policies::Policies,
-    reports::{Reports, failover_status::FailoverStatuses, placement_status::PlacementStatuses},
+    quotas::is_quota,
+    reports::{
+        ReportEvent, Reports, failover_status::FailoverStatuses,
+        placement_status::PlacementStatuses,
+    },
+    signals::{Signal, Wakes},
     templates,
     wide::WideTurn,
     writes::ignore_not_found,
@@ -184,6 +189,18 @@ fn affects_statuses(change: &Changed) -> bool {
 fn readiness_and_taints(cluster: &Object) -> (Option<ConditionStatus>, Vec<Taint>) {
     let Cluster { spec, status, .. } = &*cluster.shared().unwrap_or_default();
     (find_condition(&status.conditions, condition::READY).map(|it| it.status), spec.taints.clone())
+}
+
+impl Wakes for StatusController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::Report(ReportEvent::Placement(template)) => vec![template.clone()],
+            Signal::Report(event) => {
+                self.hub.reported_templates(event).into_iter().filter(|it| !is_quota(it)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl Controller for StatusController {

@@ -31,7 +31,9 @@ use kogge_state::{
     policies::Policies,
     reports::{Reports, is_silent},
     rollouts::is_rollout,
-    services, stateless,
+    services::{self, is_export_or_import},
+    signals::{Signal, Wakes},
+    stateless,
     templates::{self, namespace_of},
     wide::WideTurn,
     works::{
@@ -189,6 +191,20 @@ fn is_default(key: &ObjectKey) -> bool {
 
 fn is_autoscaler(key: &ObjectKey) -> bool {
     key.group == "autoscaling" && key.kind == "HorizontalPodAutoscaler"
+}
+
+impl Wakes for WorksController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            // The cluster may have received or lost the definition of the kind.
+            Signal::Selection { cause, templates } if is_cluster(cause) => {
+                templates.iter().filter(|it| is_export_or_import(it)).cloned().collect()
+            }
+            Signal::Content(templates) => templates.to_vec(),
+            Signal::Limits => templates::all(&self.hub.cache),
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl Controller for WorksController {

@@ -46,7 +46,8 @@ use kogge_state::{
     context::Shared,
     departures::Departure,
     kinds::{cluster_key, is_cluster},
-    reports::Reports,
+    reports::{ReportEvent, Reports},
+    signals::{Signal, Wakes},
 };
 use kogge_view::access::Connection;
 use serde_json::{Value, json};
@@ -346,6 +347,18 @@ impl ClusterController {
 
     async fn remove_secret(&self, key: &ObjectKey) -> Result<(), Error> {
         self.hub.delete(&Resource::secrets(), &key.namespace, &key.name).await
+    }
+}
+
+impl Wakes for ClusterController {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::Report(ReportEvent::Cluster(name)) => vec![cluster_key(name)],
+            Signal::Hold => {
+                self.hub.cache.keys(|(group, kind)| group == CLUSTER.group && kind == CLUSTER.name)
+            }
+            _ => Vec::new(),
+        }
     }
 }
 

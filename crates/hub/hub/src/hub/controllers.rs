@@ -21,22 +21,24 @@ use kogge_controllers::{
 };
 use kogge_engine::{
     controllers::{Queues, Starter},
-    runner::Handle,
+    runner::{Controller, Handle},
 };
 use kogge_flux::{Git, LiveController, Webhooks};
 use kogge_members::{
     cluster::ClusterController, federation::FederationController, pull::AgentCertificates,
     signing::SigningController,
 };
+use kogge_model::ObjectKey;
 use kogge_stages::{fleet::flux_context, rollout::RolloutController};
 use kogge_state::{
     HubState,
     context::Shared,
     policies::Policies,
     reports::{
-        failover_status::FailoverStatuses, peer_health::FleetHealth,
+        ReportEvent, failover_status::FailoverStatuses, peer_health::FleetHealth,
         placement_status::PlacementStatuses,
     },
+    signals::{Signal, Wakes},
 };
 use tokio::task::JoinSet;
 
@@ -52,19 +54,46 @@ pub(super) struct Parts {
 
 /// The queues of the running controllers.
 pub(super) struct Controllers {
-    pub autoscaler: Handle,
-    pub cluster: Handle,
-    pub deletions: Handle,
-    pub failover: Handle,
-    pub live: Handle,
-    pub placement: Handle,
-    pub quota: Handle,
-    pub services: Handle,
-    pub status: Handle,
-    pub works: Handle,
+    /// The controllers that turn templates into works, in the order of that way.
+    pub renderers: [Handle; 3],
+    /// The controller whose works follow from the rendered ones.
+    pub deriver: Handle,
     pub webhooks: Webhooks,
-    /// Every controller, also those without a field.
     pub all: Queues,
+    pub listeners: Listeners,
+}
+
+/// The controllers that signals wake, with their queues.
+#[derive(Default)]
+pub(super) struct Listeners(Vec<(Arc<dyn Wakes>, Handle)>);
+
+impl Listeners {
+    fn add(&mut self, start: &mut Starter<'_>, controller: impl Controller + Wakes) -> Handle {
+        let controller = Arc::new(controller);
+        let queue = start.add_shared(controller.clone());
+        self.0.push((controller, queue.clone()));
+        queue
+    }
+
+    pub fn send(&self, signal: Signal<'_>) {
+        for (controller, queue) in &self.0 {
+            for key in controller.woken_by(signal) {
+                queue.enqueue(key);
+            }
+        }
+    }
+}
+
+/// Stands in for Flux's [`LiveController`], since that crate does not know the hub's reports.
+struct InstanceReports;
+
+impl Wakes for InstanceReports {
+    fn woken_by(&self, signal: Signal<'_>) -> Vec<ObjectKey> {
+        match signal {
+            Signal::Report(ReportEvent::Instance(key)) => vec![key.clone()],
+            _ => Vec::new(),
+        }
+    }
 }
 
 impl Controllers {
@@ -81,18 +110,17 @@ impl Controllers {
             HubState { hub: hub.clone(), policies: policies.clone(), reports: reports.clone() };
         let mut start = Starter { engine: &hub.engine, tasks, queues: Queues::default() };
         let (hub, policies, reports) = (|| hub.clone(), || policies.clone(), || reports.clone());
-        let cluster = start.add(ClusterController::new(hub(), reports()));
+        let mut listeners = Listeners::default();
+        listeners.add(&mut start, ClusterController::new(hub(), reports()));
         start.add(FederationController::new(hub(), fleet_health.clone()));
-        let autoscaler = start.add(AutoscalerController::new(hub(), policies(), reports()));
-        let placement = start.add(PlacementController::new(
-            hub(),
-            policies(),
-            reports(),
-            placement_statuses.clone(),
-        ));
-        let works = start.add(WorksController::new(hub(), policies(), reports()));
-        let deletions = start.add(DeletionsController::new(hub()));
-        let quota = start.add(QuotaController::new(hub(), policies(), reports()));
+        listeners.add(&mut start, AutoscalerController::new(hub(), policies(), reports()));
+        let placement = listeners.add(
+            &mut start,
+            PlacementController::new(hub(), policies(), reports(), placement_statuses.clone()),
+        );
+        let works = listeners.add(&mut start, WorksController::new(hub(), policies(), reports()));
+        listeners.add(&mut start, DeletionsController::new(hub()));
+        let quota = listeners.add(&mut start, QuotaController::new(hub(), policies(), reports()));
         let status = StatusController::new(
             hub(),
             policies(),
@@ -100,40 +128,33 @@ impl Controllers {
             placement_statuses,
             failover_statuses.clone(),
         );
-        let status = start.add(status);
+        listeners.add(&mut start, status);
         let failover =
             FailoverController::new(hub(), policies(), reports(), fleet_health, failover_statuses);
-        let failover = start.add(failover);
+        listeners.add(&mut start, failover);
         start.add(RolloutController::new(hub(), policies(), reports()));
         start.add(HistoryController::new(hub(), policies()));
         start.add(RebalancerController::new(hub()));
         start.add(HpaController::new(hub()));
         start.add(CronController::new(hub()));
-        let services = start.add(ServicesController::new(hub(), reports()));
+        let services = listeners.add(&mut start, ServicesController::new(hub(), reports()));
         start.add(DefinitionsController(hub()));
         start.add(InterpretersController(hub()));
         start.add(LearntController::new(hub()));
         start.add(TenantsController { hub: hub(), policies: state.policies.clone() });
         let flux = flux_context(&state);
-        let live = start.add(LiveController(flux.clone()));
+        listeners.0.push((Arc::new(InstanceReports), start.add(LiveController(flux.clone()))));
         let webhooks = kogge_flux::start(flux, git, &mut start);
         backups.start(&mut start);
         if let Some(certificates) = certificates {
             start.add(SigningController::new(hub(), certificates));
         }
         Self {
-            autoscaler,
-            cluster,
-            deletions,
-            failover,
-            live,
-            placement,
-            quota,
-            services,
-            status,
-            works,
+            renderers: [quota, placement, works],
+            deriver: services,
             webhooks,
             all: start.queues,
+            listeners,
         }
     }
 }

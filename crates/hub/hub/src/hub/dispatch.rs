@@ -14,7 +14,7 @@ use std::{
 use futures::StreamExt as _;
 use kogge_agent::link::{AgentEvent, Drift};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
-use kogge_controllers::{deletions, failover};
+use kogge_controllers::deletions;
 use kogge_engine::{
     cache::{Changed, cached},
     causes::Causes,
@@ -25,14 +25,14 @@ use kogge_owners::kinds;
 use kogge_placement::Cluster;
 use kogge_state::{
     context::Shared,
-    kinds::{cluster_key, is_cluster},
+    kinds::is_cluster,
     overrides::{Overrides, may_affect},
     policies::{Policies, is_propagation_policy},
-    quotas::is_quota,
     reach,
-    reports::{ReportEvent, ReportEvents, placement_status::PlacementStatuses},
+    reports::{ReportEvent, ReportEvents},
     rollouts::is_rollout,
-    services, templates,
+    signals::Signal,
+    templates,
 };
 use kogge_view::SMALL_FLEET;
 use tokio::sync::Notify;
@@ -45,7 +45,6 @@ const CAPACITY_INTERVAL: Duration = Duration::from_secs(3);
 pub(super) struct Dispatch {
     pub hub: Shared,
     pub policies: Policies,
-    pub placement_statuses: PlacementStatuses,
     pub controllers: Controllers,
     /// The cache has been filled once.
     has_listed: AtomicBool,
@@ -56,16 +55,10 @@ pub(super) struct Dispatch {
 }
 
 impl Dispatch {
-    pub fn new(
-        hub: Shared,
-        policies: Policies,
-        placement_statuses: PlacementStatuses,
-        controllers: Controllers,
-    ) -> Self {
+    pub fn new(hub: Shared, policies: Policies, controllers: Controllers) -> Self {
         Self {
             hub,
             policies,
-            placement_statuses,
             controllers,
             has_listed: AtomicBool::new(false),
             capacity_changed: Notify::new(),
@@ -153,13 +146,8 @@ impl Dispatch {
     fn dispatch(self: &Arc<Self>, change: &Changed) {
         let (overrides, cluster) = (self.policies.overrides(), self.cluster(&change.key));
         if self.policies.refresh(&self.hub.cache, &change.key) {
-            for key in self.affected_templates(change, cluster.as_ref()) {
-                // The cluster may have received or lost the definition of the kind.
-                if is_cluster(&change.key) && services::is_export_or_import(&key) {
-                    self.controllers.works.enqueue(key.clone());
-                }
-                self.controllers.placement.enqueue(key);
-            }
+            let templates = self.affected_templates(change, cluster.as_ref());
+            self.send(Signal::Selection { cause: &change.key, templates: &templates });
         }
         self.enqueue_overridden(&change.key, &overrides, cluster.as_ref());
         self.enqueue_staged(change);
@@ -169,9 +157,7 @@ impl Dispatch {
         if evicts(cluster.as_ref()) != evicts(self.cluster(&change.key).as_ref())
             && self.hub.rollouts.get(&kogge_state::rollouts::windows_key()).is_some()
         {
-            for key in self.hub.cache.templates_on(&change.key.name) {
-                self.controllers.works.enqueue(key);
-            }
+            self.send(Signal::Content(&self.hub.cache.templates_on(&change.key.name)));
         }
         self.enqueue_defined(&change.key);
         self.controllers.all.enqueue_affected(change);
@@ -179,7 +165,7 @@ impl Dispatch {
             self.complete_set(&change.key.name);
         } else if is_cluster(&change.key) {
             self.hub.works.leave(&change.key.name);
-            deletions::enqueue_stored(&self.hub, &self.controllers.deletions);
+            self.send(Signal::DeletionsDropped);
         }
     }
 
@@ -218,11 +204,9 @@ impl Dispatch {
         if changed.is_empty() {
             return;
         }
-        for template in templates::all(&self.hub.cache) {
-            if changed.iter().any(|it| may_affect(it, &template)) {
-                self.controllers.works.enqueue(template);
-            }
-        }
+        let mut templates = templates::all(&self.hub.cache);
+        templates.retain(|template| changed.iter().any(|it| may_affect(it, template)));
+        self.send(Signal::Content(&templates));
     }
 
     /// Enqueues the templates that may get another revision of their staged rollout.
@@ -235,9 +219,7 @@ impl Dispatch {
         } else {
             return;
         };
-        for template in templates {
-            self.controllers.works.enqueue(template);
-        }
+        self.send(Signal::Content(&Vec::from_iter(templates)));
     }
 
     /// Enqueues all that a TenantPolicy may limit. `cluster` is the state before the change.
@@ -251,10 +233,7 @@ impl Dispatch {
         ) {
             return;
         }
-        for template in templates::all(cache) {
-            self.controllers.placement.enqueue(template.clone());
-            self.controllers.works.enqueue(template);
-        }
+        self.send(Signal::Limits);
         for key in cache.keys(|(group, kind)| kinds::is_served(group, kind)) {
             let stored = cache.get(&key);
             let is_limited = |it: &kogge_engine::cache::Object| {
@@ -276,80 +255,52 @@ impl Dispatch {
 
     /// Enqueues the keys that reports of agents affect. Never returns.
     pub async fn follow_reports(self: Arc<Self>, mut events: ReportEvents) {
-        let to = &self.controllers;
         while let Some(event) = events.recv().await {
-            match event {
-                ReportEvent::Object { cluster, key } => self.enqueue_templates(&cluster, &key),
-                ReportEvent::Removed { cluster, key } => {
-                    if self.hub.works.confirm_deletion(&cluster, &key) {
-                        to.deletions.enqueue(key.clone());
-                    }
-                    self.enqueue_templates(&cluster, &key);
-                }
-                ReportEvent::Placement(template) => {
-                    // The template's overrides may have changed.
-                    for quota in self.policies.quotas().keys(&template.namespace) {
-                        to.quota.enqueue(quota);
-                    }
-                    to.status.enqueue(template);
-                }
-                ReportEvent::Instance(key) => to.live.enqueue(key),
-                ReportEvent::Waiting(template) => to.placement.enqueue(template),
-                ReportEvent::Service(import) => to.services.enqueue(import),
-                ReportEvent::Importers => self.enqueue_services(),
-                ReportEvent::FleetHealth => to.failover.enqueue(failover::key()),
-                ReportEvent::Drift { cluster, drift } => self.record_drift(&cluster, &drift),
-                ReportEvent::Cluster(name) => {
-                    to.cluster.enqueue(cluster_key(&name));
-                    self.capacity_changed.notify_one();
-                }
+            match &event {
+                ReportEvent::Removed { cluster, key } => self.confirm_deletion(cluster, key),
+                ReportEvent::Drift { cluster, drift } => self.record_drift(cluster, drift),
+                ReportEvent::Cluster(_) => self.capacity_changed.notify_one(),
                 ReportEvent::Autoscaler { cluster, name, notes } => {
-                    let key = kogge_api::kind::AUTOSCALER.key("", &name);
-                    self.record_notes(&cluster, &key, notes);
-                    to.autoscaler.enqueue(key);
+                    self.record_notes(cluster, &kogge_api::kind::AUTOSCALER.key("", name), notes);
                 }
+                _ => {}
             }
+            self.send(Signal::Report(&event));
         }
     }
 
-    /// Places the templates again that fitted nowhere, since a cluster may have capacity now. Never
-    /// returns.
+    fn confirm_deletion(&self, cluster: &str, key: &ObjectKey) {
+        if self.hub.works.confirm_deletion(cluster, key) {
+            self.send(Signal::DeletionConfirmed(key));
+        }
+    }
+
+    pub fn send(&self, signal: Signal<'_>) {
+        self.controllers.listeners.send(signal);
+    }
+
+    /// Gathers the reports of capacity. Never returns.
     pub async fn follow_capacity(self: Arc<Self>) {
         loop {
             self.capacity_changed.notified().await;
-            for template in self.placement_statuses.unscheduled() {
-                self.controllers.placement.enqueue(template);
-            }
+            self.send(Signal::Capacity);
             if SMALL_FLEET < self.policies.clusters().len() {
                 tokio::time::sleep(CAPACITY_INTERVAL).await;
             }
         }
     }
 
-    fn enqueue_templates(&self, cluster: &str, key: &ObjectKey) {
-        let to = &self.controllers;
-        // All templates of a namespace desire it, but only its own status shows it.
-        let is_namespace = key.is_namespace();
-        let templates =
-            if is_namespace { vec![key.clone()] } else { self.hub.works.templates(cluster, key) };
-        for template in templates {
-            let queue = if is_quota(&template) { &to.quota } else { &to.status };
-            queue.enqueue(template);
-        }
-    }
-
-    pub fn enqueue_services(&self) {
-        for key in services::exports_and_imports(&self.hub.cache) {
-            self.controllers.services.enqueue(services::import_key(&key));
-        }
-    }
-
     /// Records the events of a cluster's autoscaler.
-    fn record_notes(&self, cluster: &str, autoscaler: &ObjectKey, notes: Vec<AgentEvent>) {
+    fn record_notes(&self, cluster: &str, autoscaler: &ObjectKey, notes: &[AgentEvent]) {
         let Some(object) = self.hub.cache.value(autoscaler) else { return };
         for note in notes {
             let message = format!("{cluster}: {}", note.message);
-            self.hub.events.record(Event::about(&object, note.warning, note.reason, message));
+            self.hub.events.record(Event::about(
+                &object,
+                note.warning,
+                note.reason.clone(),
+                message,
+            ));
         }
     }
 

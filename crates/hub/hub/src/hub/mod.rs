@@ -186,12 +186,12 @@ impl Hub {
             hub: hub.clone(),
             policies: policies.clone(),
             fleet_health: fleet_health.clone(),
-            placement_statuses: placement_statuses.clone(),
+            placement_statuses,
             git,
             backups,
         };
         let controllers = Controllers::start(parts, certificates, &mut tasks);
-        let dispatch = Dispatch::new(hub.clone(), policies, placement_statuses, controllers);
+        let dispatch = Dispatch::new(hub.clone(), policies, controllers);
         let fleet = Summaries::new(options.series_limit);
         let sources =
             Sources { hub: hub.clone(), reports: reports.clone(), gossip: gossip.clone(), fleet };

@@ -9,13 +9,12 @@ use kogge_api::{
     fleet::{self, SyncMode},
     kind::CLUSTER,
 };
-use kogge_controllers::deletions;
 use kogge_model::{
     locks,
     well_known::{NOT_READY_TAINT, UNREACHABLE_TAINT},
 };
 use kogge_placement::{Cluster, cluster::Taint};
-use kogge_state::kinds::cluster_key;
+use kogge_state::signals::Signal;
 
 use super::dispatch::Dispatch;
 
@@ -49,7 +48,7 @@ impl Dispatch {
                 self.complete_set(&cluster.name);
             }
         }
-        self.enqueue_clusters();
+        self.send(Signal::Hold);
         self.failures_resolved().await;
         for (cluster, join) in begun {
             works.finish_set(&cluster, join);
@@ -65,7 +64,7 @@ impl Dispatch {
         for cluster in self.policies.clusters().iter() {
             self.complete_set(&cluster.name);
         }
-        self.enqueue_clusters();
+        self.send(Signal::Hold);
     }
 
     /// Holds all works back whenever an agent shows that the hub has an older state, and completes
@@ -76,8 +75,8 @@ impl Dispatch {
             self.hub.recovery.begun().await;
             self.hub.works.hold();
             self.hub.works.forget_deletions();
-            deletions::enqueue_stored(&self.hub, &self.controllers.deletions);
-            self.enqueue_clusters();
+            self.send(Signal::DeletionsDropped);
+            self.send(Signal::Hold);
             self.complete_recovered_sets().await;
         }
     }
@@ -95,26 +94,20 @@ impl Dispatch {
         }
     }
 
-    fn enqueue_clusters(&self) {
-        for cluster in self.policies.clusters().iter() {
-            self.controllers.cluster.enqueue(cluster_key(&cluster.name));
-        }
-    }
-
     /// Returns after an attempt to place and render every template that is cached now.
     pub async fn all_placed(&self) {
-        self.controllers.quota.caught_up().await;
-        self.controllers.placement.caught_up().await;
-        self.controllers.works.caught_up().await;
-        self.enqueue_services();
-        self.controllers.services.caught_up().await;
+        for queue in &self.controllers.renderers {
+            queue.caught_up().await;
+        }
+        self.send(Signal::Rendered);
+        self.controllers.deriver.caught_up().await;
     }
 
     /// Returns when the templates whose attempt has failed are placed and rendered too. Until then
     /// a set may lack a workload that runs.
     async fn failures_resolved(&self) {
         let to = &self.controllers;
-        for queue in [&to.quota, &to.placement, &to.works, &to.services] {
+        for queue in to.renderers.iter().chain([&to.deriver]) {
             queue.succeeded().await;
         }
     }

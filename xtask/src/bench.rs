@@ -47,7 +47,9 @@ fn find() -> anyhow::Result<BTreeMap<String, String>> {
 
 /// Returns a package's name and its `[[bench]]` targets.
 fn read(manifest: &str) -> (String, Vec<String>) {
-    let (mut section, mut package, mut benches) = ("", String::new(), Vec::new());
+    let mut section = "";
+    let mut package = String::new();
+    let mut benches = Vec::new();
     for line in manifest.lines().map(str::trim) {
         if line.starts_with('[') {
             section = line;

@@ -20,7 +20,8 @@ pub struct Args {
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     ensure!(run::exists("cargo-fuzz", "--version"), "first run: cargo install cargo-fuzz");
     let fuzz = |command| run::cargo(&["fuzz", command, "--fuzz-dir", "crates/testing/fuzz"]);
-    let (all, folder) = (run::output(&mut fuzz("list"))?, cache::root().join("fuzz"));
+    let all = run::output(&mut fuzz("list"))?;
+    let folder = cache::root().join("fuzz");
     let mut targets: Vec<&str> = args.targets.iter().map(String::as_str).collect();
     targets.extend(all.lines().filter(|_| args.targets.is_empty()));
     for target in targets {

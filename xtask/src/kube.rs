@@ -66,7 +66,8 @@ pub fn build() -> anyhow::Result<Option<PathBuf>> {
 pub fn link_flags() -> String {
     let version = "-X k8s.io/component-base/version.git";
     let mut numbers = kube::VERSION.split('.');
-    let (major, minor) = (numbers.next().unwrap_or(""), numbers.next().unwrap_or(""));
+    let major = numbers.next().unwrap_or("");
+    let minor = numbers.next().unwrap_or("");
     format!(
         "-s -w {version}Version=v{} {version}Major={major} {version}Minor={minor}",
         kube::VERSION

@@ -61,7 +61,8 @@ fn module() -> anyhow::Result<Module> {
 }
 
 fn build() -> anyhow::Result<()> {
-    let (program, plugin) = (velero::cached(), velero::cached_plugin());
+    let program = velero::cached();
+    let plugin = velero::cached_plugin();
     let plugins = plugin.parent().context("the plugin has a folder")?;
     fs::create_dir_all(plugins).with_context(|| format!("could not make {}", plugins.display()))?;
     // A second build at the same time waits, and finds the programs of the first.

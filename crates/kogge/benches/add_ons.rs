@@ -39,7 +39,8 @@ const REST: Duration = Duration::from_secs(90);
 
 fn main() -> anyhow::Result<()> {
     let mut sizes = std::env::args().filter_map(|it| it.parse::<usize>().ok());
-    let (add_ons, clusters) = (sizes.next().unwrap_or(20), sizes.next().unwrap_or(50));
+    let add_ons = sizes.next().unwrap_or(20);
+    let clusters = sizes.next().unwrap_or(50);
     let dir = tempfile::tempdir()?;
     let hub = Hub::or_skip(&[]).context("kubectl is missing")?;
     let _charts = Charts::or_skip(&hub.api, "shop").context("helm is missing")?;
@@ -96,7 +97,8 @@ fn join(hub: &Hub, dir: &Path, number: usize) -> Member {
 
 /// Returns the largest sum of the resident memory of the hub and of its processes, in MiB.
 fn await_ready(hub: &Hub, add_ons: usize, clusters: usize) -> anyhow::Result<u64> {
-    let (start, mut peak) = (Instant::now(), 0);
+    let start = Instant::now();
+    let mut peak = 0;
     let all = format!(" {clusters} of {clusters} clusters");
     while hub.api.kubectl("-n kogge-system get hr -l !kogge.dev/cluster").ok().matches(&all).count()
         < add_ons
@@ -141,7 +143,8 @@ impl Usage {
     }
 
     fn print(&self, hub: &Hub, event: &str) -> anyhow::Result<()> {
-        let (now, (memory, _)) = (Self::of(hub)?, usage::memory_mib(hub.process.pid())?);
+        let now = Self::of(hub)?;
+        let (memory, _) = usage::memory_mib(hub.process.pid())?;
         let [own, helm] =
             [0, 1].map(|it| Duration::from_millis(10 * (now.ticks[it] - self.ticks[it])));
         println!("{event}: {:.1?}, {} runs of Helm", now.at - self.at, now.runs - self.runs);

@@ -76,13 +76,16 @@ fn print(setting: &str, own: [u32; 3], theirs: [u32; 3]) {
 /// Returns the creates, the gets and the delivered watch events of one second.
 async fn measure(kubeconfig: &Path) -> anyhow::Result<[u32; 3]> {
     let client = kogge_client::from_kubeconfig(&fs::read_to_string(kubeconfig)?, None).await?;
-    let (created, read, events) = (Counter::default(), Counter::default(), Counter::default());
+    let created = Counter::default();
+    let read = Counter::default();
+    let events = Counter::default();
     let first = uuid::Uuid::new_v4().to_string();
     let creates = rate(&created, writers(&client, &first, &created)).await?;
     let mut readers = Tasks::new();
     for reader in 0..CLIENTS {
-        let (client, read, path) =
-            (client.clone(), read.clone(), format!("{PATH}/{first}-{reader}-0"));
+        let client = client.clone();
+        let read = read.clone();
+        let path = format!("{PATH}/{first}-{reader}-0");
         readers.spawn(async move {
             loop {
                 client.raw(&path).await?;
@@ -114,7 +117,9 @@ async fn count_events(client: Client, events: Counter) -> anyhow::Result<()> {
 fn writers(client: &Client, prefix: &str, created: &Counter) -> Tasks {
     let mut writers = Tasks::new();
     for writer in 0..CLIENTS {
-        let (client, created, data) = (client.clone(), created.clone(), "x".repeat(1_024));
+        let client = client.clone();
+        let created = created.clone();
+        let data = "x".repeat(1_024);
         let prefix = prefix.to_owned();
         writers.spawn(async move {
             for number in 0.. {

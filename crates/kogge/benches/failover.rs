@@ -157,7 +157,8 @@ impl Clients {
             let all =
                 self.until("each move has an event", async || Ok(count().await? == templates));
             let complete = all.await.is_ok();
-            let (took, count) = (since.elapsed().as_millis(), count().await?);
+            let took = since.elapsed().as_millis();
+            let count = count().await?;
             println!(
                 "events of the {what}: {count} of {templates}, complete {complete}, {took} ms"
             );

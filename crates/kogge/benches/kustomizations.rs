@@ -95,7 +95,8 @@ impl Bench {
 
     async fn add(&self, numbers: Range<usize>) -> anyhow::Result<()> {
         let changes = self.watch(KUSTOMIZE, "Kustomization", "").await?;
-        let (before, start) = (self.usage()?, Instant::now());
+        let before = self.usage()?;
+        let start = Instant::now();
         let create = stream::iter(numbers.clone().map(Ok));
         let create = create.try_for_each_concurrent(CONCURRENCY, |it| {
             let path = format!("./apps/{}/prod", application(it));
@@ -106,7 +107,8 @@ impl Bench {
         });
         let ready = until(changes, numbers.end, |it| has_applied(it, "sha1:"));
         let ((), ready) = tokio::try_join!(create, ready)?;
-        let (added, took) = (numbers.len(), ready - start);
+        let added = numbers.len();
+        let took = ready - start;
         println!("{added} new Kustomizations of {}: all Ready after {took:.1?}", numbers.end);
         self.print_usage(&before)
     }
@@ -120,12 +122,11 @@ impl Bench {
         let sources = self.watch(SOURCE, "GitRepository", "").await?;
         let maps = self.watch("v1", "ConfigMap", &touched).await?;
         let kustomizations = self.watch(KUSTOMIZE, "Kustomization", "").await?;
-        let (before, start) = (self.usage()?, Instant::now());
+        let before = self.usage()?;
+        let start = Instant::now();
         let annotations = json!({"reconcile.fluxcd.io/requestedAt": round.to_string()});
-        let (resource, request) = (
-            self.resource(SOURCE, "GitRepository").await?,
-            json!({"metadata": {"annotations": annotations}}),
-        );
+        let resource = self.resource(SOURCE, "GitRepository").await?;
+        let request = json!({"metadata": {"annotations": annotations}});
         let (_, fetched, applied, reported) = tokio::try_join!(
             async { Ok(self.client.merge(&resource, NAMESPACE, "apps", None, &request).await?) },
             until(sources, 1, |it| text(it, "/status/artifact/revision").ends_with(&id)),
@@ -177,8 +178,10 @@ impl Bench {
     }
 
     fn print_usage(&self, before: &Usage) -> anyhow::Result<()> {
-        let (now, (_, peak)) = (self.usage()?, usage::memory_mib(self.hub.process.pid())?);
-        let (cpu, renders) = (now.cpu.saturating_sub(before.cpu), now.renders - before.renders);
+        let now = self.usage()?;
+        let (_, peak) = usage::memory_mib(self.hub.process.pid())?;
+        let cpu = now.cpu.saturating_sub(before.cpu);
+        let renders = now.renders - before.renders;
         println!("    CPU {cpu:.1?}, {renders} renders, peak memory of the hub {peak} MiB");
         Ok(())
     }
@@ -228,7 +231,8 @@ fn settings(number: usize, has_overlays: bool, round: usize) -> (String, String)
 
 /// The paths and contents of an application's files.
 fn files(number: usize, has_overlays: bool) -> Vec<(String, String)> {
-    let (name, path) = (application(number), |file| path(number, has_overlays, file));
+    let name = application(number);
+    let path = |file| path(number, has_overlays, file);
     let ports = format!("spec: {{selector: {{app: {name}}}, ports: [{{port: 80}}]}}\n");
     let mut files = vec![
         settings(number, has_overlays, 0),

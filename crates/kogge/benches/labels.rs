@@ -38,7 +38,8 @@ fn main() -> anyhow::Result<()> {
 }
 
 async fn measure(few: usize) -> anyhow::Result<()> {
-    let (dir, store) = (tempfile::tempdir()?, Arc::new(Embedded::in_memory()));
+    let dir = tempfile::tempdir()?;
+    let store = Arc::new(Embedded::in_memory());
     let options = Options::new(store.clone(), jiff::Timestamp::now, dir.path().to_owned());
     let hub = Hub::start(options).await?;
     let client = kogge_client::from_service(hub.server().local(User::system("bench")));
@@ -51,8 +52,10 @@ async fn measure(few: usize) -> anyhow::Result<()> {
         while let Ok(next) = tokio::time::timeout(REST, changes.next()).await {
             next.context("the bench fell behind the hub")?;
         }
-        let (start, mut written) = (Instant::now(), BTreeSet::new());
-        let (cluster, patch) = (format!("c{i}"), json!({"metadata": {"labels": {label: "set"}}}));
+        let start = Instant::now();
+        let mut written = BTreeSet::new();
+        let cluster = format!("c{i}");
+        let patch = json!({"metadata": {"labels": {label: "set"}}});
         client.merge(&clusters, "", &cluster, None, &patch).await?;
         while written.len() < moved {
             let next = tokio::time::timeout(TIMEOUT, changes.next()).await?;

@@ -112,7 +112,8 @@ impl Moments {
             else {
                 continue;
             };
-            let (name, now) = (object::name(&pod).to_owned(), Instant::now());
+            let name = object::name(&pod).to_owned();
+            let now = Instant::now();
             self.bound.entry(name.clone()).or_insert(now);
             if pod["status"]["phase"] == "Running" {
                 self.running.entry(name).or_insert(now);
@@ -162,7 +163,8 @@ async fn all_at_once(client: &Client) -> anyhow::Result<()> {
     });
     let mut moments = Moments::default();
     moments.until_running(&mut seen, ALL_AT_ONCE).await?;
-    let (all, created) = (started.elapsed().as_millis(), creating.await??.as_millis());
+    let all = started.elapsed().as_millis();
+    let created = creating.await??.as_millis();
     println!("{ALL_AT_ONCE} bound pods created in {created} ms, all Running after {all} ms");
     moments.print("bound -> Running, all at once");
     Ok(())

@@ -37,7 +37,8 @@ impl Local {
     pub async fn start(access: &Access, port: Port) -> anyhow::Result<Self> {
         let listener = serving::bind(Ipv4Addr::LOCALHOST.into(), port).await?;
         let address = listener.local_addr().context("could not read the address of a listener")?;
-        let (client, namespace) = (access.client().await?, access.namespace.as_deref());
+        let client = access.client().await?;
+        let namespace = access.namespace.as_deref();
         let started = Console::for_user(client, namespace, address.port(), clock::now).await;
         let (console, key) =
             started.map_err(|it| anyhow!("could not use {}: {it}", access.server()))?;
@@ -116,8 +117,8 @@ impl ExtraRoutes for Routes {
         if let Some(others) = self.others.as_ref().filter(|it| it.owns_path(request.uri().path())) {
             return others.answer(user, request);
         }
-        let (console, draining) =
-            (self.console.clone(), request.extensions().get::<Draining>().cloned());
+        let console = self.console.clone();
+        let draining = request.extensions().get::<Draining>().cloned();
         let stopped = async move {
             match draining {
                 Some(mut draining) => draining.begun().await,

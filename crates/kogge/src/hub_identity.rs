@@ -80,7 +80,8 @@ impl HubIdentity {
         let Some(id) = id(dir)? else {
             bail!("no hub has run in {}; set its directory with --data-dir", dir.display());
         };
-        let (pki, [.., fleet_keys]) = (dir.join(PKI), files(dir));
+        let pki = dir.join(PKI);
+        let [.., fleet_keys] = files(dir);
         let ca = Authority::load(&pki)?.with_context(|| format!("{} has no CA", pki.display()))?;
         Ok(Self {
             version: if ca.was_rotated() { ROTATED } else { VERSION },
@@ -169,7 +170,8 @@ impl HubIdentity {
             bail!("{} has a store of an unknown hub; {HELP}", dir.display());
         }
         // The first two files are those of the CA. They differ before and after its rotation.
-        let (ca, stored) = (self.authority(), Authority::load(&dir.join(PKI))?);
+        let ca = self.authority();
+        let stored = Authority::load(&dir.join(PKI))?;
         let is_same_ca = stored.is_some_and(|it| it == ca || it.succeeds(&ca) || ca.succeeds(&it));
         for (path, content) in files(dir).iter().zip(&content).skip(if is_same_ca { 2 } else { 0 })
         {
@@ -193,7 +195,8 @@ impl HubIdentity {
                 .with_context(|| format!("could not remove {}", staged.display()))?;
         }
         self.fill(&staged, own, &content)?;
-        let (from, to) = (staged.join("hub"), dir.join("hub"));
+        let from = staged.join("hub");
+        let to = dir.join("hub");
         let moved = fs::rename(&from, &to).and_then(|()| kogge_files::sync_dir(&to));
         moved.with_context(|| format!("could not move {} to {}", from.display(), to.display()))?;
         // The directory is empty, and harmless if it stays.
@@ -323,7 +326,8 @@ mod tests {
     /// Returns the identity of a hub whose store has this id, with new keys.
     fn identity(id: u128) -> HubIdentity {
         let dir = tempfile::tempdir().expect("temp dir");
-        let (pki, gossip) = (dir.path().join("hub/pki"), dir.path().join("hub/gossip"));
+        let pki = dir.path().join("hub/pki");
+        let gossip = dir.path().join("hub/gossip");
         let id = Uuid::from_u128(id);
         let now = Timestamp::UNIX_EPOCH;
         Authority::load_or_create(&pki, "test", now).expect("made");
@@ -390,7 +394,8 @@ mod tests {
         let dir = tempfile::tempdir().expect("temp dir");
         let before = identity(1);
         before.restore(dir.path()).expect("it is empty");
-        let (gossip, now) = (dir.path().join("hub/gossip"), Timestamp::UNIX_EPOCH);
+        let gossip = dir.path().join("hub/gossip");
+        let now = Timestamp::UNIX_EPOCH;
         let fleet = kogge_net::Authority::load_or_create(&gossip, &before.id, now).expect("there");
         fleet.rotate(std::time::Duration::from_hours(24), now).expect("written");
         let after = HubIdentity::read(dir.path()).expect("there");

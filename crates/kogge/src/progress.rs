@@ -11,7 +11,8 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// Runs `work`. From its second second on, a line on standard error counts the time.
 pub async fn show<T>(label: &str, work: impl Future<Output = T>) -> T {
-    let (mut work, mut seconds) = (std::pin::pin!(work), 0);
+    let mut work = std::pin::pin!(work);
+    let mut seconds = 0;
     let is_shown = |seconds: u64| 2 <= seconds && io::stderr().is_terminal();
     let result = loop {
         tokio::select! {

@@ -189,7 +189,8 @@ pub fn renew_kubeconfig(
 
 fn renewed(path: &Path, admin: &Entry, authority: &Authority) -> anyhow::Result<Entry> {
     let identity = authority.client(ADMIN, CLUSTER_ADMINS, clock::now())?;
-    let (ca, certificate) = (authority.certificate_pem().to_owned(), identity.certificate_pem);
+    let ca = authority.certificate_pem().to_owned();
+    let certificate = identity.certificate_pem;
     let renewed = Entry { ca, certificate, key: identity.key_pem, ..admin.clone() };
     kubeconfig::replace_credentials(path, admin, &renewed)?;
     Ok(renewed)

@@ -93,7 +93,8 @@ fn graph(tree: &str) -> anyhow::Result<BTreeMap<Id, BTreeSet<Id>>> {
 fn entry(line: &str) -> Option<(usize, Id)> {
     let (depth, rest) = line.split_at(line.find(|it: char| !it.is_ascii_digit())?);
     let mut words = rest.split(' ');
-    let (name, version) = (words.next()?, words.next()?.strip_prefix('v')?);
+    let name = words.next()?;
+    let version = words.next()?.strip_prefix('v')?;
     Some((depth.parse().ok()?, format!("{name}@{version}")))
 }
 

@@ -30,7 +30,8 @@ pub fn package(package: &Path) -> anyhow::Result<()> {
 
 /// Runs `kogge up` with an empty home, and with no programs but those of the package.
 fn run_fleet(prefix: &Path) -> anyhow::Result<()> {
-    let (bin, home) = (prefix.join("bin"), tempfile::tempdir()?);
+    let bin = prefix.join("bin");
+    let home = tempfile::tempdir()?;
     let installed = |program: &str| {
         let mut command = Command::new(bin.join(program));
         command.env_clear().env("PATH", &bin).env("HOME", home.path()).current_dir(home.path());

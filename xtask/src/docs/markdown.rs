@@ -51,7 +51,8 @@ pub fn anchors(text: &str) -> BTreeSet<String> {
     for (_, line) in prose(text).filter(|(_, line)| line.starts_with('#')) {
         let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         let name = title.replace(|c: char| !c.is_alphanumeric() && c != '-' && c != '_', "");
-        let (mut anchor, mut repeats) = (name.clone(), 0);
+        let mut anchor = name.clone();
+        let mut repeats = 0;
         while !found.insert(anchor) {
             repeats += 1;
             anchor = format!("{name}-{repeats}");
@@ -77,7 +78,8 @@ fn listed_page(line: &str) -> Option<Entry<'_>> {
 
 /// The lines outside of fenced code, each with the offset of its first byte.
 fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let (mut end, mut fenced) = (0, false);
+    let mut end = 0;
+    let mut fenced = false;
     text.split_inclusive('\n').filter_map(move |line| {
         end += line.len();
         let is_fence = line.trim_start().starts_with("```");

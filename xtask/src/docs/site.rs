@@ -30,7 +30,8 @@ pub fn stage(files: &Files) -> Files {
 /// Adds a page with rewritten links, and the images and other files that it links to. A linked
 /// folder becomes a list of its files.
 fn add_page(files: &Files, page: &str, book: &mut Files) {
-    let (original, place) = (text(files, page), location(page));
+    let original = text(files, page);
+    let place = location(page);
     let to_root = "../".repeat(place.matches('/').count());
     let mut rewritten = original.to_owned();
     // From the end, so that the spans of the remaining links stay valid.

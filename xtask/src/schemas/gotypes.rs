@@ -75,7 +75,8 @@ fn field(line: &str, package: &str) -> Option<Field> {
     let (tag, _) = tag.split_once('"')?;
     let (name, options) = tag.split_once(',').unwrap_or((tag, ""));
     let mut words = code.split_whitespace();
-    let (first, ty) = (words.next()?, words.next());
+    let first = words.next()?;
+    let ty = words.next();
     if options.contains("inline") {
         let ty = ty.unwrap_or(first).trim_start_matches('*');
         let ty = ty.rsplit('.').next().unwrap_or(ty);

@@ -111,7 +111,8 @@ fn gather(
             let schemas = schemas.context("an OpenAPI document has schemas")?;
             documents.schemas.extend(schemas.iter().map(|(name, it)| (name.clone(), it.clone())));
             for resource in version["resources"].as_array().into_iter().flatten() {
-                let (group, version) = (name.to_owned(), number.to_owned());
+                let group = name.to_owned();
+                let version = number.to_owned();
                 documents.resources.push(Row { group, version, resource: resource.clone() });
             }
         }

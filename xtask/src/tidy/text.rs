@@ -96,7 +96,8 @@ fn names(path: &str, text: &str, findings: &mut Vec<Finding>) {
         }
     }
     let in_path = |word: &&&str| {
-        let (one, many) = (word.to_lowercase(), word.to_lowercase() + "s");
+        let one = word.to_lowercase();
+        let many = word.to_lowercase() + "s";
         path.split(['/', '.', '_']).any(|part| part == one || part == many)
     };
     if let Some(word) = EMPTY_NAMES.iter().find(in_path) {
@@ -117,7 +118,8 @@ fn defined(line: &str) -> Option<&str> {
 }
 
 fn tests(path: &str, text: &str, findings: &mut Vec<Finding>) {
-    let (ignore, sleep) = (concat!("#[ign", "ore"), concat!("sl", "eep("));
+    let ignore = concat!("#[ign", "ore");
+    let sleep = concat!("sl", "eep(");
     for (number, line) in numbered(text) {
         if line.trim_start().starts_with(ignore) {
             fault(findings, format!("{path}:{number}: a test is never ignored"));

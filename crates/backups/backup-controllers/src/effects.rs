@@ -106,7 +106,8 @@ impl Backups {
     }
 
     async fn write(&self, effect: Effect) -> Result<Value, Error> {
-        let (hub, client) = (&self.hub, &self.hub.client);
+        let hub = &self.hub;
+        let client = &self.hub.client;
         match effect {
             Effect::Create(new) => {
                 let resource = hub.resource(API_VERSION, object::text(&new, "/kind")).await?;

@@ -57,7 +57,8 @@ impl Delegate for FilesRoute {
 
 impl FilesRoute {
     async fn stream(&self, info: &RequestInfo, file: &str) -> Result<Response<Body>, Failure> {
-        let (name, is_backup) = (info.name.as_deref().unwrap_or(""), info.resource == "backups");
+        let name = info.name.as_deref().unwrap_or("");
+        let is_backup = info.resource == "backups";
         let backup = if is_backup {
             objects::backup(&self.backups.hub.cache, name)
         } else {

@@ -44,7 +44,8 @@ pub(super) fn summary(effects: &[Effect]) -> Vec<String> {
         Effect::Create(it) => Some(format!("create {}", object::name(it))),
         Effect::Delete(it) => Some(format!("delete {}", it.name)),
         Effect::Patch(it, patch) => {
-            let (status, name) = (&patch["status"], &it.name);
+            let status = &patch["status"];
+            let name = &it.name;
             let errors = status["errors"][0].as_str().map(|it| format!(": {it}"));
             Some(format!("{name} {}{}", status["phase"].as_str()?, errors.unwrap_or_default()))
         }

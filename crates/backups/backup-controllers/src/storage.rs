@@ -87,7 +87,8 @@ impl Backups {
 
     /// The private keys in the Secret that a location names.
     pub(super) fn keys(&self, location: &str) -> Result<Keys, Failure> {
-        let (location, mut keys) = (self.location(location)?, Keys::default());
+        let location = self.location(location)?;
+        let mut keys = Keys::default();
         if let Some(name) = location["spec"]["config"][KEY_SECRET].as_str() {
             let field = format!("spec.config[{KEY_SECRET}]");
             for (key, value) in secret_fields(&self.secret(&field, name)?) {
@@ -114,7 +115,8 @@ impl Backups {
         if reference.is_null() {
             return Ok(None);
         }
-        let (name, key) = (text(reference, "/name"), text(reference, "/key"));
+        let name = text(reference, "/name");
+        let key = text(reference, "/key");
         let missing = || Failure::lasting(format!("{field}: the Secret {name} has no key {key:?}"));
         secret_data(&self.secret(field, name)?, key).ok_or_else(missing).map(Some)
     }
@@ -136,7 +138,8 @@ fn check_directory(dir: &Path, private: &Path) -> Result<(), String> {
     if !dir.is_absolute() || dir.components().any(|it| it == Component::ParentDir) {
         return Err(format!("{field}: the directory must be an absolute path without \"..\""));
     }
-    let (dir, private) = (resolve(dir), resolve(private));
+    let dir = resolve(dir);
+    let private = resolve(private);
     let is_inside = dir.starts_with(&private) && !dir.starts_with(private.join(OWN_DIR));
     if is_inside || private.starts_with(&dir) {
         return Err(format!(

@@ -80,7 +80,8 @@ impl File {
 /// not count, since only a deletion may remove it.
 pub(crate) fn belongs_to(file: &str, owner: &str) -> bool {
     // In a directory, a file has one of these forms until it is whole.
-    let (is_temporary, file) = (file.starts_with(".tmp"), file.trim_end_matches(".part"));
+    let is_temporary = file.starts_with(".tmp");
+    let file = file.trim_end_matches(".part");
     let is_named = |file: &str| {
         let rest = file.strip_prefix(owner).unwrap_or_default().trim_end_matches(AGE);
         let is_report = ["-logs.gz", "-results.gz", "-kogge-identity.gz"].contains(&rest);

@@ -37,7 +37,8 @@ impl Log {
 
     fn line(&mut self, level: &str, message: impl Display) {
         // JSON's quoting keeps a message on its line.
-        let (time, message) = ((self.now)(), Value::from(message.to_string()));
+        let time = (self.now)();
+        let message = Value::from(message.to_string());
         let line = format!("time=\"{time:.0}\" level={level} msg={message} {}\n", self.subject);
         self.text.push_str(&line);
     }

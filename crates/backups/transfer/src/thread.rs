@@ -8,7 +8,8 @@ use tokio::{runtime::Handle, sync::oneshot, task::spawn_blocking};
 /// next pause.
 pub async fn off_runtime<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
     let (_alive, dropped) = oneshot::channel::<()>();
-    let (runtime, work) = (Handle::current(), Box::pin(work));
+    let runtime = Handle::current();
+    let work = Box::pin(work);
     let thread = spawn_blocking(move || {
         runtime.block_on(async {
             tokio::select! {

@@ -98,7 +98,8 @@ impl Schedule {
     /// Returns the last time up to `now`. `first` is a time of this schedule that has passed.
     pub fn latest(&self, first: Timestamp, now: Timestamp, zone: &TimeZone) -> Timestamp {
         let at = |second| Timestamp::from_second(second).unwrap_or(now);
-        let (mut low, mut high) = (first.as_second(), now.as_second());
+        let mut low = first.as_second();
+        let mut high = now.as_second();
         if let Self::Every(wait) = self {
             return at(high - (high - low) % i64::try_from(wait.as_secs()).unwrap_or(i64::MAX));
         }
@@ -137,7 +138,8 @@ fn times<'a>(
     };
     let times = values(1).flat_map(move |hour| values(0).map(move |minute| (hour, minute)));
     times.filter_map(move |(hour, minute)| {
-        let (hour, minute) = (i8::try_from(hour).ok()?, i8::try_from(minute).ok()?);
+        let hour = i8::try_from(hour).ok()?;
+        let minute = i8::try_from(minute).ok()?;
         let local = zone.to_ambiguous_zoned(day.at(hour, minute, 0, 0));
         match local.offset() {
             AmbiguousOffset::Gap { .. } => None,
@@ -231,7 +233,8 @@ mod tests {
     #[test]
     fn latest_time_is_found_after_a_long_pause() {
         let time = |text: &str| text.parse::<Timestamp>().unwrap();
-        let (first, now) = (time("2020-01-01T00:00:00Z"), time("2026-11-27T22:10:00Z"));
+        let first = time("2020-01-01T00:00:00Z");
+        let now = time("2026-11-27T22:10:00Z");
         for (schedule, want) in [
             ("* * * * *", "2026-11-27T22:10:00Z"),
             ("@yearly", "2026-01-01T00:00:00Z"),

@@ -64,7 +64,8 @@ pub(crate) fn charge_operand<'b, 'v>(
 ) -> Result<CowVal<'b, 'v>, ExecutionError> {
     let value = args.pop().ok_or(ExecutionError::MissingArgumentOrTarget)?;
     let number = |at: usize| args[at].downcast_ref::<CelUInt>().map_or(0, |it| *it.inner());
-    let (call, position) = (number(0), number(1));
+    let call = number(0);
+    let position = number(1);
     let own = size(value.as_ref()) - PER_VALUE;
     let largest_other = BUDGET.with_borrow_mut(|budget| {
         budget.operands.insert((call, position), own);

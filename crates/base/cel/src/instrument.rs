@@ -46,7 +46,8 @@ impl Walk {
         if MAX_DEPTH < depth {
             return Err(too_deep());
         }
-        let (depth, is_step) = (depth + 1, accumulates(node));
+        let depth = depth + 1;
+        let is_step = accumulates(node);
         match &mut node.expr {
             Expr::Ident(name) => {
                 if !self.bound.contains(name) {

@@ -75,7 +75,8 @@ fn extensions_of_flux_work() {
 #[test]
 fn named_variables_give_a_boolean_or_a_string() {
     let compile = |source| Expression::compile_with(source, &["dep", "self"]);
-    let (dep, own) = (json!({"a": "x"}), json!({"a": ["x"]}));
+    let dep = json!({"a": "x"});
+    let own = json!({"a": ["x"]});
     let variables = [("dep", &dep), ("self", &own)];
     let both = compile("self.a.all(it, it == dep.a && type(it) == string)").unwrap();
     assert_eq!(both.holds(&variables), Ok(true));

@@ -64,7 +64,10 @@ pub struct DeleteOptions {
 impl Client {
     pub(crate) fn new(kube: kube::Client) -> Self {
         let reconnects = tokio::sync::watch::Sender::new(());
-        let (transports, request_id, user, write_check) = (None, None, None, None);
+        let transports = None;
+        let request_id = None;
+        let user = None;
+        let write_check = None;
         Self {
             kube,
             kinds: Arc::default(),
@@ -132,7 +135,8 @@ impl Client {
     /// Sends any request with this client's credentials, without a time limit. Returns the response
     /// with any status. `hyper::upgrade::on` takes over its connection after status 101.
     pub async fn forward(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, Error> {
-        let (path, request) = (request.uri().path().to_owned(), self.with_headers(request));
+        let path = request.uri().path().to_owned();
+        let request = self.with_headers(request);
         let response = match &self.transports {
             Some(transports) => transports.forward(request).boxed().await,
             None => forward::send(&self.kube, request).boxed().await,

@@ -123,7 +123,8 @@ pub fn unreachable(why: String) -> Client {
 /// credentials of `hub`, so that a credential plugin does not run for each cluster. `prepare` may
 /// change the headers of each request.
 pub fn through_hub(hub: &Client, cluster: &str, prepare: fn(&mut HeaderMap)) -> Client {
-    let (hub, cluster) = (hub.clone(), encode(cluster));
+    let hub = hub.clone();
+    let cluster = encode(cluster);
     from_service(service_fn(move |request: Request<Body>| {
         let hub = hub.clone();
         let (mut head, body) = request.into_parts();

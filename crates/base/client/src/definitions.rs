@@ -42,7 +42,8 @@ impl Client {
 
     /// Replaces a schema that would prune a field. The schema of a newer release stays.
     async fn update_definition(&self, definition: &Value) -> Result<(), Error> {
-        let (definitions, name) = (Resource::definitions(), object::name(definition));
+        let definitions = Resource::definitions();
+        let name = object::name(definition);
         let live = self.get(&definitions, "", name).await?;
         let schemas = live.pointer(SCHEMA).zip(definition.pointer(SCHEMA));
         if schemas.is_some_and(|(live, own)| has_fields(live, own)) {

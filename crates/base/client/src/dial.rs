@@ -53,9 +53,11 @@ pub(crate) fn client(
     connector.set_connect_timeout(config.connect_timeout);
     connector.set_read_timeout(config.read_timeout);
     connector.set_write_timeout(config.write_timeout);
-    let (http, watches) = (pool().build::<_, Body>(connector), watches.map(Arc::new));
+    let http = pool().build::<_, Body>(connector);
+    let watches = watches.map(Arc::new);
     let send = move |request: Request<Body>| {
-        let (http, watches) = (http.clone(), watches.clone());
+        let http = http.clone();
+        let watches = watches.clone();
         async move {
             let (head, body) = request.into_parts();
             let head = Request::from_parts(head, ());

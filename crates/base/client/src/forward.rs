@@ -81,7 +81,8 @@ pub async fn splice(one: OnUpgrade, other: OnUpgrade) {
     let Ok((one, other)) = futures::try_join!(one, other) else { return };
     let (from_one, to_one) = io::split(TokioIo::new(one));
     let (from_other, to_other) = io::split(TokioIo::new(other));
-    let (there, back) = (pin!(copy(from_one, to_other)), pin!(copy(from_other, to_one)));
+    let there = pin!(copy(from_one, to_other));
+    let back = pin!(copy(from_other, to_one));
     let (Either::Left(((), rest)) | Either::Right(((), rest))) = select(there, back).await;
     let _ = timeout(LINGER, rest).await;
 }

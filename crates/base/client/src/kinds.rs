@@ -42,7 +42,8 @@ mod tests {
     #[test]
     fn preferred_version_is_the_first_that_the_server_lists() {
         let autoscaler = |version| {
-            let (kind, plural) = ("HorizontalPodAutoscaler", "horizontalpodautoscalers");
+            let kind = "HorizontalPodAutoscaler";
+            let plural = "horizontalpodautoscalers";
             Resource::new("autoscaling", version, kind, plural, true)
         };
         let kinds = Kinds::default();

@@ -145,7 +145,8 @@ fn fixed(user: &Value) -> Result<Credential, String> {
     let authorization = if let Some(token) = user["token"].as_str() {
         bearer(token)?
     } else if let Some(username) = user["username"].as_str() {
-        let (username, password) = (username.to_owned(), text(user, "/password").to_owned());
+        let username = username.to_owned();
+        let password = text(user, "/password").to_owned();
         Some(secret_header(&kogge_fetch::Login { username, password }.header())?)
     } else {
         None

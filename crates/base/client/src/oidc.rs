@@ -40,7 +40,8 @@ pub(crate) fn id_token(user: &Value) -> Result<(String, Duration), String> {
     if let Some(left) = remaining(loaded) {
         return Ok((loaded.to_owned(), left));
     }
-    let (path, name) = (text(&user[ORIGIN], "/file"), text(&user[ORIGIN], "/name"));
+    let path = text(&user[ORIGIN], "/file");
+    let name = text(&user[ORIGIN], "/name");
     if !Path::new(path).is_file() {
         return Err("the kubeconfig is not a regular file".to_owned());
     }
@@ -86,7 +87,8 @@ fn with_tokens(content: &str, old: (&str, &str), new: (&str, &str)) -> Option<St
     for entry in wanted.get_mut("users")?.as_array_mut()? {
         if text(&entry["user"], REFRESH_TOKEN) == old.1 {
             let config = &mut entry["user"]["auth-provider"]["config"];
-            (config["id-token"], config["refresh-token"]) = (new.0.into(), new.1.into());
+            config["id-token"] = new.0.into();
+            config["refresh-token"] = new.1.into();
         }
     }
     let replaced = (!old.0.is_empty()).then(|| content.replace(old.0, new.0).replace(old.1, new.1));
@@ -125,7 +127,8 @@ fn refresh(config: &Value) -> Result<Value, String> {
         let url = text(&discovery, "/token_endpoint");
         json(client.send("POST", url, &headers, Some(form.as_bytes())))
     };
-    let (id, secret) = (text(config, "/client-id"), text(config, "/client-secret"));
+    let id = text(config, "/client-id");
+    let secret = text(config, "/client-secret");
     let escaped = |it: &str| form_urlencoded::byte_serialize(it.as_bytes()).collect();
     let login = Login { username: escaped(id), password: escaped(secret) }.header();
     // Issuers take the client's credentials in a header, or in the form.

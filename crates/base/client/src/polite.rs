@@ -84,7 +84,8 @@ mod tests {
     /// Lets a server refuse a request `refusals` times. Checks the second of each attempt, and the
     /// second and the status of the result.
     async fn check(refusals: usize, retry_after: &str, attempts: &[u64], result: (u64, u16)) {
-        let (start, seen) = (Instant::now(), Mutex::new(Vec::new()));
+        let start = Instant::now();
+        let seen = Mutex::new(Vec::new());
         let server = async |request: Request<Body>| {
             assert_eq!(request.into_body().collect_bytes().await?, "body");
             let mut seen = seen.lock().unwrap();

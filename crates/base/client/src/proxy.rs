@@ -132,7 +132,8 @@ impl Proxy {
     pub async fn connect(&self, server: &str, limit: Duration) -> io::Result<Box<dyn Stream>> {
         let opened = timeout(limit, self.open(server)).await.unwrap_or_else(|it| Err(it.into()));
         opened.map_err(|error| {
-            let (address, setting) = (&self.address, self.setting);
+            let address = &self.address;
+            let setting = self.setting;
             io::Error::other(format!("proxy {address} from {setting} opened no tunnel: {error}"))
         })
     }
@@ -140,7 +141,8 @@ impl Proxy {
     /// Returns a function that opens tunnels to `host:port`, for a client.
     pub(crate) fn dial(self, server: String) -> Dial {
         Arc::new(move || {
-            let (proxy, server) = (self.clone(), server.clone());
+            let proxy = self.clone();
+            let server = server.clone();
             Box::pin(async move { proxy.connect(&server, CONNECT_TIMEOUT).await })
         })
     }
@@ -168,7 +170,8 @@ impl Proxy {
         let address = Address { dial: self.address.clone(), host: name.to_owned() };
         let connect = |root_cert| {
             let mut config = Config::new(Uri::from_static("https://proxy"));
-            (config.root_cert, config.accept_invalid_certs) = (root_cert, trust.accepts_any);
+            config.root_cert = root_cert;
+            config.accept_invalid_certs = trust.accepts_any;
             let server = tls::Server::with_tls(&config, &address).map_err(io::Error::other);
             async { server?.secure(dial::tcp(self.address.clone()), None)().await }
         };
@@ -184,7 +187,8 @@ impl Proxy {
 
 async fn open_socks(proxy: kogge_fetch::Proxy, server: &str) -> io::Result<TcpStream> {
     let (host, port) = server.rsplit_once(':').unwrap_or_default();
-    let (host, port) = (host.to_owned(), port.parse().map_err(io::Error::other)?);
+    let host = host.to_owned();
+    let port = port.parse().map_err(io::Error::other)?;
     let connect = move || proxy.connect((&host, port), Access::Machine, CONNECT_TIMEOUT);
     let stream = tokio::task::spawn_blocking(connect).await??;
     stream.set_nonblocking(true)?;

@@ -112,7 +112,9 @@ impl Server {
         tls.resumption = rustls::client::Resumption::default();
         let connector = TlsConnector::from(Arc::new(tls));
         move || {
-            let (connector, name, dialling) = (connector.clone(), name.clone(), dial());
+            let connector = connector.clone();
+            let name = name.clone();
+            let dialling = dial();
             async move { connector.connect(name, dialling.await?).await }.boxed()
         }
     }

@@ -51,13 +51,17 @@ impl Transport {
     /// Returns a transport with the same credentials, for kogge's own requests and watches.
     pub fn for_own_requests(&self) -> Self {
         let mut config = self.config.clone();
-        (config.read_timeout, config.write_timeout) = (Some(SILENCE), Some(SILENCE));
-        let (dial, server, login) = (self.dial.clone(), self.server.clone(), self.login.clone());
+        config.read_timeout = Some(SILENCE);
+        config.write_timeout = Some(SILENCE);
+        let dial = self.dial.clone();
+        let server = self.server.clone();
+        let login = self.login.clone();
         Self { config, dial, server, login, multiplexes: true, pool: Mutex::default() }
     }
 
     pub fn without_timeout(mut self) -> Self {
-        (self.config.read_timeout, self.config.write_timeout) = (None, None);
+        self.config.read_timeout = None;
+        self.config.write_timeout = None;
         self
     }
 

@@ -19,7 +19,8 @@ pub fn derive(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
 }
 
 fn implement(input: &DeriveInput) -> syn::Result<TokenStream> {
-    let (name, about) = (&input.ident, description(&input.attrs));
+    let name = &input.ident;
+    let about = description(&input.attrs);
     let case = serde_text(&input.attrs, "rename_all")?;
     let schema = match (&input.data, case.as_deref()) {
         (Data::Struct(data), None | Some("camelCase")) => {
@@ -48,7 +49,8 @@ fn implement(input: &DeriveInput) -> syn::Result<TokenStream> {
 
 /// Returns the call that adds a field to the schema of its struct.
 fn add_field(field: &Field, is_camel_case: bool) -> syn::Result<TokenStream> {
-    let (ty, about) = (&field.ty, description(&field.attrs));
+    let ty = &field.ty;
+    let about = description(&field.attrs);
     let of_type = quote!(<#ty as crate::schema::HasSchema>::schema());
     if entries(&field.attrs, "serde")?.iter().any(|entry| entry.path().is_ident("flatten")) {
         return Ok(quote!(.flatten(#of_type)));
@@ -67,7 +69,8 @@ fn add_field(field: &Field, is_camel_case: bool) -> syn::Result<TokenStream> {
 
 /// Splits `#[schema(..)]` into the argument of the entry `special` and the calls of the builder.
 fn options(attrs: &[Attribute], special: &str) -> syn::Result<(Option<TokenStream>, TokenStream)> {
-    let (mut argument, mut calls) = (None, TokenStream::new());
+    let mut argument = None;
+    let mut calls = TokenStream::new();
     for entry in entries(attrs, "schema")? {
         match entry {
             Meta::List(call) if call.path.is_ident(special) => argument = Some(call.tokens),

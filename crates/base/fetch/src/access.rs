@@ -61,7 +61,8 @@ impl Access {
     pub(crate) fn check_name(self, (host, port): (&str, u16), resolves: bool) -> io::Result<()> {
         let mut addresses = Vec::from_iter(host.parse().map(|it| SocketAddr::new(it, port)));
         if self == Self::Network && resolves && addresses.is_empty() {
-            let ((send, receive), server) = (channel(), (host.to_owned(), port));
+            let (send, receive) = channel();
+            let server = (host.to_owned(), port);
             thread::Builder::new().spawn(move || drop(send.send(server.to_socket_addrs())))?;
             let found = receive.recv_timeout(LOOKUP_BEFORE_PROXY);
             addresses.extend(found.into_iter().flatten().flatten());
@@ -89,8 +90,8 @@ impl Resolver for Access {
         config: &Config,
         timeout: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, ureq::Error> {
-        let (found, mut open) =
-            (DefaultResolver::default().resolve(uri, config, timeout)?, self.empty());
+        let found = DefaultResolver::default().resolve(uri, config, timeout)?;
+        let mut open = self.empty();
         for address in self.open_ones(found.to_vec())? {
             open.push(address);
         }

@@ -33,7 +33,8 @@ pub fn read(compressed: impl Read, limit: u64) -> io::Result<Files> {
 }
 
 fn regular_files(archive: &mut Archive<impl Read>, limit: u64) -> io::Result<Files> {
-    let (mut files, mut names) = (Files::new(), 0);
+    let mut files = Files::new();
+    let mut names = 0;
     for entry in archive.entries()? {
         let mut entry = entry?;
         if !entry.header().entry_type().is_file() {

@@ -240,7 +240,8 @@ fn with_redirects(
     send: impl Fn(&str, bool) -> Result<Response>,
     follows: impl Fn(u16, bool) -> bool,
 ) -> Result<Response> {
-    let (home, mut at) = (Host::of(url), url.to_owned());
+    let home = Host::of(url);
+    let mut at = url.to_owned();
     let is_home =
         |target: &str| home.as_ref().zip(Host::of(target)).is_some_and(|(it, to)| it.trusts(&to));
     for _ in 0..=MAX_REDIRECTS {

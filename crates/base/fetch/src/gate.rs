@@ -65,7 +65,8 @@ impl Gate {
     }
 
     fn check(&self, address: SocketAddr, is_own: impl Fn(IpAddr) -> bool) -> Option<&'static str> {
-        let (given, port) = (address.ip().to_canonical(), address.port());
+        let given = address.ip().to_canonical();
+        let port = address.port();
         let is_in = |it: &Network| it.contains(given) || it.contains(behind_nat64(given));
         let is_in_any =
             |all: &[&str]| all.iter().any(|range| range.parse().is_ok_and(|it| is_in(&it)));

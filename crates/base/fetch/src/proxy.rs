@@ -40,7 +40,8 @@ impl Proxy {
     pub fn from_secret(data: &SecretData) -> Result<Self> {
         let missing = || Error::bad_credentials("the Secret of the proxy has no key address");
         let address = line(data, "address")?.ok_or_else(missing)?;
-        let (user, password) = (line(data, "username")?, line(data, "password")?);
+        let user = line(data, "username")?;
+        let password = line(data, "password")?;
         Self::new(&address, user.as_deref().map(|it| (it, password.as_deref().unwrap_or_default())))
     }
 
@@ -155,7 +156,8 @@ mod tests {
             "NO_PROXY" => Some("a.test, .b.test,c.test:8443,192.0.2.0/28,198.51.*".to_owned()),
             _ => None,
         };
-        let (secure, plain) = (Some("http://secure.test:1"), Some("http://plain.test:2"));
+        let secure = Some("http://secure.test:1");
+        let plain = Some("http://plain.test:2");
         for (url, expected) in [
             ("https://example.test", secure),
             ("http://example.test", plain),

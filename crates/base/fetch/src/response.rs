@@ -64,7 +64,9 @@ impl Response {
         if self.status / 100 == 2 {
             return Ok(self);
         }
-        let (url, status, retry) = (redacted(&self.url), self.status, self.retry());
+        let url = redacted(&self.url);
+        let status = self.status;
+        let retry = self.retry();
         let lacks_login = retry == Retry::Late && !self.is_authorized;
         let cause = if lacks_login { " to a request without credentials" } else { "" };
         let reason = format!("it answered {}{cause}", self.answer());
@@ -87,7 +89,8 @@ impl Response {
     /// Authorization and query, but may repeat its path.
     pub fn explanation(mut self) -> Option<String> {
         let kind = self.header("content-type").unwrap_or_default().to_owned();
-        let (secrets, mut start) = (std::mem::take(&mut self.secrets), Vec::new());
+        let secrets = std::mem::take(&mut self.secrets);
+        let mut start = Vec::new();
         // A part of the body is better than none.
         drop(self.body().take(REASON_BYTES).read_to_end(&mut start));
         reason::of_body(&kind, &start, &secrets)
@@ -108,8 +111,11 @@ impl Response {
 
     /// Copies a body of at most `limit` bytes. After an error `to` has a part of it.
     pub fn save(self, to: &mut impl Write, limit: u64) -> Result<Saved> {
-        let (url, mut body) = (self.url.clone(), self.body());
-        let (mut hash, mut size, mut buffer) = (Sha256::new(), 0, vec![0; 64 * 1024]);
+        let url = self.url.clone();
+        let mut body = self.body();
+        let mut hash = Sha256::new();
+        let mut size = 0;
+        let mut buffer = vec![0; 64 * 1024];
         loop {
             let count = body.read(&mut buffer).map_err(|error| Error::Unreachable {
                 url: redacted(&url),

@@ -67,7 +67,8 @@ fn request_over_http(
 
 /// Reads the head of an HTTP message, and no byte after it.
 fn read_head(mut stream: &TcpStream) -> io::Result<String> {
-    let (mut head, mut byte) = (Vec::new(), [0]);
+    let mut head = Vec::new();
+    let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") {
         if head.len() == MAX_HEAD_BYTES {
             return Err(io::Error::other("the head of its message is too long"));

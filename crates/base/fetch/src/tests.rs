@@ -20,7 +20,8 @@ fn push(server: &Server, tag: &str) -> String {
 
 #[test]
 fn credentials_follow_a_redirect_only_on_their_host() {
-    let (home, other) = (Server::start(), Server::start());
+    let home = Server::start();
+    let other = Server::start();
     home.redirect("/a", "/b");
     home.redirect("/b", &format!("{}/c", other.url()));
     other.put("/c", "found");
@@ -149,7 +150,8 @@ fn index_resolves_to_its_manifest_and_keeps_its_digest() {
 #[test]
 fn digest_after_a_tag_decides() {
     let server = Server::start();
-    let (digest, registry) = (push(&server, "1"), registry(&server, None, true));
+    let digest = push(&server, "1");
+    let registry = registry(&server, None, true);
     assert_eq!(registry.manifest(&format!("other@{digest}")).unwrap().digest, digest);
     let refusal = registry.manifest("1@sha256:short").unwrap_err().to_string();
     assert!(refusal.contains("neither a tag nor") && !refusal.contains("URL"), "{refusal}");
@@ -172,7 +174,8 @@ fn errors_keep_the_reason_and_the_wait_of_the_registry() {
 #[test]
 fn gate_checks_the_target_of_a_redirect() {
     // It runs until the process ends, so that no closed server gets its port.
-    let (open, closed) = (Box::leak(Box::new(Server::start())), Server::start());
+    let open = Box::leak(Box::new(Server::start()));
+    let closed = Server::start();
     Gate::change(|it| it.open.push(open.host().parse().unwrap()));
     open.redirect("/away", &format!("{}/a", closed.url()));
     let error = client(Access::Network).get(&format!("{}/away", open.url()), &[], None).err();
@@ -182,7 +185,8 @@ fn gate_checks_the_target_of_a_redirect() {
 
 #[test]
 fn request_with_secrets_is_repeated_only_on_its_own_server() {
-    let (home, other) = (Server::start(), Server::start());
+    let home = Server::start();
+    let other = Server::start();
     home.redirect("/old", "/new");
     home.put("/new", "");
     home.redirect("/away", &other.url());
@@ -197,7 +201,8 @@ fn request_with_secrets_is_repeated_only_on_its_own_server() {
 
 #[test]
 fn name_is_checked_before_the_proxy_of_the_hub_gets_it() {
-    let (server, proxy) = (Server::start(), Server::start());
+    let server = Server::start();
+    let proxy = Server::start();
     let through = Proxy::new(&proxy.url(), None).unwrap();
     let port = server.host().rsplit(':').next().unwrap().parse().unwrap();
     let timeout = std::time::Duration::from_secs(5);

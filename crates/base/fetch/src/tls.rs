@@ -210,7 +210,8 @@ mod tests {
 
     #[test]
     fn a_trusted_self_signed_certificate_needs_its_name_and_its_time() {
-        let (valid, expired) = (authority(4000), authority(2001));
+        let valid = authority(4000);
+        let expired = authority(2001);
         assert!(is_accepted(&valid, &valid, "api.example.com"));
         assert!(!is_accepted(&valid, &valid, "other.example.com"));
         assert!(!is_accepted(&expired, &expired, "api.example.com"));

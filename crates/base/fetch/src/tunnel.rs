@@ -16,7 +16,8 @@ impl Tunnel {
     pub fn to(server: TcpStream) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let port = listener.local_addr()?.port();
-        let (waiting, far) = (listener.try_clone()?, server.try_clone()?);
+        let waiting = listener.try_clone()?;
+        let far = server.try_clone()?;
         // ssh reports an error as a closed connection.
         thread::spawn(move || waiting.accept().and_then(|(near, _)| join(&near, &far)));
         Ok(Self { port, server, _listener: listener })

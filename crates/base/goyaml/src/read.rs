@@ -117,7 +117,8 @@ impl<'a, I: Iterator<Item = ParseResult<'a>>> Reader<I> {
 
     /// Reads a list or a mapping that starts at `column`.
     fn items(&mut self, is_map: bool, column: usize, depth: usize) -> Result<Vec<Item>, Error> {
-        let (mut items, mut last_line) = (Vec::new(), 0);
+        let mut items = Vec::new();
+        let mut last_line = 0;
         loop {
             let (mut event, mut span) = self.next()?;
             let inline = self.take(|it, at| it.is_inline && at.start.line() == last_line);

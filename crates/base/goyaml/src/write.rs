@@ -99,7 +99,8 @@ impl Writer {
         };
         self.word(quote);
         for (at, character) in text.char_indices() {
-            let (before, after) = (&text[..at], &text[at + character.len_utf8()..]);
+            let before = &text[..at];
+            let after = &text[at + character.len_utf8()..];
             let is_gap = character == ' ' && !before.is_empty() && !before.ends_with(' ');
             // Only double quotes can keep a space at the start of a line.
             let may_fold =

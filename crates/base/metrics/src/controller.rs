@@ -261,7 +261,8 @@ mod tests {
     async fn depth_counts_only_keys_that_are_due() {
         let registry = Registry::default();
         let metrics = registry.controller("a", 1);
-        let (now, later) = (Instant::now(), Instant::now() + Duration::from_mins(1));
+        let now = Instant::now();
+        let later = Instant::now() + Duration::from_mins(1);
         for at in [now, later, later, later] {
             metrics.schedule(None, at);
         }
@@ -277,7 +278,8 @@ mod tests {
     async fn cancelled_tasks_leave_the_queue_and_their_worker() {
         let registry = Registry::default();
         let metrics = registry.controller("a", 1);
-        let (running, waiting) = (metrics.enqueue().start(), metrics.enqueue());
+        let running = metrics.enqueue().start();
+        let waiting = metrics.enqueue();
         check(&registry, "workqueue_depth", "1");
         check(&registry, "controller_runtime_active_workers", "1");
         drop((running, waiting));

@@ -20,7 +20,8 @@ impl NodeSelectorTerm {
             let all = v[name].as_array().into_iter().flatten();
             all.map(|r| Requirement::from_value(r, true).map_err(|e| e.within(name))).collect()
         };
-        let (labels, names) = (list("matchExpressions")?, list("matchFields")?);
+        let labels = list("matchExpressions")?;
+        let names = list("matchFields")?;
         match names.iter().find(|r| r.key != "metadata.name") {
             Some(r) => Err(Error::new(
                 "matchFields",

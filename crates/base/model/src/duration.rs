@@ -60,7 +60,8 @@ pub fn parse_flag(text: &str) -> Result<Duration, String> {
 
 /// Formats a duration as Go does: `1h0m0s`, `1.5s`, `500ms`, `0s`.
 pub fn format_go(duration: Duration) -> String {
-    let (seconds, nanos) = (duration.as_secs(), u64::from(duration.subsec_nanos()));
+    let seconds = duration.as_secs();
+    let nanos = u64::from(duration.subsec_nanos());
     let decimal = |nanos: u64, unit: u64| {
         let fraction = (unit + nanos % unit).to_string();
         let number = format!("{}.{}", nanos / unit, &fraction[1..]);

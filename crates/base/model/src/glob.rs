@@ -52,7 +52,8 @@ impl Syntax {
                 for (at, byte) in text.iter().enumerate().rev() {
                     ends[at + 1] = ends[at] && self.accepts(element, *byte);
                 }
-                (ends[0], pattern) = (false, rest);
+                ends[0] = false;
+                pattern = rest;
                 continue;
             }
             let crosses = self != Self::ArgoPath || 1 < stars;

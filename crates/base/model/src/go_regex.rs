@@ -5,7 +5,8 @@
 use std::fmt::Write as _;
 
 pub fn translate(pattern: &str) -> String {
-    let (mut out, mut rest) = (String::new(), pattern);
+    let mut out = String::new();
+    let mut rest = pattern;
     while let Some(first) = rest.chars().next() {
         rest = match first {
             '[' => class(&rest[1..], &mut out),
@@ -48,7 +49,8 @@ fn starts_with_count(text: &str) -> bool {
 fn atom<'a>(text: &'a str, out: &mut String) -> (&'a str, bool) {
     let mut chars = text.chars();
     let escaped = if chars.next() == Some('\\') { chars.next() } else { None };
-    let (rest, is_braced) = (chars.as_str(), chars.next() == Some('{'));
+    let rest = chars.as_str();
+    let is_braced = chars.next() == Some('{');
     let set = match escaped {
         Some('d') => "[0-9]",
         Some('D') => "[^0-9]",
@@ -79,13 +81,17 @@ fn class<'a>(rest: &'a str, out: &mut String) -> &'a str {
         Some(after) => copy(after, "[^", out),
         None => copy(rest, "[", out),
     };
-    let (length, mut may_begin, mut is_end) = (rest.len(), false, false);
+    let length = rest.len();
+    let mut may_begin = false;
+    let mut is_end = false;
     while let Some(first) = rest.chars().next() {
         let is_single;
         (rest, is_single) = match (first, rest.strip_prefix("[:").and_then(|it| it.find(":]"))) {
             (']', _) if rest.len() < length => return copy(&rest[1..], "]", out),
             ('-', _) if may_begin && !rest.starts_with("-]") => {
-                (rest, may_begin, is_end) = (copy(&rest[1..], "-", out), false, true);
+                rest = copy(&rest[1..], "-", out);
+                may_begin = false;
+                is_end = true;
                 continue;
             }
             (_, Some(at)) => (copy(&rest[at + 4..], &rest[..at + 4], out), false),
@@ -95,7 +101,8 @@ fn class<'a>(rest: &'a str, out: &mut String) -> &'a str {
             }
             _ => atom(rest, out),
         };
-        (may_begin, is_end) = (is_single && !is_end, false);
+        may_begin = is_single && !is_end;
+        is_end = false;
     }
     rest
 }

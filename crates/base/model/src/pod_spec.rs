@@ -110,7 +110,8 @@ pub(crate) fn requests_of(spec: &Value, status: &Value) -> Result<Resources, Err
     for container in spec["containers"].as_array().into_iter().flatten() {
         sum.add(&resized(container, &status["containerStatuses"])?);
     }
-    let (mut sidecars, mut peak) = (Resources::default(), Resources::default());
+    let mut sidecars = Resources::default();
+    let mut peak = Resources::default();
     for init in spec["initContainers"].as_array().into_iter().flatten() {
         let mut step = resized(init, &status["initContainerStatuses"])?;
         if is_sidecar(init) {
@@ -187,8 +188,8 @@ mod tests {
     fn resized_container_keeps_the_larger_request() {
         let cpu = |cpu: &str| json!({"name": "a", "resources": {"requests": {"cpu": cpu}}});
         let request = |spec: &str, status: &str| {
-            let (spec, status) =
-                (json!({"containers": [cpu(spec)]}), json!({"containerStatuses": [cpu(status)]}));
+            let spec = json!({"containers": [cpu(spec)]});
+            let status = json!({"containerStatuses": [cpu(status)]});
             PodSpec::of_pod(&spec, &Labels::new(), &status).unwrap().requests.milli_cpu()
         };
         assert_eq!([request("1", "2"), request("2", "1")], [2000, 2000]);

@@ -149,7 +149,9 @@ pub fn labels_of(value: &Value) -> Labels {
 }
 
 fn split_outside_parentheses(text: &str) -> Vec<&str> {
-    let (mut parts, mut depth, mut start) = (Vec::new(), 0_usize, 0);
+    let mut parts = Vec::new();
+    let mut depth = 0_usize;
+    let mut start = 0;
     for (at, byte) in text.bytes().enumerate() {
         match byte {
             b'(' => depth += 1,
@@ -254,7 +256,8 @@ impl FieldSelector {
 }
 
 fn unescaped(value: &str) -> Result<String, &'static str> {
-    let (mut out, mut chars) = (String::new(), value.chars());
+    let mut out = String::new();
+    let mut chars = value.chars();
     while let Some(c) = chars.next() {
         match (c, c == '\\') {
             (_, true) => match chars.next() {

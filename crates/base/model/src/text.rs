@@ -17,7 +17,8 @@ pub fn closest<'a>(word: &str, names: impl Iterator<Item = &'a str>) -> Option<&
 
 /// Counts the bytes to add, remove, replace, or swap with their neighbours.
 fn distance(a: &[u8], b: &[u8]) -> usize {
-    let (mut older, mut last) = (Vec::new(), (0..=b.len()).collect::<Vec<_>>());
+    let mut older = Vec::new();
+    let mut last = (0..=b.len()).collect::<Vec<_>>();
     for i in 0..a.len() {
         let mut row = vec![i + 1];
         for j in 0..b.len() {
@@ -95,7 +96,8 @@ pub fn human_duration(duration: SignedDuration) -> String {
     if seconds < -1 {
         return "<invalid>".into();
     }
-    let (minutes, hours) = (seconds / 60, seconds / 3600);
+    let minutes = seconds / 60;
+    let hours = seconds / 3600;
     let two = |first: i64, unit: char, second: i64, small: char| match second {
         0 => format!("{first}{unit}"),
         second => format!("{first}{unit}{second}{small}"),

@@ -41,7 +41,8 @@ async fn main() {
         times.push(start.elapsed());
     }
     times.sort();
-    let (median, longest) = (times[PODS / 2], times[PODS - 1]);
+    let median = times[PODS / 2];
+    let longest = times[PODS - 1];
     println!(
         "a pod waits -> its node is requested, n {PODS}: median {median:.0?}, longest {longest:.0?}"
     );

@@ -98,7 +98,8 @@ impl CachedLink {
 
 impl HubLink for CachedLink {
     fn desired(&self) -> BoxStream<'static, Desired> {
-        let (inner, cache) = (self.inner.clone(), self.cache.clone());
+        let inner = self.inner.clone();
+        let cache = self.cache.clone();
         task_stream(move |send| async move {
             // An error means that the receiver was dropped.
             let _ = follow(&*inner, &cache, &send).await;
@@ -164,7 +165,8 @@ impl DesiredCache {
     /// `set` must equal the content of `file`.
     fn new(hub: &str, set: DesiredSet, file: StateFile) -> Self {
         let on_disk = AtomicU64::new(set.changes());
-        let (set, file) = (Mutex::new(set), Mutex::new(file));
+        let set = Mutex::new(set);
+        let file = Mutex::new(file);
         Self { hub: hub.to_owned(), set, file, on_disk, write_failures: AtomicU64::new(0) }
     }
 

@@ -59,7 +59,8 @@ impl Capacity {
         owned: watch::Receiver<Option<usize>>,
         definitions: watch::Receiver<()>,
     ) -> Self {
-        let (client, link) = (config.client.clone(), config.link.clone());
+        let client = config.client.clone();
+        let link = config.link.clone();
         Self { client, link, view, now: config.now, other_hub, owned, definitions }
     }
 
@@ -72,8 +73,11 @@ impl Capacity {
             ..ClusterState::default()
         };
         let mut reported = None;
-        let (mut failures, mut round, mut extra) = (0, 0_u32, 0_u32);
-        let (mut changes, mut limits) = (self.view.changes(), self.view.quotas.changes());
+        let mut failures = 0;
+        let mut round = 0_u32;
+        let mut extra = 0_u32;
+        let mut changes = self.view.changes();
+        let mut limits = self.view.quotas.changes();
         let mut probe_at = Instant::now();
         loop {
             if probe_at <= Instant::now() {
@@ -81,7 +85,8 @@ impl Capacity {
                 match self.probe_in_time(&mut state, full || 0 < extra).await {
                     Ok(()) => {
                         failures = 0;
-                        (round, extra) = (round.wrapping_add(1), extra.saturating_sub(1));
+                        round = round.wrapping_add(1);
+                        extra = extra.saturating_sub(1);
                         state.ready = Some(Ok(()));
                     }
                     // The hub has renewed the connections, since the cluster is back.

@@ -112,7 +112,9 @@ impl DesiredSet {
         let mut messages = vec![Desired::Begin { hub: self.hub.clone() }];
         messages.extend(self.times.clone().map(Desired::Times));
         messages.extend(self.works.values().cloned().map(Desired::Put));
-        let (asked, propagation, data) = (true, Propagation::Orphan, Data::Deleted);
+        let asked = true;
+        let propagation = Propagation::Orphan;
+        let data = Data::Deleted;
         let keys = self.orphaning.iter().cloned();
         messages.extend(keys.map(|key| Desired::Remove { key, asked, propagation, data }));
         messages.push(Desired::Autoscalers(self.autoscalers.clone()));

@@ -132,7 +132,9 @@ impl Summary {
     fn announcement(&self) -> Announcement {
         let works = &self.works;
         let Announcement { info, services } = announcement(&self.cluster);
-        let (hub_link, works, drifted) = (self.hub_link, works.digest, works.drifted);
+        let hub_link = self.hub_link;
+        let drifted = works.drifted;
+        let works = works.digest;
         Announcement { info: MemberInfo { hub_link, works, drifted, ..info }, services }
     }
 }
@@ -282,7 +284,8 @@ mod tests {
             }
             announcement.borrow().info.clone()
         };
-        let (a, b) = (applied("a", Outcome::Applied), applied("b", Outcome::Applied));
+        let a = applied("a", Outcome::Applied);
+        let b = applied("b", Outcome::Applied);
         assert_eq!(info(&[a.clone(), b.clone()]).works, info(&[b.clone(), a.clone()]).works);
         assert_ne!(info(&[a.clone(), b]).works, info(std::slice::from_ref(&a)).works);
         let failed = info(&[a.clone(), applied("b", Outcome::Failed("no".into()))]);

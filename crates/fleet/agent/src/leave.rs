@@ -40,7 +40,8 @@ pub async fn unmark_in(client: &Client, namespaces: &Namespaces) -> Result<(), E
 }
 
 async fn unmark_one(client: &Client, resource: &Resource, object: &Value) -> Result<(), Error> {
-    let (namespace, name) = (object::namespace(object), object::name(object));
+    let namespace = object::namespace(object);
+    let name = object::name(object);
     if !is_only_marked(object) {
         let unlabel = json!({"metadata": {"labels": {MANAGED_LABEL: null}}});
         return client.merge(resource, namespace, name, None, &unlabel).await.map(drop);

@@ -51,7 +51,8 @@ impl Namespaces {
         if let [only] = &scopes[..] {
             return watch(client, resource, only.clone()).boxed();
         }
-        let (watches, next_list) = (SelectAll::new(), Instant::now());
+        let watches = SelectAll::new();
+        let next_list = Instant::now();
         let combined = Combined { client, resource, scopes, watches, next_list };
         stream::unfold(combined, |mut it| async move { Some((it.next().await?, it)) }).boxed()
     }
@@ -94,7 +95,9 @@ impl Combined {
         self.watches.clear();
         sleep_until(self.next_list).await;
         self.next_list = Instant::now() + LIST_INTERVAL;
-        let (mut all, mut oldest, mut watches) = (Vec::new(), None, SelectAll::new());
+        let mut all = Vec::new();
+        let mut oldest = None;
+        let mut watches = SelectAll::new();
         for scope in &self.scopes {
             let mut events =
                 watch(self.client.clone(), self.resource.clone(), scope.clone()).boxed();

@@ -17,7 +17,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Never returns. After a failed request the last result stays.
 pub(crate) async fn follow(client: &Client, view: &View, now: fn() -> Timestamp) {
-    let (mut changes, mut serves_pools) = (view.changes(), view.serves_node_pools());
+    let mut changes = view.changes();
+    let mut serves_pools = view.serves_node_pools();
     while view.nodes().is_none() && changes.changed().await.is_ok() {}
     loop {
         let has_pools = *serves_pools.borrow_and_update();
@@ -41,7 +42,8 @@ async fn read(
     let status = client.get(&Resource::config_maps(), KUBE_SYSTEM, STATUS_CONFIG_MAP).await;
     let pools =
         if has_pools { if_readable(client.list(&node_pools(), "", "").await)? } else { None };
-    let (status, nodes) = (if_readable(status)?, view.nodes().unwrap_or_default());
+    let status = if_readable(status)?;
+    let nodes = view.nodes().unwrap_or_default();
     Ok(Others::read(status.as_ref(), &pools.unwrap_or_default(), &nodes, now))
 }
 

@@ -179,12 +179,14 @@ impl Inner {
     async fn receive(&self, send: &mpsc::Sender<Desired>) -> Result<Ended, Error> {
         let client = self.client.borrow().clone();
         let mut known = locks::lock(&self.known).works();
-        let (hints, works) = (self.recovery_hints.borrow().query(), digest(known.iter()));
+        let hints = self.recovery_hints.borrow().query();
+        let works = digest(known.iter());
         let path = format!("{}?{KNOWN_WORKS}{works}&{hints}", desired_path(&self.cluster));
         let Ok(lines) = timeout(REQUEST_TIMEOUT, client.lines(&path)).await else {
             return Ok(Ended::Silent);
         };
-        let (mut lines, mut pace) = (std::pin::pin!(lines?), HUB_HEARTBEAT);
+        let mut lines = std::pin::pin!(lines?);
+        let mut pace = HUB_HEARTBEAT;
         loop {
             let line = tokio::select! {
                 biased;

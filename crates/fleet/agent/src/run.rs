@@ -61,7 +61,8 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
     let (to_instances, watchlists) = mpsc::unbounded_channel();
     let shared = Shared { namespaces, to_instances: Some(to_instances), ..Shared::default() };
     let view = &shared.view;
-    let (other_hub, owned) = (shared.other_hub.subscribe(), shared.owned.subscribe());
+    let other_hub = shared.other_hub.subscribe();
+    let owned = shared.owned.subscribe();
     let definitions = shared.definitions.subscribe();
     let capacity = Capacity::new(&config, view.clone(), other_hub, owned, definitions);
     let autoscalers = shared.autoscalers.subscribe();
@@ -145,7 +146,8 @@ async fn reconcile(
     for (api_version, kind) in read_inventory(config, &inventory).await {
         awaited.insert(watches.ensure(&api_version, &kind));
     }
-    let (link, now) = (config.link.clone(), config.now);
+    let link = config.link.clone();
+    let now = config.now;
     let mut state = State::new(link.clone(), now, watches, awaited, shared.autoscalers.clone());
     state.standing.cluster.clone_from(&config.cluster);
     let mut autoscaled = shared.autoscaled.subscribe();
@@ -312,7 +314,9 @@ fn start_effects(
         let Some(step) = state.next_step(Instant::now()) else { break };
         let log = state.step_log(&step);
         let client = config.client.for_request(log.request.as_deref());
-        let (cluster, within, meter) = (config.cluster.clone(), within.clone(), meter.clone());
+        let cluster = config.cluster.clone();
+        let within = within.clone();
+        let meter = meter.clone();
         running.spawn(async move {
             let started = Instant::now();
             let operation = match step {
@@ -321,7 +325,8 @@ fn start_effects(
             };
             let (key, done) = match step {
                 Step::Apply { work, .. } if let Some(message) = within.refusal(&work.key) => {
-                    let (hash, fault) = (work.hash.clone(), FailureKind::Other);
+                    let hash = work.hash.clone();
+                    let fault = FailureKind::Other;
                     (work.key.clone(), EffectResult::Failed { hash, message, fault })
                 }
                 Step::Apply { work, live, scaler, is_repair } => {

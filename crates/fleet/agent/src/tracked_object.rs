@@ -195,7 +195,8 @@ impl Counted {
 
 impl Meta {
     pub fn of(live: &Value) -> Self {
-        let (fields, deleting) = (owned_fields(live), object::is_deleting(live));
+        let fields = owned_fields(live);
+        let deleting = object::is_deleting(live);
         let finalizers = object::items(live, "/metadata/finalizers").iter();
         Self {
             uid: object::uid(live).to_owned(),

@@ -69,11 +69,13 @@ impl Watches {
         if self.running.contains_key(&id) {
             return id;
         }
-        let (client, inventory, send) =
-            (self.client.clone(), self.inventory.clone(), self.send.clone());
+        let client = self.client.clone();
+        let inventory = self.inventory.clone();
+        let send = self.send.clone();
         let api_version = api_version.to_owned();
         let task = tokio::spawn({
-            let (id, namespaces) = (id.clone(), self.namespaces.clone());
+            let id = id.clone();
+            let namespaces = self.namespaces.clone();
             async move {
                 let found = find(&client, &inventory, &api_version, &id, &send).await;
                 if let Some(resource) = found {

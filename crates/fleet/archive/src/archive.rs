@@ -128,8 +128,11 @@ impl Archive {
     /// # Errors
     /// The first failure of the disk. The Events of a failed write wait for the next call.
     pub fn flush(&self, now: Timestamp) -> io::Result<bool> {
-        let (mut marks, mut result, mut has_more) = (lock(&self.marks), Ok(()), false);
-        let (waiting, limit) = (lock(&self.inbox).waiting(), self.segment_limit());
+        let mut marks = lock(&self.marks);
+        let mut result = Ok(());
+        let mut has_more = false;
+        let waiting = lock(&self.inbox).waiting();
+        let limit = self.segment_limit();
         for cluster in waiting {
             let mark = marks.entry(cluster.clone()).or_default();
             let written = self.write(&cluster, mark, limit, now);
@@ -218,7 +221,8 @@ impl Archive {
     }
 
     fn expire(&self, now: Timestamp) -> io::Result<()> {
-        let (cutoff, mut expired) = (self.bounds.cutoff(now), Vec::new());
+        let cutoff = self.bounds.cutoff(now);
+        let mut expired = Vec::new();
         for (cluster, segments) in &*lock(&self.segments) {
             let old = segments.iter().filter(|it| it.span.newest < cutoff);
             expired.extend(old.map(|it| (cluster.clone(), *it)));
@@ -244,7 +248,8 @@ impl Archive {
     }
 
     fn delete(&self, cluster: &str, segment: &Segment) -> io::Result<()> {
-        let (files, mut all) = (self.files(cluster), lock(&self.segments));
+        let files = self.files(cluster);
+        let mut all = lock(&self.segments);
         files.remove(segment)?;
         let segments = all.entry(cluster.to_owned()).or_default();
         segments.retain(|it| it.number != segment.number);
@@ -263,5 +268,6 @@ fn size(segments: &[Segment]) -> u64 {
 
 /// An Event from the future would never expire, and would stay the newest result of each search.
 fn not_after(event: &mut Event, now: i64) {
-    (event.first, event.last) = (event.first.min(now), event.last.min(now));
+    event.first = event.first.min(now);
+    event.last = event.last.min(now);
 }

@@ -56,7 +56,8 @@ impl Event {
             "" => component.to_owned(),
             host => format!("{component}, {host}"),
         };
-        let (namespace, reason) = (text("/metadata/namespace"), text("/reason"));
+        let namespace = text("/metadata/namespace");
+        let reason = text("/reason");
         let message = cut_bytes(any(&["/message"]), MAX_MESSAGE);
         Some(Self {
             id: digest(&[any(&["/metadata/uid"]), &namespace, name, &reason, &message]),
@@ -95,7 +96,8 @@ impl<Text: AsRef<str>> Event<Text> {
 
     /// Appends the numbers, and then each text after its length.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        let (first, last) = (self.first.cast_unsigned(), self.last.cast_unsigned());
+        let first = self.first.cast_unsigned();
+        let last = self.last.cast_unsigned();
         for number in [self.id, self.version, first, last, self.count] {
             out.extend(number.to_le_bytes());
         }

@@ -70,7 +70,8 @@ impl Key {
         }
         let mut buffer = vec![0; zlib_rs::compress_bound(plain.len())];
         let (packed, _) = zlib_rs::compress_slice(&mut buffer, &plain, DeflateConfig::default());
-        let (version, time) = (mark.version.to_le_bytes(), mark.time.to_le_bytes());
+        let version = mark.version.to_le_bytes();
+        let time = mark.time.to_le_bytes();
         let mut body = [&version[..], &time, &length(&plain), packed].concat();
         let nonce: [u8; NONCE_LEN] = random();
         self.0
@@ -85,7 +86,8 @@ impl Key {
 
     /// Reads all intact frames of a file. After damage it continues at the next [`MAGIC`].
     pub(crate) fn decode(&self, cluster: &str, file: &[u8]) -> Frames {
-        let (mut found, mut offset) = (Frames::default(), 0);
+        let mut found = Frames::default();
+        let mut offset = 0;
         while offset < file.len() {
             let mut rest = &file[offset..];
             if let Some(frame) = self.take_frame(cluster, &mut rest) {
@@ -102,10 +104,12 @@ impl Key {
 
     fn take_frame(&self, cluster: &str, bytes: &mut &[u8]) -> Option<Frame> {
         take::<4>(bytes).filter(|it| *it == MAGIC)?;
-        let (length, nonce) = (take_length(bytes)?, Nonce::assume_unique_for_key(take(bytes)?));
+        let length = take_length(bytes)?;
+        let nonce = Nonce::assume_unique_for_key(take(bytes)?);
         let mut body = bytes.split_off(..length)?.to_vec();
         let body = &mut &*self.0.open_in_place(nonce, Aad::from(cluster), &mut body).ok()?;
-        let (version, time) = (u64::from_le_bytes(take(body)?), i64::from_le_bytes(take(body)?));
+        let version = u64::from_le_bytes(take(body)?);
+        let time = i64::from_le_bytes(take(body)?);
         let mut events = vec![0; take_length(body)?];
         let (_, code) = zlib_rs::decompress_slice(&mut events, body, InflateConfig::default());
         (code == ReturnCode::Ok).then_some(Frame { mark: Mark { version, time }, events })

@@ -75,7 +75,9 @@ impl Inbox {
 
     /// Removes Events of a cluster until they have `limit` bytes.
     pub fn take(&mut self, cluster: &str, limit: usize) -> Batch {
-        let (queue, mut events, mut bytes) = (self.queue(cluster), Vec::new(), 0);
+        let queue = self.queue(cluster);
+        let mut events = Vec::new();
+        let mut bytes = 0;
         while bytes < limit
             && let Some((_, event)) = queue.events.pop_first()
         {
@@ -133,7 +135,8 @@ impl Queue {
     fn advance(&mut self) {
         let is_complete = !self.is_listing && !self.has_gap;
         if is_complete && self.received != Mark::default() && self.received != self.mark {
-            (self.mark, self.is_mark_new) = (self.received, true);
+            self.mark = self.received;
+            self.is_mark_new = true;
         }
     }
 }
@@ -148,7 +151,9 @@ impl Source {
     pub fn start_list(&self) {
         let mut inbox = lock(&self.inbox);
         let queue = inbox.queue(&self.cluster);
-        (queue.received, queue.is_listing, queue.has_gap) = (Mark::default(), true, false);
+        queue.received = Mark::default();
+        queue.is_listing = true;
+        queue.has_gap = false;
     }
 
     /// Records that the list is complete. Later Events must come in the order of their versions.

@@ -33,7 +33,8 @@ impl<'a> Newest<'a> {
     }
 
     fn offer(&mut self, cluster: &'a str, event: &Event<&str>) {
-        let (identity, rank) = ((cluster, event.id), event.rank());
+        let identity = (cluster, event.id);
+        let rank = event.rank();
         if self.ranks.get(&identity).is_some_and(|it| rank <= *it) {
             return;
         }
@@ -60,7 +61,8 @@ impl Archive {
         // One Event more than the limit shows that the result is cut.
         let mut newest =
             Newest { items: BTreeMap::new(), ranks: BTreeMap::new(), capacity: limit + 1 };
-        let (mut warnings, mut damaged) = (Vec::new(), 0);
+        let mut warnings = Vec::new();
+        let mut damaged = 0;
         for (cluster, segment) in &segments {
             let floor = since.max(newest.floor());
             if segment.span.newest < floor {
@@ -101,7 +103,8 @@ impl Archive {
 
     /// Reads a segment in its present form. It may have been sealed or deleted during the search.
     fn read(&self, cluster: &str, number: u64) -> io::Result<Frames> {
-        let (files, all) = (self.files(cluster), lock(&self.segments));
+        let files = self.files(cluster);
+        let all = lock(&self.segments);
         let found = all.get(cluster).into_iter().flatten().find(|it| it.number == number);
         let Some(segment) = found.copied() else { return Ok(Frames::default()) };
         let file = files.open(&segment)?;

@@ -62,7 +62,8 @@ impl Segment {
     }
 
     fn file_name(&self) -> String {
-        let (number, Span { first, oldest, newest }) = (self.number, self.span);
+        let number = self.number;
+        let Span { first, oldest, newest } = self.span;
         match self.open_bytes {
             Some(_) => format!("{number:08}.events"),
             None => format!("{number:08}_{first}_{oldest}_{newest}.events"),
@@ -75,7 +76,8 @@ impl Segment {
         let mut segment = Self { bytes, ..Self::new(number.into(), i64::MIN) };
         let times: Vec<i64> = parts.map(|it| it.parse().ok()).collect::<Option<_>>()?;
         if let [first, oldest, newest] = times[..] {
-            (segment.span, segment.open_bytes) = (Span { first, oldest, newest }, None);
+            segment.span = Span { first, oldest, newest };
+            segment.open_bytes = None;
         }
         (segment.file_name() == name).then_some(segment)
     }
@@ -109,7 +111,8 @@ impl Files<'_> {
         segments.sort_by_key(|it| (it.number, it.open_bytes));
         // A crash can leave the open file beside its sealed copy.
         segments.dedup_by(|later, it| later.number == it.number && self.remove(later).is_ok());
-        let (mut mark, last) = (Mark::default(), segments.last().map(|it| it.number));
+        let mut mark = Mark::default();
+        let last = segments.last().map(|it| it.number);
         for segment in &mut segments {
             if segment.open_bytes.is_some() || Some(segment.number) == last {
                 let frames = self.recover(segment);

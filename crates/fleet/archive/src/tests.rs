@@ -35,7 +35,8 @@ impl Fixture {
     }
 
     fn within(max_bytes: u64) -> Self {
-        let (dir, bounds) = (TempDir::new().unwrap(), Bounds { max_bytes, ..Bounds::default() });
+        let dir = TempDir::new().unwrap();
+        let bounds = Bounds { max_bytes, ..Bounds::default() };
         Self { archive: Archive::open(dir.path(), Key::new(&[1; 32]).unwrap(), bounds), dir }
     }
 
@@ -127,7 +128,8 @@ fn a_torn_end_loses_only_its_frame_and_the_next_list_restores_it() {
     let mut it = Fixture::new();
     let events = [event("a", 1, NOW), event("b", 2, NOW)];
     it.watch(events[0].clone());
-    let (path, first) = (it.files("eu").remove(0), usize::try_from(it.bytes("eu")).unwrap());
+    let path = it.files("eu").remove(0);
+    let first = usize::try_from(it.bytes("eu")).unwrap();
     it.watch(events[1].clone());
     let whole = fs::read(&path).unwrap();
     for length in 0..whole.len() {
@@ -155,7 +157,8 @@ fn a_search_skips_and_reports_damage() {
 #[test]
 fn events_wait_for_a_failing_disk_and_dropped_ones_return_with_a_list() {
     let it = Fixture::new();
-    let (source, blocker) = (it.archive.source("eu"), it.dir.path().join("eu"));
+    let source = it.archive.source("eu");
+    let blocker = it.dir.path().join("eu");
     fs::write(&blocker, "").unwrap();
     let large = |n| Event { message: "x".repeat(4000), ..event(&format!("p{n}"), n, NOW) };
     (1..=4500).for_each(|n| source.add(large(n)));
@@ -206,7 +209,8 @@ fn a_noisy_cluster_loses_only_its_own_history() {
 #[test]
 fn each_parameter_narrows_the_search() {
     let it = Fixture::new();
-    let (reason, message) = ("Pulled".into(), "Image nginx is PRÉSENT".into());
+    let reason = "Pulled".into();
+    let message = "Image nginx is PRÉSENT".into();
     let other = Event { reason, message, severity: "Normal".into(), ..event("b", 2, NOW - DAY) };
     it.list("eu", [event("a", 1, NOW - 2 * DAY), other]);
     it.flush(NOW + 2 * DAY);

@@ -49,7 +49,8 @@ async fn in_namespace(
         !goes(live) && (live["kind"] == "PersistentVolumeClaim" || !is_incidental)
     };
     for resource in resources {
-        let (group, kind) = (resource.group.clone(), resource.kind.clone());
+        let group = resource.group.clone();
+        let kind = resource.kind.clone();
         let is_ephemeral = EPHEMERAL.contains(&(group.as_str(), kind.as_str()));
         // One version of each kind is enough.
         if !resource.namespaced || is_ephemeral || !seen.insert((group, kind)) {
@@ -72,7 +73,8 @@ async fn of_definition(
     let Some(served) = versions.iter().find(|it| it["served"] == true) else {
         return Ok(Some("it serves no version, so its objects cannot be listed".to_owned()));
     };
-    let (kind, plural) = (text("/spec/names/kind"), text("/spec/names/plural"));
+    let kind = text("/spec/names/kind");
+    let plural = text("/spec/names/plural");
     let version = object::text(served, "/name");
     let is_namespaced = text("/spec/scope") == "Namespaced";
     let resource = Resource::new(text("/spec/group"), version, kind, plural, is_namespaced);

@@ -81,7 +81,8 @@ pub fn restore(hub: &Context) {
 
 /// Whether the store has the present deletion of an object, or no cluster waits for one.
 pub fn is_stored(hub: &Context, key: &ObjectKey) -> bool {
-    let (pending, stored) = (hub.works.deletions(key), stored(hub, key).unwrap_or_default());
+    let pending = hub.works.deletions(key);
+    let stored = stored(hub, key).unwrap_or_default();
     pending.iter().all(|(cluster, it)| stored.get(cluster) == Some(it))
 }
 
@@ -135,9 +136,11 @@ impl Controller for DeletionsController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
-        let (hub, resource) = (&self.hub, Resource::config_maps());
+        let hub = &self.hub;
+        let resource = Resource::config_maps();
         let is_patient = locks::lock(&self.patient).remove(key);
-        let (pending, stored) = (hub.works.deletions(key), stored(hub, key));
+        let pending = hub.works.deletions(key);
+        let stored = stored(hub, key);
         let orphans = pending.values().any(|it| it.propagation == Propagation::Orphan);
         if is_patient && stored.is_none() && !orphans && hub.works.are_listening(pending.keys()) {
             return Ok(Some(GRACE));

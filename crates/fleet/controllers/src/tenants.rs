@@ -92,8 +92,9 @@ impl TenantsController {
     }
 
     fn breaches(&self, limits: &Limits, stored: &Value) -> Vec<String> {
-        let (cache, key, clusters) =
-            (&self.hub.cache, ObjectKey::of(stored), self.policies.clusters());
+        let cache = &self.hub.cache;
+        let key = ObjectKey::of(stored);
+        let clusters = self.policies.clusters();
         if !templates::is_template(cache, &key) {
             let is_remote =
                 Instance::of(stored).is_some() || !stored["spec"]["kubeConfig"].is_null();

@@ -33,7 +33,8 @@ fn main() {
         Some("traffic") => traffic(number(1, 7)),
         Some("heal") => heal(1_000),
         Some("fleet") => {
-            let (members, loss) = (size(number(1, 1_000)), number(2, 0));
+            let members = size(number(1, 1_000));
+            let loss = number(2, 0);
             println!("{:#?}", sim::fleet_figures(members, members, loss, number(3, 1), |_| ()));
         }
         Some(other) => println!("there is no figure named {other}"),
@@ -91,7 +92,8 @@ fn rows() {
 /// Under loss a few false suspicions cause most of the traffic, so one seed says little.
 fn traffic(seeds: u64) {
     for seed in 1..=seeds {
-        let (idle, join) = (sim::idle(1_000, 3 * TENTH, seed), sim::join(1_000, TENTH, seed));
+        let idle = sim::idle(1_000, 3 * TENTH, seed);
+        let join = sim::join(1_000, TENTH, seed);
         println!("seed {seed}: idle at 30 % loss {idle:.0} B/s each; at 10 % loss {join:?}");
     }
 }
@@ -101,7 +103,8 @@ fn heal(members: usize) {
     let (alive, equal) = sim::heal(members, 0, 1);
     let show =
         |time: Option<u64>| time.map_or("never".to_owned(), |it| format!("{} ms", it / 1_000));
-    let (alive, equal) = (show(alive), show(equal));
+    let alive = show(alive);
+    let equal = show(equal);
     println!(
         "split 30/70 of 120 s, {members}: all alive {alive}, all equal {equal} ({:.0?})",
         begun.elapsed()
@@ -138,7 +141,8 @@ fn soak(hours: u64, seed: u64) {
 
 fn seeds(from: u64, count: u64) {
     let begun = Instant::now();
-    let (mut fault_counts, mut bad) = (FaultCounts::default(), 0);
+    let mut fault_counts = FaultCounts::default();
+    let mut bad = 0;
     for seed in from..from + count {
         let outcome = sim::campaign(seed);
         fault_counts.add(&outcome.fault_counts);

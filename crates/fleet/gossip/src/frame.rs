@@ -260,7 +260,8 @@ fn ids(reader: &mut Reader<'_>) -> Read<Vec<Id>> {
     let count = reader.count(reader.rest().len() / 15)?;
     (0..count)
         .map(|_| {
-            let (owner, kind) = (word(reader)?, RecordKind::from_byte(reader.byte()?)?);
+            let owner = word(reader)?;
+            let kind = RecordKind::from_byte(reader.byte()?)?;
             let stamp = Stamp { incarnation: reader.number()?, version: reader.number()? };
             Ok(Id { owner, kind, stamp, check: reader.array().map(u32::from_le_bytes)? })
         })

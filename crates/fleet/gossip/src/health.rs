@@ -47,7 +47,8 @@ pub(crate) struct RoundTrip {
 impl RoundTrip {
     pub fn record(&mut self, took: Micros) {
         if self.mean == 0 {
-            (self.mean, self.deviation) = (took.max(1), took / 2);
+            self.mean = took.max(1);
+            self.deviation = took / 2;
             return;
         }
         self.deviation = (3 * self.deviation + self.mean.abs_diff(took)) / 4;

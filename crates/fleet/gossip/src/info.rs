@@ -136,7 +136,8 @@ impl MemberInfo {
     /// capacity, and for capacity if nodes are lost or were unknown.
     pub fn urgent(&self, old: &Self) -> bool {
         let quiet = Self { capacity: old.capacity.clone(), ..self.clone() };
-        let (now, before) = (&self.capacity, &old.capacity);
+        let now = &self.capacity;
+        let before = &old.capacity;
         quiet != *old || now.ready < before.ready || (before.nodes == 0 && 0 < now.nodes)
     }
 
@@ -187,12 +188,18 @@ impl MemberInfo {
         let addresses = (0..count)
             .map(|_| reader.text(MAX_ADDRESS).map(ToOwned::to_owned))
             .collect::<Read<_>>()?;
-        let (agent, kubernetes) = (version(&mut reader)?, version(&mut reader)?);
+        let agent = version(&mut reader)?;
+        let kubernetes = version(&mut reader)?;
         let capacity = capacity(&mut reader)?;
-        let (apis, works, drifted) = (reader.array()?, reader.array()?, reader.number()?);
+        let apis = reader.array()?;
+        let works = reader.array()?;
+        let drifted = reader.number()?;
         reader.end()?;
         let flag = |bit: u64| flags >> bit & 1 == 1;
-        let (dialable, hub, hub_link, reachability_unknown) = (flag(0), flag(1), flag(2), flag(3));
+        let dialable = flag(0);
+        let hub = flag(1);
+        let hub_link = flag(2);
+        let reachability_unknown = flag(3);
         Ok(Self {
             uid,
             credential,
@@ -267,8 +274,11 @@ fn amount(reader: &mut Reader<'_>) -> Read<Amount> {
 }
 
 fn capacity(reader: &mut Reader<'_>) -> Read<Capacity> {
-    let (nodes, ready) = (reader.number()?, reader.number()?);
-    let (cpu, memory, pods) = (amount(reader)?, amount(reader)?, amount(reader)?);
+    let nodes = reader.number()?;
+    let ready = reader.number()?;
+    let cpu = amount(reader)?;
+    let memory = amount(reader)?;
+    let pods = amount(reader)?;
     let mut extended = Vec::new();
     for _ in 0..reader.count(MAX_EXTENDED)? {
         extended.push((reader.text(MAX_RESOURCE)?.to_owned(), amount(reader)?));

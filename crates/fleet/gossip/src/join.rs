@@ -234,7 +234,8 @@ impl Node {
             return;
         }
         if self.join.batch_ends_at() <= self.now && self.join.queued.is_empty() {
-            (self.join.first, self.join.answered) = (self.now, 0);
+            self.join.first = self.now;
+            self.join.answered = 0;
         }
         self.join.last = self.now;
         if self.join.answered < MAX_IMMEDIATE && !self.join.joining {
@@ -267,7 +268,8 @@ impl Node {
     /// the tree, so that each member receives it once and nobody sends it to all.
     fn answer_batch(&mut self) {
         let queued = std::mem::take(&mut self.join.queued);
-        (self.join.first, self.join.answered) = (self.now, 0);
+        self.join.first = self.now;
+        self.join.answered = 0;
         let starting = self.table.living().count() <= 2 * queued.len();
         if !starting {
             for (name, _) in &queued {

@@ -96,7 +96,8 @@ impl Node {
         // An info that is too long omits some extended resources.
         while !info.fits() && info.capacity.extended.pop().is_some() {}
         if info == self.local.info {
-            (self.local.pending_info, self.local.info_due) = (None, None);
+            self.local.pending_info = None;
+            self.local.info_due = None;
             return;
         }
         let due =
@@ -124,7 +125,8 @@ impl Node {
 
     pub(crate) fn leave(&mut self) {
         // A pending info would revoke the departure.
-        (self.local.pending_info, self.local.info_due) = (None, None);
+        self.local.pending_info = None;
+        self.local.info_due = None;
         self.local.info.health = Health::Left;
         let body = self.local.info.body();
         self.publish(RecordKind::Info, &body);
@@ -133,7 +135,8 @@ impl Node {
     /// Changes or withdraws the vote about a member.
     pub(crate) fn vote(&mut self, at: usize, vote: Option<Vote>) {
         let member = &self.table.members[at];
-        let (subject, incarnation) = (member.hash, member.incarnation());
+        let subject = member.hash;
+        let incarnation = member.incarnation();
         let before = self.local.links.get(subject).map(|it| (it.incarnation, it.vote));
         let now = vote.map(|it| (incarnation, it));
         if before == now {
@@ -192,7 +195,9 @@ impl Node {
             RecordKind::Info => identity(record.body).unwrap_or(own),
             _ => own,
         };
-        let (name, signed, signature) = (record.name, record.signed(), record.signature());
+        let name = record.name;
+        let signed = record.signed();
+        let signature = record.signature();
         let claim = Claim { name, uid: &uid, credential, signed, signature };
         let admitted =
             record.kind != RecordKind::Info || self.table.members[self.me].admits(record.body);
@@ -208,7 +213,8 @@ impl Node {
         if !fence.admits(key(&self.local.info.body())) {
             self.removed = true;
             self.schedule_redial();
-            let (state, incarnation) = (State::Removed, self.local.incarnation);
+            let state = State::Removed;
+            let incarnation = self.local.incarnation;
             self.actions.push(Action::Member { name, state, incarnation });
         } else if self.removed || self.local.incarnation <= fence.incarnation {
             self.removed = false;

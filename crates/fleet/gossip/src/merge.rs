@@ -73,7 +73,8 @@ impl Node {
         let Ok(fence) = Fence::read(new.stamp, new.body()) else { return };
         self.votes_changed(at, links_before, &self.table.members[at].links());
         let member = &self.table.members[at];
-        let (name, state) = (member.name.clone(), member.state);
+        let name = member.name.clone();
+        let state = member.state;
         if at == self.me {
             self.on_own_fence(fence);
             return;
@@ -100,7 +101,8 @@ impl Node {
         }
         let decision = decide(&self.table, at, self.now);
         let member = &mut self.table.members[at];
-        let (before, lived) = (member.state, member.lives());
+        let before = member.state;
+        let lived = member.lives();
         member.quorum_since = decision.quorum_since;
         member.state = decision.state;
         if let Some(check_at) = decision.check_at {
@@ -130,7 +132,9 @@ impl Node {
 
     pub(crate) fn report_member(&mut self, at: usize) {
         let member = &self.table.members[at];
-        let (name, state, incarnation) = (member.name.clone(), member.state, member.incarnation());
+        let name = member.name.clone();
+        let state = member.state;
+        let incarnation = member.incarnation();
         self.actions.push(Action::Member { name, state, incarnation });
     }
 }

@@ -70,7 +70,9 @@ pub(crate) struct Subject {
 
 impl Subject {
     pub fn new(member_index: usize, due: Micros, on_request: bool) -> Self {
-        let (stage, requesters, helpers) = (Stage::Idle, Vec::new(), Vec::new());
+        let stage = Stage::Idle;
+        let requesters = Vec::new();
+        let helpers = Vec::new();
         Self {
             member_index,
             due,
@@ -181,15 +183,15 @@ impl Node {
     }
 
     fn probe_by_stream(&mut self, subject_index: usize) {
-        let (member_index, seq) =
-            (self.subjects[subject_index].member_index, self.subjects[subject_index].seq);
+        let member_index = self.subjects[subject_index].member_index;
+        let seq = self.subjects[subject_index].seq;
         let frame = Frame::Ping { seq, root: self.table.short_root(), suspected: true };
         self.send_at(member_index, Channel::Stream, &frame);
     }
 
     fn probe_indirectly(&mut self, subject_index: usize) {
-        let (member_index, seq) =
-            (self.subjects[subject_index].member_index, self.subjects[subject_index].seq);
+        let member_index = self.subjects[subject_index].member_index;
+        let seq = self.subjects[subject_index].seq;
         let others: Vec<usize> =
             self.table.observers(member_index).filter(|it| *it != self.me).collect();
         let frame = Frame::Check { seq, subject: self.table.members[member_index].hash };
@@ -217,13 +219,14 @@ impl Node {
 
     fn retry_datagram(&mut self, subject_index: usize) {
         self.answer_requesters(subject_index, false);
-        let (member_index, seq) =
-            (self.subjects[subject_index].member_index, self.subjects[subject_index].seq);
+        let member_index = self.subjects[subject_index].member_index;
+        let seq = self.subjects[subject_index].seq;
         let frame = Frame::Ping { seq, root: self.table.short_root(), suspected: true };
         self.send_at(member_index, Channel::Datagram, &frame);
         let wait = self.local_health.stretch(RETRY_TIMEOUT);
         let subject = &mut self.subjects[subject_index];
-        (subject.stage, subject.due) = (Stage::Retry, self.now + wait);
+        subject.stage = Stage::Retry;
+        subject.due = self.now + wait;
     }
 
     pub(crate) fn vote_on(&self, member_index: usize) -> Option<Vote> {
@@ -290,7 +293,8 @@ impl Node {
     fn schedule_next(&mut self, subject_index: usize, interval: Micros) {
         let jitter = self.rng.below(interval / 8);
         let subject = &mut self.subjects[subject_index];
-        (subject.stage, subject.due) = (Stage::Idle, self.now + interval + jitter);
+        subject.stage = Stage::Idle;
+        subject.due = self.now + interval + jitter;
         self.answer_requesters(subject_index, false);
     }
 

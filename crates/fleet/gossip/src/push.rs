@@ -173,7 +173,9 @@ impl Node {
         let only = Part::single(self.table.members[push.to].hash);
         let lives = self.table.members[push.to].lives();
         if (TAKE_OVER_AFTER <= tries || !lives) && push.part != only {
-            let (owner, record, part) = (push.owner, push.record.clone(), push.part);
+            let owner = push.owner;
+            let record = push.record.clone();
+            let part = push.part;
             let recipient = self.table.members[push.to].hash;
             self.forward_as(recipient, (owner, &record), part, Some(push.to));
             // If the recipient was only a relay for a member in the part, that member has just been

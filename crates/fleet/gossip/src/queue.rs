@@ -82,7 +82,8 @@ impl Outbox {
 
     fn has_capacity(&mut self, now: Micros) -> bool {
         if self.since + BURST_INTERVAL <= now {
-            (self.since, self.sent) = (now, 0);
+            self.since = now;
+            self.sent = 0;
         }
         self.sent < BURST_SIZE
     }
@@ -139,7 +140,8 @@ impl Unacknowledged {
     pub fn expedite(&mut self, to: usize, tries: u8, due: Micros) {
         for (key, sent) in self.sent.range_mut((to, 0)..=(to, u64::MAX)) {
             self.dues.remove(&(sent.due, *key));
-            (sent.tries, sent.due) = (sent.tries.max(tries), due.min(sent.due));
+            sent.tries = sent.tries.max(tries);
+            sent.due = due.min(sent.due);
             self.dues.insert((sent.due, *key));
         }
     }
@@ -147,7 +149,9 @@ impl Unacknowledged {
     /// Adds an update. Drops older records of the same owner and kind for this peer, so that they
     /// are not sent again.
     pub fn put(&mut self, sent: SentPush) {
-        let (to, owner, kind) = (sent.push.to, sent.push.owner, sent.push.record.kind);
+        let to = sent.push.to;
+        let owner = sent.push.owner;
+        let kind = sent.push.record.kind;
         let older = |sent_push: &SentPush| {
             (sent_push.push.owner, sent_push.push.record.kind) == (owner, kind)
                 && sent_push.push.record.stamp < sent.push.record.stamp

@@ -128,7 +128,9 @@ impl Record {
         let short = |at: usize| u16::try_from(at).expect("at most MAX_RECORD");
         let end = borrowed.bytes.len() - SIGNATURE;
         let body = (short(end - borrowed.body.len()), short(end));
-        let (kind, stamp, digest) = (borrowed.kind, borrowed.stamp, borrowed.digest());
+        let kind = borrowed.kind;
+        let stamp = borrowed.stamp;
+        let digest = borrowed.digest();
         Arc::new(Self { bytes: borrowed.bytes.into(), body, kind, stamp, digest })
     }
 
@@ -236,7 +238,8 @@ mod tests {
 
     #[test]
     fn digests_depend_on_version_and_signature() {
-        let (one, other) = (sealed(1), sealed(2));
+        let one = sealed(1);
+        let other = sealed(2);
         let mut forged = one.clone();
         *forged.last_mut().unwrap() ^= 1;
         let digest = |bytes: &[u8]| RecordRef::read(bytes).unwrap().digest();

@@ -82,7 +82,8 @@ impl Node {
         if let Some(peer) = peer {
             self.counters.repairs += 1;
             // Keep the exchange until its reply arrives, so that no second one starts meanwhile.
-            let (since, due) = (self.now, self.now + EXCHANGE_TIMEOUT);
+            let since = self.now;
+            let due = self.now + EXCHANGE_TIMEOUT;
             self.repair.exchange = Some(Exchange { peer, since, due, peer_tried: true });
             let frame =
                 Frame::Sync { root: self.table.root(), buckets: Box::new(self.table.buckets()) };
@@ -135,7 +136,8 @@ impl Node {
             return;
         }
         let ids = self.table.ids(mask);
-        let (mut chunk, mut covered): (Vec<Id>, u64) = (Vec::new(), 0);
+        let mut chunk: Vec<Id> = Vec::new();
+        let mut covered: u64 = 0;
         let mut rest = ids.into_iter().peekable();
         for at in (0..BUCKETS).filter(|it| mask >> it & 1 == 1) {
             while let Some(id) = rest.next_if(|it| bucket(it.owner) == at) {
@@ -160,7 +162,8 @@ impl Node {
         let Some(exchange) = self.repair.exchange.filter(|it| Some(it.peer) == peer) else {
             return;
         };
-        let (mut want, mut have) = (Vec::new(), Vec::new());
+        let mut want = Vec::new();
+        let mut have = Vec::new();
         for it in theirs {
             match self.table.record(it) {
                 Some(mine) => {
@@ -189,7 +192,8 @@ impl Node {
             self.repair.exchange = None;
             return;
         }
-        let (since, due) = (self.now, self.now + EXCHANGE_TIMEOUT);
+        let since = self.now;
+        let due = self.now + EXCHANGE_TIMEOUT;
         self.repair.exchange = Some(Exchange { since, due, ..exchange });
         // The next exchange requests the remaining records.
         want.truncate(CHUNK / 20);
@@ -223,7 +227,8 @@ impl Node {
         records: impl Iterator<Item = &'a Record>,
         forward: Option<(Part, u64)>,
     ) {
-        let (mut chunk, mut size): (Vec<&[u8]>, usize) = (Vec::new(), 0);
+        let mut chunk: Vec<&[u8]> = Vec::new();
+        let mut size: usize = 0;
         for record in records {
             if CHUNK < size + record.bytes().len() {
                 let records = std::mem::take(&mut chunk);
@@ -264,7 +269,8 @@ impl Node {
         if let Some(current) = current.filter(|_| 0 < new_records) {
             self.repair.productive = true;
             let jitter = self.rng.below(NEXT_PEER_DELAY / 4);
-            let (since, due) = (self.now, self.now + NEXT_PEER_DELAY + jitter);
+            let since = self.now;
+            let due = self.now + NEXT_PEER_DELAY + jitter;
             self.repair.exchange = Some(Exchange { since, due, ..current });
         }
     }

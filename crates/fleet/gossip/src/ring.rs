@@ -131,10 +131,12 @@ impl Table {
 
     /// The members that `observer` probes: its live successors, and the dead members between them.
     pub fn subjects(&self, observer: usize) -> Vec<usize> {
-        let (mut subjects, mut dead) = (Vec::new(), 0);
+        let mut subjects = Vec::new();
+        let mut dead = 0;
         // Members between `observer` and `at` that are nearer observers. An undialable member has
         // only dialable observers.
-        let (mut living, mut dialable) = (0, 0);
+        let mut living = 0;
+        let mut dialable = 0;
         let me = &self.members[observer];
         for at in self.after(me.hash) {
             let it = &self.members[at];

@@ -242,7 +242,8 @@ impl Table {
         match (kind, &new) {
             (RecordKind::Info, Some(record)) => {
                 let (health, dialable, hub) = ring_fields(record.body());
-                (member.dialable, member.hub) = (dialable, hub);
+                member.dialable = dialable;
+                member.hub = hub;
                 member.state = match member.state {
                     _ if health == Health::Left => State::Left,
                     State::Left | State::Removed => State::Alive,

@@ -180,7 +180,8 @@ fn only_the_hub_sets_fences_and_fenced_incarnations_are_refused() {
 #[test]
 fn readmitted_name_belongs_to_its_new_key_alone() {
     let mut node = node("a");
-    let (old, new) = ([1; 16], [2; 16]);
+    let old = [1; 16];
+    let new = [2; 16];
     let info = |uid: [u8; 16], stamp| {
         let keys = SimKeys::new(FLEET, &name("b"), &uid);
         sealed(&keys, "b", RecordKind::Info, stamp, &info_by(FLEET, "b", uid).body())
@@ -387,7 +388,8 @@ fn new_incarnation_repeats_down_votes_but_not_reached_votes() {
         cast_votes(&mut node, by, 1, &[("a", 1, Vote::Down)], at);
     }
     assert_eq!((node.incarnation(), own_vote(&node, "b0")), (2, None));
-    let (mut now, mut vote) = (at, None);
+    let mut now = at;
+    let mut vote = None;
     while now < at + 2 * SECOND && vote.is_none() {
         now = node.wakes_at();
         let mut actions = Vec::new();
@@ -425,7 +427,8 @@ fn one_exchange_in_sixteen_is_with_a_dead_member() {
     let (mut node, _) = fleet_of(3);
     let dead = node.table.named("b2").unwrap();
     node.table.members[dead].state = State::Dead;
-    let (mut with_dead, mut with_living) = (0, 0);
+    let mut with_dead = 0;
+    let mut with_living = 0;
     for turn in 1..=400 {
         let ping = Frame::Ping { seq: 0, root: 1, suspected: false }.bytes("b0");
         let mut actions = receive(&mut node, "b0", &ping, 3 * turn * SECOND);

@@ -48,7 +48,8 @@ impl Tally {
     /// How long a quorum must last before the member is dead. The more votes, the shorter.
     pub fn suspicion(self) -> Micros {
         let enough = QUORUM.min(self.observers);
-        let (extra, all) = (self.down - enough, self.observers.max(self.down) - enough);
+        let extra = self.down - enough;
+        let all = self.observers.max(self.down) - enough;
         if all == 0 {
             return MIN_SUSPICION;
         }

@@ -208,7 +208,8 @@ impl Shipped {
     fn judge(&self, live: &Value) -> Health {
         const TESTED: &str = "a test compiles each rule";
         let checks = self.checks.get_or_init(|| {
-            let (in_progress, failed) = (self.in_progress.as_deref(), self.failed.as_deref());
+            let in_progress = self.in_progress.as_deref();
+            let failed = self.failed.as_deref();
             Checks::compile(&self.current, in_progress, failed).expect(TESTED)
         });
         // These rules fail only on a missing field.

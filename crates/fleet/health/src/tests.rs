@@ -36,7 +36,9 @@ fn judge(rules: &FleetRules, name: &str, spec: &Value, status: Option<&Value>) -
 
 #[test]
 fn shipped_rules_judge_the_statuses_of_their_controllers() {
-    let (rules, mut tested, mut wrong) = (FleetRules::default(), BTreeSet::new(), Vec::new());
+    let rules = FleetRules::default();
+    let mut tested = BTreeSet::new();
+    let mut wrong = Vec::new();
     let cases = concat!(include_str!("cases.yaml"), include_str!("cases-workloads.yaml"));
     for case in read_yaml(cases).unwrap().as_array().unwrap() {
         for name in object::items(case, "/kinds").iter().filter_map(Value::as_str) {
@@ -126,7 +128,8 @@ fn rule_of_the_fleet_replaces_the_shipped_and_the_general_one() {
     let state = |rules: &FleetRules, name, phase| {
         judge(rules, name, &json!({}), Some(&json!({"phase": phase}))).map(|it| it.state)
     };
-    let (own, none) = (rules.unwrap(), FleetRules::default());
+    let own = rules.unwrap();
+    let none = FleetRules::default();
     assert_eq!(state(&own, "argoproj.io/Rollout", "Paused"), Some(State::Current));
     assert_eq!(state(&own, "example.com/Widget", "Running"), Some(State::Failed));
     assert_eq!(state(&none, "example.com/Widget", "Running"), Some(State::Current));

@@ -16,7 +16,8 @@ type Check = fn(&Lua, &MultiValue) -> mlua::Result<()>;
 
 pub(crate) fn install(lua: &Lua, budget: &Rc<Budget>) -> mlua::Result<()> {
     let globals = lua.globals();
-    let (strings, tables): (Table, Table) = (globals.get("string")?, globals.get("table")?);
+    let strings: Table = globals.get("string")?;
+    let tables: Table = globals.get("table")?;
     strings.raw_remove("dump")?;
     strings.raw_remove("gfind")?;
     tables.raw_remove("foreach")?;
@@ -31,7 +32,8 @@ pub(crate) fn install(lua: &Lua, budget: &Rc<Budget>) -> mlua::Result<()> {
         (&tables, "sort", |_, _| Ok(())),
     ];
     for (library, name, check) in guarded {
-        let (inner, budget): (Function, _) = (library.get(name)?, budget.clone());
+        let inner: Function = library.get(name)?;
+        let budget = budget.clone();
         let outer = lua.create_function(move |lua, arguments: MultiValue| {
             budget.check()?;
             check(lua, &arguments)?;
@@ -62,9 +64,11 @@ fn number(lua: &Lua, argument: Option<&Value>) -> mlua::Result<f64> {
 }
 
 fn check_pattern(lua: &Lua, arguments: &MultiValue) -> mlua::Result<()> {
-    let (subject, pattern) = (text(lua, arguments.front())?, text(lua, arguments.get(1))?);
+    let subject = text(lua, arguments.front())?;
+    let pattern = text(lua, arguments.get(1))?;
     let Some((subject, pattern)) = subject.zip(pattern) else { return Ok(()) };
-    let (length, pattern) = (subject.as_bytes().len(), pattern.as_bytes());
+    let length = subject.as_bytes().len();
+    let pattern = pattern.as_bytes();
     if MAX_PATTERN < pattern.len() || MAX_STEPS < worst_steps(length, &pattern) {
         return Err(Error::runtime(format!("the pattern is too costly for {length} bytes")));
     }
@@ -73,7 +77,8 @@ fn check_pattern(lua: &Lua, arguments: &MultiValue) -> mlua::Result<()> {
 
 /// Counts the ways to distribute a text over the start and the repetitions of a pattern.
 fn worst_steps(length: usize, pattern: &[u8]) -> u128 {
-    let (mut choices, mut is_in_set) = (u128::from(!pattern.starts_with(b"^")), false);
+    let mut choices = u128::from(!pattern.starts_with(b"^"));
+    let mut is_in_set = false;
     let mut bytes = pattern.iter();
     while let Some(byte) = bytes.next() {
         match byte {

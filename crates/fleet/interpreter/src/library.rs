@@ -38,8 +38,12 @@ fn time(parts: Option<&Table>, now: Timestamp) -> mlua::Result<i64> {
     let Some(parts) = parts else { return Ok(now.as_second()) };
     let part =
         |name: &str, default: i8| Ok::<_, Error>(parts.get::<Option<i8>>(name)?.unwrap_or(default));
-    let (year, month, day) = (parts.get("year")?, parts.get("month")?, parts.get("day")?);
-    let (hour, minute, second) = (part("hour", 12)?, part("min", 0)?, part("sec", 0)?);
+    let year = parts.get("year")?;
+    let month = parts.get("month")?;
+    let day = parts.get("day")?;
+    let hour = part("hour", 12)?;
+    let minute = part("min", 0)?;
+    let second = part("sec", 0)?;
     let civil = jiff::civil::DateTime::new(year, month, day, hour, minute, second, 0);
     let at = civil.and_then(|it| jiff::tz::Offset::UTC.to_timestamp(it));
     at.map(Timestamp::as_second).map_err(Error::runtime)

@@ -37,8 +37,8 @@ pub(crate) fn call(
     now: Timestamp,
 ) -> Result<[Value; 2], String> {
     contained(|| {
-        let ((lua, budget, function), mut converter) =
-            (load(script, function, now)?, Converter::default());
+        let (lua, budget, function) = load(script, function, now)?;
+        let mut converter = Converter::default();
         let arguments = arguments.iter().map(|it| converter.encode(&lua, it));
         let mut results = budget.call(&function, arguments.collect::<mlua::Result<_>>()?)?;
         let mut next = || converter.decode(&results.pop_front().unwrap_or_default());

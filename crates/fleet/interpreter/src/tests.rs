@@ -159,7 +159,8 @@ fn karmadas_own_scripts_give_the_results_of_its_tests() {
         let all = kogge_model::yaml::documents(&text, kogge_model::yaml::Reading::Kubectl).unwrap();
         all.into_iter().map(|it| it.value)
     };
-    let (mut cases, mut wrong) = (0, Vec::new());
+    let mut cases = 0;
+    let mut wrong = Vec::new();
     for kind in folders(folder.into()).flat_map(folders).flat_map(folders) {
         let mut interpreter = Interpreter::new(now);
         for it in documents(kind.join("customizations.yaml")) {
@@ -180,7 +181,8 @@ fn karmadas_own_scripts_give_the_results_of_its_tests() {
 /// Returns the result of a case, and the expected one. `None` for `Retain`.
 fn outcome(interpreter: &Interpreter, case: &Value) -> Option<[Value; 2]> {
     let object = case.get("desiredObj").unwrap_or(&case["observedObj"]);
-    let (observed, want) = (case.get("observedObj").unwrap_or(object), &case["output"]);
+    let observed = case.get("observedObj").unwrap_or(object);
+    let want = &case["output"];
     let requests = |it: &Value| {
         json!([it["name"], it["replicas"], it["replicaRequirements"]["resourceRequest"]])
     };

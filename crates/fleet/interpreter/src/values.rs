@@ -80,7 +80,8 @@ impl Converter {
     }
 
     fn table(&mut self, table: &Table, depth: usize) -> mlua::Result<Json> {
-        let (mut items, mut fields) = (BTreeMap::new(), Map::new());
+        let mut items = BTreeMap::new();
+        let mut fields = Map::new();
         for pair in table.pairs::<Value, Value>() {
             let (key, value) = pair?;
             match (self.value(&key, depth)?, self.value(&value, depth)?) {

@@ -49,7 +49,8 @@ impl Changes {
             Err(error) if error.is_not_found() => None,
             found => Some(found?),
         };
-        let (namespace, name) = (namespace.to_owned(), name.to_owned());
+        let namespace = namespace.to_owned();
+        let name = name.to_owned();
         self.0.push(Change { on: on.clone(), resource: resource.clone(), namespace, name, before });
         Ok(())
     }

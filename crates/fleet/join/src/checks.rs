@@ -65,7 +65,8 @@ pub(super) async fn refuse_duplicate(
         hub.list(&clusters, "", "").await.context("could not list the fleet's clusters")?
     {
         let member: Cluster = read(&member).map_err(CommandError::refused)?;
-        let (other, id) = (member.metadata.name, member.spec.id);
+        let other = member.metadata.name;
+        let id = member.spec.id;
         if other != name && id == uid {
             return refuse(format!(
                 "this cluster is already a member, as {other}; to rename it, first run: {run}",

@@ -158,7 +158,8 @@ impl Join {
         if options.timeout.is_some() {
             self.try_token(&credentials).await?;
         }
-        let (secrets, clusters) = (Resource::secrets(), clusters(hub).await?);
+        let secrets = Resource::secrets();
+        let clusters = clusters(hub).await?;
         let readiness = Readiness::before(hub, &clusters, &self.name).await;
         let failed = "could not write the cluster to the hub";
         // A failed join leaves this namespace, since other joins keep their Secrets there.

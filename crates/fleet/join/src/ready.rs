@@ -33,8 +33,8 @@ impl<'a> Readiness<'a> {
     pub async fn before(hub: &'a Client, clusters: &'a Resource, name: &'a str) -> Self {
         let before = hub.get(clusters, "", name).await.ok();
         let before: Cluster = before.and_then(|it| read(&it).ok()).unwrap_or_default();
-        let (was_ready, had_agent) =
-            (fault(&before).is_none(), before.spec.sync_mode == SyncMode::Pull);
+        let was_ready = fault(&before).is_none();
+        let had_agent = before.spec.sync_mode == SyncMode::Pull;
         Self { hub, clusters, name, was_ready, had_agent }
     }
 

@@ -25,7 +25,8 @@ fn main() -> anyhow::Result<()> {
 }
 
 async fn run(members: usize) -> anyhow::Result<()> {
-    let (begun, files) = (Instant::now(), open_files()?);
+    let begun = Instant::now();
+    let files = open_files()?;
     let mut fleet = start(members).await?;
     println!("{members} members have joined after {:.1?}", begun.elapsed());
     tokio::time::sleep(WARM).await;
@@ -64,7 +65,8 @@ fn open_files() -> anyhow::Result<usize> {
 
 /// Returns the time until all members have declared the missing one dead.
 async fn death_time(fleet: &[Gossip]) -> anyhow::Result<Duration> {
-    let (begun, name) = (Instant::now(), format!("m{}", fleet.len()));
+    let begun = Instant::now();
+    let name = format!("m{}", fleet.len());
     for member in fleet {
         let is_dead = |it: &MemberView| it.name.as_str() == name && it.state == State::Dead;
         while !member.view().await.context("it runs")?.members.iter().any(is_dead) {

@@ -115,7 +115,8 @@ pub(crate) struct RecordKeys {
 impl RecordKeys {
     pub fn new(identity: &Identity) -> Self {
         let Trust { fleet, keys, .. } = identity.issued.trust.clone();
-        let (trusted, verified) = (RwLock::new(keys), Mutex::default());
+        let trusted = RwLock::new(keys);
+        let verified = Mutex::default();
         Self { key: identity.key.clone(), fleet, trusted, verified }
     }
 

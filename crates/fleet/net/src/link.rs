@@ -175,7 +175,8 @@ pub(crate) async fn read_quic(
             },
             stream = connection.accept_uni(), if reading.len() < CONCURRENT_STREAMS => {
                 let Ok(mut stream) = stream else { return };
-                let (from, events) = (from.clone(), events.clone());
+                let from = from.clone();
+                let events = events.clone();
                 reading.spawn(async move {
                     let reading = stream.read_to_end(MAX_FRAME);
                     if let Ok(Ok(bytes)) = tokio::time::timeout(STREAM_TIMEOUT, reading).await {

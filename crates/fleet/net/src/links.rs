@@ -137,7 +137,8 @@ impl Links {
         to: &Name,
         request: SideRequest<T>,
     ) -> Option<T> {
-        let (links, name) = (self.clone(), to.clone());
+        let links = self.clone();
+        let name = to.clone();
         let (answer, response) = oneshot::channel();
         let exchange = move |best| links.exchange(name, best, request, answer);
         self.use_link(to, LinkUse::Request(Box::new(exchange)));
@@ -298,7 +299,8 @@ impl Links {
 
     /// Forwards reports of late frames to the peer's task.
     fn on_delivery(&self, name: &Name) -> impl Fn(Delivery) + Send + 'static {
-        let (links, name) = (self.clone(), name.clone());
+        let links = self.clone();
+        let name = name.clone();
         move |delivery| {
             let command = match delivery {
                 Delivery::Delayed(bytes) => PeerCommand::Delayed(bytes),

@@ -14,7 +14,8 @@ const LATE: Duration = Duration::from_millis(10);
 const MOST: u32 = 8;
 
 pub(crate) async fn wait(duration: Duration) {
-    let (mut left, end) = (duration, Instant::now() + duration * MOST);
+    let mut left = duration;
+    let end = Instant::now() + duration * MOST;
     while !left.is_zero() && Instant::now() < end {
         let step = left.min(STEP);
         let due = Instant::now() + step;

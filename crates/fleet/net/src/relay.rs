@@ -90,7 +90,8 @@ impl Relay {
     /// `hub` is the address of the hub's API as this member reaches it, `host:port`. Without it,
     /// streams to the hub are refused.
     pub fn new(hub: Option<String>) -> Self {
-        let (to_hub, to_clusters) = (Semaphore::new(MAX_TO_HUB), Semaphore::new(MAX_TO_CLUSTERS));
+        let to_hub = Semaphore::new(MAX_TO_HUB);
+        let to_clusters = Semaphore::new(MAX_TO_CLUSTERS);
         Self { hub, to_hub, to_clusters, peers: Mutex::default() }
     }
 

@@ -288,7 +288,8 @@ async fn the_fleet_key_is_rotated_while_members_run() {
 
     // All members trust both keys before the new one signs. It began to sign an hour ago.
     let signs = now() - HOUR;
-    let (before, over) = (signs - HOUR, signs + DAY * 8);
+    let before = signs - HOUR;
+    let over = signs + DAY * 8;
     authority.rotate(DAY, signs - DAY * 8).unwrap();
     let issued = |of: &Identity, when: Timestamp, trusts: Timestamp| {
         let key = of.key.public();

@@ -69,7 +69,8 @@ pub fn without(mut object: Value, paths: &[String]) -> Value {
 
 /// Returns the manifest to apply, so that the ignored fields of `live` stay as they are.
 pub fn preserving(manifest: &Value, live: &Value, paths: &[String], owner: &Owner) -> Value {
-    let (mut payload, mut omitted) = (manifest.clone(), Vec::new());
+    let mut payload = manifest.clone();
+    let mut omitted = Vec::new();
     let content = content(live);
     for path in paths.iter().filter(|it| content.pointer(it) != manifest.pointer(it)) {
         let tokens = tokens(path);

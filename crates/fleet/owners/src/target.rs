@@ -37,7 +37,8 @@ impl Target {
     }
 
     pub fn matches(&self, object: &Value) -> bool {
-        let (key, metadata) = (ObjectKey::of(object), &object["metadata"]);
+        let key = ObjectKey::of(object);
+        let metadata = &object["metadata"];
         let version = object::text(object, "/apiVersion").rsplit('/').next().unwrap_or_default();
         let values = [key.group.as_str(), version, &key.kind, &key.namespace, &key.name];
         let mut pairs = self.patterns.iter().zip(values);

@@ -77,7 +77,8 @@ fn measure(title: &str, strategies: u32) {
     let mut placed = 0;
     for i in 0..DECISIONS {
         let app = i % POLICIES;
-        let (name, uid) = (format!("app-{app}"), format!("uid-{i}"));
+        let name = format!("app-{app}");
+        let uid = format!("uid-{i}");
         let template = Template {
             is_hook: false,
             is_exempt: false,

@@ -78,7 +78,8 @@ fn invalid_workload_affinity(value: &Value) -> Option<Finding> {
 }
 
 fn ambiguous_spread(constraints: &[SpreadConstraint]) -> Vec<Finding> {
-    let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut found = Vec::new();
+    let mut seen = BTreeSet::new();
     for (i, it) in constraints.iter().enumerate() {
         let (name, value) = match it.spread_by_label.as_str() {
             "" if it.is_by_cluster() => ("spreadByField", "cluster"),

@@ -28,7 +28,8 @@ fn rules_in(placement: &Placement, group: Option<&str>) -> Placement {
 
 /// Whether a decision or its reasons can differ after a cluster's labels have changed.
 pub fn is_affected_by_labels(placement: &Placement, before: &Cluster, now: &Cluster) -> bool {
-    let (before, now) = (&before.labels, &now.labels);
+    let before = &before.labels;
+    let now = &now.labels;
     let has_other_value =
         |it: &SpreadConstraint| before.get(&it.spread_by_label) != now.get(&it.spread_by_label);
     let mut selectors =

@@ -43,7 +43,8 @@ impl Capacity {
                 pods.get(&claimant.0).map_or(claim.present, |it| claim.present.max(*it));
             claim.present < claim.wanted
         });
-        (self.reported, self.free) = (free, None);
+        self.reported = free;
+        self.free = None;
     }
 
     /// Records that the replicas of a workload on this cluster change from `had` to `wanted`.

@@ -39,7 +39,8 @@ pub(crate) fn tolerations<'a>(
     let mut all = Cow::from(&placement.cluster_tolerations);
     // The workloads that stay are upgraded, and need the hooks of their release.
     if (!has_pods || template.is_hook && !placement.is_divided()) && !chooses {
-        let (key, operator) = (CORDON_TAINT.to_owned(), "Exists".to_owned());
+        let key = CORDON_TAINT.to_owned();
+        let operator = "Exists".to_owned();
         all.to_mut().push(Toleration { key, operator, ..Toleration::default() });
     }
     all
@@ -73,7 +74,8 @@ pub(crate) fn by_weight_without_growth(
     (chosen, tolerations): (&[Candidate<'_>], &[Toleration]),
     tie: Tie,
 ) -> Assignment {
-    let (mut closed, mut kept) = (Vec::from_iter(chosen), Assignment::new());
+    let mut closed = Vec::from_iter(chosen);
+    let mut kept = Assignment::new();
     closed.retain(|it| is_cordoned(it.cluster, tolerations));
     let is_open =
         |(name, weight): &(&str, u64)| 0 < *weight && closed.iter().all(|it| it.name != *name);

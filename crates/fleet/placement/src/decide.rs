@@ -291,7 +291,8 @@ pub(crate) fn divide(
     };
     let tie = Tie::of(request.template.uid);
     let (pinned, chosen) = cordon::pin_forbidden(wanted.into(), chosen);
-    let (wanted, chosen) = (u64::from(wanted) - pinned.values().sum::<u64>(), &chosen[..]);
+    let wanted = u64::from(wanted) - pinned.values().sum::<u64>();
+    let chosen = &chosen[..];
     let mut assigned = if let Strategy::Static(weights) = strategy {
         let open = (chosen, &request.placement.cluster_tolerations[..]);
         cordon::by_weight_without_growth(wanted, weights_of(weights, chosen), open, tie)

@@ -54,7 +54,8 @@ pub(crate) fn by_tier(
     }
     let mut sorted = candidates.to_vec();
     sorted.sort_by_key(|it| it.tier);
-    let (mut all, mut left) = (Assignment::new(), replicas);
+    let mut all = Assignment::new();
+    let mut left = replicas;
     for tier in sorted.chunk_by(|a, b| a.tier == b.tier) {
         let share = left.min(free(tier));
         if 0 < share {

@@ -54,7 +54,8 @@ pub fn of_budget(budget: &Value, workload: &Value, shares: &[u32]) -> Option<Haz
     {
         return None;
     }
-    let (name, total) = (object::name(budget), used.iter().copied().map(u64::from).sum::<u64>());
+    let name = object::name(budget);
+    let total = used.iter().copied().map(u64::from).sum::<u64>();
     if let Some(allowed) = spec["maxUnavailable"].as_u64().filter(|it| *it > 0) {
         let field = format!("maxUnavailable of PodDisruptionBudget {name}");
         let effect = multiplied(&field, allowed, &used);
@@ -63,7 +64,8 @@ pub fn of_budget(budget: &Value, workload: &Value, shares: &[u32]) -> Option<Haz
             advice: "drain the nodes of one cluster at a time".to_owned(),
         });
     }
-    let (needed, smallest) = (spec["minAvailable"].as_u64()?, u64::from(*used.iter().min()?));
+    let needed = spec["minAvailable"].as_u64()?;
+    let smallest = u64::from(*used.iter().min()?);
     // Such a budget would also block one cluster with all replicas, so its author wants that.
     (smallest <= needed && needed < total).then(|| Hazard {
         effect: format!(

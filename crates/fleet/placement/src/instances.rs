@@ -57,7 +57,8 @@ mod tests {
     #[test]
     fn only_the_affinity_takes_an_instance_away() {
         let spec = json!({"placement": {"clusterAffinity": {"exclude": ["other"]}}});
-        let (namespace, spec) = (Some("shop".to_owned()), serde_json::from_value(spec).unwrap());
+        let namespace = Some("shop".to_owned());
+        let spec = serde_json::from_value(spec).unwrap();
         let policy = Policy { namespace, name: "dns".into(), spec };
         let open = Cluster { name: "eu-1".into(), ready: true, ..Cluster::default() };
         let taint = Taint { key: "a".into(), effect: "NoExecute".into(), ..Taint::default() };

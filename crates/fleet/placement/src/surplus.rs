@@ -121,7 +121,8 @@ mod tests {
     fn without_nodes_the_allowed_number_stops_first() {
         let mut running = running([4, 0]);
         running.insert("b".to_owned(), Running { lacks_nodes: true, ..Running::default() });
-        let (placed, kept) = (&shares([0, 4]), &shares([4, 0]));
+        let placed = &shares([0, 4]);
+        let kept = &shares([4, 0]);
         let step = Move {
             before: placed,
             kept,
@@ -163,7 +164,8 @@ mod tests {
         #[test]
         fn a_move_keeps_the_total_ready(total in 1..20_u32, from in 0..20_u32, to in 0..20_u32) {
             let split = |first: u32| [first.min(total), total - first.min(total)];
-            let (before, after) = (split(from), split(to));
+            let before = split(from);
+            let after = split(to);
             let kept = divided(before, [0, 0], after, before);
             let serving = |at: usize, name: &str| before[at].min(after[at].max(share_of(&kept, name)));
             prop_assert_eq!(serving(0, "a") + serving(1, "b"), total);

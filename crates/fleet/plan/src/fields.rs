@@ -19,7 +19,9 @@ pub struct Field {
 impl Field {
     /// Removes both values.
     pub fn hide(&mut self) {
-        (self.old, self.new, self.hidden) = (Value::Null, Value::Null, true);
+        self.old = Value::Null;
+        self.new = Value::Null;
+        self.hidden = true;
     }
 }
 

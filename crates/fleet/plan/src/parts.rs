@@ -33,7 +33,8 @@ type Targets = BTreeMap<String, Option<u32>>;
 impl Move {
     /// Compares two placements. `None` unless one cluster loses and another one gains.
     pub fn between(object: &ObjectKey, before: &Targets, after: &Targets) -> Option<Self> {
-        let (from, to) = (surplus(before, after), surplus(after, before));
+        let from = surplus(before, after);
+        let to = surplus(after, before);
         (!from.is_empty() && !to.is_empty()).then(|| Self { object: object.clone(), from, to })
     }
 }

@@ -92,7 +92,8 @@ fn of_loss(loss: &Loss) -> Vec<Section> {
 
 fn loss_summary(loss: &Loss) -> String {
     let [down, reduced] = [Impact::Down, Impact::Reduced].map(|it| loss.count(it));
-    let (clusters, moved) = (count(loss.clusters.len(), "cluster"), loss.moved);
+    let clusters = count(loss.clusters.len(), "cluster");
+    let moved = loss.moved;
     if loss.is_drain {
         return format!("Drain of {clusters}: {moved} to move, {} to stay.", loss.stranded.len());
     }
@@ -213,7 +214,8 @@ fn field(field: &Field) -> Vec<String> {
         return [vec![format!("{path}:")], lines].concat();
     }
     let shown = |it: &Value| if it.is_null() { "(none)".to_owned() } else { it.to_string() };
-    let (old, new) = (shown(&field.old), shown(&field.new));
+    let old = shown(&field.old);
+    let new = shown(&field.new);
     // Long values start shortly before their first difference.
     let equal = old.chars().zip(new.chars()).take_while(|it| it.0 == it.1).count();
     let start = if VALUE_CHARS < old.len().max(new.len()) { equal.saturating_sub(40) } else { 0 };

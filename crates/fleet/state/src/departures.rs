@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn deleted_cluster_is_recorded_before_it_leaves_the_cache() {
-        let (departures, cache) = (Departures::default(), Cache::default());
+        let departures = Departures::default();
+        let cache = Cache::default();
         let later = Timestamp::from_second(100).unwrap();
         departures.record_removed(BTreeSet::new(), false, Timestamp::UNIX_EPOCH);
         let keys: Vec<ObjectKey> =
@@ -210,9 +211,11 @@ mod tests {
 
     #[test]
     fn announced_deletion_survives_a_restart_unless_it_failed() {
-        let (dir, now) = (tempfile::tempdir().unwrap(), Timestamp::UNIX_EPOCH);
+        let dir = tempfile::tempdir().unwrap();
+        let now = Timestamp::UNIX_EPOCH;
         let open = || Departures::open(dir.path()).unwrap();
-        let (first, object) = (open(), Object::new("{}".into(), 1));
+        let first = open();
+        let object = Object::new("{}".into(), 1);
         for name in ["eu", "us"] {
             first.announce(name).unwrap();
             assert_eq!(first.of(name, now), Departure::Unknown);

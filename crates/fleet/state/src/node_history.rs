@@ -64,7 +64,8 @@ fn empty(now: Timestamp) -> NodeHistory {
 }
 
 fn add(samples: &mut Vec<Sample>, counts: &ClusterNodeCounts, now: i64) {
-    let (up, down) = (counts.desired_scale_up_count, counts.desired_scale_down_count);
+    let up = counts.desired_scale_up_count;
+    let down = counts.desired_scale_down_count;
     let at = |time| (time, counts.current_node_count, up, down, counts.new_node_count);
     if samples.last().is_some_and(|last| *last == at(last.0)) {
         return;
@@ -129,7 +130,8 @@ mod tests {
 
     #[test]
     fn history_is_dropped_with_its_cluster_or_autoscaler() {
-        let (left, deleted) = (recorded([(0, 1)]), recorded([(0, 1)]));
+        let left = recorded([(0, 1)]);
+        let deleted = recorded([(0, 1)]);
         left.record("a", &[], |_| true, at(1));
         assert_eq!(times(&left, 1), [0], "a silent cluster keeps its history");
         left.record("a", &[], |_| false, at(1));

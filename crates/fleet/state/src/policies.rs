@@ -128,7 +128,8 @@ impl Policies {
         let index = self.index();
         let all = index.policies().iter();
         if let Some((before, now)) = before.zip(now) {
-            let (labels, annotations) = (now.labels.clone(), now.annotations.clone());
+            let labels = now.labels.clone();
+            let annotations = now.annotations.clone();
             if (Cluster { labels, annotations, ..before.clone() }) == *now {
                 let is_affected =
                     |it: &&Policy| is_affected_by_labels(&it.spec.placement, before, now);
@@ -180,7 +181,8 @@ impl Policies {
             it.namespace.as_deref().is_none_or(|namespace| !self.is_reserved(namespace))
         };
         let overrides = self.overrides();
-        let (mut policies, mut for_instances) = (Vec::new(), Vec::new());
+        let mut policies = Vec::new();
+        let mut for_instances = Vec::new();
         for (key, stored) in all {
             let parsed = stored.derive(|stored| {
                 let value = stored.value();
@@ -246,7 +248,8 @@ impl Policies {
 
     /// The policy that makes instances of a Kustomization or a HelmRelease.
     pub fn select_for_instances(&self, object: &Value) -> Option<Policy> {
-        let (index, labels) = (locks::read(&self.for_instances).clone(), labels(object));
+        let index = locks::read(&self.for_instances).clone();
+        let labels = labels(object);
         index.select(&template(object, &labels)).filter(|it| names_kind_of(it, object)).cloned()
     }
 
@@ -390,7 +393,8 @@ mod tests {
 
     #[test]
     fn one_changed_cluster_gives_the_same_list_as_reading_all() {
-        let (cache, policies) = (Cache::default(), Policies::default());
+        let cache = Cache::default();
+        let policies = Policies::default();
         let change = |name: &str, region: Option<&str>| {
             let key = ObjectKey::new("cluster.karmada.io", "Cluster", "", name);
             let object = region.map(|region| {
@@ -414,7 +418,8 @@ mod tests {
     fn policy_of_a_reserved_namespace_places_nothing() {
         let rights =
             PolicyRights { reserved: vec!["velero".to_owned()], ..PolicyRights::default() };
-        let (cache, policies) = (Cache::default(), Policies::new(rights));
+        let cache = Cache::default();
+        let policies = Policies::new(rights);
         let write = |group: &str, kind: &str, namespace: &str, name: &str, object: &Value| {
             let key = ObjectKey::new(group, kind, namespace, name);
             cache.update(&key, Some(Object::new(object.to_string().into(), 1)));

@@ -40,7 +40,8 @@ impl Reach {
         let head = stored.as_ref().and_then(|it| serde_json::from_slice::<Head>(&it.bytes).ok());
         let whole = stored.filter(|it| it.mentions(WRITTEN_AS)).map(|it| it.value());
         head.is_some_and(|head| {
-            let (api_version, labels) = (&head.api_version, &labels_of(&head.metadata.labels));
+            let api_version = &head.api_version;
+            let labels = &labels_of(&head.metadata.labels);
             let written_as = whole.as_ref().and_then(|it| object::annotation(it, WRITTEN_AS));
             let template = Template {
                 api_version,

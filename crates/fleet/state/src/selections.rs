@@ -40,7 +40,8 @@ impl Selections {
     }
 
     fn positions(&self, fleet: &Arc<Vec<Cluster>>, policy: &Policy) -> Vec<usize> {
-        let (mut known, placement) = (locks::lock(&self.0), &policy.spec.placement);
+        let mut known = locks::lock(&self.0);
+        let placement = &policy.spec.placement;
         if known.fleet.as_ptr() != Arc::as_ptr(fleet) {
             *known = Known { fleet: Arc::downgrade(fleet), positions: BTreeMap::new() };
         }

@@ -26,7 +26,8 @@ pub fn explain(template: &Value) -> Option<String> {
         return Some(message.to_owned());
     }
     let reason = object::annotation(template, UNPLACED)?;
-    let (namespace, name) = (object::namespace(template), object::name(template));
+    let namespace = object::namespace(template);
+    let name = object::name(template);
     Some(format!(
         "the hub does not place a Pod with the annotation {UNPLACED} ({reason:?}); to start it, \
          run: {run}",

@@ -86,8 +86,8 @@ impl AppliedSet {
 
     /// `None` if the objects do not fit into a Secret.
     pub fn to_secret(&self) -> Option<Value> {
-        let (plain, mut packer) =
-            (json!(self).to_string(), GzEncoder::new(Vec::new(), Compression::default()));
+        let plain = json!(self).to_string();
+        let mut packer = GzEncoder::new(Vec::new(), Compression::default());
         packer.write_all(plain.as_bytes()).ok()?;
         let fits = |it: &Vec<u8>| it.len() <= MAX_STORED && plain.len() as u64 <= MAX_UNPACKED;
         let packed = packer.finish().ok().filter(fits)?;
@@ -98,7 +98,8 @@ impl AppliedSet {
     }
 
     pub fn of_secret(secret: &Value) -> Option<Self> {
-        let (packed, mut plain) = (object::secret_data(secret, KEY)?, Vec::new());
+        let packed = object::secret_data(secret, KEY)?;
+        let mut plain = Vec::new();
         GzDecoder::new(packed.as_slice()).take(MAX_UNPACKED).read_to_end(&mut plain).ok()?;
         serde_json::from_slice(&plain).ok()
     }

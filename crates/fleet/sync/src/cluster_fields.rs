@@ -304,7 +304,8 @@ mod tests {
         let initial = ["replicas".to_owned()];
         let kept = Ownership { initial: &initial, ..DEFAULT_OWNERSHIP };
         let program = Ownership { scaler: Scaler::Program, ..DEFAULT_OWNERSHIP };
-        let (hpa, ours) = (live(3, "kube-controller-manager", "scale"), live(3, OURS, ""));
+        let hpa = live(3, "kube-controller-manager", "scale");
+        let ours = live(3, OURS, "");
         check_replicas(&DEFAULT_OWNERSHIP, Some(1), &hpa, (Some(1), None));
         check_replicas(&DEFAULT_OWNERSHIP, None, &ours, (None, None));
         for ownership in [AUTOSCALED, kept, program] {
@@ -321,7 +322,8 @@ mod tests {
 
     #[test]
     fn zero_replicas_on_the_hub_disable_an_autoscaler_and_another_number_enables_it() {
-        let (hpa, off) = (live(3, "kube-controller-manager", "scale"), live(0, OURS, ""));
+        let hpa = live(3, "kube-controller-manager", "scale");
+        let off = live(0, OURS, "");
         check_replicas(&AUTOSCALED, Some(0), &hpa, (Some(0), None));
         check_replicas(&AUTOSCALED, Some(2), &off, (Some(2), None));
         // A program that scales to 0 also scales up again.
@@ -374,7 +376,8 @@ mod tests {
 
     #[test]
     fn the_later_restart_counts() {
-        let (early, late) = ("2026-01-01T10:30:00+01:00", "2026-01-01T10:00:00Z");
+        let early = "2026-01-01T10:30:00+01:00";
+        let late = "2026-01-01T10:00:00Z";
         check_restart(early, late, "kubectl-rollout", false);
         check_restart(late, early, "kubectl-rollout", true);
         // The hub may replace a time that it set itself.
@@ -407,7 +410,8 @@ mod tests {
                 "kind": "ValidatingWebhookConfiguration", "metadata": {"annotations": annotations},
                 "webhooks": [{"name": "a", "clientConfig": config}]})
         };
-        let (injected, none) = (json!({"cert-manager.io/inject-ca-from": "a/b"}), json!({}));
+        let injected = json!({"cert-manager.io/inject-ca-from": "a/b"});
+        let none = json!({});
         let given = json!({"caBundle": "QUJD", "url": "u"});
         check(&hooks(&injected, &given), &hooks(&injected, &json!({"url": "u"})));
         check(&hooks(&none, &given), &hooks(&none, &given));

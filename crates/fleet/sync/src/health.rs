@@ -136,7 +136,8 @@ fn by_kind(object: &Value, now: Timestamp) -> Health {
     if let Some(found) = by_progress(status) {
         return found;
     }
-    let (group, kind) = (group(object), text(object, "/kind"));
+    let group = group(object);
+    let kind = text(object, "/kind");
     if let Some(found) = unscheduled(group, status) {
         return found;
     }

@@ -95,11 +95,13 @@ mod tests {
     fn a_running_service_keeps_its_ports() {
         let ports = [("a", 30100), ("b", 30200), ("own", 30300)];
         let mut manifest = service(&ports.map(|it| json!({"name": it.0, "nodePort": it.1})).into());
-        let (stored, wanted) = (manifest.clone(), assigned(&manifest));
+        let stored = manifest.clone();
+        let wanted = assigned(&manifest);
         remove_assigned(&mut manifest);
         assert_eq!(all(&manifest).map(|it| it.port).collect::<Vec<_>>(), [30300]);
 
-        let (mut new, mut taken_over) = (manifest.clone(), manifest.clone());
+        let mut new = manifest.clone();
+        let mut taken_over = manifest.clone();
         add(&mut new, &wanted, &Value::Null);
         assert_eq!(new, stored);
         let live = service(&json!([{"name": "a", "nodePort": 31000}]));

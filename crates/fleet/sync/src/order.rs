@@ -105,7 +105,8 @@ pub fn is_policy(group: &str, kind: &str) -> bool {
 /// The hub places an object at once. So the object must follow its overrides, and its own policy
 /// must exist before a broader one selects it. Only Namespaces precede a part of the policies.
 pub fn phase(object: &Value) -> Phase {
-    let (group, kind) = (group(object), text(object, "/kind"));
+    let group = group(object);
+    let kind = text(object, "/kind");
     // The hub would create its own definition for a policy that names one of these.
     let is_built_in = text(object, "/metadata/name").ends_with(".multicluster.x-k8s.io");
     match (is_policy(group, kind), kind) {
@@ -123,9 +124,10 @@ pub fn phase(object: &Value) -> Phase {
 /// applied in the same order.
 pub fn compare(a: &Value, b: &Value) -> Ordering {
     fn key(object: &Value) -> (u8, &str, &str, &str, &str) {
-        let (group, kind) = (group(object), text(object, "/kind"));
-        let (namespace, name) =
-            (text(object, "/metadata/namespace"), text(object, "/metadata/name"));
+        let group = group(object);
+        let kind = text(object, "/kind");
+        let namespace = text(object, "/metadata/namespace");
+        let name = text(object, "/metadata/name");
         (stage(group, kind), group, kind, namespace, name)
     }
     key(a).cmp(&key(b))

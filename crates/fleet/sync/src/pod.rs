@@ -50,7 +50,8 @@ pub fn is_replaced(prepared: &Value, live: &Value) -> bool {
 pub(crate) fn prepare(pod: &mut Value, live: Option<&Value>) {
     pod["metadata"]["annotations"][SPEC_HASH] = hash(pod["spec"].clone()).into();
     let Some(live) = live.filter(|it| recorded_hash(it) == recorded_hash(pod)) else { return };
-    let (spec, live) = (&mut pod["spec"], &live["spec"]);
+    let spec = &mut pod["spec"];
+    let live = &live["spec"];
     copy_values(spec, live, &[&MUTABLE[..], &CONTAINERS].concat());
     for field in CONTAINERS {
         let running = items(&live[field], "");

@@ -54,7 +54,9 @@ pub fn set(object: &mut Value, tokens: &[String], value: Value, live: &Value) {
 
 /// The keys that lead to a path of `object` in a `FieldsV1`. `None` if the set has no such node.
 pub fn field_keys(fields: &Value, object: &Value, tokens: &[String]) -> Option<Vec<String>> {
-    let (mut fields, mut object, mut keys) = (fields, object, Vec::new());
+    let mut fields = fields;
+    let mut object = object;
+    let mut keys = Vec::new();
     for token in tokens {
         let next = child(object, token)?;
         let key = if object.is_array() {
@@ -62,7 +64,8 @@ pub fn field_keys(fields: &Value, object: &Value, tokens: &[String]) -> Option<V
         } else {
             format!("f:{token}")
         };
-        (fields, object) = (fields.get(&key)?, next);
+        fields = fields.get(&key)?;
+        object = next;
         keys.push(key);
     }
     Some(keys)

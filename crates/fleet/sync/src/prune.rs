@@ -63,7 +63,8 @@ mod tests {
 
     #[track_caller]
     fn check(owned: u32, kept: u32, complete: bool, approved: bool, want: Result<usize, Hold>) {
-        let (inventory, ids) = ((0..owned).collect(), (0..kept).collect());
+        let inventory = (0..owned).collect();
+        let ids = (0..kept).collect();
         let got = match prune(&inventory, &Desired { ids: &ids, complete }, approved) {
             Prune::Delete(ids) => Ok(ids.len()),
             Prune::Hold { why, waiting } => {

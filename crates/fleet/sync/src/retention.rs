@@ -50,7 +50,8 @@ pub fn keep_claims(share: &mut Value, live: &Value) -> bool {
         return false;
     }
     let all = |it: &Value| total(it).unwrap_or_else(|| replicas(it));
-    let (lost_here, lost_in_all) = (replicas(live) - replicas(share), all(live) - all(share));
+    let lost_here = replicas(live) - replicas(share);
+    let lost_in_all = all(live) - all(share);
     let keeps = if 0 < lost_here { lost_in_all < lost_here } else { is_keeping(live) };
     share.pointer_mut(WHEN_SCALED).filter(|_| keeps).map(|it| *it = "Retain".into()).is_some()
 }
@@ -108,7 +109,8 @@ mod tests {
     /// Applies each share and total in turn. `want` is the last `whenScaled`, and the left claims.
     #[track_caller]
     fn check(steps: &[(u32, u32)], want: &str) {
-        let (mut live, mut left) = (None, Vec::new());
+        let mut live = None;
+        let mut left = Vec::new();
         for (replicas, all) in steps {
             let mut set = set(Some(*replicas), *all);
             let before = live.filter(|it| keep_claims(&mut set, it));
@@ -137,7 +139,8 @@ mod tests {
     #[test]
     fn share_without_replicas_has_one_unless_the_cluster_scales_it() {
         for (manager, keeps) in [(FIELD_MANAGER, true), ("autoscaler", false)] {
-            let (mut share, mut live) = (set(None, 1), set(Some(3), 1));
+            let mut share = set(None, 1);
+            let mut live = set(Some(3), 1);
             live["metadata"]["managedFields"] =
                 json!([{"manager": manager, "fieldsV1": {"f:spec": {"f:replicas": {}}}}]);
             assert_eq!(keep_claims(&mut share, &live), keeps);

@@ -161,7 +161,8 @@ fn is_leaf(fields: &Value, keys: &[String]) -> bool {
 }
 
 fn known(work: &Value) -> impl Iterator<Item = (&'static str, Sign)> + use<> {
-    let (group, kind) = (group(work).to_owned(), text(work, "/kind").to_owned());
+    let group = group(work).to_owned();
+    let kind = text(work, "/kind").to_owned();
     KNOWN.into_iter().filter(move |it| it.0 == group && it.1 == kind).map(|it| (it.2, it.3))
 }
 

@@ -91,7 +91,8 @@ impl OnCluster {
     /// Returns a text such as `rolling out, 1 of 2 updated` or
     /// `unhealthy, 0 of 2 ready: container web keeps crashing`.
     pub fn text(&self) -> String {
-        let (state, message) = (self.state.text(), &self.message);
+        let state = self.state.text();
+        let message = &self.message;
         if self.state == State::RollingOut && !message.is_empty() {
             return format!("{state}, {message}");
         }

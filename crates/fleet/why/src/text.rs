@@ -45,7 +45,8 @@ pub fn text(explanation: &Explanation, now: Timestamp) -> String {
 
 /// Aligns the facts in a column. A label that equals the one above it is omitted.
 pub(crate) fn aligned(lines: &[(String, String)]) -> String {
-    let (mut rows, mut last) = (Vec::new(), "");
+    let mut rows = Vec::new();
+    let mut last = "";
     for (label, fact) in lines {
         for (index, line) in fact.lines().enumerate() {
             let shown = if index == 0 && last != label { label.as_str() } else { "" };

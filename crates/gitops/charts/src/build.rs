@@ -108,7 +108,8 @@ impl Request {
     }
 
     fn merge_values(&self, read: impl Fn(&str) -> Result<Option<Vec<u8>>>) -> Result<Merged> {
-        let (mut merged, mut memory) = (Merged::default(), yaml::Memory::default());
+        let mut merged = Merged::default();
+        let mut memory = yaml::Memory::default();
         for file in self.effective_values_files() {
             let error = |reason: String| Error::Values { file: file.clone(), reason };
             match read(&clean(file))? {
@@ -153,7 +154,8 @@ impl Built {
             let values = yaml::to_string(&Value::Object(merged.values));
             chart.files.insert(VALUES.to_owned(), values.into_bytes());
         }
-        let (name, archive) = (chart.name().to_owned(), chart.to_archive());
+        let name = chart.name().to_owned();
+        let archive = chart.to_archive();
         Self { name, version, archive, is_packaged: true, values_files: merged.files, proof: None }
     }
 }

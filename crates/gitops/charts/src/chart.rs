@@ -49,7 +49,8 @@ impl Chart {
     pub(crate) fn from_files(files: Files) -> Result<Self> {
         let missing = || Error::Package(format!("it has no {METADATA}"));
         let metadata = document(&files, METADATA)?.ok_or_else(missing)?;
-        let (name, version) = (text(&metadata["name"]), text(&metadata["version"]));
+        let name = text(&metadata["name"]);
+        let version = text(&metadata["version"]);
         if matches!(name.as_str(), "" | "." | "..") || name.contains(['/', '\\', '\0']) {
             return Err(Error::Package(format!("the name {name:?} in {METADATA} is not a name")));
         }

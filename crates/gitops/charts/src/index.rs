@@ -45,7 +45,9 @@ struct Reader {
 /// Converts an index in YAML or JSON. Skips versions without a URL. The inner error is the reason why
 /// the index is not valid.
 pub(crate) fn condense(index: impl BufRead, to: &mut impl Write) -> io::Result<Result<(), String>> {
-    let (mut reader, mut failure, pending) = (Reader::default(), None, Cell::new(0));
+    let mut reader = Reader::default();
+    let mut failure = None;
+    let pending = Cell::new(0);
     let pieces = characters(index).map_while(|read| read.map_err(|it| failure = Some(it)).ok());
     let pieces = pieces.take_while(|it| pending.replace(pending.get() + it.len()) <= MAX_VALUE);
     for event in Parser::new_from_iter(pieces.flatten()) {
@@ -149,7 +151,8 @@ pub(crate) fn versions(
     chart: &str,
 ) -> io::Result<Result<Vec<Entry>, String>> {
     let start = format!(r#"{{"name":{},"#, serde_json::Value::from(chart));
-    let (mut found, mut bytes) = (Vec::<Entry>::new(), 0);
+    let mut found = Vec::<Entry>::new();
+    let mut bytes = 0;
     for line in condensed.lines() {
         let line = line?;
         if line.starts_with(&start) {

@@ -48,7 +48,8 @@ impl Source<'_> {
 
     /// Adds the direct dependencies of the chart at `path`, as `helm dependency build` does.
     pub(crate) fn add_dependencies(&self, chart: &mut Chart, path: &str) -> Result<()> {
-        let (mut repositories, mut size) = (BTreeMap::new(), chart.size());
+        let mut repositories = BTreeMap::new();
+        let mut size = chart.size();
         for it in chart.missing_dependencies()? {
             let failed =
                 |error| Error::Dependency { name: it.name.clone(), source: Box::new(error) };
@@ -88,11 +89,13 @@ impl Source<'_> {
     }
 
     fn local_dependency(&self, path: &str, wanted: &str) -> Result<Chart> {
-        let ((chart, _), range) = (self.chart(path)?, version::range(wanted)?);
+        let (chart, _) = self.chart(path)?;
+        let range = version::range(wanted)?;
         if version_of(&version::complete(chart.version())?).is_some_and(|it| range.matches(&it)) {
             return Ok(chart);
         }
-        let (path, found) = (clean(path), chart.version());
+        let path = clean(path);
+        let found = chart.version();
         Err(Error::Reference(format!("./{path} has version {found}, which is not in '{wanted}'")))
     }
 }

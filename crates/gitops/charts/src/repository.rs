@@ -256,10 +256,12 @@ fn store(error: std::io::Error) -> Error {
 fn resolve(repository: &str, url: &str) -> String {
     let url = url.replace(' ', "%20");
     let (base, query) = repository.split_at(repository.find('?').unwrap_or(repository.len()));
-    let (mut base, mut rest) = (base.trim_end_matches('/'), url.trim_start_matches("./"));
+    let mut base = base.trim_end_matches('/');
+    let mut rest = url.trim_start_matches("./");
     while let Some(below) = rest.strip_prefix("../") {
         let parent = base.rsplit_once('/').map(|it| it.0).filter(|it| !it.ends_with('/'));
-        (base, rest) = (parent.unwrap_or(base), below);
+        base = parent.unwrap_or(base);
+        rest = below;
     }
     match redirected(&format!("{base}/"), rest) {
         Some(found) if found != url && !url.starts_with("//") && !found.contains('?') => {

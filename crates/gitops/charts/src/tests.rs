@@ -89,7 +89,8 @@ fn values_files_replace_the_values_and_change_the_version() {
 
 #[test]
 fn credentials_go_to_another_host_only_if_they_are_passed() {
-    let (home, other) = (Server::start(), server_with_chart());
+    let home = Server::start();
+    let other = server_with_chart();
     home.put("/index.yaml", index("web", "1.0.0", &format!("{}/web.tgz", other.url())));
     for server in [&home, &other] {
         server.require(Auth::Basic("me", "secret"));
@@ -182,8 +183,8 @@ fn archive_in_a_source_is_used_as_it_is() {
 #[test]
 fn faults_of_a_chart_in_a_source_are_named() {
     let needs = |it: &str| format!("name: a\nversion: 1.0.0\ndependencies: [{{name: b, {it}}}]\n");
-    let (in_range, locked) =
-        (needs("repository: 'file://../b'"), needs("version: 1.0.0, repository: 'file://../b'"));
+    let in_range = needs("repository: 'file://../b'");
+    let locked = needs("version: 1.0.0, repository: 'file://../b'");
     for (chart, expected) in [
         (vec![("a/values.yaml", "")], "./a has no Chart.yaml"),
         (vec![("a/Chart.yaml", "name: ../a\nversion: 1")], "is not a name"),

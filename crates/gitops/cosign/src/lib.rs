@@ -50,7 +50,8 @@ impl Error {
 
 /// Finds a signature by one of `keys` for the manifest with this digest.
 pub fn verify(registry: &Registry, digest: &str, keys: &PublicKeys) -> Result<Proof, Error> {
-    let (mut is_signed, mut failure) = (false, None);
+    let mut is_signed = false;
+    let mut failure = None;
     // One damaged signature must not hide a good one.
     for claim in tagged(registry, digest).chain(bundled(registry, digest)) {
         match claim.map(|it| it.proof(digest, keys)) {

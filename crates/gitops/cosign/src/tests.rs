@@ -51,7 +51,8 @@ fn tag_of(name: &str, digest: &str, suffix: &str) -> String {
 
 #[test]
 fn only_the_signing_key_verifies_each_format() {
-    let (it, all) = (Signed::start(), ["p256", "p384", "rsa"]);
+    let it = Signed::start();
+    let all = ["p256", "p384", "rsa"];
     for (form, key) in ["tag", "bundle"].into_iter().flat_map(|form| all.map(|key| (form, key))) {
         let name = format!("{form}-{key}");
         let others: Vec<&str> = all.into_iter().filter(|other| *other != key).collect();
@@ -64,7 +65,8 @@ fn only_the_signing_key_verifies_each_format() {
 
 #[test]
 fn signature_that_was_copied_to_another_artifact_is_refused() {
-    let (it, other) = (Signed::start(), kogge_fetch::digest(b"another manifest"));
+    let it = Signed::start();
+    let other = kogge_fetch::digest(b"another manifest");
     for (name, suffix) in [("tag-p256", ".sig"), ("bundle-p256", "")] {
         assert!(matches!(it.verify(name, &other, &["p256"]), Err(Error::Unsigned(_))));
         let signature = it.stored[&tag_of(name, &it.digest, suffix)].clone();
@@ -75,7 +77,8 @@ fn signature_that_was_copied_to_another_artifact_is_refused() {
 
 #[test]
 fn bundle_is_found_on_any_page_of_referrers_and_beside_a_damaged_one() {
-    let (it, name) = (Signed::start(), "bundle-p256");
+    let it = Signed::start();
+    let name = "bundle-p256";
     let tag = tag_of(name, &it.digest, "");
     it.server.remove(&tag);
     let mut index: Value = serde_json::from_slice(&it.stored[&tag]).unwrap();

@@ -79,8 +79,9 @@ impl Repository {
 }
 
 fn missing_bytes(store: &gix::Repository, files: &Listing) -> Result<u64, Cause> {
-    let (mut stores, mut seen, mut directories) =
-        (Stores::default(), BTreeSet::new(), BTreeSet::from([""]));
+    let mut stores = Stores::default();
+    let mut seen = BTreeSet::new();
+    let mut directories = BTreeSet::from([""]);
     let mut bytes = 0;
     for (path, File(content)) in files {
         directories.extend(path.match_indices('/').map(|it| &path[..it.0]));
@@ -94,7 +95,8 @@ fn missing_bytes(store: &gix::Repository, files: &Listing) -> Result<u64, Cause>
 }
 
 fn write(store: &gix::Repository, files: &Listing) -> Result<ObjectId, Cause> {
-    let (mut stores, mut entries) = (Stores::default(), Vec::new());
+    let mut stores = Stores::default();
+    let mut entries = Vec::new();
     for (path, File(content)) in files.iter().filter(|it| is_storable(it.0)) {
         let id = match content {
             Content::Stored(tree, id) => copy(stores.of(tree)?, store, *id, None).map(|()| *id)?,

@@ -15,7 +15,8 @@ impl Tree {
     /// The paths of the directories with a change at any depth, this one included. Removed
     /// directories are omitted, and so is everything after the first 20,000.
     pub fn changed_directories(&self, older: &Self) -> Result<BTreeSet<String>, TreeError> {
-        let (files, older_files) = (self.files(), older.files());
+        let files = self.files();
+        let older_files = older.files();
         let mut changed = BTreeSet::new();
         let mut to_visit = vec![(self.path().to_owned(), self.id(), Some(older.id()))];
         while let Some((path, id, before)) = to_visit.pop() {
@@ -50,7 +51,8 @@ mod tests {
     fn changed_and_new_directories_are_listed_with_their_parents() {
         let older = directory(&[("apps/a/x", "1"), ("apps/b/x", "1"), ("gone/x", "1")]);
         let newer = directory(&[("apps/a/x", "1"), ("apps/b/x", "2"), ("new/deep/x", "1")]);
-        let (older, newer) = (older.tree("").unwrap(), newer.tree("").unwrap());
+        let older = older.tree("").unwrap();
+        let newer = newer.tree("").unwrap();
         let changed = Vec::from_iter(newer.changed_directories(&older).unwrap());
         assert_eq!(changed, ["", "apps", "apps/b", "new", "new/deep"]);
         assert!(newer.changed_directories(&newer).unwrap().is_empty());

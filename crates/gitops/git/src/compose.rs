@@ -107,7 +107,8 @@ impl Draft<'_> {
     }
 
     fn keep_only(&mut self, paths: &[String]) -> Result<(), ComposeError> {
-        let (files, mut entries) = (self.tree().files(), Vec::new());
+        let files = self.tree().files();
+        let mut entries = Vec::new();
         for path in paths {
             match files.find(path)? {
                 Found::Directory { id, .. } => entries.push((path.clone(), EntryKind::Tree, id)),
@@ -132,7 +133,8 @@ impl Draft<'_> {
             Some(Node::File { id, .. }) => vec![(String::new(), id)],
             _ => return Err(format!("fromPath {from} is not in its artifact").into()),
         };
-        let (theirs, ours) = (include.source.objects()?, self.store.repository.to_thread_local());
+        let theirs = include.source.objects()?;
+        let ours = self.store.repository.to_thread_local();
         let entry = |(path, id): (String, ObjectId)| {
             copy(&theirs, &ours, id, quota)?;
             Ok((join(&target, &path), EntryKind::Blob, id))

@@ -55,7 +55,8 @@ impl Patterns {
     /// Adds `text`, which has a pattern on each line, as the strongest list.
     pub(crate) fn add(&mut self, name: &str, directory: &str, text: &[u8]) {
         let patterns = gix::ignore::parse(text, false).map(|(pattern, ..)| pattern).collect();
-        let (name, directory) = (name.to_owned(), directory.to_owned());
+        let name = name.to_owned();
+        let directory = directory.to_owned();
         self.lists.push(Rc::new(List { name, directory, patterns }));
     }
 
@@ -90,7 +91,8 @@ impl Patterns {
 
 fn matches(pattern: &Pattern, path: &str, is_directory: bool) -> bool {
     let name = Some(path.len() - split(path).1.len()).filter(|it| *it > 0);
-    let (case, mode) = (Case::Sensitive, Mode::NO_MATCH_SLASH_LITERAL);
+    let case = Case::Sensitive;
+    let mode = Mode::NO_MATCH_SLASH_LITERAL;
     pattern.matches_repo_relative_path(path.into(), name, Some(is_directory), case, mode)
 }
 

@@ -19,7 +19,8 @@ impl Tree {
     /// `.sourceignore` and the patterns `ignore` exclude. Follows symlinks to files only.
     pub fn list(&self, ignore: Option<&str>) -> Result<BTreeMap<String, Vec<u8>>, TreeError> {
         let source = Source::of(self, ignore);
-        let (mut files, mut bytes) = (BTreeMap::new(), 0);
+        let mut files = BTreeMap::new();
+        let mut bytes = 0;
         for (path, id) in files_below(&source, self.id(), self.path())? {
             let content = source.read(&join(self.path(), &path), id)?;
             bytes += content.len();
@@ -38,7 +39,8 @@ pub(crate) fn files_below(
     directory: ObjectId,
     top: &str,
 ) -> Result<Vec<(String, ObjectId)>, TreeError> {
-    let (mut files, mut entries) = (Vec::new(), 0);
+    let mut files = Vec::new();
+    let mut entries = 0;
     let mut to_visit = vec![(String::new(), directory)];
     while let Some((below, directory)) = to_visit.pop() {
         for child in source.children(directory, &join(top, &below))? {

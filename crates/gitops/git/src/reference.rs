@@ -80,7 +80,8 @@ impl Reference {
 
     /// The possible meanings of a name: a full name, a commit, or else a branch and then a tag.
     pub fn meanings(name: &str) -> Vec<Self> {
-        let (given, none) = (Some(name.to_owned()), Self::default());
+        let given = Some(name.to_owned());
+        let none = Self::default();
         if name.is_empty() {
             Vec::new()
         } else if name.starts_with("refs/") {

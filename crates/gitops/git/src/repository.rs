@@ -166,7 +166,8 @@ impl Repository {
 
     /// The tree with this [`Tree::digest`], if the store has it. `name` describes it in errors.
     pub fn root(&self, digest: &str, name: &str) -> Option<Tree> {
-        let (id, store) = (id_of(digest)?, self.store());
+        let id = id_of(digest)?;
+        let store = self.store();
         let is_stored = store.repository.to_thread_local().find_tree(id).is_ok();
         is_stored.then(|| Tree::root(&store, id, name.to_owned()))
     }
@@ -230,7 +231,8 @@ impl Repository {
         let Ok(_one_at_a_time) = self.writing.try_lock() else { return false };
         let old = self.store();
         let replace = || -> Result<(), FetchError> {
-            let (next, space) = (self.next_store()?, Space(space_of(&old.path).into()));
+            let next = self.next_store()?;
+            let space = Space(space_of(&old.path).into());
             old.copy_fetched(&next, Some(&space)).map_err(|it| next.error(it))?;
             self.replace_store(next, Some(&space))?;
             self.retain_submodules(&[]);
@@ -253,10 +255,14 @@ impl Repository {
 
     /// Copies the kept trees into `next`, and makes it the current store.
     fn replace_store(&self, next: Store, quota: Option<&dyn Quota>) -> Result<(), FetchError> {
-        let (old, mut kept) = (self.store(), locks::lock(&self.kept));
-        let (in_use, newest, pinned) = (kept.in_use, kept.newest, std::mem::take(&mut kept.pinned));
+        let old = self.store();
+        let mut kept = locks::lock(&self.kept);
+        let in_use = kept.in_use;
+        let newest = kept.newest;
+        let pinned = std::mem::take(&mut kept.pinned);
         drop(kept);
-        let (from, to) = (old.repository.to_thread_local(), next.repository.to_thread_local());
+        let from = old.repository.to_thread_local();
+        let to = next.repository.to_thread_local();
         for tree in in_use.into_iter().chain(newest).filter(|it| from.has_object(it)) {
             copy(&from, &to, tree, quota).map_err(|it| next.error(it))?;
             next.record(tree)?;

@@ -126,7 +126,8 @@ impl Store {
     /// Copies the last fetched commit without its parents, so that the next fetch brings only its
     /// changes.
     pub fn copy_fetched(&self, to: &Self, quota: Option<&dyn Quota>) -> Result<(), Source> {
-        let (from, next) = (self.repository.to_thread_local(), to.repository.to_thread_local());
+        let from = self.repository.to_thread_local();
+        let next = to.repository.to_thread_local();
         let reference = from.try_find_reference(FETCHED)?;
         let Some(id) = reference.and_then(|it| it.try_id().map(gix::Id::detach)) else {
             return Ok(());

@@ -39,8 +39,8 @@ pub(crate) fn fetch(
     let is_needed = |path: &str| {
         sparse.is_empty() || sparse.iter().any(|it| lies_in(path, it) || lies_in(it, path))
     };
-    let (mut entries, mut to_fetch) =
-        (Vec::new(), listed(tree, ("", &remote.url), skips_inactive)?);
+    let mut entries = Vec::new();
+    let mut to_fetch = listed(tree, ("", &remote.url), skips_inactive)?;
     let mut urls = Vec::new();
     while let Some(it) = to_fetch.pop() {
         if !is_needed(&it.path) {
@@ -51,7 +51,8 @@ pub(crate) fn fetch(
             return Err(failed(format!("the limit is {MAX_SUBMODULES} submodules").into()));
         }
         let module = fetch_one(repository, &it, remote).map_err(failed)?;
-        let (from, to) = (module.objects().map_err(failed)?, tree.objects().map_err(failed)?);
+        let from = module.objects().map_err(failed)?;
+        let to = tree.objects().map_err(failed)?;
         copy(&from, &to, module.id(), remote.quota.as_deref()).map_err(failed)?;
         to_fetch.extend(listed(&module, (&it.path, &it.url), skips_inactive)?);
         entries.push((it.path, EntryKind::Tree, module.id()));
@@ -69,7 +70,8 @@ fn fetch_one(
     let remote = remote_of(&submodule.url, home)?;
     let cache = repository.submodule(&submodule.url)?;
     let commit = submodule.commit.to_string();
-    let (pinned, branch) = (Some(commit.clone()), submodule.branch.clone());
+    let pinned = Some(commit.clone());
+    let branch = submodule.branch.clone();
     cache.fetch(&remote, &Reference { commit: pinned, branch, ..Reference::default() })?;
     Ok(cache.tree(&commit, "")?)
 }
@@ -139,7 +141,8 @@ fn remote_of(url: &str, home: &Remote) -> Result<Remote, FetchError> {
     home.allowed
         .check(url)
         .map_err(|reason| FetchError::BadUrl { url: remote.redacted(), reason })?;
-    let (ours, theirs) = (home.parsed()?, remote.parsed()?);
+    let ours = home.parsed()?;
+    let theirs = remote.parsed()?;
     if theirs.scheme == Scheme::File && ours.scheme != Scheme::File {
         let reason = "only a repository on the hub's machine may have a submodule there".to_owned();
         return Err(FetchError::BadUrl { url: remote.redacted(), reason });

@@ -52,19 +52,22 @@ impl Tree {
     /// A directory of this machine, read in place. Its hash does not identify its content, so it
     /// is for [`render`](crate::render) and not for a [`Renderer`](crate::Renderer).
     pub fn of_directory(root: &Path) -> Self {
-        let (disk, name) = (WorkingDir::default(), format!("directory {}", root.display()));
+        let disk = WorkingDir::default();
+        let name = format!("directory {}", root.display());
         let id = disk.id(root.to_owned());
         let store = Objects::Disk(Arc::new(disk));
         Self { store, name, root: id, id, path: String::new(), above: Vec::new(), _lease: None }
     }
 
     pub(crate) fn root(store: &Store, id: ObjectId, name: String) -> Self {
-        let (lease, store) = (Some(store.lease.clone()), Objects::Git(store.repository.clone()));
+        let lease = Some(store.lease.clone());
+        let store = Objects::Git(store.repository.clone());
         Self { store, name, root: id, id, path: String::new(), above: Vec::new(), _lease: lease }
     }
 
     pub(crate) fn of_commit(store: &Store, commit: &str) -> Result<Self, TreeError> {
-        let (repository, name) = (store.repository.to_thread_local(), format!("commit {commit}"));
+        let repository = store.repository.to_thread_local();
+        let name = format!("commit {commit}");
         let object = |error: Source| TreeError::object(&name, error);
         let id = ObjectId::from_hex(commit.as_bytes()).map_err(|error| object(error.into()))?;
         let found = repository.find_commit(id).and_then(|it| it.tree_id().map(gix::Id::detach));

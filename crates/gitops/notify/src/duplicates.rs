@@ -75,7 +75,8 @@ mod tests {
     #[test]
     fn failure_after_a_success_passes_again() {
         let mut duplicates = Duplicates::default();
-        let (failure, success) = (Event::failure(), Event::status("ReconciliationSucceeded"));
+        let failure = Event::failure();
+        let success = Event::status("ReconciliationSucceeded");
         let other = Event { name: "db".into(), ..Event::failure() };
         let events = [&failure, &other, &success, &failure, &failure, &other];
         assert_eq!(

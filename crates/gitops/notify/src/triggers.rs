@@ -71,7 +71,8 @@ impl Trigger {
             return Ok(false);
         }
         // As in Flux, a filter reads neither spec nor status.
-        let (api_version, kind) = (&object["apiVersion"], &object["kind"]);
+        let api_version = &object["apiVersion"];
+        let kind = &object["kind"];
         let resource = json!({"apiVersion": api_version, "kind": kind, "metadata": metadata});
         for (field, filter) in &self.filters {
             let holds = filter.holds(&[("req", payload), ("res", &resource)]);

@@ -66,7 +66,8 @@ mod tests {
     fn a_revision_returns_the_objects_with_their_digest() {
         let child = json!({"kind": "HelmRelease", "spec": {"values": {"share": 0.1, "on": "yes"}},
             "metadata": {"name": "db", "annotations": {FILE_NAME: "templates/db.yaml"}}});
-        let (carried, mut release) = (Carried::new(vec![child], "shop"), HelmRelease::default());
+        let carried = Carried::new(vec![child], "shop");
+        let mut release = HelmRelease::default();
         release.metadata.name = "all".into();
         let manifest = kogge_model::yaml::to_string(&carried.secret(&release).unwrap());
         let read = Carried::of(&Stored { manifest, ..Stored::default() });

@@ -85,12 +85,14 @@ impl Search {
             merge(&mut values, given);
         }
         let tags = tags.unwrap_or(&values["tags"]);
-        let (chart, old) = (read(files, "Chart.yaml"), read(files, "requirements.yaml"));
+        let chart = read(files, "Chart.yaml");
+        let old = read(files, "requirements.yaml");
         let dependencies = [items(&chart, "/dependencies"), items(&old, "/dependencies")].concat();
         let subcharts = if depth < DEEPEST { self.subcharts(files)? } else { Vec::new() };
         for subchart in subcharts {
             let name = read(&subchart, "Chart.yaml")["name"].take();
-            let (listed, unlisted) = (|it: &&Value| it["name"] == name, json!({"name": name}));
+            let listed = |it: &&Value| it["name"] == name;
+            let unlisted = json!({"name": name});
             let mut uses: Vec<&Value> = dependencies.iter().filter(listed).collect();
             if uses.is_empty() {
                 uses.push(&unlisted);
@@ -105,7 +107,8 @@ impl Search {
     }
 
     fn subcharts(&mut self, files: &Files) -> Result<Vec<Files>, String> {
-        let (mut packed, mut folders) = (Vec::new(), BTreeMap::<&str, Files>::new());
+        let mut packed = Vec::new();
+        let mut folders = BTreeMap::<&str, Files>::new();
         for (path, content) in files {
             let Some(below) = path.strip_prefix("charts/") else { continue };
             if below.starts_with(['_', '.']) {

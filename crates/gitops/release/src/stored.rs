@@ -195,7 +195,8 @@ impl Stored {
 
     /// Whether the hub or Flux made this revision for a HelmRelease.
     pub(crate) fn is_made_for(&self, release: &ObjectMeta) -> bool {
-        let (namespace, name) = (&release.namespace, Instance::plain_name(release));
+        let namespace = &release.namespace;
+        let name = Instance::plain_name(release);
         self.maker().is_some_and(|it| it == format!("{namespace}/{name}"))
     }
 

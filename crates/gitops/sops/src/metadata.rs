@@ -76,7 +76,9 @@ impl Metadata {
         let groups = self.groups();
         let threshold = self.0.get("shamir_threshold").and_then(|it| it.parse().ok());
         let needed = threshold.filter(|it| (2..groups.len()).contains(it)).unwrap_or(groups.len());
-        let (mut shares, mut closed, mut failure) = (Vec::new(), Vec::new(), None);
+        let mut shares = Vec::new();
+        let mut closed = Vec::new();
+        let mut failure = None;
         for group in &groups {
             match self.age(group).find_map(|(name, sealed)| age::open(keys.age(), name, &sealed)) {
                 Some(share) => shares.push(share),

@@ -28,7 +28,8 @@ fn object(name: &str) -> Value {
 
 #[track_caller]
 fn check(name: &str, with: &str) {
-    let (encrypted, format) = (file(name), Format::of_name(name));
+    let encrypted = file(name);
+    let format = Format::of_name(name);
     assert!(format.marks(&encrypted) && Format::of_content(&encrypted).is_some(), "{name}");
     let found = decrypt(&encrypted, format, format, &keys(with)).expect(name);
     let expected = file(&format!("{name}.plain"));
@@ -119,7 +120,8 @@ proptest! {
         at in any::<prop::sample::Index>(),
         bytes in prop::collection::vec(any::<u8>(), 0..3),
     ) {
-        let (mut damaged, format) = (file(&name), Format::of_name(&name));
+        let mut damaged = file(&name);
+        let format = Format::of_name(&name);
         let at = at.index(damaged.len());
         damaged.splice(at..=at, bytes);
         let _ = decrypt(&damaged, format, format, &keys("ab"));

@@ -79,7 +79,8 @@ pub(super) fn review(
     pace: &Pace,
     now: Timestamp,
 ) -> Result<(), Failure> {
-    let (resource, user) = (&request.resource, &request.user);
+    let resource = &request.resource;
+    let user = &request.user;
     let is_new = request.operation == Operation::Create && !request.dry_run;
     if !is_new || resource.group != CERTIFICATES_GROUP || resource.kind != KIND || !is_agent(user) {
         return Ok(());

@@ -40,7 +40,8 @@ pub(super) fn refuse_return(request: &AdmissionRequest, hub: &Context) -> Result
     fn agent(spec: &ClusterSpec) -> &str {
         if spec.sync_mode == SyncMode::Pull { &spec.id } else { "" }
     }
-    let (resource, name) = (&request.resource, object::name(&request.object));
+    let resource = &request.resource;
+    let name = object::name(&request.object);
     let is_cluster = resource.group == CLUSTER.group && resource.kind == CLUSTER.name;
     if !is_cluster
         || request.user.name == ADMITTER

@@ -27,7 +27,9 @@ pub(super) fn review(
     request: &AdmissionRequest,
     server: &ApiServer,
 ) -> Result<Vec<String>, Failure> {
-    let (resource, new, old) = (&request.resource, &request.object, &request.old);
+    let resource = &request.resource;
+    let new = &request.object;
+    let old = &request.old;
     let mark = object::annotation(new, ENFORCE);
     let is_new_mark =
         request.operation != Operation::Delete && mark != object::annotation(old, ENFORCE);

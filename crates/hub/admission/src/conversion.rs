@@ -46,7 +46,8 @@ pub(super) fn review(
 type Decided = Result<(Option<String>, Option<String>), String>;
 
 fn of_new(request: &AdmissionRequest) -> Decided {
-    let (new, written) = (&request.object, request.resource.api_version());
+    let new = &request.object;
+    let written = request.resource.api_version();
     match annotation(new, WRITTEN_AS) {
         Some(other) if other != written && request.resource.has_webhook => Err(format!(
             "the object was exported with its fields of {other}; set that apiVersion, or remove the \
@@ -60,8 +61,10 @@ fn of_new(request: &AdmissionRequest) -> Decided {
 
 fn of_changed(request: &AdmissionRequest, server: Option<&ApiServer>) -> Decided {
     let AdmissionRequest { object: new, old, resource, .. } = request;
-    let (written, recorded) = (resource.api_version(), annotation(old, WRITTEN_AS));
-    let (kept, present) = (recorded.map(str::to_owned), recorded.unwrap_or(resource.stored_as()));
+    let written = resource.api_version();
+    let recorded = annotation(old, WRITTEN_AS);
+    let kept = recorded.map(str::to_owned);
+    let present = recorded.unwrap_or(resource.stored_as());
     if content(new).eq(content(old)) && (recorded.is_none() || !is_whole(request)) {
         return Ok((kept, None));
     }
@@ -123,11 +126,13 @@ fn new_storage_version(new: &Value, old: &Value, cache: &Cache) -> Option<String
         let mut versions = definition["spec"]["versions"].as_array()?.iter();
         Some(versions.find(|it| it["storage"] == true)?["name"].as_str()?.to_owned())
     };
-    let (before, now) = (storage(old)?, storage(new)?);
+    let before = storage(old)?;
+    let now = storage(new)?;
     if before == now || new["spec"]["conversion"]["strategy"] != "Webhook" {
         return None;
     }
-    let (group, kind) = (object::text(new, "/spec/group"), object::text(new, "/spec/names/kind"));
+    let group = object::text(new, "/spec/group");
+    let kind = object::text(new, "/spec/names/kind");
     cache.all(group, kind).iter().any(|it| !it.1.mentions(WRITTEN_AS)).then(|| {
         format!(
             "the hub cannot call the conversion webhook: clusters now get each {kind} without the \

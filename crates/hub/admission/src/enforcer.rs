@@ -43,8 +43,8 @@ impl HubEnforcer {
             let cluster =
                 object::annotation(call.configuration, WEBHOOK_CLUSTER).unwrap_or_default();
             let client = self.hub.live().ok_or("the hub is starting")?.apis.client(cluster, None);
-            let (namespace, name) =
-                (encode(text("/service/namespace")), encode(text("/service/name")));
+            let namespace = encode(text("/service/namespace"));
+            let name = encode(text("/service/name"));
             let port = object::number(call.client_config, "/service/port").unwrap_or(443);
             let below = text("/service/path").trim_start_matches('/');
             return Ok((

@@ -26,7 +26,8 @@ pub(super) fn review_definition(
     request: &mut AdmissionRequest,
     cache: &Cache,
 ) -> Result<(), Failure> {
-    let (resource, name) = (&request.resource, object::name(&request.object));
+    let resource = &request.resource;
+    let name = object::name(&request.object);
     let key = ObjectKey::new(&resource.group, &resource.kind, "", name);
     let Some((group, kind)) = kinds::defined_by(&key) else { return Ok(()) };
     let before = kinds::is_on_clusters(&request.old);
@@ -71,7 +72,8 @@ fn removed_field(spec: &Value) -> Option<(&'static str, &'static str)> {
 
 /// Warns about a new source of a kind that is left to clusters, since no policy places sources.
 pub(super) fn advise_source(request: &AdmissionRequest) -> Option<String> {
-    let (group, kind) = (&request.resource.group, &request.resource.kind);
+    let group = &request.resource.group;
+    let kind = &request.resource.kind;
     let definition = kinds::definition_of(group, kind)?;
     (request.operation == Operation::Create && group == SOURCE_GROUP).then(|| {
         format!("the hub neither fetches nor places this {kind}; {}", kinds::how_to_run(definition))

@@ -10,7 +10,8 @@ use kogge_model::object;
 use super::invalid;
 
 pub(super) fn review(request: &AdmissionRequest) -> Result<(), Failure> {
-    let (resource, key) = (&request.resource, config_map());
+    let resource = &request.resource;
+    let key = config_map();
     let is_rules = (&resource.group, &resource.kind) == (&key.group, &key.kind)
         && object::namespace(&request.object) == key.namespace
         && object::name(&request.object) == key.name;
@@ -20,7 +21,8 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<(), Failure> {
     }
     FleetRules::compile(&request.object).map(drop).map_err(|error| {
         let (field, why) = error.split_once(' ').unwrap_or(("data", &error));
-        let (field, message) = (field.trim_end_matches(':').to_owned(), why.to_owned());
+        let field = field.trim_end_matches(':').to_owned();
+        let message = why.to_owned();
         invalid(request, vec![Cause { reason: "FieldValueInvalid", message, field }])
     })
 }

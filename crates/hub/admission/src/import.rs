@@ -18,7 +18,8 @@ fn import(request: &AdmissionRequest) -> Option<&Value> {
 pub(super) fn faults(request: &AdmissionRequest) -> Vec<Cause> {
     let Some(import) = import(request) else { return Vec::new() };
     let old = &request.old;
-    let (mut causes, known) = (faults_of_service(import), faults_of_service(old));
+    let mut causes = faults_of_service(import);
+    let known = faults_of_service(old);
     causes.retain(|it| !known.contains(it));
     let kind = &import["spec"]["type"];
     if old.pointer("/spec/type").is_some_and(|it| it != kind) {

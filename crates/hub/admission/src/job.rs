@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 /// `old` is the stored Job, or null for a new one.
 pub(super) fn set_selector(job: &mut Value, old: &Value) {
     let by_name = |name: &Value| json!({"matchLabels": {JOB_NAME_LABEL: name}});
-    let (own, given) = (by_name(&object::name(job).into()), &job["spec"]["selector"]);
+    let own = by_name(&object::name(job).into());
+    let given = &job["spec"]["selector"];
     // The copy of a Job still has the name of the original.
     let is_open = given.is_null() || *given == by_name(&given["matchLabels"][JOB_NAME_LABEL]);
     // A selector is immutable, so a Job of an earlier release stays without one.

@@ -347,7 +347,8 @@ fn invalid(request: &AdmissionRequest, causes: Vec<Cause>) -> Failure {
 }
 
 fn crossed(holder: &Value, path: &str, (low, high): (&str, &str)) -> Option<Cause> {
-    let (least, most) = (holder[low].as_u64()?, holder[high].as_u64()?);
+    let least = holder[low].as_u64()?;
+    let most = holder[high].as_u64()?;
     (most < least).then(|| Cause {
         reason: "FieldValueInvalid",
         message: format!(

@@ -36,14 +36,16 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
     if hub.server.allows(&request.user, &everywhere) {
         return Ok(());
     }
-    let (name, plural) = (&request.user.name, &resource.plural);
+    let name = &request.user.name;
+    let plural = &resource.plural;
     Err(Failure::forbidden(format!(
         "{effect}; to change it, {name} needs the right to {verb} {plural} in the whole fleet"
     )))
 }
 
 fn namespace_change(request: &AdmissionRequest) -> Option<String> {
-    let (old, new) = (&request.old, &request.object);
+    let old = &request.old;
+    let new = &request.object;
     let is_changed = |name: &&str| object::annotation(new, name) != object::annotation(old, name);
     let annotation = [RESERVED, ALLOW_OVERWRITE].into_iter().find(is_changed);
     let annotation = annotation.filter(|_| request.operation != Operation::Delete).map(|it| {

@@ -28,7 +28,8 @@ fn insisted(request: &AdmissionRequest) -> Vec<u64> {
 pub(super) fn assign(request: &mut AdmissionRequest, cache: &Cache) {
     let has_assigned = object::annotation(&request.old, ASSIGNED_NODE_PORTS).is_some();
     let insisted = if has_assigned { insisted(request) } else { Vec::new() };
-    let (service, old) = (&mut request.object, &request.old);
+    let service = &mut request.object;
+    let old = &request.old;
     let is_older = old["spec"]["type"] == "NodePort" && !has_assigned;
     // The annotation of a new Service comes from an export, or from a backup.
     let mut known = node_ports::assigned(if old.is_null() { service } else { old });
@@ -39,7 +40,8 @@ pub(super) fn assign(request: &mut AdmissionRequest, cache: &Cache) {
     if is_older || service["spec"]["type"] != "NodePort" && !may_keep {
         return;
     }
-    let (key, mut chosen) = (ObjectKey::of(service), Vec::new());
+    let key = ObjectKey::of(service);
+    let mut chosen = Vec::new();
     let mut used: BTreeSet<u64> = node_ports::all(service).map(|it| it.port).collect();
     let others = std::cell::LazyCell::new(|| used_by_others(cache, &key));
     for entry in entries_mut(service) {

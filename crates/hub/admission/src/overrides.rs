@@ -78,7 +78,8 @@ pub(super) fn review(
 
 /// Returns warnings about a written workload whose init containers keep their images.
 pub(super) fn advise(request: &AdmissionRequest, policies: &Policies) -> Vec<String> {
-    let (overrides, workload) = (policies.overrides(), &request.object);
+    let overrides = policies.overrides();
+    let workload = &request.object;
     let candidates = overrides.candidates(&ObjectKey::of(workload)).into_iter();
     candidates.filter_map(|it| it.skipped_init_containers(workload)).collect()
 }

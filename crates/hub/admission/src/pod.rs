@@ -42,7 +42,8 @@ pub(super) fn advise(request: &AdmissionRequest) -> Option<String> {
 
 /// Returns the faults of a Pod or a Node that is created or updated. Other kinds have none.
 pub(super) fn faults(request: &AdmissionRequest, cache: &Cache) -> Vec<Cause> {
-    let (resource, is_new) = (&request.resource, request.operation == Operation::Create);
+    let resource = &request.resource;
+    let is_new = request.operation == Operation::Create;
     let is = |kind: &str| resource.group.is_empty() && resource.kind == kind;
     let is_pod = is("Pod");
     let mut causes = Vec::new();
@@ -52,7 +53,8 @@ pub(super) fn faults(request: &AdmissionRequest, cache: &Cache) -> Vec<Cause> {
     if !is_pod {
         return causes;
     }
-    let (spec, old) = (&request.object["spec"], &request.old["spec"]);
+    let spec = &request.object["spec"];
+    let old = &request.old["spec"];
     if is_new && object::label(&request.object, CLUSTER_LABEL).is_some() {
         causes.push(Cause {
             reason: "FieldValueForbidden",
@@ -110,7 +112,8 @@ fn impossible_changes(spec: &Value, old: &Value) -> Vec<String> {
 }
 
 fn forbidden(field: &str, why: &str) -> Cause {
-    let (message, field) = (format!("Forbidden: {why}"), format!("spec.{field}"));
+    let message = format!("Forbidden: {why}");
+    let field = format!("spec.{field}");
     Cause { reason: "FieldValueForbidden", message, field }
 }
 

@@ -20,7 +20,8 @@ pub(super) fn review(
     request: &mut AdmissionRequest,
     server: &ApiServer,
 ) -> Result<Vec<String>, Failure> {
-    let (new, old) = (&request.object, &request.old);
+    let new = &request.object;
+    let old = &request.old;
     if request.standing == Standing::Own || request.operation == Operation::Delete {
         return Ok(Vec::new());
     } else if request.resource.group.is_empty() && request.resource.kind == "Namespace" {

@@ -187,7 +187,8 @@ fn warnings(spec: &PolicySpec, clusters: &[Cluster]) -> Vec<String> {
 fn unknown_kinds(spec: &PolicySpec, server: &kogge_apiserver::ApiServer) -> Vec<String> {
     let registry = server.registry();
     let warning = |(i, selector): (usize, &kogge_api::policy::ResourceSelector)| {
-        let (version, kind) = (selector.api_version.as_str(), selector.kind.as_str());
+        let version = selector.api_version.as_str();
+        let kind = selector.kind.as_str();
         let group = object::group_of(version);
         let is_served =
             registry.stored().any(|it| it.kind == kind && (version == "*" || it.group == group));

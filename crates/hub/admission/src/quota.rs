@@ -38,7 +38,8 @@ fn faults(spec: &QuotaSpec) -> Vec<Cause> {
     let mut causes = list_faults(&spec.overall, "spec.overall");
     let mut named = BTreeSet::new();
     for (index, it) in spec.static_assignments.iter().enumerate() {
-        let (at, cluster) = (format!("spec.staticAssignments[{index}]"), &it.cluster_name);
+        let at = format!("spec.staticAssignments[{index}]");
+        let cluster = &it.cluster_name;
         let twice = (!named.insert(cluster)).then(|| "has an assignment already".to_owned());
         let why = names::cluster_name(cluster).err().or(twice);
         causes.extend(why.map(|why| invalid_value(format!("{at}.clusterName"), cluster, &why)));

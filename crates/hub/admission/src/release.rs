@@ -8,7 +8,8 @@ use super::{invalid, invalid_value};
 
 /// Returns the warnings about unsupported fields.
 pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
-    let (spec, mut causes) = (&request.object["spec"], Vec::new());
+    let spec = &request.object["spec"];
+    let mut causes = Vec::new();
     if spec["chart"].is_null() == spec["chartRef"].is_null() {
         let why = "exactly one of spec.chart and spec.chartRef must be set";
         causes.push(invalid_value("spec.chartRef".into(), text(spec, "/chartRef/name"), why));

@@ -81,7 +81,8 @@ fn bad_request(
 ) -> Option<Finding> {
     let [before, now] =
         [&write.old, &write.object].map(|it| object::annotation(it, request.annotation()));
-    let (value, expected) = (now.filter(|_| now != before)?, request.value(status));
+    let value = now.filter(|_| now != before)?;
+    let expected = request.value(status);
     let outdated = (value != expected).then(|| format!("the rollout is at {expected}"));
     let why = request.refusal(status).map(str::to_owned).or(outdated)?;
     Some(Finding::new(format!("metadata.annotations[{}]", request.annotation()), why))
@@ -110,7 +111,8 @@ fn bad_durations(spec: &RolloutSpec) -> Vec<Finding> {
 }
 
 fn warnings(spec: &RolloutSpec, policies: &Policies) -> Vec<String> {
-    let (clusters, mut found) = (policies.clusters(), Vec::new());
+    let clusters = policies.clusters();
+    let mut found = Vec::new();
     for (i, it) in spec.stages.iter().enumerate() {
         if !clusters.iter().any(|cluster| spec.stage_of(cluster) == Some(i)) {
             found.push(format!("stage {} has no cluster, so changes pass it untested", it.name));

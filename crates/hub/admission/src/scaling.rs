@@ -82,7 +82,8 @@ fn unused_targets(cron: &Value) -> Vec<String> {
 /// kind counts as every kind of its group.
 fn check_rights(request: &AdmissionRequest, server: &ApiServer) -> Result<(), Failure> {
     let target = ScaleTarget::deserialize(&request.object["spec"]["scaleTargetRef"]);
-    let (target, registry) = (target.unwrap_or_default(), server.registry());
+    let target = target.unwrap_or_default();
+    let registry = server.registry();
     let found = registry.iter().find(|it| it.group == target.group() && it.kind == target.kind);
     let patch = |subresource: &str| RequestInfo {
         is_resource: true,
@@ -98,7 +99,8 @@ fn check_rights(request: &AdmissionRequest, server: &ApiServer) -> Result<(), Fa
     if allows("") || !target.is_hpa() && allows("scale") {
         return Ok(());
     }
-    let (user, ScaleTarget { api_version, kind, name }) = (&request.user.name, &target);
+    let user = &request.user.name;
+    let ScaleTarget { api_version, kind, name } = &target;
     Err(Failure::forbidden(format!(
         "spec.scaleTargetRef: {user} may not patch or scale {kind} {name} of {api_version:?}"
     )))
@@ -119,11 +121,13 @@ fn hpa_faults(hpa: &Value, earlier: Option<&Value>) -> Vec<Cause> {
     let of_kubernetes = |it: &Value| {
         validate::faults("autoscaling", "HorizontalPodAutoscaler", &json!({"spec": it["spec"]}))
     };
-    let (mut causes, known) = (of_kubernetes(hpa), earlier.map(of_kubernetes).unwrap_or_default());
+    let mut causes = of_kubernetes(hpa);
+    let known = earlier.map(of_kubernetes).unwrap_or_default();
     causes.retain(|it| !known.contains(it));
     for (index, metric) in items(hpa, "/spec/metrics").iter().map(Metric::of).enumerate() {
         let at = format!("spec.metrics[{index}].{}", metric.field);
-        let (target, selector) = (&metric.source["target"], &metric.source["metric"]["selector"]);
+        let target = &metric.source["target"];
+        let selector = &metric.source["metric"]["selector"];
         for field in ["value", "averageValue"] {
             let Some(value) = target.get(field) else { continue };
             let path = format!("{at}.target.{field}");
@@ -157,13 +161,16 @@ fn cron_faults(spec: &Value) -> Vec<Cause> {
     let Ok(CronSpec { scale_target_ref: target, rules }) = CronSpec::deserialize(spec) else {
         return Vec::new();
     };
-    let (mut causes, mut names) = (Vec::new(), BTreeSet::new());
+    let mut causes = Vec::new();
+    let mut names = BTreeSet::new();
     if target.group() == GROUP && !target.is_hpa() {
-        let (field, why) = ("spec.scaleTargetRef.kind", "must be FederatedHPA in this API group");
+        let field = "spec.scaleTargetRef.kind";
+        let why = "must be FederatedHPA in this API group";
         return vec![fault(field.to_owned(), &target.kind.into(), why)];
     }
     for (index, rule) in rules.iter().enumerate() {
-        let (at, given) = (format!("spec.rules[{index}]"), &spec["rules"][index]);
+        let at = format!("spec.rules[{index}]");
+        let given = &spec["rules"][index];
         causes.extend(crossed(given, &at, ("targetMinReplicas", "targetMaxReplicas")));
         let mut refuse = |field: &str, why: &str| {
             causes.push(fault(format!("{at}.{field}"), &given[field], why));

@@ -17,7 +17,8 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
     }
     // The schema is checked next, and names each field of a wrong type.
     let spec = ClusterTaintPolicySpec::deserialize(&request.object["spec"]).unwrap_or_default();
-    let (mut causes, mut listed) = (Vec::new(), BTreeSet::new());
+    let mut causes = Vec::new();
+    let mut listed = BTreeSet::new();
     for (index, taint) in spec.taints.iter().enumerate() {
         let key = &taint.key;
         let is_new = listed.insert((key, &taint.effect));

@@ -82,8 +82,8 @@ impl Agents {
     pub async fn start(&mut self, name: &str, phase: u32) -> anyhow::Result<()> {
         let client = self.identity(name)?.access().client().await?;
         let link = Arc::new(RemoteLink::new(name, &self.hub_id, client, RecoveryHints::default()));
-        let (mut tasks, state) =
-            (JoinSet::new(), ClusterState { uid: name.into(), ..self.state.clone() });
+        let mut tasks = JoinSet::new();
+        let state = ClusterState { uid: name.into(), ..self.state.clone() };
         tasks.spawn(report_usage(link.clone(), state, phase));
         tasks.spawn(follow(link.clone(), self.arrivals.clone()));
         self.running.insert(name.to_owned(), (link, tasks));
@@ -93,7 +93,8 @@ impl Agents {
     /// Lets the hub reach this cluster through each agent.
     pub fn open_tunnels(&mut self, cluster: &Client) {
         for (link, tasks) in self.running.values_mut() {
-            let (link, cluster) = (link.clone(), cluster.clone());
+            let link = link.clone();
+            let cluster = cluster.clone();
             tasks.spawn(async move { link.serve_tunnel(&cluster).await });
         }
     }
@@ -138,7 +139,8 @@ async fn report_usage(link: Arc<RemoteLink>, mut state: ClusterState, phase: u32
 }
 
 async fn follow(link: Arc<RemoteLink>, arrivals: Arrivals) {
-    let (mut hashes, mut starting) = (BTreeMap::new(), JoinSet::new());
+    let mut hashes = BTreeMap::new();
+    let mut starting = JoinSet::new();
     loop {
         let mut desired = link.desired();
         while let Some(message) = desired.next().await {
@@ -163,13 +165,16 @@ async fn follow(link: Arc<RemoteLink>, arrivals: Arrivals) {
 
 /// A Deployment reports a status when it is created, and another when it is available.
 async fn apply(link: Arc<RemoteLink>, work: Arc<Work>) {
-    let (key, hash, outcome) = (work.key.clone(), work.hash.clone(), Outcome::Applied);
+    let key = work.key.clone();
+    let hash = work.hash.clone();
+    let outcome = Outcome::Applied;
     link.report(Report::Applied { key, hash, generation: 1, outcome, scaled: false });
     if work.key.kind != "Deployment" {
         return;
     }
     for available in [0, 1] {
-        let (key, status) = (work.key.clone(), status(available));
+        let key = work.key.clone();
+        let status = status(available);
         link.report(Report::Status { key, generation: 1, replicas: None, status });
         sleep(POD_START).await;
     }

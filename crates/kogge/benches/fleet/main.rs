@@ -52,11 +52,13 @@ const REST: Duration = Duration::from_secs(30);
 fn main() -> anyhow::Result<()> {
     let arguments: Vec<String> = std::env::args().collect();
     let mut sizes = arguments.iter().filter_map(|it| it.parse::<usize>().ok());
-    let (clusters, dialled) = (sizes.next().unwrap_or(1_000), sizes.next().unwrap_or(0));
+    let clusters = sizes.next().unwrap_or(1_000);
+    let dialled = sizes.next().unwrap_or(0);
     let chosen = arguments.iter().find(|it| ["wide", "many", "rest"].contains(&it.as_str()));
     for (work, clusters) in chosen.map_or(RUNS.to_vec(), |it| vec![(it, clusters)]) {
         println!("{work}, {clusters} clusters, of which the hub dials {dialled}");
-        let (dir, runtime) = (tempfile::tempdir()?, Runtime::new()?);
+        let dir = tempfile::tempdir()?;
+        let runtime = Runtime::new()?;
         let mut etcd = arguments
             .contains(&"etcd".to_owned())
             .then(|| etcd::Etcd::or_skip(dir.path(), 3))
@@ -96,7 +98,8 @@ async fn long_rest(rig: &Rig) -> anyhow::Result<()> {
 
 async fn wide(rig: &Rig, clusters: usize) -> anyhow::Result<()> {
     rig.policy("all", json!({})).await?;
-    let (before, names) = (rig.mark().await?, (0..WIDE_OBJECTS).map(|it| format!("wide-{it}")));
+    let before = rig.mark().await?;
+    let names = (0..WIDE_OBJECTS).map(|it| format!("wide-{it}"));
     rig.deploy(names.clone().map(|it| (it, "all".to_owned()))).await?;
     rig.applied(names, clusters).await?;
     rig.print("50 Deployments are reported as applied everywhere", &before).await?;
@@ -111,14 +114,16 @@ async fn rest(rig: &Rig) -> anyhow::Result<()> {
 }
 
 async fn many(rig: &mut Rig, clusters: usize) -> anyhow::Result<()> {
-    let (groups, count) = (clusters / GROUP_SIZE, 10 * clusters);
+    let groups = clusters / GROUP_SIZE;
+    let count = 10 * clusters;
     for group in 0..groups {
         let labels = json!({"matchLabels": {"group": group.to_string()}});
         rig.policy(&format!("group-{group}"), json!({"labelSelector": labels})).await?;
     }
     let late: Vec<String> = (0..LATE_CLUSTERS.min(clusters)).map(name).collect();
     rig.policy("late", json!({"clusterNames": late})).await?;
-    let (before, web) = (rig.mark().await?, |number| format!("web-{number}"));
+    let before = rig.mark().await?;
+    let web = |number| format!("web-{number}");
     rig.deploy((0..count).map(|it| (web(it), format!("group-{}", it % groups)))).await?;
     rig.applied((0..count).map(web), GROUP_SIZE).await?;
     rig.print(&format!("{count} Deployments are reported as applied"), &before).await?;
@@ -131,26 +136,30 @@ async fn many(rig: &mut Rig, clusters: usize) -> anyhow::Result<()> {
 async fn one_more(rig: &Rig, clusters: usize) -> anyhow::Result<()> {
     let mut times = Vec::new();
     for number in 0..LATE_OBJECTS {
-        let (start, name) = (Instant::now(), format!("late-{number}"));
+        let start = Instant::now();
+        let name = format!("late-{number}");
         rig.deploy([(name.clone(), "late".to_owned())].into_iter()).await?;
         rig.arrived(&name, clusters).await?;
         times.push(start.elapsed());
         sleep(Duration::from_millis(200)).await;
     }
     times.sort();
-    let (median, slowest) = (times[times.len() / 2], times[times.len() - 1]);
+    let median = times[times.len() / 2];
+    let slowest = times[times.len() - 1];
     println!("one more reaches {clusters} clusters: median {median:.0?}, slowest {slowest:.0?}");
     rig.settle().await
 }
 
 /// Each step includes the time until the hub is idle again.
 async fn changes(rig: &mut Rig, clusters: usize) -> anyhow::Result<()> {
-    let (before, resource) = (rig.mark().await?, CLUSTER.resource());
+    let before = rig.mark().await?;
+    let resource = CLUSTER.resource();
     rig.join(clusters..clusters + 1).await?;
     rig.settle().await?;
     rig.print("a cluster joins that no policy selects", &before).await?;
 
-    let (before, labels) = (rig.mark().await?, json!({"metadata": {"labels": {"group": "0"}}}));
+    let before = rig.mark().await?;
+    let labels = json!({"metadata": {"labels": {"group": "0"}}});
     rig.admin.merge(&resource, "", &name(clusters), None, &labels).await?;
     rig.applied(["web-0".to_owned()].into_iter(), GROUP_SIZE + 1).await?;
     rig.settle().await?;
@@ -194,7 +203,8 @@ async fn takeover(rig: &mut Rig) -> anyhow::Result<()> {
     rig.admin = kogge_client::from_kubeconfig(&kubeconfig, None).await?;
     rig.settle().await?;
     first.process.kill()?;
-    let (start, mut names) = (Instant::now(), (0..).map(|it| format!("taken-{it}")));
+    let start = Instant::now();
+    let mut names = (0..).map(|it| format!("taken-{it}"));
     while rig.deploy(names.next().map(|it| (it, "late".to_owned())).into_iter()).await.is_err() {
         ensure!(start.elapsed() < Duration::from_mins(1), "the second replica takes no write");
     }

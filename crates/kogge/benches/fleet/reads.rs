@@ -67,7 +67,8 @@ fn commands(rig: &Rig, dir: &Path) -> anyhow::Result<()> {
     let mut console =
         Process::spawn("console", console, &dir.join("console.log"), Leash::Watchdog)?;
     console.wait_log("?key=", SOON);
-    let (log, jar) = (console.log(), dir.join("cookies"));
+    let log = console.log();
+    let jar = dir.join("cookies");
     let link = log.split_whitespace().find(|it| it.contains("?key=")).context("no link")?;
     ensure!(Command::new("curl").args(["-s", link, "-c"]).arg(&jar).output()?.status.success());
     let origin = link.split("?key=").next().unwrap_or_default();
@@ -83,8 +84,10 @@ fn commands(rig: &Rig, dir: &Path) -> anyhow::Result<()> {
 fn twice(name: &str, mut command: Command) -> anyhow::Result<()> {
     let mut results = Vec::new();
     for _ in 0..2 {
-        let (start, output) = (Instant::now(), command.output()?);
-        let (took, kilobytes) = (start.elapsed(), output.stdout.len() / 1_000);
+        let start = Instant::now();
+        let output = command.output()?;
+        let took = start.elapsed();
+        let kilobytes = output.stdout.len() / 1_000;
         let warnings =
             String::from_utf8_lossy(&output.stderr).chars().take(200).collect::<String>();
         results.push(format!("{took:.2?}, {kilobytes} kB, {} {}", output.status, warnings.trim()));

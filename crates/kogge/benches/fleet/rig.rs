@@ -89,7 +89,8 @@ impl Rig {
 
     /// Adds a simulated cluster, whose agent runs in the hub.
     pub fn dial(&mut self, dir: &Path, number: usize) -> anyhow::Result<()> {
-        let (hub, name) = (&self.hub, name(number));
+        let hub = &self.hub;
+        let name = name(number);
         let start = || Member::start(dir, &name);
         let member = std::thread::scope(|it| it.spawn(start).join()).ok().context("no cluster")?;
         let kubeconfig = member.api.kubeconfig.to_string_lossy().into_owned();
@@ -139,7 +140,8 @@ impl Rig {
         names: impl Iterator<Item = String>,
         holds: impl Fn(&Value) -> bool,
     ) -> anyhow::Result<()> {
-        let (start, namespace) = (Instant::now(), if resource.namespaced { NAMESPACE } else { "" });
+        let start = Instant::now();
+        let namespace = if resource.namespaced { NAMESPACE } else { "" };
         for name in names {
             while !self.admin.get(resource, namespace, &name).await.is_ok_and(|it| holds(&it)) {
                 ensure!(start.elapsed() < TIMEOUT, "{name} is not done after {TIMEOUT:?}");
@@ -180,11 +182,12 @@ impl Rig {
 
     /// Prints the cost of a step for the hub.
     pub async fn print(&self, step: &str, before: &Mark) -> anyhow::Result<()> {
-        let (now, pid) = (self.mark().await?, self.hub.process.pid());
-        let (seconds, cpu) =
-            ((now.at - before.at).as_secs_f64(), (now.cpu_ms - before.cpu_ms) / 1e3);
-        let ((memory, peak), files) =
-            (usage::memory_mib(pid)?, fs::read_dir(format!("/proc/{pid}/fd"))?);
+        let now = self.mark().await?;
+        let pid = self.hub.process.pid();
+        let seconds = (now.at - before.at).as_secs_f64();
+        let cpu = (now.cpu_ms - before.cpu_ms) / 1e3;
+        let (memory, peak) = usage::memory_mib(pid)?;
+        let files = fs::read_dir(format!("/proc/{pid}/fd"))?;
         println!(
             "{step}: {seconds:.1} s; CPU {cpu:.1} s ({:.0} % of a core), {} writes, {memory} MiB \
              (peak {peak}), {} open files",

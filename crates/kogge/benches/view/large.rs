@@ -43,8 +43,8 @@ pub async fn measure(pod: &Value) -> anyhow::Result<()> {
     println!("{CLUSTERS} clusters with {PODS_EACH} pods of {} bytes", pod.to_string().len());
     let fleet = client(&hub.api.kubeconfig).await?;
     print_memory(&hub, "before the first list").await?;
-    let (started, complete) =
-        (Instant::now(), format!(r#""remainingItemCount":{}"#, CLUSTERS * PODS_EACH - 1));
+    let started = Instant::now();
+    let complete = format!(r#""remainingItemCount":{}"#, CLUSTERS * PODS_EACH - 1);
     while !fleet.raw(&format!("{PODS}?limit=1")).await?.contains(&complete) {
         sleep(Duration::from_millis(20)).await;
     }
@@ -114,9 +114,11 @@ async fn filled_server(pod: &Value) -> anyhow::Result<(ApiServer, Client)> {
     };
     let server = ApiServer::start(Arc::new(Embedded::in_memory()), config).await?;
     let client = kogge_client::from_service(server.local(User::system("bench")));
-    let (pods, status) = (Resource::pods(), json!({"status": pod["status"]}));
+    let pods = Resource::pods();
+    let status = json!({"status": pod["status"]});
     for number in 0..PODS_EACH {
-        let (mut pod, name) = (pod.clone(), format!("web-{number}"));
+        let mut pod = pod.clone();
+        let name = format!("web-{number}");
         pod["metadata"] = json!({"name": name, "namespace": "default", "labels": {"app": name}});
         pod["spec"]["nodeName"] = format!("n{}", number % 20).into();
         client.create(&pods, &pod).await?;

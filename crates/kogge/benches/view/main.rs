@@ -56,7 +56,8 @@ async fn delays(
     watches: &mut [Watch],
     count: usize,
 ) -> anyhow::Result<Vec<Duration>> {
-    let (pods, mut times) = (Resource::pods(), Vec::new());
+    let pods = Resource::pods();
+    let mut times = Vec::new();
     for _ in 0..count {
         tokio::time::sleep(BETWEEN).await;
         let mark = uuid::Uuid::new_v4().to_string();
@@ -77,7 +78,8 @@ async fn delays(
 /// Runs kubectl five times, and discards its output.
 fn time_kubectl(it: &Api, line: &str) -> anyhow::Result<Vec<Duration>> {
     let run = |_| {
-        let (mut command, started) = (it.kubectl_command(), Instant::now());
+        let mut command = it.kubectl_command();
+        let started = Instant::now();
         let status = command.args(line.split(' ')).stdout(Stdio::null()).status()?;
         ensure!(status.success(), "kubectl {line} has failed");
         Ok(started.elapsed())

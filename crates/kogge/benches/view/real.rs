@@ -31,8 +31,8 @@ pub async fn measure(binary: &Path) -> anyhow::Result<Value> {
     let _agent = agent(&dir.path().join("agent"), real[1].kubeconfig(), &hub.token(&["pull"]));
     tokio::time::sleep(SETTLE).await;
     for (name, cluster) in NAMES.iter().zip(&real) {
-        let (binary, kubeconfig) =
-            (hub.api.kubectl_binary.clone(), cluster.kubeconfig().to_owned());
+        let binary = hub.api.kubectl_binary.clone();
+        let kubeconfig = cluster.kubeconfig().to_owned();
         compare(&hub.api, &Api::at(kubeconfig).with_kubectl(&binary), name).await?;
     }
     Ok(client(real[0].kubeconfig()).await?.get(&Resource::pods(), "default", "web").await?)

@@ -306,7 +306,8 @@ fn leaves() -> Vec<(String, clap::Command)> {
             }
         }
     }
-    let (mut root, mut all) = (Cli::command(), Vec::new());
+    let mut root = Cli::command();
+    let mut all = Vec::new();
     root.build();
     add("", &root, &mut all);
     all

@@ -51,7 +51,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         }
         found => found?,
     };
-    let (key, holds) = (ObjectKey::of(&found), Hold::all_of(&found));
+    let key = ObjectKey::of(&found);
+    let holds = Hold::all_of(&found);
     let Some(hold) = holds.iter().find(|it| matches!(it.subject, "deletions" | "removal")) else {
         match holds.first().map(|it| it.subject) {
             Some("failover") => bail!("{key} holds a failover; use: kogge failover approve"),

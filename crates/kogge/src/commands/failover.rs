@@ -198,7 +198,8 @@ fn unreachable(cluster: &Cluster) -> Option<&Taint> {
 
 fn cluster_row(cluster: &Cluster) -> [String; 4] {
     let condition = |kind| find_condition(&cluster.status.conditions, kind);
-    let (dead, held) = (active(cluster, DEAD), active(cluster, FAILOVER_HELD));
+    let dead = active(cluster, DEAD);
+    let held = active(cluster, FAILOVER_HELD);
     let seen = condition(DEAD).filter(|it| it.reason == reason::SEEN_BY_OTHERS);
     let (state, why) = match (held, dead) {
         (Some(_), _) => ("held", held),

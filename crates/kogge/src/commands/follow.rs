@@ -53,7 +53,8 @@ pub async fn poll<T>(
     limit: Duration,
     mut check: impl AsyncFnMut() -> anyhow::Result<Option<T>>,
 ) -> anyhow::Result<Option<T>> {
-    let (start, mut pause) = (Instant::now(), FIRST_PAUSE);
+    let start = Instant::now();
+    let mut pause = FIRST_PAUSE;
     let mut answered = start;
     let is_away =
         |it: &anyhow::Error| it.downcast_ref().is_some_and(kogge_client::Error::is_unreachable);

@@ -316,7 +316,8 @@ async fn open_encrypted(
     encryption: EncryptionArgs,
     out: &mut dyn Write,
 ) -> anyhow::Result<Embedded> {
-    let (id, path) = (hub_identity::id(dir)?, dir.to_owned());
+    let id = hub_identity::id(dir)?;
+    let path = dir.to_owned();
     let opened = tokio::task::spawn_blocking(move || encryption.open(&path, id));
     let opened = opened.await.context("opening the store was interrupted")??;
     if opened.outdates_exports {

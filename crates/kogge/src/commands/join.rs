@@ -60,7 +60,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let Facts { region, zone, provider, labels } = &args.facts;
     let location = [region, zone, provider].map(Option::as_deref);
     let object = join.check(&hub, kogge_join::Facts { labels, location }).await?;
-    let (timeout, mut stop) = ((!args.no_wait).then_some(args.timeout), Stop::listen()?);
+    let timeout = (!args.no_wait).then_some(args.timeout);
+    let mut stop = Stop::listen()?;
     join.write(&hub, &object, options(timeout), stop.requested()).await?;
     writeln!(out, "{} joined the fleet", args.name)?;
     if args.no_wait {

@@ -50,7 +50,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     if let Some(token) = token {
         access.user = json!({"token": token});
     }
-    let (prefix, overwrite) = (args.prefix.as_deref().unwrap_or_default(), args.overwrite);
+    let prefix = args.prefix.as_deref().unwrap_or_default();
+    let overwrite = args.overwrite;
     let contexts = Contexts { access: &access, clusters: &clusters, prefix, overwrite };
     if args.output == Path::new("-") {
         out.write_all(kogge_model::yaml::to_string(&contexts.merge(json!({}))?).as_bytes())?;

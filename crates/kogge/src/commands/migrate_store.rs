@@ -106,7 +106,8 @@ impl Move<'_> {
         let moved = (page.entries.len(), page.revision);
         match Upload::prepare(journal, id).await {
             Ok(upload) => {
-                let (keys, last) = (encryption.keys(dir, true)?, upload.last_revision());
+                let keys = encryption.keys(dir, true)?;
+                let last = upload.last_revision();
                 files::check_encrypted(&keys)?;
                 ensure!(
                     last <= page.revision,

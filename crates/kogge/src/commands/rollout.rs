@@ -124,7 +124,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Command::Undo(args) => undo(args, out).await,
         Command::Retry(args) => send(args, RolloutRequest::Retry, out).await,
         Command::Unfreeze { rollout, time } => {
-            let (client, until) = (rollout.target.client().await?, clock::after(*time)?);
+            let client = rollout.target.client().await?;
+            let until = clock::after(*time)?;
             rollout.status(&client).await?;
             let (resource, namespace) = rollout.locate(&client).await?;
             let patch = json!({"metadata": {"annotations": {OPEN_UNTIL: until}}});
@@ -189,7 +190,8 @@ impl RolloutName {
 
 /// A final phase counts only in two reads in a row, since the hub may not have seen a change yet.
 async fn watch(rollout: &RolloutName, out: &mut dyn Write) -> anyhow::Result<()> {
-    let (client, mut last) = (rollout.target.client().await?, String::new());
+    let client = rollout.target.client().await?;
+    let mut last = String::new();
     loop {
         let status = rollout.status(&client).await?;
         match (status.phase, message(&status) == last) {

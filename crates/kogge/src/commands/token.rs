@@ -202,8 +202,8 @@ fn random() -> (String, String) {
 async fn list(hub: &Client, output: Output, out: &mut dyn Write) -> anyhow::Result<()> {
     let found = hub.list(&Resource::secrets(), SYSTEM_NAMESPACE, "").await;
     let found = found.context("could not list the tokens")?;
-    let (mut items, mut table) =
-        (Vec::new(), format!("{:8} {:16} {:22} USED\n", "ID", "CLUSTER", "EXPIRES"));
+    let mut items = Vec::new();
+    let mut table = format!("{:8} {:16} {:22} USED\n", "ID", "CLUSTER", "EXPIRES");
     for secret in found.iter().filter(|it| object::text(it, "/type") == TOKEN_TYPE) {
         let text = |key: &str| {
             let bytes = STANDARD.decode(object::text(secret, &format!("/data/{key}")));
@@ -212,9 +212,10 @@ async fn list(hub: &Client, output: Output, out: &mut dyn Write) -> anyhow::Resu
         let cluster = Some(text("cluster")).filter(|it| !it.is_empty());
         let annotations = secret.pointer("/metadata/annotations");
         let used = annotations.is_some_and(|it| it.get(USED_BY).is_some());
-        let (id, expires) = (text("token-id"), text("expiration"));
-        let (shown, is_used) =
-            (cluster.as_deref().unwrap_or("any"), if used { "yes" } else { "no" });
+        let id = text("token-id");
+        let expires = text("expiration");
+        let shown = cluster.as_deref().unwrap_or("any");
+        let is_used = if used { "yes" } else { "no" };
         table += &format!("{id:8} {shown:16} {expires:22} {is_used}\n");
         items.push(
             serde_json::json!({"id": id, "cluster": cluster, "expires": expires, "used": used}),
@@ -225,7 +226,8 @@ async fn list(hub: &Client, output: Output, out: &mut dyn Write) -> anyhow::Resu
 
 async fn delete(hub: &Client, id: &str, dry_run: bool, out: &mut dyn Write) -> anyhow::Result<()> {
     let id = id.split('.').next().unwrap_or(id);
-    let (secrets, name) = (Resource::secrets(), token_secret(id));
+    let secrets = Resource::secrets();
+    let name = token_secret(id);
     let deleted = if dry_run {
         hub.get(&secrets, SYSTEM_NAMESPACE, &name).await.map(drop)
     } else {

@@ -23,11 +23,13 @@ pub struct Args {
 /// Prints the own version even if the hub does not answer, as kubectl does.
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let own = env!("KOGGE_VERSION");
-    let (mut data, mut text) = (json!({"clientVersion": own}), format!("Client Version: {own}\n"));
+    let mut data = json!({"clientVersion": own});
+    let mut text = format!("Client Version: {own}\n");
     let hub = if args.client { Ok(None) } else { of_hub(&args.target).await.map(Some) };
     if let Ok(Some([kogge, kubernetes])) = &hub {
         text += &format!("Hub Version: {kogge}\nKubernetes API: {kubernetes}\n");
-        (data["hubVersion"], data["kubernetesVersion"]) = (json!(kogge), json!(kubernetes));
+        data["hubVersion"] = json!(kogge);
+        data["kubernetesVersion"] = json!(kubernetes);
     }
     args.output.write(&data, &text, out)?;
     hub.map(drop).context("could not read the version of the hub")

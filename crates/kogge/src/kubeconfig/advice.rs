@@ -19,8 +19,8 @@ pub(super) fn record(kubeconfig: &Loaded, context: Option<&str>, may_be_cluster:
 pub async fn after(error: &str) -> Option<String> {
     let (kubeconfig, context, may_be_cluster) = USED.get()?;
     let context = kubeconfig.context(context.as_deref()).ok()?;
-    let (server, client) =
-        (kubeconfig.server(Some(context)).ok()?, kubeconfig.client(Some(context)).await.ok()?);
+    let server = kubeconfig.server(Some(context)).ok()?;
+    let client = kubeconfig.client(Some(context)).await.ok()?;
     // The user's part of the address may be a password.
     let server = server.rsplit_once('@').map_or(&*server, |it| it.1);
     let used = format!(

@@ -85,7 +85,8 @@ impl Contexts<'_> {
     }
 
     fn entries(&self) -> Vec<NamedEntry> {
-        let (prefix, hub) = (self.prefix, self.access.server());
+        let prefix = self.prefix;
+        let hub = self.access.server();
         let fleet = format!("{prefix}{FLEET_CONTEXT}");
         let clusters = self.clusters.iter();
         let clusters = clusters
@@ -160,7 +161,8 @@ mod tests {
     use super::*;
 
     fn merge(config: Value, clusters: &[&str], prefix: &str) -> anyhow::Result<Value> {
-        let (hub, user) = (json!({"server": "https://hub"}), json!({"token": "t"}));
+        let hub = json!({"server": "https://hub"});
+        let user = json!({"token": "t"});
         let access = Access { hub, user, namespace: None, cluster: None };
         let clusters: Vec<String> = clusters.iter().map(ToString::to_string).collect();
         Contexts { access: &access, clusters: &clusters, prefix, overwrite: false }.merge(config)

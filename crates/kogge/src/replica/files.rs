@@ -88,7 +88,8 @@ pub fn check_encrypted(keys: &Keys) -> anyhow::Result<()> {
 /// Makes the files equal to their entries. `find` returns the value of a key.
 pub fn write(dir: &Path, find: impl Fn(&str) -> Option<Bytes>) -> anyhow::Result<()> {
     for file in SHARED {
-        let (path, stored) = (dir.join(file), find(&key(file)));
+        let path = dir.join(file);
+        let stored = find(&key(file));
         if content(&path)?.as_deref() != stored.as_deref() {
             data_dir::create(path.parent().unwrap_or(dir))?;
             let written = stored

@@ -19,8 +19,8 @@ pub fn register(registry: &Registry, replica: Arc<Replica>, uses_tls: bool) -> R
 }
 
 fn collect(replica: &Replica, out: &mut DescriptorEncoder) -> fmt::Result {
-    let (standing, Surroundings { others, health }) =
-        (replica.standing().borrow().clone(), replica.surroundings());
+    let standing = replica.standing().borrow().clone();
+    let Surroundings { others, health } = replica.surroundings();
     let own = [("replica", replica.me().address.clone())];
     let help = "Whether this replica is the leader.";
     out.gauges(

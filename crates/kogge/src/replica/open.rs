@@ -37,7 +37,9 @@ pub async fn open(
          replica, set an empty directory with --data-dir",
         dir.display()
     );
-    let (head, id, seen) = (inspect(journal).await?, hub_identity::id(dir)?, position::read(dir)?);
+    let head = inspect(journal).await?;
+    let id = hub_identity::id(dir)?;
+    let seen = position::read(dir)?;
     match &head {
         Some(head) => head.check(id.unwrap_or(head.id))?,
         None if seen.is_some() => bail!(

@@ -45,13 +45,15 @@ pub fn refuse_replica(dir: &Path) -> anyhow::Result<()> {
 
 /// Keeps the file up to date. Returns when the replica has ended.
 pub async fn keep(dir: PathBuf, replica: Arc<Replica>) {
-    let (mut written, mut has_ended) = (0, false);
+    let mut written = 0;
+    let mut has_ended = false;
     while !has_ended {
         has_ended = tokio::select! {
             _ = replica.ended() => true,
             () = sleep(INTERVAL) => false,
         };
-        let (dir, revision) = (dir.clone(), replica.revision());
+        let dir = dir.clone();
+        let revision = replica.revision();
         if std::mem::replace(&mut written, revision) != revision
             && let Ok(Err(error)) = tokio::task::spawn_blocking(move || write(&dir, revision)).await
         {

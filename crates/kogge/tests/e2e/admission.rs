@@ -37,7 +37,8 @@ fn saved(text: &str) -> NamedTempFile {
 fn marked_policy_checks_git_plans_and_restores() {
     let Some(_) = kubectl::or_skip(Version::V1_37) else { return };
     let it = Followed::by_process(&[file("app/a.yaml", &config_map("from-git", "bad"))]);
-    let (hub, backups) = (&it.hub, tempfile::tempdir().unwrap());
+    let hub = &it.hub;
+    let backups = tempfile::tempdir().unwrap();
     apply(hub, &policy("configmaps", "object == null || object.?data.?a.orValue('') != 'bad'"));
     hub.kubectl("create configmap early --from-literal a=bad").ok();
     hub.kogge(format!("backup create one --to {}", backups.path().display())).ok();

@@ -54,7 +54,8 @@ impl Pair {
             template.as_object_mut().unwrap().remove("apiVersion");
         }
         it["kind"] = kind.into();
-        (it["metadata"]["name"], it["metadata"]["namespace"]) = (name.into(), "shop".into());
+        it["metadata"]["name"] = name.into();
+        it["metadata"]["namespace"] = "shop".into();
         self.hub.api.apply(it.to_string());
     }
 
@@ -73,7 +74,8 @@ impl Pair {
 
     /// Waits until the pod of a workload on `eu` has restarted so many more times.
     fn await_restarts(&self, app: &str, more: u32) {
-        let (app, path) = (format!("-l=app={app}"), "-o=jsonpath={..restartCount}");
+        let app = format!("-l=app={app}");
+        let path = "-o=jsonpath={..restartCount}";
         let count = || self.eu.api.get(["pods", "-n=shop", &app, path]).parse::<u32>();
         let first = count().unwrap();
         wait_until(SOON, "more restarts", || count().ok().filter(|it| first + more <= *it));

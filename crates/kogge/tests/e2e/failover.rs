@@ -123,7 +123,8 @@ fn workloads_leave_a_dead_cluster_and_never_run_twice() {
     let hub = &fleet.hub;
     fleet.wait_places("web-deployment", "member1=2 member2=2 member3=2");
     let db = ["get", "statefulset", "db", "-n", "shop", "-o", "jsonpath={.metadata.uid}"];
-    let (here, there) = (fleet.places("db-statefulset"), hub.member("member2").get(db));
+    let here = fleet.places("db-statefulset");
+    let there = hub.member("member2").get(db);
 
     fleet.wires[0].cut();
     hub.shows(condition("member2", "Dead"), "True");

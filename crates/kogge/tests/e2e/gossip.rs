@@ -67,7 +67,9 @@ fn members_gossip_without_their_hub() {
     let names = ["eu", "us", "asia"];
     let members = names.map(|it| Member::start(dir.path(), it));
     let agent = |at: usize| Agent::start(dir.path(), &hub, &members[at], names[at]);
-    let (mut eu, us, asia) = (agent(0), agent(1), agent(2));
+    let mut eu = agent(0);
+    let us = agent(1);
+    let asia = agent(2);
     let all = [("hub", "Alive"), ("eu", "Alive"), ("us", "Alive"), ("asia", "Alive")];
     wait_states(|| view_of(&hub), &all);
     wait_states(|| us.view(), &all);

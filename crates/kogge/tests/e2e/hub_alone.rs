@@ -111,8 +111,9 @@ spec: {policyName: owners, validationActions: [Audit]}
 #[test]
 fn audit_log_has_every_request_and_no_secret() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let (data, policy, log) =
-        (dir.path().join("data"), dir.path().join("policy.yaml"), dir.path().join("audit.log"));
+    let data = dir.path().join("data");
+    let policy = dir.path().join("policy.yaml");
+    let log = dir.path().join("audit.log");
     let Some(api) = Api::or_skip(data.join("kubeconfig")) else { return };
     fs::write(&policy, POLICY).expect("written");
     let args = ["--audit-policy-file", text(&policy), "--audit-log-path", text(&log)];

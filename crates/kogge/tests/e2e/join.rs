@@ -120,7 +120,8 @@ fn check_undone(hub: &Hub, member: &Member) {
 
 #[test]
 fn a_join_that_the_hub_cannot_use_is_undone() {
-    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let dir = tempfile::tempdir().unwrap();
+    let proxy = Proxy::start();
     let dir = dir.path();
     let Some(hub) = Hub::or_skip(&[]) else { return };
     let member = Member::start(dir, "eu");
@@ -151,7 +152,8 @@ fn a_join_that_the_hub_cannot_use_is_undone() {
 
 #[test]
 fn an_interrupted_join_is_undone() {
-    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let dir = tempfile::tempdir().unwrap();
+    let proxy = Proxy::start();
     let dir = dir.path();
     let Some(hub) = Hub::or_skip(&[]) else { return };
     let member = Member::start(dir, "eu");
@@ -166,7 +168,8 @@ fn an_interrupted_join_is_undone() {
 
 #[test]
 fn the_last_report_of_an_agent_does_not_end_a_join() {
-    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let dir = tempfile::tempdir().unwrap();
+    let proxy = Proxy::start();
     let dir = dir.path();
     let Some(hub) = Hub::or_skip(&[]) else { return };
     let member = Member::start(dir, "eu");
@@ -181,7 +184,8 @@ fn the_last_report_of_an_agent_does_not_end_a_join() {
 
 #[test]
 fn the_hub_gets_the_server_name_and_the_proxy_of_a_kubeconfig() {
-    let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::create("p", now()).unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let authority = Authority::create("p", now()).unwrap();
     let identity = authority.server(&["127.0.0.1".into()], now()).unwrap();
     let proxy = Proxy::start_with(Some(acceptor(&identity)));
     let Some(hub) = Hub::or_skip(&[]) else { return };
@@ -247,7 +251,8 @@ impl Front {
 
 #[test]
 fn a_server_that_refuses_the_hubs_token_is_not_joined() {
-    let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = Runtime::new().unwrap();
     let Some(hub) = Hub::or_skip(&[]) else { return };
     let member = Member::start(dir.path(), "eu");
     let mut join = join_with(&hub, dir.path(), &Front::serve(&runtime, &member, false));
@@ -257,7 +262,8 @@ fn a_server_that_refuses_the_hubs_token_is_not_joined() {
 
 #[test]
 fn a_busy_cluster_joins() {
-    let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = Runtime::new().unwrap();
     let Some(hub) = Hub::or_skip(&[]) else { return };
     let member = Member::start(dir.path(), "eu");
     check(&mut join_with(&hub, dir.path(), &Front::serve(&runtime, &member, true)), None);

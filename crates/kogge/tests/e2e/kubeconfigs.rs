@@ -10,7 +10,8 @@ use crate::pulled::Member;
 /// Splits a kubeconfig into the files `first` and `sub/second`, and returns `KUBECONFIG`. The second
 /// has the entries, and names its certificates by relative paths.
 fn split(dir: &Path, config: &Value) -> String {
-    let (name, sub) = (&config["current-context"], dir.join("sub"));
+    let name = &config["current-context"];
+    let sub = dir.join("sub");
     fs::create_dir_all(&sub).unwrap();
     let mut second = config.clone();
     second["current-context"] = "loses".into();

@@ -365,7 +365,8 @@ fn built_within(calls: &str) -> Option<(bool, String, String)> {
     let prctl = if cfg!(target_arch = "x86_64") { "157" } else { "167" };
     let dir = tempfile::tempdir().expect("temp dir");
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).expect("set");
-    let (program, private) = (dir.path().join("kustomize"), dir.path().join("private"));
+    let program = dir.path().join("kustomize");
+    let private = dir.path().join("private");
     fs::write(&private, "opened").expect("written");
     let script = format!(
         "#!/bin/sh\nit=$(cat {} 2>/dev/null || echo refused)\nprintf '{}' \"$it\" \"$(id -u)\"\n",

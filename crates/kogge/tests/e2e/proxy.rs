@@ -46,12 +46,15 @@ impl Proxy {
 
     /// With `tls`, the scheme of its URL has to be replaced.
     pub fn start_with(tls: Option<TlsAcceptor>) -> Self {
-        let (runtime, routes) = (Runtime::new().unwrap(), Routes::default());
+        let runtime = Runtime::new().unwrap();
+        let routes = Routes::default();
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
-        let (address, shared) = (listener.local_addr().unwrap(), routes.clone());
+        let address = listener.local_addr().unwrap();
+        let shared = routes.clone();
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (tls, routes) = (tls.clone(), shared.clone());
+                let tls = tls.clone();
+                let routes = shared.clone();
                 tokio::spawn(async move {
                     match tls {
                         Some(tls) => tunnel(Box::new(tls.accept(stream).await?), routes).await,
@@ -120,7 +123,9 @@ async fn tunnel(mut stream: Box<dyn Stream>, routes: Routes) -> std::io::Result<
 
 /// Serves SOCKS5 with a password, for an address of IPv4.
 async fn socks(mut stream: Box<dyn Stream>, routes: Routes) -> std::io::Result<()> {
-    let (mut methods, mut login, mut request) = ([0; 3], [0; 13], [0; 10]);
+    let mut methods = [0; 3];
+    let mut login = [0; 13];
+    let mut request = [0; 10];
     stream.read_exact(&mut methods).await?;
     stream.write_all(&[5, 2]).await?;
     stream.read_exact(&mut login).await?;

@@ -227,7 +227,8 @@ fn token_fixes_the_labels_of_its_cluster() {
         // The same Secret as that of a token of 0.2.
         (&["any", "--any-labels"], "prod/asked", "has chosen its own values"),
     ] {
-        let (name, args) = (token[0], [hub.token(token), asked.map(String::from).into()].concat());
+        let name = token[0];
+        let args = [hub.token(token), asked.map(String::from).into()].concat();
         let member = Member::start(dir.path(), name);
         let mut running = agent(&dir.path().join(name), &member.api.kubeconfig, &args);
         running.wait_log("is a member of the fleet", SOON);

@@ -27,7 +27,8 @@ impl Agent {
     fn join(dir: &Path, hub: &Hub, name: &str) -> Self {
         let member = Member::start(dir, name);
         let port = kogge_testkit::ports::free().expect("a free port");
-        let (data, status) = (dir.join(name), format!("127.0.0.1:{port}"));
+        let data = dir.join(name);
+        let status = format!("127.0.0.1:{port}");
         let args = [hub.token(&[name]), args(&status)[1..].to_vec()].concat();
         let process = agent(&data, &member.api.kubeconfig, &args);
         Self { process, member, data, status }
@@ -279,7 +280,8 @@ fn removed_cluster_is_released_again_after_a_restore() {
     wait_until(SOON, "eu learns of the removal", || eu.knows_removed("asia").then_some(()));
     eu.process.signal("STOP").expect("stopped");
 
-    let (data, file) = (hub.data(), dir.path().join("identity.json"));
+    let data = hub.data();
+    let file = dir.path().join("identity.json");
     export_identity(&data, &file);
     hub.process.kill().expect("killed");
     fs::remove_dir_all(&data).expect("removed");
@@ -305,7 +307,8 @@ fn copy(from: &Path, to: &Path) {
 fn older_store_starts_a_recovery() {
     let dir = tempfile::tempdir().expect("temp dir");
     let Some(mut hub) = hub_or_skip() else { return };
-    let (data, old) = (hub.data(), dir.path().join("old"));
+    let data = hub.data();
+    let old = dir.path().join("old");
     let eu = Agent::join(dir.path(), &hub, "eu");
     hub.api.apply(POLICY);
     hub.api.create("namespace shop");

@@ -136,7 +136,8 @@ fn desired_state_arrives_through_a_relay() {
     far.wait_connected("ThroughMember");
 
     let changed = now();
-    let (deployment, image) = (format!("deployment/{}", far.name), format!("{}=nginx:2", far.name));
+    let deployment = format!("deployment/{}", far.name);
+    let image = format!("{}=nginx:2", far.name);
     far.fleet.hub.api.kubectl(["set", "image", &deployment, "-n", "shop", &image]).ok();
     far.wait_field("{.spec.template.spec.containers[0].image}", "nginx:2");
     let second = changed.elapsed();

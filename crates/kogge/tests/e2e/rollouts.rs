@@ -24,8 +24,8 @@ spec:
 
 fn check_undo(hub: &Api, kind: &str) {
     let member = hub.member("member1");
-    let (history, image) =
-        (format!("rollout history {kind}/web"), format!("get {kind}/web {IMAGE}"));
+    let history = format!("rollout history {kind}/web");
+    let image = format!("get {kind}/web {IMAGE}");
     let applied = r#"{.spec}{.metadata.managedFields[?(@.manager=="kogge")].fieldsV1}"#;
     let content = format!("get {kind}/web --show-managed-fields -o jsonpath={applied}");
     let mut contents = Vec::new();

@@ -46,7 +46,8 @@ fn all_fail(hub: &Api, failures: &[(String, &str)]) {
         let mut missing = Vec::new();
         for (name, expected) in failures {
             let is_it = |it: &&Value| {
-                let (kind, given) = (&it["kind"], &it["metadata"]["name"]);
+                let kind = &it["kind"];
+                let given = &it["metadata"]["name"];
                 format!("{kind}/{given}").replace('"', "") == *name
             };
             let object = list["items"].as_array().into_iter().flatten().find(is_it);
@@ -77,7 +78,8 @@ fn search_finds_encoded_secrets() {
 #[test]
 fn failures_reveal_no_secret() {
     let dir = tempfile::tempdir().expect("temp dir");
-    let ((_silent, port), refusing) = (silent::silent(), silent::refusing());
+    let (_silent, port) = silent::silent();
+    let refusing = silent::refusing();
     let Some(hub) = Audited::or_skip(dir.path(), [port, refusing]) else { return };
     let arguments = Arguments::watch();
     let member = Member::start(dir.path(), "eu");

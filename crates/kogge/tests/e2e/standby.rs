@@ -206,7 +206,8 @@ fn both_agents_end_when_their_cluster_leaves() {
 #[test]
 fn cluster_is_alive_while_its_own_api_server_answers() {
     let Some((mut fleet, mut hosts)) = hosts::Hosts::or_skip(4) else { return };
-    let (control_plane, worker) = (hosts.remove(0), hosts.remove(0));
+    let control_plane = hosts.remove(0);
+    let worker = hosts.remove(0);
     fleet.join(hosts, &[]);
     let cluster = fleet.start_cluster(&control_plane, "eu");
     let api = cluster.api.clone();

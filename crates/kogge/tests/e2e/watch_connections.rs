@@ -28,7 +28,8 @@ const WATCHES: usize = 20;
 /// Returns the dials until the first write.
 async fn dials_of_watches(hub: &mut Hub, gate: &Gate) -> usize {
     let kubeconfig = &fs::read_to_string(&hub.api.kubeconfig).unwrap();
-    let (dials, address) = (Arc::new(AtomicUsize::new(0)), gate.address());
+    let dials = Arc::new(AtomicUsize::new(0));
+    let address = gate.address();
     let counted = dials.clone();
     let dial: Dial = Arc::new(move || {
         counted.fetch_add(1, Ordering::Relaxed);

@@ -64,7 +64,8 @@ fn not_applied(hub: &Api) -> Vec<String> {
         let conditions = binding["status"]["conditions"].as_array();
         let applied = |it: &Value| it["type"] == "FullyApplied" && it["status"] == "True";
         if !conditions.into_iter().flatten().any(applied) {
-            let (meta, status) = (&binding["metadata"], &binding["status"]["aggregatedStatus"]);
+            let meta = &binding["metadata"];
+            let status = &binding["status"]["aggregatedStatus"];
             remaining.push(format!("{}/{}: {status}", meta["namespace"], meta["name"]));
         }
     }

@@ -50,7 +50,8 @@ fn issue(dir: &Path, user: &str) {
 }
 
 async fn user(client: &Client) -> Value {
-    let (group, kind) = ("authentication.k8s.io", "SelfSubjectReview");
+    let group = "authentication.k8s.io";
+    let kind = "SelfSubjectReview";
     let reviews = Resource::new(group, "v1", kind, "selfsubjectreviews", false);
     let review = json!({"apiVersion": format!("{group}/v1"), "kind": kind});
     client.create(&reviews, &review).await.unwrap()["status"]["userInfo"]["username"].take()

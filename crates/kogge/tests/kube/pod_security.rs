@@ -42,7 +42,8 @@ fn is_named_after(file: &Path, control: &Control) -> bool {
 #[test]
 fn every_verdict_equals_that_of_kubernetes() {
     let Some(root) = fixtures() else { return };
-    let (mut count, mut wrong) = (0, Vec::new());
+    let mut count = 0;
+    let mut wrong = Vec::new();
     for level in [Level::Baseline, Level::Restricted] {
         for folder in files(&root.join(level.to_string())) {
             let version = folder.file_name().and_then(|it| it.to_str()?.parse().ok());

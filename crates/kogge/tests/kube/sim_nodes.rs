@@ -56,7 +56,8 @@ impl Real {
     }
 
     async fn until(&self, of: &str, condition: impl Fn(&[Value]) -> bool) -> Vec<Value> {
-        let (resource, condition) = (kind(of), &condition);
+        let resource = kind(of);
+        let condition = &condition;
         wait_until_async(SOON, of, || async {
             self.client.list(&resource, "", "").await.ok().filter(|it| condition(it))
         })
@@ -131,7 +132,8 @@ async fn a_group_shrinks_by_the_annotated_node() {
     let kubelets = start_nodes(&real.client);
     real.until("Node", |it| it.len() == 2 && it.iter().all(is_ready)).await;
     let resize = |many: u32| json!({"spec": {"desiredSize": many}});
-    let (groups, nodes) = (kind("NodeGroup"), kind("Node"));
+    let groups = kind("NodeGroup");
+    let nodes = kind("Node");
     real.client.merge(&groups, "", "sim", None, &resize(3)).await.unwrap();
     real.until("Node", |it| it.len() == 3 && it.iter().all(is_ready)).await;
     real.create("DaemonSet", "d", spec("a", &json!({}))).await;

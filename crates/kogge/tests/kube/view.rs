@@ -47,7 +47,8 @@ rules:
 ";
 
 fn tour(version: Version, kubeconfig: &Path, websockets: bool) -> Tour {
-    let (binary, kubeconfig) = (kubectl::path(version).unwrap(), kubeconfig.to_owned());
+    let binary = kubectl::path(version).unwrap();
+    let kubeconfig = kubeconfig.to_owned();
     Tour { api: Api::at(kubeconfig).with_kubectl(&binary), websockets }
 }
 

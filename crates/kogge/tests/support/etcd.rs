@@ -36,7 +36,8 @@ impl Etcd {
         let address = || format!("127.0.0.1:{}", ports::free().unwrap());
         let member =
             |_| Member { address: address(), peer: address(), status: address(), process: None };
-        let (flags, dir) = (vec!["--unsafe-no-fsync".to_owned()], dir.join("etcd"));
+        let flags = vec!["--unsafe-no-fsync".to_owned()];
+        let dir = dir.join("etcd");
         Some(Self {
             members: (0..members).map(member).collect(),
             flags,

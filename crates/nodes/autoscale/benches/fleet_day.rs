@@ -141,10 +141,14 @@ impl Fleet {
 
     /// Returns the next shares of a workload, as the hub's controller decides them.
     fn place(&mut self, workload: &mut Workload) -> BTreeMap<String, u32> {
-        let (now, (key, one)) = (self.worlds[0].now, &*workload.claimant);
+        let now = self.worlds[0].now;
+        let (key, one) = &*workload.claimant;
         let free: Vec<_> = self.capacities.iter_mut().map(|it| it.free(now).unwrap()).collect();
-        let (labels, replicas) = (&BTreeMap::new(), Some(workload.replicas));
-        let (api_version, kind, name) = ("apps/v1", "Deployment", key.name.as_str());
+        let labels = &BTreeMap::new();
+        let replicas = Some(workload.replicas);
+        let api_version = "apps/v1";
+        let kind = "Deployment";
+        let name = key.name.as_str();
         let request = Request {
             is_narrowed: false,
             template: &Template {
@@ -202,9 +206,15 @@ fn number(cluster: &str) -> usize {
 
 /// Plays a day, and prints its figures. With null for `rules`, all replicas stay on their cluster.
 fn play(title: &str, rules: &Value, nodes: u32) {
-    let (mut fleet, mut workloads, mut random) = (Fleet::new(), workloads(rules, nodes), Random(0));
+    let mut fleet = Fleet::new();
+    let mut workloads = workloads(rules, nodes);
+    let mut random = Random(0);
     // The sums over all ticks.
-    let (mut machines, mut waiting, mut milli_cpu, mut pods, mut away) = (0, 0, 0, 0, 0);
+    let mut machines = 0;
+    let mut waiting = 0;
+    let mut milli_cpu = 0;
+    let mut pods = 0;
+    let mut away = 0;
     for tick in 0..(WARM_UP + 24) * TICKS_PER_HOUR {
         let hour = (tick / TICKS_PER_HOUR).checked_sub(WARM_UP);
         let short = &mut fleet.worlds[STOCK_OUT.0];
@@ -230,12 +240,13 @@ fn play(title: &str, rules: &Value, nodes: u32) {
                 milli_cpu +=
                     workload.claimant.1.requests.milli_cpu() * i64::from(workload.replicas);
                 waiting += workload.replicas.saturating_sub(placed) as usize;
-                (pods, away) =
-                    (pods + placed, away + placed - workload.shares.get(&home).unwrap_or(&0));
+                pods += placed;
+                away = away + placed - workload.shares.get(&home).unwrap_or(&0);
             }
         }
         for world in fleet.worlds.iter().filter(|_| hour.is_some()) {
-            (machines, waiting) = (machines + world.machines(), waiting + world.pending());
+            machines += world.machines();
+            waiting += world.pending();
         }
     }
     println!(

@@ -46,7 +46,8 @@ fn requesting(mut pod: Value, memory: &str) -> Value {
 
 /// Pods without a node count as unschedulable.
 fn observe(groups: &[Value], nodes: Vec<Arc<Node>>, pods: impl Iterator<Item = Pod>) -> Observed {
-    let (mut objects, mut specs) = (Objects::default(), BTreeSet::new());
+    let mut objects = Objects::default();
+    let mut specs = BTreeSet::new();
     for group in groups {
         objects.update(group, true);
     }
@@ -136,9 +137,12 @@ fn mixed_pods() {
     };
     let groups: Vec<Value> =
         (1..=400).flat_map(|cpu| ["a", "b", "c"].map(|zone| (cpu, zone))).map(of_size).collect();
-    let (random, labels) = (&mut Random(42), ["a", "b", "c", "d", "e", "f", "g"]);
+    let random = &mut Random(42);
+    let labels = ["a", "b", "c", "d", "e", "f", "g"];
     let any = |number: u32| {
-        let (own, other, none) = (random.pick(&labels), random.pick(&labels), json!({}));
+        let own = random.pick(&labels);
+        let other = random.pick(&labels);
+        let none = json!({});
         let (app, spec) = match number / 1000 {
             0 => (own.to_owned(), none),
             1 => (own.to_owned(), spread(ZONE, other, &none)),
@@ -154,7 +158,8 @@ fn mixed_pods() {
     };
     let observed = observe(&groups, Vec::new(), (0..5000).map(any));
     let (plan, time) = measure(&observed);
-    let (nodes, rate) = (plan.outcomes["all"].status.up, 5000.0 / time.as_secs_f64());
+    let nodes = plan.outcomes["all"].status.up;
+    let rate = 5000.0 / time.as_secs_f64();
     let price = price(&plan, &groups);
     println!(
         "5,000 mixed pods on 400 types in 3 zones: {nodes} nodes for {price:.1}, {time:.1?}, {rate:.0} pods/s"
@@ -216,7 +221,8 @@ fn prices() {
     };
     let all: Vec<f64> = (0..1000).map(excess).collect();
     assert!(all.iter().all(|it| -1e-6 < *it), "no plan is cheaper than the optimum");
-    let (mean, worst) = (all.iter().sum::<f64>() / 1000.0, all.iter().copied().fold(0.0, f64::max));
+    let mean = all.iter().sum::<f64>() / 1000.0;
+    let worst = all.iter().copied().fold(0.0, f64::max);
     let exact = all.iter().filter(|it| **it < 1e-6).count();
     println!(
         "price above the optimum in 1,000 cases: {mean:.2} % on average, {worst:.1} % at most, {exact} are optimal"

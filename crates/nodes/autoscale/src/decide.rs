@@ -29,7 +29,8 @@ pub fn decide(observed: &Observed) -> Plan {
     let effects = std::mem::take(&mut round.effects).into_iter();
     plan.effects = effects.map(|effect| (author(&round, &effect), effect)).collect();
     plan.memory.timers = finish(&mut round, &mut plan);
-    (plan.verdicts, plan.moves) = (round.verdicts, round.moves);
+    plan.verdicts = round.verdicts;
+    plan.moves = round.moves;
     for (name, spec) in reporting {
         let mut memory = observed.memory.reports.get(name).cloned().unwrap_or_default();
         let (observed, implied) = report_mode::imagine(observed, &groups);
@@ -93,8 +94,8 @@ fn release_unmanaged(round: &mut Round<'_>) {
 }
 
 fn report_limits(round: &mut Round<'_>, owner: usize) {
-    let (spec, current) =
-        (round.autoscalers[owner].spec, round.autoscalers[owner].outcome.status.current);
+    let spec = round.autoscalers[owner].spec;
+    let current = round.autoscalers[owner].outcome.status.current;
     if let Some(most) = spec.max_available.filter(|most| *most < current) {
         // The limit prevents growth, but removes no node that pods need.
         let until = if spec.scale_down {
@@ -124,7 +125,8 @@ fn report_limits(round: &mut Round<'_>, owner: usize) {
 fn growth(round: &Round<'_>, owner: usize) -> Vec<FreeCapacity> {
     let is_halted = round.autoscalers[owner].halt.is_some();
     let mut allowance = if is_halted { 0 } else { round.allowance(owner) as u64 };
-    let (mut reach, mut all) = (round.within_reach(owner), Vec::new());
+    let mut reach = round.within_reach(owner);
+    let mut all = Vec::new();
     let mut add = |free: &Resources, nodes: u64, unpaid: bool, price: Option<u64>| {
         let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
         all.push(FreeCapacity { free: free.clone(), nodes, unpaid, price });
@@ -158,7 +160,8 @@ fn finish(round: &mut Round<'_>, plan: &mut Plan) -> Timers {
         || round.machines.iter().any(|it| it.stage == Stage::Starting || it.is_draining);
     let mut decisions = vec![BTreeMap::<_, Vec<String>>::new(); round.autoscalers.len()];
     for machine in round.machines.drain(..) {
-        let (name, memory) = (&machine.node.name, machine.memory);
+        let name = &machine.node.name;
+        let memory = machine.memory;
         if let Some(owner) = machine.owner {
             decisions[owner].entry(machine.decision).or_default().push(name.clone());
         }

@@ -56,7 +56,8 @@ pub(crate) fn imagine(observed: &Observed, groups: &[&Group]) -> (Observed, Vec<
         implied.entry(name.clone()).or_insert_with(new).target += 1;
         Arc::make_mut(node).labels.insert(NODE_GROUP_LABEL.to_owned(), name);
     }
-    let (pods, objects) = (observed.pods.clone(), observed.objects.clone());
+    let pods = observed.pods.clone();
+    let objects = observed.objects.clone();
     let imagined = Observed { now: observed.now, nodes, pods, objects, ..Observed::default() };
     (imagined, implied.into_values().collect())
 }
@@ -68,22 +69,25 @@ pub(crate) fn summarise(
     now: Timestamp,
 ) {
     if memory.since == Timestamp::default() {
-        (memory.since, memory.until) = (now, now);
+        memory.since = now;
+        memory.until = now;
     }
-    let (due, elapsed) = (autoscaler.due, now.duration_since(memory.until));
+    let due = autoscaler.due;
+    let elapsed = now.duration_since(memory.until);
     if due != memory.rate || (due != (0, 0) && UPDATE_TIME <= elapsed) {
         // A longer time means that the agent was down, and has seen nothing.
         let seconds = u64::try_from(elapsed.min(2 * UPDATE_TIME).as_secs()).unwrap_or(0);
         memory.sums.0 = memory.sums.0.saturating_add(memory.rate.0 * seconds);
         memory.sums.1 = memory.sums.1.saturating_add(memory.rate.1.saturating_mul(seconds));
-        (memory.rate, memory.until) = (due, now);
+        memory.rate = due;
+        memory.until = now;
     }
     let outcome = &mut autoscaler.outcome;
     if outcome.status.up == 0 {
         outcome.status.down += usize::try_from(due.0).unwrap_or(0);
     }
-    let (add, remove) =
-        (text::count(outcome.status.up, "node"), text::count(outcome.status.down, "node"));
+    let add = text::count(outcome.status.up, "node");
+    let remove = text::count(outcome.status.down, "node");
     let saving = match (autoscaler.spending, due.1) {
         (0, 0) => String::new(),
         (0, saved) => format!(", and save {} an hour", money(saved)),

@@ -144,7 +144,8 @@ impl<'a> Round<'a> {
         if *pods == 0 {
             return 0;
         }
-        let (machine, node) = (self.machines.get(at), self.snapshot.node(at));
+        let machine = self.machines.get(at);
+        let node = self.snapshot.node(at);
         let is_open = || takes_any_pod(node.node()) || machine.is_some_and(|it| it.is_draining);
         let goes = |it: &Machine<'_>| it.is_draining || it.memory.unneeded_since.is_some();
         let is_lost = machine.is_some_and(|it| it.owner != Some(owner) && goes(it));
@@ -169,7 +170,8 @@ impl<'a> Round<'a> {
     pub fn grow(&mut self, at: usize, by: usize, purpose: &str) {
         let supply = &mut self.supplies[at];
         let Some(owner) = supply.owner.filter(|_| 0 < by) else { return };
-        let (group, from) = (supply.group.name.clone(), supply.target);
+        let group = supply.group.name.clone();
+        let from = supply.target;
         supply.target += by;
         supply.coming += by;
         supply.memory.purpose = Some((self.now, purpose.to_owned()));
@@ -215,7 +217,8 @@ impl Supply<'_> {
         let from = self.target;
         self.target -= by;
         self.removing.extend(ids);
-        let (group, instances) = (self.group.name.clone(), self.removing.clone());
+        let group = self.group.name.clone();
+        let instances = self.removing.clone();
         Effect::Shrink { group, from, to: self.target, instances, node }
     }
 }

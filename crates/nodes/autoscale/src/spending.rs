@@ -46,15 +46,18 @@ impl Round<'_> {
     /// Returns for each of these nodes, given by their supplies, whether the grant allows it after
     /// the earlier ones. The hub is asked for the others.
     pub fn afford(&mut self, owner: usize, nodes: impl Iterator<Item = usize>) -> Vec<bool> {
-        let (mut left, mut is_allowed) = (self.left(owner), Vec::new());
+        let mut left = self.left(owner);
+        let mut is_allowed = Vec::new();
         let mut reach = self.within_reach(owner).minus(self.autoscalers[owner].lacking);
         for cost in nodes.map(|it| self.supplies[it].cost()) {
             is_allowed.push(left.covers(cost));
             let lacking = &mut self.autoscalers[owner].lacking;
             if left.covers(cost) {
-                (left, reach) = (left.minus(cost), reach.minus(cost));
+                left = left.minus(cost);
+                reach = reach.minus(cost);
             } else if reach.covers(cost) {
-                (*lacking, reach) = (lacking.plus(cost), reach.minus(cost));
+                *lacking = lacking.plus(cost);
+                reach = reach.minus(cost);
             } else {
                 // The other amounts of a node that the fleet cannot pay would lie idle here.
                 let short = cost.combine(reach, |cost, reach| if reach < cost { cost } else { 0 });
@@ -77,8 +80,8 @@ impl Round<'_> {
     }
 
     pub fn usage(&self, owner: usize) -> Option<Usage> {
-        let (grant, lacking) =
-            (self.autoscalers[owner].memory.grant?, self.autoscalers[owner].lacking);
+        let grant = self.autoscalers[owner].memory.grant?;
+        let lacking = self.autoscalers[owner].lacking;
         Some(Usage { serial: grant.serial, limit: grant.limit, used: self.used(owner), lacking })
     }
 }

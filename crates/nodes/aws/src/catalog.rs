@@ -55,7 +55,8 @@ impl<'a> Catalog<'a> {
     }
 
     pub async fn instance_type(&mut self, name: &str) -> Result<InstanceType, Error> {
-        let (api, caches) = (self.api, self.caches);
+        let api = self.api;
+        let caches = self.caches;
         let read = async {
             let form = [("InstanceType.1", name)];
             let answer = api.query::<InstanceTypes>(Service::Ec2, "DescribeInstanceTypes", &form);
@@ -66,7 +67,8 @@ impl<'a> Catalog<'a> {
     }
 
     pub async fn template(&mut self, template: &TemplateVersion) -> Result<Launch, Error> {
-        let (api, caches) = (self.api, self.caches);
+        let api = self.api;
+        let caches = self.caches;
         let read = async {
             let (key, name) = match template.id.as_str() {
                 "" => ("LaunchTemplateName", template.name.as_str()),
@@ -84,7 +86,9 @@ impl<'a> Catalog<'a> {
     }
 
     pub async fn configuration(&mut self, name: &str) -> Result<Launch, Error> {
-        let (api, caches, service) = (self.api, self.caches, Service::AutoScaling);
+        let api = self.api;
+        let caches = self.caches;
+        let service = Service::AutoScaling;
         let read = async {
             let form = [("LaunchConfigurationNames.member.1", name)];
             let answer = api.query(service, "DescribeLaunchConfigurations", &form).await?;
@@ -104,7 +108,8 @@ impl<'a> Catalog<'a> {
             let message = "the tags eks:cluster-name and eks:nodegroup-name are not names of EKS";
             return Err(Error::new(ErrorKind::Invalid, message));
         }
-        let (api, caches) = (self.api, self.caches);
+        let api = self.api;
+        let caches = self.caches;
         let path = format!("/clusters/{cluster}/node-groups/{name}");
         let read =
             async { Ok(api.get::<ManagedAnswer>("DescribeNodegroup", &path).await?.nodegroup) };
@@ -113,7 +118,8 @@ impl<'a> Catalog<'a> {
 
     /// Returns the latest activities of a group. They are not cached.
     pub async fn activities(&mut self, group: &str) -> Result<Vec<Activity>, Error> {
-        let (api, service) = (self.api, Service::AutoScaling);
+        let api = self.api;
+        let service = Service::AutoScaling;
         let read = async {
             let form = [("AutoScalingGroupName", group), ("MaxRecords", "100")];
             let answer = api.query(service, "DescribeScalingActivities", &form).await?;
@@ -138,7 +144,8 @@ impl<'a> Catalog<'a> {
         if value.as_ref().is_err_and(Error::is_passing) {
             return known.map_or(value, |it| it.0);
         }
-        let (mut cache, now) = (lock(cache), Instant::now());
+        let mut cache = lock(cache);
+        let now = Instant::now();
         cache.retain(|_, (_, expiry)| now < *expiry + KEEP_TIME);
         cache.insert(key, (value.clone(), now + if value.is_ok() { age } else { ERROR_AGE }));
         value

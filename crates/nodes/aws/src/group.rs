@@ -44,7 +44,8 @@ fn instances(listed: &ScalingGroup) -> Result<BTreeMap<String, InstanceState>, E
             // With too few instances in the list, a lower size would end a machine.
             _ => InstanceState::Running,
         };
-        let (zone, id) = (&instance.availability_zone, &instance.id);
+        let zone = &instance.availability_zone;
+        let id = &instance.id;
         if zone.is_empty() || id.is_empty() {
             return Err(Error::new(ErrorKind::Invalid, "AWS lists an instance without id or zone"));
         }

@@ -29,7 +29,8 @@ pub(crate) async fn find(
     listed: &ScalingGroup,
     warnings: &mut Vec<String>,
 ) -> Result<Machine, Error> {
-    let (mut machines, mut unknown) = (Vec::new(), Vec::new());
+    let mut machines = Vec::new();
+    let mut unknown = Vec::new();
     for launch in launches(catalog, listed).await? {
         match (launch.instance_type.as_str(), &launch.instance_requirements) {
             ("", Some(requirements)) => machines.push(Machine::required(requirements)?),

@@ -65,7 +65,8 @@ impl Aws {
         discovery: &[String],
         variables: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, Error> {
-        let (discovery, api) = (Discovery::parse(discovery)?, Api::new(variables)?);
+        let discovery = Discovery::parse(discovery)?;
+        let api = Api::new(variables)?;
         Ok(Self { api, discovery, caches: Caches::default(), times: Mutex::default() })
     }
 
@@ -73,7 +74,9 @@ impl Aws {
     async fn read(&self, selection: Form) -> Result<(Vec<ScalingGroup>, Option<Timestamp>), Error> {
         const ACTION: &str = "DescribeAutoScalingGroups";
         let call = format!("{}:{ACTION}", Service::AutoScaling.name());
-        let (mut groups, mut token, mut bytes) = (Vec::new(), String::new(), 0);
+        let mut groups = Vec::new();
+        let mut token = String::new();
+        let mut bytes = 0;
         for _ in 0..MAX_PAGES {
             let mut form = selection.clone();
             form.push(("MaxRecords".to_owned(), "100".to_owned()));
@@ -81,7 +84,8 @@ impl Aws {
             let answer = self.api.query(Service::AutoScaling, ACTION, &form).await?;
             let Response::<Page> { result } = answer.body;
             groups.extend(result.auto_scaling_groups.items);
-            (token, bytes) = (result.next_token, bytes + answer.bytes);
+            token = result.next_token;
+            bytes += answer.bytes;
             if MAX_BYTES < bytes {
                 return Err(failure::too_large(&call, MAX_BYTES));
             } else if token.is_empty() {
@@ -100,7 +104,8 @@ impl Aws {
         let mut group = group::describe(listed)?;
         let machine = machine::find(catalog, listed, &mut group.warnings).await?;
         let managed = managed_group(catalog, tags, &mut group.warnings).await?;
-        let (region, zones) = (self.api.region(), &listed.availability_zones.items);
+        let region = self.api.region();
+        let zones = &listed.availability_zones.items;
         let sources = Sources { region, zones, machine, tags, managed: managed.as_ref() };
         group.template = template::build(&sources, &mut group.warnings)?;
         group.is_updating = managed.is_some_and(|it| it.is_updating());
@@ -172,7 +177,8 @@ impl Provider for Aws {
     async fn list(&self) -> Result<Listing, Error> {
         let (groups, time) = self.read(self.discovery.filters()).await?;
         lock(&self.times).listed = time;
-        let (mut catalog, mut listing) = (Catalog::new(&self.api, &self.caches), Listing::new());
+        let mut catalog = Catalog::new(&self.api, &self.caches);
+        let mut listing = Listing::new();
         for listed in &groups {
             let tags = listed.tags();
             // A server that ignores the filters must not hand kogge the groups of others.

@@ -218,9 +218,11 @@ mod tests {
 
     #[test]
     fn node_comes_late_with_a_taint_and_without_devices() {
-        let (mut cloud, slow) = (Cloud::default(), Behaviour::slow());
+        let mut cloud = Cloud::default();
+        let slow = Behaviour::slow();
         cloud.step(at(0), &slow, 0, &[]);
-        let (mut now, mut seen) = (Some(at(0)), Vec::new());
+        let mut now = Some(at(0));
+        let mut seen = Vec::new();
         while let Some(time) = now {
             cloud.step(time, &slow, 1, &[]);
             let node =
@@ -228,7 +230,9 @@ mod tests {
             seen.push((time.duration_since(at(0)).as_secs(), cloud.answer().instances.len(), node));
             now = cloud.next_change(time, &slow);
         }
-        let (tainted, bare, complete) = ((true, false), (false, false), (false, true));
+        let tainted = (true, false);
+        let bare = (false, false);
+        let complete = (false, true);
         let want = [
             (0, 0, None),
             (30, 1, None),
@@ -246,7 +250,8 @@ mod tests {
         cloud.step(at(0), &unkind, 5, &[]);
         assert_eq!((cloud.machines(), cloud.nodes(at(0), &unkind).len()), (3, 2));
         assert_eq!(cloud.answer().shortage, Some(Shortage::Stock));
-        (unkind.stock, unkind.quota) = (None, Some(4));
+        unkind.stock = None;
+        unkind.quota = Some(4);
         cloud.step(at(1), &unkind, 5, &[]);
         assert_eq!((cloud.machines(), cloud.answer().shortage), (4, Some(Shortage::Quota)));
     }
@@ -254,7 +259,8 @@ mod tests {
     #[test]
     fn lower_size_alone_picks_any_victim() {
         let survivor = |seed: u64, named: &[u64]| {
-            let (mut cloud, kind) = (Cloud::new(seed, 0), Behaviour::default());
+            let mut cloud = Cloud::new(seed, 0);
+            let kind = Behaviour::default();
             cloud.step(at(0), &kind, 2, &[]);
             cloud.step(at(1), &kind, 1, named);
             cloud.answer().instances[0].0

@@ -48,8 +48,8 @@ pub(crate) struct Members<'a> {
 
 impl Machine {
     pub fn read(machine: &Value) -> Self {
-        let (name, provider_id) =
-            (object::name(machine), object::text(machine, "/spec/providerID"));
+        let name = object::name(machine);
+        let provider_id = object::text(machine, "/spec/providerID");
         let (id, mut state) = match provider_id {
             "" => (format!("machine:{name}"), InstanceState::Requested),
             id => (id.to_owned(), InstanceState::Running),

@@ -105,8 +105,10 @@ impl Management {
         mut each: impl FnMut(Value),
     ) -> Result<(), Error> {
         let action = Action { verb: "list", resource, subresource: "", namespace };
-        let (path, selector) = (resource.path(namespace, None), encode(selector));
-        let (mut next, mut count) = (String::new(), 0);
+        let path = resource.path(namespace, None);
+        let selector = encode(selector);
+        let mut next = String::new();
+        let mut count = 0;
         for _ in 0..MAX_PAGES {
             let query = format!("limit={PAGE_OBJECTS}&labelSelector={selector}&continue={next}");
             let mut page = self.read(&action, &format!("{path}?{query}")).await?;
@@ -169,7 +171,8 @@ impl Management {
         group: &Value,
         size: u32,
     ) -> Result<Scaled, Error> {
-        let (namespace, name) = (object::namespace(group), object::name(group));
+        let namespace = object::namespace(group);
+        let name = object::name(group);
         let action = Action { verb: "patch", resource, subresource: "/scale", namespace };
         let patch = json!({"metadata": {"resourceVersion": object::resource_version(group)},
             "spec": {"replicas": size}});

@@ -48,7 +48,8 @@ impl ClusterApi {
         let mut resources =
             vec![self.management.resource(DEPLOYMENT).await?, self.management.resource(SET).await?];
         resources.extend(self.management.find(API_GROUP, POOL).await?);
-        let (mut groups, mut sets) = (Vec::new(), Vec::new());
+        let mut groups = Vec::new();
+        let mut sets = Vec::new();
         for namespace in self.selection.namespaces() {
             for resource in &resources {
                 let each = |object: Value| {
@@ -69,7 +70,8 @@ impl ClusterApi {
         (namespace, selector): (&str, &str),
         read: fn(&Value) -> T,
     ) -> Result<Vec<T>, Error> {
-        let (resource, mut all) = (self.management.resource(kind).await?, Vec::new());
+        let resource = self.management.resource(kind).await?;
+        let mut all = Vec::new();
         self.management.list(&resource, namespace, selector, |it| all.push(read(&it))).await?;
         Ok(all)
     }
@@ -156,7 +158,8 @@ impl ClusterApi {
             let generation = object::count(read, "/metadata/generation");
             (object::uid(read).to_owned(), generation, group::obstacle(read))
         };
-        let (namespace, name) = (object::namespace(planned), object::name(planned));
+        let namespace = object::namespace(planned);
+        let name = object::name(planned);
         // Each write of the status changes the resourceVersion, and Cluster API writes it often.
         for _ in 0..SCALE_TRIES {
             let live = match self.management.get(resource, namespace, name).await {

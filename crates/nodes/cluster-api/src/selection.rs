@@ -50,7 +50,8 @@ impl Selection {
 impl Rule {
     fn parse(value: &str) -> Result<Self, String> {
         let terms = value.strip_prefix(PREFIX).ok_or(format!("it does not start with {PREFIX}"))?;
-        let (mut rule, mut keys) = (Self::default(), BTreeSet::new());
+        let mut rule = Self::default();
+        let mut keys = BTreeSet::new();
         for term in terms.split(',').filter(|term| !term.is_empty()) {
             let (key, value) = term.split_once('=').ok_or(format!("{term:?} has no value"))?;
             if !keys.insert(key) {

@@ -40,7 +40,8 @@ impl From<Failure> for Error {
 }
 
 pub(crate) fn failure(config: &Config, method: &str, status: &Status) -> Failure {
-    let (code, message) = (status.code(), status.message());
+    let code = status.code();
+    let message = status.message();
     let unavailable = |why: &str| {
         let message = format!("the gRPC server {} did not answer: {why}", config.address.text);
         Error::new(ErrorKind::Unavailable, message).into()

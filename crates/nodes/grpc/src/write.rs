@@ -87,7 +87,9 @@ fn resize(group: &Group, delta: i32) -> Call {
 fn delete(group: &Group, instance: &str) -> Call {
     let mut node = wire::NodeReference { provider_id: instance.to_owned(), ..Default::default() };
     if let Some(known) = group.leaving.get(instance).cloned() {
-        (node.name, node.labels, node.annotations) = (known.name, known.labels, known.annotations);
+        node.name = known.name;
+        node.labels = known.labels;
+        node.annotations = known.annotations;
     } else {
         let has_failed = group.instances.get(instance) == Some(&InstanceState::Requested);
         let reason = if has_failed { "create-error" } else { "unregistered" };
@@ -123,7 +125,9 @@ impl Writes {
             return unavailable("the gRPC server is busy with an earlier change; kogge retries");
         }
         lock(&self.running).insert(group.clone(), outcome);
-        let (running, lag, config) = (self.running.clone(), self.lag, config.clone());
+        let running = self.running.clone();
+        let lag = self.lag;
+        let config = config.clone();
         let (sender, receiver) = oneshot::channel();
         tokio::spawn(async move {
             let result = send(&config, calls).await;

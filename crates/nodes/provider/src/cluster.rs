@@ -36,7 +36,8 @@ pub async fn run(
     now: fn() -> Timestamp,
 ) {
     let driver = Driver::new(provider.clone(), settings, Arc::new(now));
-    let (nodes, groups) = (Sender::default(), Sender::default());
+    let nodes = Sender::default();
+    let groups = Sender::default();
     let cluster = Cluster {
         client: client.clone(),
         provider: provider.name(),
@@ -118,8 +119,10 @@ impl Cluster {
     }
 
     async fn define(&mut self) {
-        let (kind, definition) = (NODE_GROUP.resource(), kogge_api::nodes::definition());
-        let (definitions, name) = (Resource::definitions(), object::name(&definition));
+        let kind = NODE_GROUP.resource();
+        let definition = kogge_api::nodes::definition();
+        let definitions = Resource::definitions();
+        let name = object::name(&definition);
         loop {
             // A role can limit the right to create to one name only for a server-side apply.
             if self.client.get(&definitions, "", name).await.is_err_and(|it| it.is_not_found()) {
@@ -192,7 +195,8 @@ impl Cluster {
         for node in &update.ended {
             self.delete(&Resource::nodes(), &node.name, &node.uid).await?;
         }
-        let (kind, before) = (NODE_GROUP.resource(), &update.before);
+        let kind = NODE_GROUP.resource();
+        let before = &update.before;
         let name = &before.metadata.name;
         let generation = if before.metadata.generation == 0 {
             let new = json!({"apiVersion": before.api_version, "kind": before.kind,

@@ -142,7 +142,8 @@ fn is_pending(group: &NodeGroup) -> bool {
 
 impl Update {
     fn unchanged(before: NodeGroup) -> Self {
-        let (spec, status) = (before.spec.clone(), before.status.clone());
+        let spec = before.spec.clone();
+        let status = before.status.clone();
         Self { ended: Vec::new(), is_settled: !is_pending(&before), before, spec, status }
     }
 
@@ -177,7 +178,9 @@ impl Update {
         }
         let spec = &mut update.spec;
         let size = spec.desired_size.filter(|_| !progress.is_settled).unwrap_or(group.size);
-        (spec.min_size, spec.max_size, spec.desired_size) = (group.min, group.max, Some(size));
+        spec.min_size = group.min;
+        spec.max_size = group.max;
+        spec.desired_size = Some(size);
         spec.price = group.price.clone().or(spec.price.take());
         update.list_instances(&group, bounded(&group, size), now);
         let is_ready = |id: &&String| nodes.of(id).any(|node| node.is_ready);
@@ -199,7 +202,8 @@ impl Update {
     /// turns to other groups.
     pub(crate) fn failed(before: NodeGroup, error: &Error, now: Timestamp) -> Self {
         let mut update = Self::unchanged(before);
-        let (spec, status) = (&mut update.spec, &mut update.status);
+        let spec = &mut update.spec;
+        let status = &mut update.status;
         let instances = status.instances.get_or_insert_default();
         instances.retain(|it| error.kind != ErrorKind::NotFound && !is_request(it));
         let stays = |instance: &&Instance| {
@@ -208,7 +212,8 @@ impl Update {
         };
         let staying = u32::try_from(instances.iter().filter(stays).count()).unwrap_or(u32::MAX);
         spec.desired_size = Some(staying);
-        (status.ready_nodes, status.coming_nodes) = (status.ready_nodes.min(staying), 0);
+        status.ready_nodes = status.ready_nodes.min(staying);
+        status.coming_nodes = 0;
         // An open removal must still lower the size when the group is back.
         update.is_settled |= spec.remove_instances.is_empty();
         update.report(&Group { obstacle: Some(error.clone()), ..Group::default() }, now);

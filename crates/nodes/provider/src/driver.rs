@@ -83,7 +83,9 @@ pub struct Driver {
 
 impl Driver {
     pub fn new(provider: Arc<dyn Provider>, settings: Settings, now: Clock) -> Self {
-        let (trackers, misses, start) = (BTreeMap::new(), BTreeMap::new(), now());
+        let trackers = BTreeMap::new();
+        let misses = BTreeMap::new();
+        let start = now();
         Self { provider, settings, now, start, trackers, misses, failed_lists: 0, is_fresh: false }
     }
 
@@ -99,8 +101,8 @@ impl Driver {
     }
 
     pub async fn reconcile(&mut self, listed: Listed, observed: &Observed) -> Round {
-        let (own, nodes) =
-            (names::by_id(&observed.groups, self.provider.name()), Nodes::new(&observed.nodes));
+        let own = names::by_id(&observed.groups, self.provider.name());
+        let nodes = Nodes::new(&observed.nodes);
         let mut round = Round { has_failed: listed.groups.is_err(), ..Round::default() };
         let groups = self.complete(listed.groups, &own);
         let is_obsolete = |id: &str| id == NO_GROUP && !groups.contains_key(id);
@@ -135,7 +137,8 @@ impl Driver {
         listed: Result<Listing, Error>,
         own: &BTreeMap<String, &NodeGroup>,
     ) -> Listing {
-        let (provider, failure) = (self.provider.name(), listed.as_ref().err().cloned());
+        let provider = self.provider.name();
+        let failure = listed.as_ref().err().cloned();
         let mut groups = listed.unwrap_or_default();
         let error = |message: String| match &failure {
             // Only a complete list shows that a group is gone.
@@ -159,8 +162,11 @@ impl Driver {
     }
 
     fn new_group(&self, id: &str, taken: &mut BTreeSet<String>) -> NodeGroup {
-        let mut group = NodeGroup::default();
-        (group.api_version, group.kind) = (NODE_GROUP.api_version(), NODE_GROUP.name.to_owned());
+        let mut group = NodeGroup {
+            api_version: NODE_GROUP.api_version(),
+            kind: NODE_GROUP.name.to_owned(),
+            ..NodeGroup::default()
+        };
         self.provider.name().clone_into(&mut group.spec.provider);
         let title = if id == NO_GROUP { self.provider.name() } else { id };
         group.metadata.name = names::name_for(title, |name| taken.contains(name));
@@ -174,7 +180,8 @@ impl Driver {
         let now = (self.now)();
         let is_gone = error.kind == ErrorKind::NotFound && id != NO_GROUP;
         let (misses, gone_since) = self.misses.entry(id).or_default();
-        (*misses, *gone_since) = (*misses + 1, is_gone.then(|| gone_since.unwrap_or(now)));
+        *misses += 1;
+        *gone_since = is_gone.then(|| gone_since.unwrap_or(now));
         let is_new = before.metadata.generation == 0;
         let is_own = before.metadata.annotations.contains_key(ID_ANNOTATION) && !is_new;
         if is_own && gone_since.is_some_and(|since| since + GONE_TIME <= now) {
@@ -217,7 +224,8 @@ impl Driver {
                 (self.provider.remove(listed, instance, *size), size, Some(instance.as_str()))
             }
         };
-        let (result, group) = (self.limited(answer).await, &listed.id);
+        let result = self.limited(answer).await;
+        let group = &listed.id;
         match &result {
             Ok(()) => tracing::info!(group, size, instance, "changed a node group"),
             Err(error) => {

@@ -92,7 +92,8 @@ impl Tracker {
     pub fn observe(&mut self, time: Timestamp, group: &Group) {
         self.listed = group.size;
         self.removed.retain(|id, removal| {
-            let (state, is_shown) = (group.instances.get(id), removal.shown <= time);
+            let state = group.instances.get(id);
+            let is_shown = removal.shown <= time;
             removal.has_ended |= state.is_none();
             removal.is_listed |= is_shown || state.is_none_or(|it| *it == InstanceState::Deleting);
             time < removal.until && !(removal.has_ended && is_shown)
@@ -105,7 +106,8 @@ impl Tracker {
         self.fault.take_if(|(_, end)| *end <= time);
         if let Some((size, _)) = self.written.filter(|(size, _)| *size != group.size) {
             // The shortage is about the requests before that call.
-            (group.size, group.shortage) = (size, None);
+            group.size = size;
+            group.shortage = None;
         }
         for (_, state) in group.instances.iter_mut().filter(|it| self.removed.contains_key(it.0)) {
             *state = InstanceState::Deleting;
@@ -130,7 +132,8 @@ impl Tracker {
         if group.obstacle.is_some() {
             return Step::Settle;
         }
-        let (size, staying) = (group.size, group.staying());
+        let size = group.size;
+        let staying = group.staying();
         let target = wish.size.map_or(size, |wished| bounded(group, wished));
         let stays = |id: &&String| {
             group.instances.get(*id).is_some_and(|state| *state != InstanceState::Deleting)
@@ -165,7 +168,8 @@ impl Tracker {
             let (Call::SetSize(size) | Call::Remove { size, .. }) = call;
             self.written = Some((size, now + self.lag));
             if let Call::Remove { instance, .. } = call {
-                let (shown, until) = (now + self.lag, now + self.lag.max(STOP_TIME));
+                let shown = now + self.lag;
+                let until = now + self.lag.max(STOP_TIME);
                 let removal = Removal { shown, until, has_ended: false, is_listed: false };
                 self.removed.insert(instance, removal);
             }
@@ -185,7 +189,8 @@ impl Tracker {
 
     /// Forgets the failures of the last request.
     pub fn settle(&mut self) {
-        (self.failure, self.failures) = (None, 0);
+        self.failure = None;
+        self.failures = 0;
     }
 
     /// Returns the next time after `time` at which a wait ends.

@@ -41,7 +41,8 @@ struct Key<'a> {
 pub(crate) fn classify(pods: &[Arc<Pod>]) -> (Vec<Arc<Pod>>, Vec<ClassId>) {
     let (specs, spec_ids) = number_specs(pods);
     let read: BTreeSet<&str> = specs.into_iter().flat_map(label_keys).collect();
-    let (mut firsts, mut classes) = (Vec::new(), Vec::with_capacity(pods.len()));
+    let mut firsts = Vec::new();
+    let mut classes = Vec::with_capacity(pods.len());
     let mut known: HashMap<Key<'_>, ClassId> = HashMap::new();
     // Pods come sorted by name, so most are like the one before.
     let mut last: Option<(Key<'_>, ClassId)> = None;
@@ -75,7 +76,8 @@ pub(crate) fn classify(pods: &[Arc<Pod>]) -> (Vec<Arc<Pod>>, Vec<ClassId>) {
 
 /// Returns the different specs, and the number of each pod's spec.
 fn number_specs(pods: &[Arc<Pod>]) -> (Vec<&PodSpec>, Vec<usize>) {
-    let (mut specs, mut ids) = (Vec::<&PodSpec>::new(), Vec::<usize>::with_capacity(pods.len()));
+    let mut specs = Vec::<&PodSpec>::new();
+    let mut ids = Vec::<usize>::with_capacity(pods.len());
     let mut known: HashMap<&PodSpec, usize> = HashMap::new();
     let mut before: Option<(&Arc<PodSpec>, usize)> = None;
     for pod in pods {

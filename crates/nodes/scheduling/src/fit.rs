@@ -92,7 +92,8 @@ impl Snapshot {
     /// Checks the filters that depend on the pods of other nodes.
     pub fn follows_rules(&self, class: ClassId, at: usize) -> Result<(), Reason> {
         let Class { checks, needs, .. } = &self.classes[class.0];
-        let (counts, position) = (&self.counts, &self.nodes[at].position);
+        let counts = &self.counts;
+        let position = &self.nodes[at].position;
         require(needs.exclusive.iter().all(|it| self.exclusive.get(it) == 0), Reason::ClaimInUse)?;
         for check in &checks.spread {
             let here = counts.around(check.counter, position).ok_or(Reason::SpreadLabel)?;
@@ -117,7 +118,8 @@ impl Snapshot {
 
     /// Whether a pod of one class can keep a pod of the other from a node with enough resources.
     pub fn interact(&self, one: ClassId, other: ClassId) -> bool {
-        let (a, b) = (&self.classes[one.0], &self.classes[other.0]);
+        let a = &self.classes[one.0];
+        let b = &self.classes[other.0];
         let reads =
             |a: &Class, b: &Class| a.checks.read().any(|it| b.checks.counted_in.contains(&it));
         reads(a, b)
@@ -141,7 +143,8 @@ impl Snapshot {
     /// Returns kube-scheduler's reasons against the node, or nothing if the class fits.
     pub fn explain(&self, class: ClassId, at: usize) -> Vec<String> {
         let Err(reason) = self.fits(class, at) else { return Vec::new() };
-        let (spec, node) = (&self.pod(class).spec, &self.nodes[at]);
+        let spec = &self.pod(class).spec;
+        let node = &self.nodes[at];
         let lack = |name: ResourceName| match name {
             ResourceName::Pods => "Too many pods".to_owned(),
             name => format!("Insufficient {}", name.as_str()),
@@ -216,7 +219,8 @@ impl Snapshot {
             let share = |free: i64, all: i64, ask: i64| {
                 i128::from(free - ask) * 1000 / i128::from(all.max(1))
             };
-            let (all, ask) = (&node.allocatable, &pod.spec.requests);
+            let all = &node.allocatable;
+            let ask = &pod.spec.requests;
             let capacity = share(free.milli_cpu(), all.milli_cpu(), ask.milli_cpu())
                 + share(free.memory(), all.memory(), ask.memory());
             (is_shunned, kin, -capacity, &node.name)

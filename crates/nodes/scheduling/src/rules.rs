@@ -131,7 +131,8 @@ pub(crate) fn build(
         _ => None,
     };
     let counters = counters.iter().map(|(key, counted)| (*key, filter(counted))).collect();
-    let (keys, filters) = (builder.keys.into_list(), builder.filters.into_list());
+    let keys = builder.keys.into_list();
+    let filters = builder.filters.into_list();
     (Rules { keys, filters, counters }, checks)
 }
 
@@ -148,7 +149,8 @@ impl Builder<'_> {
             checks.near.push(self.counter(&rule.topology_key, Counted::Matching(near.clone())));
         }
         for rule in &spec.pod_anti_affinity {
-            let (key, term) = (&rule.topology_key, self.term(rule, pod));
+            let key = &rule.topology_key;
+            let term = self.term(rule, pod);
             checks.avoids.push(self.counter(key, Counted::Matching(vec![term.clone()])));
             checks.counted_in.push(self.counter(key, Counted::Holding(term)));
         }

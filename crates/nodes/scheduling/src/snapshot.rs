@@ -81,7 +81,8 @@ impl Snapshot {
         let (mut snapshot, classes) = Self::new(pods, surroundings);
         let mut numbers = HashMap::new();
         for node in nodes {
-            let (name, limits) = (node.name.clone(), surroundings.volume_limits(&node.name));
+            let name = node.name.clone();
+            let limits = surroundings.volume_limits(&node.name);
             let prepared = snapshot.prepare(node, limits);
             numbers.insert(name, snapshot.add_node(&prepared));
         }
@@ -162,7 +163,8 @@ impl Snapshot {
     }
 
     fn shift(&mut self, at: usize, id: ClassId, pods: i64) {
-        let (node, class) = (&mut self.nodes[at], &self.classes[id.0]);
+        let node = &mut self.nodes[at];
+        let class = &self.classes[id.0];
         node.free.subtract(&class.pod.spec.requests.times(pods));
         node.pods.add(&id, pods);
         self.counts.add_pods(&class.checks.counted_in, &node.position, pods);

@@ -127,7 +127,8 @@ pub fn daemon_spec(template: &Value) -> Value {
 }
 
 fn daemon_pod(set: &Value) -> Arc<Pod> {
-    let (name, template) = (object::name(set), &set["spec"]["template"]);
+    let name = object::name(set);
+    let template = &set["spec"]["template"];
     let owner =
         json!({"kind": "DaemonSet", "name": name, "uid": object::uid(set), "controller": true});
     Arc::new(Pod::read(&json!({

@@ -88,7 +88,8 @@ fn spread_obeys_all_its_fields() {
             "labelSelector": {"matchLabels": {"app": "web"}}, field: value}]);
         check(&[pod("x", "1", json!({"nodeName": "a1"})), pod("x", "2", spec)], want);
     };
-    let (intolerant, in_a) = (json!({"tolerations": []}), json!({"nodeSelector": {ZONE: "a"}}));
+    let intolerant = json!({"tolerations": []});
+    let in_a = json!({"nodeSelector": {ZONE: "a"}});
     check("maxSkew", json!(1), json!({}), "b1");
     check("maxSkew", json!(2), json!({}), "a1 a2 b1");
     check("matchLabelKeys", json!(["version"]), json!({}), "a1 a2 b1");
@@ -136,7 +137,8 @@ fn late_claims_obey_their_class_and_the_limits_of_nodes() {
     let of = |name: &str, mode: &str| {
         claim(name, &json!({"storageClassName": "disk", "accessModes": [mode]}))
     };
-    let (one, two) = (of("one", "ReadWriteOnce"), of("two", "ReadWriteOncePod"));
+    let one = of("one", "ReadWriteOnce");
+    let two = of("two", "ReadWriteOncePod");
     check(&[class("Immediate"), one.clone(), user("one", "")], "");
     let limit = json!({"kind": "CSINode", "metadata": {"name": "a1"},
         "spec": {"drivers": [{"name": "csi", "allocatable": {"count": 1}}]}});

@@ -175,7 +175,8 @@ impl Storage {
     /// Returns the demands of the pod's volumes, and kube-scheduler's message if a claim keeps the
     /// pod from every node.
     pub fn needs(&self, pod: &Pod) -> (Needs, Option<String>) {
-        let (mut needs, mut obstacle) = (Needs::default(), None);
+        let mut needs = Needs::default();
+        let mut obstacle = None;
         for name in &pod.claims {
             let key = format!("{}/{name}", pod.namespace);
             let added = match self.claims.get(&key) {

@@ -36,20 +36,23 @@ fn pod(template: &str, index: usize) -> Value {
         pod["status"]["conditions"][0]["status"] = "False".into();
         let app = &mut pod["status"]["containerStatuses"][0];
         app["state"] = json!({"waiting": {"reason": "CrashLoopBackOff"}});
-        (app["ready"], app["restartCount"]) = (false.into(), 9.into());
+        app["ready"] = false.into();
+        app["restartCount"] = 9.into();
     }
     pod
 }
 
 /// Returns the Deployment, the ReplicaSet or the Service of a pod.
 fn companion(kind: &str, pod: &Value) -> Value {
-    let (labels, namespace) = (&pod["metadata"]["labels"], &pod["metadata"]["namespace"]);
+    let labels = &pod["metadata"]["labels"];
+    let namespace = &pod["metadata"]["namespace"];
     let template = json!({"metadata": {"labels": labels}, "spec": pod["spec"]});
     let mut object = json!({"apiVersion": "apps/v1", "kind": kind,
         "metadata": {"name": labels["app"], "namespace": namespace},
         "spec": {"replicas": REPLICAS, "selector": {"matchLabels": labels}, "template": template}});
     if kind == "ReplicaSet" {
-        let (name, app) = (&pod["metadata"]["ownerReferences"][0]["name"], text(&labels["app"]));
+        let name = &pod["metadata"]["ownerReferences"][0]["name"];
+        let app = text(&labels["app"]);
         let owner =
             json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": app, "controller": true});
         object["metadata"] =
@@ -116,7 +119,8 @@ fn main() {
         black_box(output::text(&report, Some(20)));
         let took = start.elapsed();
         let findings: usize = report.problems.iter().map(kogge_checks::Problem::findings).sum();
-        let (problems, peak) = (report.problems.len(), peak_mib().unwrap_or(0));
+        let problems = report.problems.len();
+        let peak = peak_mib().unwrap_or(0);
         println!(
             "{PODS} pods in {count} clusters: {findings} findings in {problems} problems, \
              {took:.2?}, peak {peak} MiB"

@@ -43,7 +43,8 @@ impl Exceptions {
     /// Reads YAML or JSON in UTF-8 or UTF-16. Each exception must name one of `rules`.
     pub fn parse(bytes: &[u8], rules: &[&'static Rule]) -> Result<Self, ExceptionsError> {
         let entries = entries(bytes).map_err(|it| ExceptionsError(vec![it]))?;
-        let (mut all, mut errors) = (Vec::new(), Vec::new());
+        let mut all = Vec::new();
+        let mut errors = Vec::new();
         for (number, entry) in (1..).zip(&entries) {
             match Exception::parse(number, entry, rules) {
                 Ok(exception) => all.push(exception),

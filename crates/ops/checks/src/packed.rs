@@ -26,7 +26,8 @@ pub struct Packed {
 impl Packed {
     /// Packs trimmed objects that were parsed from JSON.
     pub fn of(objects: &[Value]) -> Self {
-        let (mut json, mut last_calm) = (Vec::new(), None);
+        let mut json = Vec::new();
+        let mut last_calm = None;
         for object in objects {
             let head = Head::of(object);
             let earlier = head.is_calm.then(|| last_calm.replace(object)).flatten();
@@ -44,8 +45,10 @@ impl Packed {
         let mut json = vec![0; self.json_bytes];
         zlib_rs::decompress_slice(&mut json, &self.bytes, InflateConfig::default());
         let page = Arc::new(String::from_utf8(json).expect("`of` has written JSON"));
-        let (mut objects, mut lines) = (Vec::new(), page.split('\n'));
-        let (mut end, mut first_calm) = (0, 0);
+        let mut objects = Vec::new();
+        let mut lines = page.split('\n');
+        let mut end = 0;
+        let mut first_calm = 0;
         while let (Some(head), Some(object)) = (lines.next(), lines.next()) {
             let start = end + head.len() + 1;
             end = start + object.len() + 1;

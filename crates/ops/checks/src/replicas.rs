@@ -17,7 +17,8 @@ const NETWORK_ANNOTATIONS: [&str; 3] =
 /// Whether two calm pods are alike.
 pub(crate) fn are_alike(a: &Value, b: &Value) -> bool {
     let is_network = |key: &str| NETWORK_ANNOTATIONS.iter().any(|it| key.starts_with(it));
-    let (left, right) = (&a["metadata"], &b["metadata"]);
+    let left = &a["metadata"];
+    let right = &b["metadata"];
     ["namespace", "ownerReferences", "labels"].iter().all(|it| left[it] == right[it])
         && have_same_fields(&left["annotations"], &right["annotations"], is_network)
         && have_same_fields(&a["spec"], &b["spec"], |key| key == "nodeName")

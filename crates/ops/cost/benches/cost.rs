@@ -22,7 +22,8 @@ fn objects() -> Vec<(&'static str, Value)> {
         all.push(("Node", json!({"metadata": {"name": format!("n{at}")}, "status": status})));
     }
     for at in 0..1000 {
-        let (name, namespace) = (format!("app-{}", at / 5), format!("team-{}", at / 50));
+        let name = format!("app-{}", at / 5);
+        let namespace = format!("team-{}", at / 50);
         if at % 5 == 0 {
             let metadata = json!({"name": name, "namespace": namespace});
             let spec = json!({"template": {"spec": {"containers": requested}}});

@@ -96,7 +96,8 @@ impl Allocation {
         pods: &[(&Workload, Amounts)],
     ) -> (Rate, u128) {
         let mut weights: Vec<u128> = pods.iter().map(|it| it.1[resource].into()).collect();
-        let (wanted, capacity) = (weights.iter().sum::<u128>(), u128::from(capacity.max(1)));
+        let wanted = weights.iter().sum::<u128>();
+        let capacity = u128::from(capacity.max(1));
         weights.push(capacity.saturating_sub(wanted));
         let shares = divide(cost, &weights);
         for (pod, share) in pods.iter().zip(&shares) {

@@ -28,7 +28,8 @@ pub struct Bill {
 impl Bill {
     /// Fails if the sheet has no price for a node, a volume or a load balancer.
     pub fn of(fleet: &Fleet, sheet: &Sheet) -> Result<Self, Error> {
-        let (mut clusters, mut gaps) = (BTreeMap::new(), Vec::new());
+        let mut clusters = BTreeMap::new();
+        let mut gaps = Vec::new();
         for (name, cluster) in &fleet.clusters {
             let allocation = match cluster {
                 Ok(it) => Ok(allocate(name, it, sheet)?),

@@ -146,7 +146,8 @@ fn holds_resources(pod: &Value) -> bool {
 }
 
 fn pod(object: &Value) -> Pod {
-    let (spec, status) = (&object["spec"], &object["status"]);
+    let spec = &object["spec"];
+    let status = &object["status"];
     let sidecars =
         items(&spec["initContainers"]).iter().filter(|it| it["restartPolicy"] == "Always");
     let container = |container: &Value| Container {
@@ -191,7 +192,8 @@ fn reservations(spec: &Value) -> [Amounts; 2] {
 }
 
 fn volume(name: String, object: &Value) -> Volume {
-    let (spec, claim) = (&object["spec"], &object["spec"]["claimRef"]);
+    let spec = &object["spec"];
+    let claim = &object["spec"]["claimRef"];
     let size = spec["capacity"]["storage"].as_str().and_then(|it| it.parse::<Quantity>().ok());
     let is_bound = object["status"]["phase"] == "Bound";
     Volume {

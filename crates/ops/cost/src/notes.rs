@@ -10,7 +10,8 @@ use crate::{Bill, Cents, Gap, Period, View, words::clusters};
 
 pub(crate) fn notes(bill: &Bill, per: Period) -> Vec<String> {
     let hours = if per == Period::Month { " of 730 hours" } else { "" };
-    let (currency, per) = (&bill.currency, per.name());
+    let currency = &bill.currency;
+    let per = per.name();
     let prices = match &bill.source {
         Some(source) => format!("The prices come from {source}."),
         None => {

@@ -66,7 +66,8 @@ impl Report {
         if self.savings.is_empty() {
             return text;
         }
-        let (currency, per) = (&self.currency, self.per.name());
+        let currency = &self.currency;
+        let per = self.per.name();
         let all = self.total_saving();
         text += &format!("\nLower requests could save up to {all} {currency} per {per}:\n");
         for it in self.savings.iter().take(MOST_SAVINGS) {
@@ -112,7 +113,8 @@ impl Report {
             let parts =
                 cost.map_or_else(Default::default, |known| known.0.map(|it| it.to_string()));
             let total = cost.map_or("unknown".to_owned(), |it| it.total().to_string());
-            let (currency, per) = (&self.currency, self.per.name());
+            let currency = &self.currency;
+            let per = self.per.name();
             text += &format!("{names},{},{total},{currency},{per}\n", parts.join(","));
         }
         text

@@ -121,8 +121,10 @@ pub struct Report {
 
 impl Bill {
     pub fn report(&self, view: &View) -> Report {
-        let (mut costs, mut unread) = (BTreeMap::<Subject, Cost>::new(), Vec::new());
-        let (mut total, mut over_allocated) = (Cost::default(), 0);
+        let mut costs = BTreeMap::<Subject, Cost>::new();
+        let mut unread = Vec::new();
+        let mut total = Cost::default();
+        let mut over_allocated = 0;
         for (name, allocation) in self.clusters.iter().filter(|it| view.has(it.0)) {
             let Ok(allocation) = allocation else {
                 unread.push(Row { subject: Subject::Unread { cluster: name.clone() }, cost: None });

@@ -92,7 +92,8 @@ pub(crate) fn advise(clusters: &[(&str, &Cluster, &Allocation)], is_partial: boo
 
 fn advice(instances: &[Instance], is_partial: bool) -> Option<Advice> {
     let first = instances.first()?;
-    let (mut changes, mut rates) = (Vec::new(), BTreeMap::new());
+    let mut changes = Vec::new();
+    let mut rates = BTreeMap::new();
     for (resource, name) in NAMES.into_iter().enumerate() {
         let Some([request, peak, suggested]) = lower(instances, resource) else { continue };
         for it in instances {
@@ -124,7 +125,8 @@ fn advice(instances: &[Instance], is_partial: bool) -> Option<Advice> {
 /// suggestion is half as much again as the peak, since the sample is short.
 fn lower(instances: &[Instance], resource: usize) -> Option<[u64; 3]> {
     let request = instances.first()?.container.requests[resource];
-    let (mut peak, mut frees_capacity) = (peak_of_departed_pods(instances, resource), false);
+    let mut peak = peak_of_departed_pods(instances, resource);
+    let mut frees_capacity = false;
     for it in instances {
         // Requests differ during a rollout, with an override, and under a vertical autoscaler. A
         // template without a request gets one from its limit or from a LimitRange.

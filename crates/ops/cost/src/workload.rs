@@ -37,7 +37,8 @@ impl Workload {
         let Some(owner) = owner(pod).filter(|it| it["kind"] != "Node") else {
             return Self { namespace, kind: "Pod".into(), name: own_name };
         };
-        let (kind, name) = (shown(&owner["kind"]), shown(&owner["name"]));
+        let kind = shown(&owner["kind"]);
+        let name = shown(&owner["name"]);
         let hash = label(pod, "pod-template-hash");
         // The Job of a CronJob ends with its time in minutes since 1970.
         let is_time = |suffix: &str| {

@@ -190,7 +190,8 @@ mod tests {
 
     #[test]
     fn lost_sample_is_a_gap() {
-        let (good, bad) = (without(&[]), without(&[kinds::POD_METRICS]));
+        let good = without(&[]);
+        let bad = without(&[kinds::POD_METRICS]);
         for (first, second, expected) in [
             (&good, Some(&good), &[][..]),
             (&good, None, &[Gap::Samples]),

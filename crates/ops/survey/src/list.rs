@@ -134,7 +134,8 @@ struct Listing<'a> {
 
 impl Listing<'_> {
     async fn read(&self) -> Result<Vec<Packed>, Failure> {
-        let (mut pages, mut next) = (Vec::new(), String::new());
+        let mut pages = Vec::new();
+        let mut next = String::new();
         loop {
             let Some(body) = within(self.timeout, self.get(&self.path(&next))).await? else {
                 return if next.is_empty() { Ok(pages) } else { Err(invalid()) };

@@ -72,7 +72,8 @@ impl Request {
             let rules = rules.iter().filter(|it| it.targets.contains(&target));
             rules.flat_map(|it| it.needs.iter().chain(it.uses)).copied().collect()
         };
-        let (mut kinds, mut hub_kinds) = (of(Target::Cluster), of(Target::Hub));
+        let mut kinds = of(Target::Cluster);
+        let mut hub_kinds = of(Target::Hub);
         hub_kinds.insert(kind::KUSTOMIZATION);
         // Only the hub's Backups show whether a PVC has a copy.
         hub_kinds.extend(kinds.contains(&kinds::VOLUME_CLAIM).then_some(kind::BACKUP));
@@ -204,7 +205,8 @@ impl Reader<'_> {
         if !cluster.ready {
             return cluster;
         }
-        let (name, timeout) = (cluster.name.clone(), OnceLock::new());
+        let name = cluster.name.clone();
+        let timeout = OnceLock::new();
         let source = |kind| if is_hub { Source::Hub } else { Source::of(&name, kind) };
         let lists: Vec<_> =
             wanted.iter().map(|it| self.list_unless(&timeout, source(*it), *it)).collect();

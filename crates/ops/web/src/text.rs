@@ -49,7 +49,8 @@ pub fn without_credentials(url: &str) -> String {
 
 /// Removes the sequences that control a terminal, and applies backspaces.
 pub fn without_escapes(text: &str) -> String {
-    let (mut plain, mut rest) = (String::new(), text.chars());
+    let mut plain = String::new();
+    let mut rest = text.chars();
     while let Some(next) = rest.next() {
         match next {
             '\x1b' => match rest.next() {

@@ -64,7 +64,8 @@ impl Changes {
             (page.entries.into(), Some(page.revision), page.revision)
         };
         let watch = state.store.watch("/", from)?;
-        let (registry, request_log) = (state.registry.clone(), state.request_log.get().cloned());
+        let registry = state.registry.clone();
+        let request_log = state.request_log.get().cloned();
         let custom = BTreeMap::new();
         Ok(Self { registry, custom, waiting, synced, watch, request_log, takes_requests: false })
     }
@@ -83,7 +84,8 @@ impl Changes {
         object: Option<&Bytes>,
         previous: Option<(&Bytes, Revision)>,
     ) -> Option<ObjectChange> {
-        let (registry, prefix) = (self.registry.get(), prefix_of(key)?);
+        let registry = self.registry.get();
+        let prefix = prefix_of(key)?;
         let served = registry.locate(key).map(|it| it.0);
         if let Some(resource) = served.filter(|it| it.custom)
             && !self.custom.get(prefix).is_some_and(|it| Arc::ptr_eq(it, resource))

@@ -108,7 +108,8 @@ impl CustomKinds {
 }
 
 fn resources(definition: &Value, row: &KindRow, is_fallback: bool) -> Vec<Arc<Resource>> {
-    let (spec, mut all) = (&definition["spec"], Resource::of(row, true));
+    let spec = &definition["spec"];
+    let mut all = Resource::of(row, true);
     for it in all.iter_mut().filter_map(Arc::get_mut) {
         it.has_webhook = spec["conversion"]["strategy"] == "Webhook";
         it.deprecation = deprecation(spec, it);

@@ -121,7 +121,8 @@ pub fn read(stored: &[u8]) -> Value {
     serde_json::from_slice(stored).unwrap_or_else(|error| {
         let text = std::str::from_utf8(stored).unwrap_or_default();
         let object = shallow(text, SEARCH_LEVELS);
-        let (kind, metadata) = (&object["kind"], &object["metadata"]);
+        let kind = &object["kind"];
+        let metadata = &object["metadata"];
         tracing::warn!(
             %error, %kind, namespace = %metadata["namespace"], name = %metadata["name"],
             "could not read all of a stored object: fields that are nested too deeply are null",

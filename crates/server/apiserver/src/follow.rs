@@ -71,7 +71,8 @@ async fn follow(state: Weak<State>, resource: Arc<Resource>) {
 pub(crate) fn catch_up(state: &State, resource: &Resource) -> Revision {
     let mut followed = locks::lock(&state.followed);
     let Followed { lists, custom } = &mut *followed;
-    let (store, prefix) = (&*state.store, &resource.prefix);
+    let store = &*state.store;
+    let prefix = &resource.prefix;
     let known = lists.entry(prefix.clone()).or_default();
     let (revision, changed) =
         from_history(store, prefix, known.revision).unwrap_or_else(|| listed(store, prefix, known));
@@ -122,7 +123,8 @@ fn from_history(store: &dyn Store, prefix: &str, after: Revision) -> Option<(Rev
     }
     // The store publishes events before their revision, so the watch has all up to this one.
     let mut revision = store.revision().max(after);
-    let (mut watch, mut changed) = (store.watch(prefix, after).ok()?, Changed::new());
+    let mut watch = store.watch(prefix, after).ok()?;
+    let mut changed = Changed::new();
     while let Some(event) = watch.next().now_or_never() {
         let event = event?;
         revision = revision.max(event.revision);

@@ -56,7 +56,8 @@ impl Permits {
     }
 
     pub fn acquire(self: &Arc<Self>, user: &str) -> Option<Permit> {
-        let (user, mut held) = (share_of(user), locks::lock(&self.held));
+        let user = share_of(user);
+        let mut held = locks::lock(&self.held);
         let own = held.get(user).copied().unwrap_or_default();
         if self.limit <= held.values().sum() || self.limit.div_ceil(MAX_USER_SHARE) <= own {
             return None;
@@ -109,7 +110,8 @@ mod tests {
     #[test]
     fn reads_and_writes_have_separate_permits() {
         let in_flight = InFlight::new(1, 1);
-        let (ann, pods) = (User::new("ann", []), "/api/v1/pods");
+        let ann = User::new("ann", []);
+        let pods = "/api/v1/pods";
         let read = RequestInfo::parse(&Method::GET, pods, false);
         let held = in_flight.enter(&ann, &read).unwrap();
         check(&in_flight, &ann, (&Method::GET, pods), Some(429));

@@ -44,7 +44,8 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let (server, user) = (self.server.clone(), self.user.clone());
+        let server = self.server.clone();
+        let user = self.user.clone();
         Box::pin(async move { Ok(server.handle_own(user, request).await) })
     }
 }

@@ -81,7 +81,8 @@ fn health(parts: &Parts, which: &str) -> Response<Body> {
 
 fn version(git_version: &str) -> serde_json::Value {
     let mut numbers = git_version.trim_start_matches('v').split('.');
-    let (major, minor) = (numbers.next().unwrap_or("1"), numbers.next().unwrap_or("0"));
+    let major = numbers.next().unwrap_or("1");
+    let minor = numbers.next().unwrap_or("0");
     json!({
         "major": major, "minor": minor, "gitVersion": git_version, "gitCommit": "",
         "gitTreeState": "clean", "buildDate": "1970-01-01T00:00:00Z", "goVersion": "",

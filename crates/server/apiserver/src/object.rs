@@ -95,7 +95,8 @@ pub(crate) fn parse(stored: &[u8], revision: u64, api_version: &str) -> Value {
 /// Whether two objects differ at most in the timestamps of field managers. Such a difference does
 /// not need a write.
 pub(crate) fn same_content(one: &Value, other: &Value) -> bool {
-    let (meta, others) = (&one["metadata"], &other["metadata"]);
+    let meta = &one["metadata"];
+    let others = &other["metadata"];
     without(one, "metadata") == without(other, "metadata")
         && without(meta, "managedFields") == without(others, "managedFields")
         && without_times(meta) == without_times(others)

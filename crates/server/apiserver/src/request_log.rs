@@ -51,8 +51,8 @@ impl RequestLog {
         ops: Vec<Op>,
     ) -> Result<Revision, TxnError> {
         let Some(op) = ops.first() else { return store.txn(ops).await };
-        let (key, write) =
-            (op.key.clone(), Write::of(op, origin.id.text.clone(), store.revision()));
+        let key = op.key.clone();
+        let write = Write::of(op, origin.id.text.clone(), store.revision());
         locks::lock(&self.writes).add(&key, write.clone());
         let result = store.txn(ops).await;
         match result {
@@ -68,7 +68,9 @@ impl RequestLog {
     }
 
     fn written(&self, origin: &Origin<'_>, key: &str) {
-        let (id, info, user) = (origin.id, origin.info, origin.user.name.as_str());
+        let id = origin.id;
+        let info = origin.info;
+        let user = origin.user.name.as_str();
         // Garbage collection deletes the objects of users.
         let is_collected = user == APISERVER && info.verb.starts_with("delete");
         let is_own = info.is_local && !id.is_given && !is_collected;
@@ -99,13 +101,16 @@ impl RequestLog {
         caller: Option<&User>,
         status: StatusCode,
     ) {
-        let (path, code, request) = (uri.path(), status.as_u16(), &*id.text);
+        let path = uri.path();
+        let code = status.as_u16();
+        let request = &*id.text;
         // Most requests have no line, and parsing allocates.
         if code < 400 && !tracing::enabled!(tracing::Level::DEBUG) {
             return;
         }
         let info = RequestInfo::parse(method, path, asks_watch(uri.query().unwrap_or_default()));
-        let (user, verb) = (caller.map(|it| it.name.as_str()), info.verb.as_str());
+        let user = caller.map(|it| it.name.as_str());
+        let verb = info.verb.as_str();
         // Without this condition, everybody could fill the log.
         let is_known = user.is_some_and(|it| it != ANONYMOUS);
         let is_write = info.is_resource && !info.is_read_only() && !self.is_routine(&info);
@@ -205,7 +210,8 @@ mod tests {
     /// Checks the request of a creation with two bytes at revision 5.
     #[track_caller]
     fn check(recorded: impl IntoIterator<Item = Write>, want: Option<&str>) {
-        let (mut writes, key) = (Writes::default(), Key::from("/a"));
+        let mut writes = Writes::default();
+        let key = Key::from("/a");
         for write in recorded {
             writes.add(&key, write);
         }

@@ -150,7 +150,8 @@ impl ApiServer {
     {
         let (parts, body) = request.into_parts();
         let pretty = response::wants_pretty(&parts);
-        let (requests, started) = (&self.state.metrics.requests, Instant::now());
+        let requests = &self.state.metrics.requests;
+        let started = Instant::now();
         let _counted = requests.in_flight(&parts.method);
         let mut body = pin!(body);
         let mut unread = Some(body.as_mut());

@@ -36,6 +36,7 @@ fn sizes(object: &Value) -> [usize; 3] {
     // The server raises these numbers itself.
     remove("/metadata", "generation");
     remove("/metadata", "resourceVersion");
-    let (status, managers) = (remove("", "status"), remove("/metadata", "managedFields"));
+    let status = remove("", "status");
+    let managers = remove("/metadata", "managedFields");
     [rest.to_string().len(), status.unwrap_or(0), managers.unwrap_or(0)]
 }

@@ -53,7 +53,8 @@ impl ApiServer {
     #[expect(clippy::unused_async, reason = "it starts tasks, so it needs a runtime")]
     pub async fn fork(&self, admission: Vec<Arc<dyn Admission>>) -> Result<Self, HistoryError> {
         let State { store, config, fixed, .. } = &*self.state;
-        let (kinds, git_version) = (config.kinds.clone(), config.git_version.clone());
+        let kinds = config.kinds.clone();
+        let git_version = config.git_version.clone();
         let config = Config { kinds, admission, git_version, audit: None, ..*config };
         let fork = Self::load(Arc::new(Embedded::copy_of(&**store)?), config, fixed.clone(), true);
         controllers::definitions::start(&fork);

@@ -106,7 +106,8 @@ async fn send(
     let config = WebSocketConfig::default().read_buffer_size(MAX_RECEIVED);
     let config = Some(config.max_message_size(limit).max_frame_size(limit));
     let socket = WebSocketStream::from_raw_socket(TokioIo::new(connection), Role::Server, config);
-    let (mut socket, mut messages) = (socket.await, pin!(messages));
+    let mut socket = socket.await;
+    let mut messages = pin!(messages);
     loop {
         tokio::select! {
             message = messages.next() => match message {

@@ -240,8 +240,8 @@ mod tests {
 
     #[test]
     fn every_template_has_a_valid_binding_name_of_its_own() {
-        let (long, cut_at_dot) =
-            ("_".repeat(300), format!("{}.{}", "a".repeat(241), "b".repeat(11)));
+        let long = "_".repeat(300);
+        let cut_at_dot = format!("{}.{}", "a".repeat(241), "b".repeat(11));
         let all =
             ["read_only", "read-only", "MyRole", "myrole", "a::b", ":", "é", &long, &cut_at_dot];
         let bindings = std::collections::BTreeSet::from(all.map(|it| key_for(&role(it)).name));
@@ -254,7 +254,9 @@ mod tests {
 
     #[test]
     fn stored_binding_stays_with_its_template() {
-        let (cache, colon, dot) = (Cache::default(), role("a:b"), role("a.b"));
+        let cache = Cache::default();
+        let colon = role("a:b");
+        let dot = role("a.b");
         let store = |template: &ObjectKey| {
             let resource = json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "Role",
                 "namespace": "shop", "name": template.name});
@@ -263,7 +265,8 @@ mod tests {
             cache.update(&key, Some(Object::new(bytes, 1)));
             key
         };
-        let (first, second) = (store(&colon), store(&dot));
+        let first = store(&colon);
+        let second = store(&dot);
         assert_eq!(first.name, "a.b-role");
         assert_ne!(first, second);
         assert_eq!(cache.binding_key(&colon), first);

@@ -54,7 +54,8 @@ impl Engine {
     ) -> (Self, events::Queue) {
         let client =
             kogge_client::from_service(server.local(User::system(HUB_USER))).of_own_server();
-        let ((events, queue), revisions) = (Recorder::new(), Revisions::default());
+        let (events, queue) = Recorder::new();
+        let revisions = Revisions::default();
         let long_tasks = long_tasks::LongTasks::default();
         (Self { server, cache, client, events, now, recovery, revisions, long_tasks }, queue)
     }

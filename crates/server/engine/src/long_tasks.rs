@@ -50,7 +50,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn finish_waits_for_running_tasks_and_admits_no_more() {
-        let (tasks, second) = (LongTasks::default(), Duration::from_secs(1));
+        let tasks = LongTasks::default();
+        let second = Duration::from_secs(1);
         let running = tasks.begin().await;
         assert!(timeout(second, tasks.finish()).await.is_err());
         assert!(timeout(second, tasks.begin()).await.is_err());

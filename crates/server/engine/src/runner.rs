@@ -156,7 +156,8 @@ fn start_queue(
     metrics: &Registry,
     tasks: &mut JoinSet<()>,
 ) -> Handle {
-    let ((send, receive), inbox) = (mpsc::unbounded_channel(), Inbox::default());
+    let (send, receive) = mpsc::unbounded_channel();
+    let inbox = Inbox::default();
     let queue = Queue {
         metrics: metrics.controller(controller.name, controller.concurrency),
         controller,
@@ -433,7 +434,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn failed_reconcile_has_caught_up_but_has_not_succeeded() {
-        let (mut tasks, controller) = (JoinSet::new(), Arc::new(Panicking::default()));
+        let mut tasks = JoinSet::new();
+        let controller = Arc::new(Panicking::default());
         let handle =
             start(controller.clone(), watch::channel(None).1, &Registry::default(), &mut tasks);
         let key = ObjectKey::new("", "ConfigMap", "shop", "a");
@@ -470,7 +472,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn slow_namespace_leaves_a_place_to_others() {
-        let (mut tasks, turns) = (JoinSet::new(), Arc::new(Turns::default()));
+        let mut tasks = JoinSet::new();
+        let turns = Arc::new(Turns::default());
         let handle = start(turns.clone(), watch::channel(None).1, &Registry::default(), &mut tasks);
         for (name, namespace) in "aaaaaabb".chars().enumerate() {
             handle.enqueue(ObjectKey::new("", "", &namespace.to_string(), &name.to_string()));

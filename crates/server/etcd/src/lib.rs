@@ -116,7 +116,8 @@ impl Etcd {
     }
 
     async fn send(&self, expected: Option<&Mark>, group: &Group) -> Result<Commit, Failure> {
-        let (members, key) = (&self.members, self.members.head_key());
+        let members = &self.members;
+        let key = self.members.head_key();
         let mut success = vec![Op::put(key.clone(), group.head.clone())];
         for (key, record) in &group.puts {
             success
@@ -151,8 +152,10 @@ impl Etcd {
         &self,
         after: u64,
     ) -> Result<BoxStream<'_, Result<Vec<Event>, FollowError>>, Failure> {
-        let (members, (turn, channel)) = (&self.members, self.members.channel().await?);
-        let (key, end) = (members.head_key(), Range::below(&members.key("o/")).end);
+        let members = &self.members;
+        let (turn, channel) = self.members.channel().await?;
+        let key = members.head_key();
+        let end = Range::below(&members.key("o/")).end;
         let create = Some(wire::CreateWatch { key, end, start_revision: after.cast_signed() + 1 });
         let opened = async move {
             channel.subscribe(wire::WATCH, wire::Watch { create }.encode_to_vec()).await
@@ -174,7 +177,8 @@ impl Etcd {
     async fn commits(&self, events: Vec<Event>) -> Result<Vec<Contents>, FollowError> {
         let pairs: Vec<KeyValue> =
             events.into_iter().filter(|it| it.kind == wire::PUT).filter_map(|it| it.pair).collect();
-        let (head, records) = (self.members.head_key(), self.members.record_key(""));
+        let head = self.members.head_key();
+        let records = self.members.record_key("");
         let mut commits = Vec::new();
         for pairs in pairs.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
             let Some(head) = pairs.iter().find(|it| it.key == head) else { continue };
@@ -191,7 +195,8 @@ impl Etcd {
 
     /// Records etcd's revision if a cleaning is due. Returns the revision to compact, or 0.
     fn sample(&self, revision: i64) -> Option<i64> {
-        let (mut samples, kept) = (locks::lock(&self.samples), self.members.config.compaction);
+        let mut samples = locks::lock(&self.samples);
+        let kept = self.members.config.compaction;
         let interval = if kept.is_zero() { CLEANING } else { kept.min(CLEANING) };
         if samples.back().is_some_and(|it| it.0.elapsed() < interval) {
             return None;

@@ -58,7 +58,8 @@ mod tests {
     #[test]
     fn only_large_records_are_compressed() {
         for (size, is_smaller) in [(0, false), (SMALL, false), (SMALL + 1, true)] {
-            let (record, packed) = (vec![CHUNKED; size], pack(&vec![CHUNKED; size]));
+            let record = vec![CHUNKED; size];
+            let packed = pack(&vec![CHUNKED; size]);
             assert_eq!((packed.len() < size, chunk_id(&packed)), (is_smaller, None));
             assert_eq!(unpack(&packed), Some(record.into()));
         }

@@ -52,7 +52,8 @@ async fn measure(pods: u64) -> anyhow::Result<()> {
         memory()?
     );
 
-    let (before, idle) = (cpu_ms(std::process::id())?, Duration::from_secs(10));
+    let before = cpu_ms(std::process::id())?;
+    let idle = Duration::from_secs(10);
     tokio::time::sleep(idle).await;
     let used = cpu_ms(std::process::id())? - before;
     println!("idle: {:.1} % of one core", 100.0 * used / (idle.as_secs_f64() * 1000.0));

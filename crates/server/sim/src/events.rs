@@ -22,8 +22,10 @@ pub(crate) struct Event<'a> {
 impl Event<'_> {
     /// Returns the event as a Kubernetes object.
     pub fn to_value(self, now: Timestamp) -> Value {
-        let (object, time) = (self.object, seconds(now));
-        let (name, namespace) = (object::name(object), object::namespace(object));
+        let object = self.object;
+        let time = seconds(now);
+        let name = object::name(object);
+        let namespace = object::namespace(object);
         json!({
             "apiVersion": "v1", "kind": "Event",
             "metadata": {"name": format!("{name}.{:x}", now.as_nanosecond()),

@@ -27,7 +27,8 @@ fn label(job: &mut Value) {
         return;
     }
     let meta = &job["metadata"];
-    let (name, uid) = (meta["name"].clone(), meta["uid"].clone());
+    let name = meta["name"].clone();
+    let uid = meta["uid"].clone();
     let template = &mut job["spec"]["template"];
     if !template["metadata"].is_object() {
         template["metadata"] = json!({});

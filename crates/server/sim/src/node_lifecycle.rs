@@ -106,7 +106,8 @@ async fn mark_unknown(client: &Client, node: &Value, now: Timestamp) -> Result<(
     for pod in client.pods_on(object::name(node)).await? {
         let patch = json!({"metadata": {"uid": object::uid(&pod)},
             "status": {"conditions": unready(&pod, now)}});
-        let (namespace, name) = (object::namespace(&pod), object::name(&pod));
+        let namespace = object::namespace(&pod);
+        let name = object::name(&pod);
         let patched =
             client.merge(&Resource::pods(), namespace, name, Some("status"), &patch).await;
         patched.map(drop).or_else(ignore_not_found)?;
@@ -143,7 +144,8 @@ async fn evict(client: &Client, node: &str, silent: SignedDuration) -> Result<()
     let options = DeleteOptions { grace_period_seconds: Some(0), ..DeleteOptions::default() };
     for pod in client.pods_on(node).await? {
         if tolerated_silence(&pod).is_some_and(|it| it <= silent) {
-            let (namespace, name) = (object::namespace(&pod), object::name(&pod));
+            let namespace = object::namespace(&pod);
+            let name = object::name(&pod);
             let deleted = client.delete(&Resource::pods(), namespace, name, &options).await;
             deleted.or_else(ignore_not_found)?;
         }

@@ -40,7 +40,8 @@ pub(crate) async fn run(client: Client) {
 async fn until_error(client: &Client) -> Option<Error> {
     let watch = |kind| watch(client.clone(), kind, Scope::default()).boxed();
     let mut events = stream::select(watch(kinds::claims()), watch(kinds::volumes()));
-    let (mut failure, mut lists) = (None, 0);
+    let mut failure = None;
+    let mut lists = 0;
     // Both lists are handled in full, so that one bad object does not block the others.
     while failure.is_none() || lists < 2 {
         let objects = match events.next().await? {

@@ -24,7 +24,8 @@ impl Admission for RawRevisions {
         if request.resource.group != "apps" || request.resource.plural != "controllerrevisions" {
             return Ok(Vec::new());
         }
-        let (mut uids, old) = (locks::lock(&self.0), object::uid(&request.old));
+        let mut uids = locks::lock(&self.0);
+        let old = object::uid(&request.old);
         match request.operation {
             // The simulator's own controllers stand for programs in Go.
             Operation::Create if request.user.name == "system:kube-controller-manager" => {}
@@ -32,7 +33,8 @@ impl Admission for RawRevisions {
                 uids.insert(object::uid(&request.object).to_owned());
             }
             Operation::Update if uids.contains(old) => {
-                let (field, message) = ("data".into(), "field is immutable".into());
+                let field = "data".into();
+                let message = "field is immutable".into();
                 let cause = Cause { reason: "FieldValueInvalid", message, field };
                 return Err(Failure::invalid(
                     "apps",

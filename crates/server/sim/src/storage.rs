@@ -99,7 +99,8 @@ pub(crate) fn require(volume: &mut Value, requirement: Value) {
 }
 
 pub(crate) fn new_volume(class: &Value, claim: &Value, zone: Option<&str>) -> Value {
-    let (name, spec) = (format!("pvc-{}", object::uid(claim)), &claim["spec"]);
+    let name = format!("pvc-{}", object::uid(claim));
+    let spec = &claim["spec"];
     let mut volume = json!({
         "apiVersion": "v1", "kind": "PersistentVolume",
         "metadata": {"name": name, "annotations": {PROVISIONED_BY: PROVISIONER}},

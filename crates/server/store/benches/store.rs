@@ -87,11 +87,14 @@ async fn run(
     writers: usize,
     next: impl Fn(u64) -> Option<Vec<Op>> + Send + Sync + 'static,
 ) {
-    let (next, count) = (Arc::new(next), Arc::new(AtomicU64::new(0)));
+    let next = Arc::new(next);
+    let count = Arc::new(AtomicU64::new(0));
     let start = Instant::now();
     let mut tasks = JoinSet::new();
     for _ in 0..writers {
-        let (store, next, count) = (store.clone(), next.clone(), count.clone());
+        let store = store.clone();
+        let next = next.clone();
+        let count = count.clone();
         tasks.spawn(async move {
             let mut waits = Vec::new();
             while let Some(ops) = next(count.fetch_add(1, Ordering::Relaxed)) {
@@ -116,7 +119,8 @@ fn percentiles(mut waits: Vec<Duration>) -> String {
 }
 
 async fn fill(directory: &Path) {
-    let (before, store) = (resident(), store(directory));
+    let before = resident();
+    let store = store(directory);
     run("100,000 objects created, durable, 64 writers", &store, 64, |n| {
         (n < OBJECTS).then(|| put(n, 0))
     })
@@ -130,7 +134,8 @@ fn memory(name: &str, before: u64) {
 }
 
 fn open(directory: &Path) {
-    let (before, start) = (resident(), Instant::now());
+    let before = resident();
+    let start = Instant::now();
     let store = store(directory);
     row("100,000 objects opened", format_args!("{:.2} s", start.elapsed().as_secs_f64()));
     let found = store.range(&RangeQuery::default()).expect("read").entries.len() as u64;
@@ -181,7 +186,8 @@ async fn fan_out(store: &Arc<Embedded>) {
     for _ in 0..WATCHERS {
         let mut watch = store.watch("/apps/", store.revision()).expect("watch");
         watchers.spawn(async move {
-            let (mut waits, mut behind) = (Vec::new(), true);
+            let mut waits = Vec::new();
+            let mut behind = true;
             while let Some(event) = watch.next().await {
                 let value = event.value.unwrap_or_default();
                 let asked = value.first_chunk().map_or(0, |it| u64::from_le_bytes(*it));
@@ -212,7 +218,9 @@ async fn fan_out(store: &Arc<Embedded>) {
 /// Lists pages of 500 at a revision that is 5,000 writes old.
 fn pages(store: &Embedded) {
     let at = Some(store.revision() - 5_000);
-    let (start, mut after, mut count) = (Instant::now(), None, 0);
+    let start = Instant::now();
+    let mut after = None;
+    let mut count = 0;
     loop {
         let query = RangeQuery { prefix: "/apps/".into(), after, limit: 500, at };
         let page = store.range(&query).expect("kept");

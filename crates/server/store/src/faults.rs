@@ -100,7 +100,8 @@ impl Platter {
 
 impl Disk {
     fn of(image: Vec<u8>) -> Self {
-        let (cached, synced) = (image.clone(), image);
+        let cached = image.clone();
+        let synced = image;
         Self(Arc::new(Mutex::new(Platter { cached, synced, ..Platter::default() })))
     }
 
@@ -200,7 +201,8 @@ proptest! {
         let calls: Vec<usize> = run(&Disk::default()).iter().map(|it| it.0).collect();
         // The cut comes after the creation of the store. On a real disk, the file gets its name
         // only then.
-        let (created, end) = (calls[0], calls[calls.len() - 1]);
+        let created = calls[0];
+        let end = calls[calls.len() - 1];
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, clippy::cast_precision_loss,
             reason = "a share of a small count")]
         let at = created + 1 + (cut * (end - created) as f64) as usize;
@@ -246,7 +248,8 @@ proptest! {
         disk.platter().broken = 0..0;
         let revision = block_on(store.txn(ops(1))).expect("the disk works again");
         prop_assert_eq!(revision, before.0 + 1);
-        let (id, now) = (store.id(), content(&store));
+        let id = store.id();
+        let now = content(&store);
         drop(store);
         let store = disk.open();
         prop_assert_eq!((store.id(), store.revision()), (id, revision));

@@ -64,7 +64,8 @@ impl Directory {
     /// Creates an empty database next to the current one. [`Directory::lock`] removed any older
     /// one.
     pub fn replacement(&self, synced: bool) -> Result<Replacement, BoxError> {
-        let (new, file) = (self.file.with_file_name(NEW), self.file.clone());
+        let new = self.file.with_file_name(NEW);
+        let file = self.file.clone();
         drop(private(&new)?);
         Ok(Replacement { database: open(&new, synced)?, new, file })
     }

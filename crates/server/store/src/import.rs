@@ -92,7 +92,8 @@ mod tests {
 
     #[test]
     fn imported_store_has_its_entries_above_the_given_revision() {
-        let (dir, config) = (tempfile::tempdir().unwrap(), Keys::generate("key1"));
+        let dir = tempfile::tempdir().unwrap();
+        let config = Keys::generate("key1");
         let mut import = Import::begin(dir.path(), ID, Keys::parse(&config).unwrap(), 900).unwrap();
         // The first entry fills a batch.
         import.add("/core/configmaps/shop/big".into(), vec![b'x'; BATCH_BYTES].into()).unwrap();

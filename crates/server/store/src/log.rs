@@ -133,7 +133,9 @@ impl Log {
             tables::mark(&database, &meta).map_err(|it| failed(file, it))?;
             is_stale = false;
         }
-        let (id, revision, keys) = (found.id, found.revision, Arc::new(keys));
+        let id = found.id;
+        let revision = found.revision;
+        let keys = Arc::new(keys);
         let log = Self { open, id, keys, revision, health: Health::Open(database) };
         Ok((log, Loaded { entries, revision, is_stale, was_plain: found.keys == 0 }))
     }
@@ -154,7 +156,8 @@ impl Log {
         new: Database,
         place: impl FnOnce() -> std::io::Result<()>,
     ) -> Result<(), BoxError> {
-        let (started, objects) = (Instant::now(), loaded.entries.len());
+        let started = Instant::now();
+        let objects = loaded.entries.len();
         tracing::info!(objects, "rewriting the store with the current encryption keys");
         tables::fill(&new, &self.meta(), &loaded.entries, &self.keys)?;
         tracing::debug!("replacing the old store with the new one");

@@ -105,7 +105,8 @@ mod tests {
     use super::*;
 
     fn entry() -> Entry {
-        let (key, value) = ("/pods/shop/web".into(), Bytes::from_static(b"{}"));
+        let key = "/pods/shop/web".into();
+        let value = Bytes::from_static(b"{}");
         Entry { key, value, created: 3, modified: 7 }
     }
 

@@ -175,7 +175,8 @@ fn merged<'a>(
     left: impl Iterator<Item = &'a Entry>,
     right: impl Iterator<Item = &'a Entry>,
 ) -> impl Iterator<Item = &'a Entry> {
-    let (mut left, mut right) = (left.peekable(), right.peekable());
+    let mut left = left.peekable();
+    let mut right = right.peekable();
     iter::from_fn(move || match (left.peek(), right.peek()) {
         (Some(a), Some(b)) if b.key < a.key => right.next(),
         (Some(_), _) => left.next(),

@@ -107,7 +107,8 @@ pub(crate) fn plan(shared: &Shared, group: Vec<Request>) -> (Vec<Answer>, Vec<Ev
     let state = shared.read();
     let mut revision = state.revision();
     let mut pending = Pending::new();
-    let (mut answers, mut all) = (Vec::new(), Vec::new());
+    let mut answers = Vec::new();
+    let mut all = Vec::new();
     for Request { ops, answer } in group {
         let result = state.plan(&pending, &ops, revision + 1).map(|events| {
             if !events.is_empty() {

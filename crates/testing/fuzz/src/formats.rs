@@ -28,7 +28,8 @@ const FORMATS: [Format; 5] =
 /// The result must not depend on the pieces in which a file arrives.
 pub fn age(input: &[u8]) {
     let decrypt = |piece: usize| {
-        let (mut decryptor, mut plain) = (Decryptor::new(KEYS.clone()), Vec::new());
+        let mut decryptor = Decryptor::new(KEYS.clone());
+        let mut plain = Vec::new();
         input.chunks(piece).try_for_each(|it| decryptor.update(it, &mut plain)).ok()?;
         decryptor.finish(&mut plain).ok().map(|()| plain)
     };

@@ -29,7 +29,9 @@ fn named(text: &str) -> Name {
 }
 
 fn node(name: &str, actions: &mut Vec<Action>) -> Node {
-    let (fleet, info, keys) = ("fleet".to_owned(), MemberInfo::default(), Arc::new(Trusting));
+    let fleet = "fleet".to_owned();
+    let info = MemberInfo::default();
+    let keys = Arc::new(Trusting);
     let setup = Setup { fleet, name: named(name), info, incarnation: 0, keys, seed: 1 };
     Node::new(setup, &[], 0, actions)
 }
@@ -50,11 +52,13 @@ pub fn run(input: &[u8]) {
 
 /// The frames that the node gets while it joins another one.
 pub fn seeds() -> Vec<Vec<u8>> {
-    let (mut actions, mut received) = ([Vec::new(), Vec::new()], Vec::new());
+    let mut actions = [Vec::new(), Vec::new()];
+    let mut received = Vec::new();
     let mut nodes = [node("eu", &mut actions[0]), node("us", &mut actions[1])];
     nodes[0].handle(Event::SeedConnected(named("us")), 0, &mut actions[0]);
     for (tick, (from, to)) in (0..40).zip([(0, 1), (1, 0)].into_iter().cycle()) {
-        let (now, name) = (tick * SECOND / 4, nodes[from].name().clone());
+        let now = tick * SECOND / 4;
+        let name = nodes[from].name().clone();
         nodes[from].handle(Event::Timer, now, &mut actions[from]);
         for action in std::mem::take(&mut actions[from]) {
             let Action::Send { bytes, .. } = action else { continue };

@@ -40,7 +40,8 @@ pub fn seeds(suffix: &str) -> Vec<Vec<u8>> {
         let commit = str::from_utf8(&all.iter().find(|it| it.0 == commit)?.1).ok()?;
         let (head, rest) = commit.split_once("gpgsig ")?;
         let (signature, message) = rest.split_once("-----\n\n")?;
-        let (key, data) = (unarmored(str::from_utf8(key).ok()?), format!("{head}\n{message}"));
+        let key = unarmored(str::from_utf8(key).ok()?);
+        let data = format!("{head}\n{message}");
         Some(joined(&[&key, &unarmored(signature), data.as_bytes()]))
     };
     all.iter().filter_map(seed).collect()

@@ -226,7 +226,8 @@ impl Account {
 
     pub(crate) fn arm(&self, reads: Reads, fault: Option<(usize, Fault)>) {
         let mut inner = self.inner();
-        (inner.reads, inner.fault) = (reads, fault);
+        inner.reads = reads;
+        inner.fault = fault;
     }
 
     /// Returns whether the agent has ended, and lets the next one call.

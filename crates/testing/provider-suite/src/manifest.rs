@@ -11,8 +11,10 @@ pub(crate) fn check(mut group: NodeGroup) -> Result<(), String> {
     let spec = Spec::read(&json!({"scaleDownUnneededWorkloads": true,
         "nodeSelector": {"beta.kubernetes.io/os": "linux"},
         "minAvailable": 1, "maxAvailable": 10, "minPods": 5, "maxPods": 50}))?;
-    (group.spec.min_size, group.spec.desired_size) = (0, Some(0));
-    (group.status.instances, group.status.ready_nodes) = (Some(Vec::new()), 0);
+    group.spec.min_size = 0;
+    group.spec.desired_size = Some(0);
+    group.status.instances = Some(Vec::new());
+    group.status.ready_nodes = 0;
     let mut objects = Objects::default();
     objects.update(&json!(group), true);
     let autoscalers = [("kubernetes-autoscaler".to_owned(), spec)].into();

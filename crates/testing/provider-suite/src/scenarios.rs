@@ -124,7 +124,8 @@ impl Scenario {
     pub fn check(&self, scene: &mut Scene<'_>) -> Result<(), String> {
         // An open request would get its machine now.
         scene.account.set_stock(None);
-        let (started, truth) = (scene.account.started(), scene.account.truth());
+        let started = scene.account.started();
+        let truth = scene.account.truth();
         let all = truth.iter().flat_map(|group| &group.instances);
         let running: BTreeSet<u64> =
             all.filter(|it| it.1 == InstanceState::Running).map(|it| it.0).collect();
@@ -139,7 +140,8 @@ impl Scenario {
         }
         for (name, described) in [OTHER, WORKERS].into_iter().zip(&truth) {
             let group = scene.group(name);
-            let (spec, status) = (&group.spec, &group.status);
+            let spec = &group.spec;
+            let status = &group.status;
             let sizes = [spec.desired_size, Some(status.ready_nodes)];
             let is_ready =
                 status.conditions.iter().map(|it| it.reason.as_str()).any(|it| it == "Available");

@@ -64,7 +64,8 @@ impl<'a> Scene<'a> {
     fn register(&mut self) {
         for (number, state) in self.account.truth().into_iter().flat_map(|group| group.instances) {
             if state == InstanceState::Running && self.registered.insert(number) {
-                let (name, provider_id) = (number.to_string(), self.stand_in.instance_id(number));
+                let name = number.to_string();
+                let provider_id = self.stand_in.instance_id(number);
                 self.nodes.push(Node { name, provider_id, is_ready: true, ..Node::default() });
             }
         }
@@ -124,6 +125,7 @@ impl<'a> Scene<'a> {
 }
 
 fn driver(account: &Account, stand_in: &dyn StandIn, lag: Duration) -> Driver {
-    let (account, settings) = (account.clone(), Settings { lag, timeout: Duration::from_mins(1) });
+    let account = account.clone();
+    let settings = Settings { lag, timeout: Duration::from_mins(1) };
     Driver::new(stand_in.provider(), settings, Arc::new(move || account.now()))
 }

@@ -91,7 +91,8 @@ fn up(dir: &Path, size: &Size) -> anyhow::Result<()> {
     ensure!(!dir.exists(), "{} exists; cargo xtask cluster down removes it", dir.display());
     fs::DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
     let log = dir.join("owner.log");
-    let (errors, mut serve) = (File::create(&log)?, serve_command(dir, size)?);
+    let errors = File::create(&log)?;
+    let mut serve = serve_command(dir, size)?;
     // A failed start deletes the folder.
     let log = File::open(log)?;
     let mut owner = serve.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(errors).spawn()?;

@@ -68,7 +68,8 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("{scheme}://localhost:{}", listener.local_addr().unwrap().port());
         let requests = Arc::new(Mutex::new(Vec::new()));
-        let (log, authorization) = (Arc::clone(&requests), authorization.map(str::to_owned));
+        let log = Arc::clone(&requests);
+        let authorization = authorization.map(str::to_owned);
         thread::spawn(move || {
             for stream in listener.incoming() {
                 // Ignores clients that close the connection early.

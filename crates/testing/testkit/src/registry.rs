@@ -130,7 +130,8 @@ impl Server {
         annotations: &[(&str, &str)],
     ) -> String {
         let blob = |(media_type, content): &(&str, &[u8])| {
-            let (digest, size) = (digest(content), content.len());
+            let digest = digest(content);
+            let size = content.len();
             self.put(&format!("/v2/{repository}/blobs/{digest}"), *content);
             format!(r#"{{"mediaType":"{media_type}","digest":"{digest}","size":{size}}}"#)
         };

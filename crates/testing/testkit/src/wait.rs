@@ -111,7 +111,8 @@ pub(crate) fn poll<T, E>(
 ) -> Result<Option<T>, E> {
     let start = now();
     loop {
-        let (over, asked) = (end.is_over(), now());
+        let over = end.is_over();
+        let asked = now();
         if let Some(found) = ask()? {
             return Ok(Some(found));
         }

@@ -46,7 +46,9 @@ impl Wire {
         let address = listener.local_addr().expect("bound").to_string();
         let it =
             Self { address, state: Arc::default(), open: Arc::default(), trap: Arc::default() };
-        let (trap, state, open) = (it.trap.clone(), it.state.clone(), it.open.clone());
+        let trap = it.trap.clone();
+        let state = it.state.clone();
+        let open = it.open.clone();
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let mut open = open.lock().expect("no holder panics");
@@ -122,7 +124,8 @@ fn forward(
     let (Ok(mut from), Ok(mut to)) = (from.try_clone(), to.try_clone()) else { return };
     let state = state.clone();
     thread::spawn(move || {
-        let (mut buffer, mut is_holding) = ([0; 1 << 14], false);
+        let mut buffer = [0; 1 << 14];
+        let mut is_holding = false;
         from.set_read_timeout(Some(Duration::from_millis(20))).expect("a socket has timeouts");
         // An error means that the stream has ended already.
         let _ = to.set_nodelay(true);

@@ -58,7 +58,8 @@ pub struct Args {
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     tools::fetch();
     let binary = kube::build()?.context("Go is not installed, and the suite needs it")?;
-    let (folder, kubectl) = (build()?, ginkgo::kubectl()?);
+    let folder = build()?;
+    let kubectl = ginkgo::kubectl()?;
     let logs = folder.join("logs");
     let suite = || {
         let mut suite = Command::new(folder.join("suite"));
@@ -73,7 +74,8 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
             seconds: if passes { 240 } else { 45 },
         }
     });
-    let (cases, run) = (cases.collect(), (&args.cases, logs.as_path()));
+    let cases = cases.collect();
+    let run = (&args.cases, logs.as_path());
     if args.real {
         let real = real(&binary, &kubectl)?;
         let kubeconfig = real.kubeconfig();

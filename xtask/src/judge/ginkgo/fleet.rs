@@ -30,7 +30,8 @@ pub struct Fleet {
 
 impl Fleet {
     pub fn start(kogge: &Path, flag: &str) -> anyhow::Result<Self> {
-        let (dir, mut up) = (tempfile::tempdir()?, Command::new(kogge));
+        let dir = tempfile::tempdir()?;
+        let mut up = Command::new(kogge);
         up.args(["up", flag, "--port", "0", "--data-dir"]).arg(dir.path().join("fleet"));
         let mut process = Process::spawn("kogge up", up, &dir.path().join("log"), Leash::Watchdog)?;
         process.wait_log("The fleet is ready", START);
@@ -48,7 +49,8 @@ impl Fleet {
         (suite, ending): (&mut Command, &str),
         logs: &Path,
     ) -> anyhow::Result<bool> {
-        let (dir, log) = (self.dir.path(), logs.join(case.log_name()));
+        let dir = self.dir.path();
+        let log = logs.join(case.log_name());
         // After a failure a suite writes objects into the temporary directory.
         suite.env("KUBECONFIG", self.kubeconfig()).env("TMPDIR", dir).current_dir(dir);
         let passed = case.run(suite, ending, &log)?;

@@ -68,7 +68,8 @@ pub fn judge<S>(
     cases.sort_by_key(|it| it.seconds);
     let queue = Mutex::new(cases);
     let work = || -> anyhow::Result<Vec<(Case, bool)>> {
-        let (mut results, mut clean) = (Vec::new(), None);
+        let mut results = Vec::new();
+        let mut clean = None;
         loop {
             let Some(case) = locks::lock(&queue).pop() else { return Ok(results) };
             let server = clean.take().map_or_else(&start, Ok)?;
@@ -94,7 +95,8 @@ fn report(results: &[(Case, bool)], logs: &Path) -> anyhow::Result<ExitCode> {
         let result = if *passed { "passed, but is listed as failing" } else { "failed" };
         run::print(format!("{} has {result}", case.place))?;
     }
-    let (passed, all) = (results.iter().filter(|it| it.1).count(), results.len());
+    let passed = results.iter().filter(|it| it.1).count();
+    let all = results.len();
     run::print(format!("{passed} of {all} cases passed; the logs are in {}", logs.display()))?;
     Ok(if surprises.is_empty() && 0 < all { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

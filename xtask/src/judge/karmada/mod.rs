@@ -44,8 +44,10 @@ const FILES: [&str; 3] = [
 
 pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     tools::fetch();
-    let (folder, kogge) = (build()?, test::build()?);
-    let (suite, logs) = (folder.join("suite"), folder.join("logs"));
+    let folder = build()?;
+    let kogge = test::build()?;
+    let suite = folder.join("suite");
+    let logs = folder.join("logs");
     let play = |fleet: &Fleet, case: &Case| {
         fleet.run(case, (Command::new(&suite).arg("--poll-interval=500ms"), "_test.go"), &logs)
     };

@@ -26,7 +26,8 @@ pub(super) struct Observed {
 
 /// The parts come first, so that they exist when their fleet backup has left the phase `New`.
 pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
-    let (backup, target) = (&seen.backup, Target::new(BACKUP, &seen.backup.metadata));
+    let backup = &seen.backup;
+    let target = Target::new(BACKUP, &seen.backup.metadata);
     let ttl = backup.spec.ttl();
     let expiration = seen.now.checked_add(ttl).ok();
     let mut faults = seen.faults.clone();

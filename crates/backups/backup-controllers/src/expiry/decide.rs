@@ -45,8 +45,8 @@ pub(super) fn decide(seen: &Observed) -> Plan {
 }
 
 fn answer(seen: &Observed, request: &Value) -> Vec<Effect> {
-    let (target, name) =
-        (Target::of(DELETE_REQUEST, request), object::text(request, "/spec/backupName"));
+    let target = Target::of(DELETE_REQUEST, request);
+    let name = object::text(request, "/spec/backupName");
     let is_affected = |it: &&Backup| it.name() == name || it.parent() == Some(name);
     let family: Vec<&Backup> = seen.backups.iter().filter(is_affected).collect();
     let refuse =

@@ -54,7 +54,8 @@ pub(super) fn validated(
     was_listed: bool,
     now: Timestamp,
 ) -> Vec<Effect> {
-    let (target, message) = (Target::of(LOCATION, location), failure.map(|it| it.message));
+    let target = Target::of(LOCATION, location);
+    let message = failure.map(|it| it.message);
     let phase = if message.is_some() { "Unavailable" } else { "Available" };
     let mut status = json!({"phase": phase, "message": message, "lastValidationTime": now});
     if was_listed && message.is_none() {
@@ -133,7 +134,8 @@ fn from_marker(
     if backup.annotation(names::FLEET_ID) != Some(hub_id) {
         backup.metadata.annotations.insert(names::FOREIGN.to_owned(), "true".to_owned());
     }
-    let (mut labels, annotations) = (backup.metadata.labels, backup.metadata.annotations);
+    let mut labels = backup.metadata.labels;
+    let annotations = backup.metadata.annotations;
     labels.insert(names::STORAGE_LOCATION_LABEL.to_owned(), names::label_value(location));
     let mut spec = marker["spec"].as_object().cloned().unwrap_or_default();
     spec.insert("storageLocation".to_owned(), location.into());

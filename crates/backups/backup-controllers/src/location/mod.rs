@@ -64,7 +64,8 @@ impl Controller for LocationController {
             locks::lock(&self.timers).remove(key);
             return Ok(None);
         };
-        let (target, mut timers) = (Target::of(LOCATION, &object), self.timers(key, &object));
+        let target = Target::of(LOCATION, &object);
+        let mut timers = self.timers(key, &object);
         let periods = periods(Location::from_value(&object).ok().as_ref());
         let is_due = |time: Option<Instant>| time.is_some_and(|it| it <= Instant::now());
         let after = |period: Option<Duration>| Instant::now().checked_add(period?);

@@ -23,7 +23,8 @@ fn only_complete_backups_of_this_location_lose_their_object() {
     let mut known =
         ["Completed", "PartiallyFailed", "Failed", "InProgress", "Completed", "Completed"]
             .map(|phase| backup(&phase.to_lowercase(), phase, &json!({})));
-    (known[4].metadata.name, known[5].spec.storage_location) = ("there".into(), "other".into());
+    known[4].metadata.name = "there".into();
+    known[5].spec.storage_location = "other".into();
     let listing =
         Listing { known: known.into(), folders: ["there".into()].into(), markers: vec![] };
     assert_eq!(summary(&effects(&listing)), ["delete completed", "delete partiallyfailed"]);

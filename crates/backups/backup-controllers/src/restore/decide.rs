@@ -31,7 +31,8 @@ pub(super) struct Observed {
 /// Begins a valid new Restore. Its backup and its target are written into it, so that a run after a
 /// restart of the hub has the same.
 pub(super) fn decide(seen: &Observed) -> Plan {
-    let (restore, this) = (&seen.restore, Target::new(RESTORE, &seen.restore.metadata));
+    let restore = &seen.restore;
+    let this = Target::new(RESTORE, &seen.restore.metadata);
     let wait = |reason: String| this.wait(&restore.status.message, reason, POLL);
     let refuse = |fault: String| Plan::from(this.refuse(&[fault]));
     let backup = match find_backup(seen) {
@@ -41,7 +42,8 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         }
         Err(fault) => return refuse(fault),
     };
-    let (name, phase) = (backup.name(), backup.status.phase);
+    let name = backup.name();
+    let phase = backup.status.phase;
     if !phase.is_finished() && phase != BackupPhase::Deleting {
         return wait(format!("waiting for the end of the backup {name}"));
     }
@@ -85,13 +87,14 @@ pub(super) fn decide(seen: &Observed) -> Plan {
 /// For a Schedule, the newest completed backup: of the target cluster if the Schedule saves that,
 /// else of the Schedule's own source.
 fn find_backup(seen: &Observed) -> Result<&Backup, String> {
-    let (name, schedule) = (&seen.restore.spec.backup_name, &seen.restore.spec.schedule_name);
+    let name = &seen.restore.spec.backup_name;
+    let schedule = &seen.restore.spec.schedule_name;
     if schedule.is_empty() {
         let found = seen.backups.iter().find(|it| it.name() == name);
         return found.ok_or_else(|| format!("spec.backupName: there is no Backup {name:?}"));
     }
-    let (label, cluster) =
-        (names::label_value(schedule), seen.restore.annotation(well_known::CLUSTER_LABEL));
+    let label = names::label_value(schedule);
+    let cluster = seen.restore.annotation(well_known::CLUSTER_LABEL);
     let is_suitable = |backup: &&Backup| match cluster {
         Some(_) if backup.is_fleet() => false,
         Some(cluster) if backup.parent().is_some() => backup.source().cluster() == Some(cluster),
@@ -136,7 +139,8 @@ pub(super) fn after_failure(this: &Target, shown: &str, failure: Failure, now: T
 /// `notes` are the first errors, and advice.
 pub(super) fn complete(this: &Target, mut status: Value, notes: &[String]) -> Plan {
     let message = (!notes.is_empty()).then(|| notes.join("; "));
-    (status["checkpoint"], status["message"]) = (Value::Null, json!(message));
+    status["checkpoint"] = Value::Null;
+    status["message"] = json!(message);
     let count = status["progress"]["itemsRestored"].as_u64().unwrap_or(0);
     let event = if status["phase"] == "Completed" {
         this.note("Completed", format!("restored {count} objects"))

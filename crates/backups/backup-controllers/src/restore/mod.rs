@@ -74,7 +74,8 @@ impl Controller for RestoreController {
 
 impl RestoreController {
     fn observe(&self, restore: Restore) -> Observed {
-        let (cache, spec) = (&self.0.hub.cache, &restore.spec);
+        let cache = &self.0.hub.cache;
+        let spec = &restore.spec;
         let prefix =
             if spec.schedule_name.is_empty() { &spec.backup_name } else { &spec.schedule_name };
         Observed {
@@ -107,7 +108,8 @@ impl RestoreController {
         let mut options = Restoring::new(restore, self.0.hub.now);
         // The objects that exist are skipped, so a restore can also start again without it.
         options.resume = serde_json::from_str(object::text(object, "/status/checkpoint")).ok();
-        let (backups, about) = (self.0.clone(), this.clone());
+        let backups = self.0.clone();
+        let about = this.clone();
         options.save = Arc::new(move |it| save(backups.clone(), about.clone(), it).boxed());
         match self.run(options, &target).await {
             Ok((restored, unsaved)) => {
@@ -138,7 +140,8 @@ impl RestoreController {
         let location = self.0.open(&backup.spec.storage_location).await?;
         let stored = location.open(&name, self.0.keys(&backup.spec.storage_location)?).await?;
         let contents = Contents::open(&stored, &kogge_bucket::Limits::default()).await;
-        let (contents, client) = (contents.map_err(failure)?, self.client(target)?);
+        let contents = contents.map_err(failure)?;
+        let client = self.client(target)?;
         let restored =
             kogge_transfer::restore(&client, &contents, &options).await.map_err(failure)?;
         let stored = if location.is_read_only() { Ok(()) } else { restored.store(&location).await };

@@ -49,7 +49,8 @@ fn check_refused(spec: &Value, annotations: &Value, want: &str) {
 
 #[test]
 fn schedule_gives_the_newest_completed_backup_of_the_target() {
-    let (schedule, eu) = (json!({"scheduleName": "s"}), json!({well_known::CLUSTER_LABEL: "eu"}));
+    let schedule = json!({"scheduleName": "s"});
+    let eu = json!({well_known::CLUSTER_LABEL: "eu"});
     check_begins(&schedule, &json!({}), "s-2", &json!({names::TARGET: "hub"}));
     check_begins(&schedule, &eu, "s-1.eu", &eu);
     check_refused(
@@ -61,7 +62,8 @@ fn schedule_gives_the_newest_completed_backup_of_the_target() {
 
 #[test]
 fn target_is_the_source_unless_the_backup_is_foreign() {
-    let (none, us) = (json!({}), json!({well_known::CLUSTER_LABEL: "us"}));
+    let none = json!({});
+    let us = json!({well_known::CLUSTER_LABEL: "us"});
     check_begins(
         &json!({"backupName": "s-1.eu"}),
         &none,

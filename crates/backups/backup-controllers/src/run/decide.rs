@@ -81,7 +81,8 @@ pub(super) fn decide(seen: &Observed) -> Step {
 
 /// The step after the attempt that followed `seen` has failed.
 pub(super) fn after_failure(seen: &Observed, failure: Failure) -> Step {
-    let (target, attempts) = (seen.target(), seen.attempts + 1);
+    let target = seen.target();
+    let attempts = seen.attempts + 1;
     if !failure.is_transient || ATTEMPTS <= attempts {
         return Step::GiveUp(fail(seen, failure.message));
     }
@@ -94,7 +95,8 @@ pub(super) fn after_failure(seen: &Observed, failure: Failure) -> Step {
 /// Copies the result from velero-backup.json. `errors` describes the lists that failed.
 pub(super) fn complete(target: &Target, marker: &Value, errors: Option<String>) -> Plan {
     let mut status = marker["status"].clone();
-    (status["attempts"], status["message"]) = (Value::Null, json!(errors));
+    status["attempts"] = Value::Null;
+    status["message"] = json!(errors);
     let count = object::number(&status, "/progress/itemsBackedUp").unwrap_or(0);
     let saved = format!("saved {count} objects");
     let event = if status["phase"] == "Completed" {

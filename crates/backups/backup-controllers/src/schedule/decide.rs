@@ -37,7 +37,8 @@ pub(super) fn refuse(object: &Value, faults: &[String]) -> Vec<Effect> {
 }
 
 pub(super) fn decide(seen: &Observed) -> Plan {
-    let (schedule, now) = (&seen.schedule, whole_seconds(seen.now));
+    let schedule = &seen.schedule;
+    let now = whole_seconds(seen.now);
     let target = Target::new(SCHEDULE, &schedule.metadata);
     if schedule.spec.skip_immediately == Some(true) && !schedule.spec.paused {
         let skip = json!({"spec": {"skipImmediately": false}, "status": {"lastSkipped": now}});

@@ -60,8 +60,9 @@ impl Cause {
         differences.truncate(MOST_DIFFERENCES);
         let short = |text: &str| shorten(text, LONGEST_NAME);
         let example = at.map(|at| {
-            let (resource, namespace, name) =
-                (short(&at.resource), short(&at.namespace), short(&at.name));
+            let resource = short(&at.resource);
+            let namespace = short(&at.namespace);
+            let name = short(&at.name);
             Example {
                 object: ObjectRef { resource, namespace, name },
                 differences,

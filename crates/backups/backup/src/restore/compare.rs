@@ -187,13 +187,15 @@ impl Comparison<'_> {
             _ if is_concealed => Some(CONCEALED.to_owned()),
             _ => Some(value.to_string()),
         };
-        let (backup, live) = (show(backup), show(live));
+        let backup = show(backup);
+        let live = show(live);
         let skipped = backup.as_ref().zip(live.as_ref()).map_or(0, |(a, b)| common_start(a, b));
         let excerpt = |text: String| {
             let dots = if skipped > 0 { "..." } else { "" };
             shorten(&format!("{dots}{}", &text[skipped..]), LONGEST_VALUE)
         };
-        let (backup, live) = (backup.map(excerpt), live.map(excerpt));
+        let backup = backup.map(excerpt);
+        let live = live.map(excerpt);
         self.differences.push(Difference { path: shorten(path, LONGEST_PATH), backup, live });
     }
 }

@@ -65,7 +65,8 @@ impl RestoreRules {
 
     /// A retained volume keeps the uid of its deleted claim, so the restored claim would not bind.
     fn frees_volume(&self, prepared: &Prepared, live: &Value) -> bool {
-        let (saved, claim) = (&prepared.object["spec"]["claimRef"], &live["spec"]["claimRef"]);
+        let saved = &prepared.object["spec"]["claimRef"];
+        let claim = &live["spec"]["claimRef"];
         let namespace = text(&claim["namespace"]);
         live["status"]["phase"] == "Released"
             && live["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
@@ -88,7 +89,8 @@ fn free_volume(desired: &Value, live: &Value) -> Action {
     let claim = json!({"namespace": namespace, "uid": null, "resourceVersion": null});
     let mut patch = json!({"spec": {"claimRef": claim}});
     copy_restore_labels(desired, &mut patch);
-    let (path, uid) = ("spec.claimRef.uid".to_owned(), live["spec"]["claimRef"]["uid"].to_string());
+    let path = "spec.claimRef.uid".to_owned();
+    let uid = live["spec"]["claimRef"]["uid"].to_string();
     Action::Update { patch, differences: vec![Difference { path, backup: None, live: Some(uid) }] }
 }
 

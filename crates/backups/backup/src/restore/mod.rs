@@ -110,7 +110,8 @@ impl RestoreRules {
         target: &Source,
         known: &[ApiResource],
     ) -> Result<Self, FieldError> {
-        let (spec, status) = (&restore.spec, &backup.status);
+        let spec = &restore.spec;
+        let status = &backup.status;
         let has_snapshots =
             status.volume_snapshots_completed > 0 || status.csi_volume_snapshots_completed > 0;
         let has_volume_data = has_snapshots

@@ -117,7 +117,8 @@ impl Modifiers {
             if let Err(error) = json_patch::patch(object, &rule.patch)
                 && !matches!(error.kind, PatchErrorKind::TestFailed)
             {
-                let (path, reason) = (error.path, error.kind);
+                let path = error.path;
+                let reason = error.kind;
                 return Err(format!(
                     "resourceModifierRules[{at}] could not patch {path}: {reason}"
                 ));

@@ -72,7 +72,8 @@ impl RestoreRules {
         saved: &Value,
         template: &Prepared,
     ) -> Option<EarlierPlacement> {
-        let (old, new) = (namespace(saved), template.at.namespace.as_str());
+        let old = namespace(saved);
+        let new = template.at.namespace.as_str();
         let saved_policy = match annotation(saved, POLICY_NAME) {
             Some(name) => ObjectRef::new(POLICIES, old, name),
             None => ObjectRef::new(CLUSTER_POLICIES, "", annotation(saved, CLUSTER_POLICY_NAME)?),
@@ -103,7 +104,8 @@ impl RestoreRules {
         if let Some(labels) = saved["metadata"].get("labels") {
             binding["metadata"]["labels"] = labels.clone();
         }
-        let (is_mapped, is_confined) = (old != new, earlier.as_ref().is_none_or(is_confined));
+        let is_mapped = old != new;
+        let is_confined = earlier.as_ref().is_none_or(is_confined);
         Some(EarlierPlacement { binding, saved_policy, policy, template, is_mapped, is_confined })
     }
 }
@@ -122,7 +124,8 @@ impl EarlierPlacement {
     /// stead. `is_saved` is true if the backup has the policy. Returns a warning, or the reason not
     /// to restore the template.
     pub fn check(&self, live: Option<&Value>, is_saved: bool) -> Result<Option<Problem>, Problem> {
-        let (policy, template) = (&self.policy, &self.template);
+        let policy = &self.policy;
+        let template = &self.template;
         let Some(live) = live else {
             let missing = format!("the hub lacks {policy}, which had placed it");
             if is_saved && (self.is_confined || policy.resource == POLICIES) {

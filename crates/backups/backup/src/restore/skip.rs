@@ -102,7 +102,8 @@ fn is_finished(resource: &str, object: &Value) -> bool {
 }
 
 fn is_generated(resource: &str, object: &Value) -> bool {
-    let (namespace, name) = (namespace(object), name(object));
+    let namespace = namespace(object);
+    let name = name(object);
     let has_label = |key| label(object, key).is_some();
     let has_annotation = |key| annotation(object, key).is_some();
     let is_api_server = (namespace, name) == ("default", "kubernetes");
@@ -157,7 +158,8 @@ fn token_account(secret: &Value) -> Option<&str> {
 
 /// Whether the object is the agent's inventory, installation or identity, or a grant to the hub.
 pub(crate) fn is_agents_own(resource: &str, object: &Value) -> bool {
-    let (is_system, name) = (namespace(object) == SYSTEM_NAMESPACE, name(object));
+    let is_system = namespace(object) == SYSTEM_NAMESPACE;
+    let name = name(object);
     label(object, "app.kubernetes.io/name") == Some("kogge-agent")
         || match resource {
             "configmaps" => is_system && ["kogge-inventory", AUTOSCALER_STATE].contains(&name),

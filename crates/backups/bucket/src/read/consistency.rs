@@ -112,7 +112,8 @@ impl Findings {
         json: &[u8],
         list: Option<&mut ResourceList>,
     ) {
-        let (namespace, name) = (entry.namespace(), entry.name());
+        let namespace = entry.namespace();
+        let name = entry.name();
         let listed = EntryPath { resource, other_version: "", namespace, name }.listed_name();
         let title = format!("{resource} {listed}");
         // The parser's message could quote a value, so no finding contains it.

@@ -63,7 +63,8 @@ impl Download {
 
     pub async fn gunzip(self) -> Result<Vec<u8>> {
         self.read(|plain| {
-            let (name, mut bytes) = (plain.name.clone(), Vec::new());
+            let name = plain.name.clone();
+            let mut bytes = Vec::new();
             let mut limited = MultiGzDecoder::new(plain).take(LARGEST_FILE + 1);
             limited.read_to_end(&mut bytes).map_err(|it| explain(&name, it))?;
             if limited.limit() == 0 {
@@ -99,7 +100,8 @@ pub(super) struct Plain {
 impl Plain {
     /// Refills the buffer. Returns false at the end of the file.
     fn fill(&mut self) -> Result<bool> {
-        let (chunk, mut plain) = (self.chunks.blocking_recv().transpose()?, Vec::new());
+        let chunk = self.chunks.blocking_recv().transpose()?;
+        let mut plain = Vec::new();
         let decrypted = if let Some(chunk) = &chunk {
             self.hasher.update(chunk);
             self.received.set(self.hasher.size);

@@ -53,13 +53,15 @@ impl Scratch {
 
     fn new(directory: &Path, file: fs::File) -> Result<Self> {
         let key = UnboundKey::new(&CHACHA20_POLY1305, &key::random()?).expect("it has 32 bytes");
-        let (directory, key) = (directory.to_owned(), LessSafeKey::new(key));
+        let directory = directory.to_owned();
+        let key = LessSafeKey::new(key);
         Ok(Self { directory, file, key, pending: Vec::new(), size: 0 })
     }
 
     /// The piece can be read after [`Scratch::flush`].
     pub fn append(&mut self, content: &[u8]) -> Result<Piece> {
-        let (offset, mut sealed) = (self.size, content.to_vec());
+        let offset = self.size;
+        let mut sealed = content.to_vec();
         let tagged = self.key.seal_in_place_append_tag(nonce(offset), Aad::empty(), &mut sealed);
         tagged.expect("an object is far shorter than the cipher's limit");
         self.size += sealed.len() as u64;

@@ -98,7 +98,8 @@ impl Stored {
     }
 
     pub(super) fn file_name(&self, file: File) -> String {
-        let (plain, encrypted) = (file.of_backup(&self.name), file.of_backup(&self.name) + AGE);
+        let plain = file.of_backup(&self.name);
+        let encrypted = file.of_backup(&self.name) + AGE;
         if self.checksums.contains_key(&encrypted) { encrypted } else { plain }
     }
 

@@ -52,7 +52,8 @@ impl Default for Limits {
 
 pub(super) fn unpack(plain: Plain, limits: &Limits) -> Result<Objects> {
     let mut spool = Spool::new(Scratch::create(limits.spool_dir.as_deref())?);
-    let (file, allowed) = (plain.name.clone(), Cell::new(LARGEST_HEADERS));
+    let file = plain.name.clone();
+    let allowed = Cell::new(LARGEST_HEADERS);
     let explain = |it| explain(&file, it);
     let mut archive = Archive::new(Meter {
         file: &file,

@@ -51,7 +51,8 @@ impl Bucket<'_> {
             .with_disable_bulk_delete(true)
             .with_retry(retries());
         let builder = with_checksum(with_encryption(builder, &mut config)?, &mut config)?;
-        let (tags, may_use_instance) = (tags(&mut config)?, config.take_bool(INSTANCE_METADATA)?);
+        let tags = tags(&mut config)?;
+        let may_use_instance = config.take_bool(INSTANCE_METADATA)?;
         if config.take("signatureVersion").is_some_and(|it| it != "4") {
             return Err(config.unsupported("signatureVersion", "only version 4 is"));
         }
@@ -86,7 +87,8 @@ impl Bucket<'_> {
         let in_path =
             config.take_bool("s3ForcePathStyle")?.unwrap_or(self.is_url && server.is_some());
         let reason = "it must be an http or https URL without a user or a query";
-        let (name, invalid) = (self.name.to_owned(), config.invalid("s3Url", reason));
+        let name = self.name.to_owned();
+        let invalid = config.invalid("s3Url", reason);
         let locate = move |region: &str| {
             let china = if region.starts_with("cn-") { ".cn" } else { "" };
             let aws = format!("https://s3.{region}.amazonaws.com{china}");

@@ -147,7 +147,8 @@ fn user_files(env: Variables<'_>) -> Result<Vec<String>> {
 
 /// The values below `[NAME]` or `[profile NAME]`.
 fn section(ini: &str, name: &str) -> Vec<(String, String)> {
-    let (mut is_inside, mut values) = (false, Vec::new());
+    let mut is_inside = false;
+    let mut values = Vec::new();
     for line in ini.lines().map(str::trim).filter(|it| !it.starts_with(['#', ';'])) {
         if let Some((title, _)) = line.strip_prefix('[').and_then(|it| it.split_once(']')) {
             is_inside = title.trim().trim_start_matches("profile ").trim() == name;

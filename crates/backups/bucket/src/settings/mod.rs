@@ -61,8 +61,8 @@ impl Settings {
         let text = |pointer| spec.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
         let prefix = Prefix::parse(text("/objectStorage/prefix").trim_matches('/'))
             .map_err(|_| Error::invalid("spec.objectStorage.prefix", BAD_PREFIX))?;
-        let (name, ca) =
-            (text("/objectStorage/bucket"), ca(text("/objectStorage/caCert"), secrets)?);
+        let name = text("/objectStorage/bucket");
+        let ca = ca(text("/objectStorage/caCert"), secrets)?;
         let credential = secrets.credential.as_deref();
         let settings = match text("/provider") {
             "aws" | "velero.io/aws" => {
@@ -116,7 +116,8 @@ impl Settings {
     }
 
     fn directory(directory: Directory, mut config: Config) -> Result<Self> {
-        let (url, recipients) = (directory.root.display().to_string(), recipients(&mut config)?);
+        let url = directory.root.display().to_string();
+        let recipients = recipients(&mut config)?;
         config.refuse_rest()?;
         Ok(Self {
             url,

@@ -37,7 +37,8 @@ impl Directory {
         key: &str,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> Result<T> {
-        let (path, required) = (self.root.join(key), self.required.clone());
+        let path = self.root.join(key);
+        let required = self.required.clone();
         let depth = Path::new(key).components().count();
         blocking(move || {
             if let Some(it) = required {

@@ -61,7 +61,8 @@ impl Http {
         let headers = headers.filter_map(|(name, it)| Some((name.as_str(), it.to_str().ok()?)));
         let body = [Method::PUT, Method::POST].contains(&head.method).then_some(body);
         let is_question = head.method == Method::HEAD;
-        let (url, headers) = (head.uri.to_string(), headers.collect::<Vec<_>>());
+        let url = head.uri.to_string();
+        let headers = headers.collect::<Vec<_>>();
         let sent = self.0.send(head.method.as_str(), &url, &headers, body);
         let (head, body) = sent.map_err(|it| unsent(&it))?.into_inner().into_parts();
         if head.status.is_success() {
@@ -93,7 +94,8 @@ impl HttpConnector for Http {
 impl HttpService for Http {
     async fn call(&self, request: HttpRequest) -> Sent<HttpResponse> {
         let (head, body) = request.into_parts();
-        let (http, body) = (self.clone(), body.collect().await?.to_bytes());
+        let http = self.clone();
+        let body = body.collect().await?.to_bytes();
         let (head_sender, response) = oneshot::channel();
         let (chunk_sender, mut chunks) = mpsc::channel(4);
         let exchange = move || match http.send(&head, &body) {

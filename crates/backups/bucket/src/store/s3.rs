@@ -81,7 +81,8 @@ impl Store for S3 {
     }
 
     async fn get(&self, key: &str) -> Result<Option<Chunks>> {
-        let (s3, path) = (self.clone(), self.path(key)?);
+        let s3 = self.clone();
+        let path = self.path(key)?;
         match self.connection.client().await?.get(&path).await {
             // This stream resumes an interrupted download.
             Ok(it) => {

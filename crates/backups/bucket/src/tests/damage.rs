@@ -31,7 +31,8 @@ fn tarball(entries: &[Vec<u8>]) -> Vec<u8> {
 
 /// A backup without checksums, as Velero writes it.
 fn foreign(tarball: &[u8]) -> Local {
-    let (local, mut marker) = (Local::new(), marker());
+    let local = Local::new();
+    let mut marker = marker();
     marker["status"]["progress"] = json!({"itemsBackedUp": 1});
     fs::create_dir_all(local.path("")).unwrap();
     fs::write(local.path("velero-backup.json"), marker.to_string()).unwrap();
@@ -89,7 +90,8 @@ async fn hostile_entries_are_refused() {
 
 #[tokio::test]
 async fn a_truncated_or_corrupt_tarball_gives_no_objects() {
-    let (limits, db) = (Limits::default(), entry(DB, &secret("db", "hunter2")));
+    let limits = Limits::default();
+    let db = entry(DB, &secret("db", "hunter2"));
     let whole = tarball(std::slice::from_ref(&db));
     for length in 0..whole.len() {
         assert_fails(
@@ -127,7 +129,8 @@ async fn an_archive_of_a_terabyte_stops_at_a_limit() {
         (0..1024).map(|it| entry(&format!("resources/a/cluster/{it}.json"), b"1")).collect();
     let mut best = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
     std::io::Write::write_all(&mut best, &entry(DB, &vec![0; 1 << 20])).unwrap();
-    let (zeros, names) = (best.finish().unwrap(), compress(&names.concat()));
+    let zeros = best.finish().unwrap();
+    let names = compress(&names.concat());
     for (member, limits, message) in [
         (&zeros, Limits { repetitive_bytes: 4 << 20, ..default() }, "4 MiB and 250 times its size"),
         (&zeros, Limits { unpacked_bytes: 4 << 20, ..default() }, "unpacks to more than 4 MiB"),

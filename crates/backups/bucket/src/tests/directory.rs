@@ -31,7 +31,8 @@ async fn a_backup_has_the_files_of_velero_and_they_are_private() {
 
 #[tokio::test]
 async fn each_object_is_at_both_paths_and_is_read_once() {
-    let (local, long) = (Local::new(), "x".repeat(240));
+    let local = Local::new();
+    let long = "x".repeat(240);
     let role = Item {
         resource: "clusterroles.rbac.authorization.k8s.io",
         api_version: "rbac.authorization.k8s.io/v1",
@@ -112,7 +113,8 @@ async fn a_killed_backup_is_not_complete_and_the_next_one_removes_its_remains() 
 
 #[tokio::test]
 async fn an_encrypted_backup_needs_one_of_its_keys() {
-    let (local, limits) = (Local::new(), Limits::default());
+    let local = Local::new();
+    let limits = Limits::default();
     let mut plain = local.location.write("b", NOW).await.unwrap();
     assert_fails(plain.put(File::Identity, b"keys").await, "only an encrypted backup");
 

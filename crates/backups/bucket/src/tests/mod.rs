@@ -48,7 +48,8 @@ impl Local {
 }
 
 fn marker() -> Value {
-    let (metadata, status) = (json!({"name": "b"}), json!({"phase": "Completed"}));
+    let metadata = json!({"name": "b"});
+    let status = json!({"phase": "Completed"});
     json!({"apiVersion": "velero.io/v1", "kind": "Backup", "metadata": metadata, "status": status})
 }
 

@@ -242,7 +242,8 @@ fn token_service() -> String {
 #[tokio::test]
 async fn a_web_identity_is_exchanged_for_credentials() {
     let Some(bucket) = Bucket::new("identity") else { return };
-    let (dir, service) = (TempDir::new().unwrap(), token_service());
+    let dir = TempDir::new().unwrap();
+    let service = token_service();
     fs::write(dir.path().join("token"), "test-token").unwrap();
     let variables = |name: &str| match name {
         "AWS_ENDPOINT_URL" => Some(bucket.proxy.url()),

@@ -37,7 +37,8 @@ impl Sink {
             Some(it) => (name + AGE, Some(Encryptor::new(it, key::random()?, &mut pending))),
             None => (name, None),
         };
-        let (gzip, hasher) = (gzip::encoder(), Hasher::new());
+        let gzip = gzip::encoder();
+        let hasher = Hasher::new();
         Ok(Self { folder, name, gzip, encryptor, pending, hasher, upload: None })
     }
 

@@ -48,7 +48,8 @@ impl Tarball {
     pub fn add(&mut self, item: &Item<'_>, json: &[u8]) -> Result<bool> {
         let Item { resource, api_version, kind, namespace, name } = *item;
         let path = EntryPath { resource, other_version: "", namespace, name };
-        let (listed, (_, version)) = (path.listed_name(), group_and_version(api_version));
+        let listed = path.listed_name();
+        let (_, version) = group_and_version(api_version);
         let paths = path.both(version);
         let is_valid = [resource, version, name].into_iter().all(is_segment)
             && (namespace.is_empty() || is_segment(namespace))

@@ -37,7 +37,8 @@ async fn main() -> Result<()> {
         [] => run("300000"),
         [objects] => run(objects),
         ["serve", objects] => {
-            let (objects, listener) = (objects.parse()?, TcpListener::bind("127.0.0.1:0").await?);
+            let objects = objects.parse()?;
+            let listener = TcpListener::bind("127.0.0.1:0").await?;
             println!("http://{}", listener.local_addr()?);
             Ok(server::serve(listener, objects).await?)
         }
@@ -86,8 +87,8 @@ async fn measure(step: &str, mode: &str, server: &str, directory: &Path) -> Resu
         }
         _ => restore(&client, &location, keys).await?,
     };
-    let (took, (_, peak)) =
-        (start.elapsed(), kogge_testkit::usage::memory_mib(std::process::id())?);
+    let took = start.elapsed();
+    let (_, peak) = kogge_testkit::usage::memory_mib(std::process::id())?;
     let rate = u128::from(objects) * 1000 / took.as_millis().max(1);
     println!(
         "{step:7} {mode:9} {objects} objects in {took:.1?}: {rate} objects/s, peak {peak} MiB{note}"
@@ -98,7 +99,8 @@ async fn measure(step: &str, mode: &str, server: &str, directory: &Path) -> Resu
 /// The first step creates the key.
 fn location(directory: &Path, is_encrypted: bool) -> Result<(Location, Keys)> {
     let location = Location::from_url(&directory.join("bucket").to_string_lossy())?;
-    let (mut keys, file) = (Keys::default(), directory.join("key"));
+    let mut keys = Keys::default();
+    let file = directory.join("key");
     if !is_encrypted {
         return Ok((location, keys));
     }

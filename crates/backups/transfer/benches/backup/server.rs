@@ -30,7 +30,8 @@ async fn respond(
         let body = body.collect().await.map(http_body_util::Collected::to_bytes);
         return Ok(Response::new(Full::new(body.unwrap_or_default())));
     }
-    let (path, query) = (head.uri.path(), head.uri.query().unwrap_or_default());
+    let path = head.uri.path();
+    let query = head.uri.query().unwrap_or_default();
     let document = match KINDS.iter().find(|it| path.ends_with(it.plural)) {
         // A restore looks for its settings by label.
         Some(_) if query.contains("labelSelector=") => json!({"metadata": {}, "items": []}),
@@ -44,7 +45,8 @@ async fn respond(
 
 fn page(kind: &Kind, query: &str, total: usize) -> Value {
     let number = |name| query.split('&').find_map(|it| it.strip_prefix(name)?.parse().ok());
-    let (start, count): (usize, _) = (number("continue=").unwrap_or(0), kind.count(total));
+    let start: usize = number("continue=").unwrap_or(0);
+    let count = kind.count(total);
     let end = count.min(start + number("limit=").unwrap_or(count));
     let token = if end < count { end.to_string() } else { String::new() };
     let mut page = json!({"metadata": {"continue": token, "remainingItemCount": count - end}});

@@ -70,7 +70,8 @@ impl Discovery {
     fn add_aggregated(&mut self, document: &Value) {
         for group in items(document, "/items") {
             for entry in items(group, "/versions") {
-                let (group, version) = (name(group), text(entry, "/version"));
+                let group = name(group);
+                let version = text(entry, "/version");
                 if entry["freshness"] == "Stale" {
                     self.add_broken(group, version, "its server does not answer");
                     continue;

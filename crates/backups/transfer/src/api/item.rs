@@ -21,8 +21,8 @@ impl<'a> Item<'a> {
         let json = json.trim_ascii();
         let all: RawFields = serde_json::from_slice(json).ok()?;
         let metadata: RawFields = serde_json::from_str(all.get("metadata")?.get()).ok()?;
-        let (has_api_version, has_kind) =
-            (all.contains_key("apiVersion"), all.contains_key("kind"));
+        let has_api_version = all.contains_key("apiVersion");
+        let has_kind = all.contains_key("kind");
         let mut head = parse_fields(all, |it| fields.contains(&it))?;
         head["metadata"] = parse_fields(metadata, |it| it != "managedFields")?;
         Some(Self { json, has_api_version, has_kind, head })

@@ -104,7 +104,8 @@ impl Api {
     }
 
     async fn send(&self, call: Call<'_>) -> Result<Answer<Bytes>, Error> {
-        let (start, mut repeats) = (Instant::now(), 0);
+        let start = Instant::now();
+        let mut repeats = 0;
         let refusal = loop {
             let (refusal, retry_after) = match self.attempt(&call).await {
                 Ok(body) => return Ok(Ok(body)),
@@ -165,7 +166,8 @@ impl Api {
     }
 
     async fn read(&self, mut body: kogge_client::forward::ResponseBody) -> Answer<Bytes> {
-        let (mut all, begun) = (Vec::new(), Instant::now());
+        let mut all = Vec::new();
+        let begun = Instant::now();
         let most = self.limits.timeout * BODY_TIMEOUTS;
         loop {
             if begun.elapsed() > most {

@@ -61,7 +61,8 @@ impl Pages {
         if !selector.is_empty() {
             url.push_str(&format!("labelSelector={}&", encode(selector)));
         }
-        let (limit, fetch) = (api.limits.page_size, JoinSet::new());
+        let limit = api.limits.page_size;
+        let fetch = JoinSet::new();
         let mut pages = Self {
             api: api.clone(),
             url,
@@ -104,7 +105,8 @@ impl Pages {
             }
             let Api { limits, .. } = &self.api;
             let fitting = limits.response_bytes / MARGIN / (body.len() / items.len().max(1));
-            (self.limit, self.token) = (fitting.min(limits.page_size).max(1), token);
+            self.limit = fitting.min(limits.page_size).max(1);
+            self.token = token;
             self.request();
         }
         let items = items.iter().map(|it| body.slice_ref(it.get().as_bytes())).collect();

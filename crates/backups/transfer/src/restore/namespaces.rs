@@ -60,7 +60,8 @@ impl Namespaces {
 }
 
 async fn observe(api: &Api, name: &str) -> Result<State, Error> {
-    let (path, start) = (path(&Resource::namespaces(), "", Some(name)), Instant::now());
+    let path = path(&Resource::namespaces(), "", Some(name));
+    let start = Instant::now();
     let limit = api.limits.terminating_timeout;
     loop {
         match api.find(&path).await? {

@@ -41,7 +41,8 @@ impl Target<'_> {
         earlier: &EarlierPlacement,
         written: Option<&Value>,
     ) -> Result<Checked, Error> {
-        let (policy, saved) = (&earlier.policy, &earlier.saved_policy);
+        let policy = &earlier.policy;
+        let saved = &earlier.saved_policy;
         let live = match (written, self.served(&policy.resource)) {
             (Some(it), _) => Ok(Some(it.clone())),
             (None, Some(it)) => {
@@ -101,7 +102,8 @@ impl Bindings {
         resource: &Resource,
         template: &Prepared,
     ) -> Result<Checked, Error> {
-        let (api, at) = (to.api, &template.at);
+        let api = to.api;
+        let at = &template.at;
         let Some((bindings, earlier)) = self.earlier(to, template)? else { return Ok(Ok(None)) };
         if let Ok(Some(_)) = api.find(&path(resource, &at.namespace, Some(&at.name))).await? {
             return Ok(Ok(None));

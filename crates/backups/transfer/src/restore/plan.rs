@@ -56,7 +56,8 @@ impl Plan {
         options: &Restoring,
         target: &Discovery,
     ) -> Result<Self, Error> {
-        let (objects, rules) = (backup.objects.clone(), rules(backup, options, target)?);
+        let objects = backup.objects.clone();
+        let rules = rules(backup, options, target)?;
         let classes = storage_classes(api, &rules).await?;
         let mut rules = rules.with_storage_classes(classes);
         if rules.is_into_hub() {
@@ -64,11 +65,14 @@ impl Plan {
             let path = Resource::config_maps().path(SYSTEM_NAMESPACE, Some(TRUSTED_NAMESPACES));
             rules = rules.with_trusted(&api.json(&path).await?.unwrap_or_default());
         }
-        let (mut resources, mut ranges, mut candidates) = (Vec::new(), Vec::new(), Vec::new());
+        let mut resources = Vec::new();
+        let mut ranges = Vec::new();
+        let mut candidates = Vec::new();
         for wave in waves(objects.resources().map(str::to_owned), rules.is_into_hub()) {
             let wave_start = candidates.len();
             for id in wave {
-                let (start, entries) = (candidates.len(), objects.entries(&id));
+                let start = candidates.len();
+                let entries = objects.entries(&id);
                 candidates.extend(entries.iter().map(|it| rules.may_select(&id, it.namespace())));
                 resources.push((id, start..candidates.len()));
             }

@@ -64,8 +64,9 @@ async fn report(
     options: &Restoring,
     judge: Judge,
 ) -> Result<Report, Error> {
-    let (api, backup, options) =
-        (Api::new(client, options.limits), backup.clone(), options.clone());
+    let api = Api::new(client, options.limits);
+    let backup = backup.clone();
+    let options = options.clone();
     off_runtime(async move {
         let discovery = Discovery::read(&api).await?;
         let plan = Plan::new(&api, &backup, &options, &discovery).await?;

@@ -56,7 +56,8 @@ impl ReadBack<'_> {
         preferred: &Resource,
         open: &mut BTreeSet<usize>,
     ) -> Result<(), Error> {
-        let (plan, resource) = (self.plan, &self.version(preferred, open)?);
+        let plan = self.plan;
+        let resource = &self.version(preferred, open)?;
         let place = |position: usize| {
             let entry = plan.entry(position).1;
             (plan.rules.target_namespace(entry.namespace()), entry.name())
@@ -120,7 +121,9 @@ impl ReadBack<'_> {
     }
 
     async fn get(&mut self, positions: BTreeSet<usize>) -> Result<(), Error> {
-        let (api, plan, discovery) = (self.api, self.plan, self.discovery);
+        let api = self.api;
+        let plan = self.plan;
+        let discovery = self.discovery;
         let read = |position: usize| async move {
             let Some(loaded) = plan.load(position, discovery)? else { return Ok(None) };
             let Loaded { at, step: Step::Ready(resource, _), .. } = &loaded else {

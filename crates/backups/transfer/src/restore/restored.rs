@@ -28,10 +28,12 @@ impl Restored {
         list: ResourceList,
     ) -> Self {
         let Checkpoint { denied, started, .. } = *checkpoint;
-        let (name, results) = (options.restore.name().to_owned(), report.results());
+        let name = options.restore.name().to_owned();
+        let results = report.results();
         let mut log = Log::new("restore", &name, options.now);
         log.results(&results);
-        let (count, backup) = (report.counts.total(), &options.restore.spec.backup_name);
+        let count = report.counts.total();
+        let backup = &options.restore.spec.backup_name;
         log.info(format_args!("Restore of {count} items from backup {backup} has ended"));
         let files = vec![
             (File::Log, Bytes::copy_from_slice(log.bytes())),
@@ -46,7 +48,9 @@ impl Restored {
 
     /// Writes Velero's files to `restores/NAME/`.
     pub async fn store(&self, location: &Location) -> Result<(), Error> {
-        let (location, name, files) = (location.clone(), self.name.clone(), self.files.clone());
+        let location = location.clone();
+        let name = self.name.clone();
+        let files = self.files.clone();
         off_runtime(async move {
             for (file, content) in files {
                 location.put_restore_file(&name, file, &content).await?;

@@ -71,7 +71,8 @@ impl Round<'_> {
             return Ok(Ok(()));
         }
         let template = || {
-            let (source, name) = (self.plan.entry(position).1.namespace(), &at.namespace);
+            let source = self.plan.entry(position).1.namespace();
+            let name = &at.namespace;
             let bare = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
             Ok(self.plan.namespace(source, &self.discovery)?.unwrap_or(bare))
         };
@@ -87,7 +88,9 @@ impl Round<'_> {
         if let Some(failure) = self.hangs.as_ref().and_then(|it| lock(it).get(id).cloned()) {
             return Ok((Err(failure), Vec::new()));
         }
-        let (api, rules, is_repeated) = (self.api, &self.plan.rules, self.is_repeated);
+        let api = self.api;
+        let rules = &self.plan.rules;
+        let is_repeated = self.is_repeated;
         let target = Target { api, discovery: &self.discovery, rules, objects: &self.plan.objects };
         let warnings = match self.bindings.hand_over(&target, resource, prepared).await? {
             Ok(warning) => Vec::from_iter(warning),

@@ -35,8 +35,9 @@ pub async fn restore(
     backup: &Contents,
     options: &Restoring,
 ) -> Result<Restored, Error> {
-    let (api, backup, options) =
-        (Api::new(client, options.limits), backup.clone(), options.clone());
+    let api = Api::new(client, options.limits);
+    let backup = backup.clone();
+    let options = options.clone();
     off_runtime(async move {
         let discovery = Discovery::read(&api).await?;
         let plan = Plan::new(&api, &backup, &options, &discovery).await?;
@@ -74,20 +75,23 @@ struct Run<'a> {
 impl<'a> Run<'a> {
     /// With a checkpoint of another plan the restore starts again. It recognises its objects then.
     fn new(api: &'a Api, plan: &'a Plan, options: &'a Restoring) -> Self {
-        let (fingerprint, objects) = (plan.fingerprint(), plan.candidates.len());
+        let fingerprint = plan.fingerprint();
+        let objects = plan.candidates.len();
         let resumed = options.resume.clone().filter(|it| it.fits(&fingerprint, objects));
         let checkpoint = resumed.unwrap_or_else(|| {
             Checkpoint::new(fingerprint, objects, plan.first_report(), (options.now)())
         });
         let mut earlier = plan.candidates.clone();
         checkpoint.open().for_each(|it| earlier[it] = false);
-        let (saved_at, list) = (Instant::now(), ResourceList::default());
+        let saved_at = Instant::now();
+        let list = ResourceList::default();
         let report = checkpoint.report.clone();
         Self { api, plan, options, checkpoint, saved_at, report, list, earlier }
     }
 
     async fn rounds(&mut self, mut discovery: Discovery) -> Result<(), Error> {
-        let (api, plan) = (self.api, self.plan);
+        let api = self.api;
+        let plan = self.plan;
         let bindings = &if self.options.is_drill {
             Bindings::default()
         } else {
@@ -117,8 +121,8 @@ impl<'a> Run<'a> {
                     round.discovery = Discovery::read(api).await?;
                 }
             }
-            let (pause, has_next) =
-                (api.limits.backoff(self.checkpoint.round), self.checkpoint.next_round());
+            let pause = api.limits.backoff(self.checkpoint.round);
+            let has_next = self.checkpoint.next_round();
             self.save().await?;
             if !has_next {
                 return Ok(());
@@ -199,7 +203,9 @@ impl<'a> Run<'a> {
         if !self.earlier.contains(&true) {
             return Ok(());
         }
-        let (api, plan, list) = (self.api, self.plan, &mut self.list);
+        let api = self.api;
+        let plan = self.plan;
+        let list = &mut self.list;
         let discovery = &Discovery::read(api).await?;
         let visit = &mut |loaded: Loaded, live: Live| {
             let Loaded { kind, at, step } = loaded;

@@ -54,7 +54,8 @@ impl Write<'_> {
 
     /// Waits until the target serves the resource of a CustomResourceDefinition.
     pub async fn await_established(&mut self) -> Result<(), Error> {
-        let (start, limit) = (Instant::now(), self.api.limits.definition_timeout);
+        let start = Instant::now();
+        let limit = self.api.limits.definition_timeout;
         let message = loop {
             let Ok(live) = self.api.json(&self.path()).await? else { return Ok(()) };
             let with = |kind, status| condition(&live, kind).filter(|it| it["status"] == status);
@@ -104,7 +105,8 @@ impl Write<'_> {
 
     /// Writes the parts that a server ignores when it creates an object.
     async fn complete(&mut self) -> Result<Outcome, Error> {
-        let (object, status) = (&self.prepared.object, &self.prepared.status);
+        let object = &self.prepared.object;
+        let status = &self.prepared.status;
         if let Some(status) = status {
             let patch = json!({"status": status});
             let mut answer = self.api.patch(&format!("{}/status", self.path()), &patch).await?;

@@ -52,7 +52,8 @@ struct Pass {
 
 impl Pass {
     fn new(of: &ApiResource, select: Select) -> Self {
-        let (id, api_version) = (of.id(), of.api_version());
+        let id = of.id();
+        let api_version = of.api_version();
         let fields = BackupSelection::read_fields(&id);
         Self { id, api_version, resource: resource(of), select, fields }
     }
@@ -66,14 +67,15 @@ impl<'a> Collection<'a> {
         writer: &'a mut Writer,
         log: &'a mut Log,
     ) -> Self {
-        let (report, denials) = (Report::default(), Denials::default());
+        let report = Report::default();
+        let denials = Denials::default();
         Self { api, take, selection, writer, log, report, denials, volumes_without_data: 0 }
     }
 
     pub async fn run(&mut self) -> Result<(), Error> {
         for resource in self.selection.resources().to_vec() {
-            let (pass, before) =
-                (Pass::new(&resource, BackupSelection::select), self.writer.count());
+            let pass = Pass::new(&resource, BackupSelection::select);
+            let before = self.writer.count();
             self.list_selected(&resource, &pass).await?;
             if pass.id == NAMESPACES && self.report.errors() == 0 {
                 self.warn_of_missing_namespaces();

@@ -27,7 +27,8 @@ use crate::{
 /// A list that fails or is denied makes the backup PartiallyFailed. After an error the location has
 /// no complete backup, and its files are removed as far as the location allows.
 pub async fn take(client: &Client, location: &Location, take: Take) -> Result<Taken, Error> {
-    let (api, location) = (Api::new(client, take.limits), location.clone());
+    let api = Api::new(client, take.limits);
+    let location = location.clone();
     off_runtime(async move {
         let mut backup = take.backup.clone();
         let start = *backup.status.start_timestamp.get_or_insert_with(take.now);
@@ -120,10 +121,12 @@ fn may_have_selected_objects(spec: &BackupSpec, group: &str) -> bool {
 
 fn set_status(backup: &mut Backup, report: &Report, saved: u64, now: Timestamp) {
     let status = &mut backup.status;
-    (status.errors, status.warnings) = (report.errors(), report.warnings());
+    status.errors = report.errors();
+    status.warnings = report.warnings();
     status.phase =
         if status.errors == 0 { BackupPhase::Completed } else { BackupPhase::PartiallyFailed };
-    (status.version, status.format_version) = (1, names::FORMAT_VERSION.to_owned());
+    status.version = 1;
+    names::FORMAT_VERSION.clone_into(&mut status.format_version);
     let total_items = saved + report.counts.failed;
     status.progress = Some(BackupProgress { total_items, items_backed_up: saved });
     status.completion_timestamp = Some(now);

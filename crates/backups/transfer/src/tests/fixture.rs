@@ -102,8 +102,8 @@ impl Cluster {
     }
 
     pub async fn apply(&self, object: Value) -> Value {
-        let (version, kind) =
-            (object::text(&object, "/apiVersion"), object::text(&object, "/kind"));
+        let version = object::text(&object, "/apiVersion");
+        let kind = object::text(&object, "/kind");
         let find = || async { self.client.resource(version, kind).await.ok() };
         let resource = wait_until_async(SOON, "the resource", find).await;
         let options = Apply { manager: "user", force: true, dry_run: false };
@@ -116,7 +116,8 @@ impl Cluster {
 
     /// Returns a client of a user who has the given verbs for these resources of all groups.
     pub async fn user(&self, verbs: &[&str], resources: &[&str]) -> Client {
-        let (version, group) = ("rbac.authorization.k8s.io/v1", "rbac.authorization.k8s.io");
+        let version = "rbac.authorization.k8s.io/v1";
+        let group = "rbac.authorization.k8s.io";
         let rules = json!([{"apiGroups": ["*"], "resources": resources, "verbs": verbs}]);
         self.apply(json!({"apiVersion": version, "kind": "ClusterRole",
             "metadata": {"name": "ann"}, "rules": rules}))
@@ -141,9 +142,12 @@ impl Cluster {
         &self,
         play: impl Fn(usize, &str, &Value) -> Play + Send + Sync + 'static,
     ) -> Client {
-        let (client, play, count) = (self.client.clone(), Arc::new(play), AtomicUsize::new(0));
+        let client = self.client.clone();
+        let play = Arc::new(play);
+        let count = AtomicUsize::new(0);
         kogge_client::from_service(tower::service_fn(move |request: Request<ResponseBody>| {
-            let (client, play) = (client.clone(), play.clone());
+            let client = client.clone();
+            let play = play.clone();
             let number = count.fetch_add(1, Ordering::SeqCst);
             async move {
                 let (head, body) = request.into_parts();

@@ -37,7 +37,8 @@ fn recording(cluster: &Cluster) -> (Client, Arc<Mutex<Vec<String>>>) {
 #[tokio::test]
 async fn a_dry_run_lists_and_predicts_the_restore() {
     let (cluster, contents) = changed_shop().await;
-    let ((client, requests), options) = (recording(&cluster), restoring(json!({})));
+    let (client, requests) = recording(&cluster);
+    let options = restoring(json!({}));
     let report = dry_run(&client, &contents, &options).await.unwrap();
     let requests = requests.lock().unwrap().clone();
     assert!(requests.iter().all(|it| it.starts_with("GET ") && !it.contains("/configmaps/")));
@@ -54,7 +55,8 @@ async fn a_dry_run_lists_and_predicts_the_restore() {
 
 #[tokio::test]
 async fn a_dry_run_counts_on_the_definitions_of_the_backup() {
-    let (contents, target) = (contents_of(&Cluster::shop(3).await).await, Cluster::empty().await);
+    let contents = contents_of(&Cluster::shop(3).await).await;
+    let target = Cluster::empty().await;
     let all = dry_run(&target.client, &contents, &restoring(json!({}))).await.unwrap();
     assert_eq!((all.counts.created, all.counts.failed), (9, 0));
     let options = restoring(json!({"excludedResources": ["crd"]}));
@@ -79,7 +81,8 @@ async fn a_comparison_names_missing_objects_with_and_without_lists() {
 #[tokio::test]
 async fn a_dry_run_names_the_namespaces_that_its_objects_need() {
     let source = Cluster::shop(3).await;
-    let (contents, empty) = (contents_of(&source).await, Cluster::empty().await);
+    let contents = contents_of(&source).await;
+    let empty = Cluster::empty().await;
     source
         .client
         .delete(&Resource::secrets(), "shop", "db", &DeleteOptions::default())

@@ -37,7 +37,8 @@ fn check(restored: &Restored, created: u64, failed: u64) {
 
 #[tokio::test]
 async fn a_restore_brings_back_content_owners_and_status() {
-    let (source, target) = (Cluster::shop(3).await, Cluster::empty().await);
+    let source = Cluster::shop(3).await;
+    let target = Cluster::empty().await;
     let status = json!({"status": {"ready": true}});
     source.client.merge(&widgets(), "shop", "a", Some("status"), &status).await.unwrap();
     let contents = contents_of(&source).await;
@@ -51,7 +52,8 @@ async fn a_restore_brings_back_content_owners_and_status() {
     assert_eq!(target.get(&widgets(), "a").await["status"], status["status"]);
 
     let deployments = Resource::deployments();
-    let (old, new) = (source.get(&deployments, "web").await, target.get(&deployments, "web").await);
+    let old = source.get(&deployments, "web").await;
+    let new = target.get(&deployments, "web").await;
     assert_eq!(new["metadata"]["managedFields"], old["metadata"]["managedFields"]);
     assert_eq!(object::label(&new, kogge_model::well_known::RESTORE_NAME_LABEL), Some("again"));
     // A hub sends only the fields that users have set to its clusters.
@@ -124,7 +126,8 @@ async fn objects_without_their_definition_or_version_share_one_message() {
 
 #[tokio::test]
 async fn denied_kinds_fail_and_the_rest_is_restored() {
-    let (contents, target) = (contents_of(&Cluster::shop(3).await).await, Cluster::empty().await);
+    let contents = contents_of(&Cluster::shop(3).await).await;
+    let target = Cluster::empty().await;
     let options = restoring(json!({"includedResources": ["configmaps", "secrets"]}));
     let error = restore(&target.stranger("bob"), &contents, &options).await.err().unwrap();
     assert!(matches!(&error, Error::Denied { reason } if reason.contains("\"bob\"")), "{error}");
@@ -140,10 +143,12 @@ async fn denied_kinds_fail_and_the_rest_is_restored() {
 
 #[tokio::test]
 async fn refused_objects_are_repeated_after_their_dependencies() {
-    let (contents, target) = (contents_of(&Cluster::shop(3).await).await, Cluster::empty().await);
+    let contents = contents_of(&Cluster::shop(3).await).await;
+    let target = Cluster::empty().await;
     let attempts = Mutex::new(BTreeMap::<String, u32>::new());
     let client = target.faulty(move |_, request, object| {
-        let (name, mut attempts) = (object::name(object), attempts.lock().unwrap());
+        let name = object::name(object);
+        let mut attempts = attempts.lock().unwrap();
         *attempts.entry(name.into()).or_default() += u32::from(request.starts_with("POST"));
         match name {
             "map-00" if !attempts.contains_key("web") => {
@@ -159,7 +164,8 @@ async fn refused_objects_are_repeated_after_their_dependencies() {
 
 #[tokio::test]
 async fn a_hanging_webhook_gets_all_objects_only_in_the_first_and_last_round() {
-    let (contents, target) = (contents_of(&Cluster::shop(10).await).await, Cluster::empty().await);
+    let contents = contents_of(&Cluster::shop(10).await).await;
+    let target = Cluster::empty().await;
     let attempts = Arc::new(AtomicUsize::new(0));
     let count = attempts.clone();
     let client = target.faulty(move |_, _, object| {
@@ -170,7 +176,8 @@ async fn a_hanging_webhook_gets_all_objects_only_in_the_first_and_last_round() {
         refuse(500, "InternalError", "failed calling webhook: context deadline exceeded")
     });
     let mut options = restoring(json!({"includedResources": ["configmaps", "secrets"]}));
-    (options.limits.hang_time, options.limits.concurrency) = (Duration::ZERO, 1);
+    options.limits.hang_time = Duration::ZERO;
+    options.limits.concurrency = 1;
     check(&restore(&client, &contents, &options).await.unwrap(), 1, 10);
     assert_eq!(attempts.load(SeqCst), 10 + 7 + 10);
 }
@@ -190,7 +197,8 @@ async fn only_a_config_map_that_the_target_had_before_changes_storage_classes() 
     .await;
     let claims = Resource::new("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims", true);
     for (had_mapping, want) in [(true, "new"), (false, "old")] {
-        let (target, options) = (Cluster::empty().await, restoring(json!({})));
+        let target = Cluster::empty().await;
+        let options = restoring(json!({}));
         if had_mapping {
             target.apply(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "velero"}})).await;
             target.apply(mapping.clone()).await;
@@ -218,7 +226,8 @@ async fn data_of_volumes_in_a_backup_of_velero_is_a_warning() {
         let mut gzip = GzEncoder::new(std::fs::File::create(path).unwrap(), Compression::fast());
         gzip.write_all(content.as_bytes()).unwrap();
         gzip.finish().unwrap();
-        let (contents, options) = (bucket.contents().await, restoring(json!({})));
+        let contents = bucket.contents().await;
+        let options = restoring(json!({}));
         let restored = restore(&target.client, &contents, &options).await.unwrap();
         assert_eq!(restored.status.warnings, warnings, "{content}");
     }
@@ -226,7 +235,8 @@ async fn data_of_volumes_in_a_backup_of_velero_is_a_warning() {
 
 #[tokio::test]
 async fn a_refusal_never_quotes_a_secret() {
-    let (contents, target) = (contents_of(&Cluster::shop(3).await).await, Cluster::empty().await);
+    let contents = contents_of(&Cluster::shop(3).await).await;
+    let target = Cluster::empty().await;
     let client = target.faulty(|_, _, object| match object["data"]["password"].as_str() {
         Some(value) => refuse(422, "Invalid", &format!("{value} or s3cret-password is too weak")),
         None => Play::Pass,
@@ -243,8 +253,9 @@ async fn a_restore_waits_for_a_terminating_namespace() {
     let terminating =
         json!({"metadata": {"name": "shop", "deletionTimestamp": "2026-01-01T00:00:00Z"}});
     for (polls, limit, created) in [(5, 60_000, OBJECTS), (usize::MAX, 20, 1)] {
-        let (target, count, namespace) =
-            (Cluster::empty().await, AtomicUsize::new(0), terminating.clone());
+        let target = Cluster::empty().await;
+        let count = AtomicUsize::new(0);
+        let namespace = terminating.clone();
         let client = target.faulty(move |_, request, _| match request {
             "GET /api/v1/namespaces/shop" if count.fetch_add(1, SeqCst) < polls => {
                 Play::Answer(200, namespace.clone())
@@ -263,7 +274,8 @@ async fn a_restore_waits_for_a_terminating_namespace() {
 #[tokio::test]
 async fn an_object_that_is_being_deleted_does_not_count_as_restored() {
     let cluster = Cluster::shop(3).await;
-    let (contents, maps) = (contents_of(&cluster).await, Resource::config_maps());
+    let contents = contents_of(&cluster).await;
+    let maps = Resource::config_maps();
     let finalizer = json!({"metadata": {"finalizers": ["example.com/hold"]}});
     cluster.client.merge(&maps, "shop", "map-00", None, &finalizer).await.unwrap();
     cluster.client.delete(&maps, "shop", "map-00", &DeleteOptions::default()).await.unwrap();
@@ -274,13 +286,15 @@ async fn an_object_that_is_being_deleted_does_not_count_as_restored() {
 
 #[tokio::test]
 async fn names_with_special_characters_are_found_again() {
-    let (source, bucket) = (Cluster::shop(0).await, Bucket::new());
+    let source = Cluster::shop(0).await;
+    let bucket = Bucket::new();
     let roles = Resource::new("rbac.authorization.k8s.io", "v1", "Role", "roles", true);
     let role =
         in_shop(&roles.api_version(), "Role", "team:ann+bob@example.com", "rules", json!([]));
     source.client.create(&roles, &role).await.unwrap();
     bucket.take(&source.client, shop_backup()).await.unwrap();
-    let (contents, target) = (bucket.contents().await, Cluster::empty().await);
+    let contents = bucket.contents().await;
+    let target = Cluster::empty().await;
     let options = restoring(json!({"includedResources": ["roles"]}));
     let restored = restore(&target.client, &contents, &options).await.unwrap();
     check(&restored, 1, 0);

@@ -35,7 +35,8 @@ fn options(slot: &Slot) -> Restoring {
 
 /// Returns a target at which the Namespace and one ConfigMap need an update.
 async fn target() -> Cluster {
-    let (target, metadata) = (Cluster::empty().await, json!({"name": "shop"}));
+    let target = Cluster::empty().await;
+    let metadata = json!({"name": "shop"});
     target.apply(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})).await;
     target.apply(config_map(0, "new")).await;
     target
@@ -74,7 +75,9 @@ async fn outcome(target: &Cluster, restored: &Restored) -> Value {
 /// The target carries out the request `cut`, and then goes away or the restore is dropped. Returns
 /// `None` if the restore needs fewer requests.
 async fn interrupted(contents: &Contents, cut: usize, is_dropped: bool) -> Option<Value> {
-    let (target, slot, hangs) = (target().await, Slot::default(), Arc::new(Notify::new()));
+    let target = target().await;
+    let slot = Slot::default();
+    let hangs = Arc::new(Notify::new());
     let notify = hangs.clone();
     let faulty = client(&target, move |number| match number {
         _ if number < cut => Play::Pass,
@@ -99,12 +102,15 @@ async fn interrupted(contents: &Contents, cut: usize, is_dropped: bool) -> Optio
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_that_is_interrupted_after_any_request_ends_like_one_that_is_not() {
-    let (contents, target) = (contents_of(&Cluster::shop(2).await).await, target().await);
-    let (client, options) = (client(&target, |_| Play::Pass), options(&Slot::default()));
+    let contents = contents_of(&Cluster::shop(2).await).await;
+    let target = target().await;
+    let client = client(&target, |_| Play::Pass);
+    let options = options(&Slot::default());
     let restored = restore(&client, &contents, &options).await.unwrap();
     let counts = &restored.report.counts;
     assert_eq!((counts.created, counts.updated, counts.failed), (5, 2, 1));
-    let (expected, mut cut) = (outcome(&target, &restored).await, 0_usize);
+    let expected = outcome(&target, &restored).await;
+    let mut cut = 0_usize;
     while let Some(outcome) = interrupted(&contents, cut, cut.is_multiple_of(2)).await {
         assert_eq!(outcome, expected, "after request {cut}");
         cut += 1;
@@ -114,7 +120,8 @@ async fn a_restore_that_is_interrupted_after_any_request_ends_like_one_that_is_n
 
 #[tokio::test]
 async fn a_resumed_restore_does_not_repeat_the_objects_before_its_checkpoint() {
-    let (contents, target) = (contents_of(&Cluster::shop(40).await).await, Cluster::empty().await);
+    let contents = contents_of(&Cluster::shop(40).await).await;
+    let target = Cluster::empty().await;
     let slot = Slot::default();
     let mut first = options(&slot);
     let save = first.save.clone();

@@ -35,7 +35,8 @@ fn check(taken: &Taken, phase: BackupPhase, objects: u64) {
 
 #[tokio::test]
 async fn a_backup_has_the_objects_as_the_server_shows_them_and_veleros_files() {
-    let (source, bucket) = (Cluster::shop(10).await, Bucket::new());
+    let source = Cluster::shop(10).await;
+    let bucket = Bucket::new();
     let progress = Arc::new(Mutex::new(Vec::new()));
     let seen = progress.clone();
     let take =
@@ -72,7 +73,8 @@ async fn denied_lists_are_named_and_the_rest_is_saved() {
 
 #[tokio::test]
 async fn a_backup_without_any_right_fails() {
-    let (source, bucket) = (Cluster::shop(0).await, Bucket::new());
+    let source = Cluster::shop(0).await;
+    let bucket = Bucket::new();
     let error = bucket.take(&source.stranger("bob"), shop_backup()).await.unwrap_err();
     assert!(matches!(&error, Error::Denied { reason } if reason.contains("\"bob\"")), "{error}");
     assert!(!error.is_transient() && !bucket.location.is_complete("nightly").await.unwrap());
@@ -150,7 +152,8 @@ async fn pages_of_large_objects_become_smaller() {
         source.apply(config_map(index, &"x".repeat(100_000))).await;
     }
     let mut take = shop_backup();
-    (take.limits.page_size, take.limits.response_bytes) = (500, 300_000);
+    take.limits.page_size = 500;
+    take.limits.response_bytes = 300_000;
     check(&taken(&source.client, take).await, BackupPhase::Completed, OBJECTS);
 }
 
@@ -195,7 +198,8 @@ async fn a_broken_aggregated_api_is_named_in_both_formats_of_discovery() {
 
 #[tokio::test]
 async fn objects_that_others_need_are_added_despite_the_selector() {
-    let (source, bucket) = (Cluster::shop(1).await, Bucket::new());
+    let source = Cluster::shop(1).await;
+    let bucket = Bucket::new();
     let volume = json!({"name": "data", "persistentVolumeClaim": {"claimName": "data"}});
     let lost = json!({"name": "lost", "persistentVolumeClaim": {"claimName": "lost"}});
     let spec = json!({"containers": [{"name": "db", "image": "db"}], "volumes": [volume, lost]});

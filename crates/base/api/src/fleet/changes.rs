@@ -283,7 +283,8 @@ mod tests {
 
     #[test]
     fn annotation_opens_until_its_time() {
-        let (mut owner, until) = (ObjectMeta::default(), "2026-12-22T11:00:00Z");
+        let mut owner = ObjectMeta::default();
+        let until = "2026-12-22T11:00:00Z";
         owner.annotations.insert(OPEN_UNTIL.to_owned(), until.to_owned());
         let open = "no window and no freeze applies until 2026-12-22T11:00:00Z";
         check("2026-12-22T10:00:00Z", &owner, (false, open, until));

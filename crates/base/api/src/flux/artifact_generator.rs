@@ -153,7 +153,8 @@ pub struct GeneratedArtifact {
 
 pub(super) fn row() -> Row {
     let about = "Files of sources, combined or split into ExternalArtifacts.";
-    let (spec, status) = (ArtifactGeneratorSpec::schema(), ArtifactGeneratorStatus::schema());
+    let spec = ArtifactGeneratorSpec::schema();
+    let status = ArtifactGeneratorStatus::schema();
     Row {
         short_names: &["ag"],
         categories: &["flux"],

@@ -50,7 +50,8 @@ pub struct ExternalArtifactStatus {
 
 pub(super) fn row() -> Row {
     let about = "Files that an ArtifactGenerator has made, with objects to apply or a Helm chart.";
-    let (spec, status) = (ExternalArtifactSpec::schema(), ExternalArtifactStatus::schema());
+    let spec = ExternalArtifactSpec::schema();
+    let status = ExternalArtifactStatus::schema();
     let source = Column::text("Source", ".spec.sourceRef.name");
     Row {
         short_names: &["ea"],

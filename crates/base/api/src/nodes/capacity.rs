@@ -52,15 +52,18 @@ impl FreeCapacity {
     /// Puts pods on the fullest nodes that take them, the paid ones first. Pods that fit nowhere
     /// change nothing.
     pub fn occupy(all: &mut Vec<Self>, one: &Resources, mut pods: u32) {
-        let (one, mut changed) = (as_pod(one), Vec::new());
+        let one = as_pod(one);
+        let mut changed = Vec::new();
         all.sort_by(|a, b| (a.unpaid, &a.free).cmp(&(b.unpaid, &b.free)));
         for entry in all.iter_mut() {
             let each = entry.each(&one);
             while 0 < each && 0 < pods && 0 < entry.nodes {
-                let (taken, mut free) = (each.min(pods), entry.free.clone());
+                let taken = each.min(pods);
+                let mut free = entry.free.clone();
                 let nodes = (pods / taken).min(entry.nodes);
                 free.subtract(&one.times(taken.into()));
-                (pods, entry.nodes) = (pods - taken * nodes, entry.nodes - nodes);
+                pods -= taken * nodes;
+                entry.nodes -= nodes;
                 changed.push(Self { free, nodes, ..*entry });
             }
         }
@@ -122,7 +125,8 @@ mod tests {
 
     #[test]
     fn capacity_counts_whole_pods_on_each_node() {
-        let (all, one) = ([nodes(1_900, 3, false)], Resources::new(500, 128 << 20));
+        let all = [nodes(1_900, 3, false)];
+        let one = Resources::new(500, 128 << 20);
         assert_eq!(FreeCapacity::count(&all, &one), 9);
         assert_eq!(FreeCapacity::count(&all, &Resources::default()), 330);
         assert_eq!(FreeCapacity::count(&[], &one), 0);

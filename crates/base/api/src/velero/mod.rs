@@ -67,7 +67,8 @@ pub(crate) fn rows() -> Vec<Row> {
 
 /// `names` are the kind, the plural and the singular.
 fn row(names: [&'static str; 2], about: &str, parts: [Schema; 2], columns: Vec<Column>) -> Row {
-    let ([name, plural], [spec, status]) = (names, parts);
+    let [name, plural] = names;
+    let [spec, status] = parts;
     let kind = Kind::namespaced(GROUP, "v1", name, plural);
     let mut row = Row::with_schema(kind, root(about, [("spec", spec), ("status", status)]));
     for part in ["spec", "status"] {

@@ -58,8 +58,8 @@ impl Program {
             return Err(Fault::Limit(format!("it is longer than {MAX_LENGTH} bytes")));
         }
         let parsed = crate::with_large_stack(4 * crate::PARSER_STACK, || {
-            let (mut tree, mut paths) =
-                (crate::syntax_tree(&library::environment(), source)?, BTreeSet::new());
+            let mut tree = crate::syntax_tree(&library::environment(), source)?;
+            let mut paths = BTreeSet::new();
             rewrite::rewrite(&mut tree, &mut paths)?;
             Ok((Parsed::of(tree)?, paths))
         });

@@ -98,7 +98,8 @@ impl Opaque {
             "ip" => address(text).map(Self::Ip),
             "cidr" => {
                 let (first, digits) = text.split_once('/')?;
-                let (first, bits) = (address(first)?, digits.parse::<u32>().ok()?);
+                let first = address(first)?;
+                let bits = digits.parse::<u32>().ok()?;
                 (bits <= width(first) && bits.to_string() == digits)
                     .then_some(Self::Cidr(first, bits))
             }

@@ -102,7 +102,8 @@ fn with_two_variables(call: &mut CallExpr) -> Result<Option<IdedExpr>, Error> {
     let bound = |hole: usize| {
         format!("[pair__[0]].map({key}, [pair__[1]].map({value}, hole__{hole})[0])[0]")
     };
-    let (first, last) = (bound(1), bound(rest.len()));
+    let first = bound(1);
+    let last = bound(rest.len());
     let filter = if rest.len() == 2 { format!("{first}, ") } else { String::new() };
     let map = |item: &str| format!("pairs__(hole__0).map(pair__, {filter}{item})");
     let source = match (call.func_name.as_str(), rest.len()) {

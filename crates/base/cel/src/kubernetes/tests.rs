@@ -5,7 +5,8 @@ use serde_json::json;
 use super::*;
 
 fn result(source: &str) -> Result<bool, Fault> {
-    let (object, mut scope) = (json!({"a-b": 1, "long": vec![1; 20_000]}), Scope::default());
+    let object = json!({"a-b": 1, "long": vec![1; 20_000]});
+    let mut scope = Scope::default();
     scope.bind("object", &object);
     scope.define("one", Program::compile("object.a__dash__b"));
     scope.define("broken", Program::compile("object.none"));

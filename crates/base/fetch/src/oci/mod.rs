@@ -85,9 +85,11 @@ impl Registry {
         struct Page {
             tags: Option<Vec<String>>,
         }
-        let (mut tags, mut response) = (Vec::new(), self.get("tags/list?n=1000")?);
+        let mut tags = Vec::new();
+        let mut response = self.get("tags/list?n=1000")?;
         for _ in 0..MAX_PAGES {
-            let (url, next) = (response.url.clone(), next_page(&response));
+            let url = response.url.clone();
+            let next = next_page(&response);
             let page: Page = parse(&url, &response.bytes(MAX_JSON_BYTES)?)?;
             tags.extend(page.tags.unwrap_or_default());
             match next {
@@ -155,7 +157,8 @@ impl Registry {
         }
         let mut found = Vec::new();
         for page in 1.. {
-            let (url, next) = (response.url.clone(), next_page(&response));
+            let url = response.url.clone();
+            let next = next_page(&response);
             let index: Index = parse(&url, &response.success()?.bytes(MAX_JSON_BYTES)?)?;
             found.extend(index.manifests.unwrap_or_default());
             let Some(next) = next.filter(|_| page < MAX_REFERRER_PAGES) else { break };
@@ -236,7 +239,8 @@ impl Registry {
         if response.status != 401 || !is_home(url) || !is_home(&response.url) {
             return Ok(response);
         }
-        let (login, repository) = (self.login.as_ref(), &self.location.repository);
+        let login = self.login.as_ref();
+        let repository = &self.location.repository;
         let Some(answer) = challenge::answer(&self.client, &response, login, repository)? else {
             return Ok(response);
         };

@@ -96,7 +96,8 @@ fn read<const LAST_WINS: bool>(text: &str, reading: Reading) -> Result<Vec<Docum
 fn json<const LAST_WINS: bool>(text: &str) -> Option<Vec<Document>> {
     let mut found = Vec::new();
     let mut stream = serde_json::Deserializer::from_str(text).into_iter::<Node<LAST_WINS>>();
-    let (mut line, mut counted) = (1, 0);
+    let mut line = 1;
+    let mut counted = 0;
     loop {
         let start = stream.byte_offset();
         let start = text.len() - text[start..].trim_start().len();

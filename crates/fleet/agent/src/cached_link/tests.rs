@@ -147,7 +147,8 @@ async fn an_agent_without_its_hub_starts_with_the_last_desired_state() {
 
 #[test]
 fn stored_set_repeats_an_orphaning_deletion_until_a_new_set_lacks_it() {
-    let (propagation, data) = (Propagation::Orphan, Data::Deleted);
+    let propagation = Propagation::Orphan;
+    let data = Data::Deleted;
     let orphan = Desired::Remove { key: key("a"), asked: true, propagation, data };
     let mut messages = vec![begin(), put("a", "1"), Desired::Complete, orphan.clone()];
     assert!(set(&messages).messages().contains(&orphan));

@@ -19,7 +19,8 @@ const LEFT_BY: &str = "kogge.dev/left-by";
 /// Call it before a StatefulSet is applied. It may change the set's `whenScaled`. Returns whether the
 /// set keeps its claims, and so needs [`leave`].
 pub(super) async fn keep(client: &Client, sets: &Resource, set: &mut Value) -> Result<bool, Error> {
-    let (key, mut keeps) = (ObjectKey::of(set), false);
+    let key = ObjectKey::of(set);
+    let mut keeps = false;
     if retention::is_marked(set) {
         let live = present(client.get(sets, &key.namespace, &key.name).await)?;
         keeps = live.is_some_and(|it| retention::keep_claims(set, &it));

@@ -66,7 +66,8 @@ async fn is_of_other_workload(client: &Client, pod: &Value) -> Result<bool, Erro
 /// Whether the garbage collector would delete a volume claim with the object that has this uid.
 pub(super) async fn owns_claim(client: &Client, namespace: &str, uid: &str) -> Result<bool, Error> {
     let claims = client.resource("v1", "PersistentVolumeClaim").await?;
-    let (mut objects, mut seen) = (living(client, &claims, namespace).await?, BTreeSet::new());
+    let mut objects = living(client, &claims, namespace).await?;
+    let mut seen = BTreeSet::new();
     for _ in 0..MAX_OWNERS {
         for dependent in std::mem::take(&mut objects) {
             for owner in object::items(&dependent, "/metadata/ownerReferences") {

@@ -84,7 +84,8 @@ impl Candidate {
         mut on_other: impl FnMut(&str) -> Result<(), E>,
         can_follow: impl AsyncFn() -> bool,
     ) -> Result<Leadership, E> {
-        let (mut observation, mut last_error) = (Observation::default(), String::new());
+        let mut observation = Observation::default();
+        let mut last_error = String::new();
         loop {
             let mut taken = Ok(None);
             match in_time(self.read()).await {
@@ -144,7 +145,8 @@ impl Candidate {
 
     /// Returns when another agent has held the Lease.
     async fn renew(self, held: Value, writes_until: watch::Sender<Instant>) {
-        let (mut known, mut is_failing) = (Some(held), false);
+        let mut known = Some(held);
+        let mut is_failing = false;
         loop {
             sleep(if known.is_some() { RENEW_INTERVAL } else { READ_INTERVAL }).await;
             let found = match known.take() {

@@ -42,10 +42,12 @@ impl Server {
 
     /// Returns a candidate, and the switch that cuts it off.
     fn candidate(&self, identity: &str) -> (Candidate, Arc<AtomicBool>) {
-        let (server, is_cut) = (self.clone(), Arc::new(AtomicBool::new(false)));
+        let server = self.clone();
+        let is_cut = Arc::new(AtomicBool::new(false));
         let switch = is_cut.clone();
         let service = tower::service_fn(move |request: Request<ResponseBody>| {
-            let (server, is_cut) = (server.clone(), is_cut.load(Ordering::Relaxed));
+            let server = server.clone();
+            let is_cut = is_cut.load(Ordering::Relaxed);
             async move {
                 if is_cut {
                     std::future::pending::<()>().await;
@@ -56,7 +58,8 @@ impl Server {
                 Response::builder().status(code).body(Full::new(Bytes::from(value.to_string())))
             }
         });
-        let (namespace, name) = ("kogge-system".to_owned(), "agent".to_owned());
+        let namespace = "kogge-system".to_owned();
+        let name = "agent".to_owned();
         let client = kogge_client::from_service(service);
         let now = || Timestamp::UNIX_EPOCH;
         (Candidate { client, namespace, name, identity: identity.to_owned(), now }, switch)

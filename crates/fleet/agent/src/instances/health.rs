@@ -89,7 +89,8 @@ impl<'a> Monitor<'a> {
 
     /// Never returns.
     pub async fn run(mut self, mut desired: mpsc::UnboundedReceiver<Desired>) {
-        let (mut pods, mut next_check) = (self.view.changes(), None);
+        let mut pods = self.view.changes();
+        let mut next_check = None;
         loop {
             let mut messages = Vec::new();
             let next = next_check.into_iter().chain(self.lookups.next_due()).min();
@@ -150,7 +151,8 @@ impl<'a> Monitor<'a> {
         let [label, _] = owner_labels(&owner.kind);
         let it = self.instances.entry(owner).or_default();
         // The hub may have lost the last report.
-        (it.is_stale, it.reported) = (false, None);
+        it.is_stale = false;
+        it.reported = None;
         if it.list == list {
             return;
         }
@@ -167,7 +169,8 @@ impl<'a> Monitor<'a> {
             let watched = (api_version, key.kind.clone(), label);
             Some((key, watched))
         });
-        (it.entries, it.list) = (entries.collect(), list.clone());
+        it.entries = entries.collect();
+        it.list = list.clone();
         let kinds = self.watches.lock();
         for (key, watched) in &it.entries {
             // A watch that starts after this line has the hub's last write.
@@ -182,7 +185,8 @@ impl<'a> Monitor<'a> {
 
     /// Sends the reports that have changed. Returns whether none can change with time alone.
     async fn report(&mut self) -> bool {
-        let (all, now) = (self.observe(), (self.config.now)());
+        let all = self.observe();
+        let now = (self.config.now)();
         let objects = self.instances.values().flat_map(|it| &it.objects);
         let workloads = objects.filter(|(key, _)| object::workload_group(&key.kind).is_some());
         let workloads = workloads.map(|(key, it)| (key.clone(), it.availability));
@@ -203,7 +207,8 @@ impl<'a> Monitor<'a> {
                 .all(|listed| listed.health == LiveHealth::Healthy);
             if it.reported.as_deref() != Some(&report) {
                 it.reported = Some(report.into());
-                let (owner, report) = (owner.clone(), it.reported.clone());
+                let owner = owner.clone();
+                let report = it.reported.clone();
                 self.config.link.report(Report::Instance { owner, report });
             }
         }
@@ -242,7 +247,8 @@ impl Monitored {
             let Some(json) = &seen.json else { continue };
             let mut judged = before.remove(key).unwrap_or_default();
             if judged.json != *json {
-                (judged.json, judged.verdict) = (json.clone(), None);
+                judged.json = json.clone();
+                judged.verdict = None;
                 if key.group == "apps" {
                     judged.availability = judged.availability.after(&parse(json));
                 }
@@ -278,7 +284,8 @@ impl Monitored {
                     LiveHealth::RepairFailed,
                     &format!("the agent cannot restore it: {why}"),
                 );
-                (judged.health, judged.message) = (failed.health, failed.message);
+                judged.health = failed.health;
+                judged.message = failed.message;
             }
             listed.extend(is_listed(&key, &judged).then_some(judged));
         }
@@ -300,7 +307,9 @@ impl Monitored {
             return known.clone();
         }
         it.fault = fault.cloned();
-        let (rules, live, fault) = (self.rules.clone(), parse(&it.json), it.fault.clone());
+        let rules = self.rules.clone();
+        let live = parse(&it.json);
+        let fault = it.fault.clone();
         let judge = move || rules.judge(&live, fault.as_ref(), now);
         let verdict = if self.rules.is_own(key) {
             let failed = |_| entry(key, LiveHealth::Unjudged, "its rule could not be evaluated");

@@ -108,7 +108,8 @@ fn with_same_id<'a>(kind: &'a Kind, key: &ObjectKey) -> Option<&'a Seen> {
 }
 
 fn is_ahead(read: &Seen, watched: &Seen) -> bool {
-    let ((uid, generation), (watched_uid, watched_generation)) = (&read.version, &watched.version);
+    let (uid, generation) = &read.version;
+    let (watched_uid, watched_generation) = &watched.version;
     uid != watched_uid || generation > watched_generation
 }
 

@@ -90,11 +90,14 @@ impl Tracked {
         key: &ObjectKey,
         repaired: Option<(ObjectKey, String)>,
     ) {
-        (self.due, self.failures, self.refusal) = (None, 0, None);
+        self.due = None;
+        self.failures = 0;
+        self.refusal = None;
         let Some((owner, change)) = repaired else { return };
         self.repairs.record(Instant::now());
         tracing::info!(cluster = config.cluster, object = %key, reason = change, "restored an object of an instance");
-        let (at, what) = ((config.now)(), format!("{key}: {change}"));
+        let at = (config.now)();
+        let what = format!("{key}: {change}");
         config.link.report(Report::Drift(Drift { key: owner, at, what, stays: false }));
     }
 
@@ -241,7 +244,8 @@ impl Sets {
         let failed =
             self.0.values_mut().flat_map(BTreeMap::values_mut).filter(|it| it.failures > 0);
         for tracked in failed.filter(|_| has_restored_basis) {
-            (tracked.due, tracked.failures) = (Some(Instant::now() + GATHER), 0);
+            tracked.due = Some(Instant::now() + GATHER);
+            tracked.failures = 0;
         }
     }
 }

@@ -18,7 +18,8 @@ pub(super) struct Stored {
 pub(super) async fn read(client: &Client, name: &str) -> Result<Option<Stored>, Error> {
     let secret = present(client.get(&Resource::secrets(), SYSTEM_NAMESPACE, name).await)?;
     Ok(secret.and_then(|secret| {
-        let (name, uid) = (name.to_owned(), object::uid(&secret).to_owned());
+        let name = name.to_owned();
+        let uid = object::uid(&secret).to_owned();
         Some(Stored { set: AppliedSet::of_secret(&secret)?, name, uid })
     }))
 }

@@ -61,7 +61,8 @@ impl PodTally {
             self.pods.extend(before.get(&key).map(|it| (key, *it)));
             self.put(pod);
         }
-        (self.is_listed, self.is_outdated) = (true, false);
+        self.is_listed = true;
+        self.is_outdated = false;
     }
 
     pub(super) fn put(&mut self, pod: &Value) {
@@ -112,7 +113,8 @@ pub(crate) fn sum_up<'a>(
     tally: &PodTally,
 ) -> ClusterSums {
     let mut sums = ClusterSums { restarts: tally.restarts, ..ClusterSums::default() };
-    let (mut allocatable, mut requested) = (Resources::default(), Resources::default());
+    let mut allocatable = Resources::default();
+    let mut requested = Resources::default();
     for node in nodes {
         let [ready, unready, unknown] = &mut sums.nodes;
         *ready += u64::from(node.ready);

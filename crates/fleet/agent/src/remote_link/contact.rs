@@ -33,7 +33,8 @@ pub(super) struct Contact {
 
 impl Contact {
     pub fn new(cluster: &str, hub: &str) -> Self {
-        let (cluster, hub) = (cluster.to_owned(), hub.to_owned());
+        let cluster = cluster.to_owned();
+        let hub = hub.to_owned();
         Self { cluster, hub, state: watch::Sender::new(None), logged: Mutex::default() }
     }
 

@@ -253,7 +253,8 @@ mod tests {
             let status = "x".repeat(1 << 20).into();
             outbox.put(Report::Status { key, generation: 1, replicas: None, status });
         }
-        let (mut posts, mut sent) = (0, 0);
+        let mut posts = 0;
+        let mut sent = 0;
         while !outbox.is_empty() {
             let (batch, body) = outbox.post().unwrap();
             assert!(!batch.is_empty() && body.len() <= MAX_BYTES, "{} bytes", body.len());

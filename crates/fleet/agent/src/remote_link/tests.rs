@@ -147,7 +147,8 @@ fn agent_reports() -> Vec<Report> {
     };
     let well = ClusterState { ready: Some(Ok(())), ..ClusterState::default() };
     let outcome = Outcome::Failed("no".into());
-    let (at, what) = (Timestamp::UNIX_EPOCH, "deleted".into());
+    let at = Timestamp::UNIX_EPOCH;
+    let what = "deleted".into();
     let drift = Drift { key: web(), at, what, stays: true };
     vec![
         Report::Applied { key: web(), hash: "1234".into(), generation: 7, outcome, scaled: true },

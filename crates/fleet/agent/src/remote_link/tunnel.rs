@@ -40,7 +40,8 @@ impl RemoteLink {
     /// Asks the hub to keep new requests for the next agent, and lets the open ones finish. A hub of
     /// an earlier release refuses.
     pub async fn announce_handover(&self) {
-        let (hub, path) = (self.inner.client.borrow().clone(), handover_path(&self.inner.cluster));
+        let hub = self.inner.client.borrow().clone();
+        let path = handover_path(&self.inner.cluster);
         if let Ok(Ok(_)) = timeout(HANDOVER_TIME, hub.post_bytes(&path, Vec::new())).await {
             sleep(HANDOVER_TIME).await;
         }
@@ -48,7 +49,8 @@ impl RemoteLink {
 
     /// Forwards the hub's requests to the cluster whenever the hub is connected. Never returns.
     pub async fn serve_tunnel(&self, cluster: &Client) {
-        let (mut contact, mut backoff) = (self.contact(), RETRY);
+        let mut contact = self.contact();
+        let mut backoff = RETRY;
         while contact.wait_for(|it| *it == Some(HubContact::Connected)).await.is_ok() {
             let opened = Instant::now();
             if let Err(why) = self.serve_one_tunnel(cluster).await {
@@ -62,7 +64,8 @@ impl RemoteLink {
     }
 
     async fn serve_one_tunnel(&self, cluster: &Client) -> Result<(), String> {
-        let (hub, path) = (self.inner.client.borrow().clone(), tunnel_path(&self.inner.cluster));
+        let hub = self.inner.client.borrow().clone();
+        let path = tunnel_path(&self.inner.cluster);
         let opened = timeout(REQUEST_TIMEOUT, tunnel::open(&hub, &path)).await;
         let opened = opened.map_err(|it| chain(&it))?.map_err(|it| it.chain())?;
         tunnel::serve(opened, cluster.clone(), is_allowed).await.map_err(|it| chain(&it))

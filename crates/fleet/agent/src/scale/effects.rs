@@ -36,10 +36,14 @@ pub(super) async fn apply(
     effects: &[(Option<String>, Effect)],
     meter: &Meter,
 ) -> Applied {
-    let (mut applied, mut evictions, mut is_cancel_open) = (Applied::default(), Vec::new(), false);
+    let mut applied = Applied::default();
+    let mut evictions = Vec::new();
+    let mut is_cancel_open = false;
     for (autoscaler, effect) in effects {
         if let Effect::Evict(pod) = effect {
-            let (client, pod, autoscaler) = (client.clone(), pod.clone(), autoscaler.clone());
+            let client = client.clone();
+            let pod = pod.clone();
+            let autoscaler = autoscaler.clone();
             evictions.push(async move { Some((autoscaler, evict(client, pod).await?)) });
             continue;
         }

@@ -129,8 +129,10 @@ impl NodeScaler {
 
     /// Runs rounds until no autoscaler remains, or the hub has to send them again.
     async fn scale(&mut self) {
-        let (mut events, mut changes) = (watched::watch_all(&self.client), self.view.changes());
-        let (mut earliest, mut latest) = (Instant::now(), Instant::now());
+        let mut events = watched::watch_all(&self.client);
+        let mut changes = self.view.changes();
+        let mut earliest = Instant::now();
+        let mut latest = Instant::now();
         loop {
             self.wait(&mut events, &mut changes, latest).await;
             let end = Instant::now() + BATCH_TIME;
@@ -147,7 +149,8 @@ impl NodeScaler {
                 break;
             };
             // Planning takes at most a third of one core.
-            (earliest, latest) = (Instant::now() + 2 * planning, Instant::now() + interval);
+            earliest = Instant::now() + 2 * planning;
+            latest = Instant::now() + interval;
         }
         self.pod_events.send_replace(Arc::default());
         self.meter.update_autoscalers(BTreeMap::clear);
@@ -231,7 +234,8 @@ impl NodeScaler {
                 }
             }
         }
-        let (now, others) = ((self.now)(), self.view.others());
+        let now = (self.now)();
+        let others = self.view.others();
         Some(Observed { now, autoscalers: specs, nodes, pods, objects, others, memory })
     }
 

@@ -77,7 +77,8 @@ impl LastReport {
         if status == self.status && events.is_empty() && decisions == self.decisions {
             return None;
         }
-        (self.status, self.decisions) = (status.clone(), decisions.clone());
+        self.status = status.clone();
+        self.decisions = decisions.clone();
         Some(Report::Autoscaler {
             name: name.to_owned(),
             status,

@@ -85,7 +85,8 @@ impl Stored {
 
     /// Deletes the ConfigMap. If that fails, it holds no timer any more.
     pub async fn delete(&self, client: &Client) {
-        let (maps, options) = (Resource::config_maps(), DeleteOptions::default());
+        let maps = Resource::config_maps();
+        let options = DeleteOptions::default();
         let _ = client.delete(&maps, SYSTEM_NAMESPACE, AUTOSCALER_STATE, &options).await;
     }
 }

@@ -88,7 +88,8 @@ fn group_from_before_the_own_write_is_ignored() {
 
 #[test]
 fn outdated_list_stops_the_rounds_and_a_refused_one_is_reported() {
-    let (mut watched, budgets) = (listed(), Arc::new(Objects::resources().swap_remove(6)));
+    let mut watched = listed();
+    let budgets = Arc::new(Objects::resources().swap_remove(6));
     watched.update("eu", (budgets.clone(), broken(Fault::Unreachable("away".into()))));
     assert!(watched.objects().is_none());
     watched.update("eu", (budgets, broken(Fault::Forbidden("no".into()))));
@@ -99,7 +100,8 @@ fn outdated_list_stops_the_rounds_and_a_refused_one_is_reported() {
 
 #[test]
 fn forbidden_node_groups_are_reported_with_a_remedy() {
-    let (mut watched, groups) = (listed(), Arc::new(NODE_GROUP.resource()));
+    let mut watched = listed();
+    let groups = Arc::new(NODE_GROUP.resource());
     watched.update("eu", (groups.clone(), broken(Fault::Forbidden("kogge may not".into()))));
     let status = report::groups_forbidden("eu", &[], watched.groups_refused().unwrap()).counts;
     assert_eq!(status.reason, "NodeGroupsRefused");

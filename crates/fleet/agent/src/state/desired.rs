@@ -99,7 +99,9 @@ impl State {
             tracked.request = request.filter(|_| !is_applied || tracked.in_flight);
         }
         tracked.removal_requested = false;
-        (tracked.removal, tracked.data, tracked.is_spared) = (None, None, false);
+        tracked.removal = None;
+        tracked.data = None;
+        tracked.is_spared = false;
         tracked.desired = Some(work);
         self.enqueue(&key);
         self.review_held_deletions();
@@ -135,8 +137,8 @@ impl State {
         tracked.pending_repair = None;
         tracked.removal_requested = asked;
         let of_work = last.map(|it| Removal::of_missing(it.handling.is_preserved()));
-        (tracked.removal, tracked.data) =
-            (removal.map(|it| it.0).or(of_work), removal.map(|it| it.1));
+        tracked.removal = removal.map(|it| it.0).or(of_work);
+        tracked.data = removal.map(|it| it.1);
         tracked.succeeded();
         if !asked {
             self.retry_in(key, DEBOUNCE);

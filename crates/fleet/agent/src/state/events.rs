@@ -66,7 +66,8 @@ impl State {
         let key = ObjectKey::of(object);
         let meta = Meta::of(object);
         let tracked = self.objects.entry(key.clone()).or_default();
-        let (version, spec) = (meta.version, (meta.generation, meta.replicas));
+        let version = meta.version;
+        let spec = (meta.generation, meta.replicas);
         // A deletion also ends a pod, before its work is done.
         if !meta.deleting {
             tracked.has_finished = kogge_sync::pod::has_finished(object);
@@ -140,8 +141,10 @@ impl State {
             if key.group == kind.0 && key.kind == kind.1 && tracked.failures == 0 {
                 tracked.failures = 1;
                 let outcome = Outcome::Failed(message.to_owned());
-                let (key, hash) = (key.clone(), work.hash.clone());
-                let (generation, scaled) = (0, false);
+                let key = key.clone();
+                let hash = work.hash.clone();
+                let generation = 0;
+                let scaled = false;
                 self.link.report(Report::Applied { key, hash, generation, outcome, scaled });
             }
         }
@@ -172,7 +175,8 @@ pub(super) fn report_status(
     let hash = hasher.finish();
     if tracked.reported_status != hash {
         tracked.reported_status = hash;
-        let (key, status) = (key.clone(), status.clone());
+        let key = key.clone();
+        let status = status.clone();
         link.report(Report::Status { key, generation, replicas, status });
     }
 }

@@ -35,7 +35,8 @@ impl Board {
 impl State {
     /// Call it after each change of an object.
     pub(super) fn review(&mut self, key: &ObjectKey) {
-        let (now, may_delete) = (Instant::now(), self.may_delete());
+        let now = Instant::now();
+        let may_delete = self.may_delete();
         let Some(tracked) = self.objects.get_mut(key) else { return };
         if !tracked.is_removal_reported && is_removed(tracked, may_delete) {
             tracked.is_removal_reported = true;

@@ -110,7 +110,8 @@ impl State {
     fn start_apply(&mut self, key: &ObjectKey) -> Option<Step> {
         let tracked = self.objects.get_mut(key)?;
         tracked.in_flight = true;
-        let (work, live) = (tracked.desired.clone()?, tracked.live.clone());
+        let work = tracked.desired.clone()?;
+        let live = tracked.live.clone();
         let is_repair = tracked.applied.as_ref().is_some_and(|it| it.hash == work.hash);
         Some(Step::Apply { work, live, scaler: tracked.scaler(), is_repair })
     }

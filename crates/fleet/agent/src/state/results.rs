@@ -21,7 +21,8 @@ impl State {
         if has_latest_change(tracked, &done) {
             tracked.request = None;
         }
-        let (mut generation, mut scaled) = (0, false);
+        let mut generation = 0;
+        let mut scaled = false;
         let report = match done {
             EffectResult::Applied(done) => {
                 generation = done.meta.generation;
@@ -99,7 +100,8 @@ impl State {
         tracked.is_overruled = !overruled.is_empty();
         tracked.succeeded();
         if done.kept_everything {
-            (tracked.pending_repair, tracked.contest) = (None, None);
+            tracked.pending_repair = None;
+            tracked.contest = None;
             tracked.heal_backoff = HealBackoff::default();
         }
         self.report_repair(key);

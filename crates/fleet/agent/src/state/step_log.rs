@@ -53,7 +53,8 @@ impl StepLog {
     }
 
     pub fn write(&self, cluster: &str, object: &ObjectKey, result: &EffectResult) {
-        let (request, attempt) = (self.request.as_deref(), self.attempt);
+        let request = self.request.as_deref();
+        let attempt = self.attempt;
         let (done, failed) = match self.action {
             Action::Apply => ("applied an object", "could not apply an object"),
             Action::Repair => ("repaired an object", "could not repair an object"),

@@ -32,7 +32,8 @@ fn state(client: Client, awaited: BTreeSet<GroupKind>) -> State {
 }
 
 fn applied(object: &Value) -> EffectResult {
-    let (hash, status) = ("h".into(), object.get("status").cloned());
+    let hash = "h".into();
+    let status = object.get("status").cloned();
     EffectResult::Applied(ApplyResult {
         hash,
         meta: Meta::of(object),
@@ -193,7 +194,8 @@ async fn the_deletion_guard_does_not_count_imported_slices() {
 
 #[tokio::test]
 async fn an_object_that_inherits_the_label_is_not_deleted() {
-    let (mut state, mut child) = (state(client(), BTreeSet::new()), owned(5));
+    let mut state = state(client(), BTreeSet::new());
+    let mut child = owned(5);
     child["metadata"]["labels"] = json!({"kogge.dev/managed": "true"});
     child["metadata"]["managedFields"][0]["manager"] = "operator".into();
     state.on_desired(Desired::Complete);

@@ -33,7 +33,8 @@ impl ApiServers {
         };
         let mut api_servers: Vec<_> = self.given.iter().map(given).collect();
         if self.detects {
-            let (group, kind) = ("discovery.k8s.io", "EndpointSlice");
+            let group = "discovery.k8s.io";
+            let kind = "EndpointSlice";
             let slices = Resource::new(group, "v1", kind, "endpointslices", true);
             let listed = client.list(&slices, "default", "kubernetes.io/service-name=kubernetes");
             api_servers.extend(or_default(listed.await)?.iter().flat_map(endpoints));

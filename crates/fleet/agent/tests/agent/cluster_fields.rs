@@ -202,7 +202,8 @@ async fn objects_without_content_are_recognised_when_their_cluster_joins_again()
         wait_until(&client, of, "bare", is_marked).await;
     }
     for kind in ["ServiceAccount", "ConfigMap"] {
-        let (key, asked) = (ObjectKey::of(&named(kind)), true);
+        let key = ObjectKey::of(&named(kind));
+        let asked = true;
         second.hub.send(Desired::Remove {
             key,
             asked,

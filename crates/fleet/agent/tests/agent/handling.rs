@@ -79,7 +79,8 @@ async fn a_preserved_object_survives_a_new_agent_without_its_work() {
     let client = member.client();
     let first = Agent::start(client.clone());
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}});
-    let (kept, lost) = (config_map("shop", "kept", "1"), config_map("default", "lost", "1"));
+    let kept = config_map("shop", "kept", "1");
+    let lost = config_map("default", "lost", "1");
     first.hub.put(&namespace, Mode::Ensure);
     first.hub.put_with(&kept, Mode::Abort, preserved());
     first.hub.put(&lost, Mode::Abort);
@@ -220,7 +221,8 @@ async fn namespace_is_deleted_although_a_kind_has_just_gone() {
     agent.hub.send(Desired::Complete);
     let client = member.client();
     wait_until(&client, &namespace, "exists", is_marked).await;
-    let (key, propagation) = (ObjectKey::of(&namespace), Propagation::Background);
+    let key = ObjectKey::of(&namespace);
+    let propagation = Propagation::Background;
     agent.hub.send(Desired::Remove { key, asked: true, propagation, data: Data::Deleted });
     let is_gone = || async { client.get(&namespaces(), "", "shop").await.err() };
     assert!(wait_until_async(SOON, "the namespace is gone", is_gone).await.is_not_found());

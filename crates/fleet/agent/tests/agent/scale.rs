@@ -88,7 +88,8 @@ fn scaling(client: &Client, spec: Value) -> Agent {
 }
 
 fn group(name: &str, initial: u32, price: &str) -> GroupSpec {
-    let (name, price) = (name.to_owned(), Some(price.to_owned()));
+    let name = name.to_owned();
+    let price = Some(price.to_owned());
     GroupSpec { name, initial, price, ..kogge_sim::default_group() }
 }
 

@@ -102,8 +102,10 @@ fn divide(
     (covered, counts): (&[&Cluster], &[ClusterNodeCounts]),
     conditions: &mut Vec<Condition>,
 ) -> Vec<Share> {
-    let (spec, stored) = (&seen.autoscaler.spec, &seen.autoscaler.status.shares);
-    let (has_budget, has_headroom) = (spec.fleet_budget.is_some(), spec.fleet_headroom.is_some());
+    let spec = &seen.autoscaler.spec;
+    let stored = &seen.autoscaler.status.shares;
+    let has_budget = spec.fleet_budget.is_some();
+    let has_headroom = spec.fleet_headroom.is_some();
     conditions.retain(|condition| match condition.kind.as_str() {
         WITHIN_BUDGET => has_budget,
         HAS_HEADROOM => has_headroom,

@@ -68,12 +68,14 @@ impl AutoscalerController {
         autoscaler: &ClusterAutoscaler,
         now: Timestamp,
     ) -> Option<BTreeMap<String, Load>> {
-        let (mut divided, uid) = (locks::lock(&self.divided), &autoscaler.metadata.uid);
+        let mut divided = locks::lock(&self.divided);
+        let uid = &autoscaler.metadata.uid;
         divided.retain(|_, time| now < *time + HEADROOM_INTERVAL);
         if autoscaler.spec.fleet_headroom.is_none() || divided.contains_key(uid) {
             return None;
         }
-        let (coverage, mut loads) = (Coverage::of(&autoscaler.spec).ok()?, BTreeMap::new());
+        let coverage = Coverage::of(&autoscaler.spec).ok()?;
+        let mut loads = BTreeMap::new();
         for cluster in self.policies.clusters().iter().filter(|it| coverage.has(it)) {
             // A lost cluster keeps its load until its replicas have moved.
             let free = || self.reports.free_capacity(&cluster.name, now);

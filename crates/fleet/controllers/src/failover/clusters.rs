@@ -143,10 +143,8 @@ mod tests {
         let ready = |holds| Condition::new("Ready", holds, "Reason", "");
         let stored = json!({"metadata": {"resourceVersion": "7"},
             "status": {"conditions": [ready(false), Condition::new(condition::DEAD, false, "Back", "")]}});
-        let (dead, held) = (
-            Condition::new(condition::DEAD, true, "Gone", ""),
-            Condition::new(condition::FAILOVER_HELD, true, "Many", ""),
-        );
+        let dead = Condition::new(condition::DEAD, true, "Gone", "");
+        let held = Condition::new(condition::FAILOVER_HELD, true, "Many", "");
         let patch = own_conditions(&stored, &[ready(true), dead.clone(), held.clone()]);
         assert_eq!(patch["metadata"]["resourceVersion"], "7");
         assert_eq!(patch["status"]["conditions"], json!([ready(false), dead, held]));

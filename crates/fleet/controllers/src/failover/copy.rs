@@ -34,7 +34,8 @@ impl FailoverController {
     pub fn in_copy(hub: Shared, policies: Policies, reports: Reports) -> Self {
         let health = FleetHealth::new(reports.clone());
         let mut it = Self::new(hub, policies, reports, health, FailoverStatuses::default());
-        (it.started, it.settings.moves_per_second) = (0, usize::MAX);
+        it.started = 0;
+        it.settings.moves_per_second = usize::MAX;
         let keys = it.hub.cache.keys(|_| true).into_iter();
         for key in keys.filter(|it| is_cluster(it) || bindings::is_binding(it)) {
             it.index(&Changed::new(key.clone(), it.hub.cache.get(&key), None));

@@ -104,7 +104,8 @@ impl FailoverController {
         fleet_health: FleetHealth,
         failover_statuses: FailoverStatuses,
     ) -> Self {
-        let (settings, memory) = (Settings::default(), Mutex::default());
+        let settings = Settings::default();
+        let memory = Mutex::default();
         let started = (hub.now)().as_millisecond();
         Self { hub, policies, reports, fleet_health, failover_statuses, settings, started, memory }
     }
@@ -254,7 +255,8 @@ impl FailoverController {
         fleet: &Fleet,
         evicting: &BTreeSet<String>,
     ) -> Result<Round, Error> {
-        let (now, begun) = (at.as_millisecond(), Instant::now());
+        let now = at.as_millisecond();
+        let begun = Instant::now();
         let subjects = self.subjects(evicting);
         let mut planned = self.plan(now, fleet, &subjects);
         let drains = self.plan_drains(now, fleet, &subjects, &mut planned);

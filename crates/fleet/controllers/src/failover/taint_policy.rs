@@ -148,8 +148,8 @@ mod tests {
     #[test]
     fn newest_policy_with_matching_conditions_decides() {
         let failed = rule("Ready", "NotIn");
-        let (adds, removes) =
-            (json!({"addOnConditions": failed}), json!({"removeOnConditions": failed}));
+        let adds = json!({"addOnConditions": failed});
+        let removes = json!({"removeOnConditions": failed});
         check(&[&adds, &json!({})], "AgentSilent", Some("a:NoExecute=0"));
         check(&[&removes, &adds], "AgentSilent", Some("a:NoExecute=1"));
         check(&[&adds, &removes], "AgentSilent", None);

@@ -91,7 +91,8 @@ fn last_admitted<'a>(seen: &Observed, old: &[&'a Value]) -> Option<&'a str> {
 
 /// Deletes old revisions beyond the limit, and corrects the others. `old` starts with the oldest.
 fn maintain(seen: &Observed, old: &[&Value]) -> Vec<Effect> {
-    let (workload, running) = (&seen.workload, last_admitted(seen, old));
+    let workload = &seen.workload;
+    let running = last_admitted(seen, old);
     let limit = object::number(workload, "/spec/revisionHistoryLimit").unwrap_or(DEFAULT_LIMIT);
     // A StatefulSet may have a negative limit, which keeps all revisions.
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);

@@ -40,7 +40,8 @@ pub(super) fn name(workload: &Value, template: &Value) -> String {
 
 pub(super) fn workload_of(revision: &Value) -> Option<ObjectKey> {
     let owner = revision.pointer("/metadata/ownerReferences/0")?;
-    let (kind, name) = (owner["kind"].as_str()?, owner["name"].as_str()?);
+    let kind = owner["kind"].as_str()?;
+    let name = owner["name"].as_str()?;
     Some(ObjectKey::new("apps", kind, object::namespace(revision), name)).filter(has_history)
 }
 

@@ -201,7 +201,8 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         unplaced::explain(template).map(|it| ("Unplaced", it)).or(lazy).or(awaited).or(fault)
         && previous(seen.binding.as_ref()).is_empty()
     {
-        let (reason, unsupported) = (reason.to_owned(), Vec::new());
+        let reason = reason.to_owned();
+        let unsupported = Vec::new();
         let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
         return place_nothing(seen, template, policy, decision);
     }
@@ -229,7 +230,8 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
     effects.extend(moved(seen.binding.as_ref(), &decided.targets));
     let last = seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref());
     if let Some(new) = decided.capacity_move.filter(|it| Some(it) != last) {
-        let (reason, message) = ("ReplicasMoved", new.message);
+        let reason = "ReplicasMoved";
+        let message = new.message;
         effects.push(Effect::RecordEvent { warning: false, reason, message });
     }
     Plan { effects, decision: Some(decision) }
@@ -244,12 +246,13 @@ fn notices(seen: &Observed, template: &Value, policy: &Policy) -> Vec<Effect> {
     let preempts = policy.spec.preemption == Preemption::Always;
     let last = seen.binding.as_ref().filter(|_| preempts).and_then(last_policy);
     if let Some(last) = last.filter(|it| name_of(it) != name_of(policy)) {
-        let (reason, message) =
-            (reason::PREEMPT_POLICY_SUCCEED, format!("{policy} took it over from {last}"));
+        let reason = reason::PREEMPT_POLICY_SUCCEED;
+        let message = format!("{policy} took it over from {last}");
         effects.push(Effect::RecordEvent { warning: false, reason, message });
     }
     if let Some(other) = seen.kept_from(template, policy) {
-        let (holder, advice) = (name_of(policy), how_to_take_over(template, policy, other));
+        let holder = name_of(policy);
+        let advice = how_to_take_over(template, policy, other);
         let message =
             format!("it stays with {holder}, although {} names its kind; {advice}", name_of(other));
         effects.push(Effect::RecordEvent { warning: true, reason: "KeptByWildcard", message });

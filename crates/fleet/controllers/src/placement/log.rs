@@ -32,7 +32,8 @@ impl PlacementLog {
         if Causes::current().is_none() {
             return;
         }
-        let (request, clusters) = (&*self.request, self.after.as_str());
+        let request = &*self.request;
+        let clusters = self.after.as_str();
         if self.before == self.after {
             tracing::debug!(target: "kogge_hub::controllers::placement::log", %object, clusters, request, "updated a binding");
         } else if clusters.is_empty() {

@@ -259,7 +259,8 @@ impl PlacementController {
                     client.update(&resource, &json!(binding)).await?
                 } else {
                     let ResourceBinding { mut metadata, spec, .. } = binding;
-                    (metadata.namespace, metadata.name) = (binding_key.namespace, binding_key.name);
+                    metadata.namespace = binding_key.namespace;
+                    metadata.name = binding_key.name;
                     let object = json!({"apiVersion": BINDING.api_version(), "kind": binding_key.kind,
                         "metadata": metadata, "spec": spec});
                     client.create(&resource, &object).await?
@@ -268,7 +269,8 @@ impl PlacementController {
                 self.hub.revisions.reached(&written).await;
             }
             Effect::DeleteBinding => {
-                let (namespace, name) = (&binding_key.namespace, &binding_key.name);
+                let namespace = &binding_key.namespace;
+                let name = &binding_key.name;
                 let options = kogge_client::DeleteOptions::default();
                 ignore_not_found(client.delete(&resource, namespace, name, &options).await)?;
                 log.write(key);

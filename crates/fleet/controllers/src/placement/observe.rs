@@ -121,8 +121,8 @@ fn read(
 }
 
 fn custom(hub: &Shared, template: &Value, binding: Option<&ResourceBinding>) -> Custom {
-    let (scripts, scale) =
-        (interpreters::scripts(hub, template), interpreters::scale(hub, template));
+    let scripts = interpreters::scripts(hub, template);
+    let scale = interpreters::scale(hub, template);
     // Only its author can end the wait of a running object, and not a new default of its definition.
     let waits =
         binding.is_some_and(|it| binding::annotation(it, binding::AWAITS_REPLICAS).is_some());
@@ -156,7 +156,8 @@ fn used_clusters(binding: Option<&ResourceBinding>) -> Option<impl Iterator<Item
 
 /// Sets the number of further replicas that fit on each cluster.
 pub(super) fn count_capacity(reports: &Reports, seen: &mut Observed) {
-    let (one, now) = (size::requests(seen), seen.replicas.now);
+    let one = size::requests(seen);
+    let now = seen.replicas.now;
     seen.replicas.claims = reports.claims_made();
     if let Some(template) = &seen.template {
         let demand = || size::demand(seen, template);
@@ -188,7 +189,8 @@ pub fn count_capacity_in(
 fn count_sets(free: &[FreeCapacity], components: &[Component]) -> u32 {
     let mut pods: Vec<_> = components.iter().map(|it| (it.requests(), it.replicas)).collect();
     pods.sort();
-    let (mut left, mut sets) = (free.to_vec(), u32::MAX);
+    let mut left = free.to_vec();
+    let mut sets = u32::MAX;
     for (one, replicas) in pods.iter().rev().filter(|it| 0 < it.1) {
         sets = sets.min(FreeCapacity::count(&left, one) / replicas);
         FreeCapacity::occupy(&mut left, one, *replicas);
@@ -210,7 +212,8 @@ fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
     if !has_rules && spec.capacity_move.is_none() && all.iter().all(|it| it.1.is_none()) {
         return;
     }
-    let (mut is_rolling, mut is_complete) = (false, false);
+    let mut is_rolling = false;
+    let mut is_complete = false;
     for (name, waiting) in all {
         let report = reports.object_on(key, name);
         seen.replicas.is_unreported |= report.is_none() && waiting.is_some();
@@ -223,7 +226,8 @@ fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
         is_rolling |= waiting.as_ref().is_some_and(|it| it.rolling);
         let mut pods = Pods { ready: u32::try_from(ready).unwrap_or(0), ..Pods::default() };
         if let Some(it) = waiting {
-            (pods.waiting, pods.placed) = (it.waiting, it.pods.saturating_sub(it.waiting));
+            pods.waiting = it.waiting;
+            pods.placed = it.pods.saturating_sub(it.waiting);
             pods.cause = it.cause;
         }
         seen.replicas.pods.insert(name.clone(), pods);

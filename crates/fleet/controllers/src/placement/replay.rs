@@ -88,7 +88,8 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     let recorded = binding.as_ref().and_then(|it| recorded_policy(it, &template));
     let (policy, passed_over) = policies::follow(&index, &template, recorded);
     let requirements = size::requirements(&template);
-    let (mut clusters, mut available_replicas) = (Vec::new(), BTreeMap::new());
+    let mut clusters = Vec::new();
+    let mut available_replicas = BTreeMap::new();
     for (i, object) in case.clusters.into_iter().enumerate() {
         let field = format!("clusters[{i}]");
         let capacity = summary::capacity(&object, &requirements)
@@ -107,7 +108,8 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     }
     let peers = case.peers.iter().filter(|it| namespace(it) == namespace(&template));
     let peers = Arc::new(peers.filter_map(|it| Some((name(it).to_owned(), peer(it)?))).collect());
-    let (template, clusters) = (Some(template), Arc::new(clusters));
+    let template = Some(template);
+    let clusters = Arc::new(clusters);
     Ok(Observed {
         is_narrowed: false,
         replicas: super::spill::Replicas::default(),
@@ -197,7 +199,8 @@ mod tests {
     fn karmadas_binding_stays_until_a_later_request_for_a_rebalance() {
         let mut case = case();
         let applied = case["policy"]["spec"]["placement"].to_string();
-        let (placed, at) = (json!([{"name": "b", "replicas": 5}]), "2026-01-01T00:00:00Z");
+        let placed = json!([{"name": "b", "replicas": 5}]);
+        let at = "2026-01-01T00:00:00Z";
         case["binding"] = json!({"metadata": {"annotations": {APPLIED_PLACEMENT: applied}},
             "spec": {"clusters": placed, "rescheduleTriggeredAt": at},
             "status": {"lastScheduledTime": at, "schedulerObservingAffinityName": "own"}});

@@ -64,8 +64,8 @@ impl Size {
     }
 
     pub fn of_binding(spec: &BindingSpec) -> Self {
-        let (requirements, components) =
-            (spec.replica_requirements.clone(), spec.components.clone());
+        let requirements = spec.replica_requirements.clone();
+        let components = spec.components.clone();
         Self { replicas: spec.replicas, requirements, components }
     }
 
@@ -140,7 +140,8 @@ fn undivided(seen: &Observed, template: &Value, policy: &Policy, size: Size) -> 
 }
 
 fn by_scale(seen: &Observed, template: &Value, policy: &Policy) -> Option<u32> {
-    let (binding, placement) = (seen.binding.as_ref(), &policy.spec.placement);
+    let binding = seen.binding.as_ref();
+    let placement = &policy.spec.placement;
     let scale = seen.replicas.custom.scale;
     match binding.filter(|it| templates::is_divided(&it.spec)) {
         _ if !placement.is_divided() => None,
@@ -158,7 +159,8 @@ fn by_scale(seen: &Observed, template: &Value, policy: &Policy) -> Option<u32> {
 /// The replicas of a custom resource may be the members of one quorum. So only a policy that names
 /// the kind divides them. Whole copies stay until the placement changes, or until a rebalance.
 pub(super) fn may_divide(seen: &Observed, template: &Value, policy: &Policy) -> bool {
-    let (binding, placement) = (seen.binding.as_ref(), &policy.spec.placement);
+    let binding = seen.binding.as_ref();
+    let placement = &policy.spec.placement;
     let is_asked = || {
         previous(binding).is_empty()
             || binding.is_some_and(|it| annotation(it, AWAITS_REPLICAS).is_some())

@@ -103,7 +103,8 @@ pub(super) fn correct(
         decided.capacity_move = last.map(|it| suspended_return(seen, it));
         return;
     }
-    let (rules, replicas) = (request.placement.capacity.unwrap_or_default(), &seen.replicas);
+    let rules = request.placement.capacity.unwrap_or_default();
+    let replicas = &seen.replicas;
     let mut pods = replicas.pods.clone();
     let most = if replicas.is_unreported || !moves_waiting(seen, request.placement) {
         0

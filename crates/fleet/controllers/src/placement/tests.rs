@@ -77,7 +77,8 @@ impl Life {
         let template = json!({"apiVersion": "apps/v1", "kind": "Deployment",
             "metadata": {"name": "web", "namespace": "shop", "uid": "u"}, "spec": {"replicas": replicas}});
         let clusters = vec!["eu", "us", "cn"];
-        let (policies, replicas) = (policies.into(), Replicas::default());
+        let policies = policies.into();
+        let replicas = Replicas::default();
         Self { policies, clusters, template, binding: None, quota: None, replicas }
     }
 

@@ -49,7 +49,8 @@ pub(super) struct Plan {
 
 pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     let ObjectMeta { name, namespace, .. } = &seen.quota.metadata;
-    let (mut by_cluster, mut problems) = (WorksByCluster::new(), Vec::new());
+    let mut by_cluster = WorksByCluster::new();
+    let mut problems = Vec::new();
     for assignment in &seen.quota.spec.static_assignments {
         let cluster = assignment.cluster_name.as_str();
         if let Some(why) = exclusion(seen, cluster) {

@@ -107,7 +107,8 @@ impl Controller for QuotaController {
     const DEBOUNCE: Duration = Duration::from_millis(100);
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
-        let (key, quotas) = (&change.key, self.policies.quotas());
+        let key = &change.key;
+        let quotas = self.policies.quotas();
         if is_quota(key) {
             vec![key.clone()]
         } else if change.is_status_only() {
@@ -130,7 +131,8 @@ impl Controller for QuotaController {
         };
         let Plan { by_cluster, status } = decide(&seen);
         self.hub.works.set(key, DesiredObjects { by_cluster, ..DesiredObjects::default() }, None);
-        let (mut status, stored) = (json!(status), &seen.quota.status);
+        let mut status = json!(status);
+        let stored = &seen.quota.status;
         // A merge patch removes a resource only if it is null.
         for (list, stored) in [("overall", &stored.overall), ("overallUsed", &stored.overall_used)]
         {

@@ -42,7 +42,8 @@ impl RebalancerController {
 
     /// Returns after the cache has received a written object, so that the next run finds it.
     async fn apply(&self, seen: &Observed, effect: Effect) -> Result<(), Error> {
-        let (client, metadata) = (&self.hub.client, &seen.rebalancer.metadata);
+        let client = &self.hub.client;
+        let metadata = &seen.rebalancer.metadata;
         let rebalancers = self.hub.resource(API_VERSION, KIND).await?;
         let written = match effect {
             Effect::Trigger { workload, at } => {

@@ -116,8 +116,8 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         let sent = current.iter().filter(|_| !keeps_all).map(|(work, source)| {
             (Arc::new(Work { mode: importer.mode, ..Work::clone(work) }), source.clone())
         });
-        let (works, is_partial) =
-            (kept.chain(sent).collect(), needs_list && importer.listed.is_none());
+        let works = kept.chain(sent).collect();
+        let is_partial = needs_list && importer.listed.is_none();
         plan.slices.insert(name.clone(), ImportedSlices { works, is_partial });
     }
     plan

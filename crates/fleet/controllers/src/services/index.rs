@@ -119,7 +119,8 @@ impl Inner {
 
     fn set_live(&mut self, is_live: bool) {
         if self.interrupted.is_none() != is_live {
-            (self.interrupted, self.failure) = ((!is_live).then(Instant::now), None);
+            self.interrupted = (!is_live).then(Instant::now);
+            self.failure = None;
             for service in &self.subscribed {
                 self.notify(service);
             }

@@ -126,7 +126,8 @@ impl ServicesController {
     }
 
     async fn write_status(&self, object: &Value, mut status: Value) -> Result<(), Error> {
-        let (key, api_version) = (ObjectKey::of(object), object::text(object, "/apiVersion"));
+        let key = ObjectKey::of(object);
+        let api_version = object::text(object, "/apiVersion");
         if object["status"] == status || self.has_reported_status(&key) {
             return Ok(());
         }
@@ -169,7 +170,8 @@ impl Controller for ServicesController {
         if !is_cluster(&change.key) {
             return Vec::new();
         }
-        let (cluster, name) = (change.object.as_ref().and_then(Object::shared), &change.key.name);
+        let cluster = change.object.as_ref().and_then(Object::shared);
+        let name = &change.key.name;
         let record = |all: &Mutex<BTreeSet<String>>, holds: fn(&Cluster) -> bool| {
             let mut all = locks::lock(all);
             if cluster.as_deref().is_some_and(holds) {

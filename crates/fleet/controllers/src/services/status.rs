@@ -60,7 +60,8 @@ fn serving(seen: &Observed) -> Vec<&str> {
 
 /// The condition is true if any exporter has the Service. Its message explains the others.
 fn exported(seen: &Observed, object: &Value) -> Condition {
-    let (serving, service) = (serving(seen), object::name(object));
+    let serving = serving(seen);
+    let service = object::name(object);
     let faults = seen.exporters.iter().filter_map(|(name, exporter)| match exporter {
         Exporter::Live(slices) if slices.is_empty() => {
             Some(format!("{name} has no Service {service} with EndpointSlices"))

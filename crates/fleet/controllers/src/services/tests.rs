@@ -127,7 +127,8 @@ proptest! {
         let listed = is_listed.then(old);
         let before = Importer { is_suspended, desired, is_complete, listed, ..importer() };
         let seen = observed(exporter.clone(), &before);
-        let (plan, mut import) = (decide(&seen), import());
+        let plan = decide(&seen);
+        let mut import = import();
         import["status"] = status::of_import(&seen, &import);
         let after = Importer { desired: plan.slices["us"].sources(), ..before };
         let later = Observed { now: Timestamp::MAX, ..observed(exporter, &after) };

@@ -42,7 +42,8 @@ mod tests {
 
     #[test]
     fn arrival_time_starts_again_with_each_change() {
-        let (mut arrivals, now) = (Arrivals::default(), Instant::now());
+        let mut arrivals = Arrivals::default();
+        let now = Instant::now();
         let web = ObjectKey::new("apps", "Deployment", "shop", "web");
         assert_eq!(arrivals.remaining(&web, now), None);
         arrivals.begin(&web, now);

@@ -78,7 +78,8 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         Judged { health: seen.rules.judge(&live, seen.now), live, is_unhealthy: false }
     };
     let mut judged: Vec<Judged> = seen.targets.iter().map(judge).collect();
-    let (mut scripts, mut seen) = (Scripts::of(seen), Cow::Borrowed(seen));
+    let mut scripts = Scripts::of(seen);
+    let mut seen = Cow::Borrowed(seen);
     if seen.scripts.is_some() {
         let generation = object::count(&seen.template, "/metadata/generation");
         for (target, judged) in seen.to_mut().targets.iter_mut().zip(&mut judged) {

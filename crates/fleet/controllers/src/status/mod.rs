@@ -93,7 +93,9 @@ impl StatusController {
         placement_statuses: PlacementStatuses,
         failover_statuses: FailoverStatuses,
     ) -> Self {
-        let (pace, arrivals, started) = (Mutex::default(), Mutex::default(), OnceLock::new());
+        let pace = Mutex::default();
+        let arrivals = Mutex::default();
+        let started = OnceLock::new();
         Self {
             hub,
             policies,

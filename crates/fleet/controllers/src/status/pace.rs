@@ -85,7 +85,8 @@ mod tests {
     /// which was just written, and that of a new one.
     #[track_caller]
     fn check(templates: u32, first: Option<u64>, last: Option<u64>) {
-        let (mut pace, now) = (Pace::default(), Instant::now());
+        let mut pace = Pace::default();
+        let now = Instant::now();
         for number in 0..templates {
             pace.wait(&key(number), now);
         }
@@ -105,7 +106,8 @@ mod tests {
     #[test]
     fn only_very_many_clusters_extend_the_wait() {
         for (clusters, seconds) in [(200, 1), (1_250, 3)] {
-            let (mut pace, now) = (Pace::default(), Instant::now());
+            let mut pace = Pace::default();
+            let now = Instant::now();
             pace.record_write(&key(0), clusters, now);
             assert_eq!(pace.wait(&key(0), now), Some(PACE * seconds));
         }
@@ -113,7 +115,8 @@ mod tests {
 
     #[test]
     fn waits_shrink_when_few_templates_change() {
-        let (mut pace, now) = (Pace::default(), Instant::now());
+        let mut pace = Pace::default();
+        let now = Instant::now();
         for number in 0..100 {
             pace.wait(&key(number), now);
             pace.record_write(&key(number), 0, now);
@@ -128,7 +131,8 @@ mod tests {
 
     #[test]
     fn first_write_happens_under_any_load() {
-        let (mut pace, start) = (Pace::default(), Instant::now());
+        let mut pace = Pace::default();
+        let start = Instant::now();
         let mut round = |at: Instant| (0..1_000).map(|it| pace.wait(&key(it), at)).last().flatten();
         let waits: Vec<Option<Duration>> =
             (0..MAX_FACTOR).map(|it| round(start + PACE * it)).collect();

@@ -132,7 +132,8 @@ fn assess(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'stati
 
 /// Returns the health of the version that was applied last.
 fn applied(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'static str) {
-    let (has_status, live) = (target.report.status.is_some(), &judged.live);
+    let has_status = target.report.status.is_some();
+    let live = &judged.live;
     if !has_status && !is_aggregated(&key.group, &key.kind) && !is_custom(key) {
         // For most kinds a cluster reports only that they exist.
         return unless_outdated(target, (Health::new(State::Current, ""), "Healthy"));

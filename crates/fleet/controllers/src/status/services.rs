@@ -11,7 +11,8 @@ impl StatusController {
     /// Adds the refusals of an import's Service and slices. On a cluster without a copy, an import
     /// has the state of its Service, and an export counts as applied.
     pub(super) fn observe_service(&self, template: &Value, targets: &mut [Target]) {
-        let (key, clusters) = (ObjectKey::of(template), self.policies.clusters());
+        let key = ObjectKey::of(template);
+        let clusters = self.policies.clusters();
         let without_copy = services::without_copy(template, &clusters);
         for target in targets {
             let cluster = target.cluster.as_str();
@@ -29,7 +30,8 @@ impl StatusController {
             }
             if without_copy.contains(&cluster) {
                 target.report = ObjectReport { status: None, ..report };
-                (target.wanted, target.is_stored) = (wanted, false);
+                target.wanted = wanted;
+                target.is_stored = false;
             }
         }
     }

@@ -69,7 +69,8 @@ pub struct WorksController {
 
 impl WorksController {
     pub fn new(hub: Shared, policies: Policies, reports: Reports) -> Self {
-        let (needs, autoscalers) = (Mutex::default(), Mutex::default());
+        let needs = Mutex::default();
+        let autoscalers = Mutex::default();
         Self {
             hub,
             policies,
@@ -256,7 +257,8 @@ impl Controller for WorksController {
         if !bindings::may_be_placed(&change.key) {
             return interpreters::affected_keys(&self.hub.cache, change);
         }
-        let (needs, like) = (locks::lock(&self.needs), interpreters::any_like(&change.key));
+        let needs = locks::lock(&self.needs);
+        let like = interpreters::any_like(&change.key);
         let mut keys: Vec<ObjectKey> =
             needs.referrers(&change.key).chain(needs.referrers(&like)).cloned().collect();
         drop(needs);

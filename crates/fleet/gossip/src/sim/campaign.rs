@@ -60,7 +60,8 @@ pub(super) fn play(seed: u64, ignores_fences: bool) -> Outcome {
     run_checked(&mut world, END);
     world.check_end();
     let checker = world.checker.take().unwrap_or_default();
-    let (violations, digest) = (checker.violations, world.digest());
+    let violations = checker.violations;
+    let digest = world.digest();
     Outcome { violations, fault_counts: world.fault_counts, digest }
 }
 
@@ -128,7 +129,9 @@ fn apply(world: &mut World, fault: &Fault, serial: &mut u64, departed: &mut [boo
     let now = world.now();
     match fault {
         Fault::Noise { loss, duplicates, late } => {
-            (world.net.loss, world.net.duplicates, world.net.late) = (*loss, *duplicates, *late);
+            world.net.loss = *loss;
+            world.net.duplicates = *duplicates;
+            world.net.late = *late;
         }
         Fault::Split { groups, .. } => world.net.groups.clone_from(groups),
         Fault::OneWay(from, to) => world.net.cuts.push((*from, *to)),

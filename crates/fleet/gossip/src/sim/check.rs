@@ -51,19 +51,23 @@ impl Checker {
     pub fn started(&mut self, name: &Name, life: u64, now: Micros) {
         self.seen.retain(|(observer, _), (before, _)| observer != name || *before == life);
         let truth = self.truth.entry(name.clone()).or_default();
-        (truth.runs, truth.disturbed, truth.since) = (true, false, now);
+        truth.runs = true;
+        truth.disturbed = false;
+        truth.since = now;
     }
 
     /// A member stops.
     pub fn crashed(&mut self, name: &Name, now: Micros) {
         let truth = self.truth.entry(name.clone()).or_default();
-        (truth.runs, truth.since) = (false, now);
+        truth.runs = false;
+        truth.since = now;
     }
 
     /// A member is paused or slow, or no longer so.
     pub fn disturbed(&mut self, name: &Name, disturbed: bool, now: Micros) {
         let truth = self.truth.entry(name.clone()).or_default();
-        (truth.disturbed, truth.since) = (disturbed, now);
+        truth.disturbed = disturbed;
+        truth.since = now;
     }
 
     /// A member leaves the fleet, or the hub removes it.
@@ -76,7 +80,8 @@ impl Checker {
     /// The hub admits a member again.
     pub fn admitted(&mut self, name: &Name, now: Micros) {
         let truth = self.truth.entry(name.clone()).or_default();
-        (truth.removed, truth.since) = (false, now);
+        truth.removed = false;
+        truth.since = now;
     }
 
     /// The network becomes calm, or ceases to be.
@@ -87,7 +92,8 @@ impl Checker {
     fn seen(&mut self, observer: &Name, life: u64, subject: &Name) -> &mut Seen {
         let (known, seen) = self.seen.entry((observer.clone(), subject.clone())).or_default();
         if *known != life {
-            (*known, *seen) = (life, Seen::default());
+            *known = life;
+            *seen = Seen::default();
         }
         seen
     }
@@ -111,7 +117,8 @@ impl Checker {
         let seen = self.seen(observer, life, subject);
         let before = seen.stamps[kind.index()].replace(stamp);
         seen.fence = fence.or(seen.fence);
-        let (fence, own) = (seen.fence, observer == subject);
+        let fence = seen.fence;
+        let own = observer == subject;
         if before.is_some_and(|it| stamp < it) {
             self.violation(format!(
                 "{observer}: {kind:?} of {subject} went back from {before:?} to {stamp:?}"

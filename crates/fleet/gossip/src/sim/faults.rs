@@ -232,7 +232,8 @@ fn fault(
     let span = rng.within(500 * MS..15 * SECOND);
     match rng.below(12) {
         0 | 1 => {
-            let (loss, duplicates) = (rng.below(300_000), rng.below(50_000));
+            let loss = rng.below(300_000);
+            let duplicates = rng.below(50_000);
             script.push((at, Fault::Noise { loss, duplicates, late: rng.below(50_000) }));
         }
         2 => {

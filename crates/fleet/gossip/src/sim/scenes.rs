@@ -174,7 +174,8 @@ pub(super) fn start_all(members: usize, loss: u64, seed: u64, tick: Tick<'_>) ->
     #[expect(clippy::cast_precision_loss, reason = "counts of bytes")]
     let mean = received.iter().sum::<u64>() as f64 / received.len().max(1) as f64;
     let most = received.into_iter().max().unwrap_or(0);
-    let (by_seed, false_deaths) = (world.hosts[0].sent.bytes, world.fault_counts.died);
+    let by_seed = world.hosts[0].sent.bytes;
+    let false_deaths = world.fault_counts.died;
     Join { took, received: mean, most, by_seed, false_deaths }
 }
 

@@ -24,7 +24,9 @@ fn invariants_hold_under_all_random_faults() {
 
 #[test]
 fn equal_seeds_give_equal_runs() {
-    let (one, again, other) = (campaign(7), campaign(7), campaign(8));
+    let one = campaign(7);
+    let again = campaign(7);
+    let other = campaign(8);
     assert_eq!((one.digest, one.fault_counts), (again.digest, again.fault_counts));
     assert_ne!(one.digest, other.digest);
 }

@@ -80,7 +80,8 @@ impl Table {
             return Offer::Refused(Refusal::Full);
         };
         let new = Record::keep(offered);
-        let (was, links_before) = (self.members[at].state, self.members[at].links());
+        let was = self.members[at].state;
+        let links_before = self.members[at].links();
         let old = self.put(at, offered.kind, Some(new.clone()));
         self.members[at].changed_at = now;
         Offer::Stored(Stored { at, new, old, was, links_before })
@@ -125,7 +126,9 @@ impl Table {
         if !self.ignores_fences && known.is_some_and(|it| !it.admits(vouching)) {
             return Err(Refusal::Removed);
         }
-        let (name, signed, signature) = (offered.name, offered.signed(), offered.signature());
+        let name = offered.name;
+        let signed = offered.signed();
+        let signature = offered.signature();
         let claim = Claim { name, uid: &uid, credential, signed, signature };
         if keys.member_signed(&claim) { Ok(()) } else { Err(Refusal::Forged) }
     }

@@ -61,7 +61,9 @@ fn endpoint_changed(cluster: &Cluster, key: &ObjectKey, recorded: &Record) -> Mi
     } else {
         format!("spec.apiEndpoint is now {}", cluster.spec.api_endpoint)
     };
-    let (namespace, secret, server) = (&key.namespace, &key.name, &recorded.server);
+    let namespace = &key.namespace;
+    let secret = &key.name;
+    let server = &recorded.server;
     let join = join_command(&cluster.metadata.name);
     Missing {
         reason: "EndpointChanged",

@@ -247,7 +247,8 @@ impl ClusterController {
             "resourceVersion": unrecorded.resource_version,
             "annotations": {ENDPOINT: unrecorded.record.text()},
         }});
-        let (namespace, name) = (&unrecorded.secret.namespace, &unrecorded.secret.name);
+        let namespace = &unrecorded.secret.namespace;
+        let name = &unrecorded.secret.name;
         self.hub.client.merge(&Resource::secrets(), namespace, name, None, &patch).await.map(drop)
     }
 

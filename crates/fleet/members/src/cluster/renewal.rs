@@ -54,7 +54,8 @@ async fn renew_with(
     let accounts = Resource::service_accounts();
     let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
             "spec": {"expirationSeconds": renewal.life.as_secs()}});
-    let (namespace, account) = (&renewal.namespace, &renewal.account);
+    let namespace = &renewal.namespace;
+    let account = &renewal.account;
     let answer = member.post(&accounts, namespace, account, "token", &request).await;
     let answer = answer.map_err(|it| it.chain())?;
     let token = answer.pointer("/status/token").and_then(Value::as_str);

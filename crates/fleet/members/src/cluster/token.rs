@@ -23,7 +23,8 @@ impl Renewal {
         let subject = claims["sub"].as_str()?.strip_prefix("system:serviceaccount:")?;
         let (namespace, account) = subject.split_once(':')?;
         let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();
-        let (issued, expires) = (time("iat")?, time("exp")?);
+        let issued = time("iat")?;
+        let expires = time("exp")?;
         let life = expires.duration_since(issued);
         Some(Self {
             namespace: namespace.to_owned(),

@@ -297,7 +297,8 @@ impl Controller for FederationController {
         if !is_cluster(id) {
             return Vec::new();
         }
-        let (now, before) = (&change.object, &change.previous);
+        let now = &change.object;
+        let before = &change.previous;
         if now.is_some()
             && before.is_some()
             && now.as_ref().map(relevant_parts) == before.as_ref().map(relevant_parts)

@@ -204,7 +204,8 @@ fn condition(
         return not("DuplicateMember", format!("members lists these more than once: {names}"));
     }
     if !held.is_empty() {
-        let (names, name) = (list(held.iter().copied(), MAX_NAMED), &federation.metadata.name);
+        let names = list(held.iter().copied(), MAX_NAMED);
+        let name = &federation.metadata.name;
         return not(
             condition::REMOVAL_HELD,
             format!(

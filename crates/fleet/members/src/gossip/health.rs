@@ -237,7 +237,8 @@ mod tests {
     fn cut_off_hub_reports_no_health() {
         let mut eu = member("eu", State::Alive, &[("asia", None)]);
         let mut asia = member("asia", State::Alive, &[("eu", None)]);
-        (eu.silent_for, asia.silent_for) = (None, Some(CUT_OFF_AFTER));
+        eu.silent_for = None;
+        asia.silent_for = Some(CUT_OFF_AFTER);
         let members = vec![member("hub-1", State::Alive, &[]), eu.clone(), asia];
         assert!(is_cut_off(&view(members.clone())));
         check(&mut HealthTracker::default(), members, 0, &[("eu", None), ("asia", None)]);

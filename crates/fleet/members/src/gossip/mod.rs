@@ -191,7 +191,8 @@ impl FleetGossip {
         uid: &str,
         key: MemberKey,
     ) -> Result<Identity, GossipError> {
-        let (name, uid) = (member_name(member)?, uid_of(uid));
+        let name = member_name(member)?;
+        let uid = uid_of(uid);
         let Fences { authority, now, .. } = &self.fences;
         let issued = authority.issue(&name, &uid, &key.public(), HUB_CERTIFICATE_LIFE, now())?;
         self.fence_earlier_life(&name, &key.public()).await;
@@ -291,7 +292,8 @@ async fn remove_deleted_clusters(hub: Shared, fences: Fences) {
 async fn track_health(hub: Shared, gossip: Arc<Gossip>, fleet_health: FleetHealth, last: LastView) {
     let mut interval = tokio::time::interval(CHECK_INTERVAL);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut tracker, mut confirmations) = (HealthTracker::default(), Confirmations::default());
+    let mut tracker = HealthTracker::default();
+    let mut confirmations = Confirmations::default();
     loop {
         interval.tick().await;
         let read = tokio::time::timeout(VIEW_TIMEOUT, gossip.view_and_counters()).await;

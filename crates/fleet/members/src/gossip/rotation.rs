@@ -58,7 +58,8 @@ impl Rotation {
     /// # Errors
     /// If a rotation is under way already, or the keys cannot be written.
     pub async fn start(&self) -> Result<Vec<KeyReport>, AuthorityError> {
-        let (authority, now) = (self.fences.authority.clone(), (self.fences.now)());
+        let authority = self.fences.authority.clone();
+        let now = (self.fences.now)();
         let rotated =
             tokio::task::spawn_blocking(move || authority.rotate(MEMBER_CERTIFICATE_LIFE, now));
         rotated.await.expect("writing a file does not panic")?;

@@ -63,7 +63,8 @@ pub async fn revoke(hub: &Context, revoked: &Revoked) -> Result<Value, Error> {
     let options = Apply { manager: "kogge-hub", force: true, dry_run: false };
     // A join dates its certificate a second ahead, so a user's revocation covers that second too.
     let ahead = SignedDuration::from_secs(matches!(revoked, Revoked::User(_)).into());
-    let (maps, map) = (Resource::config_maps(), revoked.object((hub.now)() + ahead));
+    let maps = Resource::config_maps();
+    let map = revoked.object((hub.now)() + ahead);
     hub.ensure_system_namespace().await?;
     hub.client.apply(&maps, &map, options).await
 }

@@ -183,7 +183,8 @@ impl DesiredStream {
         }
         let seconds = pace_of(self.hub.apis.count());
         if self.pace.is_some_and(|it| it != seconds) {
-            (self.pace, self.heartbeat) = (Some(seconds), heartbeat(seconds));
+            self.pace = Some(seconds);
+            self.heartbeat = heartbeat(seconds);
             return Some(HubMessage::Pace { seconds });
         }
         if let Some(why) = self.pause_reason.take() {

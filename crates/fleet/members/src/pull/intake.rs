@@ -395,8 +395,9 @@ mod tests {
             nodes: vec![format!("{number:0253}")],
         };
         let all = Decisions { nodes: (0..5_000).map(node).collect(), ..Decisions::default() };
-        let (name, status, decisions) =
-            ("a".to_owned(), serde_json::Value::Null, all.clone().into());
+        let name = "a".to_owned();
+        let status = serde_json::Value::Null;
+        let decisions = all.clone().into();
         let report = Report::Autoscaler { name, status, events: Vec::new(), decisions };
         let report = serde_json::to_string(&report).unwrap();
         assert!(!is_too_large(&report) && report.len() < LARGEST_POST);

@@ -55,7 +55,8 @@ mod tests {
     fn check(uri: Option<&str>, want: Option<&str>) {
         let why = foreign_issuer("one", "eu", uri);
         assert_eq!(why.is_some(), want.is_some(), "{why:?}");
-        let (why, want) = (why.unwrap_or_default(), want.unwrap_or_default());
+        let why = why.unwrap_or_default();
+        let want = want.unwrap_or_default();
         assert!(why.starts_with(want), "{why}");
     }
 

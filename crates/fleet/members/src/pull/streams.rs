@@ -81,12 +81,14 @@ async fn forward(
     send: &Sender<Bytes>,
     read_timeout: Duration,
 ) -> End {
-    let (mut remaining, mut sent) = (read_timeout, 0);
+    let mut remaining = read_timeout;
+    let mut sent = 0;
     while let Some(mut line) = lines.next().await {
         while !line.is_empty() {
             let has_read_all = send.capacity() == send.max_capacity();
             if has_read_all || CHUNK_SIZE <= sent {
-                (remaining, sent) = (read_timeout, 0);
+                remaining = read_timeout;
+                sent = 0;
             }
             let chunk = line.split_to(CHUNK_SIZE.min(line.len()));
             sent += chunk.len();
@@ -153,7 +155,8 @@ mod tests {
     #[tokio::test]
     async fn slow_agent_receives_a_long_line() {
         let line = Bytes::from(vec![b'x'; CHUNK_SIZE * (BUFFERED_CHUNKS + 40)]);
-        let (pause, limit) = (Duration::from_millis(50), Duration::from_secs(1));
+        let pause = Duration::from_millis(50);
+        let limit = Duration::from_secs(1);
         let lines = futures::stream::iter([line]).boxed();
         assert_eq!(end_of(lines, pause, limit).await, End::Complete);
     }

@@ -35,7 +35,8 @@ pub(super) fn warning(token: &Bootstrap, agent: &Introduction) -> Option<String>
         ("--provider", differs(&agent.provider, &fixed.provider)),
     ];
     let flags: Vec<_> = flags.into_iter().filter(|it| it.1).map(|it| it.0).collect();
-    let (flags, id) = (Some(flags.join(", ")).filter(|it| !it.is_empty())?, &token.id);
+    let flags = Some(flags.join(", ")).filter(|it| !it.is_empty())?;
+    let id = &token.id;
     Some(if token.facts.is_some() {
         format!(
             "the agent's values for {flags} are not set, since token {id} lacks them; set them on \

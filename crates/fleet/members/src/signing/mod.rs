@@ -63,7 +63,8 @@ impl SigningController {
                     "resourceVersion": token.resource_version,
                     "annotations": {USED_BY: by},
                 }});
-                let (client, secrets) = (&self.hub.client, Resource::secrets());
+                let client = &self.hub.client;
+                let secrets = Resource::secrets();
                 let at = Bootstrap::key(&token.id);
                 self.write(client.merge(&secrets, &at.namespace, &at.name, None, &mark)).await
             }
@@ -110,7 +111,8 @@ impl SigningController {
         let pem = String::from_utf8_lossy(&encoded);
         let now =
             issue_time(&**self.hub.server.store(), (&subject.user, &subject.uid), (self.hub.now)());
-        let (AgentCertificates { authority, life }, name) = (&self.agents, &subject.dns_name);
+        let AgentCertificates { authority, life } = &self.agents;
+        let name = &subject.dns_name;
         match authority.get().certify(&pem, subject, now, *life) {
             Ok(certificate) => {
                 let (reason, message) = match warning {
@@ -201,7 +203,8 @@ impl Controller for SigningController {
             return Ok(None);
         };
         if object::text(&object, "/spec/signerName") != SIGNER {
-            let (now, store) = ((self.hub.now)(), self.hub.server.store());
+            let now = (self.hub.now)();
+            let store = self.hub.server.store();
             let issued = |user: &str| issue_time(&**store, (user, ""), now);
             if is_outdated(&object, now) {
                 self.remove(&key.name).await?;
@@ -212,7 +215,8 @@ impl Controller for SigningController {
             return Ok(Some(CLEANUP_INTERVAL));
         }
         let request = Request::of(&object);
-        let (store, now) = (self.hub.works.store_id(), (self.hub.now)());
+        let store = self.hub.works.store_id();
+        let now = (self.hub.now)();
         let seen = observe(&self.hub.cache, &locks::lock(&self.answered), store, now, request);
         for effect in decide(&seen) {
             self.apply(key, &object, effect).await?;

@@ -57,7 +57,8 @@ pub(super) fn observe(
     }
     let used_by = seen.token.as_ref().and_then(|it| it.used_by.as_deref());
     seen.answered = answered.others(&seen.request, used_by);
-    let (name, id) = (&seen.request.introduction.name, &seen.request.introduction.id);
+    let name = &seen.request.introduction.name;
+    let id = &seen.request.introduction.id;
     let read = |it| serde_json::from_value::<Cluster>(it).ok();
     let key = cluster_key(name);
     seen.cluster = objects.value(&key).and_then(read);

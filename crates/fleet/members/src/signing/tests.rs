@@ -55,7 +55,8 @@ fn renewal() -> Observed {
     seen.request.groups = vec![CLUSTERS.into()];
     seen.request.uid = "1234".into();
     seen.request.origin = Some("kogge://one/cluster/eu".into());
-    (seen.token, seen.cluster) = (None, Some(member("1234", "Pull")));
+    seen.token = None;
+    seen.cluster = Some(member("1234", "Pull"));
     seen
 }
 
@@ -102,7 +103,8 @@ fn valid_token_admits_a_cluster_once() {
 
 #[test]
 fn token_without_a_name_cannot_take_the_labels_of_a_listed_cluster() {
-    let (mut seen, mut listed) = (newcomer(), member("", "Push"));
+    let mut seen = newcomer();
+    let mut listed = member("", "Push");
     listed.metadata.labels.insert("env".into(), "prod".into());
     seen.cluster = Some(listed);
     let is_admitted = |it: &Observed| matches!(decide(it).last(), Some(Effect::Issue(..)));

@@ -31,7 +31,8 @@ struct Spec {
 
 impl Spec {
     fn of(object: &Value) -> Result<Self, Failure> {
-        let (name, spec) = (object::name(object), &object["spec"]);
+        let name = object::name(object);
+        let spec = &object["spec"];
         let invalid = |field: &str, why: &str| {
             let message = format!("Invalid value: {why}");
             let cause = Cause { reason: "FieldValueInvalid", message, field: field.to_owned() };

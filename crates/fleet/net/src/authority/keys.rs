@@ -211,7 +211,8 @@ impl FleetKeys {
 /// they have no key in common.
 #[must_use]
 pub fn compare_keys(one: &[u8], other: &[u8]) -> Option<Ordering> {
-    let (one, other) = (FleetKeys::parse(one).ok()?, FleetKeys::parse(other).ok()?);
+    let one = FleetKeys::parse(one).ok()?;
+    let other = FleetKeys::parse(other).ok()?;
     let of_other: Vec<[u8; 32]> = other.all().map(FleetKey::public).collect();
     let share = one.all().any(|it| of_other.contains(&it.public()));
     let last = |keys: &FleetKeys| keys.all().last().map(|it| it.stored.signs_from);
@@ -253,7 +254,8 @@ mod tests {
         assert_eq!(state(&keys, 1_000), (vec![0], 0));
         keys.rotate("f", DAY, at(1_000)).unwrap();
         let counts = 24 + 7 * 24;
-        let (signs, over) = (1_000 + counts, 1_000 + 2 * counts);
+        let signs = 1_000 + counts;
+        let over = 1_000 + 2 * counts;
         assert_eq!(state(&keys, 1_000), (vec![0, 1], 0));
         assert_eq!(state(&keys, signs - 1), (vec![0, 1], 0));
         assert_eq!(state(&keys, signs), (vec![0, 1], 1));

@@ -67,7 +67,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_late_timer_slows_the_clock_for_a_while() {
-        let (mut clock, due) = (Clock::start(), Instant::now());
+        let mut clock = Clock::start();
+        let due = Instant::now();
         sleep(Duration::from_millis(10)).await;
         clock.record_wait(due);
         sleep(Duration::from_millis(90)).await;

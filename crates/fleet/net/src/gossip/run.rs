@@ -228,7 +228,8 @@ impl Loop {
 
     /// Requests dial-backs if they are due. Withdraws the addresses if a member refutes them.
     fn check_reachability(&mut self) {
-        let (now, is_dialable) = (Instant::now(), self.is_dialable());
+        let now = Instant::now();
+        let is_dialable = self.is_dialable();
         let Some(reachability) = &mut self.reachability else { return };
         if !self.dial_backs.is_empty() || !(is_dialable || reachability.is_due(now)) {
             return;

@@ -141,7 +141,8 @@ impl Links {
             connection.close(2u8.into(), b"removed");
             return None;
         }
-        let (events, answers) = (self.inner.events.clone(), self.inner.answers.clone());
+        let events = self.inner.events.clone();
+        let answers = self.inner.answers.clone();
         tokio::spawn(read_quic(connection.clone(), peer.name.clone(), events, answers));
         Some((peer, Link::Quic(connection)))
     }

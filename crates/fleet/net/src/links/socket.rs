@@ -55,7 +55,8 @@ impl AsyncUdpSocket for Socket {
         buffers: &mut [IoSliceMut<'_>],
         metas: &mut [RecvMeta],
     ) -> Poll<io::Result<usize>> {
-        let (Batch { bytes, rest, start }, mut used) = (&mut *locks::lock(&self.batch), 0);
+        let Batch { bytes, rest, start } = &mut *locks::lock(&self.batch);
+        let mut used = 0;
         // Under load quinn calls this once in each turn of its task. With one datagram a turn, the
         // socket would overflow.
         while used < buffers.len().min(metas.len()) {
@@ -72,7 +73,8 @@ impl AsyncUdpSocket for Socket {
             let taken: usize = metas[used..used + filled].iter().map(|it| it.len).sum();
             // Datagrams that fit into no buffer are dropped.
             rest.len = if taken == 0 { 0 } else { rest.len - taken };
-            (*start, used) = (*start + taken, used + filled);
+            *start += taken;
+            used += filled;
         }
         Poll::Ready(Ok(used))
     }

@@ -110,7 +110,8 @@ fn grant(home: &str, account: &str, namespace: &str, verbs: &str, resources: &st
 }
 
 fn qualified(action: &Action<'_>) -> String {
-    let (plural, group) = (&action.resource.plural, &action.resource.group);
+    let plural = &action.resource.plural;
+    let group = &action.resource.group;
     if group.is_empty() { plural.clone() } else { format!("{plural}.{group}") }
 }
 

@@ -178,7 +178,8 @@ fn is_system(namespace: &str) -> bool {
 
 /// Whether an object is the list of trusted namespaces.
 pub fn is_trust_list(key: &ObjectKey) -> bool {
-    let (kind, name) = (key.kind.as_str(), key.name.as_str());
+    let kind = key.kind.as_str();
+    let name = key.name.as_str();
     key.group.is_empty() && is_system(&key.namespace) && (kind, name) == ("ConfigMap", LIST)
 }
 

@@ -33,8 +33,10 @@ const LIMITS: [&str; 5] =
 
 /// `home` is the namespace of the ServiceAccount.
 pub(super) fn of(home: &str, action: &Action<'_>, facts: Facts) -> Remedy {
-    let (namespace, is_read) = (action.scope(), matches!(action.verb, "get" | "list"));
-    let (group, plural) = (action.resource.group.as_str(), action.resource.plural.as_str());
+    let namespace = action.scope();
+    let is_read = matches!(action.verb, "get" | "list");
+    let group = action.resource.group.as_str();
+    let plural = action.resource.plural.as_str();
     // Workloads and Flux's kinds act as any ServiceAccount of their namespace.
     let takes_identity = matches!(group, RBAC_GROUP | "apps" | "batch")
         || group.ends_with(".fluxcd.io")

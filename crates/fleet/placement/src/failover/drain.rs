@@ -106,7 +106,8 @@ fn advance(
     is_forced: bool,
     moves: &mut Moves,
 ) -> Drain {
-    let (mut drain, mut to_stop) = (Drain::default(), Vec::new());
+    let mut drain = Drain::default();
+    let mut to_stop = Vec::new();
     let answers = matches!(cluster.health, ClusterHealth::Healthy { .. } | ClusterHealth::Unknown);
     let staying = seen
         .placed

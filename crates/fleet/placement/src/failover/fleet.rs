@@ -271,7 +271,9 @@ fn guard(
     cut_off: bool,
     settings: &Settings,
 ) -> Option<Guard> {
-    let (mut failed, mut total, mut reached) = (0, 0, 0);
+    let mut failed = 0;
+    let mut total = 0;
+    let mut reached = 0;
     for (cluster, health) in clusters.iter().zip(health) {
         let lost = match health {
             ClusterHealth::Dead { since, .. } => Some(*since),

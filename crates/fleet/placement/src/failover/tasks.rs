@@ -79,7 +79,8 @@ pub(super) fn change(
         Failed::Workloads if cluster.evicts() => return (None, None),
         _ => {}
     }
-    let (behaviour, mode) = (task.behaviour(placed), task.mode(placed));
+    let behaviour = task.behaviour(placed);
+    let mode = task.mode(placed);
     if !task.purged {
         let grace =
             behaviour.and_then(|it| it.grace_period_seconds).map(|it| i64::from(it) * 1_000);

@@ -45,7 +45,8 @@ impl OverridePolicy {
 
     /// Returns the mistakes for which the hub refuses the policy.
     pub fn faults(&self) -> Vec<Finding> {
-        let (spec, mut faults) = (&self.spec, Faults::default());
+        let spec = &self.spec;
+        let mut faults = Faults::default();
         if !spec.override_rules.is_empty() {
             let why = "may not be set together with spec.overrideRules";
             faults.add("spec.targetCluster", spec.target_cluster.is_some().then_some(why));

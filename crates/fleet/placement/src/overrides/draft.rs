@@ -36,7 +36,8 @@ impl Draft {
     }
 
     fn try_patch(&mut self, operator: PatchOperator, path: &str, value: &Value) -> Option<()> {
-        let (mut sent, mut defaulted) = (&mut self.sent, &mut self.defaulted);
+        let mut sent = &mut self.sent;
+        let mut defaulted = &mut self.defaulted;
         let steps = steps(path)?;
         let Some((last, parents)) = steps.split_last() else {
             sent.clone_from(value);
@@ -47,7 +48,8 @@ impl Draft {
             align(sent, defaulted);
             if let Some(length) = defaulted.as_array().map(Vec::len) {
                 let at = position(step, length)?;
-                (sent, defaulted) = (sent.get_mut(at)?, defaulted.get_mut(at)?);
+                sent = sent.get_mut(at)?;
+                defaulted = defaulted.get_mut(at)?;
             } else {
                 defaulted = defaulted.get_mut(step)?;
                 sent = sent.as_object_mut()?.entry(step).or_insert(Value::Null);

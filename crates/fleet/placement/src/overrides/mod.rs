@@ -101,7 +101,8 @@ pub fn apply<'a>(
             metadata.entry(map).or_insert_with(|| json!({}));
         }
     }
-    let (mut draft, mut applied) = (Draft { sent: object, defaulted }, Vec::new());
+    let mut draft = Draft { sent: object, defaulted };
+    let mut applied = Vec::new();
     // OverridePolicies select by the labels that ClusterOverridePolicies have left.
     for is_namespaced in [false, true] {
         let of_scope =

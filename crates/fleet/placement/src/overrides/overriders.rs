@@ -100,7 +100,8 @@ fn map(draft: &mut Draft, field: &str, overrider: &MapOverrider) -> Result<(), S
 }
 
 fn document(draft: &mut Draft, overrider: &FieldOverrider) -> Result<(), String> {
-    let (path, is_json) = (&overrider.field_path, overrider.yaml.is_empty());
+    let path = &overrider.field_path;
+    let is_json = overrider.yaml.is_empty();
     let text = draft.text(path)?;
     let (format, operations, parsed) = if is_json {
         ("json", &overrider.json, serde_json::from_str::<Value>(text).ok())

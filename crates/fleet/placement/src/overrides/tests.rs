@@ -52,7 +52,8 @@ fn field(path: &str, format: &str) -> String {
 #[test]
 fn components_of_an_image_change_separately() {
     let digest = format!("sha256:{}", "a".repeat(64));
-    let (pinned, both) = (format!("web@{digest}"), format!("web:1@{digest}"));
+    let pinned = format!("web@{digest}");
+    let both = format!("web:1@{digest}");
     for (image, component, operator, value, want) in [
         ("team/web:1", "Registry", "replace", "eu.test", Some("eu.test/team/web:1")),
         ("a.test/web", "Registry", "add", ":5000", Some("a.test:5000/web")),

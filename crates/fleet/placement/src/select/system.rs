@@ -64,8 +64,8 @@ mod tests {
             ResourceSelector { api_version, kind, namespace, name, ..ResourceSelector::default() };
         let spec = PolicySpec { resource_selectors: vec![selector], ..PolicySpec::default() };
         let policy = Policy { namespace: scope.map(str::to_owned), name: "a".into(), spec };
-        let (index, [api_version, kind, namespace, name]) =
-            (PolicyIndex::new(vec![policy]), object);
+        let index = PolicyIndex::new(vec![policy]);
+        let [api_version, kind, namespace, name] = object;
         let template = Template { api_version, kind, namespace, name, ..Template::default() };
         let last = LastPolicy { namespace: scope, name: "a", is_of_earlier_release: false };
         assert_eq!(index.select(&template), index.follow(&template, Some(last)));

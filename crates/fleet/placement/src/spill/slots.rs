@@ -46,14 +46,17 @@ impl<'a> Slot<'a> {
         let keeps = had.saturating_sub(pods.waiting.into()).max(pods.placed.into()).min(had);
         let paused = spill.last.and_then(|it| it.full_until.get(candidate.name));
         let returning = spill.last.and_then(|it| it.returning.get(candidate.name));
-        let (returning, has_waiting) = (returning.map_or(0, |it| u64::from(*it)), 0 < pods.waiting);
+        let returning = returning.map_or(0, |it| u64::from(*it));
+        let has_waiting = 0 < pods.waiting;
         // The reported capacity lacks the space of the returning replicas.
         candidate.free += returning;
         let is_full = has_waiting || paused.is_some_and(|end| spill.now < *end);
         let free = if is_full { 0 } else { candidate.free };
         let paid = free.min(u64::from((spill.paid)(candidate.cluster)) + returning);
-        let (ready, waiting) = (pods.ready.into(), had - keeps);
-        let (ideal, share) = (0, keeps);
+        let ready = pods.ready.into();
+        let waiting = had - keeps;
+        let ideal = 0;
+        let share = keeps;
         Self {
             candidate,
             had,

@@ -62,7 +62,8 @@ impl Life {
 
     fn pods(&self) -> BTreeMap<String, Pods> {
         let pods = |at: usize| {
-            let (waiting, cause) = (self.waiting[at], "out of stock".to_owned());
+            let waiting = self.waiting[at];
+            let cause = "out of stock".to_owned();
             let placed = self.shares[at] - waiting;
             (
                 NAMES[at].to_owned(),
@@ -82,7 +83,8 @@ impl Life {
             ..Cluster::default()
         };
         let previous = NAMES.map(str::to_owned).into_iter().zip(self.shares).filter(|it| 0 < it.1);
-        let (labels, replicas) = (&BTreeMap::new(), Some(self.replicas));
+        let labels = &BTreeMap::new();
+        let replicas = Some(self.replicas);
         let [api_version, kind, namespace, name, uid] = ["apps/v1", "Deployment", "", "web", "u"];
         let request = Request {
             is_narrowed: false,
@@ -129,7 +131,8 @@ impl Life {
             self.free[at] = self.free[at].saturating_sub(claimed);
             self.paid[at] = self.paid[at].saturating_sub(claimed);
         }
-        (self.shares, self.last) = (shares(&decided), decided.capacity_move);
+        self.shares = shares(&decided);
+        self.last = decided.capacity_move;
         ordinary
     }
 
@@ -173,7 +176,9 @@ fn returning_to_a() -> CapacityMove {
 fn return_without_reports_or_with_other_replicas_stops_only_its_own() {
     for (replicas, minute, shares) in [(10, 1, [5, 8, 0]), (10, 20, [2, 8, 0]), (9, 1, [2, 7, 0])] {
         let mut life = Life::new(weights(&["a", "b"]), false, [5, 8, 0]);
-        (life.replicas, life.minute, life.last) = (replicas, minute, Some(returning_to_a()));
+        life.replicas = replicas;
+        life.minute = minute;
+        life.last = Some(returning_to_a());
         life.run(&BTreeMap::new());
         assert_eq!(life.shares, shares);
         assert_eq!(life.last.unwrap().full_until.len(), usize::from(minute == 20));
@@ -189,15 +194,20 @@ fn return_keeps_a_cluster_that_no_longer_matches_until_its_replicas_are_spare() 
         {"matchExpressions": [{"key": "region", "operator": "NotIn", "values": ["c"]}]}}),
     );
     let mut life = Life::new(placement, false, [4, 4, 4]);
-    (life.replicas, life.unready, life.last) = (9, [3, 0, 0], Some(returning_to_a()));
+    life.replicas = 9;
+    life.unready = [3, 0, 0];
+    life.last = Some(returning_to_a());
     life.check([4, 4, 4], "");
 }
 
 #[test]
 fn replicas_that_fit_nowhere_move_less_and_less_often() {
-    let (mut life, mut moves) = (Life::new(dynamic(), false, [2, 0, 0]), 0);
+    let mut life = Life::new(dynamic(), false, [2, 0, 0]);
+    let mut moves = 0;
     for minute in 0..240 {
-        (life.minute, life.waiting, life.free) = (minute, life.shares, [50; 3]);
+        life.minute = minute;
+        life.waiting = life.shares;
+        life.free = [50; 3];
         life.run(&life.pods());
         moves += usize::from(120 <= minute && life.shares != life.waiting);
     }
@@ -208,9 +218,11 @@ fn replicas_that_fit_nowhere_move_less_and_less_often() {
 fn failed_return_stops_no_running_replica() {
     for (waiting, minutes) in [(3, 1), (0, 15)] {
         let mut life = Life::new(weights(&["a", "b"]), false, [5, 8, 0]);
-        (life.replicas, life.minute) = (10, minutes);
+        life.replicas = 10;
+        life.minute = minutes;
         life.last = Some(returning_to_a());
-        (life.waiting[0], life.unready[0]) = (waiting, 3 - waiting);
+        life.waiting[0] = waiting;
+        life.unready[0] = 3 - waiting;
         life.check([2, 8, 0], "a return was taken back: its replicas are not ready on a");
     }
 }
@@ -218,9 +230,11 @@ fn failed_return_stops_no_running_replica() {
 #[test]
 fn waiting_replicas_stay_if_no_allowed_cluster_has_capacity() {
     let mut life = Life::new(weights(&["a", "b"]), false, [5, 5, 0]);
-    (life.waiting, life.free) = ([3, 0, 0], [0, 0, 50]);
+    life.waiting = [3, 0, 0];
+    life.free = [0, 0, 50];
     life.check([5, 5, 0], "");
-    (life.waiting, life.free) = ([3, 0, 0], [0, 1, 50]);
+    life.waiting = [3, 0, 0];
+    life.free = [0, 1, 50];
     life.check([4, 6, 0], "waiting replicas left a (1) for b (1): out of stock");
 }
 
@@ -233,14 +247,16 @@ fn spread_constraints_hold() {
     life.waiting = [4, 0, 0];
     life.check([0, 4, 0], "waiting replicas left a (4) for b (4): out of stock");
     let mut life = Life::new(spread(json!({"minGroups": 2, "maxGroups": 2})), false, [2, 2, 0]);
-    (life.waiting, life.free) = ([2, 0, 0], [0, 50, 0]);
+    life.waiting = [2, 0, 0];
+    life.free = [0, 50, 0];
     life.check([1, 3, 0], "waiting replicas left a (1) for b (1): out of stock");
 }
 
 #[test]
 fn paid_capacity_is_used_before_a_node_is_bought() {
     let mut life = Life::new(home_a(), true, [4, 0, 0]);
-    (life.replicas, life.paid) = (12, [2, 3, 1]);
+    life.replicas = 12;
+    life.paid = [2, 3, 1];
     let away = "new replicas went to b (3), c (1), since a would need a new node";
     life.check([8, 3, 1], away);
     life.minute = 60;
@@ -268,13 +284,15 @@ proptest! {
     ) {
         for (kind, replicas, [paid, more, waiting]) in steps {
             life.replicas = if kind == 0 || life.replicas == 0 { replicas } else { life.replicas };
-            (life.paid, life.minute) = (paid, life.minute + 3);
+            life.paid = paid;
+            life.minute += 3;
             life.free = [0, 1, 2].map(|at| paid[at] + more[at]);
             life.waiting = [0, 1, 2].map(|at| if kind == 1 { waiting[at].min(life.shares[at]) } else { 0 });
             let returning = |at: usize| life.last.as_ref()?.returning.get(NAMES[at]).copied();
             let returning = [0, 1, 2].map(|at| returning(at).unwrap_or(0));
             life.unready = if kind == 2 { returning } else { [0; 3] };
-            let (before, pods) = (life.shares, life.pods());
+            let before = life.shares;
+            let pods = life.pods();
             if life.run(&if kind == 3 { BTreeMap::new() } else { pods.clone() }).is_none() {
                 prop_assert_eq!(life.shares, [0, 1, 2].map(|at| before[at] - returning[at]));
                 continue;
@@ -293,7 +311,8 @@ proptest! {
         mut life in any_life(), first in 1..20_u32, more in 0..20_u32,
     ) {
         for replicas in [first, first + more] {
-            (life.replicas, life.paid) = (replicas, life.free);
+            life.replicas = replicas;
+            life.paid = life.free;
             let ordinary = life.run(&life.pods());
             prop_assert_eq!((Some(life.shares), &life.last), (ordinary, &None));
         }

@@ -85,12 +85,14 @@ pub(crate) fn select<'a>(
 
 fn check_minimums(limits: &Limits<'_>, candidates: &[Candidate<'_>]) -> Result<(), TooFew> {
     for it in &limits.topologies {
-        let (want, have) = (it.bounds().min, it.groups(candidates).len());
+        let want = it.bounds().min;
+        let have = it.groups(candidates).len();
         if have < want {
             return Err(TooFew::Groups { key: it.key(), want, have });
         }
     }
-    let (want, have) = (limits.clusters.min, candidates.len());
+    let want = limits.clusters.min;
+    let have = candidates.len();
     if have < want { Err(TooFew::Clusters { want, have }) } else { Ok(()) }
 }
 

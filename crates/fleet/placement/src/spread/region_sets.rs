@@ -59,7 +59,8 @@ fn shortest_prefix<'a>(
 /// Returns the best finished set, or `None` after [`MAX_STEPS`].
 fn highest_score(regions: &[Region<'_>], bounds: Bounds, clusters: usize) -> Option<Set> {
     let mut unfinished = BTreeMap::from([((0, 0), Set::default())]);
-    let (mut best, mut steps) = (None, MAX_STEPS);
+    let mut best = None;
+    let mut steps = MAX_STEPS;
     for (index, region) in regions.iter().enumerate() {
         steps = steps.checked_sub(unfinished.len())?;
         for mut set in unfinished.clone().into_values() {

@@ -30,7 +30,8 @@ pub(super) fn select<'a>(sorted: &[Candidate<'a>], demand: &Demand) -> Option<Ve
         score: score(members, demand),
     });
     let regions = region_sets::best(regions.collect(), demand.regions, demand.clusters.min)?;
-    let (mut chosen, mut further) = (Vec::new(), Vec::new());
+    let mut chosen = Vec::new();
+    let mut further = Vec::new();
     for region in regions {
         let (best, others) = by_region[region.name].split_first()?;
         chosen.push(*best);
@@ -51,7 +52,8 @@ fn score(clusters: &[Candidate<'_>], demand: &Demand) -> u64 {
     }
     let share = demand.replicas.div_ceil(demand.regions.min as u64);
     let least = demand.regions.min.max(demand.clusters.min);
-    let (mut count, mut capacity) = (0, 0);
+    let mut count = 0;
+    let mut capacity = 0;
     while count < clusters.len() && (count < least || capacity < share) {
         capacity += clusters[count].capacity();
         count += 1;

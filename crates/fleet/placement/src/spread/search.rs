@@ -51,7 +51,8 @@ impl Usage {
         if wanted == 0 || self.counts.len() <= self.bounds.max {
             return true;
         }
-        let (mut in_used, mut in_new) = (0, vec![0; self.counts.len()]);
+        let mut in_used = 0;
+        let mut in_new = vec![0; self.counts.len()];
         for &it in open {
             match self.new_groups(it).next() {
                 Some(group) => in_new[group] += size(it),
@@ -90,7 +91,8 @@ pub(super) struct Search<'s, 'a> {
 impl<'s, 'a> Search<'s, 'a> {
     pub fn new(limits: &Limits<'_>, sorted: &'s [Candidate<'a>], needed: u64) -> Self {
         let topologies = limits.topologies.iter().map(|it| Usage::new(it, sorted)).collect();
-        let (clusters, chosen) = (limits.clusters, BTreeSet::new());
+        let clusters = limits.clusters;
+        let chosen = BTreeSet::new();
         Self { sorted, clusters, topologies, needed, chosen, steps_left: MAX_STEPS }
     }
 

@@ -62,8 +62,9 @@ impl ApiProbe {
 
     /// Never returns.
     pub async fn run(self: Arc<Self>, reports: Reports, now: fn() -> Timestamp) {
-        let (started, mut survey_at, mut pauses) =
-            (now(), Instant::now(), Backoff::new(FIRST_SURVEY, SURVEY_INTERVAL));
+        let started = now();
+        let mut survey_at = Instant::now();
+        let mut pauses = Backoff::new(FIRST_SURVEY, SURVEY_INTERVAL);
         for round in 0.. {
             sleep(CHECK_INTERVAL).await;
             let contact = reports.last_contact(&self.cluster).unwrap_or(started);

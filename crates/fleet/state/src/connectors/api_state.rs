@@ -64,7 +64,8 @@ impl ApiObservations {
     /// Records a round while the agent is silent.
     pub fn record_outage(&mut self, attempts: Vec<(Name, Attempt)>, now: Instant) {
         self.rounds = self.rounds.saturating_add(1);
-        let (mut answered, mut refused) = (Vec::new(), Vec::new());
+        let mut answered = Vec::new();
+        let mut refused = Vec::new();
         for (member, attempt) in attempts {
             match attempt {
                 Attempt::Failed => self.witnesses.record_unreachable(member, now),
@@ -82,7 +83,8 @@ impl ApiObservations {
     }
 
     pub fn end_outage(&mut self) {
-        (self.rounds, self.answered) = (0, None);
+        self.rounds = 0;
+        self.answered = None;
         self.witnesses.record_answer();
     }
 
@@ -103,7 +105,8 @@ mod tests {
     /// Checks the state after a survey and some rounds of an outage, which are 10 s apart.
     #[track_caller]
     fn check(surveys: &[Attempt], outage: &[Attempt], want: &ApiState) {
-        let (mut observations, mut now) = (ApiObservations::default(), Instant::now());
+        let mut observations = ApiObservations::default();
+        let mut now = Instant::now();
         let by_us = |it: &Attempt| vec![(Name::new("us").unwrap(), *it)];
         for attempt in surveys {
             observations.record_survey(by_us(attempt));

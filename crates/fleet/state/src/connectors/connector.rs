@@ -149,7 +149,8 @@ impl ClusterConnector {
     async fn drop_relay(&self) {
         if let Some(member) = self.relay() {
             let response = self.connect_through(&member).await;
-            let (mut witnesses, now) = (locks::lock(&self.witnesses), Instant::now());
+            let mut witnesses = locks::lock(&self.witnesses);
+            let now = Instant::now();
             match response {
                 Some(RelayResponse::Connected(_)) => witnesses.record_wrong_server(member, now),
                 Some(RelayResponse::Unreachable) => witnesses.record_unreachable(member, now),
@@ -171,7 +172,8 @@ impl ClusterConnector {
             locks::lock(&self.witnesses).order(&names, self.start() + round, Instant::now());
         let search = find_relay(&gossip, order, &self.destination()).await;
         {
-            let (mut witnesses, now) = (locks::lock(&self.witnesses), Instant::now());
+            let mut witnesses = locks::lock(&self.witnesses);
+            let now = Instant::now();
             for member in search.unreachable {
                 witnesses.record_unreachable(member, now);
             }
@@ -215,7 +217,9 @@ pub async fn maintain(connector: Arc<ClusterConnector>, reports: Reports) {
     let is_healthy = || matches!(reports.ready(&connector.cluster), Some(Ok(())));
     // The time of the last change of route, the time of the last direct attempt since, and the
     // number of direct attempts that succeeded in a row.
-    let (mut since, mut tried, mut successes) = (Instant::now(), Instant::now(), 0);
+    let mut since = Instant::now();
+    let mut tried = Instant::now();
+    let mut successes = 0;
     for round in 0.. {
         let was_slow = timeout(CHECK_INTERVAL, connector.slow.notified()).await.is_ok();
         let before = connector.relay();
@@ -237,7 +241,9 @@ pub async fn maintain(connector: Arc<ClusterConnector>, reports: Reports) {
             }
         }
         if connector.relay() != before {
-            (since, tried, successes) = (Instant::now(), Instant::now(), 0);
+            since = Instant::now();
+            tried = Instant::now();
+            successes = 0;
             reports.notify(&connector.cluster);
         }
     }

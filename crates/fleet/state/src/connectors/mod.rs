@@ -131,7 +131,8 @@ impl ClusterConnectors {
             !summary.api_servers.is_empty() && !summary.certificate_authority.is_empty();
         let running = running.filter(|it| it.0.summary == summary);
         let start = || {
-            let (cluster, candidates) = (cluster.to_owned(), self.candidates.subscribe());
+            let cluster = cluster.to_owned();
+            let candidates = self.candidates.subscribe();
             let observations = Mutex::default();
             let probe = Arc::new(ApiProbe { cluster, summary, candidates, observations });
             (probe.clone(), JoinSet::from_iter([probe.run(reports.clone(), now)]))

@@ -127,7 +127,8 @@ mod tests {
 
     #[test]
     fn only_members_that_reached_the_cluster_are_witnesses() {
-        let (mut witnesses, now) = (Witnesses::default(), Instant::now());
+        let mut witnesses = Witnesses::default();
+        let now = Instant::now();
         let all = names("a b c");
         for name in &all {
             witnesses.record_unreachable(name.clone(), now);
@@ -148,7 +149,8 @@ mod tests {
 
     #[test]
     fn members_are_tried_in_bursts_until_there_are_enough_witnesses() {
-        let (mut witnesses, now) = (Witnesses::default(), Instant::now());
+        let mut witnesses = Witnesses::default();
+        let now = Instant::now();
         let all = names("a b c d e f g h");
         let mut asked = Vec::new();
         while let Some(name) = witnesses.next(&all, 6, now) {
@@ -171,7 +173,9 @@ mod tests {
 
     #[test]
     fn a_member_that_fails_is_tried_again_soon_and_then_rarely() {
-        let (mut witnesses, start, all) = (Witnesses::default(), Instant::now(), names("a"));
+        let mut witnesses = Witnesses::default();
+        let start = Instant::now();
+        let all = names("a");
         let is_tried = |second: &u64| {
             let now = start + Duration::from_secs(*second);
             witnesses.next(&all, 0, now).map(|it| witnesses.record_try(it, now)).is_some()
@@ -182,7 +186,8 @@ mod tests {
 
     #[test]
     fn witnesses_are_asked_first() {
-        let (mut witnesses, now) = (Witnesses::default(), Instant::now());
+        let mut witnesses = Witnesses::default();
+        let now = Instant::now();
         let all = names("a b c d");
         witnesses.record_reached(all[1].clone());
         assert_eq!(witnesses.order(&all, 2, now), names("b c d a"));

@@ -174,7 +174,8 @@ mod tests {
 
     #[test]
     fn reserved_capacity_is_taken_until_the_reservation_ends() {
-        let (cache, quotas) = (Cache::default(), Quotas::default());
+        let cache = Cache::default();
+        let quotas = Quotas::default();
         let bytes = json!({"spec": {"overall": {"cpu": 1}}}).to_string().into();
         cache.update(&ObjectKey::new(GROUP, KIND, "shop", "q"), Some(Object::new(bytes, 1)));
         quotas.read(&cache);

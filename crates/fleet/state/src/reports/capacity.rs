@@ -55,7 +55,8 @@ impl Reports {
         pod: impl FnOnce() -> Demand,
         now: Timestamp,
     ) -> BTreeMap<String, (u32, String)> {
-        let (pod, inner) = (LazyCell::new(pod), self.lock());
+        let pod = LazyCell::new(pod);
+        let inner = self.lock();
         let tightest = |(cluster, known): (&String, &ClusterCapacity)| {
             let quotas = known.quotas.get(namespace)?.iter();
             let coming = known.capacity.claimed_in(namespace, now);

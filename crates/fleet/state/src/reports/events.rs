@@ -85,7 +85,8 @@ pub(super) struct Sender(mpsc::UnboundedSender<ReportEvent>, Arc<Mutex<Waiting>>
 pub struct ReportEvents(mpsc::UnboundedReceiver<ReportEvent>, Arc<Mutex<Waiting>>);
 
 pub(super) fn channel() -> (Sender, ReportEvents) {
-    let ((send, receive), waiting) = (mpsc::unbounded_channel(), Arc::default());
+    let (send, receive) = mpsc::unbounded_channel();
+    let waiting = Arc::default();
     (Sender(send, Arc::clone(&waiting)), ReportEvents(receive, waiting))
 }
 

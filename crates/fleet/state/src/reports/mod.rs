@@ -111,7 +111,8 @@ impl Reports {
             self.send(ReportEvent::Importers);
         }
         if let ReportEvent::Drift { drift, .. } = &event {
-            let (reports, key) = (self.clone(), drift.key.clone());
+            let reports = self.clone();
+            let key = drift.key.clone();
             tokio::spawn(async move { reports.send_if_restored(&key, event).await });
             return;
         }

@@ -94,7 +94,8 @@ impl Newest {
                 if generation < report.generation {
                     report.applied_generation = report.applied_generation.min(generation);
                 }
-                (report.generation, report.replicas) = (generation, replicas);
+                report.generation = generation;
+                report.replicas = replicas;
                 *text = (!status.is_null()).then(|| status.to_string().into());
                 ReportEvent::Object { cluster, key }
             }

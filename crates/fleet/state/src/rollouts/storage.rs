@@ -93,7 +93,8 @@ mod tests {
 
     #[test]
     fn large_revision_is_read_from_all_its_parts_or_not_at_all() {
-        let (cache, rollout) = (Cache::default(), ObjectKey::new(GROUP, KIND, "shop", "web"));
+        let cache = Cache::default();
+        let rollout = ObjectKey::new(GROUP, KIND, "shop", "web");
         let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"},
             "data": {"text": "ä".repeat(PART_BYTES)}});
         let key = ObjectKey::of(&map);

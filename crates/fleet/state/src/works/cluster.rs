@@ -49,7 +49,8 @@ pub(super) struct Removal {
 
 impl Removal {
     fn message(self, key: &ObjectKey) -> Desired {
-        let (Self { asked, propagation, data, .. }, key) = (self, key.clone());
+        let Self { asked, propagation, data, .. } = self;
+        let key = key.clone();
         if self.preserved {
             Desired::Release { key, asked }
         } else {
@@ -149,7 +150,8 @@ impl ClusterWorks {
         match self.deletions.get(key) {
             Some(it) if it.is_paused() => None,
             Some(it) if !work.is_some_and(|work| it.is_held_by(work)) => {
-                let (propagation, data) = (it.propagation, Data::Deleted);
+                let propagation = it.propagation;
+                let data = Data::Deleted;
                 Some(Desired::Remove { key: key.clone(), asked: true, propagation, data })
             }
             _ => work.cloned().map(Desired::Put),

@@ -83,7 +83,8 @@ impl Works {
     /// read that. `placed` returns the clusters of its binding.
     pub fn record_deletion(&self, key: &ObjectKey, last: &Value, placed: impl Fn() -> Vec<String>) {
         let mut inner = self.lock();
-        let (uid, propagation) = (object::uid(last), propagation(last));
+        let uid = object::uid(last);
+        let propagation = propagation(last);
         if propagation == Propagation::Orphan {
             inner.orphaning.insert(key.clone(), uid.to_owned());
         }
@@ -145,7 +146,8 @@ impl Works {
     /// Announces a write of the deletions of an object, and returns them. The first result has the
     /// clusters whose finished deletion the write removes, for [`Works::end_deletions`].
     pub fn begin_record(&self, key: &ObjectKey) -> (Vec<String>, Deletions) {
-        let (mut inner, mut finished) = (self.lock(), Vec::new());
+        let mut inner = self.lock();
+        let mut finished = Vec::new();
         for (name, works) in &mut inner.clusters {
             match works.deletions.get_mut(key) {
                 Some(it) if it.record == Record::Outdated => finished.push(name.clone()),

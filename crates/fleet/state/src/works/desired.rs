@@ -245,7 +245,8 @@ pub(super) fn mode(placed: &Placed<'_>, object: &Value) -> Mode {
 
 /// The namespace, and the dependencies if they are placed too.
 fn companions_of(placed: &Placed<'_>, own: &Variant) -> Vec<Arc<Work>> {
-    let (suspended, preserved) = (own.suspended, own.preserved);
+    let suspended = own.suspended;
+    let preserved = own.preserved;
     let variant = Variant { suspended, preserved, ..Variant::default() };
     let namespace = placed.namespace.map(|(name, it)| render::namespace(name, it, &variant));
     let dependencies = placed.dependencies.iter().map(|dependency| {

@@ -35,7 +35,8 @@ impl ImportedSlices {
 impl Works {
     /// The clusters on which an import desires its Service, with the mode for its slices.
     pub fn importers(&self, import: &ObjectKey) -> Vec<(String, Mode)> {
-        let (inner, service) = (self.lock(), derived_key(import));
+        let inner = self.lock();
+        let service = derived_key(import);
         let found = inner.clusters.iter().filter_map(|(name, works)| {
             let mode = works.objects.get(&service)?.get(import)?.work.mode;
             Some((name.clone(), if mode == Mode::Overwrite { mode } else { Mode::Abort }))
@@ -77,7 +78,8 @@ impl Works {
                 works.imported.insert(import.clone(), now);
             }
             // A preserved slice would soon have the addresses of other pods.
-            let (propagation, data) = (Propagation::default(), Data::Kept);
+            let propagation = Propagation::default();
+            let data = Data::Kept;
             let removal = Removal { asked, preserved: false, propagation, data };
             for key in unwanted.keys() {
                 works.release(import, key, removal);

@@ -47,7 +47,8 @@ impl Works {
                 // With this mode, any work of another template is stronger.
                 let held = Arc::unwrap_or_clone(render::held(&key, &resource.api_version));
                 let work = Arc::new(Work { mode: Mode::Ensure, ..held });
-                let (shared, key) = (Arc::new(template.clone()), Arc::new(key));
+                let shared = Arc::new(template.clone());
+                let key = Arc::new(key);
                 let works = inner.clusters.entry(cluster_name.clone()).or_default();
                 works.upsert([&shared, &key], &work, false);
                 let desired = inner.desired.entry(template.clone()).or_default();

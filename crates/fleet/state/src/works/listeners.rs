@@ -23,7 +23,8 @@ pub(super) struct Listeners(Vec<(mpsc::UnboundedSender<Desired>, Arc<AtomicUsize
 
 impl Listeners {
     pub fn open(&mut self) -> BoxStream<'static, Desired> {
-        let ((send, receive), backlog) = (mpsc::unbounded_channel(), Arc::<AtomicUsize>::default());
+        let (send, receive) = mpsc::unbounded_channel();
+        let backlog = Arc::<AtomicUsize>::default();
         self.0.retain(|it| !it.0.is_closed());
         self.0.push((send, backlog.clone()));
         let next = |(mut receive, backlog): (mpsc::UnboundedReceiver<_>, Arc<AtomicUsize>)| async {
@@ -61,7 +62,8 @@ mod tests {
     #[tokio::test]
     async fn stream_ends_only_for_an_agent_that_falls_behind() {
         let mut listeners = Listeners::default();
-        let (slow, mut quick) = (listeners.open(), listeners.open());
+        let slow = listeners.open();
+        let mut quick = listeners.open();
         for _ in 0..=MAX_BACKLOG / OVERHEAD {
             listeners.send(&Desired::Complete);
             assert_eq!(quick.next().await, Some(Desired::Complete));

@@ -92,7 +92,8 @@ impl Inner {
     /// Adds the works of a template to their clusters. Returns the clusters and objects.
     fn upsert_all(&mut self, template: &ObjectKey, wanted: &DesiredObjects) -> OnClusters {
         let shared = Arc::new(template.clone());
-        let (mut all, mut keys) = (Vec::new(), BTreeMap::from([(template, shared.clone())]));
+        let mut all = Vec::new();
+        let mut keys = BTreeMap::from([(template, shared.clone())]);
         for (cluster, works) in &wanted.by_cluster {
             let name: Arc<str> = cluster.as_str().into();
             for work in works {

@@ -78,7 +78,8 @@ pub fn apply(input: &OverrideInput<'_>, wanted: &mut DesiredObjects) -> Overridd
         return found;
     }
     let template = ObjectKey::of(input.placed.template);
-    let (mut candidates, mut rendered) = (BTreeMap::new(), BTreeMap::new());
+    let mut candidates = BTreeMap::new();
+    let mut rendered = BTreeMap::new();
     for (name, works) in &mut wanted.by_cluster {
         let cluster = input.clusters.binary_search_by(|it| it.name.cmp(name)).ok();
         for work in works {

@@ -102,7 +102,8 @@ pub fn namespace(name: &str, on_hub: Option<&Value>, variant: &Variant) -> Arc<W
             object["metadata"][map] = entries.into();
         }
     }
-    let (suspended, preserved) = (variant.suspended, variant.preserved);
+    let suspended = variant.suspended;
+    let preserved = variant.preserved;
     work(&object, Mode::Ensure, Handling { suspended, preserved, ..Handling::default() })
 }
 

@@ -20,7 +20,8 @@ pub fn apply(
     revise: Revise<'_>,
     wanted: &mut DesiredObjects,
 ) -> Result<(), String> {
-    let (key, binding) = (ObjectKey::of(placed.template), placed.binding);
+    let key = ObjectKey::of(placed.template);
+    let binding = placed.binding;
     let old = binding.graceful_eviction_tasks.iter().map(|it| (&it.from_cluster, it.replicas));
     let shares: BTreeMap<_, _> =
         old.chain(binding.clusters.iter().map(|it| (&it.name, it.replicas))).collect();

@@ -36,7 +36,8 @@ impl Works {
     ) -> BTreeMap<ObjectKey, Vec<ObjectKey>> {
         let templates: Vec<_> =
             source.lock().desired.keys().filter(|it| wanted(it)).cloned().collect();
-        let (mut copy, mut others) = (self.lock(), BTreeMap::new());
+        let mut copy = self.lock();
+        let mut others = BTreeMap::new();
         for template in templates {
             // One lock for each template, so that the hub's controllers go on meanwhile.
             let source = source.lock();
@@ -68,7 +69,8 @@ impl Works {
     pub fn snapshot(&self) -> Snapshot {
         let mut snapshot = Snapshot::new();
         for (name, it) in &self.lock().clusters {
-            let (works, released) = (it.winners().cloned().collect(), it.released.clone());
+            let works = it.winners().cloned().collect();
+            let released = it.released.clone();
             snapshot.insert(name.clone(), ClusterSnapshot { works, released });
         }
         snapshot

@@ -67,7 +67,8 @@ pub struct StagingInput<'a> {
 /// `rendered` starts with the works of the hub's present objects.
 pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
     let StagingInput { rollout, binding, .. } = input;
-    let (mut by_revision, mut copies) = (BTreeMap::new(), BTreeMap::new());
+    let mut by_revision = BTreeMap::new();
+    let mut copies = BTreeMap::new();
     for name in clusters(binding) {
         if copies.contains_key(name) || rollout.passes(name) {
             continue;

@@ -88,7 +88,8 @@ impl Works {
         if known.map(AsRef::as_ref) == list.as_ref() {
             return;
         }
-        let (owner, list) = (instance.clone(), list.map(Arc::new));
+        let owner = instance.clone();
+        let list = list.map(Arc::new);
         let works = inner.clusters.entry(cluster.to_owned()).or_default();
         works.watchlists.remove(instance);
         works.watchlists.extend(list.clone().map(|it| (owner.clone(), it)));

@@ -137,7 +137,9 @@ fn volume_claim_stays_after_its_workload_while_the_hub_has_it() {
     works.all_rendered();
     works.record_deletion(&of_data, &data, Vec::new);
     works.set(&key(), DesiredObjects::default(), Some(Propagation::Background));
-    let (asked, propagation, data) = (true, Propagation::Background, Data::Deleted);
+    let asked = true;
+    let propagation = Propagation::Background;
+    let data = Data::Deleted;
     assert_eq!(drain(&mut eu), [Desired::Remove { key: of_data, asked, propagation, data }]);
 }
 

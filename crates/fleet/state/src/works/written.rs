@@ -25,8 +25,8 @@ impl Written {
     /// and without fields that belong to one cluster. A kind that is no longer served is returned
     /// unchanged.
     pub fn of(&self, template: &Value) -> Value {
-        let (version, mut template) =
-            (templates::written_version(template), Cow::Borrowed(template));
+        let version = templates::written_version(template);
+        let mut template = Cow::Borrowed(template);
         if template.get("apiVersion").is_some_and(|it| it != version) {
             template.to_mut()["apiVersion"] = version.into();
         }

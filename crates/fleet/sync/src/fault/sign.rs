@@ -68,7 +68,8 @@ impl Sign {
             if workload(pod).is_some_and(|(kind, _)| kind != "Job") {
                 return signs;
             }
-            let (since, until) = (Timestamp::UNIX_EPOCH, Timestamp::MAX);
+            let since = Timestamp::UNIX_EPOCH;
+            let until = Timestamp::MAX;
             return Vec::from_iter(exit(pod).map(|it| Self { cause: it.into(), since, until }));
         }
         signs.extend(Container::all(pod).filter_map(|it| of_unready(pod, it)));

@@ -97,7 +97,8 @@ const PHASES: [(State, &str); 3] = [
 
 /// Returns the health of a custom resource. `None` if its status has no usual condition or phase.
 pub fn general(object: &Value) -> Option<Health> {
-    let (status, generation) = (&object["status"], number(object, "/metadata/generation"));
+    let status = &object["status"];
+    let generation = number(object, "/metadata/generation");
     if is_stale(status, generation.unwrap_or(0)) {
         return Some(Health::unobserved());
     }
@@ -157,7 +158,8 @@ fn ends_with_any(name: &str, endings: &[&str]) -> bool {
 }
 
 fn by_condition(found: &Value, generation: i64) -> Option<Health> {
-    let (kind, is_true) = (text(found, "/type"), found["status"] == "True");
+    let kind = text(found, "/type");
+    let is_true = found["status"] == "True";
     if BAD.contains(&kind) {
         return is_true.then(|| Health::new(State::Failed, describe(found)));
     }

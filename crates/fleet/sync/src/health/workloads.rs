@@ -23,7 +23,8 @@ fn desired_replicas(object: &Value) -> i64 {
 /// pods that could not be created yet.
 pub fn own_replicas(kind: &str, status: &Value) -> u32 {
     let count = |field: &str| status[field].as_u64().and_then(|it| it.try_into().ok()).unwrap_or(0);
-    let (all, updated): (u32, u32) = (count("replicas"), count("updatedReplicas"));
+    let all: u32 = count("replicas");
+    let updated: u32 = count("updatedReplicas");
     if kind != "Deployment" {
         return all;
     }
@@ -54,7 +55,8 @@ pub(super) fn deployment(object: &Value) -> Health {
 }
 
 fn rollout(object: &Value) -> Health {
-    let (status, want) = (&object["status"], desired_replicas(object));
+    let status = &object["status"];
+    let want = desired_replicas(object);
     let progressing = condition_in(status, kogge_api::condition::PROGRESSING);
     if let Some(stuck) = progressing.filter(|it| it["reason"] == "ProgressDeadlineExceeded") {
         return Health::new(State::Failed, text(stuck, "/message"));
@@ -82,7 +84,8 @@ fn rollout(object: &Value) -> Health {
 }
 
 pub(super) fn stateful_set(object: &Value) -> Health {
-    let (status, want) = (&object["status"], desired_replicas(object));
+    let status = &object["status"];
+    let want = desired_replicas(object);
     if text(object, "/spec/updateStrategy/type") == "OnDelete" {
         return Health::current();
     }
@@ -121,7 +124,8 @@ pub(super) fn daemon_set(object: &Value) -> Health {
 }
 
 pub(super) fn replica_set(object: &Value) -> Health {
-    let (status, want) = (&object["status"], desired_replicas(object));
+    let status = &object["status"];
+    let want = desired_replicas(object);
     if let Some(failure) = holds(status, "ReplicaFailure") {
         return Health::new(State::InProgress, text(failure, "/message"));
     }

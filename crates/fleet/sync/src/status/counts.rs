@@ -12,7 +12,8 @@ fn count(report: &Report<'_>, field: &str) -> u64 {
     let count = status[field].as_u64().unwrap_or(0);
     let other = report.replicas.zip(report.actual_replicas).filter(|it| it.0 != it.1);
     let Some((assigned, actual)) = other else { return count };
-    let (assigned, actual) = (u64::from(assigned), u64::from(actual));
+    let assigned = u64::from(assigned);
+    let actual = u64::from(actual);
     match (field, actual) {
         ("replicas", _) if actual <= count => assigned.saturating_add(count - actual),
         ("unavailableReplicas", 0) => count,

@@ -38,7 +38,8 @@ pub(super) fn job(
         };
         reports.iter().filter(holds).map(|it| it.cluster).collect()
     };
-    let (failed, complete) = (with("Failed"), with("Complete"));
+    let failed = with("Failed");
+    let complete = with("Complete");
     // Helm accepts a Job that has started. An empty time is the least, and is left out.
     let has_ended = !failed.is_empty() || complete.len() == reports.len();
     let started = texts(reports, "/startTime").filter(|it| !(has_ended && it.is_empty())).min();

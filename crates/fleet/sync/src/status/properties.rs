@@ -19,7 +19,8 @@ fn count(object: &Value, pointer: &str) -> i64 {
 /// The test of `kubectl rollout status`.
 fn is_rolled_out(object: &Value) -> bool {
     let of = |field: &str| count(object, &format!("/status/{field}"));
-    let (want, updated) = (count(object, "/spec/replicas"), of("updatedReplicas"));
+    let want = count(object, "/spec/replicas");
+    let updated = of("updatedReplicas");
     let is_done = match text(object, "/kind") {
         "Deployment" => want.max(of("replicas")) <= updated && updated <= of("availableReplicas"),
         "StatefulSet" => {
@@ -245,7 +246,8 @@ fn combined((group, kind): (&str, &str), status: &Value, reports: &[Report<'_>])
 
 #[test]
 fn first_address_shows_once_each_living_cluster_has_one() {
-    let (some, none) = (json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}), json!({}));
+    let some = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}});
+    let none = json!({});
     let dead = Report { state: State::Unknown, ..report(&none) };
     for kind in [("", "Service"), ("networking.k8s.io", "Ingress")] {
         let is_shown = |before, other| combined(kind, before, &[report(&some), other]) == some;
@@ -267,7 +269,8 @@ fn helm_waits_for_a_job_on_a_dead_cluster() {
 #[test]
 fn healthy_cluster_does_not_hide_the_fallback_of_another() {
     let fallback = |it| json!({"conditions": [{"type": "Fallback", "status": it}]});
-    let (on, off) = (fallback("True"), fallback("False"));
+    let on = fallback("True");
+    let off = fallback("False");
     let reports = [report(&off), Report { state: State::Failed, ..report(&on) }];
     assert_eq!(combined(("keda.sh", "ScaledObject"), &Value::Null, &reports), on);
 }

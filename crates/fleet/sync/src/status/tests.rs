@@ -44,7 +44,8 @@ fn message<'a>(status: &'a Value, kind: &str) -> &'a str {
 
 #[test]
 fn divided_replicas_are_summed_and_counted_by_cluster() {
-    let (two, one) = (healthy(2), healthy(1));
+    let two = healthy(2);
+    let one = healthy(1);
     let none = json!({});
     let reports = [
         report("member1", 2, Some(&two)),
@@ -65,7 +66,8 @@ fn divided_replicas_are_summed_and_counted_by_cluster() {
 
 #[test]
 fn duplicated_replicas_are_those_of_the_cluster_furthest_behind() {
-    let (all, some) = (healthy(3), healthy(1));
+    let all = healthy(3);
+    let some = healthy(1);
     let none = json!({});
     let reports = [report("a", 3, Some(&all)), report("b", 3, Some(&some))];
     let got = aggregate(&template("Deployment", false, 3, &none), &reports, now()).unwrap();
@@ -93,7 +95,8 @@ fn the_generation_is_observed_when_every_cluster_has_reported_it() {
 fn a_rollout_that_is_stuck_on_one_cluster_is_stuck() {
     let stuck = json!({"replicas": 2, "conditions": [
         {"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]});
-    let (two, none) = (healthy(2), json!({}));
+    let two = healthy(2);
+    let none = json!({});
     let reports = [report("a", 2, Some(&two)), report("b", 2, Some(&stuck))];
     let got = aggregate(&template("Deployment", true, 4, &none), &reports, now()).unwrap();
     insta::assert_snapshot!(message(&got, "Progressing"), @"no progress on b; rolled out on 1 of 2 clusters: a 2/2, b 0/2");
@@ -101,7 +104,8 @@ fn a_rollout_that_is_stuck_on_one_cluster_is_stuck() {
 
 #[test]
 fn aggregating_unchanged_reports_changes_nothing() {
-    let (two, none) = (healthy(2), json!({}));
+    let two = healthy(2);
+    let none = json!({});
     let reports = [report("a", 2, Some(&two))];
     let first = aggregate(&template("Deployment", true, 2, &none), &reports, now()).unwrap();
     let later = "2025-01-01T00:00:00Z".parse().unwrap();
@@ -186,7 +190,8 @@ fn pod_is_ready_only_if_it_is_ready_on_all_clusters() {
 
 #[test]
 fn pod_ends_only_with_its_last_copy() {
-    let (none, failed) = (json!({}), json!({"phase": "Failed"}));
+    let none = json!({});
+    let failed = json!({"phase": "Failed"});
     let template = Template { group: "", ..template("Pod", false, 1, &none) };
     let beside_failed = |phase: &str| {
         let other = json!({"phase": phase, "conditions": [{"type": "Ready", "status": "True"}]});
@@ -297,7 +302,8 @@ fn a_job_that_has_ended_stays_so_without_a_cluster() {
 
 #[test]
 fn pods_of_a_dead_cluster_count_as_unavailable() {
-    let (two, none) = (healthy(2), json!({}));
+    let two = healthy(2);
+    let none = json!({});
     let dead = of_dead_cluster(&two);
     let reports = [report("eu", 2, Some(&two)), report("us", 2, Some(&dead))];
     let got = aggregate(&template("Deployment", true, 4, &none), &reports, now()).unwrap();
@@ -327,7 +333,9 @@ fn an_autoscaler_shows_the_load_of_its_largest_cluster() {
             {"type": "Resource", "resource": {"name": "cpu",
                 "current": {"averageUtilization": 10 * replicas}}}]})
     };
-    let (two, five, none) = (scaled(2), scaled(5), json!({}));
+    let two = scaled(2);
+    let five = scaled(5);
+    let none = json!({});
     let kind = "HorizontalPodAutoscaler";
     let template = Template { group: "autoscaling", kind, ..template(kind, false, 1, &none) };
     let got =
@@ -343,7 +351,9 @@ fn a_custom_resource_is_ready_when_it_is_ready_everywhere() {
         json!({"observedGeneration": 1, "conditions": [
             {"type": "Ready", "status": holds, "observedGeneration": 1}]})
     };
-    let (yes, no, none) = (ready("True"), ready("False"), json!({}));
+    let yes = ready("True");
+    let no = ready("False");
+    let none = json!({});
     let widget = Template { group: "example.com", kind: "Widget", ..template("", false, 1, &none) };
     let shown = |reports: &[Report<'_>]| {
         let got = aggregate(&widget, reports, now())?;
@@ -351,7 +361,8 @@ fn a_custom_resource_is_ready_when_it_is_ready_everywhere() {
         let generations = (&got["observedGeneration"], &ready["observedGeneration"]);
         Some(format!("{} {} {}", text(ready, "/status"), generations.0, generations.1))
     };
-    let (a, b) = (report("a", 1, Some(&yes)), report("b", 1, Some(&no)));
+    let a = report("a", 1, Some(&yes));
+    let b = report("b", 1, Some(&no));
     assert_eq!(shown(&[a, b]).as_deref(), Some("False 4 4"));
     assert_eq!(shown(&[a]).as_deref(), Some("True 4 4"));
     // One cluster has not reported, so the change is not observed on all clusters.

@@ -104,7 +104,8 @@ impl Drop for Connection {
 
 impl ClusterApi {
     pub(super) fn new(name: &str, is_reserved: NamespaceFilter) -> Self {
-        let (direct, relayed) = (Permits::new(MAX_OPEN), Permits::new(MAX_OPEN_RELAYED));
+        let direct = Permits::new(MAX_OPEN);
+        let relayed = Permits::new(MAX_OPEN_RELAYED);
         Self {
             name: name.to_owned(),
             state: watch::Sender::default(),
@@ -127,8 +128,9 @@ impl ClusterApi {
     pub(super) fn close(&self) {
         self.state.send_modify(|state| {
             state.facts.outage = Some("it has left the fleet".to_owned());
-            (state.client, state.generation, state.handover_since) =
-                (None, state.generation + 1, None);
+            state.client = None;
+            state.generation += 1;
+            state.handover_since = None;
         });
     }
 
@@ -137,7 +139,8 @@ impl ClusterApi {
         let mut generation = 0;
         self.state.send_modify(|state| {
             generation = state.generation + 1;
-            (state.client, state.generation) = (Some(client), generation);
+            state.client = Some(client);
+            state.generation = generation;
             state.is_leaving = false;
             state.end_handover_if_served();
         });
@@ -148,7 +151,8 @@ impl ClusterApi {
     /// fails gets `Retry-After`.
     pub fn begin_handover(&self) {
         self.state.send_if_modified(|state| {
-            (state.handover_since, state.is_leaving) = (Some(Instant::now()), true);
+            state.handover_since = Some(Instant::now());
+            state.is_leaving = true;
             false
         });
     }
@@ -233,7 +237,9 @@ impl ClusterApi {
         response: &Result<Response<ResponseBody>, Failure>,
     ) {
         let request = given.headers().get(request_id::HEADER).and_then(|it| it.to_str().ok());
-        let (cluster, user, method) = (&*self.name, &*user.name, given.method().as_str());
+        let cluster = &*self.name;
+        let user = &*user.name;
+        let method = given.method().as_str();
         let path = target.split('?').next();
         let code = response.as_ref().map_or_else(|it| it.code, |it| it.status().as_u16());
         let error = response.as_ref().err().map(|it| it.message.as_str());

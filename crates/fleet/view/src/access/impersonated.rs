@@ -17,11 +17,13 @@ impl ClusterApis {
     /// Returns a client that impersonates `user`, or else has the agent's own rights. It also
     /// serves a cluster that leaves and joins again.
     pub fn client(&self, cluster: &str, user: Option<String>) -> Client {
-        let (apis, cluster) = (self.clone(), cluster.to_owned());
+        let apis = self.clone();
+        let cluster = cluster.to_owned();
         let header = user.map_or((AS_AGENT, "true".to_owned()), |it| (IMPERSONATE_USER, it));
         kogge_client::from_service(tower::service_fn(move |request| {
             let left = || io::Error::other(format!("cluster {cluster} is not in the fleet"));
-            let (api, header) = (apis.get(&cluster).ok_or_else(left), header.clone());
+            let api = apis.get(&cluster).ok_or_else(left);
+            let header = header.clone();
             async move { send(api?, header, request).await }
         }))
     }
@@ -39,7 +41,8 @@ impl ClusterApi {
 
     /// Returns a client that acts as a caller of the hub.
     pub fn client_for(self: &Arc<Self>, user: User) -> Client {
-        let (api, user) = (self.clone(), Arc::new(user));
+        let api = self.clone();
+        let user = Arc::new(user);
         kogge_client::from_service(tower::service_fn(move |it| {
             forward(api.clone(), user.clone(), it)
         }))

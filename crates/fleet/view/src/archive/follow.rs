@@ -40,7 +40,8 @@ pub(super) type Faults = Arc<Mutex<BTreeMap<String, Option<String>>>>;
 pub(super) async fn hub(client: &Client, archive: &Archive) {
     let source = archive.source(HUB);
     loop {
-        let (client, events) = (client.clone(), kogge_model::Resource::events());
+        let client = client.clone();
+        let events = kogge_model::Resource::events();
         let changes = watch_as(client, events, Scope::default(), |it| Event::of(&it));
         let mut changes = pin!(changes.take_until(needs_list(&source)));
         while let Some(change) = changes.next().await {
@@ -65,7 +66,8 @@ pub(super) async fn clusters(
     faults: &Faults,
 ) {
     let start = |api: Arc<ClusterApi>| {
-        let (cluster, source) = (api.name.clone(), archive.source(&api.name));
+        let cluster = api.name.clone();
+        let source = archive.source(&api.name);
         let sink = ArchiveSink { faults: faults.clone(), cluster, source, denied: Notify::new() };
         follow(Feed::new(api, events.clone(), sink, None))
     };

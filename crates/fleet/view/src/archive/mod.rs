@@ -174,7 +174,8 @@ impl EventArchive {
         let permit = self.searches.clone().acquire_owned().await;
         let found = spawn_blocking(move || {
             // The thread holds the permit, since it goes on if the caller leaves.
-            let (_permit, started) = (permit, Instant::now());
+            let _permit = permit;
+            let started = Instant::now();
             archive.search(&query, now, || SEARCH_TIME < started.elapsed())
         });
         let mut found = found.await.map_err(|_| "the search was interrupted")?;

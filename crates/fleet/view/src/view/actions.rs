@@ -97,7 +97,8 @@ impl FleetView {
 
     /// Finds the pod of a Pod template. If several clusters run it, a warning names the choice.
     fn locate_template(&self, info: &RequestInfo) -> Result<(Located, Option<String>), Failure> {
-        let (namespace, name) = (info.namespace.as_deref().unwrap_or_default(), name_of(info));
+        let namespace = info.namespace.as_deref().unwrap_or_default();
+        let name = name_of(info);
         if !info.is_stream() || info.resource != "pods" || !self.is_stored(info) {
             return Err(Failure::not_found(&info.group, &info.resource, name));
         }

@@ -46,7 +46,8 @@ impl Budget {
 impl Lease {
     /// Records the bytes that the holder has now. Fails with 507 if they have grown beyond a limit.
     pub fn set(&self, bytes: usize) -> Result<(), Failure> {
-        let (Budget { name, limit, used }, cluster) = (&self.budget, &self.cluster);
+        let Budget { name, limit, used } = &self.budget;
+        let cluster = &self.cluster;
         let mut used = locks::lock(used);
         let before = std::mem::replace(&mut *locks::lock(&self.bytes), bytes);
         used.total = used.total - before + bytes;
@@ -88,7 +89,8 @@ mod tests {
     #[test]
     fn leases_of_a_cluster_have_one_share_and_all_have_a_total() {
         let budget = Budget::new("objects", 80);
-        let (pods, nodes) = (budget.lease("eu"), budget.lease("eu"));
+        let pods = budget.lease("eu");
+        let nodes = budget.lease("eu");
         assert!(pods.set(6).is_ok());
         assert!(nodes.set(5).unwrap_err().message.contains("its objects exceed"));
         assert!(pods.set(6).is_ok(), "it has not grown");

@@ -159,7 +159,8 @@ impl<S: Sink> Feed<S> {
 
     async fn list(&self) -> Result<String, Failure> {
         let base = responses::collection(&self.resource, None);
-        let (mut limit, mut next) = (PAGE_ITEMS, String::new());
+        let mut limit = PAGE_ITEMS;
+        let mut next = String::new();
         loop {
             let path = format!("{base}?limit={limit}&continue={}", encode(&next));
             let json = match self.page(&path).await {
@@ -197,7 +198,8 @@ impl<S: Sink> Feed<S> {
     /// Watches from a resourceVersion until that fails.
     async fn follow(&self, mut version: String) -> Result<Infallible, Failure> {
         loop {
-            let (opened, limit) = (Instant::now(), WATCH_TIME + GRACE);
+            let opened = Instant::now();
+            let limit = WATCH_TIME + GRACE;
             timeout(limit, self.watch(&mut version))
                 .await
                 .map_err(|_| self.api.too_slow(limit))??;
@@ -215,7 +217,8 @@ impl<S: Sink> Feed<S> {
             encode(version)
         );
         let body = self.request(&path).await?;
-        let (mut chunks, mut line) = (body.into_data_stream(), Vec::new());
+        let mut chunks = body.into_data_stream();
+        let mut line = Vec::new();
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(|it| self.api.unavailable(&chain(&it)))?;
             for piece in chunk.split_inclusive(|it| *it == b'\n') {
@@ -265,7 +268,8 @@ impl<S: Sink> Feed<S> {
 
     /// Skips an unreadable object, so that one user cannot hide a whole cluster from the others.
     fn convert(&self, json: &RawValue) -> Option<Value> {
-        let (cluster, kind) = (&self.api.name, &self.resource.kind);
+        let cluster = &self.api.name;
+        let kind = &self.resource.kind;
         let json = Some(json.get()).filter(|it| responses::is_small(it.as_bytes()));
         let converted =
             json.and_then(|it| S::convert(serde_json::from_str(it).ok()?, &self.resource, cluster));

@@ -61,7 +61,8 @@ pub(super) fn may_include(info: &RequestInfo) -> bool {
 impl FleetView {
     /// The clusters whose instances add to the answer of a request. Empty if the store answers alone.
     pub(super) fn with_instances(&self, request: &ViewRequest<'_>) -> BTreeSet<String> {
-        let (info, resource) = (request.info, request.resource);
+        let info = request.info;
+        let resource = request.resource;
         let name = info.name.as_deref().or(request.selected_name());
         let named = name.and_then(names::split).filter(|it| self.apis.get(it.1).is_some());
         let is_wanted = match (name, named) {
@@ -159,7 +160,8 @@ impl FleetView {
         name: &str,
         cluster: &str,
     ) -> Result<Option<Reading>, Failure> {
-        let (resource, namespace) = (request.resource, request.namespace());
+        let resource = request.resource;
+        let namespace = request.namespace();
         let api = self.apis.get(cluster).filter(|_| namespace.is_some_and(names::is_segment));
         // These commands check whether a template exists before they create it.
         let is_deploying =

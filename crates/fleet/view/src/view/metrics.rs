@@ -24,7 +24,9 @@ pub(super) async fn list(
 ) -> (Vec<Encoded>, Vec<(String, String)>) {
     let path = responses::collection(resource, namespace);
     let requests = clusters.iter().map(|api| timeout(PATIENCE, receive(api, &path, budget)));
-    let (mut objects, mut warnings, mut leases) = (Vec::new(), Vec::new(), Vec::new());
+    let mut objects = Vec::new();
+    let mut warnings = Vec::new();
+    let mut leases = Vec::new();
     for (api, response) in clusters.iter().zip(join_all(requests).await) {
         let response = response.unwrap_or_else(|_| Err(api.too_slow(PATIENCE)));
         match response.and_then(|(json, lease)| Ok((parse(api, resource, &json, &lease)?, lease))) {
@@ -45,7 +47,8 @@ async fn receive(
     budget: &Budget,
 ) -> Result<(Vec<u8>, Lease), Failure> {
     let mut chunks = responses::success(api, api.read(path).await?).await?.into_data_stream();
-    let (mut json, lease) = (Vec::new(), budget.lease(&api.name));
+    let mut json = Vec::new();
+    let lease = budget.lease(&api.name);
     while let Some(chunk) = chunks.next().await {
         json.extend_from_slice(&chunk.map_err(|it| api.unavailable(&chain(&it)))?);
         lease.set(json.len())?;

@@ -104,7 +104,8 @@ impl Mirrors {
 
     fn start(&self, resource: &Arc<Resource>) -> Running {
         let mirror = Mirror::new(resource.clone(), self.store.clone(), (self.now)());
-        let (progress, mut tasks) = (ProgressByCluster::default(), JoinSet::new());
+        let progress = ProgressByCluster::default();
+        let mut tasks = JoinSet::new();
         tasks.spawn(run_feeds(
             (self.apis.clone(), self.cache.clone()),
             resource.clone(),
@@ -120,7 +121,8 @@ impl Mirrors {
 
 /// The patience counts from the start of each feed. So a slow cluster delays only the first list.
 async fn wait_for_first_lists(progress: &ProgressByCluster, clusters: &[Arc<ClusterApi>]) {
-    let (mut progress, now) = (progress.subscribe(), Instant::now());
+    let mut progress = progress.subscribe();
+    let now = Instant::now();
     for api in clusters {
         let listing_since = |all: &BTreeMap<String, Progress>| match all.get(&api.name) {
             None => Some(now),
@@ -142,7 +144,8 @@ async fn run_feeds(
     budget: Budget,
 ) {
     let start = |api: Arc<ClusterApi>| {
-        let (mirror, progress) = (mirror.clone(), progress.clone());
+        let mirror = mirror.clone();
+        let progress = progress.clone();
         let is_of_instances = instances::is_read_through(&resource.group, &resource.kind);
         let owners = is_of_instances.then(|| cache.clone());
         let sink = MirrorSink {

@@ -92,7 +92,8 @@ impl FleetView {
     }
 
     fn locate_on(&self, cluster: &str, name: &str, info: &RequestInfo) -> Option<Located> {
-        let (api, resource) = (self.apis.get(cluster)?, self.resource(info)?.clone());
+        let api = self.apis.get(cluster)?;
+        let resource = self.resource(info)?.clone();
         let namespace = info.namespace.as_deref();
         // RBAC has checked the namespace of the path, so it must be the object's.
         let is_in_scope = resource.is_namespaced() == namespace.is_some();

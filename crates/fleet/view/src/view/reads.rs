@@ -110,7 +110,8 @@ impl FleetView {
     }
 
     async fn list(&self, request: ViewRequest<'_>) -> Result<Reading, Failure> {
-        let (resource, namespace) = (request.resource, request.namespace());
+        let resource = request.resource;
+        let namespace = request.namespace();
         if request.excludes_label(CLUSTER_LABEL) || !namespace.is_none_or(names::is_segment) {
             return Ok(Reading::default());
         }
@@ -153,7 +154,8 @@ impl FleetView {
             request.namespace().is_some() || instance_reads::is_namespace(request.info);
         let namespace =
             namespace.filter(|_| is_in_namespace && !request.is_allowed_everywhere())?;
-        let (apis, namespace) = (self.apis.clone(), namespace.to_owned());
+        let apis = self.apis.clone();
+        let namespace = namespace.to_owned();
         let has = Arc::new(move |cluster: &str| apis.is_reserved(cluster, &namespace));
         Some(Withheld { label: CLUSTER_LABEL, has })
     }

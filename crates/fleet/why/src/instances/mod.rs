@@ -134,9 +134,10 @@ pub fn ready(object: &Value) -> Option<Condition> {
 
 /// Returns the state of an instance, and `None` for any other object.
 pub fn on_cluster(instance: &Value) -> Option<OnCluster> {
-    let (cluster, key) = (Instance::of(instance)?.cluster, ObjectKey::of(instance));
-    let (live, has_objects) =
-        (LiveHealth::of(instance), HELM_RELEASE.matches(&key) || KUSTOMIZATION.matches(&key));
+    let cluster = Instance::of(instance)?.cluster;
+    let key = ObjectKey::of(instance);
+    let live = LiveHealth::of(instance);
+    let has_objects = HELM_RELEASE.matches(&key) || KUSTOMIZATION.matches(&key);
     let fault = live.filter(|(health, _)| health.is_fault());
     let ready = ready(instance);
     let (state, message) = match (&ready, fault) {
@@ -155,8 +156,8 @@ pub fn on_cluster(instance: &Value) -> Option<OnCluster> {
     };
     let is_ready =
         ready.is_some_and(|it| it.is_true()) && !matches!(state, State::Deleting | State::Pending);
-    let (applied, revision) =
-        (is_ready || state <= State::Applied, running_revision(instance).to_owned());
+    let applied = is_ready || state <= State::Applied;
+    let revision = running_revision(instance).to_owned();
     Some(OnCluster { state, applied, message, revision, ..OnCluster::unreported(cluster) })
 }
 

@@ -82,6 +82,7 @@ pub fn of_viewed(live: &Value) -> Option<OnCluster> {
         replicas,
         ..LiveObject::default()
     });
-    let (cluster, kind) = (object::label(live, CLUSTER_LABEL)?, object::text(live, "/kind"));
+    let cluster = object::label(live, CLUSTER_LABEL)?;
+    let kind = object::text(live, "/kind");
     Some(object_on(cluster, kind, found, mark(LIVE_REVISION)))
 }

@@ -37,7 +37,8 @@ fn parent(ready: [&str; 3]) -> Subject {
 }
 
 fn explained(subject: Subject, instances: Vec<Value>, unready: &[&str]) -> String {
-    let (key, unready) = (HELM_RELEASE.key("addons", "dns"), unready.iter().map(|&it| it.into()));
+    let key = HELM_RELEASE.key("addons", "dns");
+    let unready = unready.iter().map(|&it| it.into());
     let seen = Observed {
         key,
         subject,

@@ -135,7 +135,8 @@ pub fn explain_node(
         on_cluster().filter_map(|it| Record::of(it, &name.name, exists)).collect();
     records.sort_by_key(|it| (exists && it.decision.is_none(), it.source.only_reports));
     let main = records.first();
-    let (decision, removed) = (main.and_then(|it| it.decision), main.and_then(|it| it.removed));
+    let decision = main.and_then(|it| it.decision);
+    let removed = main.and_then(|it| it.removed);
     let added = main.and_then(|it| it.added);
     let missing = on_cluster().find_map(|it| Some((&it.autoscaler, it.missing.as_ref()?)));
     let (state, summary) = match (decision, removed, missing) {

@@ -85,7 +85,8 @@ impl Disk {
     /// Drops the old revisions of a copy. Blocks.
     fn shrink(&self, key: &ObjectKey, copy: &Arc<Repository>) {
         copy.shrink();
-        let (bytes, copy) = (space_of(copy.directory()), Arc::downgrade(copy));
+        let bytes = space_of(copy.directory());
+        let copy = Arc::downgrade(copy);
         let mut usage = locks::lock(&self.0);
         // The source may have been deleted meanwhile, or have another URL.
         if usage.sources.get(key).is_some_and(|it| it.1.ptr_eq(&copy)) {
@@ -109,7 +110,8 @@ impl Account {
     }
 
     fn add(&self, bytes: u64, limit: u64) -> Result<(), Full> {
-        let (mut usage, namespace) = (locks::lock(&self.disk.0), &self.key.namespace);
+        let mut usage = locks::lock(&self.disk.0);
+        let namespace = &self.key.namespace;
         if usage.namespaces.get(namespace).unwrap_or(&0).saturating_add(bytes) > limit / SHARE {
             return Err(Full::Namespace);
         } else if usage.total.saturating_add(bytes) > limit {
@@ -135,7 +137,8 @@ impl Quota for Account {
     /// Counts the bytes of a download. Blocks while the account drops old revisions.
     fn charge(&self, bytes: u64) -> Result<(), String> {
         let Some(limit) = self.limit else { return Ok(()) };
-        let (namespace, mut added) = (self.key.namespace.as_str(), self.add(bytes, limit));
+        let namespace = self.key.namespace.as_str();
+        let mut added = self.add(bytes, limit);
         for (full, among) in [(Full::Namespace, Some(namespace)), (Full::Total, None)] {
             let copies = if added == Err(full) { self.disk.copies(among) } else { Vec::new() };
             for (key, copy) in copies {
@@ -164,7 +167,8 @@ mod tests {
 
     #[test]
     fn a_namespace_has_a_quarter_and_all_have_the_total() {
-        let (disk, key) = (Disk::default(), |it| ObjectKey::new("", "", it, "source"));
+        let disk = Disk::default();
+        let key = |it| ObjectKey::new("", "", it, "source");
         let [first, second, b, c, d, e] =
             ["a", "a", "b", "c", "d", "e"].map(|it| disk.account(&key(it), Some(400)));
         assert_eq!((first.charge(60), second.charge(40)), (Ok(()), Ok(())));

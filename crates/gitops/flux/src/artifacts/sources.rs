@@ -80,7 +80,8 @@ impl SourceFiles {
     }
 
     pub fn read(key: &ObjectKey, source: &Value) -> Result<Self, Unavailable> {
-        let (spec, status) = (&source["spec"], &source["status"]);
+        let spec = &source["spec"];
+        let status = &source["status"];
         let waits = |message: &str| Unavailable::NoArtifact(message.to_owned());
         let is_external = EXTERNAL_ARTIFACT.matches(key);
         if is_external && external::generator_of(source).is_none() {
@@ -167,7 +168,8 @@ pub(crate) fn pinned(source: &ObjectKey, reader: &ObjectMeta) -> Option<Artifact
 
 /// Whether the artifact has passed the checks of `spec.verify`. It may be older than that field.
 pub(crate) fn is_verified(kind: &str, source: &Value) -> bool {
-    let (spec, status) = (&source["spec"], &source["status"]);
+    let spec = &source["spec"];
+    let status = &source["status"];
     if spec["verify"].is_null() {
         return true;
     } else if kind != "GitRepository" {

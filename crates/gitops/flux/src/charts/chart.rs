@@ -107,7 +107,8 @@ impl Charts {
     /// Reads the `.tgz` of a HelmChart's artifact. If the file is lost, builds it again. That fails
     /// if the source now gives another archive.
     pub async fn archive(&self, key: &ObjectKey, artifact: &Artifact) -> Result<Vec<u8>, String> {
-        let (key, artifact) = (key.clone(), artifact.clone());
+        let key = key.clone();
+        let artifact = artifact.clone();
         let read = self.blocking(move |charts| {
             if let Some(archive) = charts.read_archive(&key, &artifact) {
                 return Ok(archive);
@@ -237,7 +238,8 @@ impl Charts {
         let Some(built) = built else {
             return Ok(Selected { version: known, new: None, source_revision });
         };
-        let (key, new) = (&chart.key, describe(&built, &chart.typed.spec));
+        let key = &chart.key;
+        let new = describe(&built, &chart.typed.spec);
         let file =
             self.storage.create(key).and_then(|mut it| it.write_all(&built.archive).map(|()| it));
         self.keep(key, &new.digest, file.map_err(|it| Failure::of_storage(&it))?)?;

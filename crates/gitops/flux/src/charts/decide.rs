@@ -65,7 +65,8 @@ pub(super) struct Plan {
 }
 
 pub(super) fn decide(seen: &Observed<'_>) -> Plan {
-    let (generation, now) = (seen.metadata.generation, seen.now);
+    let generation = seen.metadata.generation;
+    let now = seen.now;
     let mut status = seen.status.clone();
     match &seen.outcome {
         Ok(Outcome::Registry) => status = HelmChartStatus::default(),

@@ -81,14 +81,16 @@ impl Charts {
         stored: &StoredRepository,
         credentials: &Credentials,
     ) -> kogge_charts::Result<Repository> {
-        let (spec, namespace) = (&stored.typed.spec, &stored.key.namespace);
+        let spec = &stored.typed.spec;
+        let namespace = &stored.key.namespace;
         let allowed_charts = self.check_allowed(&stored.key, &spec.url)?;
         let read = |reference: &Option<LocalReference>| {
             let found =
                 reference.as_ref().map_or(Ok(SecretData::new()), |it| credentials.secret(&it.name));
             found.map_err(|reason| kogge_fetch::Error::BadCredentials { reason })
         };
-        let (secret, certificates) = (read(&spec.secret_ref)?, read(&spec.cert_secret_ref)?);
+        let secret = read(&spec.secret_ref)?;
+        let certificates = read(&spec.cert_secret_ref)?;
         let mut options = Options::new(self.hub.tenants.access(namespace));
         // Flux once read the certificates from `secretRef`, and still accepts them there.
         options.tls =
@@ -127,7 +129,8 @@ impl Charts {
         url: &str,
     ) -> kogge_charts::Result<Repository> {
         let allowed_charts = self.check_allowed(source, url)?;
-        let (namespace, source) = (&source.namespace, self.hub.cache.value(source));
+        let namespace = &source.namespace;
+        let source = self.hub.cache.value(source);
         let cluster = source.as_ref().and_then(Instance::of).map(|it| it.cluster);
         let mut all = self.all(REPOSITORY, namespace);
         all.retain(|stored| Instance::of(stored).is_none_or(|it| Some(it.cluster) == cluster));

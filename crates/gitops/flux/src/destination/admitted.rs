@@ -103,8 +103,8 @@ impl Destination {
 
     /// Whether a change would still pass, with the present facts of the cluster.
     pub fn still_admits(&self, change: Change) -> Result<(), Wait> {
-        let (tenants, owner) =
-            (&self.hub.tenants, self.hub.cache.value(&self.owner).unwrap_or_default());
+        let tenants = &self.hub.tenants;
+        let owner = self.hub.cache.value(&self.owner).unwrap_or_default();
         let breaches =
             tenants.breaches(&tenants.limits_of(&owner), &owner, &self.hub.fleet.clusters());
         let standing = open::standing(&self.hub, &self.place);

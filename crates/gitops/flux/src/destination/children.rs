@@ -42,7 +42,8 @@ impl Destination {
     ) -> Result<Option<String>, Error> {
         let Some((home, account)) = self.identity.service_account() else { return Ok(None) };
         for verb in ["create", "patch"] {
-            let (group, plural) = (&resource.group, &resource.plural);
+            let group = &resource.group;
+            let plural = &resource.plural;
             let access =
                 kogge_client::Access { verb, group, resource: plural, namespace, name: "" };
             if !self.client.can_i(access).await? {

@@ -132,7 +132,8 @@ mod tests {
         let read = |cluster: Value, user: Value| {
             entries(&kubeconfig::single("a", &cluster, &user).to_string(), Access::Network)
         };
-        let (cluster, user) = (json!({"server": "https://a"}), json!({"token": "t"}));
+        let cluster = json!({"server": "https://a"});
+        let user = json!({"token": "t"});
         let more = json!({"token": "t", kubeconfig::ORIGIN: {"file": "/a"}, "exec": null});
         assert_eq!(read(cluster.clone(), more), Ok([cluster.clone(), user.clone()]));
         for field in ["exec", "auth-provider", "tokenFile", "client-key", "client-certificate"] {

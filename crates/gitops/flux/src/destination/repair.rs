@@ -48,7 +48,8 @@ impl Admitted {
         if !matches!(self.to.place, Place::Cluster(_)) {
             return Ok(());
         }
-        let (name, options) = (secret_name(owner), DeleteOptions::default());
+        let name = secret_name(owner);
+        let options = DeleteOptions::default();
         match self.own().delete(&Resource::secrets(), SYSTEM_NAMESPACE, &name, &options).await {
             Err(error) if is_absent(&error) => Ok(()),
             done => done,

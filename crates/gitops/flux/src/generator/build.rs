@@ -42,8 +42,10 @@ impl GeneratorController {
         inputs: &Inputs,
     ) -> Result<Vec<GeneratedArtifact>, Failure> {
         let (sources, mut budget) = self.list(inputs).await?;
-        let (sources, spec) = (Arc::new(sources), generator.spec.clone());
-        let (listed, fault) = (sources.clone(), |why| format!("spec.pathPattern: {why}"));
+        let sources = Arc::new(sources);
+        let spec = generator.spec.clone();
+        let listed = sources.clone();
+        let fault = |why| format!("spec.pathPattern: {why}");
         let outputs =
             blocking(move || expand(&spec, &listed).map_err(fault).map_err(Failure::build)).await?;
         self.link(key, generator, outputs.iter().map(|it| &it.spec.name));
@@ -139,7 +141,9 @@ impl GeneratorController {
         files: Listing,
         in_use: String,
     ) -> Result<(String, bool), Failure> {
-        let (git, key, is_sandbox) = (self.git.clone(), key.clone(), self.is_sandbox());
+        let git = self.git.clone();
+        let key = key.clone();
+        let is_sandbox = self.is_sandbox();
         // Nobody has reviewed the generators of a plan.
         let access =
             if is_sandbox { Access::Network } else { self.hub.tenants.access(&key.namespace) };
@@ -168,8 +172,8 @@ impl GeneratorController {
     /// Deletes the other ExternalArtifacts of a generator. Their own fields decide, since the
     /// inventory lacks those of a build that failed.
     async fn prune(&self, me: &ObjectKey, kept: &[GeneratedArtifact]) -> Result<(), Error> {
-        let (prefix, resource) =
-            (EXTERNAL_ARTIFACT.key(&me.namespace, ""), EXTERNAL_ARTIFACT.resource());
+        let prefix = EXTERNAL_ARTIFACT.key(&me.namespace, "");
+        let resource = EXTERNAL_ARTIFACT.resource();
         let others =
             self.hub.cache.with_prefix(&prefix, |name| kept.iter().all(|it| it.name != name));
         for stored in others {
@@ -200,8 +204,10 @@ async fn files_of(
     sources: &Arc<Sources>,
     budget: &mut Budget,
 ) -> Result<Listing, Failure> {
-    let (spec, home, sources, mut left) =
-        (output.spec.clone(), home.to_owned(), sources.clone(), *budget);
+    let spec = output.spec.clone();
+    let home = home.to_owned();
+    let sources = sources.clone();
+    let mut left = *budget;
     let copied = blocking(move || {
         let mut strategies = spec.copy.iter().filter_map(|it| it.strategy);
         let reads = strategies.any(|it| it != CopyStrategy::Overwrite);

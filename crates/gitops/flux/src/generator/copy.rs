@@ -143,10 +143,13 @@ impl Copier<'_> {
 
     /// A glob matches files, and directories with all their files.
     fn copy_matches(&mut self, pattern: &str) -> Result<(), String> {
-        let (base, extracts) = (fixed_part(pattern), self.strategy == CopyStrategy::Extract);
+        let base = fixed_part(pattern);
+        let extracts = self.strategy == CopyStrategy::Extract;
         let glob = Glob::new(&if extracts { pattern.into() } else { pattern.replace("**", "*") })?;
         let dropped = pattern.strip_suffix("/**").filter(|it| *it == base).unwrap_or_default();
-        let (levels, mut has_match, mut has_kept) = (pattern.split('/').count(), false, false);
+        let levels = pattern.split('/').count();
+        let mut has_match = false;
+        let mut has_kept = false;
         for (path, file) in below(self.source, &base) {
             self.spend(path, glob.steps())?;
             let top = if extracts { Some(path.as_str()) } else { first_levels(path, levels) };

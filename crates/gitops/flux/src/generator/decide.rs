@@ -49,7 +49,8 @@ pub(super) struct Plan {
 /// Whether the last build had this spec and these sources, and no other was requested since.
 pub(super) fn is_built(generator: &ArtifactGenerator, sources_digest: &str) -> bool {
     let ArtifactGenerator { metadata, status, .. } = generator;
-    let (ready, request) = (ready(&status.conditions), metadata.annotations.get(REQUESTED_AT));
+    let ready = ready(&status.conditions);
+    let request = metadata.annotations.get(REQUESTED_AT);
     ready.is_some_and(|it| {
         it.reason == SUCCEEDED && it.observed_generation == Some(metadata.generation)
     }) && status.observed_sources_digest == sources_digest
@@ -115,7 +116,8 @@ fn fail(plan: &mut Plan, failure: &Failure) -> Vec<Condition> {
 
 /// The ExternalArtifact without its status. The API server deletes it together with its generator.
 pub(super) fn artifact_object(generator: &ArtifactGenerator, output: &Output) -> Value {
-    let (owner, api_version) = (&generator.metadata, ARTIFACT_GENERATOR.api_version());
+    let owner = &generator.metadata;
+    let api_version = ARTIFACT_GENERATOR.api_version();
     let mut common = generator.spec.common_metadata.clone().unwrap_or_default();
     common.labels.extend(output.labels.clone());
     common.labels.insert("app.kubernetes.io/managed-by".to_owned(), "source-watcher".to_owned());

@@ -77,7 +77,8 @@ impl GeneratorController {
         key: &ObjectKey,
         generator: &ArtifactGenerator,
     ) -> Result<Inputs, Failure> {
-        let (keys, home) = (source_keys(generator), &key.namespace);
+        let keys = source_keys(generator);
+        let home = &key.namespace;
         let is_denied = |it: &ObjectKey| !self.hub.tenants.allows_reference(home, &it.namespace);
         if let Some(index) = keys.iter().position(is_denied) {
             let message = format!(
@@ -104,7 +105,8 @@ impl GeneratorController {
     }
 
     pub(super) async fn list(&self, inputs: &Inputs) -> Result<(Sources, Budget), Failure> {
-        let (mut sources, mut budget) = (Sources::new(), Budget::default());
+        let mut sources = Sources::new();
+        let mut budget = Budget::default();
         for (alias, source) in inputs {
             let files = if HELM_CHART.matches(&source.key) {
                 self.chart_files(source, &mut budget).await?
@@ -136,7 +138,8 @@ impl GeneratorController {
         let charts = self.charts.as_ref();
         let charts = charts.ok_or_else(|| unavailable(&key, "a plan reads no HelmChart"))?;
         let packed = charts.archive(&key, &source.artifact).await;
-        let (packed, mut left) = (packed.map_err(|it| unavailable(&key, it))?, *budget);
+        let packed = packed.map_err(|it| unavailable(&key, it))?;
+        let mut left = *budget;
         let unpacked = blocking(move || {
             let _permit = UNPACKING.acquire(&key.namespace);
             let files = unpack(&packed, &mut left).map_err(|it| unavailable(&key, it))?;

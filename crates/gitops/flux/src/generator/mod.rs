@@ -107,7 +107,8 @@ impl GeneratorController {
             &revisions,
             (self.hub.now)(),
         );
-        let (api_version, status) = (ARTIFACT_GENERATOR.api_version(), json!(plan.status));
+        let api_version = ARTIFACT_GENERATOR.api_version();
+        let status = json!(plan.status);
         if let Some(written) = self.hub.replace_status(&api_version, key, &status).await? {
             // The next run compares the sources with the status in the cache.
             self.hub.revisions.reached(&written).await;
@@ -149,7 +150,9 @@ impl GeneratorController {
     /// Removes the files of a deleted ExternalArtifact, and reports one that no generator made.
     async fn review_artifact(&self, key: &ObjectKey) -> Result<(), Error> {
         let Some(object) = self.hub.cache.value(key) else {
-            let (git, cache, key) = (self.git.clone(), self.hub.cache.clone(), key.clone());
+            let git = self.git.clone();
+            let cache = self.hub.cache.clone();
+            let key = key.clone();
             let remove = move || git.remove(&key, external::URL, || cache.get(&key).is_none());
             drop(tokio::task::spawn_blocking(remove).await);
             return Ok(());

@@ -33,7 +33,8 @@ pub(super) fn validate(spec: &ArtifactGeneratorSpec) -> Result<(), String> {
             return Err(format!("spec.{field} has more than {MAX_ITEMS} entries"));
         }
     }
-    let (mut aliases, mut artifacts) = (BTreeSet::new(), BTreeSet::new());
+    let mut aliases = BTreeSet::new();
+    let mut artifacts = BTreeSet::new();
     for (index, it) in spec.sources.iter().enumerate() {
         if !aliases.insert(it.alias.as_str()) {
             return Err(format!("spec.sources[{index}].alias: {} is used twice", it.alias));
@@ -74,7 +75,8 @@ pub(super) fn expand(
             "it gives more than {MAX_ITEMS} artifacts or {MAX_OPERATIONS} copy operations"
         ));
     }
-    let (mut outputs, mut origins) = (Vec::new(), BTreeMap::new());
+    let mut outputs = Vec::new();
+    let mut origins = BTreeMap::new();
     for (directory, captures) in &found {
         for template in &spec.artifacts {
             let output = render(template, captures);
@@ -91,9 +93,11 @@ pub(super) fn expand(
 
 /// The directories that match, each with its captures.
 fn directories(pattern: &str, sources: &Sources) -> Result<BTreeMap<String, Captures>, String> {
-    let ((alias, path), matcher) = (split_alias(pattern), matcher(pattern)?);
+    let (alias, path) = split_alias(pattern);
+    let matcher = matcher(pattern)?;
     let fixed: Vec<&str> = path.split('/').take_while(|it| !it.contains('{')).collect();
-    let (fixed, levels) = (fixed.join("/"), path.split('/').count());
+    let fixed = fixed.join("/");
+    let levels = path.split('/').count();
     let files = sources.get(alias).into_iter().flat_map(|it| below(it, &fixed));
     let parents = files.filter_map(|it| first_levels(it.0.rsplit_once('/')?.0, levels));
     let with_captures = |directory: &str| {
@@ -137,7 +141,8 @@ fn render(template: &OutputArtifact, captures: &Captures) -> Result<Output, Stri
     let mut spec = OutputArtifact { name: fill(&template.name, &labels)?, ..template.clone() };
     names::dns_subdomain(&spec.name).map_err(|_| format!("{:?} is not a valid name", spec.name))?;
     for it in &mut spec.copy {
-        (it.from, it.to) = (fill(&it.from, captures)?, fill(&it.to, captures)?);
+        it.from = fill(&it.from, captures)?;
+        it.to = fill(&it.to, captures)?;
     }
     Ok(Output { spec, labels })
 }
@@ -150,7 +155,8 @@ fn substitute(
 ) -> Result<String, String> {
     check_length(text)?;
     let unpaired = || format!("{text} has a brace without a partner");
-    let (mut result, mut rest) = (String::new(), text);
+    let mut result = String::new();
+    let mut rest = text;
     while let Some(start) = rest.find(['{', '}']) {
         let inside = rest[start..].strip_prefix('{').and_then(|it| it.split_once('}'));
         let (name, after) = inside.ok_or_else(unpaired)?;

@@ -150,7 +150,8 @@ fn entries(instance: &Value) -> &[Value] {
 }
 
 fn refusal(policy: &Policy) -> Option<String> {
-    let (fields, missing) = (instances::unsupported(&policy.spec), &policy.spec.missing_overrides);
+    let fields = instances::unsupported(&policy.spec);
+    let missing = &policy.spec.missing_overrides;
     if fields.is_empty() {
         let names = list(missing, MOST_NAMED);
         (!missing.is_empty()).then(|| format!("{policy} waits for its dependentOverrides {names}"))
@@ -209,7 +210,8 @@ mod tests {
         let instances = ["a", "b", "c"].map(|it| (it.to_owned(), instance.clone())).into();
         let spec = placement.map(|it| serde_json::from_value(json!({"placement": it})).unwrap());
         let policy = spec.map(|spec| Policy { namespace: None, name: "dns".into(), spec });
-        let (policy, clusters) = (policy.as_ref(), &["a", "b", "c", "d"].map(cluster));
+        let policy = policy.as_ref();
+        let clusters = &["a", "b", "c", "d"].map(cluster);
         decide(&Observed {
             parent,
             policy,
@@ -268,7 +270,8 @@ mod tests {
     #[test]
     fn nothing_goes_without_a_usable_policy_or_while_suspended() {
         let spread = Some(json!({"spreadConstraints": [{"maxGroups": 1}]}));
-        let (plain, suspended) = (json!({}), json!({"spec": {"suspend": true}}));
+        let plain = json!({});
+        let suspended = json!({"spec": {"suspend": true}});
         for (placement, parent) in [
             (only(&[]), &plain),
             (only(&["x"]), &plain),

@@ -33,7 +33,8 @@ pub(crate) struct DepartedController(pub Shared);
 
 impl DepartedController {
     async fn sweep(&self, cluster: &str) -> Result<Requeue, Error> {
-        let (hub, secrets) = (&self.0, Resource::secrets());
+        let hub = &self.0;
+        let secrets = Resource::secrets();
         let Ok(pass) = gate::decide(&hub.fleet.standing(cluster), Change::Repair) else {
             return Ok(Some(NEXT_SWEEP));
         };

@@ -31,7 +31,8 @@ pub(crate) fn observe(
     metadata: &ObjectMeta,
     before: Option<&ClusterLabels>,
 ) -> Option<ClusterLabels> {
-    let (name, clusters) = (Instance::of_metadata(metadata)?.cluster, hub.fleet.clusters());
+    let name = Instance::of_metadata(metadata)?.cluster;
+    let clusters = hub.fleet.clusters();
     let Some(cluster) = clusters.iter().find(|it| it.name == name) else { return before.cloned() };
     let hash = canonical::hash(&canonical::bytes(&json!(cluster.labels)))[..DIGITS].to_owned();
     let now = Timestamp::from_second((hub.now)().as_second()).ok();

@@ -133,11 +133,10 @@ impl Parents {
         instances: &BTreeMap<String, Value>,
     ) -> Result<Requeue, Error> {
         self.set_finalizer(key, parent, true).await?;
-        let (policy, clusters) = (
-            self.hub.fleet.instance_policy(parent),
-            self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters()),
-        );
-        let (policy, is_recovering) = (policy.as_ref(), self.hub.recovery.is_active());
+        let policy = self.hub.fleet.instance_policy(parent);
+        let clusters = self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters());
+        let policy = policy.as_ref();
+        let is_recovering = self.hub.recovery.is_active();
         let dropped = &self.dropped(policy, instances, is_recovering);
         let mut plan = decide(&Observed {
             parent,
@@ -202,11 +201,10 @@ impl Parents {
     }
 
     pub fn preview(&self, parent: &Value, versions: Versions) -> Previewed {
-        let (policy, clusters) = (
-            self.hub.fleet.instance_policy(parent),
-            self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters()),
-        );
-        let (policy, instances) = (policy.as_ref(), &self.instances(&ObjectKey::of(parent)));
+        let policy = self.hub.fleet.instance_policy(parent);
+        let clusters = self.hub.tenants.limits_of(parent).mark(self.hub.fleet.clusters());
+        let policy = policy.as_ref();
+        let instances = &self.instances(&ObjectKey::of(parent));
         let dropped = &self.dropped(policy, instances, false);
         let seen = Observed {
             parent,
@@ -218,7 +216,8 @@ impl Parents {
         };
         let mut approved = parent.clone();
         approved["metadata"]["annotations"][APPROVE_DELETIONS] = "true".into();
-        let (plan, later) = (decide(&seen), decide(&Observed { parent: &approved, ..seen }));
+        let plan = decide(&seen);
+        let later = decide(&Observed { parent: &approved, ..seen });
         let mut targets = Targets::of_parent(&self.hub);
         // A tainted cluster keeps the objects of a former owner until this one can take them over.
         let follows = |cluster: &Cluster| {

@@ -63,7 +63,8 @@ pub fn is_parent(object: &Value) -> bool {
 
 /// The part of a parent that its instances get. A suspension never waits for a rollout.
 pub fn content(parent: &Value) -> Value {
-    let (name, namespace) = (object::name(parent), object::namespace(parent));
+    let name = object::name(parent);
+    let namespace = object::namespace(parent);
     let mut content = json!({"apiVersion": parent["apiVersion"], "kind": parent["kind"],
         "metadata": {"name": name, "namespace": namespace}, "spec": parent["spec"]});
     content["spec"].as_object_mut().map(|it| it.remove("suspend"));
@@ -331,7 +332,8 @@ fn reported(instance: &Value) -> &str {
 
 /// These instances, and all that they have written. A suspended one in a result is left out.
 fn with_results(cache: &Cache, mut found: Vec<Value>) -> Vec<Value> {
-    let (mut seen, mut next) = (BTreeSet::new(), 0);
+    let mut seen = BTreeSet::new();
+    let mut next = 0;
     while let Some(instance) = found.get(next) {
         let keys = results(instance).into_iter().filter(|it| seen.insert(it.clone()));
         let children = keys.filter_map(|it| cache.value(&it));
@@ -357,7 +359,8 @@ fn source_keys(reader: &Value) -> Vec<ObjectKey> {
     let single = ["/spec/sourceRef", "/spec/chartRef"].map(|it| reader.pointer(it));
     let key = |reference: &Value| {
         let namespace = reference["namespace"].as_str().unwrap_or(object::namespace(reader));
-        let (kind, name) = (text(reference, "/kind"), text(reference, "/name"));
+        let kind = text(reference, "/kind");
+        let name = text(reference, "/name");
         Some(ObjectKey::new(kinds::group_and_version(kind)?.0, kind, namespace, name))
     };
     single.into_iter().flatten().chain(items(reader, "/spec/sources")).filter_map(key).collect()

@@ -59,7 +59,8 @@ pub(super) fn conditions(object: &Value) -> Vec<Condition> {
 
 fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str, String) {
     let state = |cluster: &String, instance| {
-        let (own, behind) = (fault(instance), plan.behind.get(cluster));
+        let own = fault(instance);
+        let behind = plan.behind.get(cluster);
         let has_failed = own.as_ref().is_some_and(|it| it.0);
         behind.filter(|_| !has_failed).map(|wait| (false, wait.message.clone())).or(own)
     };

@@ -37,7 +37,8 @@ impl<'a> Targets<'a> {
 
     /// A target that does not exist yet comes from where its referrer came: from a user, or from Git.
     pub fn is_own(&mut self, target: &ObjectKey, cluster: &str) -> bool {
-        let (hub, own) = (self.hub, key_on(cluster, target));
+        let hub = self.hub;
+        let own = key_on(cluster, target);
         let read = |key: &ObjectKey| hub.cache.value(key).map(|it| is_parent(hub, &it));
         let plain = *self.plain.entry(target.clone()).or_insert_with_key(read);
         let exists = hub.cache.get(&own).is_some();

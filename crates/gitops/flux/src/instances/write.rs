@@ -43,9 +43,11 @@ impl Parents {
     ) -> Result<status::Instances, Error> {
         let clusters = self.hub.fleet.clusters();
         let mut targets = Targets::of_parent(&self.hub);
-        let (mut writes, mut withheld) = (Vec::new(), status::Instances::new());
+        let mut writes = Vec::new();
+        let mut withheld = status::Instances::new();
         for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
-            let (name, staged) = (&cluster.name, self.hub.fleet.staged(parent, cluster));
+            let name = &cluster.name;
+            let staged = self.hub.fleet.staged(parent, cluster);
             let stored = instances.get(name);
             if let Some(mut wait) = staged.as_ref().and_then(|it| it.wait.clone()) {
                 if stored.is_none() {
@@ -72,7 +74,8 @@ impl Parents {
         (cluster, staged): (&Cluster, Option<Staged>),
         targets: &mut Targets<'_>,
     ) -> Result<Value, String> {
-        let (name, namespace) = (object::name(parent), object::namespace(parent));
+        let name = object::name(parent);
+        let namespace = object::namespace(parent);
         let (mut it, overrides, stage) = match staged {
             Some(Staged { parent: Some(it), overrides, stage, .. }) => (it, overrides, Some(stage)),
             _ => (stages::content(parent), self.hub.fleet.overrides(&ObjectKey::of(parent)), None),

@@ -114,7 +114,8 @@ impl KustomizationController {
     }
 
     async fn read_commit(&self, kustomization: &Kustomization, revision: &str) -> Option<Commit> {
-        let (git, source) = (self.git.clone(), self.files(kustomization).ok());
+        let git = self.git.clone();
+        let source = self.files(kustomization).ok();
         let source = source.filter(|it| it.artifact.revision == revision)?;
         tokio::task::spawn_blocking(move || source.commit(&git)).await.ok()?
     }
@@ -162,13 +163,14 @@ impl KustomizationController {
             source.namespaces().all(|it| shared(it) == Access::Machine) && !allowed.is_limited();
         let access =
             if is_trusted && !self.git.is_untrusted { Access::Machine } else { Access::Network };
-        let (remote_bases, owner) =
-            (self.hub.tenants.remote_bases(), kustomization.metadata.namespace.clone());
+        let remote_bases = self.hub.tenants.remote_bases();
+        let owner = kustomization.metadata.namespace.clone();
         let key = KUSTOMIZATION.key(&owner, &kustomization.metadata.name);
         let quota = Some(self.git.disk.account(&key, self.hub.tenants.storage_for(access)) as _);
         let ignore = source.ignore.clone();
         let options = Options { access, remote_bases, allowed, owner, quota, ignore, ..options };
-        let (git, path) = (self.git.clone(), kustomization.spec.path.clone());
+        let git = self.git.clone();
+        let path = kustomization.spec.path.clone();
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
                 Unavailable::Unreadable(message) => (reason::BUILD_FAILED, message, None),

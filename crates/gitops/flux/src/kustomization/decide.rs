@@ -356,7 +356,8 @@ mod tests {
 
     #[test]
     fn each_revision_gets_an_event_even_with_the_same_failure() {
-        let (mut it, now) = (kustomization(), Timestamp::UNIX_EPOCH);
+        let mut it = kustomization();
+        let now = Timestamp::UNIX_EPOCH;
         let attempt = |revision| Attempt::of(revision, failed("BuildFailed"));
         it.status = decide(&it, &attempt("1"), now).status.unwrap();
         assert_eq!(decide(&it, &attempt("1"), now).event, None);

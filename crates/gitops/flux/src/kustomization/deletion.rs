@@ -208,7 +208,8 @@ impl KustomizationController {
         if remaining.is_empty() && !deleted_now {
             return false;
         }
-        let (now, longest) = ((self.hub.now)(), timeout(&kustomization.spec));
+        let now = (self.hub.now)();
+        let longest = timeout(&kustomization.spec);
         let since = kustomization.metadata.deletion_timestamp.unwrap_or(now);
         // A deletion time in the future counts as now.
         if Duration::try_from(now.duration_since(since)).unwrap_or_default() < longest {

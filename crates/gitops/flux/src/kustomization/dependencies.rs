@@ -111,7 +111,8 @@ fn unless_applied(
 /// Follows dependencies that are not ready to the first one that waits for no other. It stays in
 /// the namespace of `it`, which may lack the right to read others.
 fn cause(kustomization: &Kustomization, dependency: &Kustomization, find: Find<'_>) -> String {
-    let (mut at, mut seen) = (dependency.clone(), BTreeSet::from([own_key(kustomization)]));
+    let mut at = dependency.clone();
+    let mut seen = BTreeSet::from([own_key(kustomization)]);
     let mut path = String::new();
     while at.metadata.namespace == kustomization.metadata.namespace {
         if !seen.insert(own_key(&at)) {

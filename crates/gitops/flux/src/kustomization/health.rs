@@ -44,7 +44,8 @@ pub(super) fn listed(kustomization: &Kustomization) -> Vec<ObjectKey> {
 
 /// The health of all objects as one. An object that failed counts before those in progress.
 pub(super) fn combine(objects: impl IntoIterator<Item = Health>) -> Health {
-    let (mut checked, mut progress) = (false, None);
+    let mut checked = false;
+    let mut progress = None;
     for health in objects {
         checked = true;
         match health {

@@ -159,7 +159,8 @@ mod tests {
         for revision in 0..12 {
             attempt(&mut it, &revision.to_string(), &Details::default());
         }
-        (it.spec.prune, it.metadata.generation) = (true, 2);
+        it.spec.prune = true;
+        it.metadata.generation = 2;
         attempt(&mut it, "11", &Details::default());
         let all: Vec<&str> = it.status.history.iter().map(|it| &*it.metadata["revision"]).collect();
         assert_eq!(all.join(" "), "11 11 10 9 8 7 6 5 4 3");

@@ -82,7 +82,8 @@ fn encode_string_data(secret: &mut Value) {
 
 /// Names an object with its file and line.
 pub(super) fn place(rendered: &RenderedObject) -> String {
-    let (namespace, name) = (object::namespace(&rendered.value), object::name(&rendered.value));
+    let namespace = object::namespace(&rendered.value);
+    let name = object::name(&rendered.value);
     let name = if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") };
     let at = if rendered.line == 0 { String::new() } else { format!(":{}", rendered.line) };
     format!("{} {name} ({}{at})", object::text(&rendered.value, "/kind"), rendered.file)

@@ -127,8 +127,8 @@ impl KustomizationController {
         live: &Self,
         kustomization: &Kustomization,
     ) -> Result<Options, BuildError> {
-        let (namespace, mut kustomization) =
-            (&kustomization.metadata.namespace, kustomization.clone());
+        let namespace = &kustomization.metadata.namespace;
+        let mut kustomization = kustomization.clone();
         // Another Kustomization may have put a secret into these variables.
         if kustomization.metadata.annotations.contains_key(HAS_SECRETS)
             && let Some(Value::Object(variables)) =
@@ -160,7 +160,8 @@ fn id(kustomization: &Kustomization) -> (String, String) {
 
 /// Whether one of `all` is this Secret, with the same entry.
 fn is_among(secret: &Value, all: &[RenderedObject], field: &str, name: &str) -> bool {
-    let (key, entry) = (ObjectKey::of(secret), &secret[field][name]);
+    let key = ObjectKey::of(secret);
+    let entry = &secret[field][name];
     let is_same = |it: &Value| it[field][name] == *entry && ObjectKey::of(it) == key;
     !entry.is_null() && all.iter().any(|it| is_same(&it.value))
 }
@@ -204,7 +205,8 @@ pub(super) fn mask(mut object: Value, stored: &Value) -> Value {
 
 /// A text that is valid wherever such a value usually is. It shows only the type of the value.
 fn placeholder(name: &str, text: &str, is_changed: bool) -> String {
-    let (text, number) = (text.trim(), 1 + u8::from(is_changed));
+    let text = text.trim();
+    let number = 1 + u8::from(is_changed);
     if text.is_empty() {
         String::new()
     } else if text.parse::<i64>().is_ok() {

@@ -134,15 +134,16 @@ impl KustomizationController {
         kustomization: &Kustomization,
         owner: &Value,
     ) -> Result<Requeue, Error> {
-        let (started, request) = (Instant::now(), request_id::generate());
+        let started = Instant::now();
+        let request = request_id::generate();
         let to = Destination::open(&self.hub, kustomization.into()).await.for_request(&request);
         if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
             return Ok(Some(Clients::NEXT_TRY));
         }
         let to = to.for_version_of(owner, kustomization.into()).await;
         let makes_templates = !to.is_remote();
-        let (metadata, known) =
-            (&kustomization.metadata, kustomization.status.cluster_labels.as_ref());
+        let metadata = &kustomization.metadata;
+        let known = kustomization.status.cluster_labels.as_ref();
         let mut seen = labels::observe(&self.hub, metadata, known);
         let may_end = labels::may_end(&self.hub, metadata, seen.as_ref());
         let mut attempt = self.attempt((key, to), kustomization, owner).await?;

@@ -65,7 +65,8 @@ impl KustomizationController {
         rendered: &[InventoryEntry],
         is_unchanged: bool,
     ) -> Result<Pruned, Error> {
-        let (departed, me) = (left_git(kustomization, rendered), applier.me);
+        let departed = left_git(kustomization, rendered);
+        let me = applier.me;
         applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
         let mut elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
         elsewhere.unknown = elsewhere.unknown.or(self.heir(me, kustomization, rendered, &departed));
@@ -125,8 +126,9 @@ impl KustomizationController {
         let keys = |entries: &[InventoryEntry]| -> BTreeSet<ObjectKey> {
             entries.iter().filter_map(inventory::key).collect()
         };
-        let (before, rendered, departed) =
-            (keys(inventory::entries(kustomization)), keys(rendered), keys(departed));
+        let before = keys(inventory::entries(kustomization));
+        let rendered = keys(rendered);
+        let departed = keys(departed);
         let has_data = departed.iter().any(holds_data);
         let may_wait = Instance::of_metadata(&kustomization.metadata).is_some()
             && removal::lets_objects_wait(rendered.difference(&before));

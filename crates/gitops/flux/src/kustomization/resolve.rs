@@ -29,7 +29,8 @@ impl Applier<'_> {
                 )
             })
             .collect();
-        let (mut items, mut late) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut late = Vec::new();
         for it in rendered {
             let key = ObjectKey::of(&it.value);
             match self.to.resource(object::text(&it.value, "/apiVersion"), &key.kind).await {

@@ -148,7 +148,8 @@ impl KustomizationController {
 }
 
 fn foreign_source(kustomization: &Kustomization) -> String {
-    let (source, namespace) = (source_of(kustomization), &kustomization.metadata.namespace);
+    let source = source_of(kustomization);
+    let namespace = &kustomization.metadata.namespace;
     format!(
         "{} {}/{} cannot be used from namespace {namespace}: the hub blocks references to \
          other namespaces; create a GitRepository in namespace {namespace}, or start the hub \

@@ -52,7 +52,8 @@ impl<'a> Rivals<'a> {
 
     /// Returns the first conflict of the objects that the attempt would write.
     pub async fn check_writes(&mut self, written: &[&Item]) -> Result<(), String> {
-        let (to, memory) = (self.to, &self.controller.memory);
+        let to = self.to;
+        let memory = &self.controller.memory;
         reserve(to, self.me, written.iter().map(|it| &it.value))?;
         let mut changes = Vec::new();
         for item in written {
@@ -85,7 +86,9 @@ impl<'a> Rivals<'a> {
     /// Returns the first conflict of the objects that stay with other Kustomizations, as an earlier
     /// release may have left them. The equal ones are recorded as shared.
     pub async fn check_left(&mut self, left: &[&Item]) -> Option<String> {
-        let (to, memory, mut found) = (self.to, &self.controller.memory, None);
+        let to = self.to;
+        let memory = &self.controller.memory;
+        let mut found = None;
         for item in left {
             let Some(live) = to.value(&item.key) else { continue };
             let Some(other) = owner(&live).filter(|it| it != self.me) else { continue };
@@ -111,7 +114,8 @@ impl<'a> Rivals<'a> {
             return overwrites(&controller.hub.cache, other, &item.value, live);
         };
         // The placement of a Namespace does not count, and most shared objects are Namespaces.
-        let (present, items) = (&*controller.hub.fleet, self.items);
+        let present = &*controller.hub.fleet;
+        let items = self.items;
         let later = || present.with_policies(&items.iter().map(|it| &it.value).collect::<Vec<_>>());
         let is_placed = !self.to.is_remote() && !item.key.is_namespace();
         let fleet = if is_placed { Some(&**self.fleet.get_or_insert_with(later)) } else { None };

@@ -75,7 +75,8 @@ impl KustomizationController {
         let source = self.files(instance).map_err(|it| Obstacle::Waits(it.to_string()))?;
         let mut instance = instance.clone();
         let decrypts = instance.spec.rest.remove("decryption").is_some();
-        let (inputs, mut is_whole) = (Cache::default(), !decrypts);
+        let inputs = Cache::default();
+        let mut is_whole = !decrypts;
         for key in spec::inputs(&instance) {
             let found = find(&key);
             is_whole &= found.as_ref().is_some_and(|it| !holds_secrets(it));
@@ -99,7 +100,8 @@ impl KustomizationController {
     /// Applies and prunes once. Nothing runs in the copy, so it waits neither for health nor for
     /// dependencies.
     pub async fn apply_once(&self, key: &ObjectKey) -> Option<Obstacle> {
-        let (mut it, object) = (self.find(&key.namespace, &key.name)?, self.hub.cache.value(key)?);
+        let mut it = self.find(&key.namespace, &key.name)?;
+        let object = self.hub.cache.value(key)?;
         let failed = |error: Error| Obstacle::Fails(error.chain());
         match Place::of(&object) {
             Place::Hub if !is_parent(&self.hub, &object) => {}

@@ -71,7 +71,8 @@ impl Triggers {
     /// Updates the indexes, and returns the Kustomizations to reconcile.
     pub fn record(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        let (mut urgent, mut state) = (owners(change), locks::lock(&self.0));
+        let mut urgent = owners(change);
+        let mut state = locks::lock(&self.0);
         urgent.extend(state.awaited.referrers(key).cloned());
         let mut others: Vec<ObjectKey> = state.references.referrers(key).cloned().collect();
         if KUSTOMIZATION.matches(key) {
@@ -113,7 +114,8 @@ impl Triggers {
     }
 
     async fn schedule(&self, update: &Arc<Update>, git: &Git) -> Delays {
-        let (git, compared) = (git.clone(), update.clone());
+        let git = git.clone();
+        let compared = update.clone();
         let changed = tokio::task::spawn_blocking(move || compared.changed_directories(&git));
         let changed = changed.await.ok().flatten().unwrap_or_default();
         let candidates = locks::lock(&self.0).candidates(update);
@@ -161,7 +163,8 @@ impl State {
     }
 
     fn add_to_backlog(&mut self, update: Update, users: &[ObjectKey]) {
-        let (update, now) = (Arc::new(update), Instant::now());
+        let update = Arc::new(update);
+        let now = Instant::now();
         for key in users {
             let since = self.backlog.get(key).map_or(now, |it| it.since);
             let turn = Turn { update: update.clone(), since, has_yielded: false };
@@ -184,7 +187,8 @@ impl State {
 impl Update {
     /// `None` if the hub no longer has the older revision. Blocks.
     fn changed_directories(&self, git: &Git) -> Option<BTreeSet<String>> {
-        let (before, after) = (self.before.tree(git, "").ok()?, self.after.tree(git, "").ok()?);
+        let before = self.before.tree(git, "").ok()?;
+        let after = self.after.tree(git, "").ok()?;
         after.changed_directories(&before).ok()
     }
 }

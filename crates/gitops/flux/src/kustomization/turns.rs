@@ -40,7 +40,8 @@ pub(super) fn delays(
     if let Some(distant) = others.get_mut(NEAREST..) {
         distant.sort_by_key(|it| it.1);
     }
-    let (mut delays, mut delay) = (BTreeMap::new(), Duration::ZERO);
+    let mut delays = BTreeMap::new();
+    let mut delay = Duration::ZERO;
     for (closeness, _, key) in touched.into_iter().chain(others) {
         if closeness != usize::MAX && !delays.contains_key(key) {
             delay += PACE;

@@ -38,8 +38,9 @@ impl KustomizationController {
         if kustomization.spec.depends_on.is_empty() {
             return Ok(());
         }
-        let (cache, kustomization, own) =
-            (self.hub.cache.clone(), kustomization.clone(), revision.to_owned());
+        let cache = self.hub.cache.clone();
+        let kustomization = kustomization.clone();
+        let own = revision.to_owned();
         let checked =
             blocking(move || dependencies::check(&kustomization, &own, &|key| cache.value(key)));
         let checked = checked.await.unwrap_or_else(|error| Err(Unmet::Waits(error.chain())));
@@ -61,7 +62,8 @@ impl KustomizationController {
         (revision, done): (&str, &Done),
         rules: Arc<HealthRules>,
     ) -> Result<Attempt, Error> {
-        let (me, to) = (applier.me, &applier.to);
+        let me = applier.me;
+        let to = &applier.to;
         if self.hub.recovery.is_active() {
             // Statuses do not change until the recovery ends, and the recovery waits for this
             // Kustomization.
@@ -117,7 +119,9 @@ impl KustomizationController {
         }
         let on_hub: Vec<ObjectKey> = keys.iter().filter(|it| to.is_on_hub(it)).cloned().collect();
         self.triggers.await_health(me, &on_hub);
-        let (hub, to, started) = (self.hub.clone(), to.clone(), Instant::now());
+        let hub = self.hub.clone();
+        let to = to.clone();
+        let started = Instant::now();
         let fleet = hub.fleet.health_rules();
         let of = move |key: &ObjectKey| {
             // On a cluster Flux's rules apply alone, so a repository behaves as it did there.

@@ -36,7 +36,8 @@ use crate::{
 };
 
 pub(crate) fn start(hub: &Shared, start: &mut Starter<'_>) -> Webhooks {
-    let (webhooks, outbox) = (Webhooks::new(hub.clone()), Outbox::default());
+    let webhooks = Webhooks::new(hub.clone());
+    let outbox = Outbox::default();
     start.add(ReceiverController(webhooks.clone()));
     let status =
         start.add(NotificationStatusController { hub: hub.clone(), outbox: outbox.clone() });

@@ -66,14 +66,17 @@ impl Outbox {
         let State { queues, bytes, total, .. } = &mut *locks::lock(&self.0);
         let is_new = !queues.contains_key(provider);
         let queue = queues.entry(provider.clone()).or_default();
-        let (own, added) = (bytes.entry(provider.namespace.clone()).or_default(), delivery.bytes());
-        (*own, *total) = (*own + added, *total + added);
+        let own = bytes.entry(provider.namespace.clone()).or_default();
+        let added = delivery.bytes();
+        *own += added;
+        *total += added;
         while (QUEUE_LENGTH <= queue.waiting.len()
             || NAMESPACE_BYTES < *own
             || TOTAL_BYTES < *total)
             && let Some(oldest) = queue.waiting.pop_front()
         {
-            (*own, *total) = (*own - oldest.bytes(), *total - oldest.bytes());
+            *own -= oldest.bytes();
+            *total -= oldest.bytes();
             queue.dropped += 1;
         }
         queue.waiting.push_back(delivery);
@@ -129,7 +132,8 @@ mod tests {
 
     #[test]
     fn full_queue_drops_its_oldest_notifications_and_no_others() {
-        let (outbox, filter) = (Outbox::default(), Arc::new(Filter::compile(Alert::default())));
+        let outbox = Outbox::default();
+        let filter = Arc::new(Filter::compile(Alert::default()));
         let [slow, other] = ["slow", "other"].map(|it| ObjectKey::new("", "Provider", "shop", it));
         let push = |provider, number: usize| {
             let event = Arc::new(Event { message: number.to_string(), ..Event::default() });
@@ -148,7 +152,8 @@ mod tests {
 
     #[test]
     fn long_notifications_fill_only_the_share_of_their_namespace() {
-        let (outbox, filter) = (Outbox::default(), Arc::new(Filter::compile(Alert::default())));
+        let outbox = Outbox::default();
+        let filter = Arc::new(Filter::compile(Alert::default()));
         let event = Arc::new(Event { message: "a".repeat(1 << 20), ..Event::default() });
         let kept = |namespace: &str, name, count| {
             let provider = ObjectKey::new("", "Provider", namespace, name);

@@ -81,7 +81,8 @@ impl Observed {
 }
 
 fn decide(receiver: &Receiver, observed: &Observed, now: Timestamp) -> ReceiverStatus {
-    let (mut status, generation) = (receiver.status.clone(), receiver.metadata.generation);
+    let mut status = receiver.status.clone();
+    let generation = receiver.metadata.generation;
     let requested = receiver.metadata.annotations.get(REQUESTED_AT).cloned();
     status.observed_generation = generation;
     status.last_handled_reconcile_at = requested.or(status.last_handled_reconcile_at);

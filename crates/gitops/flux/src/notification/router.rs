@@ -31,8 +31,10 @@ pub(crate) async fn route(
     status: Handle,
 ) {
     let sender = Sender { hub: hub.clone(), outbox: outbox.clone(), status };
-    let (mut filters, mut duplicates) = (Filters::new(), Duplicates::default());
-    let (mut batch, mut senders) = (Vec::new(), JoinSet::new());
+    let mut filters = Filters::new();
+    let mut duplicates = Duplicates::default();
+    let mut batch = Vec::new();
+    let mut senders = JoinSet::new();
     while 0 < events.recv_many(&mut batch, BATCH).await {
         while senders.try_join_next().is_some() {}
         filters = refresh(&hub, filters);
@@ -67,7 +69,8 @@ fn refresh(hub: &Context, mut known: Filters) -> Filters {
 
 /// The Provider of an Alert, if the Alert selects the event and may read it.
 fn provider_for(hub: &Context, filter: &Filter, event: &kogge_notify::Event) -> Option<ObjectKey> {
-    let (namespace, provider) = (&filter.alert.metadata.namespace, &filter.alert.spec.provider_ref);
+    let namespace = &filter.alert.metadata.namespace;
+    let provider = &filter.alert.spec.provider_ref;
     let sends = filter.selects(event) && hub.tenants.allows_reference(namespace, &event.namespace);
     sends.then(|| ObjectKey::new(GROUP, "Provider", namespace, &provider.name))
 }

@@ -80,7 +80,8 @@ impl Sender {
     }
 
     async fn deliver(&self, key: &ObjectKey, delivery: &Arc<Delivery>) -> Result<(), String> {
-        let (mut retries, mut lasted) = (0..RETRIES, Duration::from_secs(1));
+        let mut retries = 0..RETRIES;
+        let mut lasted = Duration::from_secs(1);
         // Each try reads the objects again, since a user may have fixed or suspended them.
         while let Some(provider) = read::<Provider>(&self.hub, key).filter(|it| !it.spec.suspend)
             && read::<Alert>(&self.hub, &alert_key(&delivery.filter.alert))
@@ -140,8 +141,8 @@ impl Sender {
         let credentials = credentials_of(&self.hub, key).await.map_err(unread)?;
         let permits = self.outbox.permits(&provider.metadata.namespace);
         let _permit = permits.acquire().await;
-        let (connection, now) =
-            (Connection::of(&self.hub, provider, &credentials)?, (self.hub.now)());
+        let connection = Connection::of(&self.hub, provider, &credentials)?;
+        let now = (self.hub.now)();
         let sent = tokio::task::spawn_blocking(move || connection.send(&delivery, now)).await;
         sent.map_err(|it| it.to_string())?
     }
@@ -178,7 +179,8 @@ impl Connection {
         provider: Provider,
         credentials: &Credentials,
     ) -> Result<Self, String> {
-        let (namespace, spec) = (&provider.metadata.namespace, &provider.spec);
+        let namespace = &provider.metadata.namespace;
+        let spec = &provider.spec;
         let read = |reference: &Option<LocalReference>| {
             reference.as_ref().map(|it| secret(credentials, &it.name)).transpose()
         };

@@ -33,7 +33,8 @@ pub(crate) struct NotificationStatusController {
 
 impl NotificationStatusController {
     fn valid(&self, alert: Alert) -> Condition {
-        let (namespace, spec) = (&alert.metadata.namespace, &alert.spec);
+        let namespace = &alert.metadata.namespace;
+        let spec = &alert.spec;
         let mut faults =
             denied(&self.hub, namespace, "spec.eventSources", spec.event_sources.iter());
         let name = &spec.provider_ref.name;
@@ -82,7 +83,8 @@ impl NotificationStatusController {
             (it.status.clone(), it.metadata.generation, self.delivered(key, it).await)
         };
         let again = again.filter(|_| condition.reason == INVALID);
-        let (conditions, now) = (&mut status.conditions, (self.hub.now)());
+        let conditions = &mut status.conditions;
+        let now = (self.hub.now)();
         set_condition(conditions, condition.observed(generation), now);
         report_unsupported(conditions, &unsupported(&key.kind, &object["spec"]), generation, now);
         Some((status, again))

@@ -106,7 +106,8 @@ impl Webhooks {
         triggers: Triggers,
         payload: Value,
     ) -> Result<usize, Failure> {
-        let (mut selected, mut errors) = (BTreeSet::new(), BTreeSet::new());
+        let mut selected = BTreeSet::new();
+        let mut errors = BTreeSet::new();
         for trigger in triggers.all() {
             for key in self.candidates(trigger, &own) {
                 let object =
@@ -131,7 +132,8 @@ impl Webhooks {
 
     /// The objects of a trigger's kind, namespace and name.
     fn candidates(&self, trigger: &Trigger, own: &str) -> Vec<ObjectKey> {
-        let (kind, namespace) = (&trigger.selector.kind, namespace_of(&trigger.selector, own));
+        let kind = &trigger.selector.kind;
+        let namespace = namespace_of(&trigger.selector, own);
         if let Some(name) = trigger.name() {
             return vec![ObjectKey::new(trigger.group, kind, namespace, name)];
         }

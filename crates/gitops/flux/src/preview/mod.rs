@@ -257,7 +257,8 @@ impl Preview {
         let keys: BTreeSet<ObjectKey> =
             old.objects.keys().chain(new.objects.keys()).cloned().collect();
         for key in keys {
-            let (before, after) = (old.objects.remove(&key), new.objects.remove(&key));
+            let before = old.objects.remove(&key);
+            let after = new.objects.remove(&key);
             let origins = || before.iter().chain(&after).map(|it| &it.0);
             let Some(origin) = origins().next_back().cloned() else { continue };
             let is_unknown = origins().any(|it| unknown.contains(&it.owner));
@@ -321,7 +322,8 @@ pub async fn apply(
     all.sort_by_key(|it| kogge_sync::order::phase(it.1));
     for (key, manifest) in all.into_iter().filter(|it| old.get(it.0) != new.get(it.0)) {
         let resource = hub.resource(object::text(manifest, "/apiVersion"), &key.kind).await?;
-        let (mut planned, live) = (manifest.clone(), hub.cache.value(key));
+        let mut planned = manifest.clone();
+        let live = hub.cache.value(key);
         if !new.contains_key(key) {
             if live.is_some_and(|it| {
                 object::annotation(&it, "helm.sh/resource-policy") != Some("keep")

@@ -206,9 +206,11 @@ fn input(
     expanded: &Expanded,
     cluster: &str,
 ) -> Result<Input, String> {
-    let (hub, mut is_whole) = (&side.hub, true);
+    let hub = &side.hub;
+    let mut is_whole = true;
     let mut release = with_defaults(manifest)?;
-    let (home, named) = (release.metadata.namespace.clone(), source_of(&release));
+    let home = release.metadata.namespace.clone();
+    let named = source_of(&release);
     let named = named.ok_or("spec.chart or spec.chartRef must be set")?;
     if !hub.tenants.allows_reference(&home, &named.namespace) {
         return Err("the hub blocks references to other namespaces".to_owned());
@@ -227,11 +229,12 @@ fn input(
     };
     for from in &mut release.spec.values_from {
         let is_missing = readable(&from.kind, &from.name).is_none();
-        (is_whole, from.optional) = (is_whole && !is_missing, from.optional || is_missing);
+        is_whole = is_whole && !is_missing;
+        from.optional = from.optional || is_missing;
     }
     let values = values::compose(&release, |it| readable(&it.kind, &it.name))?.values;
-    let (source_object, (version, apis)) =
-        (find(&source).unwrap_or_default(), capabilities(side, cluster));
+    let source_object = find(&source).unwrap_or_default();
+    let (version, apis) = capabilities(side, cluster);
     let files = SourceFiles::for_reader(&hub.cache, &source, &release.metadata).ok();
     let files = files.filter(|_| source.kind != "HelmRepository");
     let pinned = pinned(&named, &release.metadata).filter(|_| HELM_CHART.matches(&named));
@@ -254,7 +257,8 @@ fn input(
 /// The version of Kubernetes and the APIs that a cluster has reported.
 fn capabilities(side: &Side, cluster: &str) -> (String, Vec<String>) {
     let stored = side.hub.cache.value(&CLUSTER.key("", cluster)).unwrap_or_default();
-    let (clusters, mut apis) = (side.hub.fleet.clusters(), Vec::new());
+    let clusters = side.hub.fleet.clusters();
+    let mut apis = Vec::new();
     let served =
         clusters.iter().filter(|it| it.name == cluster).filter_map(|it| it.apis.as_deref());
     for (version, kinds) in served.flatten() {

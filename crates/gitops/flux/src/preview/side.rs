@@ -77,7 +77,8 @@ impl Side {
 
     /// Also returns the parents whose instances wait.
     pub fn roots(&self, versions: Versions) -> (Roots, Vec<(Origin, Obstacle)>) {
-        let (mut roots, mut waiting) = (Roots::new(), Vec::new());
+        let mut roots = Roots::new();
+        let mut waiting = Vec::new();
         for (kind, parent) in
             [KUSTOMIZATION, HELM_RELEASE].into_iter().flat_map(|it| self.parents(it))
         {
@@ -100,7 +101,8 @@ impl Side {
                     Err(why) => Some(Obstacle::Fails(why.clone())),
                 };
                 let on_hub = kind.key(&key.namespace, &Instance::name_on_hub(&key.name, &cluster));
-                let (manifest, writers) = (manifest.unwrap_or_default(), Vec::new());
+                let manifest = manifest.unwrap_or_default();
+                let writers = Vec::new();
                 let is_given_up = previewed.given_up.contains(&cluster);
                 let owner =
                     Owner { manifest, origin: origin(&cluster), writers, failure, is_given_up };
@@ -185,8 +187,8 @@ pub(super) fn unfetched(source: &ObjectKey) -> Obstacle {
 /// Returns the keys of the new owners.
 fn add_result(all: &mut Expanded, writer: &ObjectKey, objects: Vec<Value>) -> Vec<ObjectKey> {
     let Owner { origin, writers, .. } = &all.owners[writer];
-    let (origin, writers) =
-        (origin.clone(), [writers.as_slice(), std::slice::from_ref(writer)].concat());
+    let origin = origin.clone();
+    let writers = [writers.as_slice(), std::slice::from_ref(writer)].concat();
     let mut new = Vec::new();
     for mut manifest in objects {
         let key = ObjectKey::of(&manifest);
@@ -195,7 +197,8 @@ fn add_result(all: &mut Expanded, writer: &ObjectKey, objects: Vec<Value>) -> Ve
             && !all.owners.contains_key(&key)
         {
             let owner = ObjectKey { name: instance.name.to_owned(), ..key.clone() };
-            let (origin, writers) = (Origin { owner, ..origin.clone() }, writers.clone());
+            let origin = Origin { owner, ..origin.clone() };
+            let writers = writers.clone();
             all.owners.insert(
                 key.clone(),
                 Owner {

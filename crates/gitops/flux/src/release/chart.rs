@@ -76,7 +76,8 @@ async fn with_chart<T: Send + 'static>(
 
 /// The source with the chart. Instances with the same chart share one HelmChart.
 pub(crate) fn source_of(release: &HelmRelease) -> Option<ObjectKey> {
-    let (home, name) = (&release.metadata.namespace, &release.metadata.name);
+    let home = &release.metadata.namespace;
+    let name = &release.metadata.name;
     if let Some(template) = &release.spec.chart {
         let namespace = template.spec.source_ref.namespace.as_ref().unwrap_or(home);
         let name = match Instance::of_metadata(&release.metadata) {
@@ -102,7 +103,8 @@ fn version_of(chart: &Chart, revision: &str) -> Result<ChartVersion, String> {
     if revision.contains(':') {
         return ChartVersion::of_artifact(chart.name(), chart.version(), revision);
     }
-    let (name, version) = (chart.name().to_owned(), chart.version().to_owned());
+    let name = chart.name().to_owned();
+    let version = chart.version().to_owned();
     Ok(ChartVersion { name, version, oci_digest: String::new() })
 }
 
@@ -303,7 +305,8 @@ pub(crate) fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value
 }
 
 fn chart_spec(release: &HelmRelease, template: &ChartTemplate) -> Value {
-    let (mut spec, source) = (template.spec.rest.clone(), &template.spec.source_ref);
+    let mut spec = template.spec.rest.clone();
+    let source = &template.spec.source_ref;
     spec.insert("sourceRef".into(), json!({"kind": source.kind, "name": source.name}));
     spec.entry("interval").or_insert_with(|| release.spec.interval.clone().into());
     spec.into()

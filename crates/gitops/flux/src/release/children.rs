@@ -42,10 +42,12 @@ pub(super) async fn prepare(
     if carried.objects.is_empty() {
         return Ok(Vec::new());
     }
-    let (Subject { key: me, it, to, .. }, mut objects) = (subject, carried.objects.clone());
+    let Subject { key: me, it, to, .. } = subject;
+    let mut objects = carried.objects.clone();
     let writer = (&it.metadata, &to.identity);
     make_instances(&to.hub, HELM_RELEASE, writer, objects.iter_mut().collect())?;
-    let (mut all, mut checked) = (Vec::new(), BTreeSet::new());
+    let mut all = Vec::new();
+    let mut checked = BTreeSet::new();
     for mut child in objects {
         let key = ObjectKey::of(&child);
         let has_other_writer = |live: Value| {
@@ -88,7 +90,8 @@ pub(super) async fn write(
     carried: &Carried,
     status: &mut HelmReleaseStatus,
 ) -> Result<(), Stop> {
-    let (to, before) = (&subject.to, of(subject));
+    let to = &subject.to;
+    let before = of(subject);
     if before.is_empty() && carried.objects.is_empty() {
         return Ok(());
     }

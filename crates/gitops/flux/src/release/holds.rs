@@ -60,7 +60,9 @@ impl Renders {
         wanted: &Wanted,
         before: Option<&Stored>,
     ) -> Guard {
-        let (this, subject, wanted) = (self.clone(), subject.clone(), wanted.clone());
+        let this = self.clone();
+        let subject = subject.clone();
+        let wanted = wanted.clone();
         let before = before.filter(|_| subject.to.is_remote()).map(removable).unwrap_or_default();
         let runtime = Handle::current();
         Arc::new(move |rendered, hooks| {
@@ -102,7 +104,8 @@ impl Renders {
     fn record_render(&self, key: &ObjectKey, deleted: Vec<ObjectKey>, lets_objects_wait: bool) {
         let mut all = locks::lock(&self.0);
         let found = all.entry(key.clone()).or_default();
-        (found.deleted, found.lets_objects_wait) = (deleted, lets_objects_wait);
+        found.deleted = deleted;
+        found.lets_objects_wait = lets_objects_wait;
     }
 
     pub fn lets_objects_wait(&self, key: &ObjectKey) -> bool {
@@ -183,7 +186,8 @@ impl Renders {
 
 /// Removes an approval that is used or not needed. With `may_end`, a settled release ends the guard.
 pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) -> Result<(), Error> {
-    let (Subject { key, to, .. }, is_settled) = (subject, plan.is_settled());
+    let Subject { key, to, .. } = subject;
+    let is_settled = plan.is_settled();
     if let Some(labels) = plan.status.cluster_labels.as_mut().filter(|_| is_settled && may_end) {
         labels.changed_at = None;
     }

@@ -69,8 +69,8 @@ impl ReleaseController {
             ran.retain(|name| fleet.iter().any(|it| it.name == *name));
             self.annotate(subject, &ran).await?;
         }
-        let (running, placements) =
-            (self.clusters_of(subject, stored).await, self.placements(stored));
+        let running = self.clusters_of(subject, stored).await;
+        let placements = self.placements(stored);
         // A hook that is placed on other clusters, or runs once in the fleet, is not missed.
         let is_missed = |cluster: &&kogge_placement::Cluster| {
             let needs = |placement: &Option<Placement>| {
@@ -90,8 +90,8 @@ impl ReleaseController {
 
     /// The clusters of the release's objects, and those on which a policy runs all hooks.
     async fn prepared_clusters(&self, subject: &Subject, stored: &Stored) -> Names {
-        let (mut names, placements) =
-            (self.clusters_of(subject, stored).await, self.placements(stored));
+        let mut names = self.clusters_of(subject, stored).await;
+        let placements = self.placements(stored);
         for cluster in self.hub.fleet.clusters().iter().filter(|it| it.ready) {
             let uses = |placement: &Placement| {
                 let uses_all = placement.spread_constraints.is_empty()
@@ -132,7 +132,8 @@ impl ReleaseController {
         if recorded(subject).as_ref() == Some(clusters) {
             return Ok(());
         }
-        let (key, resource) = (&subject.key, self.hub.resource(API_VERSION, KIND).await?);
+        let key = &subject.key;
+        let resource = self.hub.resource(API_VERSION, KIND).await?;
         let patch = json!({"metadata": {"annotations": {RAN_ON: joined(clusters, ",")}}});
         let written =
             self.hub.client.merge(&resource, &key.namespace, &key.name, None, &patch).await?;

@@ -84,7 +84,8 @@ impl ReleaseController {
     /// Checks that the ServiceAccount can read Helm's Secrets. Helm reports other missing rights,
     /// and a cluster checks them itself.
     pub(super) fn check_access(&self, subject: &Subject) -> Result<(), Obstacle> {
-        let (Subject { it: release, to, .. }, tenants) = (subject, &self.hub.tenants);
+        let Subject { it: release, to, .. } = subject;
+        let tenants = &self.hub.tenants;
         if to.is_remote() {
             return to
                 .unavailable
@@ -92,7 +93,8 @@ impl ReleaseController {
                 .map_or(Ok(()), |it| Err(Obstacle::new(it.reason, it.message)));
         }
         let identity = &to.identity;
-        let (resource, storage) = (Resource::secrets(), Target::present(release).storage);
+        let resource = Resource::secrets();
+        let storage = Target::present(release).storage;
         let list = Action { verb: "list", resource: &resource, namespace: &storage, name: "" };
         let message = if !tenants.exists(identity) {
             tenancy::no_account(identity)

@@ -53,7 +53,8 @@ fn has_data(status: &HelmReleaseStatus) -> bool {
 fn awaited_heir(subject: &Subject, status: &HelmReleaseStatus) -> Option<ObjectKey> {
     let upgraded = status.history.first().map(|it| it.last_deployed);
     let times = [status.leftovers_since, upgraded, subject.it.metadata.deletion_timestamp];
-    let (since, last) = (*times.iter().flatten().min()?, *times.iter().flatten().max()?);
+    let since = *times.iter().flatten().min()?;
+    let last = *times.iter().flatten().max()?;
     let departure = Departure { owner: &subject.object, since, last, has_data: has_data(status) };
     removal::heir(&subject.to.hub, departure, |_| true)
 }
@@ -103,7 +104,8 @@ pub(super) async fn record(
 /// Deletes the objects that no owner has taken, and forgets the objects that need nothing more.
 pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> Result<(), Error> {
     let Subject { key: me, to, .. } = subject;
-    let (metadata, now) = (&subject.it.metadata, (to.hub.now)());
+    let metadata = &subject.it.metadata;
+    let now = (to.hub.now)();
     if listed(status).is_empty() {
         removal::report_prune(&mut status.conditions, None, metadata.generation, now);
         return Ok(());

@@ -238,7 +238,8 @@ impl ReleaseController {
         }
         let has_leftovers = plan.status.leftovers.is_some();
         holds::record(subject, &mut plan, may_end).await?;
-        let (conditions, now) = (&mut plan.status.conditions, (self.hub.now)());
+        let conditions = &mut plan.status.conditions;
+        let now = (self.hub.now)();
         stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
         let again = self.apply(subject, plan, Some(inputs), &storage).await?;
         Ok(again.map(|it| if has_leftovers { it.min(WHILE_BLOCKED) } else { it }))
@@ -251,8 +252,10 @@ impl ReleaseController {
         storage: &Storage,
         drift: &[String],
     ) -> Plan {
-        let (release, wanted) = (&subject.it, inputs.map(|it| &it.wanted));
-        let (wait, now) = (locks::lock(&self.waits).get(&subject.key).copied(), (self.hub.now)());
+        let release = &subject.it;
+        let wanted = inputs.map(|it| &it.wanted);
+        let wait = locks::lock(&self.waits).get(&subject.key).copied();
+        let now = (self.hub.now)();
         kogge_release::decide(&Observed { release, wanted, storage, drift, wait, now })
     }
 

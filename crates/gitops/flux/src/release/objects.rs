@@ -60,7 +60,8 @@ impl ReleaseController {
         if !to.is_remote() {
             return self.labelled(it, &ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", ""));
         }
-        let (name, namespace) = (Instance::plain_name(&it.metadata), &it.metadata.namespace);
+        let name = Instance::plain_name(&it.metadata);
+        let namespace = &it.metadata.namespace;
         let selector = format!("{HELM_RELEASE_NAME}={name},{HELM_RELEASE_NAMESPACE}={namespace}");
         to.client.list(&Resource::definitions(), "", &selector).await.unwrap_or_default()
     }
@@ -156,7 +157,8 @@ pub(super) async fn publish(
 
 /// The objects of a revision with their namespaces. Kinds that the server lacks are errors.
 async fn resolve(subject: &Subject, stored: &Stored) -> Vec<Result<(Resource, Value), Error>> {
-    let (to, mut objects) = (&subject.to, stored.objects());
+    let to = &subject.to;
+    let mut objects = stored.objects();
     // Only a revision that Flux has made on the cluster has these.
     objects.retain(|it| !to.is_child(&ObjectKey::of(it)));
     to.locate(objects, &stored.namespace).await
@@ -238,8 +240,8 @@ async fn await_established(client: &Client, name: &str) -> Result<(), Error> {
 
 /// Adds the type that the items of a list lack.
 pub(super) fn typed(mut manifest: Value, resource: &Resource) -> Value {
-    (manifest["apiVersion"], manifest["kind"]) =
-        (resource.api_version().into(), resource.kind.clone().into());
+    manifest["apiVersion"] = resource.api_version().into();
+    manifest["kind"] = resource.kind.clone().into();
     manifest
 }
 

@@ -111,7 +111,8 @@ fn check(to: &Destination, me: &ObjectKey, manifests: &Manifests) -> Result<(), 
     if to.is_remote() {
         return check_on_cluster(to, me, manifests.values());
     }
-    let (before, mut changes) = (released_by(&to.hub, me).unwrap_or_default(), Vec::new());
+    let before = released_by(&to.hub, me).unwrap_or_default();
+    let mut changes = Vec::new();
     let hash = |it| fingerprint(it, to.fleet());
     for (key, manifest) in manifests {
         let Some(live) = to.value(key) else { continue };

@@ -107,12 +107,16 @@ impl Runs {
             obstacle: None,
             long_task: None,
         }));
-        let (slots, queue, shared) = (self.slots.clone(), self.queue.clone(), state.clone());
+        let slots = self.slots.clone();
+        let queue = self.queue.clone();
+        let shared = state.clone();
         let key = ask.release.clone();
-        let (own, started) = (key.clone(), Box::new(release.clone()));
+        let own = key.clone();
+        let started = Box::new(release.clone());
         let interrupt = Arc::new(Notify::new());
         let interrupted = interrupt.clone().notified_owned();
-        let (mut task, queued) = (JoinSet::new(), self.metrics.enqueue());
+        let mut task = JoinSet::new();
+        let queued = self.metrics.enqueue();
         let long_tasks = self.long_tasks.clone();
         task.spawn(async move {
             let report = |progress| {
@@ -123,7 +127,8 @@ impl Runs {
             let rendering = slots.render(&slot, &ask).await;
             let long_task = long_tasks.begin().await;
             locks::lock(&shared).long_task = Some(long_task);
-            let (begun, measured) = (Instant::now(), queued.start());
+            let begun = Instant::now();
+            let measured = queued.start();
             report(Progress::Running(started.clone(), begun));
             let result = tokio::select! {
                 result = AssertUnwindSafe(work(rendering)).catch_unwind() => result,
@@ -137,7 +142,8 @@ impl Runs {
             done.duration = begun.elapsed();
             report(Progress::Ended(started, Box::new(done)));
         });
-        let (uid, generation) = (release.metadata.uid.clone(), release.metadata.generation);
+        let uid = release.metadata.uid.clone();
+        let generation = release.metadata.generation;
         locks::lock(&self.all).insert(key, Run { uid, generation, state, interrupt, _task: task });
     }
 

@@ -22,7 +22,8 @@ const MOST_NAMED: usize = 5;
 impl ReleaseController {
     pub(super) async fn write(&self, subject: &Subject, plan: &Plan) -> Result<(), Error> {
         let mut status = plan.status.clone();
-        let (generation, now) = (subject.it.metadata.generation, (self.hub.now)());
+        let generation = subject.it.metadata.generation;
+        let now = (self.hub.now)();
         Unsupported::of(KIND, &subject.object["spec"]).report(
             &mut status.conditions,
             generation,
@@ -140,7 +141,8 @@ impl ReleaseController {
     }
 
     async fn set_finalizers(&self, subject: &Subject, all: Vec<String>) -> Result<(), Error> {
-        let (key, metadata) = (&subject.key, &subject.it.metadata);
+        let key = &subject.key;
+        let metadata = &subject.it.metadata;
         if all == metadata.finalizers {
             return Ok(());
         }
@@ -162,7 +164,8 @@ fn lower_ready(status: &mut HelmReleaseStatus, before: &HelmReleaseStatus, now: 
         status.conditions.iter().filter(is_fault).find(|it| it.kind != condition::READY).cloned();
     let ready = status.conditions.iter_mut().find(|it| it.kind == condition::READY && it.is_true());
     let (Some(ready), Some(fault)) = (ready, fault) else { return };
-    let (kind, observed_generation) = (ready.kind.clone(), ready.observed_generation);
+    let kind = ready.kind.clone();
+    let observed_generation = ready.observed_generation;
     // The time of the transition stays while the fault lasts.
     if let Some(old) = find_condition(&before.conditions, condition::READY) {
         ready.clone_from(old);

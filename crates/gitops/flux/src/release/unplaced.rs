@@ -39,8 +39,10 @@ impl ReleaseController {
         started: &HelmRelease,
         elapsed: Duration,
     ) -> Result<(), Error> {
-        let (mut status, unplaced) = (subject.it.status.clone(), self.unplaced(started, elapsed));
-        let (now, then) = (&subject.it.metadata, &started.metadata);
+        let mut status = subject.it.status.clone();
+        let unplaced = self.unplaced(started, elapsed);
+        let now = &subject.it.metadata;
+        let then = &started.metadata;
         let is_changed =
             (now.generation, now.deletion_timestamp) != (then.generation, then.deletion_timestamp);
         let ends = unplaced.is_some() && is_changed && !self.runs_hook(started.target_namespace());
@@ -50,7 +52,8 @@ impl ReleaseController {
     }
 
     fn unplaced(&self, release: &HelmRelease, elapsed: Duration) -> Option<String> {
-        let (namespace, now) = (release.target_namespace(), (self.hub.now)());
+        let namespace = release.target_namespace();
+        let now = (self.hub.now)();
         let like = |(group, kind)| ObjectKey::new(group, kind, namespace, "");
         let is_unplaced = |object: &Value| {
             let created =

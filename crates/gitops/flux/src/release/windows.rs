@@ -74,7 +74,8 @@ impl ReleaseController {
         action: Option<Action>,
         stored: Option<&Stored>,
     ) -> Option<Obstacle> {
-        let (spec, fleet) = (&subject.it.spec, &self.hub.fleet);
+        let spec = &subject.it.spec;
+        let fleet = &self.hub.fleet;
         let is_whole = match action.filter(|_| !subject.to.is_remote())? {
             Action::Install => !spec.install.disable_wait || !spec.install.disable_hooks,
             Action::Upgrade => !spec.upgrade.disable_wait || !spec.upgrade.disable_hooks,

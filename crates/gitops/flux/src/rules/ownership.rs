@@ -95,14 +95,16 @@ pub(super) fn contradicts(manifest: &Value, live: &Value) -> bool {
 
 /// Whether a manifest would change a field that a Kustomization has applied.
 pub(super) fn changes_applied(manifest: &Value, live: &Value) -> bool {
-    let (manifest, mut all) = (as_stored(manifest), entries(live));
+    let manifest = as_stored(manifest);
+    let mut all = entries(live);
     all.any(|it| it.manager == KUSTOMIZATION_MANAGER && differs_in(it.fields, &manifest, live))
 }
 
 /// The content of a manifest, with the values of a Secret as the hub stores them.
 fn as_stored(manifest: &Value) -> Value {
     let mut content = content(manifest);
-    (content["apiVersion"], content["status"]) = (Value::Null, Value::Null);
+    content["apiVersion"] = Value::Null;
+    content["status"] = Value::Null;
     let plain = manifest["stringData"].as_object().into_iter().flatten();
     let mut data = manifest["data"].as_object().cloned().unwrap_or_default();
     data.extend(

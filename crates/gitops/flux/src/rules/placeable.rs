@@ -129,8 +129,8 @@ mod tests {
     #[test]
     fn object_that_was_installed_before_the_check_is_only_a_warning() {
         let id = "kube-system_dns__Service";
-        let (inventory, failed) =
-            (&entries(id), [Condition::new(PLACEABLE, false, NEVER_PLACED, "")]);
+        let inventory = &entries(id);
+        let failed = [Condition::new(PLACEABLE, false, NEVER_PLACED, "")];
         for (conditions, allow, want) in
             [(&[][..], "", TOLERATED), (&failed, "", NEVER_PLACED), (&failed, "true", TOLERATED)]
         {

@@ -37,7 +37,8 @@ pub(crate) fn check(
     let releases = releases_with(to, me, changes);
     let mut first = None;
     for change in changes {
-        let (key, Change { manifest, live }) = (ObjectKey::of(&change.live), change);
+        let key = ObjectKey::of(&change.live);
+        let Change { manifest, live } = change;
         let agrees = |other: &ObjectKey, theirs: &Value| {
             if other.kind == me.kind {
                 return fingerprint(manifest, to.fleet()) == fingerprint(theirs, to.fleet());

@@ -68,7 +68,8 @@ pub(super) struct Plan<Settings> {
 }
 
 pub(super) fn decide<S: Clone + PartialEq>(observed: &Observed<'_, S>) -> Plan<S> {
-    let (generation, now) = (observed.metadata.generation, observed.now);
+    let generation = observed.metadata.generation;
+    let now = observed.now;
     let mut status = observed.status.clone();
     status.observed_generation = generation;
     let requested = observed.metadata.annotations.get(REQUESTED_AT);
@@ -216,7 +217,8 @@ mod tests {
 
     fn plan(status: &SourceStatus<()>, fetched: &Outcome, second: i64) -> Plan<()> {
         let unsupported = Unsupported::of("GitRepository", &json!({}));
-        let (metadata, now) = (&ObjectMeta::default(), Timestamp::from_second(second).unwrap());
+        let metadata = &ObjectMeta::default();
+        let now = Timestamp::from_second(second).unwrap();
         decide(&Observed { metadata, status, unsupported, fetched, now })
     }
 

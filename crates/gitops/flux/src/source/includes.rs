@@ -63,7 +63,8 @@ fn unavailable(name: &str, error: &Unavailable) -> Failure {
 
 /// A chain of includes that leads from `start` back to it.
 fn circle(start: &str, included_by: impl Fn(&str) -> Vec<String>) -> Option<Vec<String>> {
-    let (mut chains, mut seen) = (vec![vec![start.to_owned()]], BTreeSet::new());
+    let mut chains = vec![vec![start.to_owned()]];
+    let mut seen = BTreeSet::new();
     while let Some(chain) = chains.pop() {
         for next in included_by(chain.last()?) {
             let longer = [chain.as_slice(), std::slice::from_ref(&next)].concat();

@@ -134,7 +134,8 @@ impl SourceController {
         if let Some(message) = Unsupported::of(&key.kind, &object["spec"]).refusal() {
             return Err(Failure::unsupported(message));
         }
-        let (hub, references) = (&*self.hub, &self.references);
+        let hub = &*self.hub;
+        let references = &self.references;
         let allowed =
             hub.tenants.limits_of(object).sources().check(object::text(object, "/spec/url"));
         allowed.map_err(|why| Failure::fetch(kogge_api::reason::OUTSIDE_TENANT_POLICY, why))?;
@@ -158,7 +159,9 @@ impl SourceController {
             Err(failure) => (Err(failure), Duration::ZERO),
         };
         let unsupported = Unsupported::of(&key.kind, &object["spec"]);
-        let (metadata, status, now) = (&it.metadata, &it.status, (self.hub.now)());
+        let metadata = &it.metadata;
+        let status = &it.status;
+        let now = (self.hub.now)();
         let plan = decide(&Observed { metadata, status, unsupported, fetched: &fetched, now });
         if let Some(status) = plan.status {
             self.write_status(key, json!(status)).await?;
@@ -173,8 +176,8 @@ impl SourceController {
                 .events
                 .record(event.with_revision(&artifact.revision).with("digest", &artifact.digest));
         }
-        let (interval, retry) =
-            (object["spec"]["interval"].as_str(), fetched.err().map(|it| it.retry));
+        let interval = object["spec"]["interval"].as_str();
+        let retry = fetched.err().map(|it| it.retry);
         let next = time_until_fetch(interval, retry, (metadata, &status.conditions), now);
         Ok(twins::due(Some(next), age))
     }
@@ -186,7 +189,9 @@ impl SourceController {
     /// Removes the copies that no source uses: those with the name of `key`, or all if it has none.
     /// Counts the others.
     async fn sweep(&self, key: &ObjectKey) {
-        let (hub, git, only) = (self.hub.clone(), self.git.clone(), key.clone());
+        let hub = self.hub.clone();
+        let git = self.git.clone();
+        let only = key.clone();
         let sweep = move || {
             for (namespace, name, path) in git.copies() {
                 if !only.name.is_empty() && (&namespace, &name) != (&only.namespace, &only.name) {
@@ -223,7 +228,9 @@ impl SourceController {
         (fetch, identity): (F, Option<Value>),
     ) -> JoinHandle<Outcome<F>> {
         let twin = identity.map(|it| Twin::new(object, &it, (self.hub.now)()));
-        let (git, account, twins) = (self.git.clone(), self.account(key), self.twins.clone());
+        let git = self.git.clone();
+        let account = self.account(key);
+        let twins = self.twins.clone();
         let [url, in_use] = [URL, DIGEST].map(|it| object::text(object, it).to_owned());
         let source = key.clone();
         tokio::task::spawn_blocking(move || {

@@ -60,8 +60,8 @@ impl Fetch for OciFetch {
     type Settings = OciObserved;
 
     fn prepare(inputs: &Inputs<'_>, repository: &OciRepository) -> Result<Self, Failure> {
-        let (ignore, layer_selector) =
-            (repository.spec.ignore.clone(), repository.spec.layer_selector.clone());
+        let ignore = repository.spec.ignore.clone();
+        let layer_selector = repository.spec.layer_selector.clone();
         Ok(Self {
             key: inputs.key.clone(),
             url: repository.spec.url.clone(),
@@ -86,7 +86,8 @@ impl Fetch for OciFetch {
         let was_lost = repository.root(&known.digest, "").is_none();
         repository.keep(&known.digest);
         let is_same_layer = self.settings.layer_selector == self.before.observed.layer_selector;
-        let (name, is_stored) = (self.select()?, is_same_layer && !was_lost);
+        let name = self.select()?;
+        let is_stored = is_same_layer && !was_lost;
         let last = known.revision.rsplit('@').next().unwrap_or_default();
         let proof = Proof::of(&known.metadata).filter(|it| it.digest == last);
         let proof = proof.filter(|it| self.keys.as_ref().is_some_and(|keys| keys.trust(it)));

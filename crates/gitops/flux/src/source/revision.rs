@@ -29,13 +29,16 @@ impl SourceController {
         let prepared = self.prepare::<GitFetch>(key, &object, &it).await;
         let (mut fetch, _) = prepared.map_err(|it| it.message)?;
         if let Some(remote) = fetch.submodules.as_mut().filter(|_| !is_trusted) {
-            (remote.credentials, remote.access) = (Credentials::default(), Access::Network);
+            remote.credentials = Credentials::default();
+            remote.access = Access::Network;
         }
         let access = if is_trusted { fetch.remote.access } else { Access::Network };
         let account = self.git.disk.account(key, self.hub.tenants.storage_for(access));
         fetch.charge_to(&account);
         self.git.hold(account);
-        let (git, key, references) = (self.git.clone(), key.clone(), Reference::meanings(name));
+        let git = self.git.clone();
+        let key = key.clone();
+        let references = Reference::meanings(name);
         let fetched = tokio::task::spawn_blocking(move || first(&git, &key, fetch, references));
         let fetched = fetched.await.map_err(|it| it.to_string())?.map_err(|it| it.message)?;
         Ok(fetched.map(|Fetched { artifact, verified, .. }| {

@@ -74,7 +74,8 @@ pub(crate) fn due(next: Requeue, age: Duration) -> Requeue {
 
 impl Twin {
     pub fn new(object: &Value, identity: &Value, now: Timestamp) -> Self {
-        let (request, status) = (object::annotation(object, REQUESTED_AT), &object["status"]);
+        let request = object::annotation(object, REQUESTED_AT);
+        let status = &object["status"];
         let is_requested = request.is_some_and(|it| status["lastHandledReconcileAt"] != it);
         Self {
             id: kogge_fetch::digest(&kogge_sync::canonical::bytes(identity)),
@@ -121,7 +122,8 @@ impl Twins {
             Some((result, last.ended.elapsed()))
         });
         shared.unwrap_or_else(|| {
-            let (started, result) = (Instant::now(), fetch());
+            let started = Instant::now();
+            let result = fetch();
             *slot = Some(Last {
                 by: twin.key.clone(),
                 started,
@@ -134,7 +136,8 @@ impl Twins {
     }
 
     fn slot(&self, twin: &Twin) -> Slot {
-        let (mut all, now) = (locks::lock(&self.0), Instant::now());
+        let mut all = locks::lock(&self.0);
+        let now = Instant::now();
         all.retain(|_, (slot, until)| now < *until || 1 < Arc::strong_count(slot));
         let until = now + twin.wait(None).max(twin.wait(Some(Retry::Late)));
         let entry = all.entry(twin.id.clone()).or_insert_with(|| (Slot::default(), until));

@@ -69,7 +69,8 @@ impl Unsupported {
     pub(crate) fn refusal(&self) -> Option<String> {
         let (verb, them) =
             if self.blocking.len() == 1 { ("is", "it is") } else { ("are", "they are") };
-        let (fields, done) = (self.blocking.join(", "), self.done);
+        let fields = self.blocking.join(", ");
+        let done = self.done;
         (!self.blocking.is_empty()).then(|| {
             format!("{fields} {verb} not supported yet; nothing is {done} while {them} set")
         })

@@ -121,8 +121,11 @@ impl Client {
         if response.status / 100 == 2 {
             return Ok(response);
         }
-        let (url, is_home) = (self.redacted.clone(), self.is_home(&response.url));
-        let (code, retry, status) = (response.status, response.retry(), response.answer());
+        let url = self.redacted.clone();
+        let is_home = self.is_home(&response.url);
+        let code = response.status;
+        let retry = response.retry();
+        let status = response.answer();
         if let Retry::After(wait) = retry {
             let reason = format!("it answered {status}");
             return Err(self.fail(FetchError::Busy { url, reason, wait }));
@@ -197,7 +200,8 @@ impl Http for Client {
             headers: headers.into_iter().map(|it| it.as_ref().to_owned()).collect(),
             body: Vec::new(),
         })));
-        let (headers, body) = (exchange.head(), exchange.tail());
+        let headers = exchange.head();
+        let body = exchange.tail();
         Ok(PostResponse { post_body: RequestBody(exchange), headers, body })
     }
 
@@ -229,7 +233,8 @@ struct Pending {
 
 impl Exchange {
     fn done(response: Response, meter: &Meter) -> Self {
-        let (response, mut head) = (response.into_inner(), Vec::new());
+        let response = response.into_inner();
+        let mut head = Vec::new();
         for (name, value) in response.headers() {
             head.extend_from_slice(name.as_str().as_bytes());
             head.extend_from_slice(b": ");

@@ -66,7 +66,8 @@ pub(super) struct Metered<R>(R, Meter);
 
 impl<R: Read> Read for Metered<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (count, meter) = (self.0.read(buffer)?, &self.1);
+        let count = self.0.read(buffer)?;
+        let meter = &self.1;
         meter.count(count as u64).map(|()| count).map_err(|reason| {
             meter.fault.note(FetchError::TooLarge { url: meter.url.clone(), reason });
             io::Error::other("it is too large")

@@ -60,8 +60,8 @@ impl Connector {
             return Err(bad("the path starts with a dash"));
         }
         let refused = |reason: &str| FetchError::BadCredentials { reason: reason.to_owned() };
-        let (identity, known_hosts) =
-            (&remote.credentials.identity, &remote.credentials.known_hosts);
+        let identity = &remote.credentials.identity;
+        let known_hosts = &remote.credentials.known_hosts;
         // ssh would otherwise use the keys and the known hosts of the hub's user.
         if remote.access == Access::Network && (identity.is_none() || known_hosts.is_none()) {
             let reason =
@@ -327,7 +327,8 @@ fn cause(url: &str, errors: &str) -> FetchError {
     // The name of the temporary file would make the message new at each attempt.
     let is_noise = |it: &str| it.starts_with(['@', '*']) || it.contains("/known_hosts");
     let lines: Vec<&str> = lines.filter(|it| !is_noise(it) && *it != "remove with:").collect();
-    let (url, reason) = (url.to_owned(), lines.join("; "));
+    let url = url.to_owned();
+    let reason = lines.join("; ");
     let lower = reason.to_lowercase();
     let has = |texts: &[&str]| texts.iter().any(|it| lower.contains(it));
     if has(&[
@@ -627,7 +628,8 @@ mod tests {
         let script =
             "for it; do case $it in IdentityFile=*) key=$(echo $it | cut -d'\"' -f2);; esac; done
                       ssh-keygen -y -f \"$key\" >&2; exit 255";
-        let (identity, password) = (Some(identity.to_owned()), password.map(str::to_owned));
+        let identity = Some(identity.to_owned());
+        let password = password.map(str::to_owned);
         let fake = fake(script, Credentials { password, identity, ..key() });
         fake.wire.references(&fake.store, "refs/heads/").unwrap_err().to_string()
     }
@@ -656,7 +658,8 @@ mod tests {
     fn known_host_may_lack_its_port() {
         let key =
             "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBm/RAlphM3+hUG6wWfcO5bIUIaqMLa2ywxcOK1wMWbh";
-        let (place, remote) = (tempfile::tempdir().unwrap(), Remote::new("ssh://h:2222/x"));
+        let place = tempfile::tempdir().unwrap();
+        let remote = Remote::new("ssh://h:2222/x");
         let connector = Connector::new(remote.parsed().unwrap(), &remote).unwrap();
         if !programs::has_one_of(&["ssh-keygen"]) {
             return;

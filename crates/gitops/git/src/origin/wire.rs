@@ -101,7 +101,8 @@ impl Wire {
             return self.receive(store, from, depth);
         }
         let with_limit = |mib: u32| {
-            let (mut store, url) = (store.clone(), self.remote.redacted());
+            let mut store = store.clone();
+            let url = self.remote.redacted();
             let limits = [&format!("gitoxide.objects.allocLimit={mib}m"), "pack.threads=1"];
             let mut config = store.config_snapshot_mut();
             let appended = config.append_config(limits, gix::config::Source::Api).map(drop);

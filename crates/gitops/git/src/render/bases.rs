@@ -59,7 +59,8 @@ pub(super) enum Fetched {
 
 impl Bases {
     pub fn new(options: &Options) -> Self {
-        let (time, quota) = (options.timeout, options.quota.clone());
+        let time = options.timeout;
+        let quota = options.quota.clone();
         Self {
             time,
             quota,
@@ -146,7 +147,8 @@ impl Bases {
     fn check_out(&self, checkout: &Checkout) -> Result<(Tree, TempDir), Source> {
         let place = tempfile::tempdir()?;
         let repository = Repository::open_or_init(place.path())?;
-        let (timeout, quota) = (self.time, self.quota.clone());
+        let timeout = self.time;
+        let quota = self.quota.clone();
         let remote = Remote {
             access: Access::Network,
             timeout,

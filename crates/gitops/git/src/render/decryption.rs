@@ -171,7 +171,8 @@ fn decrypt_data(secret: &mut Value, keys: &dyn Keyring) -> Result<bool, String> 
         let Some(format) = Format::of_content(&content) else { continue };
         let decrypted = kogge_sops::decrypt(&content, format, Format::of_name(key), keys);
         let decrypted = decrypted.map_err(|it| failed(&format!("data[{key}]"), &it))?;
-        (*value, was_encrypted) = (STANDARD.encode(decrypted).into(), true);
+        *value = STANDARD.encode(decrypted).into();
+        was_encrypted = true;
     }
     Ok(was_encrypted)
 }

@@ -111,7 +111,8 @@ impl Run<'_> {
 
     /// The environment of the program. Env files and remote bases can read it.
     fn environment(&self) -> Vec<(&'static str, OsString)> {
-        let (place, network) = (self.place.as_os_str(), self.files.needs_network());
+        let place = self.place.as_os_str();
+        let network = self.files.needs_network();
         let protocols = if network { "https:http:ssh" } else { "none" };
         let mut environment = vec![
             ("HOME", place.to_owned()),

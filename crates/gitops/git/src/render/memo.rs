@@ -60,7 +60,8 @@ impl Entry {
             |it: &RenderedObject| (it.value.to_string().into(), it.file.as_str().into(), it.line);
         let objects: Vec<(Box<str>, Box<str>, _)> = built.objects.iter().map(pack).collect();
         let sizes = objects.iter().map(|(json, file, _)| json.len() + file.len() + OVERHEAD);
-        let (bytes, owner) = (sizes.sum::<usize>() + key.len() + OVERHEAD, owner.to_owned());
+        let bytes = sizes.sum::<usize>() + key.len() + OVERHEAD;
+        let owner = owner.to_owned();
         Self { objects, has_secret_patches: built.has_secret_patches, owner, bytes }
     }
 

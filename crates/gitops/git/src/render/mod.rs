@@ -95,7 +95,8 @@ fn refuse_duplicates(objects: &[RenderedObject]) -> Result<(), BuildError> {
     let mut seen = BTreeMap::new();
     for object in objects {
         if let Some(first) = seen.insert(identity(&object.value), object) {
-            let (name, first) = (describe(&object.value), place(&first.file, first.line));
+            let name = describe(&object.value);
+            let first = place(&first.file, first.line);
             let reason = format!("{name} is also in {first}");
             return Err(BuildError::invalid(&object.file, object.line, reason));
         }

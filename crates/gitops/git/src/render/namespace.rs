@@ -51,8 +51,8 @@ impl Moved {
 }
 
 pub(super) fn set(objects: &mut [RenderedObject], namespace: &str) {
-    let (accounts, services) =
-        (Moved::of(objects, "ServiceAccount"), Moved::of(objects, "Service"));
+    let accounts = Moved::of(objects, "ServiceAccount");
+    let services = Moved::of(objects, "Service");
     let update = |reference: Option<&mut Value>, follows: &dyn Fn(&Value) -> bool| {
         if let Some(reference) = reference.filter(|it| it.is_object() && follows(it)) {
             reference["namespace"] = namespace.into();

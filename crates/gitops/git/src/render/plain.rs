@@ -34,8 +34,10 @@ pub(super) fn read(
     files: &[(String, ObjectId)],
     owner: &str,
 ) -> Result<Vec<RenderedObject>, BuildError> {
-    let (mut objects, mut size) = (Vec::new(), 0);
-    let (mut memory, mut permit) = (yaml::Memory::default(), None);
+    let mut objects = Vec::new();
+    let mut size = 0;
+    let mut memory = yaml::Memory::default();
+    let mut permit = None;
     for (file, id) in files {
         let text = text(file, &source.read(file, *id)?)?;
         size += text.len();

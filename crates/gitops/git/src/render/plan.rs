@@ -79,7 +79,8 @@ fn components(
     directory: &str,
     options: &Options,
 ) -> Result<(Vec<String>, Reach), BuildError> {
-    let (mut found, mut reach) = (Vec::new(), Reach::Directory);
+    let mut found = Vec::new();
+    let mut reach = Reach::Directory;
     for path in &options.components {
         let refuse =
             |reason: &str| BuildError::invalid("spec.components", 0, format!("{path} {reason}"));
@@ -106,7 +107,8 @@ impl Listing {
     fn of(source: &Source, tree: &Tree) -> Result<Self, BuildError> {
         let mut listing = Self::default();
         let mut to_visit = vec![(tree.path().to_owned(), tree.id())];
-        let (mut seen, mut is_empty) = (0, true);
+        let mut seen = 0;
+        let mut is_empty = true;
         while let Some((directory, id)) = to_visit.pop() {
             let children = source.children(id, &directory)?;
             seen += children.len();

@@ -89,7 +89,8 @@ impl<'a> Marked<'a> {
             return marked;
         }
         for line in text.split_inclusive('\n') {
-            let (mut is_first, mut is_tagged) = (true, false);
+            let mut is_first = true;
+            let mut is_tagged = false;
             for piece in line.split_inclusive(is_delimiter) {
                 let word = piece.trim_end_matches(is_delimiter);
                 // A word with a quote is part of a longer text, and a word that ends with a colon
@@ -103,7 +104,8 @@ impl<'a> Marked<'a> {
                     marked.scalars.push(word);
                 }
                 if !word.is_empty() {
-                    (is_first, is_tagged) = (false, word.starts_with('!'));
+                    is_first = false;
+                    is_tagged = word.starts_with('!');
                 }
             }
         }

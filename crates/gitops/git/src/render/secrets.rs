@@ -56,7 +56,8 @@ pub(super) fn may_hold(text: &str) -> bool {
     let is_part = |it: Option<char>| it.is_some_and(char::is_alphanumeric);
     let has = |word: &str| {
         text.match_indices(word).any(|(at, _)| {
-            let (before, after) = (&text[..at], &text[at + word.len()..]);
+            let before = &text[..at];
+            let after = &text[at + word.len()..];
             !is_part(before.chars().next_back()) && !is_part(after.chars().next())
         })
     };

@@ -98,7 +98,8 @@ impl GitHubApp {
         let call = |method: &str, path: String| {
             let headers =
                 [("accept", "application/vnd.github+json"), ("authorization", &authorization)];
-            let (url, body) = (format!("{}/{path}", self.api), b"".as_slice());
+            let url = format!("{}/{path}", self.api);
+            let body = b"".as_slice();
             let body = (method == "POST").then_some(body);
             super::json(client.send_to_server(method, &url, &headers, body)?)
         };
@@ -131,11 +132,13 @@ impl GitHubApp {
 
     fn jwt(&self, now: Timestamp) -> Result<String> {
         // GitHub refuses a start in the future, and an end more than ten minutes ahead.
-        let (start, end) = (now.as_second() - 60, now.as_second() + 300);
+        let start = now.as_second() - 60;
+        let end = now.as_second() + 300;
         let encode = |it: Value| URL_SAFE_NO_PAD.encode(it.to_string());
         let header = encode(json!({"alg": "RS256", "typ": "JWT"}));
         let claims = encode(json!({"iat": start, "exp": end, "iss": self.id.to_string()}));
-        let (message, key) = (format!("{header}.{claims}"), key_pair(&self.key)?);
+        let message = format!("{header}.{claims}");
+        let key = key_pair(&self.key)?;
         let mut signature = vec![0; key.public().modulus_len()];
         key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message.as_bytes(), &mut signature)
             .map_err(|_| invalid(format!("{PRIVATE_KEY} cannot sign")))?;

@@ -58,12 +58,14 @@ impl KeyServices {
         is_plan: bool,
         deadline: Instant,
     ) -> Result<Vec<u8>, Failure> {
-        let (now, credentials) = (Instant::now(), self.id());
+        let now = Instant::now();
+        let credentials = self.id();
         let id = |it: &Sealed| cache::id(&[&credentials, &format!("{it:?}")]);
         if let Some(key) = sealed.iter().find_map(|it| DATA_KEYS.get(&id(it), now)) {
             return Ok(key);
         }
-        let (mut reasons, mut retry) = (Vec::new(), None);
+        let mut reasons = Vec::new();
+        let mut retry = None;
         for one in sealed {
             if deadline <= Instant::now() {
                 reasons.push("the key services took too long for one build".to_owned());

@@ -124,7 +124,8 @@ impl Calls<'_> {
         headers: &[(&str, &str)],
         body: &str,
     ) -> Result<Response> {
-        let (url, unsigned) = (self.url(service), || invalid("the request cannot be signed"));
+        let url = self.url(service);
+        let unsigned = || invalid("the request cannot be signed");
         let request = http::Request::post(&url);
         let request = headers.iter().fold(request, |it, (name, value)| it.header(*name, *value));
         let mut request =
@@ -164,7 +165,9 @@ fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
 
 /// KMS answers most faults with 400 and JSON, and STS answers with XML.
 fn refusal(response: Response, credential: &AwsCredential) -> Error {
-    let (url, status, retry) = (response.url.clone(), response.status, response.retry());
+    let url = response.url.clone();
+    let status = response.status;
+    let retry = response.retry();
     let body = response.bytes(MAX_RESPONSE_BYTES).unwrap_or_default();
     let body = String::from_utf8_lossy(&body);
     let json: Value = serde_json::from_str(&body).unwrap_or_default();

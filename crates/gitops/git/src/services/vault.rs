@@ -49,7 +49,8 @@ impl Vault {
             let all: Option<Vec<String>> = all.collect();
             all.ok_or_else(|| format!("{ADDRESSES} must list URLs such as https://vault:8200"))
         };
-        let (addresses, ca) = (entry(ADDRESSES).map(read).transpose()?, entry(AUTHORITY));
+        let addresses = entry(ADDRESSES).map(read).transpose()?;
+        let ca = entry(AUTHORITY);
         let id = cache::id(&[&token, &format!("{addresses:?} {ca:?}")]);
         Ok(Some(Self { id, token, addresses, ca }))
     }
@@ -79,8 +80,8 @@ impl Vault {
         }
         let tls = Tls { ca: self.ca.clone(), client: None };
         let client = Client::new(&Options { tls, ..options.clone() })?;
-        let (url, authorization) =
-            (format!("{address}/v1/{path}"), format!("Bearer {}", self.token));
+        let url = format!("{address}/v1/{path}");
+        let authorization = format!("Bearer {}", self.token);
         let headers = [
             ("authorization", authorization.as_str()),
             ("content-type", "application/json"),

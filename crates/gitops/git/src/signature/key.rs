@@ -37,7 +37,8 @@ impl Hash {
 impl<'a> PublicKey<'a> {
     /// `None` if the key is too short.
     pub fn rsa(modulus: &'a [u8], exponent: &'a [u8]) -> Option<Self> {
-        let (modulus, exponent) = (trimmed(modulus), trimmed(exponent));
+        let modulus = trimmed(modulus);
+        let exponent = trimmed(exponent);
         (modulus.len() >= 256).then_some(Self::Rsa { modulus, exponent })
     }
 

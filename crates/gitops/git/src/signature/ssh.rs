@@ -81,7 +81,8 @@ impl<'a> Signature<'a> {
         bytes.number(4).filter(|version| *version == 1)?;
         let key = bytes.sized(4)?;
         bytes.sized(4).filter(|it| *it == NAMESPACE)?;
-        let (_reserved, hash) = (bytes.sized(4).filter(|it| it.is_empty())?, bytes.sized(4)?);
+        let _reserved = bytes.sized(4).filter(|it| it.is_empty())?;
+        let hash = bytes.sized(4)?;
         let mut inner = Bytes(bytes.last(4)?);
         Some(Self { key, hash, algorithm: inner.sized(4)?, value: inner.last(4)? })
     }

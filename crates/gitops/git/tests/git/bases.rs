@@ -111,7 +111,8 @@ fn failed_base_has_the_reason_and_the_wait_of_its_server() {
 #[test]
 fn base_has_the_limits_of_its_tenant() {
     let Some((place, url)) = shared() else { return };
-    let (files, closed) = (open_files(), registry::Server::start());
+    let files = open_files();
+    let closed = registry::Server::start();
     files.redirect("/away", &closed.url());
     publish(
         &place,

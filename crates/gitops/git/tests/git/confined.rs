@@ -188,7 +188,8 @@ fn kustomize_can_start_programs_in_its_own_directory() {
     if !can_confine() {
         return;
     }
-    let (linked, directory) = (open_directory(), open_directory());
+    let linked = open_directory();
+    let directory = open_directory();
     program(&directory.path().join("kustomize.1.33"), "echo started");
     fs::write(directory.path().join("ca.key"), "hunter2").unwrap();
     fs::create_dir(directory.path().join("data")).unwrap();
@@ -216,7 +217,8 @@ fn kustomize_from_homebrew_can_read_its_libraries() {
     }
     let directory = open_directory();
     let packages = directory.path().join("Cellar");
-    let (programs, libraries) = (packages.join("kustomize/5.7.1/bin"), packages.join("glibc/2.39"));
+    let programs = packages.join("kustomize/5.7.1/bin");
+    let libraries = packages.join("glibc/2.39");
     fs::create_dir_all(&programs).unwrap();
     fs::create_dir_all(&libraries).unwrap();
     fs::write(libraries.join("libc.so.6"), "library").unwrap();
@@ -229,7 +231,8 @@ fn errors_of_programs_that_cannot_start_mention_the_confinement() {
     if !can_confine() {
         return;
     }
-    let (directory, other) = (open_directory(), open_directory());
+    let directory = open_directory();
+    let other = open_directory();
     let version = program(&other.path().join("kustomize"), "echo started");
     let options = built_by(directory.path(), &format!("exec {}", version.display()));
     let error = refused(&single("k/kustomization.yaml", "resources: []\n"), "k", &options);
@@ -296,7 +299,8 @@ fn kustomize_of_a_tenant_cannot_create_a_socket() {
     if !can_confine() {
         return;
     }
-    let (listener, directory) = (TcpListener::bind("127.0.0.1:0").unwrap(), open_directory());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let directory = open_directory();
     let port = listener.local_addr().unwrap().port();
     let script = format!("exec bash -c 'exec 3<>/dev/tcp/127.0.0.1/{port}'");
     let options = Options { access: Access::Network, ..built_by(directory.path(), &script) };

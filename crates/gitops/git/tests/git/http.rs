@@ -332,7 +332,8 @@ fn behind_proxy(url: &str, address: &str, login: (&str, &str)) -> Remote {
 #[test]
 fn repositories_are_fetched_through_http_and_socks5_proxies() {
     let Some((fixture, server)) = served(None) else { return };
-    let (url, proxy) = (remote(&server).url, proxy::start());
+    let url = remote(&server).url;
+    let proxy = proxy::start();
     let fetch = |remote: &Remote| fixture.cache.fetch(remote, &Reference::branch("main"));
     for scheme in ["http", "socks5"] {
         let address = format!("{scheme}://{proxy}");
@@ -361,9 +362,11 @@ fn ssh_connects_through_a_socks5_proxy() {
         let mut start = [0; 7];
         server.accept().unwrap().0.read_exact(&mut start).map(|()| start)
     });
-    let (fixture, proxy) = (Fixture::with(&[]), proxy::start());
+    let fixture = Fixture::with(&[]);
+    let proxy = proxy::start();
     let fetch = |scheme: &str, login, access| {
-        let (identity, known_hosts) = (Some("none".to_owned()), Some("# none".to_owned()));
+        let identity = Some("none".to_owned());
+        let known_hosts = Some("# none".to_owned());
         let credentials = Credentials { identity, known_hosts, ..Credentials::default() };
         let remote = behind_proxy(&url, &format!("{scheme}://{proxy}"), login);
         let remote = Remote { credentials, access, ..remote };
@@ -401,7 +404,8 @@ fn repository_with_other_hashes_is_refused_by_name() {
 #[test]
 fn full_quota_stops_a_pack_and_shrinking_keeps_only_the_revisions_in_use() {
     let Some((fixture, server)) = served(None) else { return };
-    let (branch, free) = (Reference::branch("main"), remote(&open(server)));
+    let branch = Reference::branch("main");
+    let free = remote(&open(server));
     let free = Remote { access: Access::Network, ..free };
     let full = Remote { quota: Some(Arc::new(Full)), ..free.clone() };
     let change = |text| (fixture.write("a.yaml", text), fixture.commit()).1;
@@ -446,7 +450,8 @@ fn pack_of_a_tenant_with_a_large_file_is_fetched_again_in_its_turn() {
 #[test]
 fn proxy_with_connect_also_carries_plain_connections() {
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (target, address) = ((proxy::NAME, server.local_addr().unwrap().port()), proxy::start());
+    let target = (proxy::NAME, server.local_addr().unwrap().port());
+    let address = proxy::start();
     let connect = |login| {
         let proxy = Proxy::new(&address, Some(login)).unwrap();
         proxy.connect(target, Access::Machine, Duration::from_secs(30))

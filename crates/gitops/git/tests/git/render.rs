@@ -266,7 +266,8 @@ fn the_cache_is_bounded() {
 #[test]
 fn the_cache_counts_bytes_and_a_tenant_displaces_only_its_own_builds() {
     let large = format!("{}data: {{a: {}}}\n", object("ConfigMap", "a"), "a".repeat(10_000));
-    let (fixture, renderer) = (Fixture::with(&[("a.yaml", &large)]), Renderer::new(100_000));
+    let fixture = Fixture::with(&[("a.yaml", &large)]);
+    let renderer = Renderer::new(100_000);
     let tree = fixture.tree("");
     let is_built = |owner: &str, number: u32| {
         let options = Options {

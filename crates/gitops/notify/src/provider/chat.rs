@@ -20,7 +20,8 @@ pub enum Chat {
 
 impl Chat {
     pub(super) fn message(self, to: &Destination, event: &Event) -> Request {
-        let (mut url, mut headers) = (to.address.clone(), Vec::new());
+        let mut url = to.address.clone();
+        let mut headers = Vec::new();
         if let (Self::Slack, Some(token)) = (self, &to.token) {
             headers.push(("authorization".to_owned(), format!("Bearer {token}")));
         }
@@ -47,7 +48,8 @@ impl Chat {
         let fields: Vec<Value> = facts(event, escape)
             .map(|(title, value)| json!({"title": title, "value": value, "short": false}))
             .collect();
-        let (spec, text) = (&to.provider.spec, escape(&shortened(&event.message)));
+        let spec = &to.provider.spec;
+        let text = escape(&shortened(&event.message));
         let fallback = format!("{}: {}", event.subject(), text.lines().next().unwrap_or_default());
         let username = Some(spec.username.clone()).filter(|it| !it.is_empty());
         json!({

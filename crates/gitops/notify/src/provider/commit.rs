@@ -59,10 +59,12 @@ impl GitHost {
         event: &Event,
         alert: &Alert,
     ) -> Result<CommitStatus, String> {
-        let (repository, commit) = (self.repository(&to.address)?, commit(event)?);
+        let repository = self.repository(&to.address)?;
+        let commit = commit(event)?;
         let name = name(to, event, alert)?;
         let state = self.state(event).ok_or("the event sets no commit status")?;
-        let (description, token) = (words(&event.reason), to.token.clone().unwrap_or_default());
+        let description = words(&event.reason);
+        let token = to.token.clone().unwrap_or_default();
         let (list, header) = match self {
             Self::Gitea => (
                 format!("commits/{commit}/statuses?limit=50"),
@@ -181,7 +183,9 @@ fn name(to: &Destination, event: &Event, alert: &Alert) -> Result<String, String
         let uid = to.provider.metadata.uid.split('-').next().unwrap_or_default();
         return Ok(format!("{}/{}/{uid}", event.kind, event.name).to_lowercase());
     };
-    let (event, alert, provider) = (event.to_json(), json!(alert), json!(to.provider));
+    let event = event.to_json();
+    let alert = json!(alert);
+    let provider = json!(to.provider);
     match expression.text(&[("event", &event), ("alert", &alert), ("provider", &provider)]) {
         Ok(name) if name.is_empty() => Err("spec.commitStatusExpr: the name is empty".to_owned()),
         result => result.map_err(|it| format!("spec.commitStatusExpr: {it}")),

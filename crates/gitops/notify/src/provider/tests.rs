@@ -85,8 +85,8 @@ fn only_results_of_a_revision_set_a_commit_status() {
     let drift = Event { is_commit_status: false, ..Event::failure() };
     let annotations = [("commit".into(), Event::COMMIT.into())].into();
     let annotated = Event { annotations, ..drift.clone() };
-    let (success, waiting) =
-        (Event::status("ReconciliationSucceeded"), Event::status("DependencyNotReady"));
+    let success = Event::status("ReconciliationSucceeded");
+    let waiting = Event::status("DependencyNotReady");
     let events = [Event::failure(), success, waiting, drift, annotated];
     let accepted = |kind| events.each_ref().map(|it| Service::of(kind).unwrap().accepts(it));
     assert_eq!(accepted("github"), [true, true, false, false, false]);
@@ -137,7 +137,8 @@ fn status_is_set_only_if_the_newest_one_differs() {
     let event = Event { reason: "InvalidCELExpression".into(), ..Event::failure() };
     let it = status("github", "https://github.com/a/b", &event);
     let listed = |id: u32, state: &str| {
-        let (context, description) = ("kustomization/web/0c9c2e41", "invalid cel expression");
+        let context = "kustomization/web/0c9c2e41";
+        let description = "invalid cel expression";
         json!({"id": id, "context": context, "state": state, "description": description})
     };
     let is_set = |all: Value| it.is_set(all.to_string().as_bytes());

@@ -260,7 +260,8 @@ impl Draft<'_> {
     /// Records the inputs of this attempt. If they are new or a user asks for it, resets the
     /// failures and returns true.
     fn begin(&mut self, wanted: Option<&Wanted>) -> bool {
-        let (it, status) = (self.release, &mut self.status);
+        let it = self.release;
+        let status = &mut self.status;
         let mut is_new = is_requested(it, RESET_AT, &status.last_handled_reset_at)
             || status.last_attempted_generation != it.metadata.generation;
         status.last_attempted_generation = it.metadata.generation;
@@ -279,7 +280,8 @@ impl Draft<'_> {
     }
 
     fn acknowledge(&mut self) {
-        let (it, status) = (self.release, &mut self.status);
+        let it = self.release;
+        let status = &mut self.status;
         status.observed_generation = it.metadata.generation;
         annotation(it, REQUESTED_AT).clone_into(&mut status.last_handled_reconcile_at);
         for (key, handled) in [
@@ -340,7 +342,8 @@ fn confirm_release(draft: &mut Draft<'_>) {
 }
 
 fn report_drift(draft: &mut Draft<'_>, drift: &[String]) {
-    let (release, lines) = (draft.latest().0, drift.join("\n"));
+    let release = draft.latest().0;
+    let lines = drift.join("\n");
     let message =
         format!("Cluster state of release {release} has drifted from the desired state:\n{lines}");
     if draft.get(DRIFTED).is_none_or(|it| it.message != message) {

@@ -151,13 +151,15 @@ fn after_failure(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) ->
 }
 
 fn exhausted(draft: &Draft<'_>, policy: &Policy<'_>) -> Next {
-    let (action, attempts) = (policy.action.name(), policy.failures(&draft.status));
+    let action = policy.action.name();
+    let attempts = policy.failures(&draft.status);
     let message = format!("Failed to {action} after {attempts} attempt(s). {}", advice(draft));
     Next::Stalled("RetriesExceeded", message)
 }
 
 fn advice(draft: &Draft<'_>) -> String {
-    let (name, namespace) = (&draft.release.metadata.name, &draft.release.metadata.namespace);
+    let name = &draft.release.metadata.name;
+    let namespace = &draft.release.metadata.namespace;
     format!(
         "The hub tries again when the spec, the chart or the values change. To try again now, \
          run: {run}",

@@ -81,7 +81,8 @@ pub fn record(release: &HelmRelease, done: &Finished, storage: &Storage, now: Ti
 // Each of the following functions returns whether the next action may start at once.
 
 fn released(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool {
-    let (policy, name) = (Policy::of(draft.release, done.action), done.action.name());
+    let policy = Policy::of(draft.release, done.action);
+    let name = done.action.name();
     name.clone_into(&mut draft.status.last_attempted_release_action);
     draft.status.last_attempted_release_action_duration = duration::format_millis(done.duration);
     draft.remove(TEST_SUCCESS);
@@ -105,8 +106,8 @@ fn released(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool {
         }
         return added.is_some();
     };
-    let (Target { name: release, namespace, .. }, chart) =
-        (Target::wanted(draft.release), &done.wanted.chart);
+    let Target { name: release, namespace, .. } = Target::wanted(draft.release);
+    let chart = &done.wanted.chart;
     let message = format!(
         "Helm {name} failed for release {namespace}/{release} with chart {}@{}: {error}",
         chart.name, chart.version

@@ -131,7 +131,9 @@ impl<'a> Draft<'a> {
 
     pub fn reset_failures(&mut self) {
         let status = &mut self.status;
-        (status.failures, status.install_failures, status.upgrade_failures) = (0, 0, 0);
+        status.failures = 0;
+        status.install_failures = 0;
+        status.upgrade_failures = 0;
     }
 
     pub fn forget_release(&mut self) {

@@ -27,7 +27,8 @@ struct World {
 impl World {
     fn new(spec: &Value) -> Self {
         let it = json!({"metadata": {"name": "web", "namespace": "shop", "generation": 1}, "spec": spec});
-        let (release, now) = (serde_json::from_value(it).unwrap(), Timestamp::UNIX_EPOCH);
+        let release = serde_json::from_value(it).unwrap();
+        let now = Timestamp::UNIX_EPOCH;
         Self { release, revisions: Vec::new(), wait: None, now, is_deleted: false }
     }
 
@@ -61,7 +62,9 @@ impl World {
     }
 
     fn decide(&self) -> Plan {
-        let (release, wanted, storage) = (&self.release, self.wanted(), &self.storage());
+        let release = &self.release;
+        let wanted = self.wanted();
+        let storage = &self.storage();
         let wanted = Some(&wanted).filter(|_| !self.is_deleted);
         decide(&Observed { release, wanted, storage, drift: &[], wait: self.wait, now: self.now })
     }
@@ -116,12 +119,14 @@ impl World {
     fn step(&mut self, records: bool) -> Option<Action> {
         self.now = self.wait.map_or(self.now, |it| it.until) + Duration::from_secs(1);
         let plan = self.decide();
-        (self.release.status, self.wait) = (plan.status, None);
+        self.release.status = plan.status;
+        self.wait = None;
         let mut done = Finished::new(plan.action?, self.wanted(), &self.storage());
         done.result = self.helm(done.action);
         if records {
             let plan = record(&self.release, &done, &self.storage(), self.now);
-            (self.release.status, self.wait) = (plan.status, plan.wait);
+            self.release.status = plan.status;
+            self.wait = plan.wait;
         }
         Some(done.action)
     }
@@ -270,7 +275,8 @@ fn release_that_another_helm_release_took_over_stays() {
     it.revisions[0].manifest = MANIFEST.replace("web", "other");
     it.is_deleted = true;
     assert_eq!(it.decide().action, None);
-    (it.is_deleted, it.release.spec.release_name) = (false, "new".into());
+    it.is_deleted = false;
+    it.release.spec.release_name = "new".into();
     assert_eq!(it.step(true), Some(Leave));
     assert_eq!(Target::present(&it.release).name, "new");
 }
@@ -288,7 +294,8 @@ fn failed_test_does_not_uninstall_a_release_that_was_taken_over() {
     let mut it = World::new(&json!({"install": {"remediation": {"retries": 1}}}));
     it.fault("test").run();
     it.revisions[0].tests.insert("t".into(), TestHook::default());
-    (it.release.status, it.release.spec.test.enable) = (HelmReleaseStatus::default(), true);
+    it.release.status = HelmReleaseStatus::default();
+    it.release.spec.test.enable = true;
     it.check(&[TakeOver, Test], "TestFailed", "RetriesExceeded");
 }
 

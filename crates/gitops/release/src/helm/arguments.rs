@@ -18,7 +18,8 @@ struct Line<'a> {
 }
 
 pub(super) fn arguments(job: &Job) -> Vec<String> {
-    let (spec, target) = (&job.release.spec, Target::present(&job.release));
+    let spec = &job.release.spec;
+    let target = Target::present(&job.release);
     let mut line = Line { job, words: Vec::new() };
     let (command, last) = match job.action {
         Action::Install => ("install", Some(line.install(&spec.install))),
@@ -116,7 +117,8 @@ impl Line<'_> {
     fn test(&mut self, options: &flux::Test) {
         for it in &options.filters {
             // Helm reads the value as a line of CSV.
-            let (not, name) = (if it.exclude { "!" } else { "" }, it.name.replace('"', "\"\""));
+            let not = if it.exclude { "!" } else { "" };
+            let name = it.name.replace('"', "\"\"");
             self.value("filter", &format!("\"{not}name={name}\""));
         }
     }

@@ -62,7 +62,8 @@ struct Route {
 impl Gateway {
     pub async fn open(job: &Job) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        let (port, password) = (listener.local_addr()?.port(), uuid::Uuid::new_v4().to_string());
+        let port = listener.local_addr()?.port();
+        let password = uuid::Uuid::new_v4().to_string();
         let header = format!("Basic {}", STANDARD.encode(format!("helm:{password}")));
         let authorization = kogge_fetch::digest(header.as_bytes());
         let mut serving = JoinSet::new();

@@ -50,7 +50,9 @@ pub(super) async fn answer(helm: &mut Confined, place: &Path, job: &Job) -> Resu
             Err(_) => sleep(POLL_INTERVAL).await,
         }
     };
-    let (file, it, guard) = (place.join(RENDERED), job.release.clone(), job.guard.clone());
+    let file = place.join(RENDERED);
+    let it = job.release.clone();
+    let guard = job.guard.clone();
     let result = tokio::task::spawn_blocking(move || {
         let rendered = fs::read_to_string(file).map_err(failed)?;
         let objects = post_render(&it, &rendered);
@@ -97,8 +99,8 @@ fn transform(release: &HelmRelease, mut text: String) -> Result<Vec<Value>, Stri
         ..Options::default()
     };
     for renderer in &release.spec.post_renderers {
-        let (patches, images) =
-            (renderer.kustomize.patches.clone(), renderer.kustomize.images.clone());
+        let patches = renderer.kustomize.patches.clone();
+        let images = renderer.kustomize.images.clone();
         text = to_text(&render(text, &Options { patches, images, ..strict() })?);
     }
     let mut common = release.spec.common_metadata.clone().unwrap_or_default();

@@ -18,7 +18,8 @@ const REFERENCES: [&str; 4] = ["$ref", "$dynamicRef", "$recursiveRef", "$schema"
 const BASES: [&str; 2] = ["$id", "id"];
 
 pub(super) fn check(chart: &[u8]) -> Result<(), String> {
-    let (mut charts, mut space) = (vec![(chart.to_vec(), 0)], LARGEST);
+    let mut charts = vec![(chart.to_vec(), 0)];
+    let mut space = LARGEST;
     while let Some((chart, depth)) = charts.pop() {
         let files = archive::read(chart.as_slice(), space);
         for (path, content) in files.map_err(|it| format!("could not unpack the chart: {it}"))? {
@@ -44,7 +45,9 @@ pub(super) fn check(chart: &[u8]) -> Result<(), String> {
 
 /// Reads the texts of JSON in their order, so it needs no memory and has no limit of levels.
 fn refers_to_loopback(mut json: &str) -> bool {
-    let (mut key, mut has_local_base, mut has_relative) = (String::new(), false, false);
+    let mut key = String::new();
+    let mut has_local_base = false;
+    let mut has_relative = false;
     while let Some(start) = json.find('"') {
         let is_value = json[..start].trim() == ":";
         let mut texts = serde_json::Deserializer::from_str(&json[start..]).into_iter::<&RawValue>();
@@ -62,7 +65,8 @@ fn refers_to_loopback(mut json: &str) -> bool {
             has_relative |= !text.as_ref().is_some_and(is_complete);
         }
         has_local_base |= is_value && BASES.contains(&key.as_str()) && is_local();
-        (key, json) = (text.unwrap_or_default(), &json[start + raw.get().len()..]);
+        key = text.unwrap_or_default();
+        json = &json[start + raw.get().len()..];
     }
     has_local_base && has_relative
 }

@@ -56,7 +56,8 @@ fn changed(line: &[u8], judge: &Judge) -> Vec<u8> {
     let api_version = it["apiVersion"].clone();
     if let (Some(kind), Some(Value::Array(items))) = (kind, it.get_mut("items")) {
         for item in items.iter_mut().filter(|it| it.is_object()) {
-            (item["apiVersion"], item["kind"]) = (api_version.clone(), kind.clone());
+            item["apiVersion"] = api_version.clone();
+            item["kind"] = kind.clone();
             show(item, judge);
         }
     } else if let Some(object) = it.get_mut("object") {

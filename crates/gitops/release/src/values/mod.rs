@@ -30,7 +30,8 @@ pub fn compose(
     release: &HelmRelease,
     find: impl Fn(&ValuesReference) -> Option<Value>,
 ) -> Result<Composed, String> {
-    let (mut all, mut inline) = (json!({}), json!(release.spec.values));
+    let mut all = json!({});
+    let mut inline = json!(release.spec.values);
     let mut secrets = Secrets::default();
     if release.metadata.annotations.get(HAS_SECRETS).is_some_and(|it| it == "true") {
         secrets.add(&inline);
@@ -38,7 +39,8 @@ pub fn compose(
     for reference in &release.spec.values_from {
         let ValuesReference { kind, name, target_path, .. } = reference;
         let key = Some(reference.values_key.as_str()).filter(|it| !it.is_empty());
-        let (key, namespace) = (key.unwrap_or("values.yaml"), &release.metadata.namespace);
+        let key = key.unwrap_or("values.yaml");
+        let namespace = &release.metadata.namespace;
         let refuse = |reason: &str| {
             format!(
                 "could not resolve {kind} chart values reference '{namespace}/{name}' with key \

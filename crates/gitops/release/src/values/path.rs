@@ -45,7 +45,8 @@ fn enter(at: &mut Value, step: Step) -> &mut Value {
 }
 
 fn steps(path: &str) -> Option<Vec<Step>> {
-    let (mut steps, mut space) = (Vec::new(), MOST_ITEMS);
+    let mut steps = Vec::new();
+    let mut space = MOST_ITEMS;
     for part in split(path, '.') {
         let mut pieces = split(part, '[').into_iter();
         steps.push(Step::Key(unescape(pieces.next().filter(|it| !it.is_empty())?)));

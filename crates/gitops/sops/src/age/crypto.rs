@@ -16,14 +16,16 @@ pub(super) fn derive(secret: &[u8], salt: &[u8], info: &[u8]) -> Key {
 }
 
 pub(super) fn seal(key: &Key, nonce: [u8; 12], plain: &[u8]) -> Vec<u8> {
-    let (nonce, mut buffer) = (Nonce::assume_unique_for_key(nonce), plain.to_vec());
+    let nonce = Nonce::assume_unique_for_key(nonce);
+    let mut buffer = plain.to_vec();
     let sealed = cipher(key).seal_in_place_append_tag(nonce, Aad::empty(), &mut buffer);
     sealed.expect("a chunk is far shorter than the cipher's limit");
     buffer
 }
 
 pub(super) fn unseal(key: &Key, nonce: [u8; 12], sealed: &[u8]) -> Option<Vec<u8>> {
-    let (nonce, mut buffer) = (Nonce::assume_unique_for_key(nonce), sealed.to_vec());
+    let nonce = Nonce::assume_unique_for_key(nonce);
+    let mut buffer = sealed.to_vec();
     let length = cipher(key).open_in_place(nonce, Aad::empty(), &mut buffer).ok()?.len();
     buffer.truncate(length);
     Some(buffer)

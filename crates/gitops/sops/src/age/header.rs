@@ -75,7 +75,8 @@ impl Stanza<'_> {
 
 /// Reads the stanzas of all types, since the specification forbids any malformed one.
 fn parse(text: &str) -> Option<Vec<Stanza<'_>>> {
-    let (mut lines, mut stanzas) = (text.split_terminator('\n'), Vec::new());
+    let mut lines = text.split_terminator('\n');
+    let mut stanzas = Vec::new();
     while let Some(line) = lines.next() {
         let arguments: Vec<&str> = line.strip_prefix("-> ")?.split(' ').collect();
         if arguments.iter().any(|argument| {

@@ -15,7 +15,8 @@ const LAST_CHUNK: [u8; 12] = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1];
 fn a_message_that_breaks_a_rule_of_age_is_refused() {
     let mut keys = Keys::default();
     keys.add(include_str!("../../tests/files/a.agekey")).unwrap();
-    let (recipient, (secret, public)) = (keys.recipients()[0], keys.pairs().next().unwrap());
+    let recipient = keys.recipients()[0];
+    let (secret, public) = keys.pairs().next().unwrap();
     let beside = |other: &str, share: &[u8], shared: &[u8], file_key: &[u8], nonce| {
         let wrapping = derive(shared, &[share, &public[..]].concat(), X25519_INFO);
         let parts = [share, &seal(&wrapping, [0; 12], file_key)];
@@ -42,7 +43,8 @@ fn a_message_that_breaks_a_rule_of_age_is_refused() {
     for valid in ["-> a\n\n", "-> a !~\nQQ\n", &format!("-> a\n{full}\n\n")] {
         assert!(opens(valid).is_some(), "{valid:?}");
     }
-    let (long, unended) = (format!("-> a\n{full}AAAA\n\n"), format!("-> a\n{full}\n"));
+    let long = format!("-> a\n{full}AAAA\n\n");
+    let unended = format!("-> a\n{full}\n");
     let lines = ["-- a\n\n", "->\n\n", "-> a  b\n\n", "-> \u{e8}\n\n", "-> a\r\n\n", "-> a\n"];
     let bodies = ["-> a\nQQ==\n", "-> a\nQR\n", "-> a\nQQ\nQQ\n", &long, &unended];
     for malformed in lines.iter().chain(&bodies).chain(&["-> X25519 a\n\n", "-> scrypt a 1\n\n"]) {
@@ -73,7 +75,8 @@ fn encrypt(recipients: &str, plain: &[u8]) -> Vec<u8> {
 }
 
 fn decrypt(key: &str, sealed: &[u8]) -> Result<Vec<u8>, Unreadable> {
-    let (mut decryptor, mut plain) = (Decryptor::new(keys(key)), Vec::new());
+    let mut decryptor = Decryptor::new(keys(key));
+    let mut plain = Vec::new();
     for piece in sealed.chunks(97) {
         decryptor.update(piece, &mut plain)?;
     }

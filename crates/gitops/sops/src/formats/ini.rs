@@ -13,7 +13,9 @@ const TRIPLE: &str = "\"\"\"";
 
 /// The error is the number of a line.
 pub(super) fn read(text: &str) -> Result<Vec<Item>, usize> {
-    let (mut sections, mut name, mut items) = (Vec::new(), DEFAULT, Vec::new());
+    let mut sections = Vec::new();
+    let mut name = DEFAULT;
+    let mut items = Vec::new();
     let mut comments: Vec<&str> = Vec::new();
     let mut lines = text.lines().zip(1_usize..);
     while let Some((line, number)) = lines.next() {
@@ -81,7 +83,8 @@ fn keys(items: &[Item]) -> Option<String> {
     let mut out = String::new();
     for (index, item) in items.iter().enumerate() {
         let Some((key, node)) = item.entry() else { continue };
-        let (key, value) = (quoted_key(key), quoted_value(scalar_text(node)?));
+        let key = quoted_key(key);
+        let value = quoted_value(scalar_text(node)?);
         let padding = " ".repeat(width - key.len());
         out.push_str(&format!("{}{key}{padding} = {value}\n", comment(items.get(index + 1))));
     }

@@ -61,7 +61,8 @@ async fn record_one(
     if shared.spec.resource.key() == *key {
         return Ok(());
     }
-    let (name, uid) = (key.name.clone(), uid.to_owned());
+    let name = key.name.clone();
+    let uid = uid.to_owned();
     let template =
         ObjectReference { name, uid, resource_version: String::new(), ..shared.spec.resource };
     match client.create(&bindings, &copy(stored, &own, &template)).await {

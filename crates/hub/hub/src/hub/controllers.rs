@@ -104,12 +104,14 @@ impl Controllers {
         tasks: &mut JoinSet<()>,
     ) -> Self {
         let Parts { hub, policies, fleet_health, placement_statuses, git, backups } = parts;
-        let (failover_statuses, reports) =
-            (FailoverStatuses::default(), fleet_health.reports().clone());
+        let failover_statuses = FailoverStatuses::default();
+        let reports = fleet_health.reports().clone();
         let state =
             HubState { hub: hub.clone(), policies: policies.clone(), reports: reports.clone() };
         let mut start = Starter { engine: &hub.engine, tasks, queues: Queues::default() };
-        let (hub, policies, reports) = (|| hub.clone(), || policies.clone(), || reports.clone());
+        let hub = || hub.clone();
+        let policies = || policies.clone();
+        let reports = || reports.clone();
         let mut listeners = Listeners::default();
         listeners.add(&mut start, ClusterController::new(hub(), reports()));
         start.add(FederationController::new(hub(), fleet_health.clone()));

@@ -144,7 +144,8 @@ impl Dispatch {
     }
 
     fn dispatch(self: &Arc<Self>, change: &Changed) {
-        let (overrides, cluster) = (self.policies.overrides(), self.cluster(&change.key));
+        let overrides = self.policies.overrides();
+        let cluster = self.cluster(&change.key);
         if self.policies.refresh(&self.hub.cache, &change.key) {
             let templates = self.affected_templates(change, cluster.as_ref());
             self.send(Signal::Selection { cause: &change.key, templates: &templates });
@@ -171,7 +172,8 @@ impl Dispatch {
 
     /// The templates to place again after a change. `before` is the earlier state of a cluster.
     fn affected_templates(&self, change: &Changed, before: Option<&Cluster>) -> Vec<ObjectKey> {
-        let (key, cache) = (&change.key, &self.hub.cache);
+        let key = &change.key;
+        let cache = &self.hub.cache;
         let some = if is_propagation_policy(key) {
             reach::of_policy(cache, &self.policies.followers, change)
         } else {
@@ -211,7 +213,8 @@ impl Dispatch {
 
     /// Enqueues the templates that may get another revision of their staged rollout.
     fn enqueue_staged(&self, change: &Changed) {
-        let (rollouts, key) = (&self.hub.rollouts, &change.key);
+        let rollouts = &self.hub.rollouts;
+        let key = &change.key;
         let templates = if is_rollout(&key.group, &key.kind) {
             rollouts.refresh(&self.hub.cache, key)
         } else if is_cluster(key) && !change.is_status_only() {

@@ -65,7 +65,8 @@ impl Follower {
         server.log_requests(|_| false);
         let recovery = Recovery::open(&data_dir, 0, now()).map_err(StartError::Recovery)?;
         let (engine, _) = Engine::new(server, Cache::default(), recovery, now);
-        let (tenants, works) = (Tenants::new(tenancy, &engine), Works::new(String::new(), false));
+        let tenants = Tenants::new(tenancy, &engine);
+        let works = Works::new(String::new(), false);
         let apis = cluster_apis(policies.clone());
         let hub = Context::new(engine, tenants, works, Departures::default(), apis);
         let flux =
@@ -85,7 +86,8 @@ impl Follower {
 
     /// The rules and the routes for its listener.
     pub fn extensions(&self) -> Extensions {
-        let (store, archive) = (self.store.clone(), self.hub.archive.clone());
+        let store = self.store.clone();
+        let archive = self.hub.archive.clone();
         let cache = self.hub.cache.clone();
         let reads_store = Arc::new(move |info: &RequestInfo| {
             reads_store(info) && !view::may_read_instances(&cache, info)
@@ -111,7 +113,8 @@ async fn follow(hub: Shared, queues: Queues) {
     while let Ok(mut changes) = hub.server.changes(None) {
         let mut gone = BTreeSet::from_iter(hub.cache.keys(|_| true));
         // The controller needs a complete cache.
-        let (mut waiting, mut is_listed) = (Vec::new(), false);
+        let mut waiting = Vec::new();
+        let mut is_listed = false;
         while let Some(change) = changes.next().await {
             let updates = match change {
                 Change::Object(it) => {
@@ -169,7 +172,8 @@ mod tests {
         {
             assert!(reads(path), "{path}");
         }
-        let (copy, scale) = (format!("{web}.eu"), format!("{web}/scale"));
+        let copy = format!("{web}.eu");
+        let scale = format!("{web}/scale");
         let works = "/apis/work.karmada.io/v1alpha1/works";
         for path in [
             "/ui",

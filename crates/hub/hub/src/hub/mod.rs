@@ -150,7 +150,8 @@ impl Hub {
         let recovery = Recovery::open(&options.data_dir, options.store.revision(), (options.now)());
         let recovery = recovery.map_err(StartError::Recovery)?;
         let policies = Policies::new(options.tenancy.policies.clone());
-        let (cache, started) = (Cache::default(), Started::default());
+        let cache = Cache::default();
+        let started = Started::default();
         let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
         let config = config(admission, options.now, options.audit);
         let id = options.store.id().to_string();
@@ -161,10 +162,10 @@ impl Hub {
         write_own_objects(&engine, &options.tenancy, is_new).await?;
         let tenants = Tenants::start(options.tenancy, &engine).await;
         let departures = Departures::open(&options.data_dir).map_err(StartError::Recovery)?;
-        let (tenants, apis) =
-            (tenants.map_err(StartError::Tenancy)?, cluster_apis(policies.clone()));
-        let (hub, mut tasks) =
-            (Context::new(engine, tenants, works, departures, apis), JoinSet::new());
+        let tenants = tenants.map_err(StartError::Tenancy)?;
+        let apis = cluster_apis(policies.clone());
+        let hub = Context::new(engine, tenants, works, departures, apis);
+        let mut tasks = JoinSet::new();
         started.set(&hub);
         pull::grant(&hub.client).await?;
         tasks.spawn(events::write(hub.client.clone(), recorded, options.now));
@@ -176,9 +177,10 @@ impl Hub {
             &options.data_dir,
         );
         tasks.spawn(serve_views(&server, &hub, &reports, backups.clone()).expire_mirrors());
-        let (fleet_health, placement_statuses) =
-            (FleetHealth::new(reports.clone()), PlacementStatuses::default());
-        let (gossip, git) = (GossipCell::default(), options.copies.open(&options.data_dir));
+        let fleet_health = FleetHealth::new(reports.clone());
+        let placement_statuses = PlacementStatuses::default();
+        let gossip = GossipCell::default();
+        let git = options.copies.open(&options.data_dir);
         let extensions = certificates.as_ref().map_or_else(Extensions::default, |it| {
             routes::extensions(&hub, &policies, &reports, &gossip, &git, it)
         });

@@ -25,7 +25,8 @@ impl Dispatch {
     /// Completes the sets of all clusters that the hub knew before it started, also of those that
     /// do not answer.
     pub async fn complete_all_sets(self: Arc<Self>) {
-        let (recovery, works) = (&self.hub.recovery, &self.hub.works);
+        let recovery = &self.hub.recovery;
+        let works = &self.hub.works;
         // A hub that lost its state gets its objects back after its start.
         let was_recovering = recovery.is_active();
         recovery.over().await;

@@ -117,7 +117,8 @@ async fn record_instances(client: &Client) -> Result<(), Error> {
     for resource in resources {
         for stored in list(client, &resource).await? {
             let Some((annotation, advice)) = without_instances(&stored) else { continue };
-            let (namespace, name) = (object::namespace(&stored), object::name(&stored));
+            let namespace = object::namespace(&stored);
+            let name = object::name(&stored);
             annotate(client, &resource, (namespace, name), &annotation).await?;
             tracing::warn!(namespace, name, "this {} {advice}", resource.kind);
         }
@@ -147,7 +148,8 @@ async fn record_system(client: &Client) -> Result<(), Error> {
         for stored in list(client, &resource).await? {
             let Some(it) = policies::policy(&stored) else { continue };
             if policies::system_selectors(it.namespace.as_deref(), &it.spec).contains(&true) {
-                let (namespace, name) = (object::namespace(&stored), object::name(&stored));
+                let namespace = object::namespace(&stored);
+                let name = object::name(&stored);
                 annotate(client, &resource, (namespace, name), &json!({SYSTEM_OBJECTS: "false"}))
                     .await?;
                 tracing::warn!(
@@ -167,7 +169,8 @@ async fn record_learning(client: &Client) -> Result<(), Error> {
     if is_done(client, LEARNING_DONE).await? {
         return Ok(());
     }
-    let (resource, annotation) = (CLUSTER.resource(), json!({LEARN_KINDS: "false"}));
+    let resource = CLUSTER.resource();
+    let annotation = json!({LEARN_KINDS: "false"});
     let clusters = list(client, &resource).await?;
     for cluster in &clusters {
         annotate(client, &resource, ("", object::name(cluster)), &annotation).await?;
@@ -188,7 +191,8 @@ async fn deactivate(client: &Client, group: &str, kinds: &[&str], mark: &str) ->
     for kind in kinds {
         let resource = client.resource_of_kind(group, kind).await?;
         for policy in list(client, &resource).await? {
-            let (namespace, name) = (object::namespace(&policy), object::name(&policy));
+            let namespace = object::namespace(&policy);
+            let name = object::name(&policy);
             annotate(client, &resource, (namespace, name), &annotation).await?;
             tracing::warn!(
                 namespace,

@@ -148,7 +148,8 @@ async fn protected_object_is_deleted_only_without_its_label() {
     let label = json!({ PROTECTED: "Always" });
     fleet.post(DEPLOYMENTS, &deployment("bank", &label)).await;
     fleet.post(DEPLOYMENTS, &deployment("web", &json!({}))).await;
-    let (bank, namespace) = (format!("{DEPLOYMENTS}/bank"), "/api/v1/namespaces/shop");
+    let bank = format!("{DEPLOYMENTS}/bank");
+    let namespace = "/api/v1/namespaces/shop";
     fleet.delete_path(&bank).await.refuses(403, PROTECTED);
     // Its namespace cannot be deleted either, with or without the label, and all objects in it
     // stay.

@@ -129,7 +129,8 @@ async fn request_stays_in_the_binding_after_its_rebalancer_expires() {
     let bindings = fleet.resource(BINDING, "ResourceBinding").await;
     fleet.condition_of(&bindings, ("default", "web-configmap"), "Scheduled", "NoClusterFit").await;
 
-    let (version, kind) = ("apps.karmada.io/v1alpha1", "WorkloadRebalancer");
+    let version = "apps.karmada.io/v1alpha1";
+    let kind = "WorkloadRebalancer";
     let rebalancer = json!({"apiVersion": version, "kind": kind, "metadata": {"name": "web"},
         "spec": {"workloads": [web], "ttlSecondsAfterFinished": 0}});
     fleet.create(&rebalancer).await.unwrap();

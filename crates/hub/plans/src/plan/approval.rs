@@ -54,7 +54,8 @@ pub(super) async fn approve(
     approval: &Approval,
     plan: &mut Plan,
 ) -> Result<(), PlanError> {
-    let (subject, hub) = (subject(reader, approval)?, &reader.copy.hub);
+    let subject = subject(reader, approval)?;
+    let hub = &reader.copy.hub;
     if is_rollout(&subject.group, &subject.kind) {
         return Ok(step_rollout(reader, sandbox, subject, approval).await?);
     }
@@ -146,7 +147,8 @@ pub(super) async fn recover(
 
 /// Makes the copy render the revision of each stage. A revision may have deleted templates.
 fn follow_stages(sandbox: &mut Sandbox) {
-    let (rollouts, cache) = (&sandbox.state.hub.rollouts, &sandbox.state.hub.cache);
+    let rollouts = &sandbox.state.hub.rollouts;
+    let cache = &sandbox.state.hub.cache;
     rollouts.read(cache);
     for rollout in rollouts.all() {
         let deleted = rollout.objects().filter(|it| cache.get(it).is_none());

@@ -35,7 +35,8 @@ pub(super) async fn render(
     if versions == Versions::Newest && !sandbox.originals.keys().any(is_input) {
         return Ok(Preview::default());
     }
-    let (hub, copy) = (reader.copy.hub.clone(), flux_context(&reader.copy));
+    let hub = reader.copy.hub.clone();
+    let copy = flux_context(&reader.copy);
     let hubs = [(flux_context(&reader.live), live_git), (copy.clone(), git)];
     let compared = runtime.spawn(preview::compare(hubs, versions));
     let mut preview = compared.await.map_err(std::io::Error::from)??;
@@ -51,7 +52,8 @@ pub(super) async fn render(
         HELM_RELEASE.matches(key) && hub.cache.value(key).is_some_and(|it| object::is_deleting(&it))
     };
     let deleted: Vec<ObjectKey> = sandbox.originals.keys().filter(is_deleted).cloned().collect();
-    let (resource, patch) = (HELM_RELEASE.resource(), json!({"metadata": {"finalizers": null}}));
+    let resource = HELM_RELEASE.resource();
+    let patch = json!({"metadata": {"finalizers": null}});
     for key in deleted {
         sandbox.run(hub.client.merge(&resource, &key.namespace, &key.name, None, &patch)).await?;
     }

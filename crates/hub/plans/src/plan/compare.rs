@@ -23,7 +23,8 @@ use crate::sandbox::{Sandbox, render::Rendered};
 
 pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, plan: &mut Plan) {
     for (key, old) in &sandbox.originals {
-        let (old, cache) = (old.as_ref(), &reader.copy.hub.cache);
+        let old = old.as_ref();
+        let cache = &reader.copy.hub.cache;
         if bindings::is_binding(key) {
             let found = old.and_then(|old| moved(old.read()?, cache.read(key)?));
             plan.moves.extend(found.filter(|it| reader.sees_placement(&it.object)));

@@ -114,7 +114,8 @@ impl Caller<'_> {
     /// Sets the namespace that the object's kind needs, and returns the path of the object.
     fn locate(&self, object: &mut Value) -> Result<String, Refusal> {
         let ObjectKey { group, kind, mut namespace, name } = ObjectKey::of(object);
-        let (api_version, registry) = (object::text(object, "/apiVersion"), self.server.registry());
+        let api_version = object::text(object, "/apiVersion");
+        let registry = self.server.registry();
         let version = api_version.rsplit('/').next().unwrap_or_default();
         let unknown = || invalid(format!("the hub serves no kind {kind} of {api_version}"));
         let resource = registry.find_kind(&group, version, &kind).ok_or_else(unknown)?;

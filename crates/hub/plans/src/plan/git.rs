@@ -46,7 +46,8 @@ impl<'a> GitSync<'a> {
         let controller = KustomizationController::new(flux_context(&reader.copy), git.clone())
             .without_secrets(live);
         let generators = GeneratorController::in_sandbox(flux_context(&reader.copy), git.clone());
-        let (queue, selected) = (BTreeSet::new(), BTreeSet::new());
+        let queue = BTreeSet::new();
+        let selected = BTreeSet::new();
         Self {
             reader,
             git,
@@ -111,7 +112,8 @@ impl<'a> GitSync<'a> {
         revision: &Revision,
         plan: &mut Plan,
     ) -> Result<BTreeMap<ObjectKey, Vec<ObjectKey>>, PlanError> {
-        let (reader, name) = (self.reader, revision.kustomization.as_deref());
+        let reader = self.reader;
+        let name = revision.kustomization.as_deref();
         let mut sources: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (key, source) in self.controller.sources() {
             let full = format!("{}/{}", key.namespace, key.name);

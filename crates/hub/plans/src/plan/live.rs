@@ -175,7 +175,8 @@ fn applied(live: &Value, wanted: &Value, owned: &Value) -> Value {
     match live {
         Value::Object(fields) if wanted.is_object() || owns_fields => {
             let field = |(name, value): (&String, &Value)| {
-                let (wanted, owned) = (&wanted[name], &owned[format!("f:{name}")]);
+                let wanted = &wanted[name];
+                let owned = &owned[format!("f:{name}")];
                 let is_kept = !wanted.is_null() || !owned.is_null();
                 is_kept.then(|| (name.clone(), applied(value, wanted, owned)))
             };

@@ -79,7 +79,8 @@ async fn run(
     }
     let mut sandbox = Sandbox::copy(live).await?;
     let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
-    let (mut placer, mut sync) = (Placer::new(&sandbox), GitSync::new(&reader, git.clone()));
+    let mut placer = Placer::new(&sandbox);
+    let mut sync = GitSync::new(&reader, git.clone());
     let mut plan = Plan::default();
     let is_approval = matches!(request, Request::Approval(_));
     let steps_rollout = matches!(&request, Request::Approval(it) if it.objects.iter().any(|key| is_rollout(&key.group, &key.kind)));

@@ -34,8 +34,8 @@ pub(super) fn describe(reader: &Reader, sandbox: &Sandbox, rendered: &Rendered, 
     let is_written =
         |it: &ObjectKey| sandbox.applied.contains(it) || sandbox.originals.contains_key(it);
     for key in sandbox.templates().iter().filter(|it| reader.sees_placement(it)) {
-        let (seen, runs) =
-            (observed(&reader.copy, key), desired.contains(key) || key.is_namespace());
+        let seen = observed(&reader.copy, key);
+        let runs = desired.contains(key) || key.is_namespace();
         let is_old =
             |it: &String| placement(&observed(&reader.live, key), runs).as_ref() == Some(it);
         let message = placement(&seen, runs).filter(|it| is_written(key) || !is_old(it));
@@ -169,9 +169,11 @@ pub(super) fn add_waits(reader: &Reader, plan: &mut Plan) {
 
 /// Names the clusters on which changes would wait.
 fn delays(reader: &Reader, plan: &Plan) -> Vec<Remark> {
-    let (works, cache) = (&reader.live.hub.works, &reader.copy.hub.cache);
+    let works = &reader.live.hub.works;
+    let cache = &reader.copy.hub.cache;
     let clusters = reader.copy.policies.clusters();
-    let (mut unready, mut guarded) = (Vec::new(), Vec::new());
+    let mut unready = Vec::new();
+    let mut guarded = Vec::new();
     for equal in &plan.clusters {
         for name in &equal.names {
             if clusters.iter().any(|it| it.name == *name && !it.ready) {
@@ -204,8 +206,9 @@ mod tests {
         let mut sandbox = Sandbox::copy(&empty.state).await.unwrap();
         sandbox.unplaced.insert(ObjectKey::new("", "ConfigMap", "shop", "a"), "refused".into());
         let remarks = |user| {
-            let (live, copy, mut plan) =
-                (sandbox.state.clone(), sandbox.state.clone(), Plan::default());
+            let live = sandbox.state.clone();
+            let copy = sandbox.state.clone();
+            let mut plan = Plan::default();
             add_unplaced(&Reader { live, copy, user }, &sandbox, &mut plan);
             (plan.errors.len(), plan.incomplete)
         };

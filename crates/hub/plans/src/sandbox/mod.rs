@@ -69,11 +69,13 @@ pub struct Sandbox {
 
 impl Sandbox {
     pub async fn copy(live: &HubState) -> Result<Self, HistoryError> {
-        let (cache, policies, started) =
-            (Cache::default(), live.policies.fork(), Started::copy_of(&live.hub));
+        let cache = Cache::default();
+        let policies = live.policies.fork();
+        let started = Started::copy_of(&live.hub);
         let admission = HubAdmission::new(policies.clone(), cache.clone(), started.clone());
         let server = live.hub.server.fork(vec![Arc::new(admission)]).await?;
-        let (copied_at, mut changes) = (server.store().revision(), server.changes(None)?);
+        let copied_at = server.store().revision();
+        let mut changes = server.changes(None)?;
         while let Some(Change::Object(change)) = changes.next().await {
             if let Some((key, object)) = cached(change) {
                 cache.update(&key, object);
@@ -220,7 +222,8 @@ impl Sandbox {
 /// no rollouts, so each cluster gets the final state at once.
 fn context(live: &Context, server: ApiServer, cache: Cache) -> Shared {
     let (engine, _) = Engine::new(server, cache, live.recovery.clone(), live.now);
-    let (tenants, works) = (live.tenants.fork(&engine), Works::new(String::new(), false));
+    let tenants = live.tenants.fork(&engine);
+    let works = Works::new(String::new(), false);
     Context::new(
         engine,
         tenants,

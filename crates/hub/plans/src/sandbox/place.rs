@@ -22,7 +22,8 @@ pub(crate) struct Placer {
 
 impl Placer {
     pub fn new(sandbox: &Sandbox) -> Self {
-        let (state, statuses) = (sandbox.state.clone(), sandbox.statuses.clone());
+        let state = sandbox.state.clone();
+        let statuses = sandbox.statuses.clone();
         Self {
             rebalancer: RebalancerController::new(state.hub.clone()),
             placement: PlacementController::new(state.hub, state.policies, state.reports, statuses)
@@ -34,7 +35,8 @@ impl Placer {
     /// Runs the controllers until they write no more. Records a refused binding in the sandbox's
     /// `unplaced`, which the caller must report.
     pub async fn settle(&mut self, sandbox: &mut Sandbox) -> Result<(), Error> {
-        let (hub, mut queue) = (sandbox.state.hub.clone(), BTreeSet::new());
+        let hub = sandbox.state.hub.clone();
+        let mut queue = BTreeSet::new();
         while self.seen < sandbox.log.len() || !queue.is_empty() {
             let changes = &sandbox.log[std::mem::replace(&mut self.seen, sandbox.log.len())..];
             queue.extend(affected(&self.placement, changes));

@@ -43,7 +43,8 @@ pub(crate) async fn render(sandbox: &mut Sandbox) -> Result<Rendered, Error> {
         }
         sandbox.run(controller.reconcile(key)).await?;
     }
-    let (after, failures) = (hub.works.snapshot(), hub.works.override_failures());
+    let after = hub.works.snapshot();
+    let failures = hub.works.override_failures();
     for key in hub.works.suspended_templates().intersection(&templates) {
         if !failures.keys().any(|it| it.0 == *key) {
             hub.works.set(key, DesiredObjects::default(), None);

@@ -23,8 +23,10 @@ impl Sandbox {
     /// Applies the present revision of each source, with the network and the programs of this
     /// machine. Returns the reason for each source and each Kustomization that fails.
     pub async fn apply_sources(&mut self) -> io::Result<BTreeMap<ObjectKey, String>> {
-        let (hub, directory) = (self.state.hub.clone(), tempfile::tempdir()?);
-        let (flux, git) = (flux_context(&self.state), Git::new(directory.path()));
+        let hub = self.state.hub.clone();
+        let directory = tempfile::tempdir()?;
+        let flux = flux_context(&self.state);
+        let git = Git::new(directory.path());
         let sources = SourceController::new(flux.clone(), git.clone());
         let generators = GeneratorController::in_sandbox(flux.clone(), git.clone());
         let controller = KustomizationController::new(flux, git);

@@ -53,8 +53,10 @@ impl Records {
 
     /// A volume claim that no workload uses any more has clusters, and no `requiredBy`.
     fn of_dependency(&self, key: &ObjectKey) -> Option<(Value, Vec<&'static str>)> {
-        let (hub, stored) = (self.hub.upgrade()?, self.cache.value(key)?);
-        let (mut by_template, mut clusters) = (BTreeMap::<_, Vec<_>>::new(), BTreeSet::new());
+        let hub = self.hub.upgrade()?;
+        let stored = self.cache.value(key)?;
+        let mut by_template = BTreeMap::<_, Vec<_>>::new();
+        let mut clusters = BTreeSet::new();
         for cluster in self.works.clusters() {
             for template in self.works.templates(&cluster, key) {
                 by_template.entry(template).or_default().push(json!({"name": cluster}));

@@ -136,7 +136,8 @@ fn of_work(work: &Work) -> Vec<Fact> {
 }
 
 fn of_quota(quota: &FederatedResourceQuota) -> Vec<Fact> {
-    let (assigned, status) = (quota.spec.static_assignments.len(), &quota.status);
+    let assigned = quota.spec.static_assignments.len();
+    let status = &quota.status;
     let is_applied =
         find_condition(&status.conditions, "Applied").is_some_and(kogge_api::Condition::is_true);
     let reported = status.aggregated_status.len();

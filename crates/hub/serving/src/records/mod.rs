@@ -35,7 +35,8 @@ pub struct Records {
 
 impl Records {
     pub fn new(hub: &Shared, reports: Reports, fleet: Arc<FleetView>) -> Self {
-        let (works, cache) = (hub.works.clone(), hub.cache.clone());
+        let works = hub.works.clone();
+        let cache = hub.cache.clone();
         Self { hub: Arc::downgrade(hub), works, reports, cache, fleet }
     }
 }
@@ -63,8 +64,8 @@ impl View for Records {
 
     fn read<'a>(&'a self, request: ViewRequest<'a>) -> BoxFuture<'a, Result<Reading, Failure>> {
         Box::pin(async move {
-            let (namespace, kind) =
-                (request.namespace().unwrap_or_default(), &request.resource.kind);
+            let namespace = request.namespace().unwrap_or_default();
+            let kind = &request.resource.kind;
             if let Some(name) = request.selected(INVOLVED).filter(|_| kind == "Event") {
                 return Ok(Reading {
                     more: self.events(namespace, name),

@@ -154,8 +154,9 @@ impl Routes {
         draining: Option<Draining>,
     ) -> Response<Body> {
         tracing::info!(target: "kogge_hub::routes::agents", cluster = name, "the agent has connected");
-        let (hub, reports, positions) =
-            (self.hub.clone(), self.reports.clone(), self.positions.clone());
+        let hub = self.hub.clone();
+        let reports = self.reports.clone();
+        let positions = self.positions.clone();
         let lines = desired_stream::lines(hub, reports, positions, agent, draining);
         let body = Body::stream(self.streams.open(name, lines.boxed()));
         answer(StatusCode::OK, "application/json", body)
@@ -193,7 +194,8 @@ pub(super) struct KeyIds(Arc<Mutex<(String, Option<String>)>>);
 
 impl KeyIds {
     fn of(&self, authority: &pki::Authority) -> Option<String> {
-        let (mut known, pem) = (locks::lock(&self.0), authority.certificate_pem());
+        let mut known = locks::lock(&self.0);
+        let pem = authority.certificate_pem();
         if known.0 != pem {
             *known = (pem.to_owned(), pki::key_id(pem).ok());
         }

@@ -83,7 +83,8 @@ impl Routes {
     ) -> Vec<ClusterDecisions> {
         let Ok(coverage) = Coverage::of(&autoscaler.spec) else { return Vec::new() };
         let name = &autoscaler.metadata.name;
-        let (statuses, decisions) = (self.reports.autoscaler(name), self.reports.decisions(name));
+        let statuses = self.reports.autoscaler(name);
+        let decisions = self.reports.decisions(name);
         let entry = |cluster: &String| {
             let found = decisions.get(cluster).map(Arc::as_ref);
             ClusterDecisions {

@@ -71,7 +71,8 @@ impl ExtraRoutes for OwnEvents {
         _: Arc<User>,
         request: Request<Incoming>,
     ) -> BoxFuture<'static, Result<Response<Body>, Refusal>> {
-        let (archive, now) = (self.archive.clone(), (self.now)());
+        let archive = self.archive.clone();
+        let now = (self.now)();
         let query = Query::parse(request.uri().query().unwrap_or_default());
         async move {
             let query = query.map_err(|why| Refusal::new(400, "BadRequest", why))?;

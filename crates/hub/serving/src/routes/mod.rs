@@ -123,7 +123,8 @@ impl Routes {
         request: Request<Incoming>,
     ) -> Result<Response<Body>, Refusal> {
         let uri = request.uri().clone();
-        let ((route, _, name), query) = (table::find(uri.path())?, uri.query());
+        let (route, _, name) = table::find(uri.path())?;
+        let query = uri.query();
         match route {
             Route::Authority => {
                 let pem = Body::whole(self.positions.authority.certificate_pem());

@@ -184,7 +184,8 @@ impl Routes {
             let why = format!("must be {namespace}, the namespace of the template");
             return Err(invalid("policy.metadata.namespace", &why));
         }
-        let (schema, old) = (POLICY_SCHEMA.root(), self.hub.cache.value(&key));
+        let schema = POLICY_SCHEMA.root();
+        let old = self.hub.cache.value(&key);
         intake(POLICY, schema, &mut policy).map_err(|it| invalid("policy", &it.message))?;
         let faults = validate(POLICY, schema, &policy, old.as_ref());
         if !faults.is_empty() {

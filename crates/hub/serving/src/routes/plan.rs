@@ -115,7 +115,8 @@ impl Routes {
         } else if !self.hub.works.is_all_rendered() {
             return Err(error(503, "ServiceUnavailable", "the hub is still starting; try again"));
         }
-        let (Self { hub, policies, reports, git, .. }, user) = (self.clone(), user.clone());
+        let Self { hub, policies, reports, git, .. } = self.clone();
+        let user = user.clone();
         let answer = spawn_blocking(move || {
             let _permit = permit;
             let plan = compute(&HubState { hub, policies, reports }, &git, &user, request);
@@ -138,7 +139,8 @@ fn check_sizes(request: &Request<RawObject>) -> Result<(), Refusal> {
         return too_large(format!("the plan has {count} objects, and the limit is {MOST_OBJECTS}"));
     }
     for it in manifests {
-        let (subject, json) = (format!("the object at {:.200}", it.place), it.value.get());
+        let subject = format!("the object at {:.200}", it.place);
+        let json = it.value.get();
         if LARGEST_OBJECT < json.len() {
             return too_large(format!("{subject} has more than {LARGEST_OBJECT} bytes"));
         }

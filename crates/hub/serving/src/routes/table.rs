@@ -81,7 +81,8 @@ pub(super) fn find(path: &str) -> Result<(Route, &'static [&'static str], &str),
 
 impl Routes {
     pub(super) fn check(&self, user: &User, head: &Parts) -> Result<Limited, Refusal> {
-        let (path, query) = (head.uri.path(), head.uri.query().unwrap_or_default());
+        let path = head.uri.path();
+        let query = head.uri.query().unwrap_or_default();
         let (route, methods, name) = find(path)?;
         match route {
             Route::Authority | Route::Identity => {}

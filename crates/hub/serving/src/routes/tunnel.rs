@@ -34,7 +34,9 @@ impl Routes {
         let (Some(api), Some(mut draining)) = (self.hub.apis.get(name), draining) else {
             return Err(error(503, "ServiceUnavailable", "the hub is starting"));
         };
-        let (routes, id, upgrade) = (self.clone(), id.to_owned(), upgrade::on(request));
+        let routes = self.clone();
+        let id = id.to_owned();
+        let upgrade = upgrade::on(request);
         tokio::spawn(async move {
             tokio::select! {
                 ended = routes.use_tunnel(&api, &id, upgrade) => {
@@ -58,7 +60,8 @@ impl Routes {
         upgrade: OnUpgrade,
     ) -> hyper::Result<()> {
         let (client, closed) = tunnel::connect(upgrade.await?).await?;
-        let (connection, mut closed) = (api.connect(client), pin!(closed));
+        let connection = api.connect(client);
+        let mut closed = pin!(closed);
         while connection.is_current() && self.check_member(&api.name, id).is_ok() {
             if let Ok(ended) = timeout(CHECK_INTERVAL, &mut closed).await {
                 return ended;

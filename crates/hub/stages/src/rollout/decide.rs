@@ -124,7 +124,8 @@ fn late_cause(seen: &Observed<'_>) -> Option<Step> {
 /// `None` keeps the phase.
 fn step(seen: &Observed<'_>, status: &mut RolloutStatus) -> Option<Step> {
     let asks = |it: RolloutRequest| it.refusal(status).is_none() && is_requested(seen, status, it);
-    let (undo, retry) = (asks(RolloutRequest::Undo), asks(RolloutRequest::Retry));
+    let undo = asks(RolloutRequest::Undo);
+    let retry = asks(RolloutRequest::Retry);
     let is_stopped = status.phase.is_final() && !asks(RolloutRequest::Promote);
     // An undo also counts if the objects have changed since the request.
     let undone = undo.then(|| undo::by_request(seen, status));
@@ -163,7 +164,8 @@ fn is_requested(seen: &Observed<'_>, status: &RolloutStatus, request: RolloutReq
 
 /// Checks the current stage. If it has passed, begins the next one.
 fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
-    let (stages, reached) = (&seen.rollout.spec.stages, status.reached());
+    let stages = &seen.rollout.spec.stages;
+    let reached = status.reached();
     let revision = status.revision;
     if let Some(index) = reached.checked_sub(1) {
         if is_requested(seen, status, RolloutRequest::Promote) {
@@ -199,7 +201,8 @@ fn advance(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
 
 /// Returns `None` if all clusters of the current stage have passed.
 fn check_stage(seen: &Observed<'_>, status: &mut RolloutStatus, index: usize) -> Option<Step> {
-    let (stage, gate) = (&seen.rollout.spec.stages[index], gate_of(seen, index));
+    let stage = &seen.rollout.spec.stages[index];
+    let gate = gate_of(seen, index);
     let progress = status.progress.take().filter(|it| it.stage == stage.name);
     let progress = status.progress.insert(progress.unwrap_or_else(|| begin(stage, seen.now)));
     let own = &mut status.stages[index];

@@ -178,7 +178,8 @@ impl RolloutController {
         cluster: &Cluster,
         revision: u32,
     ) -> Gate {
-        let (works, name) = (&self.hub.works, &cluster.name);
+        let works = &self.hub.works;
+        let name = &cluster.name;
         let rated = |rating, reason: &str| Gate::new(rating, reason).about(key, name);
         let Some(staging) = works.staging(key) else { return Gate::unreported().about(key, name) };
         let Some(copy) = staging.copies.get(name).filter(|_| staging.rollout == rollout.key) else {

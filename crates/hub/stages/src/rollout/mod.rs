@@ -146,7 +146,9 @@ impl RolloutController {
         status: &RolloutStatus,
         present: Option<&Revision>,
     ) -> Result<(), Error> {
-        let (client, key, before) = (&self.hub.client, &rollout.key, &rollout.status);
+        let client = &self.hub.client;
+        let key = &rollout.key;
+        let before = &rollout.status;
         let content = present.or(rollout.revision(before.revision));
         if let Some(content) = content.filter(|_| status.revision != before.revision) {
             self.hub.ensure_system_namespace().await?;

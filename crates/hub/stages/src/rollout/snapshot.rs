@@ -24,7 +24,8 @@ impl RolloutController {
         let cache = &self.hub.cache;
         let (templates, dependencies) = self.members(rollout);
         let newest = rollout.revision(rollout.status.revision);
-        let (mut objects, mut policies) = (BTreeMap::new(), BTreeSet::new());
+        let mut objects = BTreeMap::new();
+        let mut policies = BTreeSet::new();
         for (key, parent) in self.parents(rollout) {
             let mut version = Version::of(stages::content(&parent));
             version.sources = stages::sources(cache, &parent);
@@ -81,7 +82,8 @@ impl RolloutController {
     fn members(&self, rollout: &Rollout) -> (BTreeSet<ObjectKey>, BTreeSet<ObjectKey>) {
         let cache = &self.hub.cache;
         let binding = |key: &ObjectKey| cache.stored_binding(key);
-        let (mut templates, mut dependencies) = (BTreeSet::new(), BTreeSet::new());
+        let mut templates = BTreeSet::new();
+        let mut dependencies = BTreeSet::new();
         for key in templates::all(cache).into_iter().filter(|it| rollout.covers(it)) {
             let Some((own_binding, template)) = binding(&key).zip(cache.value(&key)) else {
                 continue;
@@ -111,7 +113,8 @@ impl RolloutController {
 
     /// The override policies that may change an object.
     fn overrides_of(&self, object: &Value) -> Vec<ObjectKey> {
-        let (all, labels) = (self.policies.overrides(), policies::labels(object));
+        let all = self.policies.overrides();
+        let labels = policies::labels(object);
         let selects = |it: &OverridePolicy| it.selects(&policies::template(object, &labels));
         let mut found = all.candidates(&ObjectKey::of(object));
         // A ClusterOverridePolicy may add the label by which an OverridePolicy selects.

@@ -250,7 +250,9 @@ fn reports_about_an_older_version_do_not_pass_the_gate() {
     let ready = json!({"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1,
         "readyReplicas": 1, "availableReplicas": 1});
     let rating = |hash: &str, applied_generation, status: Option<&Value>| {
-        let (hash, outcome, status) = (hash.to_owned(), Some(Outcome::Applied), status.cloned());
+        let hash = hash.to_owned();
+        let outcome = Some(Outcome::Applied);
+        let status = status.cloned();
         let report = ObjectReport {
             hash,
             outcome,
@@ -275,7 +277,9 @@ fn rate_single(replicas: u32, fault: Option<Fault>) -> Gate {
     let status = json!({"observedGeneration": 1, "replicas": replicas, "updatedReplicas": 1,
         "readyReplicas": 1, "availableReplicas": 1,
         "conditions": [{"type": "Available", "status": "True"}]});
-    let (hash, outcome, status) = (work.hash.clone(), Some(Outcome::Applied), Some(status));
+    let hash = work.hash.clone();
+    let outcome = Some(Outcome::Applied);
+    let status = Some(status);
     let report = ObjectReport { hash, outcome, generation: 1, status, fault, ..Default::default() };
     rate(&work, &report, &FleetRules::default(), Timestamp::UNIX_EPOCH)
 }

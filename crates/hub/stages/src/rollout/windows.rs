@@ -39,7 +39,8 @@ impl RolloutController {
         present: Option<&Revision>,
         stages: &[Vec<&Cluster>],
     ) -> BTreeMap<String, String> {
-        let (now, mut closed) = ((self.hub.now)(), BTreeMap::new());
+        let now = (self.hub.now)();
+        let mut closed = BTreeMap::new();
         let revisions = || rollout.revisions.values().map(AsRef::as_ref).chain(present);
         let is_own = |key: &ObjectKey| revisions().any(|it| it.objects.contains_key(key));
         let has_parents = || {
@@ -64,7 +65,8 @@ impl RolloutController {
 
     /// Writes the conditions last, so that a cluster with `Frozen` has its revision.
     pub(super) async fn reconcile_windows(&self) -> Result<Requeue, Error> {
-        let (now, clusters) = ((self.hub.now)(), self.policies.clusters());
+        let now = (self.hub.now)();
+        let clusters = self.policies.clusters();
         let mut states: BTreeMap<&str, ChangeState> = BTreeMap::new();
         for Cluster { name, .. } in clusters.iter() {
             let Some(stored) = stored_cluster(&self.hub.cache, name) else { continue };
@@ -115,7 +117,8 @@ impl RolloutController {
 
 /// The status in which each closed cluster has a revision. Clusters that close together share a new one.
 fn hold(rollout: &Rollout, closed: &[&str], clusters: usize, now: Timestamp) -> RolloutStatus {
-    let (before, name) = (&rollout.status, &rollout.spec.stages[0].name);
+    let before = &rollout.status;
+    let name = &rollout.spec.stages[0].name;
     let revision = |cluster: &&str| match before.revision_on(name, cluster) {
         0 => ((*cluster).to_owned(), before.revision + 1),
         kept => ((*cluster).to_owned(), kept),

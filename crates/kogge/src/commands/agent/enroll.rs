@@ -150,7 +150,8 @@ pub async fn renew(dir: &Path, identity: &Identity, proxy: &HubProxy) -> anyhow:
         ..Introduction::default()
     };
     let (certificate, key) = request(dir, &client, "", &introduction).await?;
-    let (issued, expires) = (clock::now(), pki::certificate_info(&certificate)?.expires);
+    let issued = clock::now();
+    let expires = pki::certificate_info(&certificate)?.expires;
     let renewed = Identity { authority, certificate, key, issued, expires, ..identity.clone() };
     renewed.write(dir)?;
     identity::remove(&Pending::path(dir))?;

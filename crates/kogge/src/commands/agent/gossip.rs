@@ -136,7 +136,8 @@ async fn try_run(
     proxy: &HubProxy,
     announcements: watch::Receiver<Announcement>,
 ) -> anyhow::Result<()> {
-    let (agent_dir, dir) = (dir, dir.join("gossip"));
+    let agent_dir = dir;
+    let dir = dir.join("gossip");
     crate::data_dir::create(&dir)?;
     let file = dir.join("member.json");
     let mut member = Member::open(&file)?;

@@ -110,7 +110,9 @@ impl HubProxy {
 fn tunnel(proxy: Proxy, hub: String) -> Tunnel {
     let is_failing = Arc::new(AtomicBool::new(false));
     Box::new(move |limit| {
-        let (proxy, hub, is_failing) = (proxy.clone(), hub.clone(), is_failing.clone());
+        let proxy = proxy.clone();
+        let hub = hub.clone();
+        let is_failing = is_failing.clone();
         Box::pin(async move {
             let opened = proxy.connect(&hub, limit).await;
             let was_failing = is_failing.swap(opened.is_err(), Ordering::Relaxed);

@@ -59,7 +59,8 @@ impl IdentitySecret {
             found => found.with_context(failed)?,
         };
         let read = |key: &str| STANDARD.decode(found["data"][key].as_str().unwrap_or_default());
-        let (saved, tokens) = (read(IDENTITY)?, String::from_utf8(read(USED_TOKENS)?)?);
+        let saved = read(IDENTITY)?;
+        let tokens = String::from_utf8(read(USED_TOKENS)?)?;
         let used_tokens = tokens.lines().map(str::to_owned).collect();
         let secret = Self { cluster: cluster.clone(), secret: name.clone(), used_tokens, saved };
         if secret.saved.is_empty() {

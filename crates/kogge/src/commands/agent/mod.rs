@@ -214,7 +214,8 @@ impl Running<'_> {
         out: &mut dyn Write,
     ) -> anyhow::Result<()> {
         let Self { dir, args, cluster, .. } = *self;
-        let (name, hub) = (identity.name.clone(), identity.hub.clone());
+        let name = identity.name.clone();
+        let hub = identity.hub.clone();
         let proxy = Arc::new(HubProxy::open(&hub, &identity.other_hubs).await?);
         let client = hub_client::certified(&identity, &proxy).await?;
         let remote = Arc::new(RemoteLink::new(&name, &identity.hub_id, client, remembered(dir)));
@@ -223,14 +224,16 @@ impl Running<'_> {
         let metrics = Arc::new(metrics);
         self.status.set_running(metrics.clone());
         let (tap, announcements) = GossipTap::new(metrics.clone());
-        let (tap, term) = (Arc::new(tap), self.leadership.map(Leadership::term));
+        let tap = Arc::new(tap);
+        let term = self.leadership.map(Leadership::term);
         let summary = Arc::new(SummaryLink::new(tap.clone(), args.standby.pod(dir), term));
         let api_servers = args.standby.api_servers(cluster);
         let (_running, stopped) = watch::channel(());
         let client = cluster.client.clone();
         let config =
             Config { cluster: name.clone(), client, link: summary.clone(), now: clock::now };
-        let (agent, namespaces) = (identity.clone(), Namespaces::new(args.namespaces.clone()));
+        let agent = identity.clone();
+        let namespaces = Namespaces::new(args.namespaces.clone());
         writeln!(out, "{name} is a member of the fleet at {hub}")?;
         out.flush()?;
         tokio::select! {
@@ -264,7 +267,8 @@ impl Running<'_> {
 
     async fn drive_provider(&self) {
         let Some(provider) = self.provider.clone() else { return std::future::pending().await };
-        let (client, settings) = (self.cluster.client.clone(), self.args.nodes.settings());
+        let client = self.cluster.client.clone();
+        let settings = self.args.nodes.settings();
         kogge_provider::run(client, provider, settings, clock::now).await;
     }
 

@@ -49,7 +49,8 @@ impl NodeArgs {
     pub async fn provider(&self, cluster: &Cluster) -> anyhow::Result<Option<Arc<dyn Provider>>> {
         let Some(kind) = self.node_provider else { return Ok(None) };
         self.refuse_flags_of_others(kind)?;
-        let (discovery, config) = (&self.node_group_auto_discovery, self.cloud_config.as_deref());
+        let discovery = &self.node_group_auto_discovery;
+        let config = self.cloud_config.as_deref();
         Ok(Some(match kind {
             Kind::Aws => Arc::new(Aws::new(discovery)?),
             Kind::ClusterApi => {

@@ -83,7 +83,9 @@ fn requests() -> Resource {
 /// certificate for the same request.
 pub async fn certificate(hub: &impl Signer, request: &Value) -> anyhow::Result<String> {
     let name = object::name(request);
-    let (mut exists, mut attempt, mut waited) = (false, 0, Duration::ZERO);
+    let mut exists = false;
+    let mut attempt = 0;
+    let mut waited = Duration::ZERO;
     while waited < TOTAL_TIMEOUT {
         let response = if exists { hub.get(name).await } else { hub.create(request).await };
         let mut retry_after = None;

@@ -48,7 +48,8 @@ impl StandbyArgs {
         status: &Status,
     ) -> anyhow::Result<Option<Leadership>> {
         let Some(ObjectName { namespace, name }) = self.lease.clone() else { return Ok(None) };
-        let (client, identity) = (cluster.client.clone(), self.holder(dir)?);
+        let client = cluster.client.clone();
+        let identity = self.holder(dir)?;
         let candidate = Candidate { client, namespace, name, identity, now: clock::now };
         let mut is_standby = false;
         let on_other = |leader: &str| {

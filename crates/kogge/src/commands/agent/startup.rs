@@ -83,7 +83,8 @@ impl Args {
         if let [first, others @ ..] = &self.hubs()[..]
             && (*first != identity.hub || others != identity.other_hubs)
         {
-            (identity.hub, identity.other_hubs) = (first.clone(), others.to_vec());
+            identity.hub.clone_from(first);
+            identity.other_hubs = others.to_vec();
             identity.write(dir)?;
         }
         Ok(())

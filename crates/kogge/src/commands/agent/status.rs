@@ -75,7 +75,8 @@ impl Status {
         }));
         let status = self.clone();
         plain_http::serve(listener, MAX_CONNECTIONS, move |request| {
-            let (status, path) = (status.clone(), request.uri().path().to_owned());
+            let status = status.clone();
+            let path = request.uri().path().to_owned();
             async move { status.answer(&path).await }
         })
         .await;

@@ -25,7 +25,8 @@ const REMEMBER_INTERVAL: Duration = Duration::from_secs(10);
 /// Reports the route to the hub, direct or through a relay, to the hub and the fleet. Switches to
 /// another route when the hub falls silent.
 pub(super) async fn report_route(proxy: &HubProxy, remote: &RemoteLink, tap: &GossipTap) {
-    let (mut relay, mut contact) = (proxy.relay(), remote.contact());
+    let mut relay = proxy.relay();
+    let mut contact = remote.contact();
     let mut state = None;
     loop {
         let relayed_by = relay.borrow_and_update().clone();

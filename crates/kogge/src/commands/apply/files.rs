@@ -106,7 +106,8 @@ pub fn objects(bytes: &[u8], path: &Path) -> Result<Vec<Manifest>, String> {
 
 /// Returns the number of the document that contains a line. Documents without content do not count.
 fn document_at(text: &str, line: usize) -> usize {
-    let (mut document, mut has_content) = (1, false);
+    let mut document = 1;
+    let mut has_content = false;
     for it in text.lines().take(line) {
         let marker =
             it.strip_prefix("---").filter(|it| it.is_empty() || it.starts_with([' ', '\t']));

@@ -181,7 +181,8 @@ impl<'a> Rounds<'a> {
         let key = ObjectKey::of(&object);
         if key.name.is_empty() {
             let reason = "it has a generateName, but apply needs a metadata.name";
-            let (target, fault) = (key.to_string(), Fault::Invalid(reason.to_owned()));
+            let target = key.to_string();
+            let fault = Fault::Invalid(reason.to_owned());
             return (key, Err(Error { verb: "apply", target, fault }));
         }
         let applied =

@@ -116,7 +116,8 @@ fn result(parts: &[Backup]) -> String {
 
 /// A mistyped filter causes only a warning, so warnings are named too.
 fn note(backup: &Backup) -> Option<String> {
-    let (name, warnings) = (backup.name(), backup.status.warnings);
+    let name = backup.name();
+    let warnings = backup.status.warnings;
     let warned = || {
         format!(
             "{}; see: {run}",

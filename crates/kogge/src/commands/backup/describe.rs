@@ -92,7 +92,8 @@ impl Description {
 }
 
 fn facts(backup: &Backup) -> String {
-    let (summary, status) = (BackupSummary::of(backup), &backup.status);
+    let summary = BackupSummary::of(backup);
+    let status = &backup.status;
     let time = |when: Option<Timestamp>| when.map(|it| format!("{it:.0}"));
     let annotation = |key| backup.annotation(key).map(str::to_owned);
     let source = if summary.foreign && !backup.is_of_volumes() {

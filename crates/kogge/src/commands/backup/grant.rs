@@ -196,7 +196,8 @@ impl Right {
             }
             Self::Write => json!([{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]),
         };
-        let (api_version, metadata) = (format!("{RBAC_GROUP}/v1"), json!({"name": self.name()}));
+        let api_version = format!("{RBAC_GROUP}/v1");
+        let metadata = json!({"name": self.name()});
         [
             json!({"apiVersion": api_version, "kind": "ClusterRole", "metadata": metadata,
                 "rules": rules}),
@@ -234,7 +235,8 @@ mod tests {
         let affinity = |old: Option<&[String]>, added: Option<&[String]>| {
             Right::Write.policy(old, added)["spec"]["placement"]["clusterAffinity"].clone()
         };
-        let (eu, us) = (["eu".to_owned()], ["us".to_owned()]);
+        let eu = ["eu".to_owned()];
+        let us = ["us".to_owned()];
         assert_eq!(affinity(None, Some(&eu)), json!({"clusterNames": ["eu"]}));
         assert_eq!(affinity(Some(&eu), Some(&us)), json!({"clusterNames": ["eu", "us"]}));
         assert_eq!(affinity(Some(&[]), Some(&us)), json!({}));

@@ -29,7 +29,8 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
-    let (catalog, now) = (args.from.catalog(target).await?, clock::now());
+    let catalog = args.from.catalog(target).await?;
+    let now = clock::now();
     let mut backups = newest_first(catalog.all().await?);
     if let Some(cluster) = &args.cluster {
         backups.retain(|it| it.source().cluster() == Some(cluster));

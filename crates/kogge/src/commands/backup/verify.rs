@@ -55,10 +55,12 @@ struct Verified {
 }
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
-    let (catalog, mut all) = (args.from.catalog(target).await?, Vec::new());
+    let catalog = args.from.catalog(target).await?;
+    let mut all = Vec::new();
     for backup in catalog.with_parts(&args.name).await? {
         let mut verified = verify(&catalog, &backup, &args.key).await.unwrap_or_else(|error| {
-            let (result, problems) = (Grade::of(&error), vec![format!("{error:#}")]);
+            let result = Grade::of(&error);
+            let problems = vec![format!("{error:#}")];
             Verified { result, problems, ..Verified::default() }
         });
         backup.name().clone_into(&mut verified.backup);
@@ -99,7 +101,8 @@ async fn verify(catalog: &Catalog, backup: &Backup, key: &KeyArgs) -> anyhow::Re
 
 /// Names the objects that a partially failed backup lacks. Its files can still be intact.
 pub fn gaps(backup: &Backup) -> Option<String> {
-    let (name, phase) = (backup.name(), backup.status.phase);
+    let name = backup.name();
+    let phase = backup.status.phase;
     (phase == BackupPhase::PartiallyFailed).then(|| {
         format!(
             "objects that this {phase} backup lacks; see: {run}",

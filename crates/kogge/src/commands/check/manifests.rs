@@ -80,7 +80,8 @@ impl Flags {
 /// Names the fields that the hub would refuse in one of its own kinds. Objects of Flux and Velero
 /// may be meant for clusters with a newer release.
 fn unknown_fields(manifest: &Manifest, rows: &[Row]) -> Option<String> {
-    let (object, key) = (&manifest.value, ObjectKey::of(&manifest.value));
+    let object = &manifest.value;
+    let key = ObjectKey::of(&manifest.value);
     let is_own = |it: &&Row| !it.group.ends_with("fluxcd.io") && it.group != velero::GROUP;
     let is_kind = |it: &&Row| {
         it.kind == key.kind && object["apiVersion"] == format!("{}/{}", it.group, it.version)

@@ -76,7 +76,8 @@ async fn resource_request(args: &Args, hub: &Client, namespace: &str) -> anyhow:
                 !name.contains('/'),
                 "{name:?} is not a name; for a subresource of one object, use --subresource"
             );
-            (request.group, request.resource) = (resource.group, resource.plural);
+            request.group = resource.group;
+            request.resource = resource.plural;
             request.all_namespaces = resource.namespaced && args.all_namespaces;
             if !resource.namespaced {
                 request.namespace.clear();

@@ -91,7 +91,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     }
     let text = match args.output {
         Output::Text | Output::Wide => {
-            let (wide, namespaces) = (args.output == Output::Wide, args.all_namespaces);
+            let wide = args.output == Output::Wide;
+            let namespaces = args.all_namespaces;
             table::tables(&listings, table::Layout { wide, namespaces })
         }
         Output::Json => objects::json(&objects::list(listings)),
@@ -136,7 +137,8 @@ async fn fetch_all(
 ) -> anyhow::Result<Vec<Listing>> {
     let fetches = clusters.iter().map(async |it| (it, fetch::fetch(hub, it, query).await));
     let mut results = stream::iter(fetches).buffer_unordered(CONCURRENCY);
-    let (mut listings, mut failed) = (Vec::new(), 0);
+    let mut listings = Vec::new();
+    let mut failed = 0;
     while let Some((cluster, result)) = results.next().await {
         match result {
             Ok(listing) => listings.extend(listing),

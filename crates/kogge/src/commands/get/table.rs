@@ -26,8 +26,8 @@ pub(super) fn tables(listings: &[Listing], layout: Layout) -> String {
         kinds.entry(format!("{}.{}", it.resource.plural, it.resource.group)).or_default().push(it);
     }
     let tables = kinds.iter().map(|(kind, listings)| {
-        let (kind, table) =
-            (printable(kind.trim_end_matches('.')), Table::KUBECTL.format(&rows(listings, layout)));
+        let kind = printable(kind.trim_end_matches('.'));
+        let table = Table::KUBECTL.format(&rows(listings, layout));
         if kinds.len() == 1 { table } else { format!("{kind}:\n{table}") }
     });
     tables.collect::<Vec<_>>().join("\n")

@@ -174,7 +174,8 @@ mod tests {
                 members,
             })
         };
-        let (open, closed) = (Some(true), Some(false));
+        let open = Some(true);
+        let closed = Some(false);
         assert_eq!(fleet([open, open, closed, open]), "");
         assert_eq!(fleet([open, None, closed, None]), "", "not known yet");
         let advice = fleet([open, open, closed, closed]);
@@ -185,7 +186,8 @@ mod tests {
     }
 
     fn alone(member: MemberReport) -> FleetReport {
-        let (from, root) = ("hub-1".to_owned(), String::new());
+        let from = "hub-1".to_owned();
+        let root = String::new();
         FleetReport { from, incarnation: 1, root, local_health: 0, members: vec![member] }
     }
 

@@ -31,7 +31,8 @@ pub struct ArchiveArgs {
 impl ArchiveArgs {
     /// Calls `start` with the directory and the bounds of the archive, unless it is turned off.
     pub fn start(&self, data_dir: &Path, start: impl FnOnce(PathBuf, Bounds)) {
-        let (max_age, max_bytes) = (self.event_archive_max_age, self.event_archive_max_size);
+        let max_age = self.event_archive_max_age;
+        let max_bytes = self.event_archive_max_size;
         if !self.no_event_archive {
             start(data_dir.join(DIR), Bounds { max_age, max_bytes });
         }

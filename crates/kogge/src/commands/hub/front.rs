@@ -46,7 +46,8 @@ impl Front {
             port: args.port(),
             names: &args.names,
         };
-        let (limits, other_certificate) = (args.limits.limits(), args.exposure.certificate());
+        let limits = args.limits.limits();
+        let other_certificate = args.exposure.certificate();
         let extensions =
             Extensions { limits, oidc: self.oidc.clone(), other_certificate, ..extensions };
         let mut endpoint =

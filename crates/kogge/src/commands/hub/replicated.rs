@@ -99,7 +99,8 @@ pub async fn run(
     mut stop: Stop,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
-    let (dir, _lock) = (&front.dir, crate::data_dir::lock(&front.dir, "hub")?);
+    let dir = &front.dir;
+    let _lock = crate::data_dir::lock(&front.dir, "hub")?;
     // An open port would keep clients from trying another replica, and `own_host` needs etcd's names.
     tokio::select! {
         () = stop.requested() => return Ok(()),
@@ -120,7 +121,8 @@ pub async fn run(
         () = stop.requested() => return Ok(()),
         store = Store::open(args, dir, me) => store?,
     };
-    let (replica, authority) = (store.replica.clone(), serving::hub_authority(dir)?);
+    let replica = store.replica.clone();
+    let authority = serving::hub_authority(dir)?;
     let _closed = close_replicas(replica.clone()).await;
     let permit = replica.clone();
     kogge_fetch::permit::require(move || permit.has_permit());
@@ -190,9 +192,12 @@ impl Store {
             .thread_name("store")
             .enable_all()
             .build()?;
-        let (handle, thread) = (runtime.handle().clone(), Thread(Some(runtime)));
-        let (etcd, compaction) = (args.etcd.clone(), args.replica.etcd_compaction_interval);
-        let (encryption, path) = (args.encryption.clone(), dir.to_owned());
+        let handle = runtime.handle().clone();
+        let thread = Thread(Some(runtime));
+        let etcd = args.etcd.clone();
+        let compaction = args.replica.etcd_compaction_interval;
+        let encryption = args.encryption.clone();
+        let path = dir.to_owned();
         let opened = handle.spawn(async move {
             let journal = Arc::new(etcd.wait(compaction).await?);
             let (snapshot, keys) = open::open(&*journal, (&path, &me.address), |exists| {
@@ -246,7 +251,8 @@ impl Running<'_> {
         let _series =
             metrics::register(hub.server().metrics(), replica.clone(), args.etcd.uses_tls());
         self.metrics.send_replace(hub.server().metrics().clone());
-        let (hub, me) = (Arc::new(hub), replica.me());
+        let hub = Arc::new(hub);
+        let me = replica.me();
         self.hub.send_replace(Some(hub.clone()));
         let mut names = args.exposure.gossip_names(&args.names);
         names

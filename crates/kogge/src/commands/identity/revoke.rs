@@ -57,8 +57,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         Some(file) => Revoked::Key(key_in(file)?),
         None => Revoked::User(user.clone()),
     };
-    let (hub, path) =
-        (args.target.client().await?, format!("{REVOCATIONS_PATH}?{}", revoked.query()));
+    let hub = args.target.client().await?;
+    let path = format!("{REVOCATIONS_PATH}?{}", revoked.query());
     hub.post_bytes(&path, Vec::new()).await.context("could not revoke")?;
     match revoked {
         Revoked::Key(id) => writeln!(out, "The certificates of key {id:.16} are revoked")?,

@@ -118,7 +118,8 @@ async fn write(
         selected.change(name, patch).await
     }).await?;
     for Cluster { metadata, spec, .. } in selected.clusters.iter().cloned().map(changed) {
-        let (name, state) = (&metadata.name, spec.changes.state(&metadata, clock::now()));
+        let name = &metadata.name;
+        let state = spec.changes.state(&metadata, clock::now());
         let followed = async {
             while !selected.dry_run
                 && selected.condition(name, FROZEN).await?.is_some_and(|it| it.is_true())

@@ -15,7 +15,8 @@ agents store their gossip port, and try it first at later starts. The hub listen
 ";
 
 pub fn section() -> String {
-    let (api, off) = (hub::PORT.to_string(), "off");
+    let api = hub::PORT.to_string();
+    let off = "off";
     let members = format!("{} and up", hub::PORT + 1);
     let [hub_gossip, agent_gossip, console, metrics] =
         [HUB_PORT, AGENT_PORT, console::PORT, metrics_port::PORT].map(|it| it.to_string());

@@ -124,7 +124,8 @@ fn extend(target: &mut Value, added: Value) {
 
 /// Reads a Kustomization, and `spec.ignore` of its source if that is in the same file.
 pub fn read(file: &Path, name: Option<&str>) -> anyhow::Result<(Kustomization, Option<String>)> {
-    let (all, file) = (documents(file)?, file.display());
+    let all = documents(file)?;
+    let file = file.display();
     let is_wanted = |object: &&Value| {
         object::group(object) == KUSTOMIZATION.group
             && name.is_none_or(|name| object["metadata"]["name"] == name)

@@ -42,7 +42,8 @@ struct Input {
 impl Inputs {
     pub fn read(flags: &Flags) -> anyhow::Result<Self> {
         let unreadable = |file: &Path| format!("could not read {}", file.display());
-        let (mut keys, mut objects) = (DecryptionKeys::default(), Vec::new());
+        let mut keys = DecryptionKeys::default();
+        let mut objects = Vec::new();
         for file in &flags.decryption_keys {
             read_keys(file, &mut keys).with_context(|| unreadable(file))?;
         }
@@ -71,7 +72,8 @@ impl Inputs {
         let missing =
             listed.iter().find(|it| !it.optional && self.find(&it.kind, &it.name).is_none());
         if let Some(it) = missing {
-            let (kind, name) = (&it.kind, &it.name);
+            let kind = &it.kind;
+            let name = &it.name;
             bail!("the Kustomization has variables of {kind} {name}; add --substitute-from FILE");
         }
         let added = self.objects.iter().filter(|it| it.is_lines || listed.is_empty());

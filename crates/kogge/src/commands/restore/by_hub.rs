@@ -51,7 +51,8 @@ pub async fn run(
     let results = results(hub, &name, &status).await;
     let mut report = Report::default();
     report.counts = serde_json::from_value(object["status"]["counts"].clone()).unwrap_or_default();
-    let (phase, counts) = (status.phase, report.summary(Mode::Restore));
+    let phase = status.phase;
+    let counts = report.summary(Mode::Restore);
     let text = format!("{}Restore {name} is {phase}. {counts}\n", results.text());
     output.write(&json!({"restore": object, "results": results}), &text, out)?;
     ensure!(phase == RestorePhase::Completed, "the restore had {}", count(status.errors, "error"));
@@ -83,8 +84,8 @@ async fn start(hub: &Hub, mut wanted: Restore) -> anyhow::Result<String> {
 }
 
 fn progress(restore: &Restore) -> String {
-    let (message, progress) =
-        (&restore.status.message, restore.status.progress.unwrap_or_default());
+    let message = &restore.status.message;
+    let progress = restore.status.progress.unwrap_or_default();
     if !message.is_empty() {
         return message.clone();
     }

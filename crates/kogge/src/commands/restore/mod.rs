@@ -96,7 +96,8 @@ pub struct Args {
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let Some(name) = args.backup.as_deref().filter(|_| !args.hub.is_requested()) else {
-        let (backup, dry_run) = (args.backup.as_deref(), args.dry_run);
+        let backup = args.backup.as_deref();
+        let dry_run = args.dry_run;
         let request = revive::Request { backup, from: &args.from, key: &args.key, dry_run };
         return revive::run(&args.hub, &request, out).await;
     };
@@ -223,7 +224,8 @@ impl Args {
 
     async fn in_fleet(&self, hub: &Hub, backup: &Backup) -> anyhow::Result<Destination> {
         let cluster = self.cluster.as_ref().or(hub.context_cluster.as_ref());
-        let (name, phase) = (backup.name(), backup.status.phase);
+        let name = backup.name();
+        let phase = backup.status.phase;
         ensure!(phase.is_restorable(), "backup {name} is {phase}, so it cannot be restored");
         let target = match cluster {
             _ if self.into_hub => Source::Hub,
@@ -254,7 +256,8 @@ impl Args {
     }
 
     async fn of_kubeconfig(&self, backup: &Backup) -> anyhow::Result<Destination> {
-        let (client, server) = (self.target.client().await?, self.target.server()?);
+        let client = self.target.client().await?;
+        let server = self.target.server()?;
         if !is_hub(&client).await? {
             ensure!(!self.into_hub, "--into-hub is set, but {server} is not a hub");
             ensure!(
@@ -280,7 +283,8 @@ impl Args {
 }
 
 fn announcement(backup: &Backup, destination: &Destination, dry_run: bool) -> String {
-    let (name, place) = (backup.name(), printable(&destination.place));
+    let name = backup.name();
+    let place = printable(&destination.place);
     let mut text = if dry_run {
         format!("Comparing {name} with {place}.\n")
     } else {

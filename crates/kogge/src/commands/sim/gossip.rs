@@ -35,7 +35,8 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let split = args.split_members.unwrap_or(args.members.min(MAX_SPLIT));
-    let (members, split) = (usize::try_from(args.members)?, usize::try_from(split)?);
+    let members = usize::try_from(args.members)?;
+    let split = usize::try_from(split)?;
     let mut status = Status::new();
     let report = |it| status.show(it);
     let figures = fleet_figures(members, split, millionths(args.loss), args.seed, report);

@@ -143,7 +143,8 @@ async fn simulate(
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
     let listener = KubeletListener::bind(clock::now()).await?;
-    let (client, port) = (config.client.clone(), listener.port());
+    let client = config.client.clone();
+    let port = listener.port();
     // A closed terminal must not leave the APIService behind.
     let mut hangup = args.metrics.then(|| signal(SignalKind::hangup())).transpose()?;
     let result = tokio::select! {
@@ -204,7 +205,8 @@ fn summary(prepared: &PreparedGroup) -> String {
     let capacity = |resource: &str| {
         object::text(group, &format!("/spec/template/capacity/{resource}")).to_owned()
     };
-    let (cpu, memory) = (capacity("cpu"), capacity("memory"));
+    let cpu = capacity("cpu");
+    let memory = capacity("memory");
     format!(
         "group {name} already exists and keeps its settings: \
          {nodes}, at most {most}, each with cpu {cpu} and memory {memory}"

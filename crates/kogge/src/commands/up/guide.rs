@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn tutorial_shows_the_printed_text() {
-        let (kubeconfig, mut shown) = (command!("~/.local/share/kogge/kubeconfig"), Vec::new());
+        let kubeconfig = command!("~/.local/share/kogge/kubeconfig");
+        let mut shown = Vec::new();
         let lines = with_kubectl(&command!("kogge"), &kubeconfig, "member3");
         let repository = command!("~/.local/share/kogge/my-project");
         print(&lines, &kubeconfig, &repository, &mut shown).expect("written");

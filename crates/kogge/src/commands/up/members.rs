@@ -101,8 +101,9 @@ impl Member {
         self.stop().await;
         let endpoint =
             serve(&self.sim, dir, (&self.name, &self.token), Port::Preferred(self.port)).await?;
-        (self.admin, self.port, self.serving) =
-            (endpoint.admin, endpoint.address.port(), Some(endpoint.serving));
+        self.admin = endpoint.admin;
+        self.port = endpoint.address.port();
+        self.serving = Some(endpoint.serving);
         Ok(())
     }
 

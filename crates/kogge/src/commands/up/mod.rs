@@ -105,7 +105,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         () = stop.requested() => return Ok(()),
         fleet = Fleet::start(args, &dir, out) => {
             let mut fleet = fleet.map_err(|it| explain_use(it, &dir))?;
-            let (path, admin) = (dir.join("kubeconfig"), fleet.endpoint.admin.clone());
+            let path = dir.join("kubeconfig");
+            let admin = fleet.endpoint.admin.clone();
             let user = json!({"token": fleet.console_token});
             let access = Access { user, ..Access::read(&Loaded::file(&path)?, None)? };
             let _renewal = serving::renew_kubeconfig(fleet.hub.extensions().token_authority, path, admin);
@@ -160,8 +161,10 @@ struct Fleet {
 impl Fleet {
     async fn start(args: &Args, dir: &Path, out: &mut dyn Write) -> anyhow::Result<Self> {
         let tenancy = args.tenancy.or(Tenancy::single_user());
-        let (life, encryption) = (hub::CERTIFICATE_LIFE, hub::EncryptionArgs::default());
-        let (series_limit, flags) = (kogge_hub::SERIES_LIMIT, Vec::new());
+        let life = hub::CERTIFICATE_LIFE;
+        let encryption = hub::EncryptionArgs::default();
+        let series_limit = kogge_hub::SERIES_LIMIT;
+        let flags = Vec::new();
         let setup = hub::Setup {
             allows_directories: true,
             copies: kogge_hub::SourceCopies::default(),
@@ -181,7 +184,8 @@ impl Fleet {
             port: args.port.map_or(Port::Preferred(hub::PORT), Port::Exact),
             names: &[],
         };
-        let (console_token, mut extensions) = (Uuid::new_v4().to_string(), hub.extensions());
+        let console_token = Uuid::new_v4().to_string();
+        let mut extensions = hub.extensions();
         let admin = User::new(ADMIN, [CLUSTER_ADMINS.to_owned()]);
         extensions.tokens.push(Arc::new(StaticTokens([(console_token.clone(), admin)].into())));
         let console = console::Team::new(None);

@@ -64,10 +64,8 @@ A node has object, summary, cluster, and:
 
 pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
     let client = args.target.client().await?;
-    let ((kind, name), namespace) = (
-        kinds::split(&args.object, args.name.as_deref())?,
-        &args.target.namespace(args.namespace.as_deref()),
-    );
+    let (kind, name) = kinds::split(&args.object, args.name.as_deref())?;
+    let namespace = &args.target.namespace(args.namespace.as_deref());
     let resource = resource_named(&client, kind).await?;
     if resource.as_ref().is_some_and(|it| it.group.is_empty() && it.kind == "Node") {
         let explanation = node::explain(&client, name).await?;

@@ -77,7 +77,8 @@ fn helm_release_blocks_its_cluster(hub: &Api) {
         "{apiVersion: resource.k8s.io/v1beta1, kind: DeviceClass, metadata: {name: gpu}}";
     let release = json!({"manifest": manifest, "config": {"password": "hunter2"}});
     let content = format!("--from-literal=release={}", STANDARD.encode(release.to_string()));
-    let (member, secret) = (hub.member("member2"), "sh.helm.release.v1.driver.v1");
+    let member = hub.member("member2");
+    let secret = "sh.helm.release.v1.driver.v1";
     member.kubectl(["create", "secret", "generic", secret, &content]).ok();
     member.kubectl(["label", "secret", secret, "owner=helm", "status=deployed"]).ok();
     for command in [["upgrade", "plan"], ["check", "versions"]] {

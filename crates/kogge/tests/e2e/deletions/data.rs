@@ -27,8 +27,8 @@ fn install(hub: &Api, policy: &str) -> Api {
         "spec: {{{PODS}, volumeClaimTemplates: [{{metadata: {{name: v}}, spec: {CLAIM}}}], \
          persistentVolumeClaimRetentionPolicy: {{whenDeleted: Delete, whenScaled: Delete}}}}"
     );
-    let (set, store) =
-        (object("apps/v1 StatefulSet db", &set), object("example.com/v1 Store pg", "spec: {}"));
+    let set = object("apps/v1 StatefulSet db", &set);
+    let store = object("example.com/v1 Store pg", "spec: {}");
     hub.apply([set, store, claim("files"), object("v1 Secret key", "type: Opaque")].concat());
     hub.member("member1")
 }
@@ -105,12 +105,13 @@ fn smaller_share_keeps_its_claims_and_a_scale_down_deletes_them() {
             weight("member2", second)
         ))
     };
-    let (member, other) = (install(&hub, &weights(1, 1)), hub.member("member2"));
+    let member = install(&hub, &weights(1, 1));
+    let other = hub.member("member2");
     hub.scale("sts/db -n shop", 4);
     member.shows("get sts db -n shop", "2/2");
     let claim = member.uid("pvc/v-db-1");
-    let (file, command) =
-        (rig.dir().join("policy.yaml"), "member1 delete persistentvolumeclaim/v-db-1");
+    let file = rig.dir().join("policy.yaml");
+    let command = "member1 delete persistentvolumeclaim/v-db-1";
     std::fs::write(&file, weights(1, 3)).unwrap();
     assert!(hub.kogge(format!("plan -f {}", file.display())).out.contains(command));
     hub.apply(weights(1, 3));
@@ -212,7 +213,8 @@ fn definition_stays_while_the_cluster_has_objects_of_it() {
     hub.delete("clusterpropagationpolicy everywhere");
     hub.apply(policy("member1, member2, member3"));
     hub.apply(definition("example.com", "Store"));
-    let (member, name) = (hub.member("member2"), "crd/stores.example.com");
+    let member = hub.member("member2");
+    let name = "crd/stores.example.com";
     hub.member("member3").uid(name);
     member.shows("api-resources", "stores");
     member.apply([NAMESPACE, &object("example.com/v1 Store own", "spec: {}")].concat());

@@ -74,7 +74,8 @@ fn contested_field_gets_a_condition_until_a_rule_of_flux_ignores_it() {
         object("kustomize.toolkit.fluxcd.io/v1 Kustomization app", &spec)
     };
     hub.apply([NAMESPACE, &sync(""), &map].concat());
-    let (member, value) = (hub.member("member1"), "get cm/web -n shop -o jsonpath={.data.a}");
+    let member = hub.member("member1");
+    let value = "get cm/web -n shop -o jsonpath={.data.a}";
     for _ in 0..6 {
         steer(&member, "cm/web", "tuner", r#"{"data":{"a":"own"}}"#);
         member.shows(value, "hub");

@@ -10,7 +10,8 @@ fn meaning_of_deletions_survives_an_absent_agent_and_a_killed_hub() {
     let dir = tempfile::tempdir().unwrap();
     let Some(mut hub) = Hub::or_skip(&[]) else { return };
     let member = Member::start(dir.path(), "eu");
-    let (args, cluster) = (hub.local_token("eu"), &member.api);
+    let args = hub.local_token("eu");
+    let cluster = &member.api;
     let start = || agent(&dir.path().join("agent"), &cluster.kubeconfig, &args);
     let first = start();
     hub.api.apply(POLICY);
@@ -22,7 +23,9 @@ fn meaning_of_deletions_survives_an_absent_agent_and_a_killed_hub() {
     cluster.shows("get deploy web -n shop", "1/1");
     hub.api.shows("get rb s9-secret -n shop", "True True");
     let pods = || cluster.get("pods -n shop -o name");
-    let (before, uid, _) = (pods(), cluster.uid("cm/again"), cluster.uid("pvc/files"));
+    let before = pods();
+    let uid = cluster.uid("cm/again");
+    let _ = cluster.uid("pvc/files");
     drop(first);
 
     hub.api.delete("secrets --all -n shop");

@@ -96,7 +96,8 @@ fn imported_applications_run_on_their_clusters() {
         ("chart/eu.yaml", "{b: file, c: file}".to_owned()),
         ("chart/templates/all.yaml", template),
     ];
-    let (repository, files) = (dir.path().join("shop"), files.each_ref().map(|it| (it.0, &*it.1)));
+    let repository = dir.path().join("shop");
+    let files = files.each_ref().map(|it| (it.0, &*it.1));
     let author = Author { name: "Ann".into(), email: "ann@example.com".into() };
     kogge_git::init_with(&repository, &files, "first", &author, jiff::Timestamp::UNIX_EPOCH)
         .unwrap();

@@ -68,7 +68,8 @@ fn vault_is_asked_once_and_only_holders_of_the_token_get_the_key() {
 
 #[test]
 fn token_goes_only_to_an_allowed_vault() {
-    let ((server, file), (other, other_file)) = (vault(), vault());
+    let (server, file) = vault();
+    let (other, other_file) = vault();
     let secret = json!({TOKEN: "s3cret"});
     let listed = with(&json!({TOKEN: "s3cret", "sops.vault-address": server.url}));
     fails(&other_file, &listed, "sops.vault-address of the Secret does not list");

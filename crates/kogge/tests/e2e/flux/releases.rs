@@ -280,7 +280,8 @@ fn release_of_another_program_is_taken_over(fleet: &Tenants) {
 }
 
 fn chart_has_the_name_in_its_archive_and_one_owner(fleet: &Tenants) {
-    let (it, server) = (fleet.tenant("team", &ALL_KINDS), &fleet.charts.server);
+    let it = fleet.tenant("team", &ALL_KINDS);
+    let server = &fleet.charts.server;
     let entry =
         format!("{{name: alias, version: 9.0.0, urls: ['{}/shop-1.0.0.tgz']}}", server.url());
     server.put("/alias/index.yaml", format!("{{apiVersion: v1, entries: {{alias: [{entry}]}}}}"));
@@ -300,7 +301,8 @@ fn chart_has_the_name_in_its_archive_and_one_owner(fleet: &Tenants) {
 }
 
 fn chart_of_an_oci_repository_waits_for_its_health_rule(fleet: &Tenants) {
-    let (it, server) = (fleet.tenant("oci", &ALL_KINDS), &fleet.charts.server);
+    let it = fleet.tenant("oci", &ALL_KINDS);
+    let server = &fleet.charts.server;
     let chart = fs::read(fleet.charts.dir.path().join("shop-1.0.0.tgz")).unwrap();
     let config = ("application/vnd.cncf.helm.config.v1+json", &b"{}"[..]);
     let layer = ("application/vnd.cncf.helm.chart.content.v1.tar+gzip", chart.as_slice());
@@ -347,8 +349,10 @@ fn schema_of_a_tenant_reads_no_file_and_no_url(fleet: &Tenants) {
     else {
         return;
     };
-    let (it, charts) = (fleet.tenant("schema", &ALL_KINDS), &fleet.charts);
-    let (other, dir) = (Server::start(), charts.dir.path());
+    let it = fleet.tenant("schema", &ALL_KINDS);
+    let charts = &fleet.charts;
+    let other = Server::start();
+    let dir = charts.dir.path();
     other.put("/schema.json", "{}");
     fs::write(dir.join("schema.json"), "{}").unwrap();
     let references = [("file", format!("file://{}", dir.display())), ("url", other.url())];

@@ -60,7 +60,8 @@ impl Custom {
 
     /// Waits until the cluster has this size, and writes its status there.
     fn report(&self, cluster: &str, size: u32, status: &str) {
-        let (member, name) = (self.hub().member(cluster), self.name());
+        let member = self.hub().member(cluster);
+        let name = self.name();
         wait_until(SOON, "the cluster has the object", || {
             let found = member.try_get([&name, "-o", "jsonpath={.spec.size}"]);
             found.ok().filter(|it| *it == size.to_string())

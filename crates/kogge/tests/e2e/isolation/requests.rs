@@ -28,8 +28,8 @@ struct Caller {
 
 impl Caller {
     fn of(hub: &Api) -> Self {
-        let (pem, mut roots) =
-            (hub.kubectl("get --raw /kogge/v1/authority").ok(), RootCertStore::empty());
+        let pem = hub.kubectl("get --raw /kogge/v1/authority").ok();
+        let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap();
         let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
         let config = config.with_safe_default_protocol_versions().unwrap();
@@ -122,7 +122,8 @@ fn accounts_of_a_namespace_have_one_share_on_all_routes() {
 fn bodies_are_limited_by_their_values() {
     let Some(running) = hub_or_skip(&[]) else { return };
     let hub = running.api.clone();
-    let (caller, token) = (Caller::of(&hub), account(&hub, "shop", "ci"));
+    let caller = Caller::of(&hub);
+    let token = account(&hub, "shop", "ci");
     hub.kubectl("create rolebinding ci -n shop --clusterrole=edit --serviceaccount=shop:ci").ok();
     let plan = |objects: &[String]| {
         let manifests = objects.iter().map(|it| format!(r#"{{"place":"a.yaml","value":{it}}}"#));

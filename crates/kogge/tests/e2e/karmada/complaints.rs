@@ -89,7 +89,8 @@ fn deleting_an_override_together_with_its_policy_changes_no_copy() {
     let Some(mut shop) = Shop::or_skip() else { return };
     let only_maps = r#"{"spec":{"resourceSelectors":[{"apiVersion":"v1","kind":"ConfigMap"}]}}"#;
     shop.hub.patch("cpp everywhere", only_maps);
-    let (place, size) = (policy("web").to_string(), replicas_override(1));
+    let place = policy("web").to_string();
+    let size = replicas_override(1);
     for both in [format!("{size}{place}"), format!("{place}{size}")] {
         shop.hub.apply(format!("{size}{place}{}", deployment("web", 5)));
         shop.reports("PropagationPolicy shop/web");

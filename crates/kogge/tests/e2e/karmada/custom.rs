@@ -60,7 +60,8 @@ fn report(member: &Api, status: &Value) {
 #[test]
 fn scale_subresource_divides_only_for_a_policy_that_names_the_kind() {
     let Some(shop) = Shop::or_skip() else { return };
-    let (hub, members) = (&shop.hub, ["member1", "member2"].map(|it| shop.hub.member(it)));
+    let hub = &shop.hub;
+    let members = ["member1", "member2"].map(|it| shop.hub.member(it));
     let scale =
         json!({"specReplicasPath": ".spec.workers", "statusReplicasPath": ".status.workers"});
     install(hub, &definition(&[version("v1", &scale)], &Value::Null));
@@ -105,7 +106,8 @@ fn scale_subresource_divides_only_for_a_policy_that_names_the_kind() {
 #[test]
 fn scripts_of_the_guide_divide_judge_and_bring_dependencies() {
     let Some(shop) = Shop::or_skip() else { return };
-    let (hub, members) = (&shop.hub, ["member1", "member2"].map(|it| shop.hub.member(it)));
+    let hub = &shop.hub;
+    let members = ["member1", "member2"].map(|it| shop.hub.member(it));
     install(hub, &definition(&[version("v1", &Value::Null)], &Value::Null));
     hub.apply(block(GUIDE, "yaml"));
     hub.kubectl("-n shop create secret generic queue").ok();
@@ -133,7 +135,8 @@ fn scripts_of_the_guide_divide_judge_and_bring_dependencies() {
 #[test]
 fn faulty_scripts_are_refused_and_retention_is_unsupported() {
     let Some(shop) = Shop::or_skip() else { return };
-    let (hub, file) = (&shop.hub, tempfile::NamedTempFile::new().unwrap());
+    let hub = &shop.hub;
+    let file = tempfile::NamedTempFile::new().unwrap();
     let apply = |name: &str, field: &str, script: &str| {
         let target = json!({"apiVersion": "example.com/v1", "kind": "Pool"});
         let object = json!({"apiVersion": "config.karmada.io/v1alpha1", "metadata": {"name": name},
@@ -155,7 +158,8 @@ fn faulty_scripts_are_refused_and_retention_is_unsupported() {
 #[test]
 fn object_reaches_the_clusters_and_a_restore_in_its_own_version() {
     let Some(shop) = Shop::or_skip() else { return };
-    let (hub, member) = (&shop.hub, shop.hub.member("member1"));
+    let hub = &shop.hub;
+    let member = shop.hub.member("member1");
     let versions = [("v1beta1", "maxNodes"), ("v1", "nodes")].map(|(name, field)| {
         let spec = json!({"type": "object", "properties": {field: {"type": "integer"}}});
         let mut version = version(name, &Value::Null);
@@ -233,8 +237,10 @@ fn schema_of_another_cluster_takes_no_field_from_an_object() {
             json!({"type": "object", "properties": {"spec": spec}});
         version
     };
-    let (hub, number) = (&shop.hub, json!({"type": "integer"}));
-    let (newer, older) = (json!({"a": number, "size": number}), json!({"a": number}));
+    let hub = &shop.hub;
+    let number = json!({"type": "integer"});
+    let newer = json!({"a": number, "size": number});
+    let older = json!({"a": number});
     hub.member("member1")
         .kubectl_with("create", definition(&[with("v1", &newer)], &Value::Null))
         .ok();

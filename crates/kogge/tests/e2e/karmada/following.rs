@@ -90,7 +90,8 @@ fn node_port(api: &Api, name: &str) -> String {
 #[test]
 fn node_port_is_the_same_on_all_clusters_that_accept_it() {
     let Some(shop) = Shop::or_skip() else { return };
-    let (hub, member) = (&shop.hub, shop.hub.member("member1"));
+    let hub = &shop.hub;
+    let member = shop.hub.member("member1");
     hub.kubectl("-n shop create service nodeport web --tcp=80").ok();
     let port = node_port(hub, "web");
     for name in ["member1", "member2", "member3"] {

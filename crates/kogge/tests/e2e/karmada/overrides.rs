@@ -30,7 +30,8 @@ fn add(api_version: &str, kind: &str, path: &str, value: &str) -> String {
 fn overrides_survive_failures_restarts_and_upgrades() {
     let Some(mut rig) = Rig::up_or_skip(2) else { return };
     let hub = rig.hub();
-    let (one, two) = (hub.member("member1"), hub.member("member2"));
+    let one = hub.member("member1");
+    let two = hub.member("member2");
     follow_guide(&hub);
     two.shows(WEB, "<1,mirror.example.com/nginx:1.29>");
     hub.label("cluster member1", "site=edge");

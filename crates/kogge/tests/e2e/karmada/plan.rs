@@ -81,7 +81,8 @@ fn a_plan_names_faults_and_uncertain_results() {
             assert_has(&String::from_utf8_lossy(&output.stdout), part);
             assert_eq!(output.status.code(), Some(code));
         };
-        let (file, app) = ("plan.yaml", app("1", "a"));
+        let file = "plan.yaml";
+        let app = app("1", "a");
         plan(&app.replace("replicas: 4", "replicas: -1"), file, 1, "spec.replicas");
         plan("a: [", file, 1, "unreadable: plan.yaml");
         let odd = app.replace("replicas: 4", "replicas: 3") + &policy(&["member1", "member2"], "");
@@ -149,7 +150,8 @@ fn a_plan_stays_within_the_rights_of_its_caller() {
 fn a_revision_is_planned_with_its_deletions() {
     let Some(()) = git_or_skip() else { return };
     with_fleet("my-project", |fleet, dir| {
-        let (hub, files) = (fleet.hub, dir.join("my-project/manifests"));
+        let hub = fleet.hub;
+        let files = dir.join("my-project/manifests");
         let git = |lines: &str| run_git(&files, lines);
         fs::write(files.join("new.yaml"), SETTINGS.replace("shop", "my-project")).expect("written");
         git("checkout -b next; rm service.yaml; add .; commit -m next; checkout main");
@@ -175,7 +177,8 @@ fn a_revision_is_planned_with_its_deletions() {
 fn pruning_an_override_with_its_policy_suspends_the_change() {
     let Some(()) = git_or_skip() else { return };
     with_fleet("my-project", |fleet, dir| {
-        let (hub, files) = (fleet.hub, dir.join("my-project/manifests"));
+        let hub = fleet.hub;
+        let files = dir.join("my-project/manifests");
         hub.label("cluster member2", "shop=edge");
         hub.delete("clusterpropagationpolicies --all");
         let write = |file: &str, text: &str| {

@@ -83,7 +83,8 @@ fn full_quota_blocks_neither_failover_nor_scaling_down() {
 #[test]
 fn staged_revision_beyond_a_quota_neither_passes_nor_loses_the_workload() {
     let Some(shop) = Shop::or_skip() else { return };
-    let (hub, rollout) = (&shop.hub, "-n shop get stagedrollout web");
+    let hub = &shop.hub;
+    let rollout = "-n shop get stagedrollout web";
     let place = |cluster: &str| policy("web").on(&[cluster]).to_string();
     hub.apply(format!("{}{}{}", block(GUIDE, "yaml"), place("member2"), deployment("web", 2)));
     shop.runs("member2", 2);

@@ -50,7 +50,8 @@ fn check_admission(hub: &Api) {
         fs::write(&file, manifest).expect("written");
         hub.kubectl(format!("--as=jane create --dry-run=server -o yaml -f {}", file.display()))
     };
-    let (hpa, cron) = (hpa(), cron());
+    let hpa = hpa();
+    let cron = cron();
     let plain = hpa.split("  metrics:").next().expect("a first part");
     assert!(create(plain).ok().contains("averageUtilization: 80"));
     let external = "{metric: {name: a}, target: {type: Value, value: 1}}";

@@ -107,7 +107,8 @@ fn endpoints_survive_restarts_and_leave_with_a_dead_cluster() {
 fn join_through_wire(hub: &Hub, cluster: &Api) -> (Wire, Process) {
     let server = cluster.kubectl("config view -o jsonpath={..server}").ok();
     let address = server.trim_start_matches("https://");
-    let (wire, wired) = (Wire::to(address), cluster.kubeconfig.with_extension("wired"));
+    let wire = Wire::to(address);
+    let wired = cluster.kubeconfig.with_extension("wired");
     let direct = fs::read_to_string(&cluster.kubeconfig).expect("a kubeconfig");
     fs::write(&wired, direct.replace(address, &wire.address)).expect("written");
     (wire, agent(&wired.with_extension("agent"), &wired, &hub.local_token("member1")))

@@ -78,7 +78,8 @@ fn unhealthy_change_stops_at_the_first_stage() {
 fn waiting_stage_keeps_its_revision_through_restart_drift_and_scaling() {
     let Some(mut rig) = Rig::up_or_skip(2) else { return };
     let hub = rig.hub();
-    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let canary = hub.member("member1");
+    let rest = hub.member("member2");
     hub.apply(application("web", "settings"));
     hub.apply(ROLLOUT);
     hub.shows(STATUS, "1 Complete");
@@ -116,7 +117,8 @@ fn commit_adds_and_deletes_objects_in_stages() {
     let repository = dir.path().join("app");
     let Some(rig) = Rig::up_or_skip(2) else { return };
     let hub = rig.hub();
-    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let canary = hub.member("member1");
+    let rest = hub.member("member2");
     commit(&repository, &application("web", "a"));
     hub.apply(SYNC.replace("REPOSITORY", &repository.to_string_lossy()));
     rest.shows(NAMES, "<web a>");
@@ -144,7 +146,8 @@ fn commit_adds_and_deletes_objects_in_stages() {
 fn selectors_and_other_rollouts_release_no_change_early() {
     let Some(rig) = Rig::up_or_skip(2) else { return };
     let hub = rig.hub();
-    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let canary = hub.member("member1");
+    let rest = hub.member("member2");
     hub.apply(application("web", "a"));
     hub.kubectl("rollout status deploy/web --timeout=1m").ok();
     hub.apply(ROLLOUT.replace("Deployment", "DaemonSet"));
@@ -182,7 +185,8 @@ fn selectors_and_other_rollouts_release_no_change_early() {
 fn new_cluster_waits_for_its_dependent_override_and_a_label_skips_no_stage() {
     let Some(rig) = Rig::up_or_skip(2) else { return };
     let hub = rig.hub();
-    let (canary, rest) = (hub.member("member1"), hub.member("member2"));
+    let canary = hub.member("member1");
+    let rest = hub.member("member2");
     let policy = |clusters: &str, overrides: &str| {
         format!(
             "{{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy,

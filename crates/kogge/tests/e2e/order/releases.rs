@@ -45,7 +45,8 @@ fn place_hook(fleet: &Sources, namespace: &str, cluster: &str) {
 
 /// Waits until the inventory of a Kustomization has no ConfigMap.
 fn has_dropped_config_maps(fleet: &Sources, name: &str) {
-    let (object, ids) = (format!("kustomization/{name}"), "{.status.inventory.entries[*].id}");
+    let object = format!("kustomization/{name}");
+    let ids = "{.status.inventory.entries[*].id}";
     let is_done = |ids: &str| ids.contains("Namespace") && !ids.contains("ConfigMap");
     watch(&fleet.hub, "kogge-system", &object, ids, is_done);
 }
@@ -235,7 +236,8 @@ pub fn label_of_a_former_owner_hides_no_conflict(fleet: &Sources) {
     if !chart(fleet, "tales", &config_map("tales", "web", "2")) {
         return;
     }
-    let (space, web) = (namespace("tales"), config_map("tales", "web", "1"));
+    let space = namespace("tales");
+    let web = config_map("tales", "web", "1");
     let files = [
         ("keeps/a.yaml", &*(space.clone() + &web)),
         ("former/a.yaml", &space),

@@ -31,7 +31,8 @@ fn approved_certificate_has_the_requested_life_up_to_a_year() {
     for (version, days) in Version::ALL.into_iter().zip([2, 999]) {
         let Some(binary) = kubectl::or_skip(version) else { return };
         let admin = Api::at(hub.api.kubeconfig.clone()).with_kubectl(&binary);
-        let (name, key) = (version.name(), pki::request("ada", "team").unwrap());
+        let name = version.name();
+        let key = pki::request("ada", "team").unwrap();
         let mut object = request(name, &key.request_pem);
         object["spec"]["expirationSeconds"] = (days * 86_400).into();
         admin.submit(&object).unwrap();

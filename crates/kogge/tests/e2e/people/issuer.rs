@@ -70,7 +70,8 @@ impl Key {
         let signed = parts.map(|it| BASE64.encode(it.to_string())).join(".");
         let signature = match self {
             Self::Rsa(file) => {
-                let (input, digest) = (format!("{file}.input"), format!("-sha{}", &algorithm[2..]));
+                let input = format!("{file}.input");
+                let digest = format!("-sha{}", &algorithm[2..]);
                 fs::write(&input, &signed).unwrap();
                 let mut args = vec!["dgst", &digest, "-sign", file];
                 if algorithm.starts_with("PS") {

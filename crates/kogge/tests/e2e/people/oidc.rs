@@ -15,7 +15,8 @@ use crate::pulled::now;
 
 #[test]
 fn flags_map_claims_to_a_user() {
-    let (dir, mut issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
+    let dir = tempfile::tempdir().unwrap();
+    let mut issuer = Issuer::bind();
     let Some(key) = Key::rsa_or_skip(dir.path()) else { return };
     issuer.serve(&key);
     let more = json!({"aud": ["other", "fleet"], "email": "ada@example.com", "teams": ["a", "b"]});
@@ -39,7 +40,9 @@ fn flags_map_claims_to_a_user() {
 
 #[test]
 fn kogge_and_kubectl_take_turns_in_refreshing_the_token_of_an_auth_provider() {
-    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    let dir = tempfile::tempdir().unwrap();
+    let mut issuer = Issuer::bind();
+    let key = Key::p256();
     issuer.serve(&key);
     let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix -";
     let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
@@ -51,7 +54,8 @@ fn kogge_and_kubectl_take_turns_in_refreshing_the_token_of_an_auth_provider() {
         "idp-issuer-url": issuer.url, "idp-certificate-authority": dir.path().join("issuer.crt"),
         "client-id": "fleet", "id-token": expired, "refresh-token": "once-0"}}});
     let ada = hub.api.with_kubeconfig(dir.path().join("ada"));
-    let (file, outdated) = (&ada.kubeconfig, format!("# mine\n{config}"));
+    let file = &ada.kubeconfig;
+    let outdated = format!("# mine\n{config}");
     let run = || {
         let output = kogge().args(["kubeconfig", "--kubeconfig"]).arg(file).output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
@@ -76,7 +80,9 @@ fn kogge_and_kubectl_take_turns_in_refreshing_the_token_of_an_auth_provider() {
 
 #[test]
 fn invalid_claims_and_reserved_names_are_refused() {
-    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    let dir = tempfile::tempdir().unwrap();
+    let mut issuer = Issuer::bind();
+    let key = Key::p256();
     issuer.serve(&key);
     let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix - --oidc-groups-claim=groups \
                  --oidc-required-claim=tenant=ours";
@@ -108,7 +114,8 @@ fn invalid_claims_and_reserved_names_are_refused() {
 
 #[test]
 fn console_shows_why_a_sign_in_fails() {
-    let (dir, mut issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
+    let dir = tempfile::tempdir().unwrap();
+    let mut issuer = Issuer::bind();
     issuer.serve(&Key::p256());
     let flags = "--oidc-signing-algs=ES256 --oidc-groups-claim=groups";
     let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };
@@ -131,8 +138,11 @@ fn console_shows_why_a_sign_in_fails() {
 
 #[test]
 fn rotated_key_is_accepted_at_once_and_kept_while_fetches_fail() {
-    let (dir, mut issuer) = (tempfile::tempdir().unwrap(), Issuer::bind());
-    let (old, new, claims) = (Key::p256(), Key::p256(), issuer.claims(&json!({})));
+    let dir = tempfile::tempdir().unwrap();
+    let mut issuer = Issuer::bind();
+    let old = Key::p256();
+    let new = Key::p256();
+    let claims = issuer.claims(&json!({}));
     issuer.serve(&old);
     let Some(hub) = issuer.hub_or_skip(dir.path(), "--oidc-signing-algs=ES256") else { return };
     let review = |key: &Key| hub.api.review(&key.sign("ES256", &claims), &[]);
@@ -148,7 +158,9 @@ fn rotated_key_is_accepted_at_once_and_kept_while_fetches_fail() {
 
 #[test]
 fn hub_starts_while_its_issuer_is_silent() {
-    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    let dir = tempfile::tempdir().unwrap();
+    let mut issuer = Issuer::bind();
+    let key = Key::p256();
     let Some(hub) = issuer.hub_or_skip(dir.path(), "--oidc-signing-algs=ES256") else { return };
     let token = key.sign("ES256", &issuer.claims(&json!({})));
     assert_error(hub.api.review(&token, &[]), "did not send its keys in time");

@@ -24,7 +24,8 @@ fn revoked_certificate_stays_refused_after_a_restart_and_a_restore() {
     hub.api.kubectl("create clusterrolebinding team --clusterrole=view --group=team").ok();
     let [laptop, desk, rob] = [("ada", "laptop"), ("ada", "desk"), ("rob", "rob")]
         .map(|(user, file)| hub.api.certified(user, file));
-    let (first_admin, watch) = (hub.api.kept_as("first"), laptop.watch());
+    let first_admin = hub.api.kept_as("first");
+    let watch = laptop.watch();
     let revoke = ["identity", "revoke", laptop.kubeconfig.to_str().unwrap()];
     let by_user = kogge().args(revoke).arg("--kubeconfig").arg(&rob.kubeconfig).output().unwrap();
     assert!(String::from_utf8_lossy(&by_user.stderr).contains("forbidden"), "{by_user:?}");
@@ -125,7 +126,8 @@ fn watch_and_shell_end_with_their_service_account() {
     hub.shows("get pod web.member1", "Running");
     let account = hub.with_token(&hub.kubectl("create token ci").ok());
     let exec = ["exec", "web.member1", "--", "sh", "-c", "echo open; sleep 600"];
-    let (watch, shell) = (account.watch(), account.open(&exec, "open"));
+    let watch = account.watch();
+    let shell = account.open(&exec, "open");
     hub.kubectl("delete serviceaccount ci").ok();
     assert_ends(watch, "ServiceAccount ci was deleted");
     assert_ends(shell, "open");
@@ -133,7 +135,9 @@ fn watch_and_shell_end_with_their_service_account() {
 
 #[test]
 fn watch_ends_when_its_token_expires() {
-    let (dir, mut issuer, key) = (tempfile::tempdir().unwrap(), Issuer::bind(), Key::p256());
+    let dir = tempfile::tempdir().unwrap();
+    let mut issuer = Issuer::bind();
+    let key = Key::p256();
     issuer.serve(&key);
     let flags = "--oidc-signing-algs=ES256 --oidc-username-prefix -";
     let Some(hub) = issuer.hub_or_skip(dir.path(), flags) else { return };

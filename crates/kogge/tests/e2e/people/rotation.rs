@@ -64,7 +64,8 @@ fn agents_follow_a_rotation_also_after_their_absence() {
         agent(&dir.path().join(name), &member.api.kubeconfig, args)
     };
     let us_args = hub.local_token("us");
-    let (_eu, mut away) = (start("eu", eu, &hub.local_token("eu")), start("us", us, &us_args));
+    let _eu = start("eu", eu, &hub.local_token("eu"));
+    let mut away = start("us", us, &us_args);
     hub.api.apply(POLICY);
     deliver(&hub, "before", &[eu, us]);
     away.kill().unwrap();
@@ -125,7 +126,8 @@ fn old_kubeconfigs_and_tokens_work_until_the_rotation_is_finished() {
     let new = credentials(admin, "new", &token_in(admin, "ci", &stored));
     let current = admin.kubectl("get --raw /kogge/v1/authority").ok();
     admin.shows(["get", "configmap", "kube-root-ca.crt", "-ojsonpath={.data.ca\\.crt}"], &current);
-    let (ending, staying) = (old.each_ref().map(Api::watch), new.each_ref().map(Api::watch));
+    let ending = old.each_ref().map(Api::watch);
+    let staying = new.each_ref().map(Api::watch);
     let flags = "--clusterrole=cluster-admin --serviceaccount=default:jane";
     admin.kubectl(format!("create clusterrolebinding jane {flags}")).ok();
     for caller in [&old[0], &old[2]] {
@@ -167,7 +169,8 @@ fn console_of_up_outlasts_a_rotation() {
     let link = log.lines().find_map(|it| it.strip_prefix("console  http://")).unwrap();
     let (address, key) = link.split_once('/').unwrap();
     let get = |path: &str, cookie: &str| {
-        let (mut stream, mut page) = (TcpStream::connect(address).unwrap(), String::new());
+        let mut stream = TcpStream::connect(address).unwrap();
+        let mut page = String::new();
         let head = format!("Host: {address}\r\nCookie: {cookie}\r\nConnection: close");
         write!(stream, "GET /{path} HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
         stream.read_to_string(&mut page).unwrap();

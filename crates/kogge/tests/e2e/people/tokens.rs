@@ -171,7 +171,8 @@ fn logs_contain_no_token() {
     let admin = &hub.api;
     admin.kubectl("create serviceaccount jane").ok();
     admin.submit(&secret("own")).unwrap();
-    let (stored, token) = (token_in(admin, "own", ""), admin.kubectl("create token jane").ok());
+    let stored = token_in(admin, "own", "");
+    let token = admin.kubectl("create token jane").ok();
     let encoded = admin.kubectl("get secret own -ojsonpath={.data.token}").ok();
     admin.review(&token, &[]).unwrap();
     admin.with_token(&format!("{token}x")).refuses("auth whoami", "Unauthorized");

@@ -18,8 +18,8 @@ fn command_fails_for_a_name_that_does_not_exist() {
     let fleet = Fleet::start(&["--members=1"]);
     let hub = fleet.hub.clone();
     fs::write(hub.kubeconfig.with_file_name("policy.yaml"), POLICY).unwrap();
-    let (namespace, cluster) =
-        ("namespace \"my-projcet\" is neither", "no cluster matches \"membr1\"");
+    let namespace = "namespace \"my-projcet\" is neither";
+    let cluster = "no cluster matches \"membr1\"";
     let passed = [
         ("check health -n my-projcet", namespace),
         ("cost -n my-projcet", namespace),

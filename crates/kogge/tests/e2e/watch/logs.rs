@@ -40,7 +40,8 @@ struct Cluster {
 
 impl Cluster {
     async fn start(dir: &Path, name: &'static str, hub: &Api, log: PathBuf) -> Self {
-        let (audit_log, kubeconfig) = (dir.join(format!("{name}.audit")), dir.join(name));
+        let audit_log = dir.join(format!("{name}.audit"));
+        let kubeconfig = dir.join(name);
         let limits = Limits { size: u64::MAX, backups: None, age: None };
         let audit =
             Audit::open(Policy::parse(AUDIT_POLICY).unwrap(), &audit_log, limits, pulled::now);
@@ -106,7 +107,8 @@ async fn send(hub: &Api, method: &str, path: &str, id: &str) -> String {
 }
 
 fn start_hub(dir: &Path) -> Option<Hub> {
-    let (policy, audit) = (dir.join("policy.yaml"), dir.join("hub.audit"));
+    let policy = dir.join("policy.yaml");
+    let audit = dir.join("hub.audit");
     fs::write(&policy, AUDIT_POLICY).unwrap();
     let policy = format!("--audit-policy-file={}", policy.display());
     let audit = format!("--audit-log-path={}", audit.display());
@@ -115,8 +117,10 @@ fn start_hub(dir: &Path) -> Option<Hub> {
 
 #[test]
 fn one_id_leads_from_kubectl_to_a_pushed_and_a_pulled_cluster() {
-    let (dir, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
-    let (dir, hub) = (dir.path(), start_hub(dir.path()));
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = Runtime::new().unwrap();
+    let hub = start_hub(dir.path());
+    let dir = dir.path();
     let Some(hub) = hub else { return };
     let clusters = [("eu", hub.process.log_path().to_owned()), ("us", dir.join("agent.log"))]
         .map(|(name, log)| runtime.block_on(Cluster::start(dir, name, &hub.api, log)));
@@ -195,7 +199,9 @@ fn check_failure(hub: &Hub, cluster: &Cluster) {
 
 /// The names of the fields in the arguments of a macro. They end at its message.
 fn fields(arguments: &str) -> Vec<String> {
-    let (mut names, mut argument, mut depth) = (Vec::new(), String::new(), 0);
+    let mut names = Vec::new();
+    let mut argument = String::new();
+    let mut depth = 0;
     for it in arguments.chars() {
         match it {
             '"' if argument.trim().is_empty() => break,
@@ -231,6 +237,7 @@ fn guide_lists_the_fields_of_all_lines_above_debug() {
     let cells = table.take_while(|it| it.starts_with('|')).filter_map(|it| it.split('|').nth(1));
     let listed: BTreeSet<String> =
         cells.flat_map(|it| it.split('`').skip(1).step_by(2)).map(str::to_owned).collect();
-    let (missing, unused) = (&used - &listed, &listed - &used);
+    let missing = &used - &listed;
+    let unused = &listed - &used;
     assert!(missing.is_empty() && unused.is_empty(), "add {missing:?}, remove {unused:?}");
 }

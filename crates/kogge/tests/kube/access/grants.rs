@@ -46,7 +46,8 @@ fn of_roles() -> Vec<Call> {
         ("Role", format!("{GROUP}/namespaces/team-a/roles")),
         ("ClusterRole", format!("{GROUP}/clusterroles")),
     ] {
-        let (target, new) = (format!("{path}/target"), format!("{path}/new"));
+        let target = format!("{path}/target");
+        let new = format!("{path}/new");
         for rules in rules() {
             let patch = json!([{"op": "replace", "path": "/rules", "value": rules}]);
             calls.extend([
@@ -118,7 +119,8 @@ fn of_bindings() -> Vec<Call> {
         ("ClusterRoleBinding", format!("{GROUP}/clusterrolebindings")),
     ] {
         for role in &refs {
-            let (new, object) = (format!("{path}/new"), binding(kind, "new", *role));
+            let new = format!("{path}/new");
+            let object = binding(kind, "new", *role);
             calls.extend([
                 dry(Method::POST, &path, JSON, object.clone()),
                 dry(Method::PUT, &new, JSON, object.clone()),

@@ -63,7 +63,9 @@ fn identity(answer: &Answer) -> String {
     // A real server adds the fingerprint of the certificate.
     let extra = extra.filter(|(key, _)| !key.contains("credential-id"));
     let extra: Vec<String> = extra.map(|(key, it)| format!("{key}={:?}", list(it))).collect();
-    let (name, uid, groups) = (&user["username"], &user["uid"], list(&user["groups"]));
+    let name = &user["username"];
+    let uid = &user["uid"];
+    let groups = list(&user["groups"]);
     format!("{name} {uid} {groups:?} {extra:?}")
 }
 

@@ -64,7 +64,8 @@ fn bearer(args: &[String]) -> String {
 pub fn answers(dir: &Path) -> Option<(Vec<String>, Vec<String>)> {
     let hub = Hub::or_skip(&["--agent-certificate-life=1h"])?;
     let member = Member::start(dir, "eu");
-    let (used, new) = (hub.token(&["eu"]), hub.token(&["us"]));
+    let used = hub.token(&["eu"]);
+    let new = hub.token(&["us"]);
     let place = dir.join("agent");
     let _agent = agent(&place, &member.api.kubeconfig, &used);
     hub.api.shows("get cluster eu", "True");

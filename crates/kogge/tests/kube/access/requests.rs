@@ -117,7 +117,8 @@ pub fn by(callers: &[Caller], calls: &[Call]) -> Vec<(String, Call)> {
         for call in calls {
             let kind = call.headers.first().map_or("", |(_, value)| value);
             let kind = kind.trim_start_matches("application/").trim_end_matches("+json");
-            let (method, path) = (&call.method, &call.path);
+            let method = &call.method;
+            let path = &call.path;
             let what = format!("{} sends {method} {path} {kind} {}", caller.name, call.body);
             all.push((what.trim_end_matches(" null").to_owned(), call.clone().by(caller)));
         }

@@ -102,7 +102,10 @@ impl Question {
 
     fn by(caller: &Caller, verb: &str, what: &str, namespace: &str, name: &str) -> Self {
         let own = str::to_owned;
-        let (verb, what, namespace, name) = (own(verb), own(what), own(namespace), own(name));
+        let verb = own(verb);
+        let what = own(what);
+        let namespace = own(namespace);
+        let name = own(name);
         Self { caller: *caller, verb, what, namespace, name }
     }
 
@@ -244,8 +247,8 @@ pub fn of_rules(servers: &Servers) -> Compared {
                 let answer = servers.runtime.block_on(ask(client, &call));
                 (answer.verdict(), rights(&answer.body["status"]))
             };
-            let ((real, reals), (hub, hubs)) =
-                (rights(&servers.real.admin), rights(&servers.hub.admin));
+            let (real, reals) = rights(&servers.real.admin);
+            let (hub, hubs) = rights(&servers.hub.admin);
             let what = |right: &str| format!("{} in {namespace} has {right}", caller.name);
             if real != hub {
                 compared.differences.push(Difference { what: what("an answer"), real, hub });
@@ -289,7 +292,8 @@ pub async fn resources(client: &Client) -> BTreeMap<String, BTreeSet<String>> {
 /// Compares the kinds that the servers offer. Kinds that only kogge has are omitted.
 pub fn of_discovery(servers: &Servers) -> Compared {
     let served = |client: &Client| servers.runtime.block_on(resources(client));
-    let (real, hub) = (served(&servers.real.admin), served(&servers.hub.admin));
+    let real = served(&servers.real.admin);
+    let hub = served(&servers.hub.admin);
     let text = |it: Option<&BTreeSet<String>>| {
         it.map_or("not served".to_owned(), |verbs| format!("{verbs:?}"))
     };

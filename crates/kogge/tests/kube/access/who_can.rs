@@ -34,7 +34,8 @@ const RESOURCES: [&str; 10] = [
 /// Returns the number of allowed reviews, and each review that who-can answers differently.
 pub fn differences(servers: &Servers) -> (usize, Vec<String>) {
     let snapshot = snapshot(servers);
-    let (mut allowed, mut differences) = (0, Vec::new());
+    let mut allowed = 0;
+    let mut differences = Vec::new();
     for request in requests() {
         let answer = rbac::who_can(&snapshot, &request).json();
         let subjects: BTreeSet<&str> =

@@ -132,7 +132,8 @@ impl Types {
 
     /// Sets the field at `path` to an odd value. Missing parents get plain ones.
     fn set(&self, schema: &Value, holder: &mut Value, path: &[&str], random: &Random) {
-        let (field, value) = (&self.item(schema)["properties"][path[0]], &mut holder[path[0]]);
+        let field = &self.item(schema)["properties"][path[0]];
+        let value = &mut holder[path[0]];
         if path.len() == 1 && !random.one_in(4) {
             *value = self.value(field, true, random);
         } else if path.len() == 1 || value.is_null() {
@@ -146,7 +147,8 @@ impl Types {
 }
 
 fn odd_texts() -> Value {
-    let (long, longer) = ("x".repeat(70), "x".repeat(300));
+    let long = "x".repeat(70);
+    let longer = "x".repeat(300);
     json!([
         "",
         "b",
@@ -167,7 +169,8 @@ fn odd_texts() -> Value {
 #[tokio::test]
 async fn added_fields_get_the_verdicts_of_kubernetes() {
     let Some(pair) = Pair::or_skip().await else { return };
-    let (mut types, mut objects) = (Types::default(), Vec::new());
+    let mut types = Types::default();
+    let mut objects = Vec::new();
     for line in OBJECTS.lines().filter(|it| !it.contains(r#""kind":"Event""#)) {
         let mut object = serde_json::from_str::<Value>(line).unwrap()["in"].take();
         object["metadata"]["namespace"] = NAMESPACE.into();
@@ -189,14 +192,16 @@ async fn added_fields_get_the_verdicts_of_kubernetes() {
         fields
     });
     let fields: Vec<_> = fields.collect();
-    let (random, count) = (Random::from_environment(), edits::count());
+    let random = Random::from_environment();
+    let count = edits::count();
     // An object with a pod has most of the fields, and should get only some more of the requests.
     let weighted = (0..objects.len()).flat_map(|it| vec![it; fields[it].len().isqrt()]);
     let weighted: Vec<_> = weighted.collect();
     let play = async |is_update: bool| {
         let chosen = random.pick(&weighted);
         let (collection, object, schema) = &objects[chosen];
-        let (mut changed, path) = (object.clone(), random.pick(&fields[chosen]));
+        let mut changed = object.clone();
+        let path = random.pick(&fields[chosen]);
         types.set(schema, &mut changed, &path, &random);
         let (method, url, media) = if is_update {
             let name = text(&object["metadata"]["name"]);
@@ -210,8 +215,9 @@ async fn added_fields_get_the_verdicts_of_kubernetes() {
         );
         let (verdict, mut texts) =
             if hub.code < 300 { ("accepts", texts) } else { ("refuses", own) };
-        let (kind, path, why) =
-            (text(&object["kind"]), path.join("."), texts.pop().unwrap_or_default());
+        let kind = text(&object["kind"]);
+        let path = path.join(".");
+        let why = texts.pop().unwrap_or_default();
         let difference = format!("{method} {kind} .{path}: only the hub {verdict}: {why:.400}");
         (((hub.code < 300) != (real.code < 300)).then_some(difference), real.code < 300)
     };

@@ -269,16 +269,15 @@ async fn differences(pair: &Pair, webhook: &Proxy, name: &str, steps: &Value) ->
 #[tokio::test]
 async fn cases_get_the_answers_of_kubernetes() {
     let Some(pair) = Pair::or_skip().await else { return };
-    let (all, webhook) = (all(), webhook::start().await);
+    let all = all();
+    let webhook = webhook::start().await;
     let played = all.iter().map(async |(name, steps)| {
         (name.as_str(), differences(&pair, &webhook, name, steps).await)
     });
     let mut found: BTreeMap<_, _> = stream::iter(played).buffer_unordered(12).collect().await;
     found.retain(|_, it| !it.is_empty());
-    let (steps, differing) = (
-        all.values().map(|it| items(it).len()).sum::<usize>(),
-        found.values().map(Vec::len).sum::<usize>(),
-    );
+    let steps = all.values().map(|it| items(it).len()).sum::<usize>();
+    let differing = found.values().map(Vec::len).sum::<usize>();
     eprintln!(
         "{} of {} cases and {} of {steps} steps are equal",
         all.len() - found.len(),

@@ -99,7 +99,8 @@ async fn edited_manifests_get_the_answers_of_kubernetes() {
     let (Some(folder), mut manifests) = (apps::or_skip(), Vec::new()) else { return };
     let Some(pair) = Pair::or_skip().await else { return };
     read(&folder, &mut manifests);
-    let (mut served, mut paths) = (Vec::new(), BTreeMap::new());
+    let mut served = Vec::new();
+    let mut paths = BTreeMap::new();
     for mut it in manifests {
         it["metadata"]["namespace"] = NAMESPACE.into();
         let kind = format!("{} {}", it["apiVersion"], it["kind"]);
@@ -108,7 +109,8 @@ async fn edited_manifests_get_the_answers_of_kubernetes() {
         }
         served.extend(paths[&kind].as_ref().map(|path| (format!("{path}?dryRun=All"), it)));
     }
-    let (random, count) = (Random::from_environment(), count());
+    let random = Random::from_environment();
+    let count = count();
     let play = async |_| {
         let (path, mut object) = random.pick(&served);
         let edit = edit(&mut object, &random);
@@ -124,8 +126,9 @@ async fn edited_manifests_get_the_answers_of_kubernetes() {
     let number = |is_counted: fn(&&(Option<String>, bool, bool)) -> bool| {
         results.iter().filter(is_counted).count()
     };
-    let (equal, verdicts, accepted) =
-        (number(|it| it.0.is_none()), number(|it| it.1), number(|it| it.2));
+    let equal = number(|it| it.0.is_none());
+    let verdicts = number(|it| it.1);
+    let accepted = number(|it| it.2);
     eprintln!(
         "of {count} edits of {} manifests Kubernetes accepts {accepted}; {verdicts} verdicts and {equal} answers are equal",
         served.len()

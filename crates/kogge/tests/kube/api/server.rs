@@ -87,7 +87,8 @@ impl Server {
         let (head, body) = self.0.forward(request).await.unwrap().into_parts();
         let mut object: Value =
             serde_json::from_slice(&body.collect_bytes().await.unwrap()).unwrap_or_default();
-        let (code, mut texts) = (head.status.as_u16(), warnings(&head.headers));
+        let code = head.status.as_u16();
+        let mut texts = warnings(&head.headers);
         // This advice is the hub's own.
         texts.retain(|it| !it.contains("Policy selects") && !it.contains("policy selects"));
         if head.status.is_success() {

@@ -68,7 +68,8 @@ fn clusters_that_differ_are_adopted_as_instances() {
 }
 
 fn commit_that_flux_has_not_applied_is_a_risk(hub: &Api, git: &Path, adopt: &str) {
-    let (file, old) = ("apps/staging/kustomization.yaml", "newTag: staging");
+    let file = "apps/staging/kustomization.yaml";
+    let old = "newTag: staging";
     commit(git, file, old, "newTag: next");
     commit(git, "apps/base/kustomization.yaml", "settings.yaml]", "] # settings.yaml");
     let refused = hub.kogge(adopt);

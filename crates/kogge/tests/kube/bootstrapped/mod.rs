@@ -25,7 +25,8 @@ use crate::{pulled::now, support::path};
 pub const CLUSTERS: [&str; 2] = ["production", "staging"];
 
 pub fn create_repository(dir: &Path) {
-    let (url, mut files) = (format!("file://{}", path(dir)), Vec::new());
+    let url = format!("file://{}", path(dir));
+    let mut files = Vec::new();
     for name in CLUSTERS {
         let text = include_str!("repository.txt").replace("CLUSTER", name).replace("URL", &url);
         for file in text.split("-- ").filter_map(|it| it.split_once('\n')) {
@@ -128,7 +129,8 @@ fn install(cluster: &Api, (name, tier): (&str, &str), repository: &Path, helm: &
 
 fn reconcile(cluster: &Api, name: &str, manifests: &str) {
     let objects = yaml::objects(manifests, Reading::Kustomize).unwrap();
-    let (mut text, mut entries) = (String::new(), Vec::new());
+    let mut text = String::new();
+    let mut entries = Vec::new();
     for mut it in objects.into_iter().map(|it| it.value) {
         it["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/name"] = name.into();
         it["metadata"]["labels"]["kustomize.toolkit.fluxcd.io/namespace"] = "flux-system".into();

@@ -83,7 +83,8 @@ impl Node<'_> {
 
     fn find(&self, namespace: &str, deployment: &str) -> Option<Value> {
         let found = self.get(namespace, &["deployment", deployment])?;
-        let (status, replicas) = (&found["status"], &found["spec"]["replicas"]);
+        let status = &found["status"];
+        let replicas = &found["spec"]["replicas"];
         let is_current = status["observedGeneration"] == found["metadata"]["generation"]
             && status["replicas"] == *replicas
             && status["updatedReplicas"] == *replicas;
@@ -129,7 +130,8 @@ impl Node<'_> {
 
     /// Returns the files of the pod's ServiceAccount. The token is bound to the pod.
     fn credentials(&self, pod: &Value) -> BTreeMap<String, Vec<u8>> {
-        let (namespace, account) = (object::namespace(pod), text(pod, "/spec/serviceAccountName"));
+        let namespace = object::namespace(pod);
+        let account = text(pod, "/spec/serviceAccountName");
         let bound = ["--bound-object-kind=Pod", "--bound-object-name", object::name(pod)];
         let create = ["create", "token", account, "-n", namespace];
         let token = self.api.kubectl([&create[..], &bound].concat()).ok();

@@ -123,7 +123,8 @@ impl Scenario<'_> {
         self.shell
             .ok("helm rollback kogge-hub -n kogge; helm rollback kogge-agent -n kogge-system");
         // The agent starts without its hub.
-        let (agent, hub) = (self.run_agent(), self.run_hub());
+        let agent = self.run_agent();
+        let hub = self.run_hub();
         assert!(status_of("127.0.0.1:9292", "/").is_none(), "the port of webhooks is closed");
         self.fleet.kubectl("get configmap upgraded -n shop").ok();
         self.assert_agent_works("rolled-back");

@@ -32,7 +32,8 @@ fn replica_refuses_a_store_that_is_not_its_own() {
     rig.start();
     rig.api.create("configmap kept");
     rig.stop(2);
-    let (servers, keys) = (rig.etcd.flag(), rig.dir.path().join("keys.yaml"));
+    let servers = rig.etcd.flag();
+    let keys = rig.dir.path().join("keys.yaml");
     let three = "--etcd-servers=http://127.0.0.1:1,http://127.0.0.1:2,http://127.0.0.1:3";
     check(&mut rig, &[three, "--etcd-locations=eu,us"], "name one for each member");
     check(&mut rig, &["--etcd-servers=etcd:2379"], "it must be a URL with a port");
@@ -89,12 +90,10 @@ fn hub_uses_etcd_with_certificates_and_a_role() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     // The first replica makes keys of its own.
     rig.args.clear();
-    let (ca, other) =
-        (Authority::create("etcd", now()).unwrap(), Authority::create("other", now()).unwrap());
-    let (server, client) = (
-        ca.server(&["127.0.0.1".to_owned()], now()).unwrap(),
-        ca.client("kogge", "hubs", now()).unwrap(),
-    );
+    let ca = Authority::create("etcd", now()).unwrap();
+    let other = Authority::create("other", now()).unwrap();
+    let server = ca.server(&["127.0.0.1".to_owned()], now()).unwrap();
+    let client = ca.client("kogge", "hubs", now()).unwrap();
     let dir = rig.dir.path().to_owned();
     let file = |flag: &str, name: &str, pem: &str| {
         fs::write(dir.join(name), pem).unwrap();
@@ -110,7 +109,8 @@ fn hub_uses_etcd_with_certificates_and_a_role() {
         file("key-file", "server-key", &server.key_pem),
     ]);
     rig.etcd.start();
-    let (servers, trust) = (rig.etcd.flag(), file("etcd-cafile", "ca", ca.certificate_pem()));
+    let servers = rig.etcd.flag();
+    let trust = file("etcd-cafile", "ca", ca.certificate_pem());
     let identity = [
         file("etcd-certfile", "client", &client.certificate_pem),
         file("etcd-keyfile", "client-key", &client.key_pem),
@@ -157,7 +157,8 @@ fn follower_names_the_leader_that_it_cannot_reach() {
     // No hub listens there.
     rig.args.push("--advertise-address=127.0.0.9".to_owned());
     rig.start();
-    let (leader, follower) = (rig.leader(), rig.follower());
+    let leader = rig.leader();
+    let follower = rig.follower();
     assert!(!rig.hubs[follower].api.kubectl("create configmap a --request-timeout=7s").is_success);
     let reason = format!("127.0.0.9:{}: Connection refused", rig.hubs[leader].port);
     rig.hubs[follower].process().wait_log(&reason, SOON);

@@ -59,7 +59,9 @@ fn deposed_leader_writes_to_no_cluster() {
 fn lost_quorum_refuses_requests_and_moves_nothing() {
     let Some(mut rig) = Rig::or_skip(&[]) else { return };
     let fleet = Clusters::join(&rig, 2);
-    let (before, leader, follower) = (fleet.state(&rig), rig.leader(), rig.follower());
+    let before = fleet.state(&rig);
+    let leader = rig.leader();
+    let follower = rig.follower();
     (0..2).for_each(|it| rig.etcd.members[it].process = None);
     assert!(rig.hubs[leader].failure().contains("the leader could not write to etcd for 10 s"));
     assert!(!rig.hubs[follower].answers("/readyz") && rig.hubs[follower].answers("/livez"));
@@ -76,8 +78,11 @@ fn full_etcd_refuses_writes_until_it_has_space() {
     let Some(mut rig) = Rig::stopped(1, &["--quota-backend-bytes=12000000"]) else { return };
     rig.start();
     let fleet = Clusters::join(&rig, 1);
-    let (before, leader, follower) = (fleet.state(&rig), rig.leader(), rig.follower());
-    let (file, mut stored) = (rig.dir.path().join("noise"), 0);
+    let before = fleet.state(&rig);
+    let leader = rig.leader();
+    let follower = rig.follower();
+    let file = rig.dir.path().join("noise");
+    let mut stored = 0;
     fs::write(
         &file,
         (0..40_000).flat_map(|_| uuid::Uuid::new_v4().into_bytes()).collect::<Vec<_>>(),
@@ -109,7 +114,8 @@ fn full_etcd_refuses_writes_until_it_has_space() {
 #[cfg(target_os = "linux")]
 fn member_of_etcd_with_a_full_disk_leaves_the_leader_in_place() {
     let Some(mut rig) = Rig::or_skip(&[]) else { return };
-    let (leader, full) = (rig.leader(), rig.etcd.leader());
+    let leader = rig.leader();
+    let full = rig.etcd.leader();
     let member = rig.etcd.members[full].process.as_mut().unwrap();
     // Each further write to a file fails.
     let limit = [format!("--pid={}", member.pid()), "--fsize=0".to_owned()];
@@ -122,7 +128,8 @@ fn member_of_etcd_with_a_full_disk_leaves_the_leader_in_place() {
 #[test]
 fn follower_beyond_the_compaction_ends_watches_and_rights() {
     let Some(mut rig) = Rig::or_skip(&["--etcd-compaction-interval=1s"]) else { return };
-    let (leader, follower) = (rig.leader(), rig.follower());
+    let leader = rig.leader();
+    let follower = rig.follower();
     rig.api.create("serviceaccount reader");
     rig.api
         .kubectl("create rolebinding reader --clusterrole=view --serviceaccount=default:reader")
@@ -142,7 +149,8 @@ fn follower_beyond_the_compaction_ends_watches_and_rights() {
         command.args(line.split(' '));
         command
     };
-    let (watch, mut get) = (as_reader("get configmaps --watch"), as_reader("get configmaps"));
+    let watch = as_reader("get configmaps --watch");
+    let mut get = as_reader("get configmaps");
     let mut watch =
         Process::spawn("watch", watch, &rig.dir.path().join("watch.log"), Leash::Watchdog).unwrap();
     watch.wait_log("kube-root-ca.crt", SOON);
@@ -171,7 +179,8 @@ fn restored_etcd_begins_a_recovery_that_deletes_nothing() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.start();
     let fleet = Clusters::join(&rig, 1);
-    let (data, snapshot) = (rig.etcd.dir.clone(), rig.dir.path().join("snapshot"));
+    let data = rig.etcd.dir.clone();
+    let snapshot = rig.dir.path().join("snapshot");
     rig.etcd.kill();
     copy(&data, &snapshot);
     rig.etcd.start();
@@ -213,7 +222,8 @@ fn restored_etcd_begins_a_recovery_that_deletes_nothing() {
 fn restored_etcd_is_noticed_by_a_new_replica_and_gets_the_rotated_ca() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.start();
-    let (data, snapshot) = (rig.etcd.dir.clone(), rig.dir.path().join("snapshot"));
+    let data = rig.etcd.dir.clone();
+    let snapshot = rig.dir.path().join("snapshot");
     rig.etcd.kill();
     copy(&data, &snapshot);
     rig.etcd.start();
@@ -251,7 +261,8 @@ fn workloads_move_when_the_leader_dies_together_with_a_cluster() {
         (members.iter().filter(|it| it["state"] == "Alive" && it["dialable"] == true).count() == 4)
             .then_some(())
     });
-    let (leader, follower) = (rig.leader(), rig.follower());
+    let leader = rig.leader();
+    let follower = rig.follower();
     wait_until(SOON, "a follower has the members", || {
         String::from_utf8_lossy(&fs::read(rig.hubs[follower].dir.join("hub/gossip/table")).ok()?)
             .contains("member3")

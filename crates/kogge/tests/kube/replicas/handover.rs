@@ -28,7 +28,8 @@ fn follower_forwards_streams_and_names_their_callers() {
     rig.start();
     let fleet = Clusters::join(&rig, 1);
     fleet.members.iter().for_each(|it| admit_admins(&it.api));
-    let (leader, follower) = (rig.leader(), &rig.hubs[rig.follower()].api);
+    let leader = rig.leader();
+    let follower = &rig.hubs[rig.follower()].api;
     assert!(follower.kubectl("auth whoami").ok().contains("kogge-admin"));
     for pod in follower.get("pods -n shop -o name").lines() {
         follower.kubectl(format!("logs -n shop {pod}")).ok();
@@ -62,7 +63,8 @@ fn follower_forwards_streams_and_names_their_callers() {
 fn new_leader_has_the_sources_and_finds_the_events_of_the_old_one() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.start();
-    let (repository, leader) = (rig.dir.path().join("repository"), rig.leader());
+    let repository = rig.dir.path().join("repository");
+    let leader = rig.leader();
     let file = "{apiVersion: v1, kind: ConfigMap, metadata: {name: from-git}}";
     let author = Author { name: "test".into(), email: "test@localhost".into() };
     init_with(&repository, &[("map.yaml", file)], "first", &author, now()).unwrap();
@@ -158,7 +160,8 @@ fn rotated_keys_last_through_changes_of_the_leader() {
         (fs::read_to_string(&rig.hubs[0].api.kubeconfig).ok()? != old).then_some(())
     });
 
-    let (file, second) = (rig.dir.path().join("keys.yaml"), Keys::generate("second"));
+    let file = rig.dir.path().join("keys.yaml");
+    let second = Keys::generate("second");
     let both = with_keys_of(&second, &fs::read_to_string(&file).unwrap());
     let first_writes = with_keys_of(&fs::read_to_string(&file).unwrap(), &second);
     for text in [first_writes, both] {
@@ -196,7 +199,8 @@ pub fn with_keys_of(own: &str, other: &str) -> String {
             .remove(0)
             .value
     };
-    let (mut own, other) = (parse(own), parse(other));
+    let mut own = parse(own);
+    let other = parse(other);
     own["resources"][0]["providers"]
         .as_array_mut()
         .unwrap()

@@ -32,7 +32,9 @@ const FAULTS: [Fault; 7] =
 
 /// Returns the longest time without an acknowledged write.
 fn play(rig: &mut Rig, load: &Load, fault: Fault) -> Duration {
-    let (leader, follower, etcd_leader) = (rig.leader(), rig.follower(), rig.etcd.leader());
+    let leader = rig.leader();
+    let follower = rig.follower();
+    let etcd_leader = rig.etcd.leader();
     let began = load.now();
     match fault {
         KillLeader => rig.hubs[leader].process = None,
@@ -76,7 +78,8 @@ fn play(rig: &mut Rig, load: &Load, fault: Fault) -> Duration {
 fn faults_lose_no_write_and_disturb_no_cluster() {
     let Some(mut rig) = Rig::or_skip(&[]) else { return };
     let fleet = Clusters::join(&rig, 2);
-    let (before, mut load) = (fleet.state(&rig), Load::start(&rig));
+    let before = fleet.state(&rig);
+    let mut load = Load::start(&rig);
     let soak: Option<usize> = env::var(SOAK).ok().map(|it| it.parse().unwrap());
     let random = |_| FAULTS[usize::from(uuid::Uuid::new_v4().as_bytes()[0]) % FAULTS.len()];
     let faults = soak.map_or(FAULTS.to_vec(), |count| (0..count).map(random).collect());
@@ -100,7 +103,9 @@ fn faults_lose_no_write_and_disturb_no_cluster() {
 #[test]
 fn check_fails_for_reads_without_the_barrier() {
     let Some(rig) = Rig::or_skip(&[]) else { return };
-    let (mut load, leader, follower) = (Load::idle(&rig), rig.leader(), rig.follower());
+    let mut load = Load::idle(&rig);
+    let leader = rig.leader();
+    let follower = rig.follower();
     assert_eq!(load.call(follower, Call::new("get", "a", ""), "").status, 404);
     rig.hubs[follower].wires.iter().for_each(Wire::fall_silent);
     assert_eq!(load.call(leader, Call::new("create", "a", "1"), "").status, 201);
@@ -128,7 +133,8 @@ async fn send_commit(etcd: &str, request: Vec<u8>) {
 fn delay_commit(edit: fn(&mut [u8])) -> Option<Result<usize, String>> {
     let mut rig = Rig::stopped(1, &[])?;
     rig.start();
-    let (mut load, leader) = (Load::idle(&rig), rig.leader());
+    let mut load = Load::idle(&rig);
+    let leader = rig.leader();
     rig.hubs[leader].wires[0].hold("/configmaps/load/a");
     assert_eq!(load.call(leader, Call::new("create", "a", "late"), "").status, 0);
     assert_eq!(load.call(rig.leader(), Call::new("create", "a", "first"), "").status, 201);
@@ -169,7 +175,8 @@ fn check_fails_for_commits_without_the_fence() {
 fn leader_that_restarts_at_once_leaves_no_write_in_doubt() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     rig.start();
-    let (leader, follower) = (rig.leader(), rig.follower());
+    let leader = rig.leader();
+    let follower = rig.follower();
     rig.hubs[leader].process = None;
     rig.spawn(leader);
     rig.hubs[leader].process().wait_log("kogge token create", SOON);

@@ -118,8 +118,9 @@ impl History {
             "delete" => self.send(hub, "DELETE", &own, &Value::Null).await,
             _ => self.send(hub, "GET", &own, &Value::Null).await,
         };
-        (call.status, call.revision, call.ended) =
-            (status, revision(&answer), self.began.elapsed().as_nanos());
+        call.status = status;
+        call.revision = revision(&answer);
+        call.ended = self.began.elapsed().as_nanos();
         if call.verb == "get" {
             call.value = pair(&answer).1;
         }
@@ -142,7 +143,8 @@ impl History {
         else {
             return;
         };
-        let (ended, items) = (self.began.elapsed().as_nanos(), object::items(&list, "/items"));
+        let ended = self.began.elapsed().as_nanos();
+        let items = object::items(&list, "/items");
         let found: BTreeMap<_, _> = items.iter().map(pair).collect();
         self.calls().extend(keys.map(|key| {
             let value = found.get(&key).map_or("", String::as_str);
@@ -158,15 +160,17 @@ impl History {
 
     /// Each client keeps to one hub, so that a hub that hangs holds up only its own clients.
     async fn act(self: Arc<Self>, client: u64) {
-        let (mut ticks, mut read, hub) =
-            (interval(PACE), Call::default(), usize::try_from(client % 3).unwrap());
+        let mut ticks = interval(PACE);
+        let mut read = Call::default();
+        let hub = usize::try_from(client % 3).unwrap();
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
             let number = self.numbers.fetch_add(1, SeqCst);
             let random = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
             let name = |key| format!("key-{}-{key}", number / REQUESTS_FOR_KEYS);
-            let (key, value) = (name(random % KEYS), number.to_string());
+            let key = name(random % KEYS);
+            let value = number.to_string();
             match random / KEYS % 8 {
                 0 => self.list(hub, (0..KEYS).map(name)).await,
                 1 => drop(self.run(hub, Call::new("delete", &key, ""), "").await),
@@ -201,7 +205,8 @@ impl History {
                 else {
                     break;
                 };
-                let ((key, value), at) = (pair(&event["object"]), revision(&event["object"]));
+                let (key, value) = pair(&event["object"]);
+                let at = revision(&event["object"]);
                 assert!(std::mem::replace(&mut after, at) < at, "the watch has gone back to {at}");
                 let value = if event["type"] == "DELETED" { String::new() } else { value };
                 self.events.lock().unwrap().insert(at, (key, value));
@@ -277,10 +282,8 @@ impl Load {
     /// Waits until the watch has each acknowledged write, and compares each list with its events.
     #[track_caller]
     pub fn check_watch(&mut self) {
-        let (calls, lists) = (
-            self.history.calls().clone(),
-            std::mem::take(&mut *self.history.lists.lock().unwrap()),
-        );
+        let calls = self.history.calls().clone();
+        let lists = std::mem::take(&mut *self.history.lists.lock().unwrap());
         let written: BTreeSet<u64> =
             calls.iter().filter(|it| it.has_written()).map(|it| it.revision).collect();
         let newest = written.last().copied().max(lists.iter().map(|it| it.0).max());

@@ -44,7 +44,8 @@ fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
     let Some(mut rig) = Rig::stopped(1, &[]) else { return };
     start_alone(&mut rig, 0);
     rig.use_kubeconfig_of(0);
-    let (fleet, first) = (Clusters::join(&rig, 1), rig.hubs[0].dir.clone());
+    let fleet = Clusters::join(&rig, 1);
+    let first = rig.hubs[0].dir.clone();
     rig.api.kubectl_with("create", large("before")).ok();
     rig.api.kubectl("create secret generic db --from-literal=password=hush").ok();
     rig.api.create("serviceaccount ci");
@@ -56,7 +57,8 @@ fn hub_moves_to_etcd_and_back_with_its_bytes_and_revisions() {
         ];
         paths.map(|it| rig.api.kubectl(format!("get --raw /{it}")).ok())
     };
-    let (stored, placed) = (objects(&rig), fleet.state(&rig));
+    let stored = objects(&rig);
+    let placed = fleet.state(&rig);
     migrate(&rig, "etcd", &first).fails("in use by another process");
 
     rig.stop(0);
@@ -115,7 +117,8 @@ fn backup_of_replicas_is_restored_into_a_new_etcd() {
     rig.args.push("--shared-backup-directories".to_owned());
     rig.start();
     let fleet = Clusters::join(&rig, 1);
-    let (key, backups) = (rig.dir.path().join("backup.agekey"), rig.dir.path().join("backups"));
+    let key = rig.dir.path().join("backup.agekey");
+    let backups = rig.dir.path().join("backups");
     rig.api.kogge(format!("backup location keygen {}", key.display())).ok();
     rig.api
         .kogge(format!(

@@ -101,7 +101,8 @@ impl Rig {
 
     /// The command of a hub, without the flag for etcd.
     pub fn command(&self, index: usize) -> Command {
-        let (hub, mut command) = (&self.hubs[index], kogge());
+        let hub = &self.hubs[index];
+        let mut command = kogge();
         command.args([
             "hub",
             "--gossip-port=0",

@@ -29,7 +29,8 @@ struct Setup {
 
 impl Setup {
     fn or_skip() -> Option<Self> {
-        let (binary, dir) = (kube::or_skip()?, TempDir::new().unwrap());
+        let binary = kube::or_skip()?;
+        let dir = TempDir::new().unwrap();
         let fleet = Hub::or_skip(&[])?;
         let cluster = Cluster::start(&binary, &Options::named("eu-1").with_scheduler()).unwrap();
         let shop = Shop(Api::or_skip(cluster.kubeconfig().to_owned())?);

@@ -28,7 +28,8 @@ fn play(step: &Step, dir: &Path, hub: &Api, member: &Api) {
         let mut tries = (0..5).map(|_| api.kubectl(&args).result());
         tries.find(|result| !result.as_ref().is_err_and(is_race)).expect("no lasting conflict")
     };
-    let (ours, real) = (run(hub, FLEET), run(member, REFERENCE));
+    let ours = run(hub, FLEET);
+    let real = run(member, REFERENCE);
     assert_eq!(
         ours.is_ok(),
         real.is_ok(),

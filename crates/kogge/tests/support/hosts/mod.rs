@@ -285,7 +285,8 @@ fn logs(dir: &Path, name: &str, starts: usize) -> String {
 /// Forwards connections from a listener to an address outside of the network, until the test ends.
 fn forward(listener: TcpListener, to: SocketAddr) {
     let copy = |from: &TcpStream, to: &TcpStream| {
-        let (mut from, mut to) = (from.try_clone().unwrap(), to.try_clone().unwrap());
+        let mut from = from.try_clone().unwrap();
+        let mut to = to.try_clone().unwrap();
         thread::spawn(move || {
             // The other side is closed after an error too.
             let _ = io::copy(&mut from, &mut to);

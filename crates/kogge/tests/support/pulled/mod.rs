@@ -114,7 +114,8 @@ pub fn serve_api(
 
 /// Gives the hub's administrators all rights on a cluster.
 pub fn admit_admins(cluster: &Api) {
-    let (role, group) = ("--clusterrole=cluster-admin", "--group=kogge:cluster-admins");
+    let role = "--clusterrole=cluster-admin";
+    let group = "--group=kogge:cluster-admins";
     cluster.kubectl(["create", "clusterrolebinding", "fleet-admins", role, group]).ok();
 }
 

@@ -103,8 +103,8 @@ impl Tour {
     }
 
     pub fn read_as_browser(&self, namespace: &str, cluster: &str) {
-        let (kubeconfig, pods) =
-            (&self.api.kubeconfig, format!("/api/v1/namespaces/{namespace}/pods"));
+        let kubeconfig = &self.api.kubeconfig;
+        let pods = format!("/api/v1/namespaces/{namespace}/pods");
         let event = browser::first_message(kubeconfig, &format!("{pods}?watch=1"));
         assert_eq!(serde_json::from_str::<serde_json::Value>(&event).unwrap()["type"], "ADDED");
         // Without `follow`, kube-apiserver drops the bytes that arrive with the end of the log.
@@ -127,7 +127,8 @@ impl Tour {
 
     fn copy(&self, flags: &str, pod: &str) {
         let dir = tempfile::tempdir().unwrap();
-        let (sent, back) = (dir.path().join("sent"), dir.path().join("back"));
+        let sent = dir.path().join("sent");
+        let back = dir.path().join("back");
         // Larger than the window of a tunnel's stream.
         let content: Vec<u8> = (0..150_000_u32).flat_map(u32::to_le_bytes).collect();
         fs::write(&sent, &content).unwrap();
@@ -141,7 +142,8 @@ impl Tour {
         forwarding.wait_log(" -> ", SOON);
         let log = forwarding.log();
         let address = log.split(' ').find(|it| it.starts_with("127.0.0.1:")).unwrap();
-        let (mut stream, mut page) = (TcpStream::connect(address).unwrap(), String::new());
+        let mut stream = TcpStream::connect(address).unwrap();
+        let mut page = String::new();
         stream.set_read_timeout(Some(SOON)).unwrap();
         stream.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
         stream.read_to_string(&mut page).unwrap();

@@ -23,10 +23,12 @@ pub(super) fn next<'a>(
     for number in &candidate.pods {
         largest.raise_to(&round.pod(*number).spec.requests);
     }
-    let (mut batch, mut fewest) = (Vec::<usize>::new(), usize::MAX);
+    let mut batch = Vec::<usize>::new();
+    let mut fewest = usize::MAX;
     let mut spent: BTreeMap<(&str, &str), i64> = BTreeMap::new();
     for &number in &candidate.pods {
-        let (pod, class) = (round.pod(number), round.classes[number]);
+        let pod = round.pod(number);
+        let class = round.classes[number];
         let budget = budgets.of(pod).into_iter().find(|it| it.counts(pod));
         let mut spent =
             budget.map(|it| (spent.entry((&it.namespace, &it.name)).or_default(), it.allowed));
@@ -59,12 +61,15 @@ fn places(
     destinations: impl Iterator<Item = usize>,
     largest: &Resources,
 ) -> (bool, usize) {
-    let (class, mark) = (round.classes[number], round.snapshot.mark());
+    let class = round.classes[number];
+    let mark = round.snapshot.mark();
     round.snapshot.bind(from, class, -1);
-    let (mut fits, mut places) = (false, 0_usize);
+    let mut fits = false;
+    let mut places = 0_usize;
     for at in destinations.filter(|at| round.snapshot.fits(class, *at).is_ok()) {
         let capacity = round.snapshot.node(at).free().capacity_for(largest);
-        (fits, places) = (true, places.saturating_add(usize::try_from(capacity).unwrap_or(0)));
+        fits = true;
+        places = places.saturating_add(usize::try_from(capacity).unwrap_or(0));
     }
     round.snapshot.revert(mark);
     (fits, places)

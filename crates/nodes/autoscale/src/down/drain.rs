@@ -45,11 +45,13 @@ pub(super) fn cordon<'a>(round: &mut Round<'a>, at: usize) -> &'a str {
 /// Takes the next step for a cordoned node that is still unneeded. Returns whether the drain moves
 /// pods, so that no other one may.
 pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &[usize]) -> bool {
-    let (at, now) = (candidate.at, round.now);
+    let at = candidate.at;
+    let now = round.now;
     let Some(owner) = round.machines[at].owner else { return false };
-    let (node, drain) = (round.machines[at].node, update(round, candidate));
-    let (idle, moves_pods) =
-        (now.duration_since(drain.progress), 0 < drain.pods || !drain.owners.is_empty());
+    let node = round.machines[at].node;
+    let drain = update(round, candidate);
+    let idle = now.duration_since(drain.progress);
+    let moves_pods = 0 < drain.pods || !drain.owners.is_empty();
     let unsettled = unsettled(round, &drain);
     let (limit, cause) = match (candidate.terminating, unsettled) {
         (0, None) => (REFUSED_TIME, "its pods could not be evicted"),
@@ -97,7 +99,8 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
 
 /// Records the progress of a drain.
 fn update(round: &mut Round<'_>, candidate: &Candidate) -> Drain {
-    let (now, pods) = (round.now, candidate.pods.len() + candidate.terminating);
+    let now = round.now;
+    let pods = candidate.pods.len() + candidate.terminating;
     let machine = &mut round.machines[candidate.at];
     let is_new = machine.memory.drain.is_none();
     let fresh = || Drain { since: now, progress: now, pods, ..Drain::default() };
@@ -169,8 +172,9 @@ fn give_up(round: &mut Round<'_>, at: usize, cause: &str) -> bool {
     let message = format!("its last drain was given up, because {cause}");
     machine.decision = ("RecentlyFailed", format!("stays: {message}"));
     Pause::begin(&mut machine.memory.pause, round.now, message);
-    (machine.memory.drain, machine.memory.unneeded_since, machine.is_draining) =
-        (None, None, false);
+    machine.memory.drain = None;
+    machine.memory.unneeded_since = None;
+    machine.is_draining = false;
     round.effects.push(Effect::uncordon(machine.node));
     if let (Some(owner), name) = (machine.owner, &machine.node.name) {
         round.report(

@@ -87,7 +87,8 @@ pub(super) fn examine<'a>(
         candidate.pods.extend(has_to_move(pod).then_some(number));
     }
     candidate.pods.sort_by_cached_key(|number| {
-        let (pod, class) = (round.pod(*number), round.classes[*number]);
+        let pod = round.pod(*number);
+        let class = round.classes[*number];
         let is_picky = !round.snapshot.is_plain(class) || !pod.claims.is_empty();
         let size = utilization_of(&machine.node.allocatable, &pod.spec.requests.times(100));
         (Reverse((LOWEST_PRIORITY <= pod.priority, is_picky, size)), class)
@@ -117,7 +118,8 @@ fn examine_node<'a>(round: &Round<'a>, at: usize) -> Result<(&'a Spec, usize), K
     let (Some(owner), Some(supply)) = (machine.owner, machine.supply) else {
         return Err(("NoNodeGroup", "it belongs to no node group".to_owned()));
     };
-    let (autoscaler, group) = (&round.autoscalers[owner], round.supplies[supply].group);
+    let autoscaler = &round.autoscalers[owner];
+    let group = round.supplies[supply].group;
     require(autoscaler.spec.scale_down, "ScaleDownDisabled", || {
         "scaleDownUnneededWorkloads is false".to_owned()
     })?;
@@ -220,7 +222,8 @@ fn hold<'a>(
 /// Returns the share of a node that its pods request, in percent. The pods that each node has are
 /// taken from its size.
 fn utilization<'a>(allocatable: &Resources, pods: impl Iterator<Item = &'a Pod>) -> i128 {
-    let (mut size, mut used) = (allocatable.clone(), Resources::default());
+    let mut size = allocatable.clone();
+    let mut used = Resources::default();
     for pod in pods.filter(|it| !it.deleting()) {
         if !has_to_move(pod) {
             size.subtract(&pod.spec.requests);

@@ -55,7 +55,9 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
         )
     });
     let mut simulation = Simulation::new(round, owner, &candidates);
-    let (mut unneeded, mut stuck, mut is_rolling) = (Vec::new(), Vec::new(), false);
+    let mut unneeded = Vec::new();
+    let mut stuck = Vec::new();
+    let mut is_rolling = false;
     for candidate in candidates {
         let is_draining = round.machines[candidate.at].is_draining;
         let evictions = if is_draining && !is_rolling {
@@ -121,7 +123,8 @@ fn keep(round: &mut Round<'_>, at: usize, (reason, cause): Kept) {
         );
     }
     machine.is_draining = false;
-    let (effect, name) = (Effect::uncordon(machine.node), &machine.node.name);
+    let effect = Effect::uncordon(machine.node);
+    let name = &machine.node.name;
     round.effects.push(effect);
     round.report(owner, reason::SCALE_DOWN_CANCELLED, format!("{name} is needed again: {cause}"));
 }
@@ -130,7 +133,8 @@ fn keep(round: &mut Round<'_>, at: usize, (reason, cause): Kept) {
 fn wait(round: &mut Round<'_>, owner: usize, mut unneeded: Vec<Candidate>) -> Vec<Candidate> {
     let autoscaler = &mut round.autoscalers[owner];
     autoscaler.outcome.unneeded += unneeded.len();
-    let (now, time) = (round.now, autoscaler.spec.unneeded_time);
+    let now = round.now;
+    let time = autoscaler.spec.unneeded_time;
     let verb = if autoscaler.spec.only_reports { "would go" } else { "goes" };
     let due = if autoscaler.spec.only_reports {
         "would be removed now"
@@ -176,7 +180,8 @@ fn begin(round: &mut Round<'_>, owner: usize, due: &[Candidate], mut is_rolling:
             follows[candidate.at] = true;
             continue;
         }
-        (is_rolling, cordoned) = (is_rolling || has_pods, cordoned + 1);
+        is_rolling = is_rolling || has_pods;
+        cordoned += 1;
         follows[candidate.at] = has_unneeded_taint(round.machines[candidate.at].node);
         let name = drain::cordon(round, candidate.at);
         if has_pods {

@@ -29,7 +29,8 @@ pub(super) fn replace(
     simulation: &mut Simulation,
     stuck: &[Candidate],
 ) {
-    let (spec, now) = (round.autoscalers[owner].spec, round.now);
+    let spec = round.autoscalers[owner].spec;
+    let now = round.now;
     let is_coming = 0 < round.count(owner, Stage::Starting)
         || round.supplies_of(owner).any(|it| 0 < it.1.coming);
     follow(round, owner, is_coming);
@@ -47,7 +48,8 @@ pub(super) fn replace(
     let mut timers = vec![None; round.machines.len()];
     for candidate in stuck.into_iter().take(MAX_TRIED) {
         let Some((supply, saving)) = cheaper(round, owner, simulation, candidate) else { continue };
-        let (machine, group) = (&mut round.machines[candidate.at], round.supplies[supply].group);
+        let machine = &mut round.machines[candidate.at];
+        let group = round.supplies[supply].group;
         let since = machine.memory.replaceable_since.unwrap_or(now);
         timers[candidate.at] = Some(since);
         let verb = if spec.only_reports { "would be" } else { "is" };
@@ -129,7 +131,8 @@ fn cheaper(
     };
     cheaper.retain(|it| !is_wanted(it.2));
     for (_, new_price, at) in cheaper {
-        let (pattern, mark) = (&offers[at].pattern, round.snapshot.mark());
+        let pattern = &offers[at].pattern;
+        let mark = round.snapshot.mark();
         let capacity = others.saturating_add(pod_capacity(pattern.node(), &simulation.average));
         let spare = round.snapshot.add_copy(pattern);
         if round.autoscalers[owner].spec.min_pods <= capacity

@@ -104,7 +104,8 @@ impl Simulation {
         }
         let moves = self.evacuate(round, candidate, None)?;
         round.moves.extend(moves);
-        (self.nodes, self.capacity) = (self.nodes - 1, capacity);
+        self.nodes -= 1;
+        self.capacity = capacity;
         Ok(())
     }
 
@@ -131,7 +132,8 @@ impl Simulation {
         for number in &pods {
             self.skip_full(round, round.classes[*number]);
         }
-        let (mark, mut moves) = (round.snapshot.mark(), Vec::new());
+        let mark = round.snapshot.mark();
+        let mut moves = Vec::new();
         let mut headroom =
             (self.headroom.saturating_sub(round.headroom_on(self.owner, candidate.at)))
                 .saturating_add(spare.map_or(0, |at| round.headroom_on(self.owner, at)));
@@ -148,7 +150,8 @@ impl Simulation {
             };
             let Some(to) = present.chain(spare).find(fits) else {
                 round.snapshot.revert(mark);
-                let (namespace, name) = (&round.pod(pod).namespace, &round.pod(pod).name);
+                let namespace = &round.pod(pod).namespace;
+                let name = &round.pod(pod).name;
                 let cause = format!("pod {namespace}/{name} fits on no other node");
                 return Err(("NoPlaceToMovePods", cause));
             };

@@ -43,7 +43,8 @@ fn spread(mut total: u64, bounds: &[u64]) -> Vec<u64> {
     let part = |bound: &u64| {
         let part = (u128::from(total) * u128::from(*bound)).div_ceil(u128::from(rest.max(1)));
         let part = u64::try_from(part).unwrap_or(u64::MAX).min(*bound);
-        (total, rest) = (total - part, rest - bound);
+        total -= part;
+        rest -= bound;
         part
     };
     bounds.iter().map(part).collect()

@@ -63,7 +63,8 @@ pub fn divide_budget(budget: Amounts, holders: &[Holder], now: Timestamp) -> Vec
     let share = |(it, held): (&Holder, Option<Amounts>)| Share { held, ..it.share.clone() };
     let mut shares: Vec<Share> = holders.iter().zip(held.iter().copied()).map(share).collect();
     for (at, usage, target) in targets(holders, unused) {
-        let (held, last) = (held[at].unwrap_or_default(), holders[at].grant());
+        let held = held[at].unwrap_or_default();
+        let last = holders[at].grant();
         let limit = target.combine(held.plus(unheld), u64::min);
         unheld = unheld.minus(limit.minus(held));
         let mut grant = Grant { serial: last.serial, limit, unused: unused.map(rounded) };
@@ -71,7 +72,8 @@ pub fn divide_budget(budget: Amounts, holders: &[Holder], now: Timestamp) -> Vec
             grant.serial =
                 now.as_millisecond().max(last.serial.max(usage.serial).saturating_add(1));
         }
-        (shares[at].budget, shares[at].held) = (Some(grant), Some(raised(held, limit)));
+        shares[at].budget = Some(grant);
+        shares[at].held = Some(raised(held, limit));
     }
     shares
 }
@@ -89,7 +91,8 @@ fn targets(holders: &[Holder], unused: Amounts) -> Vec<(usize, Usage, Amounts)> 
     let mut rest = unused;
     for (_, usage, target) in &mut targets {
         let given = usage.lacking.combine(rest, u64::min);
-        (*target, rest) = (target.plus(given), rest.minus(given));
+        *target = target.plus(given);
+        rest = rest.minus(given);
     }
     rest = rest.map(rounded);
     for (count, (_, usage, target)) in (1..=targets.len() as u64).rev().zip(&mut targets) {
@@ -97,7 +100,8 @@ fn targets(holders: &[Holder], unused: Amounts) -> Vec<(usize, Usage, Amounts)> 
         let node = usage.used.map(|it| it.div_ceil(usage.used.nodes.max(1)));
         let whole = |part: u64, node: u64| part.checked_next_multiple_of(node).unwrap_or(part);
         let part = rest.map(|it| it.div_ceil(count)).combine(node, whole).combine(rest, u64::min);
-        (*target, rest) = (target.plus(part), rest.minus(part));
+        *target = target.plus(part);
+        rest = rest.minus(part);
     }
     targets
 }

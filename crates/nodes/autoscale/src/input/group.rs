@@ -74,7 +74,9 @@ impl Group {
 
     fn parse(value: &Value) -> Result<Self, String> {
         let group = NodeGroup::deserialize(value).map_err(|error| error.to_string())?;
-        let (name, spec, status) = (group.metadata.name, group.spec, group.status);
+        let name = group.metadata.name;
+        let spec = group.spec;
+        let status = group.status;
         let mut hasher = DefaultHasher::new();
         json!(spec.template).to_string().hash(&mut hasher);
         let holds = |kind: &str| status.conditions.iter().any(|it| it.kind == kind && it.is_true());

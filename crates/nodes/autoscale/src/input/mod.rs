@@ -54,7 +54,8 @@ impl Objects {
 
     /// Records an object, or its deletion. Returns whether a field has changed that matters here.
     pub fn update(&mut self, object: &Value, exists: bool) -> bool {
-        let (name, present) = (object::name(object), exists.then_some(object));
+        let name = object::name(object);
+        let present = exists.then_some(object);
         match json::text(&object["kind"]) {
             BUDGET => {
                 let key = format!("{}/{name}", object::namespace(object));

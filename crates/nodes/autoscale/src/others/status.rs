@@ -74,7 +74,9 @@ fn of_text(group: &str) -> ScaledGroup {
 /// Reads a time as Go prints it: `2026-03-01 10:00:00.5 +0000 UTC`.
 fn updated(status: &Value) -> Option<Timestamp> {
     let mut words = object::annotation(status, UPDATED_ANNOTATION)?.split(' ');
-    let (day, time, offset) = (words.next()?, words.next()?, words.next()?);
+    let day = words.next()?;
+    let time = words.next()?;
+    let offset = words.next()?;
     format!("{day}T{time}{offset}").parse().ok()
 }
 

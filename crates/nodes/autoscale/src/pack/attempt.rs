@@ -40,7 +40,8 @@ pub(super) fn attempt(
     recipe: &Recipe<'_>,
     work: &mut usize,
 ) -> Packing {
-    let (mut kept, mut passes) = (recipe.kept.to_vec(), 0);
+    let mut kept = recipe.kept.to_vec();
+    let mut passes = 0;
     loop {
         passes += 1;
         let mark = snapshot.mark();
@@ -58,7 +59,8 @@ pub(super) fn attempt(
 }
 
 fn without_empty_nodes(mut packing: Packing) -> Packing {
-    let (offers, mut numbers) = (std::mem::take(&mut packing.nodes), Vec::new());
+    let offers = std::mem::take(&mut packing.nodes);
+    let mut numbers = Vec::new();
     numbers.resize(offers.len(), None);
     for step in packing.steps.iter_mut().filter(|it| it.is_new) {
         step.node = *numbers[step.node].get_or_insert_with(|| {
@@ -100,7 +102,8 @@ impl<'a> Pass<'a> {
         }
         let left = problem.demand.iter().map(|it| it.pods).collect();
         let packing = Packing { left, foresees_zones: recipe.foresees_zones, ..Packing::default() };
-        let (nodes, used) = (problem.open.clone(), vec![0; problem.offers.len()]);
+        let nodes = problem.open.clone();
+        let used = vec![0; problem.offers.len()];
         let work = problem.offers.len() + problem.demand.len();
         let mut pass = Self { snapshot, problem, recipe, limit, packing, nodes, used, work };
         for offer in recipe.kept {
@@ -152,7 +155,8 @@ impl<'a> Pass<'a> {
 
     /// Puts pods on a node. Returns whether it may take more of them later.
     fn fill(&mut self, demand: usize, place: usize) -> bool {
-        let (class, at) = (self.problem.demand[demand].class, self.nodes[place]);
+        let class = self.problem.demand[demand].class;
+        let at = self.nodes[place];
         self.work += 1;
         let left = self.packing.left[demand];
         if left == 0
@@ -182,7 +186,8 @@ impl<'a> Pass<'a> {
         if self.limit <= self.packing.nodes.len() {
             return None;
         }
-        let (problem, class) = (self.problem, self.problem.demand[demand].class);
+        let problem = self.problem;
+        let class = self.problem.demand[demand].class;
         // The rules refuse all twins of an offer alike.
         let mut refused = Vec::new();
         for set in self.recipe.preferred.iter().chain(self.recipe.ranking) {
@@ -192,7 +197,8 @@ impl<'a> Pass<'a> {
                 continue;
             }
             for offer in problem.balanced(*set, &self.used) {
-                let (pattern, twin) = (&problem.offers[offer].pattern, problem.twins[offer]);
+                let pattern = &problem.offers[offer].pattern;
+                let twin = problem.twins[offer];
                 if refused.contains(&twin) || !self.snapshot.may_take(class, pattern) {
                     continue;
                 }

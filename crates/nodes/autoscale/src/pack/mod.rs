@@ -83,7 +83,8 @@ impl<'a> Search<'a> {
 
     /// Returns each order of the pods with each preferred offer.
     fn variants(&self) -> impl Iterator<Item = Recipe<'a>> + use<'a> {
-        let (problem, first) = (self.problem, Recipe::first(self.problem));
+        let problem = self.problem;
+        let first = Recipe::first(self.problem);
         problem.orders.iter().flat_map(move |order| {
             first.ranking.iter().map(move |set| Recipe { order, preferred: Some(*set), ..first })
         })

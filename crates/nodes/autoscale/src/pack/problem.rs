@@ -87,8 +87,8 @@ impl<'a> Problem<'a> {
             }
         }
         let sets: Vec<Vec<usize>> = sets.into_values().collect();
-        let (likeness, mut firsts) =
-            (snapshot.likeness(demand.iter().map(|it| it.class)), BTreeMap::new());
+        let likeness = snapshot.likeness(demand.iter().map(|it| it.class));
+        let mut firsts = BTreeMap::new();
         let twin =
             |(at, offer): (usize, &Offer)| *firsts.entry(likeness(&offer.pattern)).or_insert(at);
         let mut total = Resources::default();
@@ -169,7 +169,8 @@ fn orders(snapshot: &Snapshot, demand: &[Demand], total: &Resources) -> Vec<Vec<
     let order = |key: &dyn Fn(bool, i128, i128) -> (bool, i128)| {
         let mut order: Vec<usize> = (0..demand.len()).collect();
         order.sort_by_cached_key(|at| {
-            let (class, pod) = (demand[*at].class, snapshot.pod(demand[*at].class));
+            let class = demand[*at].class;
+            let pod = snapshot.pod(demand[*at].class);
             let requests = &pod.spec.requests;
             let has_devices = requests.iter().any(|it| matches!(it.0, ResourceName::Other(_)));
             let is_picky = has_devices

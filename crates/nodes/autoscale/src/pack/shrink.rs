@@ -18,8 +18,8 @@ pub(super) fn shrink(
     }
     let mut loads = vec![(Resources::default(), Vec::<ClassId>::new()); packing.nodes.len()];
     for step in packing.steps.iter().filter(|it| it.is_new) {
-        let ((requests, classes), class) =
-            (&mut loads[step.node], problem.demand[step.demand].class);
+        let (requests, classes) = &mut loads[step.node];
+        let class = problem.demand[step.demand].class;
         requests.add(&snapshot.pod(class).spec.requests.times(step.pods));
         if !classes.contains(&class) {
             classes.push(class);

@@ -94,7 +94,8 @@ fn supply<'a>(observed: &Observed, group: &'a Group, timers: &mut Timers) -> Sup
     let mut memory = timers.groups.remove(&group.name).unwrap_or_default();
     Pause::forget(&mut memory.pause, observed.now);
     if memory.revision.is_some_and(|it| it.0 != group.revision) {
-        (memory.revision, memory.sample) = (Some((group.revision, observed.now)), None);
+        memory.revision = Some((group.revision, observed.now));
+        memory.sample = None;
     } else if memory.revision.is_none() && 0 < group.target {
         memory.revision = Some((group.revision, jiff::Timestamp::UNIX_EPOCH));
     }

@@ -20,7 +20,8 @@ struct Missing {
 }
 
 pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
-    let (now, group) = (round.now, round.supplies[at].group);
+    let now = round.now;
+    let group = round.supplies[at].group;
     let machines = || members.iter().map(|number| &round.machines[*number]);
     let registered: BTreeSet<&str> = machines().map(|it| it.node.provider_id.as_str()).collect();
     let is_unlisted = |id: &str| group.instances.is_some() && group.state_of(id).is_none();
@@ -59,7 +60,8 @@ pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let (failed, coming): (Vec<_>, Vec<_>) = missing
         .into_iter()
         .partition(|it| is_short(it) || limit <= now.duration_since(since[&it.id]));
-    (supply.coming, supply.stalled) = (coming.len(), failed.len());
+    supply.coming = coming.len();
+    supply.stalled = failed.len();
     supply.memory.missing = since;
     if !failed.is_empty() {
         let late =
@@ -96,7 +98,8 @@ fn missing(group: &Group, registered: &BTreeSet<&str>, present: usize) -> Vec<Mi
 fn cancel(round: &mut Round<'_>, at: usize, failed: Vec<Missing>, has_strangers: bool) {
     let supply = &mut round.supplies[at];
     let spare = supply.target.saturating_sub(supply.group.min);
-    let (mut ids, mut by) = (Vec::new(), 0);
+    let mut ids = Vec::new();
+    let mut by = 0;
     for Missing { id, state } in failed {
         let is_cancelled = match state {
             // At the minimum size the provider starts another machine for it.

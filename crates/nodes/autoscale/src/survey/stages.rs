@@ -26,7 +26,8 @@ pub(super) fn assign(round: &mut Round<'_>, members: &[Vec<usize>]) {
         let owner = owner(round, &round.supplies[at].template);
         let scales = owner.is_some_and(|it| !round.autoscalers[it].spec.only_reports);
         let supply = &mut round.supplies[at];
-        (supply.owner, supply.fault) = (owner, supply.group.fault.as_deref().filter(|_| scales));
+        supply.owner = owner;
+        supply.fault = supply.group.fault.as_deref().filter(|_| scales);
     }
     for at in 0..round.machines.len() {
         let machine = &round.machines[at];
@@ -68,7 +69,8 @@ fn stage(round: &Round<'_>, at: usize) -> Stage {
 }
 
 fn is_unfinished(round: &Round<'_>, at: usize) -> bool {
-    let (machine, further) = (&round.machines[at], start_rules(round, at).1);
+    let machine = &round.machines[at];
+    let further = start_rules(round, at).1;
     let declared = machine.supply.map(|it| &round.supplies[it].group.template);
     !machine.node.ready
         || machine.node.taints.iter().any(|taint| is_startup_taint(&taint.key, further))
@@ -120,7 +122,8 @@ fn find_incomplete(round: &mut Round<'_>, at: usize, members: &[usize]) {
 }
 
 fn update_memory(round: &mut Round<'_>, at: usize) {
-    let (now, is_young) = (round.now, is_young(round, at));
+    let now = round.now;
+    let is_young = is_young(round, at);
     let had_started = round.machines[at].memory.has_started;
     if is_young && had_started.is_none() {
         record_arrival(round, at);
@@ -151,7 +154,8 @@ fn update_memory(round: &mut Round<'_>, at: usize) {
 fn record_arrival(round: &mut Round<'_>, at: usize) {
     let machine = &round.machines[at];
     let (Some(owner), Some(supply)) = (machine.owner, machine.supply) else { return };
-    let (node, supply) = (machine.node, &round.supplies[supply]);
+    let node = machine.node;
+    let supply = &round.supplies[supply];
     let autoscaler = &mut round.autoscalers[owner];
     // The clocks of the agent and of the API server may differ.
     let window = -SignedDuration::from_mins(1)..autoscaler.spec.provision_time;

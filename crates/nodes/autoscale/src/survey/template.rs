@@ -86,7 +86,8 @@ pub(super) fn when_started(node: &Node, template: Option<&Node>, further: &[Stri
 
 /// Sets the template of a supply from the ready ones of `members`, and from its last node.
 pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
-    let (supply, surroundings) = (&round.supplies[at], &round.observed.objects.surroundings);
+    let supply = &round.supplies[at];
+    let surroundings = &round.observed.objects.surroundings;
     let declared = &supply.group.template;
     // Nodes from before a change of the template predict nothing.
     let since = supply.memory.revision.map(|it| it.1).unwrap_or_default();
@@ -127,12 +128,15 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let sample = youngest.and_then(|it| it.0).or(samples.last().and_then(|it| it.0));
     let supply = &mut round.supplies[at];
     supply.memory.birth = birth;
-    (supply.template, supply.limits, supply.sample) = (Arc::new(template), limits, sample);
+    supply.template = Arc::new(template);
+    supply.limits = limits;
+    supply.sample = sample;
 }
 
 /// Describes a ready node that has only just started.
 fn birth_of(round: &Round<'_>, at: usize, declared: &Node) -> Option<Birth> {
-    let (node, has_started) = (round.machines[at].node, round.machines[at].memory.has_started);
+    let node = round.machines[at].node;
+    let has_started = round.machines[at].memory.has_started;
     let differing =
         declared.labels.iter().filter(|(key, value)| node.labels.get(*key) != Some(*value));
     (is_fresh(node, round.now) || has_started == Some(false)).then(|| Birth {
@@ -202,7 +206,8 @@ fn recall(round: &Round<'_>, sample: &Sample, declared: &Node) -> Node {
     for (name, amount) in &sample.allocatable {
         allocatable.set(&ResourceName::of(name), *amount);
     }
-    let (created, mut labels) = (sample.created, sample.labels.clone());
+    let created = sample.created;
+    let mut labels = sample.labels.clone();
     labels.extend(declared.labels.clone().into_iter().filter(|_| !is_recent));
     Node { created, labels, taints: taints.collect(), allocatable, ..Node::default() }
 }
@@ -211,7 +216,8 @@ fn recall(round: &Round<'_>, sample: &Sample, declared: &Node) -> Node {
 pub(crate) fn remember(round: &mut Round<'_>, at: usize) {
     let machine = &round.machines[at];
     let Some(supply) = machine.supply.filter(|_| machine.stage == Stage::Ready) else { return };
-    let (node, memory) = (machine.node, &mut round.supplies[supply].memory);
+    let node = machine.node;
+    let memory = &mut round.supplies[supply].memory;
     let earlier = memory.sample.as_ref().map(|it| it.created).max(memory.revision.map(|it| it.1));
     if Some(node.created) < earlier {
         return;

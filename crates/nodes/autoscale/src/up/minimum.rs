@@ -17,7 +17,8 @@ const MIN_MEMORY: i64 = 128 << 20;
 
 /// Returns the average requests of the pods that run on the autoscaler's nodes, or soon will.
 pub(crate) fn average_pod(round: &Round<'_>, owner: usize) -> Resources {
-    let (mut pods, mut sum) = (0, Resources::default());
+    let mut pods = 0;
+    let mut sum = Resources::default();
     if 0 < round.autoscalers[owner].spec.min_pods {
         let all = round
             .machines_of(owner)
@@ -41,7 +42,8 @@ pub(crate) fn pod_capacity(node: &Node, average: &Resources) -> usize {
 }
 
 pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
-    let (spec, average) = (round.autoscalers[owner].spec, average_pod(round, owner));
+    let spec = round.autoscalers[owner].spec;
+    let average = average_pod(round, owner);
     let (nodes, capacity) = usable(round, owner, &average);
     let nodes_lacking = spec.min_available.saturating_sub(nodes);
     let pods_lacking = spec.min_pods.saturating_sub(capacity);
@@ -105,25 +107,31 @@ fn grow(
 /// Returns the number of nodes of each offer that give the lacking nodes and pods. `each` has the
 /// pods that one node of an offer holds.
 fn choose(offers: &[Offer], each: &[usize], lacking: (usize, usize), limit: usize) -> Vec<usize> {
-    let (mut added, mut nodes, mut pods) = (vec![0; offers.len()], 0, 0_usize);
+    let mut added = vec![0; offers.len()];
+    let mut nodes = 0;
+    let mut pods = 0_usize;
     while nodes < limit {
-        let (nodes_lacking, pods_lacking) =
-            (lacking.0.saturating_sub(nodes), lacking.1.saturating_sub(pods));
+        let nodes_lacking = lacking.0.saturating_sub(nodes);
+        let pods_lacking = lacking.1.saturating_sub(pods);
         let helps = |at: &usize| 0 < nodes_lacking || (0 < pods_lacking && 0 < each[*at]);
         let able = (0..offers.len()).filter(|at| added[*at] < offers[*at].limit).filter(helps);
         // Each offer is measured as if it had to supply all that is lacking.
         let cheapest = able.min_by_key(|at| {
-            let (offer, count) =
-                (&offers[*at], nodes_lacking.max(pods_lacking.div_ceil(each[*at].max(1))));
+            let offer = &offers[*at];
+            let count = nodes_lacking.max(pods_lacking.div_ceil(each[*at].max(1)));
             (offer.tier, offer.cost.saturating_mul(count as u64), offer.size + added[*at])
         });
         let Some(at) = cheapest else { break };
-        (added[at], nodes, pods) = (added[at] + 1, nodes + 1, pods.saturating_add(each[at]));
+        added[at] += 1;
+        nodes += 1;
+        pods = pods.saturating_add(each[at]);
     }
     // A large node at the end can make smaller ones needless.
     for (count, each) in added.iter_mut().zip(each) {
         while 0 < *count && lacking.0 < nodes && lacking.1 <= pods.saturating_sub(*each) {
-            (*count, nodes, pods) = (*count - 1, nodes - 1, pods.saturating_sub(*each));
+            *count -= 1;
+            nodes -= 1;
+            pods = pods.saturating_sub(*each);
         }
     }
     added

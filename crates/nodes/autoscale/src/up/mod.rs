@@ -56,7 +56,8 @@ fn reclaim(round: &mut Round<'_>, waiting: &[Queue]) {
     };
     let mut before = left(round);
     for at in draining {
-        let (node, mark) = (round.machines[at].node, round.snapshot.mark());
+        let node = round.machines[at].node;
+        let mark = round.snapshot.mark();
         let effect = Effect::uncordon(node);
         let Some(owner) = round.machines[at].owner.filter(|_| 0 < before) else { continue };
         if matches!(effect, Effect::Uncordon { stays_cordoned: true, .. }) {

@@ -16,7 +16,8 @@ use crate::{
 };
 
 fn fingerprint(round: &Round<'_>, class: ClassId) -> u64 {
-    let (pod, mut hasher) = (round.snapshot.pod(class), DefaultHasher::new());
+    let pod = round.snapshot.pod(class);
+    let mut hasher = DefaultHasher::new();
     (&pod.namespace, &pod.spec, &pod.claims).hash(&mut hasher);
     hasher.finish()
 }
@@ -73,11 +74,13 @@ pub(super) fn split(
     let parts = |(demand, queue): (&Demand, &Queue)| {
         let old =
             queue.pods.iter().filter(|it| round.pod(**it).created <= promise.youngest).count();
-        let (key, mut old) = (fingerprint(round, demand.class), demand.pods.min(signed(old)));
+        let key = fingerprint(round, demand.class);
+        let mut old = demand.pods.min(signed(old));
         let [served, refused] = [&mut promise.served, &mut promise.refused].map(|counts| {
             let count = counts.entry(key).or_default();
             let pods = old.min(*count);
-            (*count, old) = (*count - pods, old - pods);
+            *count -= pods;
+            old -= pods;
             pods
         });
         (Demand { pods: served, ..*demand }, refused)

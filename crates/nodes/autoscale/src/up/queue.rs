@@ -46,7 +46,8 @@ pub(super) fn sort(round: &Round<'_>) -> (Vec<Queue>, Vec<Queue>) {
             Some(_) => unreadable.push((key, vec![number])),
         }
     }
-    let (mut waiting, mut others) = (Vec::new(), Vec::new());
+    let mut waiting = Vec::new();
+    let mut others = Vec::new();
     for ((is_waiting, class, other), mut pods) in all.into_iter().chain(unreadable) {
         pods.sort_by_cached_key(|number| Reverse(round.pod(*number).created));
         let left = other.filter(|_| is_waiting).map(|it| format!("{it} is expected to add one"));

@@ -23,7 +23,8 @@ const MAX_LISTED: usize = 200;
 /// Records why this autoscaler has left pods over, unless an earlier one came closer.
 pub(super) fn explain(round: &mut Round<'_>, owner: usize, queues: &mut [Queue]) {
     list(round, owner);
-    let (spec, allowance) = (round.autoscalers[owner].spec, round.allowance(owner));
+    let spec = round.autoscalers[owner].spec;
+    let allowance = round.allowance(owner);
     let max_pods = spec.max_pods.unwrap_or(0);
     if queues.iter().any(|it| 0 < it.past_limit) && round.autoscalers[owner].halt.is_none() {
         let message =

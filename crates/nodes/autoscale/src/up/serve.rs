@@ -43,7 +43,8 @@ pub(super) fn serve(round: &mut Round<'_>, owner: usize, queues: &mut [Queue]) {
         return;
     }
     let lengths: Vec<usize> = queues.iter().map(|it| it.pods.len()).collect();
-    let (first_verdict, mut demand) = (round.verdicts.len(), allowed.clone());
+    let first_verdict = round.verdicts.len();
+    let mut demand = allowed.clone();
     let mut promise = promise::begin(round, queues, &allowed);
     if let Some(last) = last {
         keep_promise(round, owner, last, queues, &mut demand);
@@ -72,7 +73,8 @@ fn buy(round: &mut Round<'_>, owner: usize, queues: &mut [Queue], demand: &[Dema
     for it in demand {
         requests.add(&round.snapshot.pod(it.class).spec.requests.times(it.pods));
     }
-    let ((supplies, mut offers), open) = (offers(round, owner, &requests), open_nodes(round));
+    let (supplies, mut offers) = offers(round, owner, &requests);
+    let open = open_nodes(round);
     let limit = round.allowance(owner);
     let mut packing = pack(&mut round.snapshot, demand, &open, &offers, limit);
     if limit_to_budget(round, owner, (&supplies, &mut offers), (demand, &packing)) {
@@ -100,7 +102,8 @@ fn limit_to_budget(
         return false;
     }
     let cost = |offer: usize| round.supplies[supplies[offer]].cost();
-    let (mut limits, mut left) = (vec![0; offers.len()], round.left(owner));
+    let mut limits = vec![0; offers.len()];
+    let mut left = round.left(owner);
     for (offer, _) in packing.nodes.iter().zip(allowed).filter(|it| it.1) {
         limits[*offer] += 1;
         left = left.minus(cost(*offer));

@@ -14,7 +14,8 @@ use crate::{
 
 /// Returns the pods of one CPU that fit on paid nodes, and on all.
 fn places(world: &World) -> (u32, u32) {
-    let (free, one) = (world.report().0, Resources::new(1_000, 0));
+    let free = world.report().0;
+    let one = Resources::new(1_000, 0);
     (FreeCapacity::count_paid(&free, &one), FreeCapacity::count(&free, &one))
 }
 

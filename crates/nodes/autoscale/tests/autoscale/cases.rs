@@ -61,7 +61,9 @@ impl Case {
         let mut replicas = random.pick(&[1, 2, 3, 5, 8]);
         if random.one_in(6) {
             self.objects.extend(disk(app, ZONE, random.pick(&ZONES)));
-            (spec, namespace, replicas) = (with(spec, &uses(app)), "shop", 1);
+            spec = with(spec, &uses(app));
+            namespace = "shop";
+            replicas = 1;
         }
         let mut pod = pod(app, random.pick(&[100, 250, 500, 900, 1500, 3000]), &spec);
         pod["metadata"]["namespace"] = namespace.into();

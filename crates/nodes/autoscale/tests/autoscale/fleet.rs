@@ -64,7 +64,8 @@ fn price_and_gpus_limit_the_choice_of_groups() {
 fn node_that_the_fleet_cannot_pay_asks_for_nothing_else() {
     let gpus = json!({"spec": {"template": {"capacity": {GPU: "4"}}}});
     let mut world = World::new(&json!({}), &[with(group("gpu", 8, "3", 0), &gpus)]);
-    let (limit, unused) = (json!({"nodes": 0, "gpus": 0}), json!({"nodes": 30, "gpus": 4}));
+    let limit = json!({"nodes": 0, "gpus": 0});
+    let unused = json!({"nodes": 30, "gpus": 4});
     let share = json!({"budget": {"serial": 1, "limit": limit, "unused": unused}});
     send(&mut world, &json!({"fleetBudget": {}, "minAvailable": 9}), &share);
     world.run(1);
@@ -91,8 +92,8 @@ fn rest_of_the_budget_goes_to_the_cluster_that_can_buy_a_node_with_it() {
         is_ready: true,
         ..Holder::default()
     };
-    let (short, node) =
-        (Amounts { price: 30, ..Amounts::ZERO }, Amounts { nodes: 1, gpus: 1, price: 20 });
+    let short = Amounts { price: 30, ..Amounts::ZERO };
+    let node = Amounts { nodes: 1, gpus: 1, price: 20 };
     let budget = Amounts { price: 20, ..Amounts::UNLIMITED };
     let shares = divide_budget(budget, &[holder(short), holder(node)], Timestamp::UNIX_EPOCH);
     assert_eq!(shares[1].budget.unwrap().limit.price, 20);
@@ -117,7 +118,8 @@ fn headroom_is_bought_once_and_stays_until_it_is_lowered() {
         world.deploy(&plain("web", 300 + random.below(900)), 6);
         world.random = Some(random);
         world.run(25);
-        let (bought, machines) = (world.bought(), world.machines());
+        let bought = world.bought();
+        let machines = world.machines();
         world.run(15);
         assert_eq!((world.bought(), world.machines()), (bought, machines));
         world.deploy(&plain("guest", 1_500), 7);
@@ -135,7 +137,8 @@ fn headroom_covers_each_loss_if_any_division_does() {
     for_seeds(0..2_000, |seed| {
         let mut random = Random(seed);
         let host = |random: &mut Random| {
-            let (paid, more) = (random.below(8), random.pick(&[0, 3, 100]));
+            let paid = random.below(8);
+            let more = random.pick(&[0, 3, 100]);
             Host { load: random.below(20), paid, most: paid + more }
         };
         let hosts: Vec<Host> = (0..=random.below(5)).map(|_| host(&mut random)).collect();
@@ -143,7 +146,8 @@ fn headroom_covers_each_loss_if_any_division_does() {
             let sum: u64 = parts.iter().sum();
             hosts.iter().zip(parts).map(|(it, own)| it.load.min(sum - own)).collect()
         };
-        let (parts, most) = (divide_headroom(&hosts), hosts.iter().map(|it| it.most));
+        let parts = divide_headroom(&hosts);
+        let most = hosts.iter().map(|it| it.most);
         assert!(parts.iter().zip(most.clone()).all(|(part, most)| *part <= most));
         assert_eq!(covered(&parts), covered(&most.collect::<Vec<_>>()), "{hosts:?} {parts:?}");
         for at in (0..parts.len()).filter(|at| 0 < parts[*at]) {
@@ -203,7 +207,8 @@ fn late_messages_and_restarts_pass_no_budget_and_waste_none() {
         for step in 0..1_500 {
             let is_calm = 1_000 <= step;
             let at = if is_calm { step / 4 % 4 } else { random.pick(&[0, 1, 2, 3]) };
-            let (agent, holder) = (&mut agents[at], &mut holders[at]);
+            let agent = &mut agents[at];
+            let holder = &mut holders[at];
             holder.is_ready |= is_calm;
             match if is_calm { step as u64 % 4 } else { random.below(7) } {
                 0 if !agent.grants.is_empty() => {

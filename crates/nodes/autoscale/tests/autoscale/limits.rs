@@ -12,7 +12,8 @@ use crate::{
 fn lose(world: &mut World, nodes: usize) {
     for number in 1..=nodes {
         let node = world.node(&format!("g-{number}"));
-        (node.ready, node.lost) = (false, true);
+        node.ready = false;
+        node.lost = true;
     }
 }
 
@@ -89,7 +90,8 @@ fn provider_without_a_list_of_instances_never_grows_and_shrinks_at_once() {
     world.tick(0);
     let unlisted = |world: &mut World, size: u32| {
         let group = &mut world.group("g").object;
-        (group["status"], group["spec"]["desiredSize"]) = (json!({}), size.into());
+        group["status"] = json!({});
+        group["spec"]["desiredSize"] = size.into();
         for name in ["g-1", "g-2"] {
             world.node(name).labels.insert("kogge.dev/node-group".to_owned(), "g".to_owned());
         }

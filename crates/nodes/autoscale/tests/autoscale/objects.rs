@@ -73,7 +73,8 @@ pub fn daemon_set(name: &str, milli_cpu: u64) -> Value {
 /// Returns a bound claim and its volume, which names its zone by the label `key`.
 pub fn disk(name: &str, key: &str, zone: &str) -> [Value; 2] {
     let terms = json!([{"matchExpressions": [{"key": key, "operator": "In", "values": [zone]}]}]);
-    let (modes, size) = (json!(["ReadWriteOnce"]), json!({"storage": "1Gi"}));
+    let modes = json!(["ReadWriteOnce"]);
+    let size = json!({"storage": "1Gi"});
     let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name},
         "spec": {"accessModes": modes, "capacity": size, "csi": {"driver": "disk.example.com", "volumeHandle": name},
             "nodeAffinity": {"required": {"nodeSelectorTerms": terms}}}});

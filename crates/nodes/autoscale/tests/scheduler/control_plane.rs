@@ -108,7 +108,8 @@ impl ControlPlane {
 
     pub fn merge(&mut self, object: &Value, patch: &Value) -> Value {
         self.mark_unseen(object);
-        let (kind, namespace) = (resource(object), object::namespace(object));
+        let kind = resource(object);
+        let namespace = object::namespace(object);
         let merged = self.client.merge(&kind, namespace, object::name(object), None, patch);
         self.runtime.block_on(merged).unwrap()
     }
@@ -221,7 +222,8 @@ fn resource(object: &Value) -> Resource {
 
 async fn delete(client: &Client, object: &Value, seconds: u32) {
     let options = DeleteOptions { grace_period_seconds: Some(seconds), ..DeleteOptions::default() };
-    let (namespace, name) = (object::namespace(object), object::name(object));
+    let namespace = object::namespace(object);
+    let name = object::name(object);
     client.delete(&resource(object), namespace, name, &options).await.unwrap();
 }
 

@@ -85,7 +85,8 @@ fn serve(mut stream: &TcpStream, shared: &Mutex<Shared>) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
     loop {
         let request = read_request(&mut reader)?;
-        let (mut shared, mut kept) = (shared.lock().unwrap(), Vec::new());
+        let mut shared = shared.lock().unwrap();
+        let mut kept = Vec::new();
         let pod = object::name(&request["Pod"]);
         if let Some((_, keep)) = shared.expected.take_if(|it| it.0 == pod) {
             shared.passed = json::strings(&request["NodeNames"]).into_iter().collect();
@@ -98,7 +99,8 @@ fn serve(mut stream: &TcpStream, shared: &Mutex<Shared>) -> io::Result<()> {
 }
 
 fn read_request(reader: &mut BufReader<&TcpStream>) -> io::Result<Value> {
-    let (mut length, mut line) = (0, String::new());
+    let mut length = 0;
+    let mut line = String::new();
     while line != "\r\n" {
         line.clear();
         if reader.read_line(&mut line)? == 0 {

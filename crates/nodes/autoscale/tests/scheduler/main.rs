@@ -48,7 +48,9 @@ fn judge(plane: &mut ControlPlane, totals: &mut Totals, seed: u64, hidden: Optio
 fn kube_scheduler_places_pods_as_planned() {
     let Some(binary) = kube::or_skip() else { return };
     let mut plane = ControlPlane::start(&binary, &variety::shared_objects());
-    let (start, mut totals, mut failed) = (Instant::now(), Totals::default(), Vec::new());
+    let start = Instant::now();
+    let mut totals = Totals::default();
+    let mut failed = Vec::new();
     for seed in seeds() {
         if let Err(disagreement) = judge(&mut plane, &mut totals, seed, None) {
             eprintln!("{disagreement}");

@@ -118,7 +118,8 @@ impl Trial<'_> {
 }
 
 fn daemon_pod(set: &Value) -> Value {
-    let (name, namespace) = (object::name(set), object::namespace(set));
+    let name = object::name(set);
+    let namespace = object::namespace(set);
     let owner = json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "name": name, "uid": object::uid(set), "controller": true});
     let metadata = json!({"name": name, "namespace": namespace, "ownerReferences": [owner]});
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata});

@@ -27,7 +27,8 @@ const LOWEST_PRIORITY: i64 = -10;
 const ROUNDS: usize = 100;
 
 pub fn play(trial: &mut Trial<'_>) -> Judged {
-    let (varied, is_free) = (Varied::new(&mut trial.random), trial.random.one_in(4));
+    let varied = Varied::new(&mut trial.random);
+    let is_free = trial.random.one_in(4);
     trial.totals.clusters += 1;
     trial.totals.pods += varied.pods.len();
     start_nodes(trial, &varied);
@@ -81,7 +82,8 @@ fn offer(trial: &mut Trial<'_>, template: &Value, keep: Keep, since: usize) -> J
     };
     let mut stored = equal.stored.clone();
     let name = trial.new_name(object::name(template));
-    (stored["metadata"]["name"], stored["metadata"]["uid"]) = (name.clone().into(), name.into());
+    stored["metadata"]["name"] = name.clone().into();
+    stored["metadata"]["uid"] = name.into();
     trial.waiting.push(trial.replica(template, stored));
     Ok(())
 }
@@ -207,7 +209,8 @@ fn settle(trial: &mut Trial<'_>) -> Judged {
 fn grow_freely(trial: &mut Trial<'_>) -> Judged {
     settle(trial)?;
     for round in 0..ROUNDS {
-        let (plan, running) = (trial.decide(false), count_workload_pods(trial));
+        let plan = trial.decide(false);
+        let running = count_workload_pods(trial);
         let added = add_nodes(trial, &plan).values().flatten().count();
         if added == 0 {
             return Ok(());

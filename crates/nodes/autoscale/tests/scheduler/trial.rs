@@ -91,7 +91,8 @@ impl<'a> Trial<'a> {
 
     /// Deletes all objects of the cluster.
     pub fn clear(self) {
-        let (pods, nodes) = (self.running.iter(), self.nodes.values());
+        let pods = self.running.iter();
+        let nodes = self.nodes.values();
         self.plane
             .delete(pods.map(|it| &it.stored).chain(nodes.map(|it| &it.0)).chain(&self.others));
     }
@@ -112,7 +113,8 @@ impl<'a> Trial<'a> {
         let mut pod = Pod { created: self.now, ..Pod::from_value(&stored).unwrap() };
         pod.deleted_at = pod.deleted_at.map(|_| self.now + SignedDuration::from_hours(24));
         if pod.node.is_some() {
-            (pod.phase, pod.ready) = (Phase::Running, true);
+            pod.phase = Phase::Running;
+            pod.ready = true;
         }
         Replica { template: template.clone(), stored, pod: pod.into() }
     }
@@ -216,7 +218,8 @@ impl<'a> Trial<'a> {
             }
         }
         let line = |it: &Replica| {
-            let (labels, spec) = (&it.template["metadata"]["labels"], &it.template["spec"]);
+            let labels = &it.template["metadata"]["labels"];
+            let spec = &it.template["spec"];
             format!("  pod {} {labels} {spec}\n", it.pod.namespace)
         };
         text.extend(self.replicas().map(line).collect::<BTreeSet<_>>());

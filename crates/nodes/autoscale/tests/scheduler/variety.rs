@@ -94,8 +94,8 @@ impl Varied {
 
     /// Gives each replica a claim that binds late, or all replicas one bound claim.
     fn add_volumes(&mut self, random: &mut Random, pods: &mut [Value]) {
-        let (app, namespace) =
-            (object::name(&pods[0]).to_owned(), object::namespace(&pods[0]).to_owned());
+        let app = object::name(&pods[0]).to_owned();
+        let namespace = object::namespace(&pods[0]).to_owned();
         let class = random.one_in(3).then(|| random.pick(&CLASSES).0);
         if class.is_none() {
             self.objects.extend(bound_claim(random, &namespace, &app));
@@ -117,7 +117,8 @@ fn bound_claim(random: &mut Random, namespace: &str, name: &str) -> [Value; 2] {
         volume["metadata"]["labels"] = json!({key: random.pick(&["a", "b", "a__c", "b__c"])});
     }
     let modes = json!([random.pick(&["ReadWriteOncePod", "ReadWriteMany"])]);
-    (volume["spec"]["accessModes"], claim["spec"]["accessModes"]) = (modes.clone(), modes);
+    volume["spec"]["accessModes"] = modes.clone();
+    claim["spec"]["accessModes"] = modes;
     [volume, claim]
 }
 
@@ -150,7 +151,8 @@ fn vary_resources(random: &mut Random, spec: &mut Value) {
 }
 
 fn vary_rules(random: &mut Random, pod: &mut Value) {
-    let (app, key) = (object::name(pod), random.pick(&[ZONE, HOST]));
+    let app = object::name(pod);
+    let key = random.pick(&[ZONE, HOST]);
     let mismatch = json!({"mismatchLabelKeys": ["track"]});
     let constraint =
         |key, more: Value| spread(key, app, &more)["topologySpreadConstraints"][0].take();
@@ -173,8 +175,8 @@ fn vary_rules(random: &mut Random, pod: &mut Value) {
             json!({"tolerations": [{"key": "node.kubernetes.io/unschedulable", "operator": "Exists"}]})
         }
         10 | 11 => {
-            let (other, anywhere) =
-                (random.pick(&["web", "api"]), json!({"namespaceSelector": {}}));
+            let other = random.pick(&["web", "api"]);
+            let anywhere = json!({"namespaceSelector": {}});
             affinity("podAntiAffinity", key, other, &anywhere)
         }
         _ => return,

@@ -97,13 +97,16 @@ fn issue(request: &Request) -> Option<Reply> {
 
 #[tokio::test]
 async fn each_source_of_credentials_signs_requests() {
-    let (dir, server) = (TempDir::new().unwrap(), serve(vec![], issue));
+    let dir = TempDir::new().unwrap();
+    let server = serve(vec![], issue);
     let file = |token: &str| {
         let path = dir.path().join(token);
         fs::write(&path, token).unwrap();
         path.display().to_string()
     };
-    let (url, token, expired) = (server.url(), file("valid"), file("expired"));
+    let url = server.url();
+    let token = file("valid");
+    let expired = file("expired");
     let irsa = |token| [("AWS_WEB_IDENTITY_TOKEN_FILE", token), ("AWS_ROLE_ARN", "arn:role")];
     let pod = |url| {
         [
@@ -111,17 +114,21 @@ async fn each_source_of_credentials_signs_requests() {
             ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", token.as_str()),
         ]
     };
-    let (pod_url, garbled_url) = (format!("{url}/pod"), format!("{url}/garbled"));
+    let pod_url = format!("{url}/pod");
+    let garbled_url = format!("{url}/garbled");
     let machine = [("AWS_EC2_METADATA_SERVICE_ENDPOINT", url.as_str())];
     let list = async |variables| server.provider_with(variables).unwrap().list().await;
-    let (by_irsa, by_pod) = (irsa(token.as_str()), pod(pod_url.as_str()));
+    let by_irsa = irsa(token.as_str());
+    let by_pod = pod(pod_url.as_str());
     for (variables, id) in [(&by_irsa[..], "irsa"), (&by_pod, "pod"), (&machine, "machine")] {
         list(variables).await.unwrap();
         let raw = server.requests(LIST).pop().unwrap().raw;
         assert!(raw.contains(&format!("Credential={id}/")), "{raw}");
         assert!(raw.contains("x-amz-security-token: session"), "{raw}");
     }
-    let (old, missing, garbled) = (irsa(&expired), irsa("/no/such/file"), pod(&garbled_url));
+    let old = irsa(&expired);
+    let missing = irsa("/no/such/file");
+    let garbled = pod(&garbled_url);
     let steady = "AWS: the server answered 400 Bad Request: ExpiredTokenException: at ...; give";
     check_error(list(&old).await, ErrorKind::RightsMissing, steady);
     check_error(list(&missing).await, ErrorKind::RightsMissing, "/no/such/file");

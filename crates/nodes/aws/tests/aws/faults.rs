@@ -91,7 +91,8 @@ async fn missing_right_for_activities_is_a_warning() {
 #[tokio::test]
 async fn cancellation_spares_an_instance_that_has_just_started() {
     let server = serve(growing(), |_| None);
-    let (aws, stale) = (server.provider(), Group { id: "a".into(), size: 3, ..Group::default() });
+    let aws = server.provider();
+    let stale = Group { id: "a".into(), size: 3, ..Group::default() };
     check_error(aws.set_size(&stale, 1).await, Unavailable, "has started");
     assert!(server.requests(SET_SIZE).is_empty());
     aws.set_size(&stale, 2).await.unwrap();

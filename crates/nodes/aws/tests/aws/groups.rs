@@ -186,7 +186,8 @@ async fn managed_group_wins_over_tags_and_is_optional() {
     });
     let listing = server.provider().list().await.unwrap();
     let [a, b] = ["a", "b"].map(|it| listing[it].clone().unwrap());
-    let (labels, pods) = (&a.template.labels, &a.template.capacity["pods"]);
+    let labels = &a.template.labels;
+    let pods = &a.template.capacity["pods"];
     assert_eq!([&labels["team"], &labels["kubernetes.io/os"], pods], ["y", "windows", "17"]);
     assert_eq!(json!(a.template.taints), json!([{"key": "k", "effect": "NoExecute"}]));
     assert!(a.is_updating && !b.is_updating);
@@ -199,8 +200,8 @@ async fn lookups_are_cached_and_outlast_throttling() {
     let reply = throttled.clone();
     let groups = vec![group("a", ""), group("b", ""), group("c", &template("m5a.large"))];
     let server = serve(groups, move |it| reply.get().filter(|_| it.action() != LIST).cloned());
-    let (aws, calls) =
-        (server.provider(), || [TEMPLATES, TYPES].map(|it| server.requests(it).len()));
+    let aws = server.provider();
+    let calls = || [TEMPLATES, TYPES].map(|it| server.requests(it).len());
     let list_after = async |minutes| {
         advance(Duration::from_mins(minutes)).await;
         aws.list().await.unwrap()
@@ -215,8 +216,10 @@ async fn lookups_are_cached_and_outlast_throttling() {
 
 #[tokio::test]
 async fn slow_service_is_left_for_the_next_list() {
-    let (barrier, arrived) = (Arc::new(Barrier::new(2)), Arc::new(tokio::sync::Notify::new()));
-    let (held, notice) = (barrier.clone(), arrived.clone());
+    let barrier = Arc::new(Barrier::new(2));
+    let arrived = Arc::new(tokio::sync::Notify::new());
+    let held = barrier.clone();
+    let notice = arrived.clone();
     let groups = vec![group("a", ""), group("b", &template("m5a.large"))];
     let server = serve(groups, move |request| {
         if request.get("InstanceType.1") == "m5.large" {

@@ -65,7 +65,8 @@ impl Setup {
     }
 
     fn groups(&self) {
-        let (image, template) = ("ImageId=ami-12c6146b", "LaunchTemplateName=nodes");
+        let image = "ImageId=ami-12c6146b";
+        let template = "LaunchTemplateName=nodes";
         let data = format!("LaunchTemplateData.{image}&LaunchTemplateData.InstanceType=m5.large");
         self.call("ec2", &format!("CreateLaunchTemplate&{template}&{data}"));
         let data = data.replace("m5.large", "g5g.xlarge");
@@ -147,7 +148,8 @@ async fn workers(aws: &Aws) -> Group {
 async fn check_templates(aws: &Aws) {
     let groups: Vec<Group> = aws.list().await.unwrap().into_values().map(Result::unwrap).collect();
     let line = |group: &Group| {
-        let (labels, capacity) = (&group.template.labels, json!(group.template.capacity));
+        let labels = &group.template.labels;
+        let capacity = json!(group.template.capacity);
         assert_eq!((&group.warnings, &group.obstacle), (&vec![], &None));
         format!("{} {} {capacity}", group.id, labels["kubernetes.io/arch"]).replace('"', "")
     };
@@ -201,11 +203,14 @@ async fn check_faults(aws: &Aws, faults: &Mutex<Faults>) {
 #[tokio::test]
 async fn moto_accepts_the_calls_with_the_policy_of_cluster_autoscaler() {
     let Some(moto) = Moto::start_or_skip() else { return };
-    let (setup, faults) = (Setup(moto.address()), Arc::new(Mutex::default()));
+    let setup = Setup(moto.address());
+    let faults = Arc::new(Mutex::default());
     setup.groups();
-    let ([id, secret], reader) = (setup.user("kogge", &RIGHTS), setup.user("reader", &RIGHTS[..1]));
+    let [id, secret] = setup.user("kogge", &RIGHTS);
+    let reader = setup.user("reader", &RIGHTS[..1]);
     setup.post("moto", "/moto-api/reset-auth", "text/plain", "0");
-    let (address, shared) = (moto.address(), faults.clone());
+    let address = moto.address();
+    let shared = faults.clone();
     let server = Server::start(move |request| proxy(address, &lock(&shared), request));
     let provider = |id: &str, secret: &str| {
         let keys = [("AWS_ACCESS_KEY_ID", id), ("AWS_SECRET_ACCESS_KEY", secret)];

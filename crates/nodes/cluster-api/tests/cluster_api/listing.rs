@@ -261,7 +261,8 @@ async fn failed_machine_reports_its_shortage_without_the_text_of_the_cloud() {
     ] {
         let group = describe(|all| {
             all[2]["metadata"]["name"] = "quota-team-1".into();
-            (all[2]["spec"], all[2]["status"]) = (json!({}), status);
+            all[2]["spec"] = json!({});
+            all[2]["status"] = status;
         });
         let Group { shortage, warnings: given, .. } = group.await.unwrap();
         assert_eq!((shortage.as_ref().map(|it| it.kind), given.len()), (kind, warnings));

@@ -36,7 +36,8 @@ pub struct Call {
 impl Call {
     fn parse(line: &str, body: &[u8]) -> Self {
         let mut words = line.split(' ');
-        let (method, target) = (words.next().unwrap(), words.next().unwrap());
+        let method = words.next().unwrap();
+        let target = words.next().unwrap();
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let parameter = |name| {
             let mut all = form_urlencoded::parse(query.as_bytes());
@@ -117,11 +118,13 @@ pub fn refusal(code: u16) -> Answer {
 
 /// Starts a server that ends with the runtime, and returns its client.
 pub async fn start(answer: impl Fn(&Call) -> Answer + Send + Sync + 'static) -> Client {
-    let (listener, answer) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(answer));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let answer = Arc::new(answer);
     let server = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async move {
         loop {
-            let (stream, answer) = (listener.accept().await.unwrap().0, answer.clone());
+            let stream = listener.accept().await.unwrap().0;
+            let answer = answer.clone();
             tokio::spawn(async move { serve(stream, &*answer).await });
         }
     });

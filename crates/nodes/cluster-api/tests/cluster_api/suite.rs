@@ -91,8 +91,8 @@ fn answer(account: &Account, rendered: &Rendered, call: &Call) -> Result<Answer,
         account.write(&call.name, Change::SetSizeIf { size, version })?;
     } else {
         let (group, number) = call.name.split_once('-').unwrap();
-        let (number, is_marked) =
-            (number.parse().unwrap(), object::annotation(&call.body, MARK).is_some());
+        let number = number.parse().unwrap();
+        let is_marked = object::annotation(&call.body, MARK).is_some();
         let change = match call.method.as_str() {
             "DELETE" => Change::Remove { number, lowers: false },
             _ => Change::Mark { number, is_marked },
@@ -105,7 +105,8 @@ fn answer(account: &Account, rendered: &Rendered, call: &Call) -> Result<Answer,
 #[tokio::test]
 async fn cluster_api_passes_the_suite() {
     let account = Account::default();
-    let (shared, rendered) = (account.clone(), Rendered::default());
+    let shared = account.clone();
+    let rendered = Rendered::default();
     let code = |refusal| match refusal {
         Refusal::Throttled => 429,
         Refusal::NoAnswer => 504,

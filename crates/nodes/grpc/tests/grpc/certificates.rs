@@ -42,7 +42,8 @@ impl Authority {
 
     /// Returns the TLS of a server that accepts only the certificates of `clients`.
     pub fn acceptor(&self, host: &str, expires: i32, clients: &Self) -> TlsAcceptor {
-        let (provider, mut roots) = (Arc::new(ring::default_provider()), RootCertStore::empty());
+        let provider = Arc::new(ring::default_provider());
+        let mut roots = RootCertStore::empty();
         roots.add(clients.0.der().clone()).unwrap();
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone());
         let (cert, key) = self.issue(host, expires);

@@ -25,8 +25,9 @@ fn start(format: &str, dir: &TempDir) -> Option<(Process, String)> {
 #[tokio::test]
 async fn group_grows_and_shrinks_in_both_formats() {
     for format in ["1.34", "1.35"] {
-        let (authority, far, near) =
-            (Authority::new(), TempDir::new().unwrap(), TempDir::new().unwrap());
+        let authority = Authority::new();
+        let far = TempDir::new().unwrap();
+        let near = TempDir::new().unwrap();
         authority.write(far.path());
         let Some((_server, address)) = start(format, &far) else { return };
         let provider =

@@ -77,7 +77,8 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let server = Self { address, tls: Arc::default(), dir: TempDir::new().unwrap() };
-        let (tls, handler): (_, Handler) = (server.tls.clone(), Arc::new(handler));
+        let tls = server.tls.clone();
+        let handler: Handler = Arc::new(handler);
         tokio::spawn(async move {
             loop {
                 let stream = listener.accept().await.unwrap().0;

@@ -65,7 +65,8 @@ fn wrong_field_is_named() {
 fn wrong_certificate_file_is_named_and_never_quoted() {
     let dir = TempDir::new().unwrap();
     let write = || format!("address: localhost:1\n{}", Authority::new().write(dir.path()));
-    let (text, key) = (write(), dir.path().join("key"));
+    let text = write();
+    let key = dir.path().join("key");
     let other_key = fs::read_to_string(&key).unwrap();
     for (field, content, cause) in [
         ("cacert", "", "cacert: it must have a certificate in PEM"),
@@ -84,7 +85,9 @@ fn wrong_certificate_file_is_named_and_never_quoted() {
 
 #[tokio::test]
 async fn rotated_certificates_are_read_again() {
-    let (server, first, second) = (Server::start(usual).await, Authority::new(), Authority::new());
+    let server = Server::start(usual).await;
+    let first = Authority::new();
+    let second = Authority::new();
     let provider = server.provider(&first.write(server.dir.path()));
     *server.tls.lock().unwrap() = Some(first.acceptor(HOST, FAR, &first));
     assert_eq!(provider.list().await.unwrap().len(), 2);
@@ -98,7 +101,9 @@ async fn rotated_certificates_are_read_again() {
 
 #[tokio::test]
 async fn failed_tls_has_its_cause() {
-    let (server, own, other) = (Server::start(usual).await, Authority::new(), Authority::new());
+    let server = Server::start(usual).await;
+    let own = Authority::new();
+    let other = Authority::new();
     let lines = own.write(server.dir.path());
     for (tls, lines, kind, cause) in [
         (Some(own.acceptor("other.test", FAR, &own)), &*lines, Invalid, "the host in address"),

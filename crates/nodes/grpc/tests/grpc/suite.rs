@@ -48,7 +48,8 @@ fn answer(account: &Account, method: &str, request: &Message) -> Result<Reply, R
         }
         // This server finds a machine by the name of its Node. A missing Node is named by its id.
         "NodeGroupDeleteNodes" => {
-            let (node, has_node) = (request.get(1), request.get(1).get(4).0.is_empty());
+            let node = request.get(1);
+            let has_node = request.get(1).get(4).0.is_empty();
             let name = node.text(2);
             let name = if has_node { name } else { name.strip_prefix("cloud://").unwrap() };
             write(Change::Remove { number: name.parse().unwrap(), lowers: true })?

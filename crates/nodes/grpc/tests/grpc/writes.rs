@@ -56,9 +56,12 @@ async fn removal_stays_within_the_bounds_and_buys_only_a_replacement() {
 
 #[tokio::test]
 async fn removal_names_the_node_or_stands_in_for_it() {
-    let ((server, calls), mut group) = (recording().await, group(0, 2, 5));
+    let (server, calls) = recording().await;
+    let mut group = group(0, 2, 5);
     let one = |key: &str| [(key.to_owned(), "7".to_owned())].into();
-    let (name, labels, annotations) = ("node-x".to_owned(), one("id"), one("machine"));
+    let name = "node-x".to_owned();
+    let labels = one("id");
+    let annotations = one("machine");
     let node = ObjectMeta { name, labels, annotations, ..ObjectMeta::default() };
     group.leaving.insert("x".to_owned(), node);
     let known =
@@ -95,8 +98,10 @@ async fn half_a_replacement_is_a_passing_failure() {
 
 #[tokio::test]
 async fn slow_increase_counts_until_lists_show_it() {
-    let (has_started, may_end) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let (started, end) = (has_started.clone(), may_end.clone());
+    let has_started = Arc::new(Notify::new());
+    let may_end = Arc::new(Notify::new());
+    let started = has_started.clone();
+    let end = may_end.clone();
     let server = Server::start(move |method, request| {
         if method != INCREASE {
             return usual(method, request);

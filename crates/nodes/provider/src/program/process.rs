@@ -56,8 +56,10 @@ pub(super) async fn run(path: &Path, verb: &str, input: &[u8]) -> Result<Output,
         // The pipe holds the input, and a program need not read it.
         let _ = stdin.write_all(input).await;
     }
-    let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
-    let (out, err) = (child.stdout.take(), child.stderr.take());
+    let mut stdout = Vec::new();
+    let mut stderr = Vec::new();
+    let out = child.stdout.take();
+    let err = child.stderr.take();
     let status = {
         let reading = async {
             tokio::try_join!(read(out, &mut stdout, false), read(err, &mut stderr, true)).map(drop)

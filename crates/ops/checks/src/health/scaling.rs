@@ -47,7 +47,8 @@ fn inactive(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let failure = failures.find(|it| {
             it["reason"] != reason::SCALING_DISABLED && has_lasted(it, PROVISION, snapshot.now)
         })?;
-        let (reason, message) = (text(&failure["reason"]), text(&failure["message"]));
+        let reason = text(&failure["reason"]);
+        let message = text(&failure["message"]);
         let finding =
             described(hpa, format!("The autoscaler cannot scale: {}", explanation(failure)))
                 .cause(reason);
@@ -81,10 +82,8 @@ fn target(hpa: &Object) -> ObjectKey {
 
 fn at_maximum(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let finding = |hpa: &Object| {
-        let (limited, most) = (
-            condition_is(hpa, condition::SCALING_LIMITED, "True")?,
-            count(&hpa["spec"]["maxReplicas"]),
-        );
+        let limited = condition_is(hpa, condition::SCALING_LIMITED, "True")?;
+        let most = count(&hpa["spec"]["maxReplicas"]);
         let has_range = hpa["spec"]["minReplicas"].as_i64().unwrap_or(1) < most;
         (has_range
             && limited["reason"] == reason::TOO_MANY_REPLICAS

@@ -112,7 +112,8 @@ fn failed_probes(cluster: &Cluster) -> BTreeMap<ObjectKey, String> {
 
 fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let now = snapshot.now;
-    let (faulty, warnings) = (faulty_pods(cluster, now), Warnings::of(cluster, now));
+    let faulty = faulty_pods(cluster, now);
+    let warnings = Warnings::of(cluster, now);
     let failed_probes = LazyCell::new(|| failed_probes(cluster));
     let finding = |workload| {
         let Replicas { desired, created, ready } = Replicas::of(workload);
@@ -142,7 +143,8 @@ fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 
 /// These kinds report missing pods in no condition. A controller that gives up writes no status.
 fn without_pods(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
-    let (now, warnings) = (snapshot.now, Warnings::of(cluster, snapshot.now));
+    let now = snapshot.now;
+    let warnings = Warnings::of(cluster, snapshot.now);
     let finding = |workload: &Object| {
         let Replicas { desired, created, .. } = Replicas::of(workload);
         let is_new = |it: &serde_json::Value| is_within(&it["time"], SETTLE, now);

@@ -43,7 +43,8 @@ impl Cidr {
     }
 
     fn contains(self, address: IpAddr) -> bool {
-        let ((own, width), (other, other_width)) = (bits(self.address), bits(address));
+        let (own, width) = bits(self.address);
+        let (other, other_width) = bits(address);
         width == other_width && (own ^ other).checked_shr(width - self.prefix).unwrap_or(0) == 0
     }
 }

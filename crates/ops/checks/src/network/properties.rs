@@ -144,7 +144,8 @@ impl Packet<'_> {
             }
             is_isolated = true;
             for rule in items(&spec[rules]) {
-                let (peers, ports) = (items(&rule[peers]), items(&rule["ports"]));
+                let peers = items(&rule[peers]);
+                let ports = items(&rule["ports"]);
                 if (peers.is_empty() || peers.iter().any(|it| self.has_peer(it, policy, other)))
                     && (ports.is_empty() || ports.iter().any(|it| self.has_port(it)))
                 {
@@ -204,7 +205,8 @@ proptest! {
     fn flows_agree_with_the_naive_model(cluster in cluster()) {
         let network = Network::read(&cluster).unwrap();
         let group = |pod: &Object| -> &Pods { network.pods.iter().find(|it| it.workload == pod.key()).unwrap() };
-        let (from, to) = (&cluster.all(kinds::POD)[0], &cluster.all(kinds::POD)[1]);
+        let from = &cluster.all(kinds::POD)[0];
+        let to = &cluster.all(kinds::POD)[1];
         for bound in [Bound::Certain, Bound::Possible] {
             let open = network.flow(Endpoint::Pods(group(from)), group(to), bound).ports();
             for protocol in Protocol::ALL {
@@ -221,7 +223,8 @@ proptest! {
 
     #[test]
     fn difference_and_intersection_split_a_set(a in port_set(), b in port_set()) {
-        let (outside, inside) = (a.without(&b), a.intersection(&b));
+        let outside = a.without(&b);
+        let inside = a.intersection(&b);
         prop_assert!(outside.intersection(&b).is_empty());
         prop_assert_eq!(Ports::from_iter([outside, inside]), a);
     }

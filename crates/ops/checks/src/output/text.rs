@@ -48,7 +48,8 @@ fn select(problems: &[Problem], limit: usize) -> (Vec<&Problem>, Vec<&Problem>) 
     let is_wanted = |it: &Problem| has_info || it.severity > Severity::Info;
     wanted.retain(|it| is_wanted(it));
     let share = if wanted.len() <= limit { limit } else { FEW.max(limit / rules(&wanted)) };
-    let (mut space, mut counts) = (limit, BTreeMap::new());
+    let mut space = limit;
+    let mut counts = BTreeMap::new();
     problems.iter().partition(|problem| {
         let shown = counts.entry(problem.rule.id).or_insert(0);
         let fits = is_wanted(problem) && space > 0 && *shown < share;

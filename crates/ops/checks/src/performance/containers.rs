@@ -128,13 +128,14 @@ fn at_limit(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 
 fn above_request(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let finding = |container: &Container, resource: Resource| {
-        let (used, request) =
-            (resource.amount(container.usage)?, container.setting("requests", resource)?);
+        let used = resource.amount(container.usage)?;
+        let request = container.setting("requests", resource)?;
         if used - request < request.max(LEAST_EXCESS) || container.shares_request(resource) {
             return None;
         }
         let [shown, requested] = [used, request].map(|it| resource.quantity(it));
-        let (name, noun) = (container.name(), resource.noun());
+        let name = container.name();
+        let noun = resource.noun();
         let message = format!("Container {name} uses {shown} of {noun}, and requests {requested}.");
         let advice = match resource {
             Resource::Cpu => "On a busy node it gets only its request. Raise the request.",

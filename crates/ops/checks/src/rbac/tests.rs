@@ -72,7 +72,8 @@ fn answer_is_folded_over_the_hub_and_the_clusters() {
     ];
     let only_us =
         [role("debug", &["get secrets"]), binding("oncall", "ClusterRole debug", "Group oncall")];
-    let (all, us) = (yaml(&everywhere), yaml(&[&everywhere[..], &only_us].concat()));
+    let all = yaml(&everywhere);
+    let us = yaml(&[&everywhere[..], &only_us].concat());
     let snapshot = fixture::fleet(&[("hub", &all), ("eu-1", &all), ("us-1", &us)]);
     insta::assert_snapshot!(who_can(&snapshot, &read_db()).text(), @r"
     These subjects can get secrets named db in shop:

@@ -96,7 +96,8 @@ impl Site<'_> {
     }
 
     fn source(&self, owner: &ObjectKey) -> String {
-        let (is_release, owner) = (owner.kind != KUSTOMIZATION.name, title(owner));
+        let is_release = owner.kind != KUSTOMIZATION.name;
+        let owner = title(owner);
         if is_release {
             return format!("Change the chart or the values of {owner}, which installs it.");
         }

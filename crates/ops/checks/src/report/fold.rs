@@ -51,7 +51,8 @@ impl<'a> Folds<'a> {
     pub fn add(&mut self, items: &[Item<'_>]) {
         let mut pods = BTreeSet::new();
         for (index, root) in item::roots(items).into_iter().enumerate() {
-            let (item, position) = (&items[index], self.position(&items[root]));
+            let item = &items[index];
+            let position = self.position(&items[root]);
             let folded = &mut self.all[position];
             if root != index {
                 let key = (item.rule.id, item.rule.title, item.workload.clone());
@@ -113,8 +114,8 @@ impl<'a> Folded<'a> {
             clusters.push(item.cluster.name.clone());
         }
         if item.severity() > self.problem.severity {
-            let (mut occurrences, clusters) =
-                (take(&mut self.problem.occurrences), take(&mut self.problem.clusters));
+            let mut occurrences = take(&mut self.problem.occurrences);
+            let clusters = take(&mut self.problem.clusters);
             occurrences.rotate_right(1);
             self.problem = Problem { clusters, occurrences, ..problem(snapshot, item) };
         }

@@ -116,7 +116,8 @@ fn only_problem(clusters: &[(&str, &str)], rule: &'static Rule) -> Problem {
 
 #[test]
 fn pods_of_all_clusters_fold_into_one_problem_with_its_commit() {
-    let (web, hub) = (web(FROM_GIT, "ReplicaSetUpdated"), kustomization("configured", ""));
+    let web = web(FROM_GIT, "ReplicaSetUpdated");
+    let hub = kustomization("configured", "");
     let fleet = fixture::fleet(&[("eu-1", &web), ("us-1", &web), ("hub", &hub)]);
     assert_snapshot!(output::text(&run(&fleet, &[&CRASH, &NODE_DOWN]), None), @r#"
     error: A container keeps crashing [crash]
@@ -135,7 +136,8 @@ fn since_needs_proof_that_the_commit_began_the_fault() {
     let reach = |rule, progress, hub: String| {
         only_problem(&[("eu-1", &web(FROM_GIT, progress)), ("hub", &hub)], rule).reach
     };
-    let (done, created) = ("NewReplicaSetAvailable", || kustomization("created", ""));
+    let done = "NewReplicaSetAvailable";
+    let created = || kustomization("created", "");
     assert_eq!(reach(&CRASH, done, created()), "in eu-1 from commit 9999999 (2 pods)");
     assert_eq!(reach(&LINT, done, created()), "in eu-1 since commit 1a2b3c4");
     let from = "in eu-1 from commit 9999999";
@@ -380,7 +382,8 @@ fn json_has_each_fix_also_under_its_old_key() {
     let mut fleet = fixture::fleet(&[("eu-1", &web("", "x")), ("us-1", "")]);
     fleet.clusters[1].unread.insert(POD, denied());
     let json: Value = serde_json::from_str(&output::json(&run(&fleet, &[&CRASH]))).unwrap();
-    let (problem, gap) = (&json["problems"][0], &json["notAssessable"][0]);
+    let problem = &json["problems"][0];
+    let gap = &json["notAssessable"][0];
     assert!(problem["fix"].is_string() && problem["fix"] == problem["mend"], "{problem}");
     assert!(gap["fix"].is_string() && gap["fix"] == gap["cure"], "{gap}");
 }

@@ -76,7 +76,8 @@ fn webhook_fault(cluster: &Cluster, hook: &Value) -> Option<(Level, &'static str
 }
 
 fn is_served(cluster: &Cluster, service: &Value) -> bool {
-    let (namespace, name) = (text(&service["namespace"]), text(&service["name"]));
+    let namespace = text(&service["namespace"]);
+    let name = text(&service["name"]);
     let service = cluster.get(kinds::SERVICE, namespace, name);
     let slices = cluster.within(kinds::ENDPOINT_SLICE, namespace).iter();
     let own = slices.filter(|it| it.label(SERVICE_NAME_LABEL) == Some(name));

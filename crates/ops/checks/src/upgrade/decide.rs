@@ -13,7 +13,8 @@ pub fn decide(observed: &Observed, options: &Options) -> Plan {
     let plan = |cluster: &State| {
         let is_canary = options.position(options.ring(cluster)) == Some(0);
         let (to, reasons) = choose(observed, cluster, options.to, is_canary);
-        let (name, from) = (cluster.name.clone(), cluster.version);
+        let name = cluster.name.clone();
+        let from = cluster.version;
         ClusterPlan { name, from, to, reasons, steps: steps(cluster, to, options) }
     };
     let clusters: Vec<ClusterPlan> = observed.clusters.iter().map(plan).collect();

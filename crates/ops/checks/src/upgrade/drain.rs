@@ -46,7 +46,8 @@ pub fn assess(
 
 fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
     let check = |budget: &Object| {
-        let (key, status) = (budget.key(), &budget["status"]);
+        let key = budget.key();
+        let status = &budget["status"];
         let count = |field: &str| status[field].as_i64().unwrap_or(0);
         // Kubernetes expects no pods of a budget whose pods have no controller that it can scale.
         let has_pods = count("expectedPods") > 0 || count("currentHealthy") > 0;
@@ -54,7 +55,8 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
             let message = format!("{} has no status.", title(&key));
             Obstacle::new(Level::NotAssessable, BUDGETS.0, message, "Check the controller manager.")
         } else if has_pods && count("disruptionsAllowed") == 0 {
-            let (healthy, needed) = (count("currentHealthy"), count("desiredHealthy"));
+            let healthy = count("currentHealthy");
+            let needed = count("desiredHealthy");
             let message = format!(
                 "{} allows no eviction, so a drain would not end. Healthy pods: {healthy}, \
                  required: {needed}.",
@@ -151,7 +153,8 @@ fn headroom(cluster: &Cluster) -> Vec<Obstacle> {
         total.add(&free(node));
     }
     let check = |node: &Node| {
-        let (evicted, mut others) = (&loads.get(&node.name)?.evicted, total.clone());
+        let evicted = &loads.get(&node.name)?.evicted;
+        let mut others = total.clone();
         others.subtract(&free(node));
         let lacking: ResourceName = others.lacking(evicted).into_iter().next()?;
         let message = format!(

@@ -138,7 +138,8 @@ fn state(
     version: Minor,
     placed: &Placed,
 ) -> State {
-    let (name, input) = (&cluster.name, versions::input(snapshot));
+    let name = &cluster.name;
+    let input = versions::input(snapshot);
     let usage = input.clusters.get(name);
     let own = usage.iter().flat_map(|it| &it.uses).map(|it| (it, Some(name.as_str())));
     // An object without a binding can be a dependency on any cluster.

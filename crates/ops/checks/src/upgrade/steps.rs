@@ -36,7 +36,8 @@ fn order(from: Minor, kubelets: Kubelets, to: Minor) -> Vec<(Part, Minor)> {
 }
 
 pub fn steps(cluster: &State, to: Minor, options: &Options) -> Vec<Step> {
-    let (mut start, mut drain) = (Some(&cluster.start), Some(&cluster.drain));
+    let mut start = Some(&cluster.start);
+    let mut drain = Some(&cluster.drain);
     let to_step = |(part, version)| {
         let mut obstacles = start.take().cloned().unwrap_or_default();
         if part == Part::Nodes {
@@ -54,7 +55,8 @@ pub fn steps(cluster: &State, to: Minor, options: &Options) -> Vec<Step> {
 
 /// The commands use the context of the hub.
 fn gate(cluster: &str, part: Part, version: Minor) -> Vec<String> {
-    let (nodes, version) = (format!("kogge.dev/cluster={cluster}"), version.to_string());
+    let nodes = format!("kogge.dev/cluster={cluster}");
+    let version = version.to_string();
     let commands = match part {
         Part::ControlPlane => [
             command!("kubectl get --raw /clusters/{}/version | grep -F '\"v{}.'", cluster, version),

@@ -229,7 +229,8 @@ fn pod_under_two_budgets_stops_a_drain() {
 
 #[test]
 fn alpha_api_warns_at_the_next_step() {
-    let (mut snapshot, mut input) = (fixture::cluster(""), Input::default());
+    let mut snapshot = fixture::cluster("");
+    let mut input = Input::default();
     let rule: Object = serde_json::json!({
         "apiVersion": "resource.k8s.io/v1", "kind": "DeviceTaintRule",
         "metadata": {"name": "gpu", "managedFields": [
@@ -298,7 +299,8 @@ proptest! {
         let mut cluster = state("a", from);
         cluster.kubelets = if is_known { Kubelets::Oldest(Minor(from - lag)) } else { Kubelets::Unknown };
         let plan = decide(&observed(vec![cluster]), &to(target));
-        let (mut server, mut kubelet) = (from, from - lag);
+        let mut server = from;
+        let mut kubelet = from - lag;
         for step in &plan.clusters[0].steps {
             match step.part {
                 Part::ControlPlane => {

@@ -27,7 +27,8 @@ pub fn waves(
     let small: Vec<_> = groups.into_iter().flatten().filter(|it| it.0.len() <= size).collect();
     let mut waves: Vec<Wave> = Vec::new();
     for (ring, cluster) in clusters {
-        let (ring, name) = (ring.map(str::to_owned), &cluster.name);
+        let ring = ring.map(str::to_owned);
+        let name = &cluster.name;
         let own: Vec<_> = small.iter().filter(|it| it.0.contains(name)).collect();
         let completed = |wave: &Wave| {
             let is_full = |group: &BTreeSet<String>| {

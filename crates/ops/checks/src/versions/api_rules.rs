@@ -140,7 +140,8 @@ fn finding(snapshot: &Snapshot, cluster: &Cluster, used: &ApiUse) -> Finding {
 }
 
 fn manifests(snapshot: &Snapshot, manifests: &Cluster) -> Vec<Finding> {
-    let (input, today) = (input(snapshot), today(snapshot));
+    let input = input(snapshot);
+    let today = today(snapshot);
     let tables = &input.tables;
     let Some(version) = input.to.or_else(|| tables.calendar.released(today).next()) else {
         return vec![Finding::not_assessable("The calendar has no released version.", "Set --to.")];

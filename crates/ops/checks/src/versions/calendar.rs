@@ -99,7 +99,8 @@ impl Calendar {
     /// Returns a sentence if newer versions than the calendar's are likely.
     pub fn age_warning(&self, today: Date) -> Option<String> {
         let dates = self.0.values().flat_map(|it| [Some(it.date), it.patched]).flatten();
-        let (newest, last) = (dates.max()?, self.0.keys().next_back()?);
+        let newest = dates.max()?;
+        let last = self.0.keys().next_back()?;
         ((today - newest).get_days() > OLD_DAYS).then(|| {
             format!(
                 "The calendar's newest release is from {newest}, so versions after {last} may \

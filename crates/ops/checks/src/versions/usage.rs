@@ -154,7 +154,8 @@ fn requested_api(apis: &Apis, labels: &str) -> Option<Api> {
         pair.map_or("", |it| it.1.trim_matches('"'))
     };
     let api_version = format!("{}/{}", label("group"), label("version"));
-    let (api_version, resource) = (api_version.trim_start_matches('/'), label("resource"));
+    let api_version = api_version.trim_start_matches('/');
+    let resource = label("resource");
     let known =
         apis.retired().find(|it| it.api_version == api_version && it.resource() == resource);
     known.cloned().or_else(|| {

@@ -123,7 +123,8 @@ fn node_entry(mut fields: Fields) -> Result<NodeEntry, Error> {
     }
     let spot = fields.take("spot", "true or false", Value::as_bool)?;
     let units = [fields.price("cpu")?, fields.price("memory")?];
-    let (whole, gpu) = (fields.price("price")?, fields.price("gpu")?);
+    let whole = fields.price("price")?;
+    let gpu = fields.price("gpu")?;
     fields.finish()?;
     let price = match (whole, both(units, ["cpu", "memory"].map(|it| fields.path(it)))?) {
         (Some(it), None) => NodePrice::Whole(it),

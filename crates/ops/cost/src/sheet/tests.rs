@@ -65,7 +65,8 @@ fn first_matching_price_of_the_cluster_or_the_fleet_applies() {
         clusters:
           us: {nodes: [{selector: pool=a, price: 6/month}]}
           own: {cpu: 7/month, memory: 0}";
-    let (old_type, spot) = ("beta.kubernetes.io/instance-type", "karpenter.sh/capacity-type");
+    let old_type = "beta.kubernetes.io/instance-type";
+    let spot = "karpenter.sh/capacity-type";
     for (cluster, labels, expected) in [
         ("eu", json!({}), 1),
         ("eu", json!({spot: "spot"}), 2),

@@ -18,8 +18,8 @@ fn cluster() -> impl Strategy<Value = Vec<Value>> {
         all.extend(nodes.iter().enumerate().map(|(at, it)| node(&format!("n{at}"), &it.0, &it.1)));
         for (at, (namespace, name, on, request, usage)) in pods.into_iter().enumerate() {
             let pick = |names: [&'static str; 3], at: i32| names[usize::try_from(at).unwrap()];
-            let (namespace, name) =
-                (pick(["shop", "a", "b"], namespace), pick(["web", "x", "y"], name));
+            let namespace = pick(["shop", "a", "b"], namespace);
+            let name = pick(["web", "x", "y"], name);
             let path = format!("{namespace}/{name}-{at}");
             let mut pod = pod(&path, &request.0, &request.1);
             pod["spec"]["nodeName"] = format!("n{on}").into();

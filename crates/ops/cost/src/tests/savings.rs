@@ -4,7 +4,8 @@ use super::*;
 
 /// Returns a cluster with one pod of `shop/web`, which requests 1 core and 2 GiB.
 fn web(labels: &Value, cpu: &str, memory: &str) -> Vec<Value> {
-    let (node, pod) = (node("n", "4", "16Gi"), pod("shop/web-1", "1", "2Gi"));
+    let node = node("n", "4", "16Gi");
+    let pod = pod("shop/web-1", "1", "2Gi");
     vec![node, deployment(labels), pod, used("shop/web-1", cpu, memory)]
 }
 
@@ -87,7 +88,8 @@ fn workload_from_git_is_changed_in_git() {
 #[test]
 fn workload_of_the_hub_gets_no_command_unless_all_clusters_were_read() {
     let whole = fleet(&[("eu", &web(&managed(), "0", "0"))]);
-    let (mut selected, mut unread) = (whole.clone(), whole.clone());
+    let mut selected = whole.clone();
+    let mut unread = whole.clone();
     selected.is_selection = true;
     unread.clusters.insert("us".into(), Err("It does not answer.".into()));
     let command = |it| bill(&it, PRICES).report(&View::default()).savings[0].command.is_some();

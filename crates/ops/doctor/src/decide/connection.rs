@@ -93,7 +93,9 @@ fn proxy(connection: &Connection) -> Outcome {
 
 /// Returns the outcomes of DNS, TCP and TLS.
 fn steps(connection: &Connection, side: Side, now: Timestamp) -> [Outcome; 3] {
-    let (address, server, setting) = (&connection.address, side.server(), side.address());
+    let address = &connection.address;
+    let server = side.server();
+    let setting = side.address();
     let dns = match connection.proxy {
         Some(_) => skipped("the proxy resolves the name"),
         None => ok(format!("{address} resolves")),
@@ -145,7 +147,8 @@ fn tls(
     side: Side,
     now: Timestamp,
 ) -> Outcome {
-    let (issuer, setting) = (&certificate.issuer, side.address());
+    let issuer = &certificate.issuer;
+    let setting = side.address();
     let renew = if is_hubs(certificate) && side != Side::Cluster {
         "restart the hub, which then issues a new certificate"
     } else {

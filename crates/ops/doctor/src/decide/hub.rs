@@ -77,7 +77,8 @@ fn recovery(recovering: Option<&Recovering>) -> Outcome {
 fn gossip(report: &FleetReport) -> Outcome {
     let alive = || report.members.iter().filter(|it| !it.hub && it.state == "Alive");
     let with = |dialable| alive().filter(move |it| it.dialable == dialable);
-    let (all, open) = (alive().count(), with(Some(true)).count());
+    let all = alive().count();
+    let open = with(Some(true)).count();
     let needed = MIN_DIALABLE.min(all);
     if all == 0 {
         return skipped("no cluster takes part in the gossip");

@@ -47,7 +47,8 @@ impl Cluster {
         original: &Value,
         stored: Option<&Value>,
     ) -> Result<Self> {
-        let (name, joined) = (object::name(original).to_owned(), joined(stored)?.and(stored));
+        let name = object::name(original).to_owned();
+        let joined = joined(stored)?.and(stored);
         let mut joining = None;
         if let Some(address) = address.filter(|_| joined.is_none()) {
             let join =
@@ -81,7 +82,8 @@ impl Cluster {
 /// Returns the sync mode of a stored Cluster that is in the fleet.
 pub fn joined(stored: Option<&Value>) -> Result<Option<SyncMode>> {
     let Some(stored) = stored else { return Ok(None) };
-    let (mode, is_ready) = (spec(stored)?.sync_mode, is_ready(stored));
+    let mode = spec(stored)?.sync_mode;
+    let is_ready = is_ready(stored);
     Ok((mode == SyncMode::Pull || is_ready).then_some(mode))
 }
 
@@ -103,7 +105,8 @@ fn typed(cluster: &Value) -> Result<Object<Option<ClusterSpec>, ClusterStatus>> 
 
 /// Returns a patch with the properties by which policies select a cluster. Values on the hub win.
 pub fn facts(original: &Value, on_hub: Option<&Value>) -> Result<Value> {
-    let (mut labels, mut facts) = (BTreeMap::new(), ClusterSpec::default());
+    let mut labels = BTreeMap::new();
+    let mut facts = ClusterSpec::default();
     for cluster in [original].into_iter().chain(on_hub) {
         let Object { metadata, spec, .. } = typed(cluster)?;
         labels.extend(metadata.labels);
@@ -138,8 +141,8 @@ fn add_facts(facts: &mut ClusterSpec, spec: ClusterSpec) {
 
 /// Returns a ready Cluster with these facts, and with the APIs of `known`.
 fn expected(known: &Value, facts: &Value) -> Result<Value> {
-    let (Object { api_version, kind, metadata, status, .. }, facts) =
-        (typed(known)?, typed(facts)?);
+    let Object { api_version, kind, metadata, status, .. } = typed(known)?;
+    let facts = typed(facts)?;
     let ready = Condition {
         last_transition_time: metadata.creation_timestamp,
         ..Condition::new(condition::READY, true, reason::CLUSTER_READY, "")

@@ -129,7 +129,8 @@ pub async fn write_to_sandbox(
     sandbox: &mut Sandbox,
     items: Vec<Item>,
 ) -> Result<BTreeMap<ObjectKey, String>> {
-    let (client, mut refused) = (sandbox.client(), BTreeMap::new());
+    let client = sandbox.client();
+    let mut refused = BTreeMap::new();
     let parts: (Vec<_>, _) = items.into_iter().partition(|it| it.stage().0 < LAST_PHASE);
     for part in [parts.0, parts.1] {
         refused.extend(sandbox.run(write(&client, &part, true)).await?);
@@ -183,7 +184,8 @@ async fn write_binding(hub: &Client, binding: &Value) -> Result<(), Error> {
         Err(error) if error.is_conflict() => {}
         created => return created.map(drop),
     }
-    let (namespace, name) = (object::namespace(binding), object::name(binding));
+    let namespace = object::namespace(binding);
+    let name = object::name(binding);
     let owner = template_of(&hub.get(&resource, namespace, name).await?);
     if let Some(template) = template_of(binding).filter(|it| Some(it) != owner.as_ref()) {
         // Another template has the name, as `a.b` has that of `a:b`.

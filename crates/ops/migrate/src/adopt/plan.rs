@@ -109,9 +109,11 @@ impl Plan {
         let may_spread =
             !bindings.is_empty() && self.clusters.iter().any(|it| it.joining.is_some());
         let stored = all(self.items.iter().map(|it| find(hub, &it.object))).await?;
-        let (mut expected, mut has_new_policy) = (Vec::new(), false);
+        let mut expected = Vec::new();
+        let mut has_new_policy = false;
         for (item, stored) in self.items.iter().zip(stored) {
-            let (key, binding) = (&item.key, bindings.remove(&item.key));
+            let key = &item.key;
+            let binding = bindings.remove(&item.key);
             let Some(stored) = stored else {
                 has_new_policy |= item.is_policy();
                 expected.push(item.clone());

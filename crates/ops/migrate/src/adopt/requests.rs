@@ -31,7 +31,8 @@ pub async fn resource_of(client: &Client, like: &Value) -> Result<Resource, Erro
 
 /// Returns the kinds of a server with lasting objects, each in its preferred version.
 pub async fn stored_kinds(client: &Client) -> Result<Vec<Resource>, Error> {
-    let (mut kinds, mut seen) = (client.discover().await?, BTreeSet::new());
+    let mut kinds = client.discover().await?;
+    let mut seen = BTreeSet::new();
     // The server lists the preferred version first.
     kinds.retain(|it| !is_transient(it) && seen.insert((it.group.clone(), it.kind.clone())));
     Ok(kinds)

@@ -96,7 +96,8 @@ impl Takeover {
 
     /// Makes kogge the owner of the objects on the clusters, and copies their templates to the hub.
     pub async fn hand_over(&self) -> Result<HandedOver> {
-        let (printed, hub) = (&self.printed, &self.request.hub);
+        let printed = &self.printed;
+        let hub = &self.request.hub;
         // The tool could change the clusters until its lockout.
         let (plan, _, start) = self.request.plan().await?;
         if let Some(risk) = plan.risks.difference(&printed.risks).next() {

@@ -134,7 +134,8 @@ pub fn is_clusters_own(namespace: &str) -> bool {
 
 /// Returns the server and the name of the destination. One of them may be empty.
 fn destination(spec: &mut Fields, input: &Input) -> Result<(String, String), String> {
-    let (server, name) = (spec.text("destination.server"), spec.text("destination.name"));
+    let server = spec.text("destination.server");
+    let name = spec.text("destination.name");
     if server.is_empty() && name.is_empty() {
         return Err(spec.about("destination", "it has neither a server nor a name"));
     }

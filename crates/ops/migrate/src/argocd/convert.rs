@@ -57,7 +57,8 @@ pub fn convert(input: &Input) -> Converted {
 
 impl Converted {
     fn groups(&mut self, input: &Input) -> Vec<Group> {
-        let (mut groups, mut expanded) = (Vec::new(), BTreeSet::new());
+        let mut groups = Vec::new();
+        let mut expanded = BTreeSet::new();
         for it in input.all("ApplicationSet") {
             let name = object::name(it);
             let subject = format!("ApplicationSet {name}");
@@ -92,7 +93,8 @@ impl Converted {
 
     /// Returns `None` unless variables express all that differs between the clusters of a set.
     fn with_variables(&mut self, set: &Value, subject: &str, input: &Input) -> Option<Group> {
-        let (name, mut apps) = (object::name(set), Vec::new());
+        let name = object::name(set);
+        let mut apps = Vec::new();
         let set::Expanded { applications, strategy, mut notes } =
             set::expand(&variables::insert(set)?, input).ok()?;
         for it in &applications {

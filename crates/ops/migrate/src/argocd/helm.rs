@@ -79,7 +79,8 @@ fn all_values(
     part: &mut Part,
 ) -> Result<Value, String> {
     let mut values = value_files(source, origin, app, part)?;
-    let (text, object) = (source.text("helm.values"), source.take("helm.valuesObject"));
+    let text = source.text("helm.values");
+    let object = source.take("helm.valuesObject");
     let inline = if object.is_object() { Ok(object) } else { parse(&text) };
     merge(&mut values, inline.map_err(|why| source.about("helm.values", &why))?);
     let results = source.each("helm.parameters", |parameter| {
@@ -89,7 +90,8 @@ fn all_values(
             parameter.note("value", "kogge does not replace its variables");
             part.obstacles.insert(MISSING_VALUES);
         }
-        let (name, is_string) = (parameter.text("name"), parameter.flag("forceString"));
+        let name = parameter.text("name");
+        let is_string = parameter.flag("forceString");
         let done = values::set(&mut values, &name, &text.replace("$$", "$"), is_string);
         done.map_err(|why| parameter.about("name", &why))
     });
@@ -109,7 +111,8 @@ fn value_files(
 ) -> Result<Value, String> {
     let files: Vec<String> = source.list("helm.valueFiles").iter().map(scalar).collect();
     let is_optional = source.flag("helm.ignoreMissingValueFiles");
-    let (mut own, mut values) = (Vec::new(), json!({}));
+    let mut own = Vec::new();
+    let mut values = json!({});
     for (at, file) in files.iter().enumerate() {
         let field = format!("helm.valueFiles[{at}]");
         let (from, path) = locate(file, origin, app);

@@ -91,7 +91,8 @@ pub fn checkouts(given: &[(String, PathBuf)]) -> Result<BTreeMap<String, Checkou
 fn read_directory(directory: &Path, prefix: &str, files: &mut Checkout) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let (kind, name) = (entry.file_type()?, entry.file_name().to_string_lossy().into_owned());
+        let kind = entry.file_type()?;
+        let name = entry.file_name().to_string_lossy().into_owned();
         if kind.is_dir() && name != ".git" {
             read_directory(&entry.path(), &format!("{prefix}{name}/"), files)?;
         } else if kind.is_file() {

@@ -182,7 +182,8 @@ impl<'a> Output<'a> {
     /// Adds a number to a name that is taken.
     fn unique(&mut self, kind: &'static str, wanted: &str) -> String {
         let wanted = sanitized(&sanitized(wanted).chars().take(LONGEST_NAME).collect::<String>());
-        let (mut name, mut number) = ((kind, wanted.clone()), 1);
+        let mut name = (kind, wanted.clone());
+        let mut number = 1;
         while self.names.contains(&name) {
             number += 1;
             name.1 = format!("{wanted}-{number}");

@@ -29,7 +29,8 @@ pub struct Origin<'a> {
 
 impl<'a> Origin<'a> {
     pub fn take(source: &mut Fields, input: &'a Input) -> Self {
-        let (url, revision) = (source.text("repoURL"), source.text("targetRevision"));
+        let url = source.text("repoURL");
+        let revision = source.text("targetRevision");
         let path = joined("", &source.text("path"));
         Self { checkout: input.checkout(&url), url, revision, path }
     }
@@ -98,7 +99,8 @@ impl<'a> Origin<'a> {
 
 /// Returns the name of the Secret with which Argo CD logs in.
 fn credentials<'a>(url: &str, input: &'a Input) -> Option<&'a str> {
-    let (url, url_of) = (normalized(url), |it: &Value| normalized(&data(it, "url")));
+    let url = normalized(url);
+    let url_of = |it: &Value| normalized(&data(it, "url"));
     let keys =
         ["password", "sshPrivateKey", "bearerToken", "githubAppPrivateKey", "tlsClientCertKey"];
     let has_login = |it: &&Value| keys.iter().any(|key| !data(it, key).is_empty());

@@ -32,7 +32,9 @@ pub fn set(values: &mut Value, name: &str, text: &str, is_string: bool) -> Resul
 }
 
 fn split(text: &str, separator: char) -> Vec<String> {
-    let (mut parts, mut part, mut chars) = (Vec::new(), String::new(), text.chars());
+    let mut parts = Vec::new();
+    let mut part = String::new();
+    let mut chars = text.chars();
     while let Some(it) = chars.next() {
         match it {
             '\\' => part.extend(chars.next()),

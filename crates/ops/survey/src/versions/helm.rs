@@ -63,7 +63,8 @@ fn uses(apis: &Apis, secret: &Object) -> Option<Vec<ApiUse>> {
     let release: Value = serde_json::from_slice(&gunzip(STANDARD.decode(encoded).ok()?)?).ok()?;
     // Helm omits the field if the chart renders nothing.
     let manifest = text(release.as_object()?.get("manifest").unwrap_or(&Value::Null));
-    let (key, objects) = (secret.key(), yaml::objects(manifest, Reading::Kubectl).ok()?);
+    let key = secret.key();
+    let objects = yaml::objects(manifest, Reading::Kubectl).ok()?;
     let found = objects.into_iter().filter_map(|it| in_release(apis, &key, &it.value.into()));
     Some(found.collect())
 }

@@ -54,7 +54,8 @@ pub async fn observe(
     tables: Tables,
     now: Timestamp,
 ) -> Result<Observed, Error> {
-    let (kinds, hub_kinds) = (upgrade::KINDS.into(), upgrade::HUB_KINDS.into());
+    let kinds = upgrade::KINDS.into();
+    let hub_kinds = upgrade::HUB_KINDS.into();
     let request = Request { kinds, hub_kinds, clusters, ..Request::default() };
     // Only Clusters have the versions, so a plan needs the right to list them.
     let denied = || Error::Clusters(Failure::DeniedByHub);

@@ -40,7 +40,8 @@ pub(super) async fn restore(request: &Request<'_>) -> Result<Plan> {
     let (fields, included_namespaces) = namespaces(visit);
     let command: String =
         command!("kogge restore {}{}", key.name, flag(&included_namespaces)).into();
-    let (source, phase) = (backup.source(), backup.status.phase);
+    let source = backup.source();
+    let phase = backup.status.phase;
     if !phase.is_restorable() {
         return Ok(Plan::nothing(
             Markup::default(),

@@ -130,7 +130,8 @@ impl Confirmation {
 
     fn page(self, visit: &Visit, key: &ObjectKey, notice: Option<&str>) -> Page {
         let label = self.action.label();
-        let (address, draft) = (visit.params.with(&[]), self.plan.draft.as_ref());
+        let address = visit.params.with(&[]);
+        let draft = self.plan.draft.as_ref();
         let carried = html! {
             (form::token(visit))
             input type="hidden" name="time" value=(self.time);

@@ -91,7 +91,8 @@ fn changes(old: &Value, new: &Value) -> Option<Value> {
         return (old != new).then(|| new.clone());
     };
     let change = |name: &String| {
-        let (before, after) = (old.get(name).unwrap_or(&Value::Null), new.get(name));
+        let before = old.get(name).unwrap_or(&Value::Null);
+        let after = new.get(name);
         // The text leaves some annotations out, which must stay.
         let is_metadata = matches!(name.as_str(), "labels" | "annotations") && after.is_none();
         let none = if is_metadata { Map::new().into() } else { Value::Null };

@@ -105,7 +105,8 @@ pub(super) async fn approve(request: &Request<'_>) -> Result<Plan> {
     let metadata = json!({"resourceVersion": object::resource_version(object),
         "annotations": {annotation: value}});
     let planned = kogge_plan::Request::Approval(approval.clone());
-    let (mut effects, mut forecast) = (on_clusters(visit, &planned).await, Markup::default());
+    let mut effects = on_clusters(visit, &planned).await;
+    let mut forecast = Markup::default();
     // Other workloads move during an outage, and that must not keep a person from approving.
     if hold.subject == "failover" {
         std::mem::swap(&mut effects, &mut forecast);

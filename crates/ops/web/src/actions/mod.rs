@@ -105,7 +105,8 @@ impl Action {
         if !self.applies_to(key) {
             return Ok(false);
         }
-        let (resource, name) = (visit.resource(key).await?, key.name.as_str());
+        let resource = visit.resource(key).await?;
+        let name = key.name.as_str();
         let suffice = |rights: &Rights| {
             let allow = |verbs: &[&str], resource, target: &str| {
                 verbs.iter().all(|it| rights.allow(it, &resource, target))

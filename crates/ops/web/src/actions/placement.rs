@@ -88,7 +88,8 @@ pub(super) fn effects(binding: &ResourceBinding, decision: &Decision) -> Markup 
 /// Returns the name of the workload's HorizontalPodAutoscaler.
 pub(super) async fn autoscaler(request: &Request<'_>) -> Result<Option<String>> {
     let Request { visit, key, .. } = request;
-    let (kind, plural) = ("HorizontalPodAutoscaler", "horizontalpodautoscalers");
+    let kind = "HorizontalPodAutoscaler";
+    let plural = "horizontalpodautoscalers";
     let query = Query::all(Resource::new("autoscaling", "v2", kind, plural, true));
     let all = visit.visible::<Value>(query.namespace(&key.namespace)).await?;
     let is_target = |it: &Value| it["kind"] == key.kind && it["name"] == key.name;

@@ -30,7 +30,8 @@ const INHERITED: [&str; 5] =
     ["placement", "propagateDeps", "conflictResolution", "failover", "preserveResourcesOnDeletion"];
 
 pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
-    let (visit, binding) = (request.visit, binding(request).await?);
+    let visit = request.visit;
+    let binding = binding(request).await?;
     let present: BTreeSet<&str> = binding.spec.clusters.iter().map(|it| it.name.as_str()).collect();
     let mut chosen = BTreeSet::from_iter(visit.params.all("to"));
     if chosen.is_empty() && visit.param("edited").is_empty() {

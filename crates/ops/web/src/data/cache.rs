@@ -35,7 +35,8 @@ struct Entry {
 
 impl Cache {
     pub fn new() -> Self {
-        let (entries, mut sweeper) = (Arc::<Entries>::default(), JoinSet::new());
+        let entries = Arc::<Entries>::default();
+        let mut sweeper = JoinSet::new();
         let swept = entries.clone();
         sweeper.spawn(async move {
             loop {
@@ -58,7 +59,8 @@ impl Cache {
         T: Default + Send + Sync + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
-        let (key, read) = ((TypeId::of::<T>(), name), Instant::now());
+        let key = (TypeId::of::<T>(), name);
+        let read = Instant::now();
         let mut entries = locks::lock(&self.entries);
         if MAX_ENTRIES <= entries.len()
             && !entries.contains_key(&key)
@@ -67,7 +69,8 @@ impl Cache {
             entries.remove(&oldest);
         }
         let entry = entries.entry(key).or_insert_with(|| {
-            let ((sender, receiver), mut task) = (watch::channel(T::default()), JoinSet::new());
+            let (sender, receiver) = watch::channel(T::default());
+            let mut task = JoinSet::new();
             // Boxed, so that tokio's task is compiled once for all values.
             task.spawn(fill(sender).boxed());
             Entry { receiver: Box::new(receiver), read, max_idle, _task: task }
@@ -94,7 +97,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn readers_share_a_task_that_ends_when_idle() {
-        let (cache, started) = (Cache::new(), Instant::now());
+        let cache = Cache::new();
+        let started = Instant::now();
         let mut first = subscribe(&cache, 0);
         tokio::time::advance(IDLE / 2).await;
         assert!(first.same_channel(&subscribe(&cache, 0)));

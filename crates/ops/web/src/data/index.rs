@@ -70,7 +70,8 @@ pub async fn of_hub(visit: &Visit) -> Result<Index> {
         );
     }
     // The cache key includes the user's rights.
-    let (name, client) = (text::hash(&format!("{lists:?}")), visit.client().clone());
+    let name = text::hash(&format!("{lists:?}"));
+    let client = visit.client().clone();
     let list = move |_| list_all(client.clone(), lists.clone());
     let fill = |it| refresh(vec![String::new()], list, HUB_REFRESH, it);
     Ok(read(visit, visit.viewer.cache.subscribe(name, IDLE, fill)).await)
@@ -81,7 +82,8 @@ pub async fn of_clusters(visit: &Visit, mut clusters: Vec<String>, kind: &str) -
     let rights = visit.rights("").await?;
     clusters.retain(|it| rights.allow("get", &kind::CLUSTER.resource(), &format!("{it}/proxy")));
     let name = text::hash(&format!("{kind} {clusters:?}"));
-    let (hub, kind) = (visit.client().clone(), kind.to_owned());
+    let hub = visit.client().clone();
+    let kind = kind.to_owned();
     let list =
         move |it: String| list_cluster(kogge_client::through_hub(&hub, &it, |_| ()), kind.clone());
     let fill = |it| refresh(clusters, list, CLUSTER_REFRESH, it);
@@ -163,8 +165,9 @@ struct Item {
 }
 
 async fn list(client: Client, resource: Resource, namespace: String) -> Result<Names> {
-    let (path, mut objects, mut next) =
-        (api::path(&resource, &namespace, ""), Vec::new(), String::new());
+    let path = api::path(&resource, &namespace, "");
+    let mut objects = Vec::new();
+    let mut next = String::new();
     loop {
         let request = Request::get(format!("{path}?limit=2000&continue={next}"))
             .header(ACCEPT, METADATA_LIST);

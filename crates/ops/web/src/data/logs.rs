@@ -42,7 +42,8 @@ pub struct Line {
 }
 
 pub async fn read(visit: &Visit, pod: &ObjectKey, container: &str, previous: bool) -> Result<Log> {
-    let (pods, rights) = (Resource::pods(), visit.rights(&pod.namespace).await?);
+    let pods = Resource::pods();
+    let rights = visit.rights(&pod.namespace).await?;
     if !rights.allow("get", &pods, &format!("{}/log", pod.name)) {
         return Err(Problem::forbidden("your roles do not allow you to get pods/log"));
     }

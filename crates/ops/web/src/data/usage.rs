@@ -23,9 +23,11 @@ pub struct Used {
 pub async fn of_nodes(visit: &Visit, clusters: &str) -> BTreeMap<String, Used> {
     let selector = encode(&format!("{CLUSTER_LABEL} in ({clusters})"));
     let path = format!("/apis/metrics.k8s.io/v1beta1/nodes?labelSelector={selector}");
-    let (client, name) = (visit.client().clone(), path.clone());
+    let client = visit.client().clone();
+    let name = path.clone();
     let read = move || {
-        let (client, path) = (client.clone(), path.clone());
+        let client = client.clone();
+        let path = path.clone();
         async move { api::get(&client, &path).await.map(|list: Value| by_name(&list)) }
     };
     let found = timeout(FIRST_WAIT, visit.polled(name, POLL, read)).await;
@@ -35,7 +37,8 @@ pub async fn of_nodes(visit: &Visit, clusters: &str) -> BTreeMap<String, Used> {
 fn by_name(list: &Value) -> BTreeMap<String, Used> {
     let entry = |node: &Value| {
         let amount = |path| object::text(node, path).parse::<Quantity>().ok();
-        let (cpu, memory) = (amount("/usage/cpu")?, amount("/usage/memory")?);
+        let cpu = amount("/usage/cpu")?;
+        let memory = amount("/usage/memory")?;
         let used = Used { milli_cpu: cpu.milli(), memory_bytes: memory.units() };
         Some((object::name(node).to_owned(), used))
     };

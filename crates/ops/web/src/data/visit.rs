@@ -183,7 +183,8 @@ impl Visit {
             self.list_in_scope::<Value>(Query::all(Resource::namespaces()), api::TIMEOUT).await;
         let listed = listed.and_then(|it| it.ok_or_else(api::late)).optional()?;
         let listed = listed.iter().flatten().map(|it| object::name(it).to_owned());
-        let (mut allowed, names) = (BTreeSet::new(), listed.collect::<Vec<_>>());
+        let mut allowed = BTreeSet::new();
+        let names = listed.collect::<Vec<_>>();
         for (index, name) in self.viewer.remembered().into_iter().chain(names).enumerate() {
             if !allowed.contains(&name) && (MAX_REVIEWS <= index || MAX_NAMESPACES <= allowed.len())
             {

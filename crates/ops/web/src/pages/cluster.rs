@@ -29,14 +29,16 @@ use crate::{
 pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
     let key = kind::CLUSTER.key("", name);
     let object = visit.get(&key).await?;
-    let (cluster, typed) = (Cluster::of(&object), read::<fleet::Cluster>(&object)?);
+    let cluster = Cluster::of(&object);
+    let typed = read::<fleet::Cluster>(&object)?;
     let (nodes, pods, observers) = tokio::join!(
         visit.list::<Node>(Query::all(Resource::nodes()).clusters(&[name])),
         visit.list::<Pod>(Query::all(Resource::pods()).clusters(&[name])),
         gossip::observers(visit, name),
     );
-    let (nodes, pods, held) =
-        (nodes.optional()?, pods.optional()?, holds::card(visit, &cluster.holds).await?);
+    let nodes = nodes.optional()?;
+    let pods = pods.optional()?;
+    let held = holds::card(visit, &cluster.holds).await?;
     let node_table = match nodes.clone() {
         Some(nodes) => super::decisions::nodes(visit, nodes).await?,
         None => Markup::default(),

@@ -23,11 +23,13 @@ pub(super) async fn nodes(visit: &Visit, mut nodes: Rows<Node>) -> Result<Markup
     let rank = |it: &Node| it.status.tone.rank();
     nodes.sort_by(|a, b| (rank(a), natural(&a.cluster)).cmp(&(rank(b), natural(&b.cluster))));
     let page = Paged::of(&visit.params, "nodes", &nodes, 15);
-    let (mut summaries, mut used) = (BTreeMap::new(), BTreeMap::new());
+    let mut summaries = BTreeMap::new();
+    let mut used = BTreeMap::new();
     if !page.items.is_empty() {
         let names: Vec<&str> = page.items.iter().map(|it| it.key.name.as_str()).collect();
         let clusters: Vec<&str> = page.items.iter().map(|it| it.cluster.as_str()).collect();
-        let (names, clusters) = (names.join(","), clusters.join(","));
+        let names = names.join(",");
+        let clusters = clusters.join(",");
         used = usage::of_nodes(visit, &clusters).await;
         let all = decisions::read(visit, &[("node", &names), ("cluster", &clusters)]).await?;
         let all = all.unwrap_or_default();

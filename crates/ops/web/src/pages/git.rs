@@ -97,7 +97,8 @@ async fn table(
         return Ok(card(title, "", parts::empty(&format!("No {title} are visible."), "")));
     }
     let name = title.to_lowercase();
-    let (page, mut rows) = (Paged::of(&visit.params, &name, all, 15), Vec::new());
+    let page = Paged::of(&visit.params, &name, all, 15);
+    let mut rows = Vec::new();
     for it in page.items {
         let buttons = buttons(visit, it).await?;
         rows.push(html! {
@@ -156,7 +157,8 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
         Some(key) => visit.get(key).await.optional()?.map(|it| GitObject::of(&it)),
         None => None,
     };
-    let (held, buttons) = (holds::card(visit, &row.holds).await?, buttons(visit, &row).await?);
+    let held = holds::card(visit, &row.holds).await?;
+    let buttons = buttons(visit, &row).await?;
     let mut inventory = GitObject::inventory(&object);
     inventory.sort_by_key(|it| !kinds::is_workload(it));
     let objects = Paged::of(&visit.params, "objects", &inventory, 30);

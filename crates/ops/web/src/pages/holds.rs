@@ -12,7 +12,8 @@ use crate::{
 
 /// Empty without holds.
 pub async fn card(visit: &Visit, holds: &[Hold]) -> Result<Markup> {
-    let (page, mut rows) = (Paged::of(&visit.params, "holds", holds, 5), Vec::new());
+    let page = Paged::of(&visit.params, "holds", holds, 5);
+    let mut rows = Vec::new();
     for it in page.items {
         let link = visit.action(&Action::Approve.name(), &it.key, it.subject);
         let may_approve = Action::Approve.is_allowed(visit, &it.key).await?;

@@ -89,7 +89,8 @@ impl Listing<'_> {
             })
             .collect();
         let row = |row: &Value| {
-            let (Resource { group, kind, .. }, object) = (self.resource, &row["object"]);
+            let Resource { group, kind, .. } = self.resource;
+            let object = &row["object"];
             let cells: Vec<String> = shown.iter().map(|it| cell(&row["cells"][*it])).collect();
             (ObjectKey::new(group, kind, object::namespace(object), object::name(object)), cells)
         };

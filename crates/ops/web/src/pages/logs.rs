@@ -75,7 +75,8 @@ pub async fn card(
 
 /// Returns the pods that have a node. Failing pods come first, then one of each cluster.
 fn round_robin(pods: &[Arc<Pod>]) -> Vec<&Pod> {
-    let (mut turns, mut sorted) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
+    let mut turns = BTreeMap::<&str, usize>::new();
+    let mut sorted = BTreeMap::new();
     for pod in pods.iter().filter(|it| !it.node.is_empty()) {
         let turn = turns.entry(&pod.cluster).or_default();
         *turn += 1;

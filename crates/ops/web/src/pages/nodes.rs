@@ -59,7 +59,8 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let nodes = if autoscalers.is_some() { nodes.optional()? } else { Some(nodes?) };
     let page =
         Paged::of(&visit.params, "autoscalers", autoscalers.as_deref().unwrap_or_default(), 3);
-    let (mut cards, mut clusters) = (Vec::new(), BTreeSet::new());
+    let mut cards = Vec::new();
+    let mut clusters = BTreeSet::new();
     for it in page.items {
         cards.push(match read(it) {
             Ok(typed) => autoscaler(visit, &typed, hours, &mut clusters).await?,

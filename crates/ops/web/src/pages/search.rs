@@ -59,7 +59,8 @@ pub async fn page(visit: &Visit) -> Result<Page> {
 
 impl<'a> Terms<'a> {
     fn parse(text: &'a str) -> Self {
-        let (mut terms, mut words) = (Self::default(), Vec::new());
+        let mut terms = Self::default();
+        let mut words = Vec::new();
         for word in text.split_whitespace().take(10) {
             if let Some(clusters) = word.strip_prefix('@') {
                 terms.clusters = clusters;
@@ -177,7 +178,8 @@ fn best<'a>(
     kind: Option<&Resource>,
     indexes: [&'a Index; 3],
 ) -> (Results<'a>, bool) {
-    let (mut results, mut has_more) = (Results::new(), false);
+    let mut results = Results::new();
+    let mut has_more = false;
     for (place, lists) in indexes.iter().flat_map(|it| &it.places) {
         let is_kind = |own: &Resource| {
             kind.is_some_and(|it| (&it.group, &it.kind) == (&own.group, &own.kind))

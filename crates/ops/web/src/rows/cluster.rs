@@ -91,7 +91,8 @@ impl Cluster {
 
     /// Returns a tone for each percent of the nodes.
     pub fn node_tones(&self) -> impl Iterator<Item = Tone> {
-        let (ready, all) = (self.nodes.percent(), if self.nodes.total == 0 { 0 } else { 100 });
+        let ready = self.nodes.percent();
+        let all = if self.nodes.total == 0 { 0 } else { 100 };
         (0..all).map(move |it| if it < ready { Tone::Good } else { Tone::Bad })
     }
 }
@@ -99,8 +100,8 @@ impl Cluster {
 impl Row for Cluster {
     fn of(cluster: &Value) -> Self {
         let (fleet::Cluster { metadata, spec, status, .. }, unreadable) = read_or_default(cluster);
-        let (conditions, resources) =
-            (&status.conditions, status.resource_summary.unwrap_or_default());
+        let conditions = &status.conditions;
+        let resources = status.resource_summary.unwrap_or_default();
         let usage = |name: &str, unit: fn(Quantity) -> i64| {
             let amount = |all: &BTreeMap<String, String>| {
                 all.get(name).and_then(|it| it.parse().ok()).map_or(0, unit)

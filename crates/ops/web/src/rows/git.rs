@@ -144,7 +144,8 @@ impl GitObject {
         conditions: &[Condition],
         unreadable: Option<Status>,
     ) -> Self {
-        let (ready, holds) = (find_condition(conditions, condition::READY), Hold::all_of(object));
+        let ready = find_condition(conditions, condition::READY);
+        let holds = Hold::all_of(object);
         let live = LiveHealth::of(object);
         let fault = live.filter(|(health, _)| health.is_fault());
         let is_synced = ready.is_some_and(Condition::is_true);

@@ -48,7 +48,8 @@ pub(super) fn stream(target: Target) -> Result<Response<Body>> {
     let permit = target.session.streams.clone().try_acquire_owned();
     let permit = permit
         .map_err(|_| Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many pages are open"))?;
-    let (sent, not_before) = (String::new(), Instant::now());
+    let sent = String::new();
+    let not_before = Instant::now();
     let updates =
         Updates { target, last: None, sent, not_before, has_ended: false, _permit: permit };
     let events = stream::unfold(updates, |mut it| async move { Some((it.next().await?, it)) });
@@ -99,7 +100,8 @@ impl Updates {
     }
 
     async fn render(&mut self, visit: &Visit) -> String {
-        let (session, page) = (&self.target.session, self.target.page(visit).await);
+        let session = &self.target.session;
+        let page = self.target.page(visit).await;
         let is_refused = page.as_ref().is_err_and(|it| it.status == StatusCode::UNAUTHORIZED);
         if session.has_ended() || is_refused && session.method != Method::Key {
             self.has_ended = true;

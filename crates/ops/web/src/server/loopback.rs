@@ -18,7 +18,8 @@ use super::{Body, Console};
 impl Console {
     /// Serves until the future is dropped.
     pub async fn serve_on(self, listener: TcpListener) {
-        let (console, mut connections) = (Arc::new(self), JoinSet::new());
+        let console = Arc::new(self);
+        let mut connections = JoinSet::new();
         loop {
             while connections.try_join_next().is_some() {}
             match listener.accept().await {

@@ -71,12 +71,11 @@ impl Target {
         let ["actions", action, kind, namespace, name] = segments[..] else {
             return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "this page has no form"));
         };
-        let (visit, key) = (self.visit(), link::key(kind, namespace, name));
+        let visit = self.visit();
+        let key = link::key(kind, namespace, name);
         visit.rights("").await?;
-        let (mut last, done) = (
-            self.session.last_form.lock().await,
-            response::redirect(&link::origin(&key, &visit.params), None),
-        );
+        let mut last = self.session.last_form.lock().await;
+        let done = response::redirect(&link::origin(&key, &visit.params), None);
         if *last == *form {
             return Ok(done);
         }

@@ -120,7 +120,8 @@ impl Sessions {
     }
 
     pub fn find(&self, id: &str) -> Option<Arc<Session>> {
-        let (id_hash, mut open) = (hash(id), locks::lock(&self.open));
+        let id_hash = hash(id);
+        let mut open = locks::lock(&self.open);
         open.retain(|it| !it.has_ended());
         open.iter().find(|it| it.id_hash == id_hash).cloned()
     }

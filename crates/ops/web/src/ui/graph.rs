@@ -56,8 +56,10 @@ pub fn draw(centre: &MemberReport, around: &[&MemberReport], observed: &[&Member
         let angle = TAU * f64::from(index) / count;
         points.insert(&it.name, ((radius * angle.sin()).round(), (-radius * angle.cos()).round()));
     }
-    let (is_dense, size) = (MAX_LABELS < around.len(), (650.0 / count).clamp(2.0, 11.0).round());
-    let (width, height) = (radius + 130.0, radius + 40.0);
+    let is_dense = MAX_LABELS < around.len();
+    let size = (650.0 / count).clamp(2.0, 11.0).round();
+    let width = radius + 130.0;
+    let height = radius + 40.0;
     html! {
         svg .graph
             .dense[is_dense]
@@ -88,10 +90,12 @@ fn lines(
             *tone = opinion.tone.max(*tone);
         }
     }
-    let (mut paths, bend) = (BTreeMap::<Tone, String>::new(), if is_dense { 0.25 } else { 0.5 });
+    let mut paths = BTreeMap::<Tone, String>::new();
+    let bend = if is_dense { 0.25 } else { 0.5 };
     for ((from, to), tone) in pairs {
         if let (Some(a), Some(b)) = (points.get(from), points.get(to)) {
-            let (x, y) = ((a.0 + b.0) * bend, (a.1 + b.1) * bend);
+            let x = (a.0 + b.0) * bend;
+            let y = (a.1 + b.1) * bend;
             let curve = format!("M{} {}Q{x:.0} {y:.0} {} {}", a.0, a.1, b.0, b.1);
             paths.entry(tone).or_default().push_str(&curve);
         }

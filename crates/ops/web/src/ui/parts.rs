@@ -189,7 +189,8 @@ pub fn gauge(usage: Usage) -> Markup {
 /// A bar with a part for each tone. One problem among a thousand stays visible.
 pub fn tone_bar(tones: impl IntoIterator<Item = Tone>) -> Markup {
     let tones: Vec<Tone> = tones.into_iter().collect();
-    let (mut parts, mut end) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut end = 0;
     for tone in Tone::ALL {
         let count = tones.iter().filter(|it| **it == tone).count();
         if 0 < count {

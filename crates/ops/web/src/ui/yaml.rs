@@ -56,7 +56,8 @@ pub fn highlighted(lines: &[&str]) -> Markup {
 
 /// Returns the changed lines with their context. `None` if there are none.
 pub fn difference(old: &Value, new: &Value) -> Option<Markup> {
-    let (old, new) = (text(old), text(new));
+    let old = text(old);
+    let new = text(new);
     let diff = TextDiff::configure().timeout(DIFF_TIME).diff_lines(&old, &new);
     let mut lines = Vec::new();
     for group in diff.grouped_ops(4) {
@@ -101,7 +102,8 @@ mod tests {
 
     #[test]
     fn difference_marks_changed_lines() {
-        let (old, new) = (json!({"a": 1, "b": 1}), json!({"a": 1, "b": 2}));
+        let old = json!({"a": 1, "b": 1});
+        let new = json!({"a": 1, "b": 2});
         let shown = difference(&old, &new).unwrap().0;
         assert!(
             shown.contains("<span>  a: 1\n</span><del>- b: 1\n</del><ins>+ b: 2\n</ins>"),

@@ -211,7 +211,8 @@ impl GroupResources {
 /// Matches a pattern: `pods`, `pods/log`, `pods/*`, `*/scale` or `*`. As in Kubernetes, `pods` does
 /// not match subresources, and `pods/*` matches pods too.
 fn is_resource(pattern: &str, info: &RequestInfo) -> bool {
-    let (resource, subresource) = (info.resource.as_str(), info.subresource.as_str());
+    let resource = info.resource.as_str();
+    let subresource = info.subresource.as_str();
     match pattern.split_once('/') {
         None => pattern == "*" || (pattern == resource && subresource.is_empty()),
         Some(("*", sub)) => !subresource.is_empty() && sub == subresource,

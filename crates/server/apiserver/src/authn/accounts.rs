@@ -52,7 +52,8 @@ impl AccountTokens {
     }
 
     pub fn issue(&self, grant: &Grant, now: Timestamp) -> String {
-        let (namespace, name) = (meta(grant.account, "namespace"), meta(grant.account, "name"));
+        let namespace = meta(grant.account, "namespace");
+        let name = meta(grant.account, "name");
         let mut claims = json!({
             "iss": AUDIENCE, "aud": grant.audiences, "jti": Uuid::new_v4().to_string(),
             "sub": format!("system:serviceaccount:{namespace}:{name}"),
@@ -72,7 +73,8 @@ impl AccountTokens {
 
     /// Returns the token if this server has signed it.
     pub fn own<'a>(&self, token: &'a str) -> Option<OwnToken<'a>> {
-        let (jwt, authority) = (Jwt::parse(token)?, self.0.get());
+        let jwt = Jwt::parse(token)?;
+        let authority = self.0.get();
         let signer = authority.trusted().position(|it| {
             hmac::verify(&it.token_key(), jwt.signed.as_bytes(), &jwt.signature).is_ok()
         })?;
@@ -104,7 +106,8 @@ impl OwnToken<'_> {
     }
 
     fn is_in(&self, secret: &Value) -> bool {
-        let (token, annotations) = (&secret["data"]["token"], &secret["metadata"]["annotations"]);
+        let token = &secret["data"]["token"];
+        let annotations = &secret["metadata"]["annotations"];
         let is_replaced = self.replaced_id().is_some_and(|it| annotations[REPLACED_TOKEN] == it);
         *token == STANDARD.encode(self.0.text) || (is_replaced && !text(token).is_empty())
     }

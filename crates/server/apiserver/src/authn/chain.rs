@@ -151,7 +151,8 @@ mod tests {
     #[test]
     fn open_request_ends_with_its_token() {
         let check = |algorithm: &str, expires: i64| {
-            let (header, claims) = (json!({"alg": algorithm}), json!({"exp": expires}));
+            let header = json!({"alg": algorithm});
+            let claims = json!({"exp": expires});
             authenticators().check_again(&super::super::jwt::encode(&header, &claims, |_| [0]))
         };
         assert_eq!(check("RS256", 1), Ok(()));

@@ -27,7 +27,8 @@ impl<'a> Jwt<'a> {
         let (header, claims) = signed.split_once('.')?;
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
         let object = |part| serde_json::from_slice(&decode(part)?).ok().filter(Value::is_object);
-        let (header, claims) = (object(header)?, object(claims)?);
+        let header = object(header)?;
+        let claims = object(claims)?;
         Some(Self { text, signed, header, claims, signature: decode(signature)? })
     }
 

@@ -125,14 +125,16 @@ mod tests {
     #[tokio::test]
     async fn revocation_of_a_user_separates_the_certificates_of_one_second() {
         let now = Timestamp::constant(1_800_000_000, 900_000_000);
-        let (authority, store) = (Authority::create("test", now).unwrap(), Embedded::in_memory());
+        let authority = Authority::create("test", now).unwrap();
+        let store = Embedded::in_memory();
         let issue = |user: &str| {
             let identity =
                 authority.client(user, "team", issue_time(&store, (user, ""), now)).unwrap();
             let pem = x509_parser::pem::parse_x509_pem(identity.certificate_pem.as_bytes());
             user_of_certificate(&pem.unwrap().1.contents).unwrap()
         };
-        let (before, other) = (issue("a & b"), issue("a"));
+        let before = issue("a & b");
+        let other = issue("a");
         let revoked = Revoked::from_query(&Revoked::User("a & b".into()).query()).unwrap();
         let key = format!("/core/configmaps/{SYSTEM_NAMESPACE}/{}", revoked.name());
         let change = Change::Put(revoked.object(now).to_string().into());

@@ -52,7 +52,8 @@ pub trait Authorizer: Send + Sync {
 /// The error 403, worded as in Kubernetes.
 pub fn forbidden(user: &User, info: &RequestInfo, reason: &str) -> Failure {
     let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-    let (user_name, verb) = (&user.name, &info.verb);
+    let user_name = &user.name;
+    let verb = &info.verb;
     if !info.is_resource {
         return Failure::forbidden(format!(
             "forbidden: User {user_name:?} cannot {verb} path {:?}{why}",

@@ -59,8 +59,10 @@ fn affected(server: &ApiServer, event: &Event) -> Option<String> {
         return Some(name.to_owned());
     }
     let mut steps = event.key.split('/').skip(1).filter(|_| event.value.is_none());
-    let (group, plural) = (steps.next()?, steps.next()?);
-    let (name, followed) = (format!("{plural}.{group}"), locks::lock(&server.state.followed));
+    let group = steps.next()?;
+    let plural = steps.next()?;
+    let name = format!("{plural}.{group}");
+    let followed = locks::lock(&server.state.followed);
     is_terminating(&followed.custom.definitions.get(&name)?.object).then_some(name)
 }
 
@@ -109,7 +111,8 @@ async fn update(server: &ApiServer, definition: &Definition) {
 
 /// Deletes all objects of a kind. Returns true when none remains.
 async fn delete_objects(server: &ApiServer, definition: &Definition) -> bool {
-    let (registry, name) = (server.registry(), object::meta(&definition.object, "name"));
+    let registry = server.registry();
+    let name = object::meta(&definition.object, "name");
     let shared = registry.stored().filter(|it| it.on_definition.own_namespace().is_some());
     let mut rows = definition.rows.iter().chain(shared.filter(|it| it.qualified() == name));
     let Some(resource) = rows.find(|it| it.is_storage_version) else { return true };

@@ -24,7 +24,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Publishes the `current` authority, or else the PEM one, until the server is dropped.
 pub(crate) fn start(server: &ApiServer, pem: &str, current: Option<CurrentAuthority>) {
     let metrics = server.metrics().controller("root-ca-cert-publisher", 1);
-    let (state, pem) = (Arc::downgrade(&server.state), pem.to_owned());
+    let state = Arc::downgrade(&server.state);
+    let pem = pem.to_owned();
     server.state.run(async move {
         let Some(current) = current else { return run(&state, &pem, &metrics).await };
         loop {

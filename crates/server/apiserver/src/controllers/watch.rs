@@ -54,7 +54,8 @@ async fn run(server: Weak<State>, metrics: Metrics) {
 /// Runs the controllers until they write no more, for a server that has not started them.
 pub(crate) async fn run_until_idle(server: &ApiServer) {
     let Ok(mut changes) = server.changes(None) else { return };
-    let (mut state, unserved) = (Loop::default(), Metrics::new(&Registry::default()));
+    let mut state = Loop::default();
+    let unserved = Metrics::new(&Registry::default());
     loop {
         let revision = server.store().revision();
         definitions::update_all(server).await;
@@ -190,7 +191,8 @@ impl Loop {
     }
 
     fn put(&mut self, server: &ApiServer, item: Item, bytes: &[u8]) {
-        let (key, event_ttl) = (item.key.clone(), server.state.config.event_ttl);
+        let key = item.key.clone();
+        let event_ttl = server.state.config.event_ttl;
         let expiring: Option<Value> =
             expiry::applies_to(&key.kind).then(|| serde_json::from_slice(bytes).ok()).flatten();
         match expiring.and_then(|it| expiry::due(&key.kind, &it, server.state.now(), event_ttl)) {
@@ -286,7 +288,8 @@ impl Loop {
 
     async fn expire(&mut self, caller: &Caller, metrics: &Arc<ControllerMetrics>) {
         let now = caller.server.state.now();
-        let (kinds, graph) = (&self.kinds, &self.graph);
+        let kinds = &self.kinds;
+        let graph = &self.graph;
         let due = self.expiry.take_expired(now, MAX_PER_ROUND);
         let run = |key: StorageKey| async move {
             let uid = &graph.get(&key)?.uid;

@@ -22,7 +22,9 @@ pub const MAX_VALUES: usize = 250_000;
 
 /// Counts the items of all lists and maps in JSON, without parsing it. An empty one counts as one.
 pub fn count_values(json: &[u8]) -> usize {
-    let (mut count, mut is_text, mut is_escaped) = (0, false, false);
+    let mut count = 0;
+    let mut is_text = false;
+    let mut is_escaped = false;
     for byte in json {
         match byte {
             _ if is_escaped => is_escaped = false,

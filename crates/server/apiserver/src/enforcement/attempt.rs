@@ -104,7 +104,8 @@ impl<'a> Attempt<'a> {
         field: &str,
         object: &Value,
     ) -> Option<Arc<Resource>> {
-        let (own, registry) = (&self.call.resource, self.call.state.registry());
+        let own = &self.call.resource;
+        let registry = self.call.state.registry();
         let converts = holder["matchPolicy"] != "Exact";
         let others = registry.iter().filter(|it| converts && it.is(&own.group, &own.plural));
         let is_ruled = |it: &&Arc<Resource>| {
@@ -194,10 +195,11 @@ impl<'a> Attempt<'a> {
         ] {
             scope.bind(name, value);
         }
-        let (state, user) = (self.call.state.clone(), self.call.user.clone());
+        let state = self.call.state.clone();
+        let user = self.call.user.clone();
         let answer = move |question: &Question| {
-            let (user, request) =
-                (asking(question).unwrap_or_else(|| (*user).clone()), request_of(question));
+            let user = asking(question).unwrap_or_else(|| (*user).clone());
+            let request = request_of(question);
             authz::check(&*state.authorizer, &user, &request).ok()?;
             Some(state.authorizer.authorize(&user, &request).reason)
         };

@@ -39,7 +39,8 @@ impl Violation {
 
 /// Fails with the first denial. All policies still add their warnings and annotations.
 pub(crate) fn validate(attempt: &Attempt<'_>, object: &Value) -> Result<(), Failure> {
-    let (mut denial, mut audited) = (None, Vec::new());
+    let mut denial = None;
+    let mut audited = Vec::new();
     for policy in attempt.configured.of_kind("ValidatingAdmissionPolicy") {
         let spec = &policy.object["spec"];
         let constraints = &spec["matchConstraints"];
@@ -119,10 +120,11 @@ fn parameters(
     if kind.is_null() || reference.is_null() {
         return Ok(vec![Value::Null]);
     }
-    let (state, api_version, kind) =
-        (&attempt.call.state, text(&kind["apiVersion"]), text(&kind["kind"]));
-    let (registry, version) =
-        (state.registry(), api_version.rsplit('/').next().unwrap_or_default());
+    let state = &attempt.call.state;
+    let api_version = text(&kind["apiVersion"]);
+    let kind = text(&kind["kind"]);
+    let registry = state.registry();
+    let version = api_version.rsplit('/').next().unwrap_or_default();
     let resource = registry.find_kind(group_of(api_version), version, kind);
     let resource =
         resource.ok_or_else(|| format!("paramKind {kind} of {api_version} is not served"))?;
@@ -203,7 +205,8 @@ fn violations(
         });
     }
     for annotation in items(&spec["auditAnnotations"]) {
-        let (key, source) = (text(&annotation["key"]), text(&annotation["valueExpression"]));
+        let key = text(&annotation["key"]);
+        let source = text(&annotation["valueExpression"]);
         match programs
             .get(source)
             .and_then(|it| scope.text(&it))

@@ -41,7 +41,8 @@ pub(crate) fn may_mutate(attempt: &Attempt<'_>, object: &Value) -> bool {
 
 /// Calls the webhooks in order. A second round calls those that ask for it, if a later one has changed the object.
 pub(crate) async fn mutate(attempt: &Attempt<'_>, mut object: Value) -> Result<Value, Failure> {
-    let (mut willing, mut again) = (BTreeSet::new(), BTreeSet::new());
+    let mut willing = BTreeSet::new();
+    let mut again = BTreeSet::new();
     for is_first in [true, false] {
         for (index, webhook) in all(attempt, MUTATING).into_iter().enumerate() {
             if !is_first && !again.contains(&index) {
@@ -191,7 +192,8 @@ impl Webhook<'_> {
         matched: &Matched,
         operations: &Value,
     ) -> Result<Value, Failure> {
-        let (name, resource) = (self.name(), &matched.resource);
+        let name = self.name();
+        let resource = &matched.resource;
         let failed = |why: &str| {
             internal(&format!("the patch of admission webhook {name:?} cannot be applied: {why}"))
         };

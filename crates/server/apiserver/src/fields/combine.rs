@@ -44,7 +44,8 @@ pub fn merge(ty: MaybeType, live: &Value, config: &Value) -> Value {
 /// Items that are only in `live` keep their position. Shared items have the order of `config`, and
 /// new items their position in `config` between them.
 fn merge_items(ty: MaybeType, live: &[Value], config: &[Value]) -> Vec<Value> {
-    let (live_steps, config_steps) = (item_steps(ty, live), item_steps(ty, config));
+    let live_steps = item_steps(ty, live);
+    let config_steps = item_steps(ty, config);
     let inner = ty.and_then(Type::item);
     let in_live: BTreeMap<&Step, &Value> = live_steps.iter().zip(live).rev().collect();
     let in_config: BTreeMap<&Step, usize> =

@@ -107,7 +107,8 @@ fn walk(ty: MaybeType, grain: Grain, old: Option<&Value>, new: Option<&Value>, f
 }
 
 fn keys(ty: MaybeType, old: Option<&Value>, new: Option<&Value>, found: &mut Found) {
-    let (old, new) = (as_map(old), as_map(new));
+    let old = as_map(old);
+    let new = as_map(new);
     for (key, value) in old {
         let below = node(child(ty, key).0, Some(value), new.get(key));
         found.add(&Step::field(key), below);

@@ -159,7 +159,8 @@ impl Set {
     }
 
     fn join(&self, other: &Self, of: impl Fn(Option<&Node>, Option<&Node>) -> Node) -> Self {
-        let (mut left, mut right) = (self.entries.as_slice(), other.entries.as_slice());
+        let mut left = self.entries.as_slice();
+        let mut right = other.entries.as_slice();
         let mut entries = Vec::with_capacity(left.len());
         loop {
             let order = match (left.first(), right.first()) {
@@ -168,16 +169,22 @@ impl Set {
                 (None, Some(_)) => Ordering::Greater,
                 (Some(a), Some(b)) => a.0.cmp(&b.0),
             };
-            let (mut a, mut b, mut step) = (None, None, None);
+            let mut a = None;
+            let mut b = None;
+            let mut step = None;
             if order.is_le()
                 && let Some(((found, node), rest)) = left.split_first()
             {
-                (a, step, left) = (Some(node), Some(found), rest);
+                a = Some(node);
+                step = Some(found);
+                left = rest;
             }
             if order.is_ge()
                 && let Some(((found, node), rest)) = right.split_first()
             {
-                (b, step, right) = (Some(node), Some(found), rest);
+                b = Some(node);
+                step = Some(found);
+                right = rest;
             }
             let node = of(a, b);
             if let Some(step) = step.filter(|_| !node.is_empty()) {
@@ -246,7 +253,8 @@ mod tests {
         prop_oneof![
             "[a-c.:]{1,2}".prop_map(|it| Step::field(&it)),
             ("[ab]", 0_i64..3).prop_map(|(name, port)| {
-                let (name, port) = (json!(name), json!(port));
+                let name = json!(name);
+                let port = json!(port);
                 Step::key([("name", &name), ("port", &port)].into_iter())
             }),
             prop_oneof![Just(json!("x")), Just(json!(1)), Just(json!(true)), Just(json!(null))]

@@ -118,7 +118,8 @@ fn owned(entries: &[(&str, &str, &str, Value)], annotations: &Value) -> Value {
 fn requested_default_stays() {
     let replicas = || json!({"f:replicas": {}});
     let none = json!({});
-    let (one, rest) = (json!({"replicas": 1, "paused": true}), json!({"paused": true}));
+    let one = json!({"replicas": 1, "paused": true});
+    let rest = json!({"paused": true});
     assert_eq!(owned(&[("kubectl", "Apply", "", replicas())], &none), one);
     assert_eq!(owned(&[("kubectl", "Update", "scale", replicas())], &none), one);
     // `kubectl create deployment` sends 1 replica without a record of its configuration.

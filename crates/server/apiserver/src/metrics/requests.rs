@@ -100,7 +100,8 @@ impl Requests {
         code: u16,
         started: Instant,
     ) {
-        let (mut series, took) = ((Labels::new(info, kind), code), started.elapsed());
+        let mut series = (Labels::new(info, kind), code);
+        let took = started.elapsed();
         let mut answered = locks::lock(&self.answered);
         if MAX_SERIES <= answered.len() && !answered.contains_key(&series) {
             series.0 = Labels::new(info, None);
@@ -256,7 +257,8 @@ mod tests {
 
     #[test]
     fn requests_past_the_limit_are_counted_without_their_kind() {
-        let (requests, kinds) = (Requests::default(), registry::fixed(&[]));
+        let requests = Requests::default();
+        let kinds = registry::fixed(&[]);
         let info = RequestInfo::parse(&Method::GET, "/api/v1/pods", false);
         for code in 200..400 {
             for kind in &kinds {

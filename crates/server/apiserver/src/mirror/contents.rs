@@ -128,8 +128,8 @@ impl Contents {
     pub fn range_of(&self, origins: &[String], query: &RangeQuery) -> Option<Page> {
         let revision = query.at.unwrap_or_else(|| self.merged.revision());
         // The first change of a key after that revision has its state at that revision.
-        let (mut changes, mut earlier) =
-            (self.merged.watch(&query.prefix, revision).ok()?, BTreeMap::new());
+        let mut changes = self.merged.watch(&query.prefix, revision).ok()?;
+        let mut earlier = BTreeMap::new();
         while let Some(event) = changes.next().now_or_never() {
             let event = event?;
             earlier.entry(event.key).or_insert(event.previous);

@@ -21,7 +21,8 @@ fn pod(name: &str, uid: &str) -> Value {
 
 async fn write(store: &Arc<dyn Store>, name: &str, uid: Option<&str>) {
     let put = |uid| Change::Put(object::to_stored(&pod(name, uid), "v1"));
-    let (key, change) = (format!("/core/pods/shop/{name}").into(), uid.map_or(Change::Delete, put));
+    let key = format!("/core/pods/shop/{name}").into();
+    let change = uid.map_or(Change::Delete, put);
     store.txn(vec![Op { key, expect: Expect::Anything, change }]).await.unwrap();
 }
 
@@ -105,7 +106,8 @@ async fn pages_of_one_origin_show_one_revision_and_skip_other_origins() {
     mirror.remove("eu", &pod("c.eu", ""));
     mirror.upsert("eu", &pod("d.eu", "new"));
     mirror.upsert("eu", &pod("e.eu", "changed"));
-    let (after, at) = (Some(first.entries[0].key.clone()), Some(first.revision));
+    let after = Some(first.entries[0].key.clone());
+    let at = Some(first.revision);
     assert_eq!(
         read(&RangeQuery { after, at, ..RangeQuery::default() }).0,
         ["c.eu", "e.eu", CLUSTER_LABEL]

@@ -54,7 +54,8 @@ fn check_references(document: &Value, value: &Value) {
 #[test]
 fn index_has_the_hash_of_each_document() {
     let schema = json!({"type": "object"});
-    let (api, kinds) = (OpenApi::default(), [deployments(), widgets(&schema)]);
+    let api = OpenApi::default();
+    let kinds = [deployments(), widgets(&schema)];
     let index = get(&api, &kinds, &["v3"]);
     let urls: Vec<&str> = ["apis/apps/v1", "apis/x.io/v1"]
         .into_iter()
@@ -119,7 +120,8 @@ fn custom_kinds_keep_their_descriptions() {
 
 #[test]
 fn unchanged_document_is_not_sent_again() {
-    let (api, kinds) = (OpenApi::default(), [deployments()]);
+    let api = OpenApi::default();
+    let kinds = [deployments()];
     let path = ["v3", "apis", "apps", "v1"];
     let first = api.serve(&kinds, &path, &HeaderMap::new()).unwrap();
     let mut headers = HeaderMap::new();

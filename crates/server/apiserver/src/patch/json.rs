@@ -25,7 +25,8 @@ pub fn apply(live: &Value, patch: &Value) -> Result<Value, Failure> {
     let patch: Patch = serde_json::from_value(patch.clone())
         .map_err(|error| Failure::bad_request(format!("error decoding patch: {error}")))?;
     let mut object = live.clone();
-    let (mut copied, mut growth) = (0, Growth::of(live));
+    let mut copied = 0;
+    let mut growth = Growth::of(live);
     for (at, operation) in patch.0.into_iter().enumerate() {
         let operation = &lenient(&object, operation);
         copied += copied_bytes(&object, operation);

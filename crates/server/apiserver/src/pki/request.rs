@@ -79,7 +79,8 @@ pub fn certificate_info(certificate_pem: &str) -> Result<CertificateInfo, PkiErr
         X509Certificate::from_der(&pem.contents).map_err(|_| PkiError::NotACertificate)?;
     let expires = Timestamp::from_second(certificate.validity().not_after.timestamp())
         .map_err(|_| PkiError::NotACertificate)?;
-    let (uri, is_authority) = (uris(&certificate).into_iter().next(), certificate.is_ca());
+    let uri = uris(&certificate).into_iter().next();
+    let is_authority = certificate.is_ca();
     Ok(CertificateInfo { expires, uri, is_authority })
 }
 

@@ -68,7 +68,8 @@ impl Authority {
     }
 
     fn commit(&self, dir: &Path) -> Result<(), PkiError> {
-        let (path, json) = (dir.join(ROTATED), serde_json::to_vec_pretty(self));
+        let path = dir.join(ROTATED);
+        let json = serde_json::to_vec_pretty(self);
         kogge_files::replace(&path, &json.expect("it has only strings")).map_err(failed(&path))
     }
 
@@ -100,7 +101,8 @@ impl Authority {
     fn has_signed(&self, der: &[u8]) -> bool {
         let verified = || {
             let (_, own) = parse_x509_pem(self.certificate_pem.as_bytes()).ok()?;
-            let (own, (_, other)) = (own.parse_x509().ok()?, X509Certificate::from_der(der).ok()?);
+            let own = own.parse_x509().ok()?;
+            let (_, other) = X509Certificate::from_der(der).ok()?;
             other.verify_signature(Some(own.public_key())).ok()
         };
         verified().is_some()
@@ -184,7 +186,8 @@ impl CurrentAuthority {
         next: impl FnOnce(&Authority) -> Result<Authority, PkiError>,
     ) -> Result<(), PkiError> {
         let mut renewed = locks::lock(&self.0.renewed);
-        let (next, dir) = (Arc::new(next(&self.get())?), self.0.dir.as_deref());
+        let next = Arc::new(next(&self.get())?);
+        let dir = self.0.dir.as_deref();
         dir.map_or(Ok(()), |it| next.commit(it))?;
         renewed.clear();
         self.0.current.send_replace(next.clone());
@@ -193,7 +196,8 @@ impl CurrentAuthority {
 
     /// Records a connection whose certificate has these [anchors](Authority::anchors).
     pub(crate) fn record_connection(&self, user: &str, anchors: &[String]) {
-        let (mut renewed, current) = (locks::lock(&self.0.renewed), self.get());
+        let mut renewed = locks::lock(&self.0.renewed);
+        let current = self.get();
         if current.previous.is_some() && anchors == [current.certificate_pem()] {
             renewed.insert(user.to_owned());
         }
@@ -229,7 +233,8 @@ mod tests {
         let provider = Arc::new(ring::default_provider());
         let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
         let now = UnixTime::since_unix_epoch(Duration::from_secs(NOW.as_second().unsigned_abs()));
-        let (name, verifier) = ("hub".try_into().unwrap(), verifier.build().unwrap());
+        let name = "hub".try_into().unwrap();
+        let verifier = verifier.build().unwrap();
         verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], now).is_ok()
     }
 
@@ -250,7 +255,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let open = || CurrentAuthority::open(dir.path(), "test", NOW).unwrap();
         let old = open().get();
-        let (sealed, new) = (old.seal("mark", "1"), old.rotated(NOW).unwrap());
+        let sealed = old.seal("mark", "1");
+        let new = old.rotated(NOW).unwrap();
         new.commit(dir.path()).unwrap();
         let current = open();
         assert_eq!(fs::read_to_string(dir.path().join(KEY)).unwrap(), new.key_pem);

@@ -141,8 +141,8 @@ impl Walk<'_> {
         node: Node<'_>,
         path: &Path,
     ) -> Result<(), Fault> {
-        let (is_transition, is_optional) =
-            (program.uses("oldSelf"), rule["optionalOldSelf"] == true);
+        let is_transition = program.uses("oldSelf");
+        let is_optional = rule["optionalOldSelf"] == true;
         if is_transition && !is_optional && node.old.is_none() {
             return Ok(());
         }

@@ -203,7 +203,9 @@ fn rules(builder: &mut Builder, schema: &Map<String, Value>) -> Option<Rules> {
         let all = schema.get(key).and_then(Value::as_array).into_iter().flatten();
         all.map(|it| add(builder, it, false)).collect()
     };
-    let (all_of, any_of, one_of) = (branches("allOf"), branches("anyOf"), branches("oneOf"));
+    let all_of = branches("allOf");
+    let any_of = branches("anyOf");
+    let one_of = branches("oneOf");
     Some(Rules {
         minimum: number("minimum"),
         maximum: number("maximum"),

@@ -58,8 +58,10 @@ pub(super) async fn accept_all(
         match accepted {
             Ok((stream, _)) => {
                 let server = contexts.borrow().server.clone();
-                let (acceptor, contexts) = (acceptors.current(&server), contexts.clone());
-                let (slot, open) = (context.handshakes.enter(), open.clone());
+                let acceptor = acceptors.current(&server);
+                let contexts = contexts.clone();
+                let slot = context.handshakes.enter();
+                let open = open.clone();
                 tokio::spawn(async move {
                     let _open = open;
                     if let Err(error) = connection(stream, &acceptor, contexts, slot).await {
@@ -112,13 +114,15 @@ async fn connection(
         authenticated.notify_one();
     }
     let slot_lost = slot_lost(context.anonymous.clone(), authenticated.clone());
-    let (mut stop, limits) = (context.draining.clone(), context.limits);
+    let mut stop = context.draining.clone();
+    let limits = context.limits;
     let server = context.server.clone();
     // An HTTP/1.1 client that does not read its response would block the connection forever.
     let blocked = Arc::new(Notify::new());
     let gave_up = blocked.clone();
     let service = service_fn(move |request: Request<Incoming>| {
-        let (contexts, authenticated) = (contexts.clone(), authenticated.clone());
+        let contexts = contexts.clone();
+        let authenticated = authenticated.clone();
         let caller = Caller { address, peer: peer.clone() };
         let is_http2 = request.version() == Version::HTTP_2;
         let gave_up = if is_http2 { Arc::default() } else { gave_up.clone() };

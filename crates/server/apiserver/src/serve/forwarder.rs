@@ -112,8 +112,8 @@ impl Forwarder {
             Ok(sender) => sender,
             Err(error) => return Sent::Returned(request, error.to_string()),
         };
-        let (is_safe, upgrade) =
-            (request.method().is_safe(), request.extensions_mut().remove::<OnUpgrade>());
+        let is_safe = request.method().is_safe();
+        let upgrade = request.extensions_mut().remove::<OnUpgrade>();
         let mut deposed = deposed(standing, term).boxed();
         prepare(&mut request, sealed);
         let sent = tokio::select! {

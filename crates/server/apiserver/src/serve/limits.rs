@@ -113,7 +113,8 @@ mod tests {
     #[test]
     fn new_holder_replaces_the_oldest() {
         let slots = Slots::new(2);
-        let (first, second) = (slots.enter(), slots.enter());
+        let first = slots.enter();
+        let second = slots.enter();
         drop(second);
         let third = slots.enter();
         let mut first = Box::pin(first.lost());

@@ -232,7 +232,8 @@ fn start_authentication(
     extensions: &Extensions,
     is_follower: bool,
 ) -> Arc<Authenticators> {
-    let (serving, authority) = (&tls.identity.certificate_pem, tls.client_authority_pem.as_deref());
+    let serving = &tls.identity.certificate_pem;
+    let authority = tls.client_authority_pem.as_deref();
     server.state.metrics.listener.record_certificates(serving, authority);
     if let Some(authority) = authority.filter(|_| !is_follower) {
         root_ca::start(server, authority, extensions.token_authority.clone());
@@ -296,7 +297,9 @@ async fn answer_here(
     if let Some(uri) = context.alias.and_then(|it| it(request.uri())) {
         *request.uri_mut() = uri;
     }
-    let (method, uri, started) = (request.method().clone(), request.uri().clone(), Instant::now());
+    let method = request.method().clone();
+    let uri = request.uri().clone();
+    let started = Instant::now();
     let id = RequestId::assign(&mut request);
     let caller = match request.extensions_mut().remove() {
         Some(replica::Authenticated(user)) => Ok(user),

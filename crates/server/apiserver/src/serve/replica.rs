@@ -60,7 +60,8 @@ pub(super) async fn place(
     caller: &mut Caller,
     mut request: Request<Incoming>,
 ) -> Placed {
-    let (context, deadline) = (contexts.borrow_and_update().clone(), Instant::now() + PATIENCE);
+    let context = contexts.borrow_and_update().clone();
+    let deadline = Instant::now() + PATIENCE;
     let forwarded_in = match context.forwarder.take_caller(request.headers_mut()) {
         Ok(found) => found.map(|(sealed, term)| {
             *caller = sealed;
@@ -127,12 +128,13 @@ impl Hop<'_> {
         mut request: Request<Incoming>,
     ) -> Placed {
         loop {
-            let (context, mut standing) =
-                (contexts.borrow_and_update().clone(), self.store.standing());
+            let context = contexts.borrow_and_update().clone();
+            let mut standing = self.store.standing();
             if !context.is_follower {
                 return Placed::Here(context, request);
             }
-            let (seen, mut why) = (standing.borrow_and_update().clone(), NO_LEADER.to_owned());
+            let seen = standing.borrow_and_update().clone();
+            let mut why = NO_LEADER.to_owned();
             let leader = seen.leader.filter(|it| it.address != self.store.me().address);
             match (self.forwarded_in, leader) {
                 // A leader that was restarted. The sender cannot know that nothing has happened.

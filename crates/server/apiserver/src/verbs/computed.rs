@@ -18,7 +18,9 @@ pub(super) async fn read_view(call: &mut Call) -> Result<(), Failure> {
         return Ok(());
     }
     let selector = if call.info.name.is_some() { Selector::default() } else { selector(call)? };
-    let (user, info, resource) = (&call.user, &call.info, &call.resource);
+    let user = &call.user;
+    let info = &call.info;
+    let resource = &call.resource;
     let mut request =
         ViewRequest { user, info, resource, selector: &selector, is_allowed_everywhere: false };
     let Some(view) = call.state.views().find(|it| it.serves(&request)) else { return Ok(()) };
@@ -37,7 +39,9 @@ pub(super) async fn read_view(call: &mut Call) -> Result<(), Failure> {
     }
     call.warnings.extend(reading.warnings);
     call.more = reading.more;
-    (call.source, call.column, call.withheld) = (reading.source, reading.column, reading.withheld);
+    call.source = reading.source;
+    call.column = reading.column;
+    call.withheld = reading.withheld;
     Ok(())
 }
 
@@ -50,7 +54,8 @@ pub(super) fn entries(call: &Call) -> Option<Vec<Entry>> {
     };
     let newest = call.state.store.revision();
     for it in entries.iter_mut().filter(|it| it.modified == 0) {
-        (it.created, it.modified) = (newest, newest);
+        it.created = newest;
+        it.modified = newest;
     }
     entries.sort_by(|a, b| a.key.cmp(&b.key));
     Some(entries)

@@ -76,7 +76,8 @@ fn check_definition(call: &Call) -> Result<(), Failure> {
     if !call.resource.custom {
         return Ok(());
     }
-    let (followed, name) = (locks::lock(&call.state.followed), call.resource.qualified());
+    let followed = locks::lock(&call.state.followed);
+    let name = call.resource.qualified();
     let definition = followed.custom.definitions.get(&name).filter(|it| !it.rows.is_empty());
     if !definition.is_some_and(|it| is_terminating(&it.object)) {
         return Ok(());

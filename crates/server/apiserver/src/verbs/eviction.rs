@@ -84,7 +84,8 @@ fn count(budget: &Value, pods: &[Value]) -> (i64, i64) {
     let number = |many: usize| i64::try_from(many).unwrap_or(i64::MAX);
     let total = number(covered.len());
     let healthy = number(covered.iter().filter(|it| is_ready(it) && !is_terminating(it)).count());
-    let (spec, status) = (&budget["spec"], &budget["status"]);
+    let spec = &budget["spec"];
+    let status = &budget["status"];
     // Only the disruption controller reads the replicas of the pods' owners. A budget that expects
     // no pods allows no eviction.
     let observed = &status["observedGeneration"];

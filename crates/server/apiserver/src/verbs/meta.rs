@@ -37,7 +37,8 @@ pub(super) fn check_kind(call: &Call, mut object: Value) -> Result<Value, Failur
         return Err(Failure::bad_request("the body is not an object"));
     };
     let given = |field: &str| fields.get(field).and_then(Value::as_str).unwrap_or_default();
-    let (kind, version) = (given("kind"), given("apiVersion"));
+    let kind = given("kind");
+    let version = given("apiVersion");
     if !version.is_empty() && version != resource.api_version {
         return Err(Failure::bad_request(format!(
             "the API version in the data ({version}) does not match the expected API version ({})",
@@ -116,7 +117,8 @@ pub(super) fn carry_over(call: &Call, object: &mut Value, live: &Value) -> Resul
     let resource = &call.resource;
     let name = meta(live, "name");
     let stale = |why: &str| Failure::stale(&resource.group, &resource.plural, name, why);
-    let (given, is) = (meta(object, "uid"), meta(live, "uid"));
+    let given = meta(object, "uid");
+    let is = meta(live, "uid");
     if !given.is_empty() && given != is {
         return Err(stale(&format!(
             "Precondition failed: UID in precondition: {given}, UID in object meta: {is}"
@@ -185,7 +187,8 @@ pub(super) fn finish(
     let mut causes = check_meta(call, &object, live.is_none());
     causes.extend(depth::new_fault(&object, live));
     if let Some(ty) = resource.ty() {
-        let (new, old) = (resource.stored_form(&object), live.map(|it| resource.stored_form(it)));
+        let new = resource.stored_form(&object);
+        let old = live.map(|it| resource.stored_form(it));
         let check = |old| validate::validate(resource.stored_kind(), ty, &new, old);
         let mut faults = check(old.as_deref());
         // An earlier release may have accepted the object by fewer rules.

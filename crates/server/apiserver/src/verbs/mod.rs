@@ -37,7 +37,8 @@ pub(crate) async fn serve(call: &mut Call) -> Result<Response<Body>, Failure> {
 }
 
 async fn dispatch(call: &mut Call) -> Result<Response<Body>, Failure> {
-    let (verb, subresource) = (call.info.verb.clone(), call.info.subresource.clone());
+    let verb = call.info.verb.clone();
+    let subresource = call.info.subresource.clone();
     match (verb.as_str(), subresource.as_str()) {
         ("create", "") if call.resource.is("authentication.k8s.io", "tokenreviews") => {
             token::review(call).await
@@ -86,7 +87,8 @@ fn selector(call: &Call) -> Result<Selector, Failure> {
         matches!(path, "metadata.name" | "metadata.namespace")
             || resource.selectable.iter().any(|it| it == path)
     };
-    let (labels, fields) = (&call.options.label_selector, &call.options.field_selector);
+    let labels = &call.options.label_selector;
+    let fields = &call.options.field_selector;
     let selector = Selector::parse(labels, fields, selectable)?;
     Ok(selector.renamed(|it| resource.stored_name(it)).without(call.withheld.clone()))
 }

@@ -7,7 +7,8 @@ use serde_json::Value;
 
 /// `Guaranteed`, `Burstable` or `BestEffort`, from CPU and memory of all containers.
 pub(super) fn class_of(spec: &Value) -> &'static str {
-    let (mut requests, mut limits) = (BTreeMap::new(), BTreeMap::new());
+    let mut requests = BTreeMap::new();
+    let mut limits = BTreeMap::new();
     let mut all_limited = true;
     let lists = ["containers", "initContainers"];
     for container in lists.iter().flat_map(|it| spec[it].as_array().into_iter().flatten()) {

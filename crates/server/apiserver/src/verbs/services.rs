@@ -7,7 +7,8 @@ use serde_json::Value;
 
 /// Adjusts `service`, the replacement of `live`.
 pub(super) fn on_update(service: &mut Value, live: &Value) {
-    let (new, old) = (UsedFields::of(service), UsedFields::of(live));
+    let new = UsedFields::of(service);
+    let old = UsedFields::of(live);
     let (Some(spec), was) = (service.get_mut("spec").filter(|it| it.is_object()), &live["spec"])
     else {
         return;
@@ -53,7 +54,8 @@ impl UsedFields {
     fn of(service: &Value) -> Self {
         let spec = &service["spec"];
         let kind = spec["type"].as_str().unwrap_or("ClusterIP");
-        let (balancer, on_nodes) = (kind == "LoadBalancer", kind == "NodePort");
+        let balancer = kind == "LoadBalancer";
+        let on_nodes = kind == "NodePort";
         let external = spec["externalIPs"].as_array().is_some_and(|it| !it.is_empty());
         Self {
             address: kind != "ExternalName",

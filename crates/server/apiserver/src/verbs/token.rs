@@ -37,7 +37,9 @@ pub(super) fn request(call: &mut Call) -> Result<Response<Body>, Failure> {
     if spec["attestations"].as_object().is_some_and(|it| !it.is_empty()) {
         return Err(invalid(call, "spec.attestations", "attestations are not supported"));
     }
-    let (now, life, bound) = (call.state.now(), life(call, spec)?, bound(call, spec)?);
+    let now = call.state.now();
+    let life = life(call, spec)?;
+    let bound = bound(call, spec)?;
     let mut audiences = audiences(spec);
     if audiences.is_empty() {
         audiences.push(AUDIENCE.to_owned());
@@ -91,7 +93,8 @@ fn bound(call: &Call, spec: &Value) -> Result<Option<Value>, Failure> {
         return Ok(None);
     }
     let text = |field: &str| reference[field].as_str().unwrap_or_default();
-    let (kind, name) = (text("kind"), text("name"));
+    let kind = text("kind");
+    let name = text("name");
     if !BOUND_KINDS.contains(&kind) || text("apiVersion").contains('/') {
         let kinds = BOUND_KINDS.join(", ");
         let message = format!("{FIELD}: a token cannot be bound to {kind:?}, only to: {kinds}");

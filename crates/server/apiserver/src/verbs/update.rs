@@ -154,7 +154,8 @@ fn annotates_by_status(resource: &Resource) -> bool {
 /// annotations of kogge and Karmada, stay: they decide where an object runs.
 fn status_of(resource: &Resource, object: Value, live: &Value) -> Value {
     let mut result = live.clone();
-    let (new, old) = (&object["metadata"]["annotations"], &live["metadata"]["annotations"]);
+    let new = &object["metadata"]["annotations"];
+    let old = &live["metadata"]["annotations"];
     if new != old && annotates_by_status(resource) {
         let steers = |key: &str| key.contains("kogge.dev/") || key.contains("karmada.io/");
         let all =

@@ -43,7 +43,8 @@ async fn refusal(server: &TestServer, manifest: &str) -> Option<String> {
     for document in documents {
         let object = document.value;
         let text = |field: &str| object[field].as_str().unwrap_or_default().to_owned();
-        let (version, kind) = (text("apiVersion"), text("kind"));
+        let version = text("apiVersion");
+        let kind = text("kind");
         let (group, number) = version.rsplit_once('/').unwrap_or(("", &version));
         let registry = server.server.registry();
         let Some(resource) = registry.find_kind(group, number, &kind) else {
@@ -84,7 +85,8 @@ async fn initial_status_matches_kubernetes() {
     let mut wrong = Vec::new();
     for line in include_str!("../../testdata/created.jsonl").lines() {
         let record: Value = serde_json::from_str(line).unwrap();
-        let (mut sent, made) = (record["in"].clone(), &record["out"]);
+        let mut sent = record["in"].clone();
+        let made = &record["out"];
         if let Some(meta) = sent["metadata"].as_object_mut() {
             meta.remove("namespace");
         }

@@ -54,7 +54,8 @@ async fn slow_readers_get_the_deletions_of_a_deleted_kind() {
 
 #[tokio::test]
 async fn large_stored_object_stays_writable_unless_it_grows() {
-    let (server, path) = (server().await, format!("{TOYS}/a"));
+    let server = server().await;
+    let path = format!("{TOYS}/a");
     let object = format!(
         r#"{{"kind":"Toy","apiVersion":"example.com/v1","metadata":{{"name":"a","uid":"1","generation":9}},"a":"{}","b":"bb"}}"#,
         "x".repeat(4 << 20)

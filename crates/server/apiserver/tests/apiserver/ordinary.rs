@@ -112,7 +112,8 @@ async fn repeated_variable_or_port_causes_a_warning() {
 #[tokio::test]
 async fn autoscaler_is_the_same_object_in_both_versions() {
     let server = TestServer::start().await;
-    let (old, new) = (format!("/apis/autoscaling/v1/{AUTOSCALERS}"), "/apis/autoscaling/v2");
+    let old = format!("/apis/autoscaling/v1/{AUTOSCALERS}");
+    let new = "/apis/autoscaling/v2";
     let new = format!("{new}/{AUTOSCALERS}");
     let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"});
     let object = json!({"apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler",

@@ -193,7 +193,8 @@ async fn unread_response_holds_its_permit_for_a_limited_time() {
     let limits = Limits { max_requests_inflight: 1, request_timeout, ..Limits::default() };
     let config = Config { authorization: Authorization::AllowAll, ..common::config() };
     let server = Server::with(limits, config).await;
-    let (path, text) = ("/api/v1/namespaces/default/configmaps", "a".repeat(1_000_000));
+    let path = "/api/v1/namespaces/default/configmaps";
+    let text = "a".repeat(1_000_000);
     for number in 0..16 {
         let map = json!({"metadata": {"name": format!("map-{number}")}, "data": {"text": text}});
         assert_eq!(server.api.post(path, &map).await.code, 201);

@@ -66,7 +66,8 @@ async fn invalid_creation_is_refused_with_a_reason() {
 async fn generated_name_starts_with_its_prefix() {
     let server = TestServer::start().await;
     let body = json!({"metadata": {"generateName": "job-"}});
-    let (one, two) = (server.post(MAPS, &body).await.body, server.post(MAPS, &body).await.body);
+    let one = server.post(MAPS, &body).await.body;
+    let two = server.post(MAPS, &body).await.body;
     let name = one["metadata"]["name"].as_str().unwrap();
     assert!(name.starts_with("job-") && name.len() == 9, "{name}");
     assert_ne!(one["metadata"]["name"], two["metadata"]["name"]);
@@ -266,7 +267,8 @@ async fn concurrent_applies_of_a_new_object_all_succeed() {
 
 #[tokio::test]
 async fn balancer_loses_its_health_port_with_its_local_traffic() {
-    let (server, services) = (TestServer::start().await, "/api/v1/namespaces/default/services");
+    let server = TestServer::start().await;
+    let services = "/api/v1/namespaces/default/services";
     let spec = json!({"type": "LoadBalancer", "ports": [{"port": 80}], "externalTrafficPolicy": "Local",
         "healthCheckNodePort": 31000});
     server.post(services, &json!({"metadata": {"name": "web"}, "spec": spec})).await;

@@ -53,7 +53,8 @@ fn header(path: &str, entry: &Entry) -> io::Result<Vec<u8>> {
 
 /// The archive takes space on the disk until it is unpacked.
 async fn extract(directory: &str, files: &Files, stdio: &mut Stdio) -> Result<(), String> {
-    let (mut archive, mut space) = (Vec::new(), files.reserve(0)?);
+    let mut archive = Vec::new();
+    let mut space = files.reserve(0)?;
     while let Some(chunk) = stdio.read().await {
         space.merge(files.reserve(chunk.len())?);
         archive.extend_from_slice(&chunk);

@@ -98,7 +98,8 @@ mod tests {
     #[test]
     fn a_full_disk_has_space_again_when_a_pod_is_gone() {
         let disk = Disk(Arc::new(Semaphore::new(2000)));
-        let (first, second) = (Files::new(disk.clone()), Files::new(disk));
+        let first = Files::new(disk.clone());
+        let second = Files::new(disk);
         let file = || Entry::File(vec![0; 1000].into());
         first.write("a", file()).unwrap();
         first.write("a", file()).expect("the same path needs no more space");

@@ -131,9 +131,11 @@ impl Log {
 }
 
 fn greeting(pod: &Value, status: &Value, started: Timestamp) -> [String; 3] {
-    let (namespace, name) = (object::namespace(pod), object::name(pod));
+    let namespace = object::namespace(pod);
+    let name = object::name(pod);
     let node = object::text(pod, "/spec/nodeName");
-    let (container, image) = (object::text(status, "/name"), object::text(status, "/image"));
+    let container = object::text(status, "/name");
+    let image = object::text(status, "/image");
     [
         format!("pod {namespace}/{name} started on node {node} at {started}\n"),
         format!("container {container} simulates image {image}\n"),
@@ -153,7 +155,8 @@ mod tests {
 
     /// Reads a log three and a half minutes after its start.
     fn read(state: &Value, options: LogOptions) -> String {
-        let (pod, now) = (json!({"metadata": {"name": "p"}}), at("03:30"));
+        let pod = json!({"metadata": {"name": "p"}});
+        let now = at("03:30");
         let mut log = Log::open(&pod, &json!({"state": state}), options, now).unwrap();
         String::from_utf8(std::iter::from_fn(|| log.read(now)).flatten().collect()).unwrap()
     }

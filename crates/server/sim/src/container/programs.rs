@@ -85,7 +85,8 @@ fn list(path: &str, files: &Files) -> Result<String, String> {
     if files.get(path)? != Entry::Directory {
         return Ok(format!("{path}\n"));
     }
-    let (root, tree) = (normalize(path), files.tree(path)?);
+    let root = normalize(path);
+    let tree = files.tree(path)?;
     let below = tree.iter().filter_map(|(it, _)| it.strip_prefix(&root));
     let names: BTreeSet<&str> =
         below.filter_map(|it| it.split('/').find(|name| !name.is_empty())).collect();

@@ -66,7 +66,8 @@ impl Shell<'_> {
             if name != "exit" {
                 self.code = programs::run(name, &args, self.sandbox, self.stdio).await;
             } else if let Ok(code) = args.first().map_or(Ok(self.code), |it| it.parse()) {
-                (self.code, self.has_exited) = (code, true);
+                self.code = code;
+                self.has_exited = true;
             } else {
                 self.fail("exit needs a number from 0 to 255").await;
             }
@@ -76,7 +77,8 @@ impl Shell<'_> {
     /// Reports an error. Only a shell on a terminal continues after it.
     async fn fail(&mut self, message: &str) {
         self.stdio.send(Channel::Stderr, format!("sh: {message}\n").into()).await;
-        (self.code, self.has_exited) = (MISUSE, !self.stdio.is_terminal);
+        self.code = MISUSE;
+        self.has_exited = !self.stdio.is_terminal;
     }
 }
 
@@ -88,7 +90,8 @@ struct Command {
 }
 
 fn parse(script: &str) -> Result<Vec<Command>, String> {
-    let (mut commands, mut command) = (Vec::new(), Command::default());
+    let mut commands = Vec::new();
+    let mut command = Command::default();
     let mut chars = script.chars().peekable();
     while chars.peek().is_some() {
         let after_success = match chars.next_if(|it| ends_word(*it) || *it == '#') {
@@ -119,7 +122,8 @@ fn ends_word(letter: char) -> bool {
 }
 
 fn word(chars: &mut Peekable<Chars<'_>>) -> Result<String, String> {
-    let (mut word, mut quote) = (String::new(), None);
+    let mut word = String::new();
+    let mut quote = None;
     while let Some(it) = chars.next_if(|it| quote.is_some() || !ends_word(*it)) {
         match (quote, it) {
             (Some(open), _) if open == it => quote = None,

@@ -43,7 +43,8 @@ pub(crate) struct Stdio {
 
 impl Stdio {
     pub fn new(has_input: bool, is_terminal: bool) -> (Self, Pipes) {
-        let ((sender, input), (output, receiver)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
+        let (sender, input) = mpsc::channel(QUEUE);
+        let (output, receiver) = mpsc::channel(QUEUE);
         let stdio =
             Self { input, unread: Bytes::new(), output, is_terminal, is_interrupted: false };
         (stdio, Pipes { input: has_input.then_some(sender), output: receiver })

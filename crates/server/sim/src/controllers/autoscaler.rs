@@ -26,7 +26,8 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Vec<Effect> {
         return Vec::new();
     };
     let reference = &scaler["spec"]["scaleTargetRef"];
-    let (kind, name) = (object::text(reference, "/kind"), object::text(reference, "/name"));
+    let kind = object::text(reference, "/kind");
+    let name = object::text(reference, "/name");
     let target = Kind::named(kind)
         .filter(|it| SCALABLE.contains(it))
         .and_then(|it| cache.get(&Key::new(it, &key.namespace, name)).map(|found| (it, found)));

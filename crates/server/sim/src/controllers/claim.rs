@@ -41,7 +41,8 @@ pub(super) fn claim<'a>(
     if object::is_deleting(owner) {
         return claimed;
     }
-    let (namespace, mut adoptions) = (object::namespace(owner), Vec::new());
+    let namespace = object::namespace(owner);
+    let mut adoptions = Vec::new();
     for it in cache.orphans(kind, namespace).filter(|it| !object::is_deleting(it)) {
         if selects(it) && can_adopt(it) {
             let mut owners = other_owners(it, owner);

@@ -32,7 +32,9 @@ impl EventTemplate {
 /// Returns the event about an effect that is about to be applied. Most effects have none.
 pub(super) fn of(cache: &Cache, key: &Key, effect: &Effect) -> Option<EventTemplate> {
     let event = |reason, before: &str, name: &str, after: &str| {
-        let (before, name, after) = (before.to_owned(), name.to_owned(), after.to_owned());
+        let before = before.to_owned();
+        let name = name.to_owned();
+        let after = after.to_owned();
         Some(EventTemplate { reason, before, name, after })
     };
     let in_set = format!(" in StatefulSet {} successful", key.name);
@@ -117,10 +119,8 @@ mod tests {
             patch: json!({"spec": {"replicas": to}}),
         };
         let scaled = |it| Some(("ScalingReplicaSet", it));
-        let (up, down) = (
-            "Scaled up replica set web-1 from 3 to 4",
-            "Scaled down replica set web-1 from 3 to 0",
-        );
+        let up = "Scaled up replica set web-1 from 3 to 4";
+        let down = "Scaled down replica set web-1 from 3 to 0";
         check(Kind::Deployment, &resize(4), scaled(up));
         check(Kind::Deployment, &resize(0), scaled(down));
         check(Kind::Deployment, &resize(3), None);

@@ -25,7 +25,8 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
         return plan;
     }
     plan.recheck(next_available(active.iter().copied(), set, now));
-    let (current, desired) = (active.len(), usize::try_from(replicas(set)).unwrap_or(0));
+    let current = active.len();
+    let desired = usize::try_from(replicas(set)).unwrap_or(0);
     let ready = count(active.iter().copied().filter(|it| is_ready(it)));
     let available = count(active.iter().copied().filter(|it| is_available(it, set, now)));
     let template_labels = &set["spec"]["template"]["metadata"]["labels"];

@@ -18,7 +18,8 @@ async fn owner_that_only_the_cache_still_has_adopts_nothing() {
         authorization: kogge_apiserver::Authorization::Rbac,
     };
     let member = SimMember::start(options).await.unwrap();
-    let (client, pods) = (member.client(), Kind::Pod.resource());
+    let client = member.client();
+    let pods = Kind::Pod.resource();
     let pod = json!({"apiVersion": "v1", "kind": "Pod",
         "metadata": {"name": "web", "namespace": "default", "labels": {"app": "web"}},
         "spec": {"containers": [{"name": "web", "image": "web"}]}});

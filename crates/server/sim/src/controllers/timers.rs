@@ -50,7 +50,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_earliest_time_of_a_key_counts() {
-        let (start, mut timers) = (Instant::now(), Timers::default());
+        let start = Instant::now();
+        let mut timers = Timers::default();
         let key = |name: &str| Key::new(Kind::Job, "shop", name);
         let second = Duration::from_secs(1);
         timers.set(key("a"), start + second * 3);

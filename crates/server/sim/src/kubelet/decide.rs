@@ -66,7 +66,8 @@ pub(super) fn decide(pod: &Value, start_delay: Duration, now: Timestamp) -> Opti
     let may_end =
         pod["spec"]["restartPolicy"] == "Never" || pod["spec"]["restartPolicy"] == "OnFailure";
     if may_end && (is_job || duration.is_some() || code.is_some()) {
-        let (after, code) = (duration.unwrap_or_default(), code.unwrap_or(0));
+        let after = duration.unwrap_or_default();
+        let code = code.unwrap_or(0);
         return Some(Step::Finish { after, code });
     }
     (!is_ready(pod)).then_some(Step::MarkReady)

@@ -105,7 +105,8 @@ impl Failure {
     /// Returns the next stage, and the time until then.
     pub fn next(&self, pod: &Value, start_delay: Duration, now: Timestamp) -> (Stage, Duration) {
         let status = &pod["status"][self.statuses()][self.index];
-        let (state, restarts) = (&status["state"], status["restartCount"].as_u64().unwrap_or(0));
+        let state = &status["state"];
+        let restarts = status["restartCount"].as_u64().unwrap_or(0);
         let first = duration(pod, BACK_OFF).unwrap_or(FIRST_BACK_OFF).max(SHORTEST_BACK_OFF);
         let limited = |it: Duration| it.max(first).min(LONGEST_BACK_OFF);
         match (self.fault, text(state, "/waiting/reason")) {

@@ -19,7 +19,8 @@ pub(super) fn status(
 ) -> Value {
     let container = &mut healthy[failure.statuses()][failure.index];
     advance(container, pod, (failure, stage), now);
-    let (is_ready, has_run) = (container["ready"] == true, has_run(container));
+    let is_ready = container["ready"] == true;
+    let has_run = has_run(container);
     let has_ended = stage == Stage::Exited && pod["spec"]["restartPolicy"] == "Never";
     let mut status = healthy;
     if failure.is_init {
@@ -78,7 +79,8 @@ fn wait_for_init(status: &mut Value, index: usize) {
     for (field, skipped) in [("initContainerStatuses", index + 1), ("containerStatuses", 0)] {
         for it in status[field].as_array_mut().into_iter().flatten().skip(skipped) {
             it["state"] = json!({"waiting": {"reason": "PodInitializing"}});
-            (it["ready"], it["started"]) = (false.into(), false.into());
+            it["ready"] = false.into();
+            it["started"] = false.into();
         }
     }
 }
@@ -90,7 +92,8 @@ pub(super) fn event(
     stage: Stage,
 ) -> Option<(&'static str, &'static str, String)> {
     let container = failure.container(pod);
-    let (name, image) = (text(container, "/name"), text(container, "/image"));
+    let name = text(container, "/name");
+    let image = text(container, "/image");
     Some(match stage {
         Stage::Running => ("Normal", "Started", format!("Started container {name}")),
         Stage::Exited => return None,
@@ -128,7 +131,8 @@ mod tests {
 
     /// Returns the first states of the failing container: the wait, the phase, the state, the restarts.
     fn course(pod: &mut Value, steps: usize) -> Vec<String> {
-        let (failure, now) = (Failure::of(pod).unwrap(), Timestamp::UNIX_EPOCH);
+        let failure = Failure::of(pod).unwrap();
+        let now = Timestamp::UNIX_EPOCH;
         let mut step = || {
             let (stage, wait) = failure.next(pod, Duration::ZERO, now);
             pod["status"] = status(pod, running(pod, now, "", ""), (&failure, stage), now);
@@ -136,7 +140,8 @@ mod tests {
             let (state, details) = container["state"].as_object().unwrap().iter().next().unwrap();
             let state = details["reason"].as_str().unwrap_or(state);
             let is_ready = object::condition(pod, "Ready").unwrap()["status"] == "True";
-            let (phase, ready) = (text(pod, "/status/phase"), if is_ready { " ready" } else { "" });
+            let phase = text(pod, "/status/phase");
+            let ready = if is_ready { " ready" } else { "" };
             format!("{}s {phase} {state} {}{ready}", wait.as_secs(), container["restartCount"])
         };
         (0..steps).map(|_| step()).collect()

@@ -179,7 +179,8 @@ impl Kubelet {
     }
 
     fn start(&mut self, step: Step, pod: Value) {
-        let (uid, is_deleting) = (object::uid(&pod).to_owned(), object::is_deleting(&pod));
+        let uid = object::uid(&pod).to_owned();
+        let is_deleting = object::is_deleting(&pod);
         let host = self.nodes.address(object::text(&pod, "/spec/nodeName")).unwrap_or_default();
         let address = self.address_for(&pod, &host);
         let runner = StepRunner {
@@ -191,7 +192,8 @@ impl Kubelet {
             address,
         };
         let faults = self.faults.clone();
-        let (key, failure) = (uid.clone(), Failure::of(&pod));
+        let key = uid.clone();
+        let failure = Failure::of(&pod);
         let task = self.tasks.spawn(async move {
             let result = runner.run(&pod, &step, &faults).await;
             if matches!(&result, Err(error) if !error.is_not_found()) {
@@ -257,7 +259,8 @@ impl StepRunner {
         };
         // With the uid, the write cannot reach a newer pod of the same name.
         let patch = json!({"metadata": {"uid": object::uid(pod)}, "status": status});
-        let (namespace, name) = (object::namespace(pod), object::name(pod));
+        let namespace = object::namespace(pod);
+        let name = object::name(pod);
         self.client.merge(&Resource::pods(), namespace, name, Some("status"), &patch).await?;
         match step {
             Step::Start(_) => self.recorder.containers(pod, "Started", "Started"),
@@ -278,7 +281,8 @@ impl StepRunner {
             grace_period_seconds: Some(0),
             ..DeleteOptions::default()
         };
-        let (namespace, name) = (object::namespace(pod), object::name(pod));
+        let namespace = object::namespace(pod);
+        let name = object::name(pod);
         self.client.delete(&Resource::pods(), namespace, name, &options).await?;
         // A grace period of 0 marks a pod that is already being removed.
         if pod["metadata"]["deletionGracePeriodSeconds"] != 0 {

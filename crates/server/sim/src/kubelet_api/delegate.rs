@@ -39,7 +39,8 @@ fn parse(info: &RequestInfo) -> Option<(Action, Target<'_>)> {
         _ => return None,
     };
     let is_pod = info.group.is_empty() && info.version == "v1" && info.resource == "pods";
-    let (namespace, pod) = (info.namespace.as_deref()?, info.name.as_deref()?);
+    let namespace = info.namespace.as_deref()?;
+    let pod = info.name.as_deref()?;
     is_pod.then_some((action, Target { namespace, pod, container: "" }))
 }
 

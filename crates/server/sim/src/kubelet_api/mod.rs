@@ -143,7 +143,8 @@ impl KubeletApi {
         target: &Target<'_>,
         request: &Parts,
     ) -> Result<Response<Body>, Failure> {
-        let (query, now) = (Query::of(&request.uri), self.config.now);
+        let query = Query::of(&request.uri);
+        let now = self.config.now;
         let options = options::log(&query, now())?;
         let status = options::container_status(pod, target.container)?;
         let status = &options::logged_run(pod, status, query.flag("previous")?)?;
@@ -170,11 +171,13 @@ impl KubeletApi {
         if container["stdinOnce"] != true || pod["spec"]["restartPolicy"] == "Always" {
             return None;
         }
-        let (client, pod) = (self.config.client.clone(), pod.clone());
+        let client = self.config.client.clone();
+        let pod = pod.clone();
         let end = move |code: u8| async move {
             let patch = json!({"metadata": {
                 "uid": object::uid(&pod), "annotations": {EXIT_CODE: code.to_string()}}});
-            let (namespace, name) = (object::namespace(&pod), object::name(&pod));
+            let namespace = object::namespace(&pod);
+            let name = object::name(&pod);
             if let Err(error) = client.merge(&Resource::pods(), namespace, name, None, &patch).await
             {
                 tracing::debug!(error = %error.chain(), "could not end a pod");

@@ -48,7 +48,8 @@ pub(super) fn logged_run(pod: &Value, status: &Value, previous: bool) -> Result<
     let mut run = status.clone();
     if previous || status["state"]["waiting"].is_object() {
         if !status["lastState"]["terminated"].is_object() {
-            let (name, pod) = (object::text(status, "/name"), object::name(pod));
+            let name = object::text(status, "/name");
+            let pod = object::name(pod);
             let why = if previous { "has no previous log" } else { "is waiting to start" };
             return Err(Failure::bad_request(format!("container {name} in pod {pod} {why}")));
         }

@@ -57,7 +57,8 @@ fn failure(error: &Error) -> Failure {
 
 /// Answers a request that a real API server has passed on.
 pub(crate) async fn answer(metrics: &Metrics<'_>, request: &Parts) -> Result<Value, Failure> {
-    let (path, query) = (request.uri.path(), Query::of(&request.uri));
+    let path = request.uri.path();
+    let query = Query::of(&request.uri);
     let info = RequestInfo::parse(&request.method, path, query.flag("watch")?);
     if !matches!(info.verb.as_str(), "get" | "list") {
         return Err(Failure::method_not_allowed());

@@ -77,8 +77,8 @@ fn containers(pod: &Value, now: Timestamp) -> impl Iterator<Item = (&str, Usage)
     all("containers").chain(sidecars).map(move |container| {
         let name = object::text(container, "/name");
         let share = |resource: &str, amount: i64| {
-            let (seed, window) =
-                ((object::uid(pod), name, resource), now.as_second() / WINDOW_SECONDS);
+            let seed = (object::uid(pod), name, resource);
+            let window = now.as_second() / WINDOW_SECONDS;
             amount.saturating_mul(30 + up_to(25, seed) + up_to(5, (seed, window))) / 100
         };
         let cpu = request(container, "cpu").map(|it| it.milli().saturating_mul(1000));

@@ -92,7 +92,8 @@ mod tests {
 
     #[test]
     fn an_error_is_logged_once_until_the_group_changes() {
-        let (lots, heaps) = (group(&json!("lots")), group(&json!("heaps")));
+        let lots = group(&json!("lots"));
+        let heaps = group(&json!("heaps"));
         let mut logged = LoggedErrors::default();
         let mut is_new = |group: &Value| {
             let error = check_template(group).unwrap_err();

@@ -32,7 +32,8 @@ impl Tainted {
         client: &Client,
         nodes: &BTreeMap<String, Value>,
     ) -> Option<Duration> {
-        let (now, before) = (Instant::now(), std::mem::take(&mut self.0));
+        let now = Instant::now();
+        let before = std::mem::take(&mut self.0);
         for (name, node) in nodes {
             let taints = object::items(node, "/spec/taints");
             if taints.iter().all(|it| it["key"] != NOT_READY) {

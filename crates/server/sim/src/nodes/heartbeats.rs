@@ -89,11 +89,13 @@ mod tests {
 
     #[tokio::test]
     async fn leases_are_renewed_in_time_and_spread_out() {
-        let (start, mut heartbeats) = (Instant::now(), Heartbeats::default());
+        let start = Instant::now();
+        let mut heartbeats = Heartbeats::default();
         let names: Vec<String> = (0..50).map(|it| format!("sim-{it}")).collect();
         heartbeats.sync(names.iter().map(String::as_str), start);
         assert_eq!(heartbeats.take_due(start).len(), 50, "new nodes are due at once");
-        let (mut now, mut last) = (start, BTreeMap::new());
+        let mut now = start;
+        let mut last = BTreeMap::new();
         let mut most = 0;
         while now < start + Duration::from_mins(10) {
             now = heartbeats.next().unwrap();
@@ -109,11 +111,13 @@ mod tests {
 
     #[tokio::test]
     async fn every_thirtieth_heartbeat_reports_the_status() {
-        let (start, mut heartbeats) = (Instant::now(), Heartbeats::default());
+        let start = Instant::now();
+        let mut heartbeats = Heartbeats::default();
         heartbeats.sync(["a", "b"].into_iter(), start);
         heartbeats.take_due(start);
         heartbeats.sync(["a"].into_iter(), start);
-        let (mut nodes, mut reports) = (BTreeSet::new(), 0);
+        let mut nodes = BTreeSet::new();
+        let mut reports = 0;
         for _ in 0..89 {
             for due in heartbeats.take_due(heartbeats.next().unwrap()) {
                 nodes.insert(due.node);

@@ -132,7 +132,8 @@ impl Machines {
 
     /// Returns the size for the cloud, and the instances that it has to remove.
     fn resize(&mut self, group: &Value, nodes: &BTreeMap<u64, &Value>) -> (usize, Vec<u64>) {
-        let (desired, mut staying) = (desired_size(group), self.staying());
+        let desired = desired_size(group);
+        let mut staying = self.staying();
         // Adopted nodes above the size stay. Only a size that falls has random victims.
         let most = staying.len().saturating_sub(self.size.saturating_sub(desired));
         self.size = desired;

@@ -121,7 +121,8 @@ impl State {
             }
         }
         let (behaviour, ignored) = behaviour::read(group, &self.config.faults.state());
-        let (now, nodes) = ((self.config.now)(), &*self.nodes.get_or_insert_default());
+        let now = (self.config.now)();
+        let nodes = &*self.nodes.get_or_insert_default();
         let plan = machines.step(&Observed { now, group, behaviour: &behaviour, nodes });
         let applied = self.apply(&plan, group).await;
         let nodes = machines.record(group, self.nodes.get_or_insert_default()).into_values();
@@ -186,7 +187,8 @@ impl State {
         let uid = Some(object::uid(item).to_owned());
         let options =
             DeleteOptions { uid, grace_period_seconds: Some(0), ..DeleteOptions::default() };
-        let (namespace, name) = (object::namespace(item), object::name(item));
+        let namespace = object::namespace(item);
+        let name = object::name(item);
         match self.config.client.delete(resource, namespace, name, &options).await {
             Err(error) if error.is_not_found() || error.is_conflict() => Ok(false),
             deleted => deleted.map(|()| true),
@@ -255,7 +257,8 @@ impl State {
         address: &str,
         group: &Value,
     ) -> Result<Value, Error> {
-        let (client, now) = (&self.config.client, (self.config.now)());
+        let client = &self.config.client;
+        let now = (self.config.now)();
         let mut node = objects::node(new, address, group, now);
         if let Some(port) = self.port {
             objects::add_endpoint(&mut node, address, port);
@@ -311,7 +314,8 @@ impl State {
     /// after the update of the definition.
     async fn report_group(&mut self, observed: &status::Observed<'_>) -> Result<bool, Error> {
         let Some(status) = status::decide(observed) else { return Ok(true) };
-        let (name, patch) = (object::name(observed.group), json!({"status": status}));
+        let name = object::name(observed.group);
+        let patch = json!({"status": status});
         let client = &self.config.client;
         let written = client.merge(&kinds::node_groups(), "", name, Some("status"), &patch).await?;
         // The spec comes only from the watch, so that a size never seems to fall back.

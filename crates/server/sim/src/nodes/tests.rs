@@ -22,7 +22,8 @@ impl World {
     fn new(size: usize, old: &[&str]) -> Self {
         let now = Timestamp::constant(1_750_000_000, 0);
         let group = json!({"metadata": {"name": "g"}, "spec": {"desiredSize": size}});
-        let (behaviour, machines) = (Behaviour::default(), Machines::new(&group, now));
+        let behaviour = Behaviour::default();
+        let machines = Machines::new(&group, now);
         let mut world = Self { now, group, behaviour, nodes: BTreeMap::new(), machines };
         for name in old {
             world.add(name, &format!("simulator://g/{name}"));

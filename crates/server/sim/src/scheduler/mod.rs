@@ -33,7 +33,8 @@ const IDLE: Duration = Duration::from_hours(24);
 /// Schedules the pods that name the default scheduler. Does not return.
 pub async fn run(client: Client, now: fn() -> Timestamp) {
     let all = |resource| Box::pin(watch(client.clone(), resource, Scope::default()));
-    let (mut pods, mut nodes) = (all(Resource::pods()), all(Resource::nodes()));
+    let mut pods = all(Resource::pods());
+    let mut nodes = all(Resource::nodes());
     // The pods of DaemonSets come like all others.
     let others = Surroundings::resources().into_iter().filter(|it| it.kind != "DaemonSet");
     let mut others = select_all(others.map(|resource| {

@@ -128,7 +128,8 @@ fn a_pod_whose_volume_is_being_provisioned_is_not_reported() {
     bind(&mut state, &mut claim, &Value::Null);
     check(&state, &[("1", Decision::Bind("a".into()))]);
     // Nothing provisions the volumes of another provisioner's class.
-    (claim["spec"], claim["status"]) = (json!({}), json!({}));
+    claim["spec"] = json!({});
+    claim["status"] = json!({});
     upsert(&mut state, CLAIM, &claim);
     class["provisioner"] = "example.com/disks".into();
     upsert(&mut state, CLASS, &class);
@@ -146,7 +147,8 @@ fn a_cluster_without_nodes_has_its_own_message() {
 
 #[test]
 fn a_node_is_selected_for_a_new_volume_and_the_pod_stays_in_its_zone() {
-    let (mut state, label) = (State::default(), "topology.kubernetes.io/zone");
+    let mut state = State::default();
+    let label = "topology.kubernetes.io/zone";
     for (name, cpu) in [("a", "1"), ("b", "2")] {
         let mut node = node(name, cpu);
         node["metadata"]["labels"] = json!({label: name});

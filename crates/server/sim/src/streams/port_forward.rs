@@ -33,7 +33,8 @@ pub(crate) fn serve(
     pod: &Value,
     sandbox: Sandbox,
 ) -> Result<Response<Body>, Failure> {
-    let (namespace, name) = (object::namespace(pod), object::name(pod));
+    let namespace = object::namespace(pod);
+    let name = object::name(pod);
     let node = object::text(pod, "/spec/nodeName");
     let greeting = format!("Hello from pod {namespace}/{name} on node {node}");
     upgrade::accept(request, &PROTOCOLS, move |connection| async move {

@@ -34,7 +34,8 @@ pub(super) enum Frame {
 pub(super) fn split(socket: impl AsyncRead + AsyncWrite + Send + 'static) -> (Reader, Writer) {
     let (read, write) = tokio::io::split(socket);
     let writer = Writer(Arc::new(Mutex::new(Box::new(write))));
-    let (inflate, mut deflate) = (Inflate::new(true, 15), Deflate::new(1, true, 11));
+    let inflate = Inflate::new(true, 15);
+    let mut deflate = Deflate::new(1, true, 11);
     deflate.set_dictionary(DICTIONARY).expect("a new stream accepts a dictionary");
     (Reader { socket: Box::new(read), writer: writer.clone(), inflate, deflate }, writer)
 }
@@ -72,7 +73,8 @@ impl Reader {
     /// Accepts every stream and answers pings. Fails at the end of the connection.
     pub async fn next(&mut self) -> io::Result<Frame> {
         loop {
-            let (first, second) = (self.socket.read_u32().await?, self.socket.read_u32().await?);
+            let first = self.socket.read_u32().await?;
+            let second = self.socket.read_u32().await?;
             let mut payload = vec![0; (second & LENGTH) as usize];
             self.socket.read_exact(&mut payload).await?;
             let mut data = Bytes::from(payload);
@@ -96,7 +98,8 @@ impl Reader {
         // The associated stream, the priority and the slot take six bytes.
         let headers = payload.get(6..).and_then(|it| parse_headers(&self.decompress(it)?));
         let headers = headers.ok_or_else(|| io::Error::other("invalid SPDY headers"))?;
-        let (mut block, before) = ([0; 64], self.deflate.total_out());
+        let mut block = [0; 64];
+        let before = self.deflate.total_out();
         let no_headers = 0_u32.to_be_bytes();
         let compressed = self.deflate.compress(&no_headers, &mut block, DeflateFlush::SyncFlush);
         compressed.map_err(|it| io::Error::other(it.as_str()))?;
@@ -110,7 +113,8 @@ impl Reader {
     /// Returns `None` if the block is invalid or too large.
     fn decompress(&mut self, block: &[u8]) -> Option<Vec<u8>> {
         let inflate = &mut self.inflate;
-        let (read, written) = (inflate.total_in(), inflate.total_out());
+        let read = inflate.total_in();
+        let written = inflate.total_out();
         let mut plain = vec![0; HEADER_BYTES];
         let mut result = inflate.decompress(block, &mut plain, InflateFlush::SyncFlush);
         if let Err(InflateError::NeedDict { .. }) = result {

@@ -24,7 +24,8 @@ async fn a_rollout_stays_within_its_bounds_at_every_moment() {
     member.create("Deployment", "web", four).await;
     member.until_one("Deployment", "web", |it| is_done(it, 4)).await;
     member.patch("Deployment", "web", json!({"spec": {"template": template("b")}})).await;
-    let (mut most, mut least) = (0, usize::MAX);
+    let mut most = 0;
+    let mut least = usize::MAX;
     let watched = async {
         loop {
             let pods = member.list("Pod").await;

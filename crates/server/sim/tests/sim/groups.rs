@@ -111,7 +111,8 @@ async fn restart_adopts_the_nodes_and_updates_an_old_definition() {
     let member = run().await;
     until_states(&member, &["Running"]).await;
     let before = member.get("Node", "default-1").await;
-    let (definitions, name) = (Resource::definitions(), "nodegroups.kogge.dev");
+    let definitions = Resource::definitions();
+    let name = "nodegroups.kogge.dev";
     let mut old = member.client.get(&definitions, "", name).await.unwrap();
     let fields = "/spec/versions/0/schema/openAPIV3Schema/properties/status/properties";
     old.pointer_mut(fields).unwrap().as_object_mut().unwrap().remove("instances");

@@ -52,7 +52,8 @@ async fn until(
     resource: &Resource,
     condition: impl Fn(&[Value]) -> bool,
 ) -> Vec<Value> {
-    let (plural, condition) = (resource.plural.clone(), &condition);
+    let plural = resource.plural.clone();
+    let condition = &condition;
     wait_until_async(Duration::from_secs(20), &plural, || async move {
         client.list(resource, "", "").await.ok().filter(|it| condition(it))
     })

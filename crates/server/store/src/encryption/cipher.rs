@@ -149,7 +149,8 @@ mod aes_cbc {
     const TAG_LEN: usize = 32;
 
     fn split(secret: &[u8; 64]) -> ([u8; 32], hmac::Key) {
-        let (mut cipher, mac) = ([0; 32], hmac::Key::new(hmac::HMAC_SHA256, &secret[32..]));
+        let mut cipher = [0; 32];
+        let mac = hmac::Key::new(hmac::HMAC_SHA256, &secret[32..]);
         cipher.copy_from_slice(&secret[..32]);
         (cipher, mac)
     }
@@ -275,7 +276,8 @@ mod tests {
              90224368517acfeabd6bb3732bc0e9da99832b61ca01b6de56244a9e88d5f9b37973f622a43d14a6599b1f654cb45a74\
              e355a5",
         );
-        let (key, nonce) = (key.try_into().unwrap(), nonce.try_into().unwrap());
+        let key = key.try_into().unwrap();
+        let nonce = nonce.try_into().unwrap();
         assert_eq!(secretbox::encrypt(&key, &nonce, &message)[secretbox::NONCE_LEN..], sealed);
     }
 }

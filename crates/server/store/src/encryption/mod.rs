@@ -112,7 +112,8 @@ impl Keys {
         let (name, body) = split_name(rest).ok_or_else(unknown)?;
         let all = self.rules.iter().flat_map(|it| &it.keys);
         let mut named = all.filter(|it| it.cipher.name() == provider && it.name == name).peekable();
-        let (path, key) = (path.to_owned(), label(name, provider));
+        let path = path.to_owned();
+        let key = label(name, provider);
         if named.peek().is_none() {
             return Err(KeyError::Missing { path, key });
         }

@@ -79,7 +79,8 @@ pub(super) async fn follow(common: &Common, tip: Tip) -> Result<Tip, ReplicaErro
 
 impl Follower<'_> {
     async fn replay(&mut self) -> Result<Next, ReplicaError> {
-        let (common, applied) = (self.common, AtomicU64::new(self.tip.head.counter));
+        let common = self.common;
+        let applied = AtomicU64::new(self.tip.head.counter);
         let mut commits = common.journal.follow(self.tip.position());
         let mut reads = pin!(stream::unfold(Duration::ZERO, |pause| {
             let applied = &applied;
@@ -100,7 +101,8 @@ impl Follower<'_> {
                         None => return Ok(Next::Reopen),
                     }
                     applied.store(self.tip.head.counter, Ordering::Relaxed);
-                    (progressed, self.stalls) = (Instant::now(), 0);
+                    progressed = Instant::now();
+                    self.stalls = 0;
                     if self.tip.head.leader.is_none() {
                         return Ok(Next::TakeOver);
                     }
@@ -122,7 +124,8 @@ impl Follower<'_> {
 
     /// Publishes the events of a commit. Returns false if it does not continue the last one.
     fn apply(&mut self, Contents { mark, records }: Contents) -> Result<bool, ReplicaError> {
-        let (tip, before) = (Tip::of(mark)?, &self.tip.head);
+        let tip = Tip::of(mark)?;
+        let before = &self.tip.head;
         tip.head.check(self.common.id)?;
         if tip.head.previous != before.nonce {
             return Ok(false);
@@ -234,7 +237,8 @@ impl Follower<'_> {
             );
             self.common.shared.reset(entries, tip.head.revision);
         }
-        (self.awaited, self.stalls) = (Some((tip.head.counter, begun)), 0);
+        self.awaited = Some((tip.head.counter, begun));
+        self.stalls = 0;
         self.advance(tip);
         Ok(())
     }
@@ -244,7 +248,8 @@ impl Follower<'_> {
             return Election::Failed;
         }
         let Common { journal, me, keys, now, .. } = self.common;
-        let (next, sent) = (self.tip.head.next(), Moment::now(*now));
+        let next = self.tip.head.next();
+        let sent = Moment::now(*now);
         let keys = Some(head::fingerprint(keys)).filter(|it| *it == next.keys).unwrap_or_default();
         let head = Head { term: next.term + 1, leader: Some(me.clone()), keys, ..next };
         match self.tip.commit(&**journal, head.into(), sent.0 + CUT_OFF).await {

@@ -104,7 +104,9 @@ impl Head {
 
     /// The head of a next commit without changes.
     pub(super) fn next(&self) -> Self {
-        let (counter, nonce, previous) = (self.counter + 1, Uuid::new_v4(), self.nonce);
+        let counter = self.counter + 1;
+        let nonce = Uuid::new_v4();
+        let previous = self.nonce;
         Self { counter, nonce, previous, deleted: Vec::new(), ..self.clone() }
     }
 

@@ -186,7 +186,9 @@ impl Leader<'_> {
 
     /// Collects the waiting transactions, up to the limits of a group and before a repeated key.
     fn group(&mut self) -> Vec<Request> {
-        let (mut group, mut keys, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+        let mut group = Vec::new();
+        let mut keys = BTreeSet::new();
+        let mut bytes = 0;
         while let Some(next) = self.carried.take().or_else(|| self.requests.try_recv().ok()) {
             let fits = next.changed().all(|it| !keys.contains(it))
                 && keys.len() + next.changed().count() <= Group::KEYS

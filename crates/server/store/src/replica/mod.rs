@@ -81,7 +81,8 @@ impl Replica {
         snapshot: Snapshot,
         setup: Setup,
     ) -> (Arc<Self>, impl Future<Output = ()> + Send + use<>) {
-        let (Snapshot { tip, entries }, Setup { journal, keys, me, now }) = (snapshot, setup);
+        let Snapshot { tip, entries } = snapshot;
+        let Setup { journal, keys, me, now } = setup;
         let Head { id, term, revision, ref leader, .. } = tip.head;
         let common = Arc::new(Common {
             id,
@@ -104,8 +105,8 @@ impl Replica {
             outdated: AtomicUsize::new(usize::MAX),
             unreached_term: AtomicU64::new(0),
         });
-        let ((requests, requested), (barriers, waiters)) =
-            (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        let (requests, requested) = mpsc::unbounded_channel();
+        let (barriers, waiters) = mpsc::unbounded_channel();
         let surroundings = Arc::<Mutex<Surroundings>>::default();
         let replica =
             Self { common: common.clone(), requests, barriers, surroundings: surroundings.clone() };
@@ -232,8 +233,8 @@ impl Store for Replica {
     fn txn(&self, ops: Vec<Op>) -> BoxFuture<'_, Result<Revision, TxnError>> {
         let (answer, answered) = oneshot::channel();
         let request = Request { ops, answer };
-        let (changes, keys) =
-            (request.changed().count(), request.changed().collect::<BTreeSet<_>>().len());
+        let changes = request.changed().count();
+        let keys = request.changed().collect::<BTreeSet<_>>().len();
         if keys < changes || Group::KEYS < keys {
             let why = format!("a transaction may change {} keys, and each only once", Group::KEYS);
             return ready(Err(TxnError::Unavailable(why))).boxed();

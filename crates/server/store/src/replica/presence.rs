@@ -84,7 +84,8 @@ pub(super) async fn end_stale_watches(common: &Common) {
 }
 
 async fn exchange(common: &Common, seen: &Mutex<Surroundings>) -> Result<(), String> {
-    let (Common { journal, me, .. }, now) = (common, (common.now)());
+    let Common { journal, me, .. } = common;
+    let now = (common.now)();
     let mut others = Presence::all(&**journal).await?;
     others.retain(|it| it.peer.address != me.address);
     locks::lock(seen).others.clone_from(&others);

@@ -141,8 +141,9 @@ impl Journal for Link {
                 Some(Fault::LoseRequest) => {}
                 Some(Fault::LoseAnswer) => drop(sent.await),
                 Some(Fault::Delay(time)) => {
-                    let (data, expected, group) =
-                        (self.data.clone(), expected.cloned(), group.clone());
+                    let data = self.data.clone();
+                    let expected = expected.cloned();
+                    let group = group.clone();
                     tokio::spawn(
                         sleep(time)
                             .map(move |()| data.lock().unwrap().commit(expected.as_ref(), &group)),

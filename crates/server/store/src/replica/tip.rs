@@ -85,7 +85,8 @@ impl Tip {
         deadline: Instant,
     ) -> Result<(), Failed> {
         let Draft { head, puts, deletes } = draft;
-        let (group, mut reason) = (Group { head: head.bytes(), puts, deletes }, None);
+        let group = Group { head: head.bytes(), puts, deletes };
+        let mut reason = None;
         let sent = timeout_at(deadline, self.send(journal, &group, &mut reason)).await;
         let late = |_| Failed::Unknown(reason.unwrap_or_else(|| "it did not answer".to_owned()));
         let position = sent.map_err(late)??;

@@ -170,7 +170,8 @@ async fn a_killed_store_has_every_acknowledged_write_and_no_partial_one() {
     // Without fsync, the operating system has the writes, so they survive the process as well.
     for name in ["synced", UNSYNCED] {
         let dir = dir.path().join(name);
-        let (mut state, mut acknowledged) = (seed, Acknowledged::new());
+        let mut state = seed;
+        let mut acknowledged = Acknowledged::new();
         for round in 1..=ROUNDS {
             write_and_kill(&dir, &mut state, &mut acknowledged).await;
             let checking = AssertUnwindSafe(|| check(&open(&dir), &mut acknowledged));

@@ -111,7 +111,8 @@ impl Model {
 
     /// Returns the revision, or the entry that did not meet the condition of an operation.
     fn txn(&mut self, ops: &[Op]) -> Result<Revision, Option<Entry>> {
-        let (mut next, mut events) = (self.now().clone(), Vec::new());
+        let mut next = self.now().clone();
+        let mut events = Vec::new();
         let revision = self.revision() + 1;
         for op in ops {
             let previous = next.get(&*op.key).cloned();
@@ -126,7 +127,8 @@ impl Model {
             let value = match &op.change {
                 Change::Put(value) => {
                     let created = previous.as_ref().map_or(revision, |it| it.created);
-                    let (key, value) = (op.key.clone(), value.clone());
+                    let key = op.key.clone();
+                    let value = value.clone();
                     let entry = Entry { key, value: value.clone(), created, modified: revision };
                     next.insert(op.key.to_string(), entry);
                     Some(value)
@@ -273,7 +275,8 @@ proptest! {
 
     #[test]
     fn a_store_in_memory_agrees_with_the_model(steps in prop::collection::vec(step(), 1..120)) {
-        let (store, mut model) = (Embedded::in_memory_with(options()), Model::new());
+        let store = Embedded::in_memory_with(options());
+        let mut model = Model::new();
         let mut watches = Vec::new();
         for step in &steps {
             run(&store, &mut model, &mut watches, step);
@@ -292,7 +295,9 @@ proptest! {
     ) {
         let dir = tempfile::tempdir().unwrap();
         let open = || Embedded::open(dir.path(), options()).unwrap();
-        let (mut store, mut model, mut watches) = (open(), Model::new(), Vec::new());
+        let mut store = open();
+        let mut model = Model::new();
+        let mut watches = Vec::new();
         let id = store.id();
         for (i, step) in steps.iter().enumerate() {
             run(&store, &mut model, &mut watches, step);
@@ -314,7 +319,8 @@ proptest! {
         during in prop::collection::vec(wish(), 12),
         limit in 1_usize..3,
     ) {
-        let (store, mut model) = (Embedded::in_memory(), Model::new());
+        let store = Embedded::in_memory();
+        let mut model = Model::new();
         let write = |model: &mut Model, wish: &Wish| {
             let op = Op { expect: Expect::Anything, ..model.op(wish) };
             let _ = model.txn(std::slice::from_ref(&op));
@@ -322,7 +328,8 @@ proptest! {
         };
         let at = before.iter().map(|it| write(&mut model, it)).last();
         let want: BTreeSet<String> = model.now().keys().cloned().collect();
-        let (mut after, mut found) = (None, BTreeSet::new());
+        let mut after = None;
+        let mut found = BTreeSet::new();
         for wish in &during {
             let query = RangeQuery { prefix: "/".into(), after, limit, at };
             let page = store.range(&query).unwrap();

@@ -52,7 +52,8 @@ async fn groups_are_discovered_resized_and_refused() {
         authorization: Authorization::Rbac,
     });
     let member = member.await.unwrap();
-    let (client, account) = (member.client(), Account::default());
+    let client = member.client();
+    let account = Account::default();
     account.reset();
     wait(&client, "other", |_| true).await;
     let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "two"},
@@ -113,8 +114,8 @@ async fn node_groups_are_defined_with_a_right_for_their_name() {
     let binding = json!({"kind": "ClusterRoleBinding", "subjects": [{"kind": "User", "name": "agent"}],
         "roleRef": {"apiGroup": RBAC, "kind": "ClusterRole", "name": "agent"}});
     for (plural, mut new) in [("clusterroles", role), ("clusterrolebindings", binding)] {
-        (new["apiVersion"], new["metadata"]) =
-            (format!("{RBAC}/v1").into(), json!({"name": "agent"}));
+        new["apiVersion"] = format!("{RBAC}/v1").into();
+        new["metadata"] = json!({"name": "agent"});
         let resource = Resource::new(RBAC, "v1", object::text(&new, "/kind"), plural, false);
         admin.create(&resource, &new).await.unwrap();
     }

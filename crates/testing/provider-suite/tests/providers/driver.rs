@@ -250,7 +250,8 @@ async fn group_that_returns_keeps_its_size_and_its_users_fields() {
     let faulty = Faulty::new();
     let mut scene = faulty.scene().await;
     let spec = &mut scene.group(WORKERS).spec;
-    (spec.priority, spec.price) = (Some(7), Some("0.5".to_owned()));
+    spec.priority = Some(7);
+    spec.price = Some("0.5".to_owned());
     faulty.edit(|_| Ok(Listing::new()));
     rounds(&mut scene, 2).await;
     faulty.edit(Ok);
@@ -296,7 +297,8 @@ async fn bad_group_gets_a_condition_and_the_other_goes_on() {
         faulty.edit(edit);
         scene.resize(1, Vec::new());
         let other = scene.group(OTHER);
-        (other.spec.desired_size, other.metadata.generation) = (Some(3), 9);
+        other.spec.desired_size = Some(3);
+        other.metadata.generation = 9;
         rounds(&mut scene, 1).await;
         let found = state(scene.group(WORKERS));
         assert!(found.starts_with("3 Ready=False Invalid") && found.contains(cause), "{found}");

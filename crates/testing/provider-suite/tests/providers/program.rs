@@ -71,8 +71,8 @@ async fn answer(simulated: &Simulated, line: &str) -> Result<Value, kogge_provid
 
 #[tokio::test]
 async fn program_passes_the_suite() {
-    let (dir, listener) =
-        (TempDir::new().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let dir = TempDir::new().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let body = format!(
         r#"exec 3<>/dev/tcp/127.0.0.1/{}; read -r input; echo "$1 $input" >&3
         read -r code output <&3; echo "$output"; exit "$code""#,
@@ -82,8 +82,8 @@ async fn program_passes_the_suite() {
     let relay = Relay { path: script(&dir, &body), simulated: simulated.clone() };
     tokio::spawn(async move {
         loop {
-            let (mut stream, mut line) =
-                (BufReader::new(listener.accept().await.unwrap().0), String::new());
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            let mut line = String::new();
             stream.read_line(&mut line).await.unwrap();
             let output = match answer(&simulated, &line).await {
                 Ok(output) => format!("0 {output}\n"),

@@ -47,7 +47,8 @@ pub fn deployment(name: &str, replicas: u32) -> Value {
 
 /// Returns the ready replicas on asia, eu and us.
 pub fn ready(rig: &Rig, name: &str) -> Vec<i64> {
-    let (key, mut all) = (ObjectKey::of(&deployment(name, 0)), Vec::new());
+    let key = ObjectKey::of(&deployment(name, 0));
+    let mut all = Vec::new();
     for cluster in CLUSTERS {
         let found = rig.cluster(cluster).find(&key).unwrap_or_default();
         all.push(object::count(&found, "/status/readyReplicas"));
@@ -110,7 +111,8 @@ fn paid_nodes_of_other_clusters_are_used_first() {
 #[test]
 fn workloads_that_arrive_together_do_not_count_the_same_capacity() {
     let aggregated = json!({"replicaScheduling": {"replicaDivisionPreference": "Aggregated"}});
-    let (rig, names) = (start(Value::Null, aggregated), ["a", "b", "c", "d"]);
+    let rig = start(Value::Null, aggregated);
+    let names = ["a", "b", "c", "d"];
     for name in names {
         rig.hub().apply(deployment(name, 3));
     }

@@ -283,7 +283,8 @@ fn commit_extends_a_definition_and_uses_the_new_field() {
 #[test]
 fn autoscaler_evicts_nothing_until_a_freeze_ends_by_the_agents_clock() {
     let mut rig = capacity::simulated(&["eu"]);
-    let (hub, cluster) = (rig.hub(), rig.cluster("eu"));
+    let hub = rig.hub();
+    let cluster = rig.cluster("eu");
     cluster.apply(namespace(NAMESPACE));
     cluster.patch("nodegroup default", r#"{"spec": {"desiredSize": 2}}"#);
     rig.pass_seconds(60);

@@ -185,7 +185,8 @@ fn two_clusters() -> (Rig, Repository) {
 #[test]
 fn version_that_crashes_in_its_soak_stays_on_the_canary() {
     let (rig, repository) = two_clusters();
-    let ([canary, production], hub) = (rig.members(), rig.hub());
+    let [canary, production] = rig.members();
+    let hub = rig.hub();
     hub.apply(STAGES);
     hub.shows(ROLLOUT, "Complete");
     repository.commit(&[("app/all.yaml", web("app:2"))]);

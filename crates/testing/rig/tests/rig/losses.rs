@@ -33,7 +33,8 @@ fn placement(dice: &mut Dice) -> Value {
                 .collect::<std::collections::BTreeSet<_>>(),
         )
     };
-    let (first, second) = (some(), some());
+    let first = some();
+    let second = some();
     let mut placement = match dice.below(4) {
         0 => json!({"clusterAffinity": {"clusterNames": first}}),
         1 => {
@@ -72,7 +73,8 @@ fn workload(name: &str, dice: &mut Dice) -> [Value; 2] {
 }
 
 fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
-    let (rig, mut keys) = (simulated(&CLUSTERS), Vec::new());
+    let rig = simulated(&CLUSTERS);
+    let mut keys = Vec::new();
     for (index, name) in CLUSTERS.into_iter().enumerate() {
         let region = REGIONS.get(index).copied().unwrap_or_else(|| dice.pick(&REGIONS));
         let mut patch = json!({"metadata": {"annotations": {DEAD_AFTER: "10s"}}});
@@ -98,7 +100,8 @@ fn start(dice: &mut Dice) -> (Rig, Vec<ObjectKey>) {
     }
     rig.pass_seconds(60);
     // The dice stay as they are for the choices that follow.
-    let (name, freeze) = (CLUSTERS[usize::try_from(dice.0 % 6).unwrap()], json!({"freezes": [{}]}));
+    let name = CLUSTERS[usize::try_from(dice.0 % 6).unwrap()];
+    let freeze = json!({"freezes": [{}]});
     rig.hub().merge(&cluster_key(name), None, &json!({"spec": {"changes": freeze}})).unwrap();
     rig.pass_seconds(3);
     (rig, keys)
@@ -121,10 +124,8 @@ fn observe(rig: &Rig, keys: &[ObjectKey]) -> Vec<State> {
                 serde_json::from_value(it["replicas"].clone()).unwrap(),
             )
         };
-        let (targets, mut ready) = (
-            object::items(&binding, "/spec/clusters").iter().map(target).collect(),
-            BTreeMap::new(),
-        );
+        let targets = object::items(&binding, "/spec/clusters").iter().map(target).collect();
+        let mut ready = BTreeMap::new();
         for cluster in CLUSTERS {
             let found = rig.cluster(cluster).find(key).unwrap_or_default();
             ready.insert(cluster, object::count(&found, "/status/readyReplicas"));
@@ -174,7 +175,9 @@ fn play(seed: u64) -> (Loss, Vec<String>) {
     let loss = rig.predict(&Request::Loss(vec![term]));
     let (lost, living): (Vec<_>, Vec<_>) =
         CLUSTERS.into_iter().partition(|it| loss.clusters.iter().any(|name| name == it));
-    let (before, mut sizes, mut faults) = (observe(&rig, &keys), Vec::new(), Vec::new());
+    let before = observe(&rig, &keys);
+    let mut sizes = Vec::new();
+    let mut faults = Vec::new();
     for it in &living {
         sizes.push(nodes(&rig, it));
     }
@@ -234,7 +237,8 @@ fn play(seed: u64) -> (Loss, Vec<String>) {
 fn prediction_equals_the_outcome_of_a_real_loss() {
     let seeds = env::var(SEEDS).unwrap_or_else(|_| "8..14".to_owned());
     let (first, end) = seeds.split_once("..").unwrap();
-    let (mut faults, mut counts) = (Vec::new(), [0; 4]);
+    let mut faults = Vec::new();
+    let mut counts = [0; 4];
     for seed in first.parse().unwrap()..end.parse().unwrap() {
         let (loss, found) = play(seed);
         let seen =

@@ -136,7 +136,8 @@ fn drain_keeps_the_objects_that_a_staying_workload_may_need() {
     // In a policy with a workload, they would follow that one.
     place(&rig, &[("v1", "ConfigMap"), export], &eu_then_us());
     place(&rig, &[("apps/v1", "StatefulSet")], &eu_then_us());
-    let (mut database, settings) = (deployment("db", 1), plain("v1", "ConfigMap", NAMESPACE, "db"));
+    let mut database = deployment("db", 1);
+    let settings = plain("v1", "ConfigMap", NAMESPACE, "db");
     database["kind"] = "StatefulSet".into();
     database["spec"]["volumeClaimTemplates"] =
         json!([{"metadata": {"name": "a"}, "spec": claim("a")["spec"]}]);

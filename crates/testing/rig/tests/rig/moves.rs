@@ -114,7 +114,8 @@ fn only_on(cluster: &str) -> Value {
 
 #[test]
 fn database_keeps_its_service_through_an_outage_and_a_drain() {
-    let (service, secret) = (service("db"), plain("v1", "Secret", NAMESPACE, "db"));
+    let service = service("db");
+    let secret = plain("v1", "Secret", NAMESPACE, "db");
     let mut rig = start(&eu_then_us(), &[&database(), &service, &secret]);
     let uid = |rig: &Rig| rig.cluster("eu").get("service db -n shop -o jsonpath={.metadata.uid}");
     let first = uid(&rig);
@@ -127,7 +128,8 @@ fn database_keeps_its_service_through_an_outage_and_a_drain() {
 
 #[test]
 fn objects_follow_a_failover_and_a_rebalance_also_if_they_are_new() {
-    let (web, service) = (deployment("web", 2), service("web"));
+    let web = deployment("web", 2);
+    let service = service("web");
     let mut rig =
         start(&eu_then_us(), &[&web, &service, &definition_policy(&CLUSTERS), &definition()]);
     let mut route = plain("example.com/v1", DATABASE, NAMESPACE, "route");
@@ -160,7 +162,8 @@ fn objects_follow_a_failover_and_a_rebalance_also_if_they_are_new() {
 
 #[test]
 fn upgrade_leaves_a_parted_object_until_it_is_rebalanced() {
-    let (web, service) = (deployment("web", 2), service("web"));
+    let web = deployment("web", 2);
+    let service = service("web");
     let mut rig = start(&eu_then_us(), &[&web, &service]);
     outage(&mut rig, "eu");
     // An earlier release placed a new Service on the main cluster.
@@ -477,7 +480,8 @@ fn cron_job_stays_active_until_a_frozen_cluster_takes_it() {
 #[test]
 fn old_copies_outlast_restarts_of_the_hub() {
     for drains in [false, true] {
-        let (cron, web) = (cron_job("* * * * *"), deployment("web", 2));
+        let cron = cron_job("* * * * *");
+        let web = deployment("web", 2);
         let mut rig = start(&eu_then_us(), &[&cron, &web]);
         fill(&rig, "us");
         rig.pass_seconds(55);

@@ -20,7 +20,8 @@ const VALUE: &str = "get configmap settings -n shop -o jsonpath=<{.data.value}>"
 #[test]
 fn on_call_duty_operates_clusters_and_changes_nothing_else() {
     let Some(rig) = Rig::up_or_skip(2) else { return };
-    let (hub, [first, second]) = (rig.hub(), rig.members());
+    let hub = rig.hub();
+    let [first, second] = rig.members();
     hub.apply(binding("", "system:kogge:on-call", "kind: User, name: sam"));
     hub.apply(namespace("shop") + &config_map("shop", "settings", 1));
     second.shows(VALUE, "<1>");

@@ -74,8 +74,8 @@ impl Groups {
     }
 
     fn deploy(&self, name: &str, group: usize) {
-        let (mut deployment, labels) =
-            (plain("apps/v1", "Deployment", "default", name), json!({"a": "b"}));
+        let mut deployment = plain("apps/v1", "Deployment", "default", name);
+        let labels = json!({"a": "b"});
         deployment["metadata"]["labels"] = json!({"group": group.to_string()});
         deployment["spec"] = json!({"selector": {"matchLabels": labels}, "template": {
             "metadata": {"labels": labels}, "spec": {"containers": [{"name": "a", "image": "a"}]}}});
@@ -118,7 +118,8 @@ fn costs(size: usize) -> Vec<(&'static str, (u64, usize))> {
 
 #[test]
 fn a_change_costs_the_same_in_a_larger_fleet() {
-    let (small, large) = (costs(SIZES[0]), costs(SIZES[1]));
+    let small = costs(SIZES[0]);
+    let large = costs(SIZES[1]);
     for ((change, small), (_, large)) in small.into_iter().zip(large) {
         assert!(0 < small.0, "{change} wrote nothing");
         // The order of tasks can add a run.
@@ -165,7 +166,8 @@ fn the_message_of_a_failed_placement_does_not_grow_with_its_clusters() {
 
 #[test]
 fn usage_is_written_twenty_times_a_second_and_ends_up_current() {
-    let (fleet, seconds) = (Groups::of(SIZES[1]), 10);
+    let fleet = Groups::of(SIZES[1]);
+    let seconds = 10;
     let before = fleet.rig.writes();
     for used in 1..=seconds {
         (0..fleet.size).for_each(|it| fleet.report(it, Ok(()), used));

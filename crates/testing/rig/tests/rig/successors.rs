@@ -235,7 +235,8 @@ fn end_of_the_wait_for_an_heir_approves_no_definition_with_objects() {
 
 #[test]
 fn wait_for_an_heir_that_has_just_broken_outlasts_a_restart_and_a_commit() {
-    let (rest, data) = (|name| config_map("default", name, 1), claim("default", "data"));
+    let rest = |name| config_map("default", name, 1);
+    let data = claim("default", "data");
     let mut shop = Shop::with(&[("db", rest("db") + &data), ("apps", rest("apps"))]);
     shop.add("db", "");
     shop.hub.apply(shop.repository.source("kogge-system", "other", "10s"));

@@ -68,7 +68,8 @@ fn refuses(hub: &Api, manifests: &str, text: &str) {
 #[test]
 fn no_policy_and_no_failover_takes_a_template_to_another_cluster() {
     let Some(mut rig) = Rig::up_or_skip(2) else { return };
-    let (hub, [first, second]) = (rig.hub(), rig.members());
+    let hub = rig.hub();
+    let [first, second] = rig.members();
     hub.apply(namespace("shop"));
     limit(&hub, ON_FIRST);
     let deployments = "{apiVersion: apps/v1, kind: Deployment}";
@@ -99,7 +100,8 @@ fn no_policy_and_no_failover_takes_a_template_to_another_cluster() {
 #[test]
 fn narrowed_policy_deletes_nothing_and_lets_nothing_new_in() {
     let Some(rig) = Rig::up_or_skip(2) else { return };
-    let (hub, [first, second]) = (rig.hub(), rig.members());
+    let hub = rig.hub();
+    let [first, second] = rig.members();
     hub.apply(namespace("shop") + &config_map("shop", "settings", 1));
     second.shows(VALUE, "<1>");
 
@@ -125,7 +127,8 @@ fn narrowed_policy_deletes_nothing_and_lets_nothing_new_in() {
 #[test]
 fn forbidden_cluster_keeps_its_share_unless_the_others_would_get_none() {
     let rig = Rig::up(2);
-    let (hub, [first, second]) = (rig.hub(), rig.members());
+    let hub = rig.hub();
+    let [first, second] = rig.members();
     let divided = "replicaScheduling: {replicaDivisionPreference: Weighted}";
     hub.apply(
         namespace("shop") + &placement("{apiVersion: apps/v1, kind: Deployment}", divided) + WEB,
@@ -143,7 +146,8 @@ fn forbidden_cluster_keeps_its_share_unless_the_others_would_get_none() {
 #[test]
 fn kinds_are_refused_unless_an_administrator_exempts_the_object() {
     let Some(rig) = Rig::up_or_skip(1) else { return };
-    let (hub, [cluster]) = (rig.hub(), rig.members());
+    let hub = rig.hub();
+    let [cluster] = rig.members();
     hub.apply(namespace("shop") + &binding("shop", "cluster-admin", "kind: User, name: jane"));
     limit(&hub, "deniedKinds: [{group: '', kind: Resource*}]");
     refuses(&hub, QUOTA, "TenantPolicy teams does not allow the kind ResourceQuota");

@@ -36,7 +36,8 @@ fn serve_metrics(listener: TcpListener, api: Api) -> anyhow::Result<Sender<()>> 
     listener.set_nonblocking(true)?;
     Ok(repeat(Duration::from_millis(50), move || {
         while let Ok((socket, _)) = listener.accept() {
-            let (api, tls) = (api.clone(), tls.clone());
+            let api = api.clone();
+            let tls = tls.clone();
             // The client reports a connection that fails.
             thread::spawn(move || metrics::serve(&api, tls, socket));
         }
@@ -44,7 +45,8 @@ fn serve_metrics(listener: TcpListener, api: Api) -> anyhow::Result<Sender<()>> 
 }
 
 fn run_cloud(api: Api, keys: &Keys) -> anyhow::Result<Sender<()>> {
-    let (dir, addresses) = (keys.dir.clone(), keys.addresses);
+    let dir = keys.dir.clone();
+    let addresses = keys.addresses;
     let mut log = File::create(dir.join("cloud.log"))?;
     Ok(repeat(Duration::from_secs(1), move || {
         let results =

@@ -50,7 +50,8 @@ pub(super) fn provision_volumes(api: &Api, cluster: &Path) -> anyhow::Result<()>
 
 /// A `local` volume, since the kubelet does not apply `fsGroup` to a `hostPath`.
 fn volume(name: &str, claim: &Value, node: &str) -> Value {
-    let (owner, spec) = (&claim["metadata"], &claim["spec"]);
+    let owner = &claim["metadata"];
+    let spec = &claim["spec"];
     let on_node = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [node]});
     json!({
         "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name},

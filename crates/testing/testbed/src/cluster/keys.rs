@@ -33,10 +33,13 @@ pub(super) struct Keys {
 impl Keys {
     /// Creates the folder `site/cluster` with all keys of a new cluster.
     pub fn create(site: &Path, cluster: &str, addresses: Addresses) -> anyhow::Result<Self> {
-        let (key, service_accounts) = (KeyPair::generate()?, KeyPair::generate()?);
-        let (ca, ca_key) = (authority().self_signed(&key)?.pem(), key.serialize_pem());
+        let key = KeyPair::generate()?;
+        let service_accounts = KeyPair::generate()?;
+        let ca = authority().self_signed(&key)?.pem();
+        let ca_key = key.serialize_pem();
         let issuer = Issuer::new(authority(), key);
-        let (node, service) = (addresses.node(1).to_string(), addresses.service(1).to_string());
+        let node = addresses.node(1).to_string();
+        let service = addresses.service(1).to_string();
         let names = [&node, &service, "kubernetes.default.svc"];
         let server = sign(&issuer, "kube-apiserver", None, &names, ServerAuth)?;
         let admin = sign(&issuer, "admin", ADMINS, &[], ClientAuth)?;
@@ -68,7 +71,8 @@ impl Keys {
         user: &str,
         group: Option<&str>,
     ) -> anyhow::Result<()> {
-        let (name, identity) = (&self.cluster, sign(&self.issuer, user, group, &[], ClientAuth)?);
+        let name = &self.cluster;
+        let identity = sign(&self.issuer, user, group, &[], ClientAuth)?;
         let config = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": name,
             "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],

@@ -65,7 +65,8 @@ fn answer(api: &Api, target: &str) -> anyhow::Result<Value> {
     let measure = if is_node { node } else { pod };
     let typed = |object| {
         let mut metrics = measure(object, &summaries)?;
-        (metrics["apiVersion"], metrics["kind"]) = (VERSION.into(), kind.into());
+        metrics["apiVersion"] = VERSION.into();
+        metrics["kind"] = kind.into();
         Some(metrics)
     };
     let Some(objects) = found["items"].as_array() else {

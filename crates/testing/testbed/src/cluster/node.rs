@@ -37,7 +37,8 @@ impl Node {
         version: &str,
     ) -> anyhow::Result<Self> {
         ensure!(number <= 9, "a cluster has at most 9 nodes");
-        let (dir, addresses) = (keys.dir.join(format!("node-{number}")), keys.addresses);
+        let dir = keys.dir.join(format!("node-{number}"));
+        let addresses = keys.addresses;
         let version = version.to_owned();
         let node = Self { site, addresses, number, version, dir, boots: 0, running: None };
         fs::create_dir_all(node.dir.join("cni"))?;
@@ -159,12 +160,14 @@ impl Node {
     }
 
     fn command(&self) -> Command {
-        let (addresses, number) = (self.addresses, self.number);
+        let addresses = self.addresses;
+        let number = self.number;
         let mut command = self.site.command("env");
         command.arg("--chdir").arg(&self.dir);
         command.args(["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--fork"]);
         command.args(["bash", "-eu", "node.sh"]).env_clear().env("HOME", &self.dir);
-        let (kubernetes, addons) = (tools::kubernetes(&self.version), tools::addons());
+        let kubernetes = tools::kubernetes(&self.version);
+        let addons = tools::addons();
         command.envs([
             (
                 "PATH",

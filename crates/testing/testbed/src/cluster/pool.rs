@@ -37,7 +37,8 @@ impl Pool {
     pub(super) fn start(site: Arc<Site>, keys: Arc<Keys>, version: &str) -> anyhow::Result<Self> {
         let listener = site.network.inside(|| Ok(TcpListener::bind((ADDRESS, 0))?))?;
         listener.set_nonblocking(true)?;
-        let (port, version) = (listener.local_addr()?.port(), version.to_owned());
+        let port = listener.local_addr()?.port();
+        let version = version.to_owned();
         let mut machines = Machines { site, keys, version, unused: NUMBERS, nodes: [].into() };
         let thread = repeat(Duration::from_millis(50), move || {
             while let Ok((socket, _)) = listener.accept() {

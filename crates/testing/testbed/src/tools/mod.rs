@@ -125,7 +125,8 @@ fn fill(dir: &Path, recipe: impl FnOnce(&Path) -> anyhow::Result<()>) -> anyhow:
 /// Downloads Gitea and MinIO once. Returns the folder with the two programs.
 pub fn services() -> anyhow::Result<PathBuf> {
     const PACKAGES: &str = "gitea=1.25.5 minio-server=2025.01.20.14.49.07";
-    let (dir, _lock) = (named("services", &[PACKAGES]), lock()?);
+    let dir = named("services", &[PACKAGES]);
+    let _lock = lock()?;
     fill(&dir, |it| conda(it, PACKAGES))?;
     Ok(dir.join("bin"))
 }

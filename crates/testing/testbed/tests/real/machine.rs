@@ -32,7 +32,8 @@ impl Cli {
 
     /// Starts `up`, and returns as soon as the node runs a program.
     fn start_up(&self) -> Process {
-        let (up, log) = (self.command("up --clusters 1 --nodes 1"), self.0.path().join("up.log"));
+        let up = self.command("up --clusters 1 --nodes 1");
+        let log = self.0.path().join("up.log");
         let up = Process::spawn("up", up, &log, Leash::Watchdog).unwrap();
         let etcd = self.dir().join("c1/node-1/log/etcd");
         wait_until(PATIENCE, "etcd starts", || etcd.exists().then_some(()));
@@ -85,7 +86,8 @@ fn descendants(root: u32) -> Vec<u32> {
         Some((entry.file_name().to_str()?.parse::<u32>().ok()?, parent))
     };
     let all: Vec<_> = fs::read_dir("/proc").unwrap().flatten().filter_map(family).collect();
-    let (mut found, mut next) = (vec![root], 0);
+    let mut found = vec![root];
+    let mut next = 0;
     while let Some(&parent) = found.get(next) {
         found.extend(all.iter().filter(|it| it.1 == parent).map(|it| it.0));
         next += 1;

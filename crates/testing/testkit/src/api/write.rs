@@ -111,7 +111,8 @@ impl Api {
         }
         // A controller may create the object again, so the wait is for its uid.
         for object in deleted.iter().filter(|_| !query.skips_wait) {
-            let (key, uid) = (ObjectKey::of(object), object::uid(object));
+            let key = ObjectKey::of(object);
+            let uid = object::uid(object);
             let line = format!("get {key} --ignore-not-found -o jsonpath={{.metadata.uid}}");
             self.wait_for(line, "is deleted", |found| found != uid);
         }

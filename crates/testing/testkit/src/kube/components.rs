@@ -24,7 +24,8 @@ pub fn command(binary: &Path, component: &str, flags: Vec<String>) -> Command {
 }
 
 pub fn etcd(data: &Path, ports: Ports, options: &Options) -> Vec<String> {
-    let (clients, peers) = (loopback(ports.etcd), loopback(ports.etcd_peers));
+    let clients = loopback(ports.etcd);
+    let peers = loopback(ports.etcd_peers);
     let mut flags = vec![
         format!("--data-dir={}", data.display()),
         format!("--listen-client-urls={clients}"),

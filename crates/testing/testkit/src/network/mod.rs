@@ -89,7 +89,8 @@ impl Network {
         self.hosts += 1;
         let address = Ipv4Addr::new(10, 77, 0, self.hosts);
         let namespace = Namespace::new(&self.dir.path().join(address.to_string()))?;
-        let (port, pid) = (port(address), namespace.pid());
+        let port = port(address);
+        let pid = namespace.pid();
         self.router.ip(&format!(
             "link add {port} type veth peer name eth0 netns {pid}\n\
              addr add {ROUTER} peer {address} dev {port}\n\
@@ -107,7 +108,8 @@ impl Network {
 
     /// Leads UDP from and to a host over a device of its own. [`Host::metered`] reads its counters.
     pub fn meter(&self, host: &Host) -> io::Result<()> {
-        let (address, pid) = (host.address, host.namespace.pid());
+        let address = host.address;
+        let pid = host.namespace.pid();
         let cable = format!("meter{}", address.octets()[3]);
         // Responses arrive on another device than the main routing table uses.
         host.namespace.set("net/ipv4/conf/all/rp_filter", "0")?;
@@ -222,7 +224,8 @@ mod tests {
 
     fn two() -> Option<(Network, Host, Host)> {
         let mut network = Network::or_skip()?;
-        let (a, b) = (network.host().unwrap(), network.host().unwrap());
+        let a = network.host().unwrap();
+        let b = network.host().unwrap();
         Some((network, a, b))
     }
 

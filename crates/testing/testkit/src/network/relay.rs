@@ -89,7 +89,8 @@ fn begin(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         for (from, to) in routes {
-            let (udp, tcp) = (UdpSocket::bind(from).await?, TcpListener::bind(from).await?);
+            let udp = UdpSocket::bind(from).await?;
+            let tcp = TcpListener::bind(from).await?;
             tokio::spawn(datagrams(link.clone(), udp, to));
             tokio::spawn(streams(link.clone(), tcp, to));
         }
@@ -178,8 +179,8 @@ async fn streams(link: LinkState, listener: TcpListener, to: SocketAddr) {
         let link = link.clone();
         tokio::spawn(async move {
             let Ok(there) = TcpStream::connect(to).await else { return };
-            let ((read, write), (read_there, write_there)) =
-                (here.into_split(), there.into_split());
+            let (read, write) = here.into_split();
+            let (read_there, write_there) = there.into_split();
             tokio::spawn(pieces(link.clone(), read, write_there));
             pieces(link, read_there, write).await;
         });

@@ -89,7 +89,8 @@ impl Proxy {
         let proxy = Self { address: listener.local_addr()?, ca, shared: shared.clone() };
         thread::spawn(move || {
             for client in listener.incoming().flatten().take_while(|_| !shared.lock().is_stopped) {
-                let (shared, config) = (shared.clone(), config.clone());
+                let shared = shared.clone();
+                let config = config.clone();
                 thread::spawn(move || match config.and_then(|it| ServerConnection::new(it).ok()) {
                     Some(tls) => shared.serve(StreamOwned::new(tls, client)),
                     None => shared.serve(client),
@@ -200,7 +201,8 @@ impl Shared {
         let mut state = self.lock();
         state.requests.push(head.to_owned());
         let mut words = head.split(' ');
-        let (method, target) = (words.next()?, words.next()?);
+        let method = words.next()?;
+        let target = words.next()?;
         let rule = state.rules.iter_mut().find(|it| {
             it.remaining > 0 && method.starts_with(&it.method) && target.contains(&it.part)
         })?;
@@ -221,7 +223,8 @@ impl Shared {
 
 /// Returns the head without its empty line, and the body.
 fn read_request(client: impl Read) -> io::Result<(String, Vec<u8>)> {
-    let (mut client, mut head) = (BufReader::new(client), String::new());
+    let mut client = BufReader::new(client);
+    let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
         if client.read_line(&mut head)? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());

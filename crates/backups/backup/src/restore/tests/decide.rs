@@ -69,7 +69,8 @@ fn values_of_secrets_are_concealed() {
              annotations: {{copy: {value}, kubectl.kubernetes.io/last-applied-configuration: {value}}}}}"
         )
     };
-    let (saved, live) = (secret("b25l", "old"), secret("dHdv", "new"));
+    let saved = secret("b25l", "old");
+    let live = secret("dHdv", "new");
     assert_snapshot!(differences("Secret", &saved, &live), @r"
     data.new: absent in the backup, (concealed) now
     data.old: (concealed) in the backup, absent now
@@ -106,7 +107,8 @@ fn an_object_of_an_agent_is_never_updated() {
 
 #[test]
 fn a_service_account_is_merged_under_any_policy() {
-    let (saved, live) = ("imagePullSecrets: [{name: a}]", "imagePullSecrets: [{name: b}]");
+    let saved = "imagePullSecrets: [{name: a}]";
+    let live = "imagePullSecrets: [{name: b}]";
     for policy in ["", UPDATE] {
         let Action::Update { patch, .. } = decide(policy, "ServiceAccount", saved, live) else {
             panic!()
@@ -128,7 +130,8 @@ fn a_released_volume_is_freed_only_for_its_restored_claim() {
         let spec = format!("persistentVolumeReclaimPolicy: Retain, claimRef: {{{claim}, uid: u}}");
         object("PersistentVolume", "disk", &format!("spec: {{{spec}}}, status: {{phase: {phase}}}"))
     };
-    let (own, other) = ("namespace: a, name: b", "namespace: a, name: c");
+    let own = "namespace: a, name: b";
+    let other = "namespace: a, name: c";
     for (spec, claim, phase, is_freed) in [
         ("", own, "Released", true),
         ("", own, "Bound", false),

@@ -207,7 +207,8 @@ fn backup_of_a_cluster_gives_no_rights_on_the_hub() {
         let restore = Restore::from_value(&json!({"metadata": metadata, "spec": {}})).unwrap();
         RestoreRules::new(&restore, &cluster_backup(), &Source::Hub, &discovery()).unwrap()
     };
-    let (plain, asked) = (into_hub(json!({})), into_hub(json!({IMPORT_RIGHTS: "true"})));
+    let plain = into_hub(json!({}));
+    let asked = into_hub(json!({IMPORT_RIGHTS: "true"}));
     let aggregated = "metadata: {labels: {rbac.authorization.k8s.io/aggregate-to-view: 'true'}}";
     for (resource, object) in [
         ("clusterrolebindings.rbac.authorization.k8s.io", object("ClusterRoleBinding", "all", "")),

@@ -89,7 +89,8 @@ fn an_operator_creates_its_pods_again() {
     let owner = object("PodSet", "a/kafka", "metadata: {uid: u}");
     let owned = "metadata: {ownerReferences: [{uid: u, controller: true}]}";
     for (spec, want) in [("", Some(Skip::Controlled)), ("includedResources: [pods]", None)] {
-        let (mut rules, sets) = (rules(spec), "podsets.core.example.com");
+        let mut rules = rules(spec);
+        let sets = "podsets.core.example.com";
         assert!(RestoreRules::observes(sets));
         rules.observe(sets, &owner);
         assert_eq!(skipped(&rules, "pods", object("Pod", "a/kafka-0", owned)), want);

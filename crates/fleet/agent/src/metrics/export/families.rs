@@ -49,7 +49,8 @@ impl<T> Parts<'_, '_, T> {
             let counts = counts.map(u64::from);
             let bounds = BUCKETS.into_iter().chain([f64::INFINITY]);
             let buckets: Vec<(f64, u64)> = bounds.zip(counts).collect();
-            let (labels, count) = (with_cluster(*cluster, Vec::new()), counts.iter().sum());
+            let labels = with_cluster(*cluster, Vec::new());
+            let count = counts.iter().sum();
             let mut series = family.encode_family(&labels)?;
             series.encode_histogram::<NoLabelSet>(seconds(*micros), count, &buckets, None)?;
         }

@@ -290,7 +290,8 @@ impl Simulation {
         let was_approved = self.state.guard.is_engaged() && !self.state.guard.is_holding();
         let Some(step) = self.state.next_step(Instant::now()) else { return false };
         let failed = |hash: &str| {
-            let (hash, message) = (hash.to_owned(), "x".to_owned());
+            let hash = hash.to_owned();
+            let message = "x".to_owned();
             EffectResult::Failed { hash, message, fault: FailureKind::Other }
         };
         let (key, done) = match step {

@@ -37,7 +37,8 @@ pub struct ScriptedHub {
 impl ScriptedHub {
     fn new(id: &str) -> Arc<Self> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        let (sender, receiver) = (Mutex::new(sender), Mutex::new(Some(receiver)));
+        let sender = Mutex::new(sender);
+        let receiver = Mutex::new(Some(receiver));
         let hub = Self { sender, receiver, reports: Mutex::default() };
         hub.send(Desired::Begin { hub: id.into() });
         Arc::new(hub)

@@ -36,7 +36,8 @@ fn returning(spec: &Value) -> Life {
 
 #[test]
 fn waiting_replicas_move_by_default_only_in_a_new_division_by_capacity() {
-    let (unset, advice) = (Value::Null, "replicas wait for a node on eu; to move them, set");
+    let unset = Value::Null;
+    let advice = "replicas wait for a node on eu; to move them, set";
     assert!(waiting(&divided("dynamic", &unset)).check("eu=1 us=7").contains("no stock"));
     assert!(waiting(&divided("static", &unset)).check("eu=4 us=4").contains(advice));
     waiting(&divided("dynamic", &json!({"moveWaitingReplicas": false}))).check("eu=4 us=4");

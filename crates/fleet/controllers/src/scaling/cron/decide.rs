@@ -60,7 +60,8 @@ fn plan_rule<'a>(rule: &'a CronRule, status: &CronStatus, now: Timestamp) -> Rul
     let stored = status.execution_histories.iter().find(|it| it.rule_name == rule.name);
     let mut history = stored.cloned().unwrap_or_default();
     history.rule_name.clone_from(&rule.name);
-    let (planned, mut due) = (history.next_execution_time.take(), None);
+    let planned = history.next_execution_time.take();
+    let mut due = None;
     if !rule.suspend
         && let (Ok(schedule), Some(zone)) = (Schedule::parse(&rule.schedule), rule.zone())
     {
@@ -76,7 +77,8 @@ fn plan_rule<'a>(rule: &'a CronRule, status: &CronStatus, now: Timestamp) -> Rul
 impl Plan<'_> {
     /// The write to the target, if a rule is due.
     pub fn change(&self) -> Option<Change> {
-        let (mut spec, mut parts) = (Fields::new(), Vec::new());
+        let mut spec = Fields::new();
+        let mut parts = Vec::new();
         for RulePlan { rule, fields, .. } in self.rules.iter().filter(|it| !it.fields.is_empty()) {
             let values: Vec<_> = fields.iter().map(|it| format!("{} to {}", it.0, it.1)).collect();
             parts.push(format!("rule {} set {}", rule.name, values.join(" and ")));

@@ -68,7 +68,8 @@ pub(super) fn decide(seen: Observed<'_>) -> Plan<'_> {
 impl Plan<'_> {
     /// Records the result of the write that [`Plan::rescale`] asks for.
     pub fn finish(&mut self, result: Result<(), String>) {
-        let (from, to) = (self.status.current_replicas, self.status.desired_replicas);
+        let from = self.status.current_replicas;
+        let to = self.status.desired_replicas;
         if let Err(why) = result {
             return self.set(condition::ABLE_TO_SCALE, false, "FailedUpdateScale", &why);
         }
@@ -83,8 +84,10 @@ impl Plan<'_> {
     }
 
     fn scale(&mut self, workload: &Workload) {
-        let (spec, current) = (&self.hpa.spec, workload.replicas);
-        (self.status.current_replicas, self.status.desired_replicas) = (current, current);
+        let spec = &self.hpa.spec;
+        let current = workload.replicas;
+        self.status.current_replicas = current;
+        self.status.desired_replicas = current;
         self.set(
             condition::ABLE_TO_SCALE,
             true,
@@ -114,7 +117,8 @@ impl Plan<'_> {
     /// Returns the highest proposal. `None` if the metrics allow no decision.
     fn measure(&mut self, workload: &Workload) -> Option<Proposal> {
         let spec = &self.hpa.spec;
-        let (mut proposals, mut failure) = (Vec::new(), None);
+        let mut proposals = Vec::new();
+        let mut failure = None;
         for (index, metric) in spec.metrics.iter().map(Metric::of).enumerate() {
             let result = propose((index, metric), workload, spec.behavior.as_ref(), self.now);
             let status =
@@ -174,7 +178,8 @@ impl Plan<'_> {
 
     /// Applies the stabilization windows, the bounds and the rate limits.
     fn restrain(&mut self, wanted: u32) -> u32 {
-        let (spec, current) = (&self.hpa.spec, self.status.current_replicas);
+        let spec = &self.hpa.spec;
+        let current = self.status.current_replicas;
         let stable = self.history.stabilize(spec.behavior.as_ref(), (current, wanted), self.now);
         if stable != wanted {
             let reason = if stable < wanted { "ScaleUpStabilized" } else { "ScaleDownStabilized" };

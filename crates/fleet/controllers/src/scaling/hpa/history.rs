@@ -87,8 +87,10 @@ impl History {
             return 0;
         }
         let added: f64 = self.changes.iter().filter(|it| is_recent(it.0)).map(|it| it.1).sum();
-        let (current, value) = (f64::from(current), f64::from(policy.value));
-        let (start, value) = (current - added, if is_up { value } else { -value });
+        let current = f64::from(current);
+        let value = f64::from(policy.value);
+        let start = current - added;
+        let value = if is_up { value } else { -value };
         let end = if policy.kind == "Pods" { start + value } else { start * (1.0 + value / 100.0) };
         whole(if is_up { end.ceil() - current } else { current - end.floor() })
     }

@@ -81,7 +81,8 @@ impl HpaController {
         let mut all = locks::lock(&self.memories);
         let memory = all.entry(key.clone()).or_default();
         if memory.uid != hpa.metadata.uid || memory.target != hpa.spec.scale_target_ref {
-            let (uid, target) = (hpa.metadata.uid.clone(), hpa.spec.scale_target_ref.clone());
+            let uid = hpa.metadata.uid.clone();
+            let target = hpa.spec.scale_target_ref.clone();
             let history = History::new(hpa.status.last_scale_time);
             *memory = Memory { uid, target, history, selector: None, rounds: 0 };
         }
@@ -163,7 +164,8 @@ impl HpaController {
         }
         let Plan { status, history, .. } = plan;
         let rounds = self.with_memory(key, hpa, |memory| {
-            (memory.history, memory.rounds) = (history, memory.rounds.saturating_add(1));
+            memory.history = history;
+            memory.rounds = memory.rounds.saturating_add(1);
             memory.rounds
         });
         write_status(&self.hub, key, &json!(status)).await?;

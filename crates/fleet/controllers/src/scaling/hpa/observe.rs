@@ -42,7 +42,8 @@ pub(super) async fn workload(
     let query =
         Query { namespace: &template.namespace, selector, metrics: &hpa.spec.metrics, resource };
     let is_divided = templates::is_divided(&binding);
-    let (mut shares, mut placed) = (Vec::new(), 0_u32);
+    let mut shares = Vec::new();
+    let mut placed = 0_u32;
     for cluster in &binding.clusters {
         let assigned = if is_divided || is_held { cluster.replicas.unwrap_or(0) } else { current };
         placed = if is_divided { placed.saturating_add(assigned) } else { placed.max(assigned) };

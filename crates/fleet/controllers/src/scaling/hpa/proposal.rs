@@ -64,7 +64,9 @@ pub(super) fn propose(
     now: Timestamp,
 ) -> Result<Proposal, String> {
     let (kind, target) = metric.target().ok_or("the target has no value of its type")?;
-    let (mut pods, mut all_samples, mut replicas) = (Vec::new(), Vec::<&Samples>::new(), 0.0);
+    let mut pods = Vec::new();
+    let mut all_samples = Vec::<&Samples>::new();
+    let mut replicas = 0.0;
     for share in &workload.shares {
         let Ok(reading) = &share.reading else { continue };
         let samples = reading.metrics[index].as_ref().ok();
@@ -154,10 +156,14 @@ impl Formula<'_> {
         usages: &[Usage],
         assume: impl Fn(&Usage) -> Option<i128>,
     ) -> Result<(i128, i128), &'static str> {
-        let (mut sum, mut requests, mut pods) = (0, 0, 0);
+        let mut sum = 0;
+        let mut requests = 0;
+        let mut pods = 0;
         for usage in usages {
             if let Some(value) = usage.value.or_else(|| assume(usage)) {
-                (sum, requests, pods) = (sum + value, requests + usage.request, pods + 1);
+                sum += value;
+                requests += usage.request;
+                pods += 1;
             }
         }
         match self.kind {

@@ -46,7 +46,8 @@ impl Query<'_> {
     }
 
     async fn samples(&self, api: &ClusterApi, metric: Metric<'_>) -> Result<Samples, String> {
-        let (cluster, name) = (&api.name, metric.name());
+        let cluster = &api.name;
+        let name = metric.name();
         for path in self.paths(metric)? {
             match list(api, &path, |it| sample(metric, it)).await {
                 Ok(found) if found.is_empty() => {

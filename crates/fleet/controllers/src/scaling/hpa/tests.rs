@@ -82,7 +82,8 @@ impl Autoscaler {
         if plan.rescale.is_some() {
             plan.finish(Ok(()));
         }
-        (self.hpa.status, self.history) = (plan.status, plan.history);
+        self.history = plan.history;
+        self.hpa.status = plan.status;
         self.hpa.status.desired_replicas
     }
 

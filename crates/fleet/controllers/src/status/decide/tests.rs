@@ -331,7 +331,8 @@ fn binding_names_fields_without_effect_while_they_are_used() {
 
 fn faulty(cluster: &str, status: Value, is_lasting: bool) -> Target {
     let mut target = target(cluster, Outcome::Applied, Some(status));
-    let (reason, message) = ("OOMKilled".to_owned(), "the cause".to_owned());
+    let reason = "OOMKilled".to_owned();
+    let message = "the cause".to_owned();
     target.report.fault = Some(Fault { reason, message, is_lasting, is_down: false });
     target
 }

@@ -33,9 +33,13 @@ impl World {
         let mut node = Node::new(setup, &snapshot, now, &mut actions);
         node.table.ignores_fences = self.ignores_fences;
         let it = &mut self.hosts[host];
-        (it.node, it.snapshot, it.stopped) = (Some(node), snapshot, false);
-        (it.life, it.slow) = (it.life + 1, 0);
-        let (name, life) = (it.name.clone(), it.life);
+        it.node = Some(node);
+        it.snapshot = snapshot;
+        it.stopped = false;
+        it.life += 1;
+        it.slow = 0;
+        let name = it.name.clone();
+        let life = it.life;
         if let Some(checker) = &mut self.checker {
             checker.started(&name, life, self.now);
         }
@@ -82,7 +86,8 @@ impl World {
             it.old_incarnation = it.incarnation;
         }
         it.buffered.clear();
-        (it.stopped, it.wake) = (false, Micros::MAX);
+        it.stopped = false;
+        it.wake = Micros::MAX;
         let name = it.name.clone();
         if let Some(checker) = &mut self.checker {
             checker.crashed(&name, self.now);

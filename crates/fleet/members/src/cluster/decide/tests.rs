@@ -217,9 +217,11 @@ fn pulled(last_contact: Option<i64>, now: i64) -> Observed {
     let mut cluster = named("eu");
     cluster.spec.sync_mode = SyncMode::Pull;
     seen.cluster = Some(cluster);
-    (seen.access, seen.running) = (Err(Missing { reason: "None", message: "none".into() }), None);
+    seen.access = Err(Missing { reason: "None", message: "none".into() });
+    seen.running = None;
     let at = |second| Timestamp::from_second(second).expect("small numbers");
-    (seen.last_contact, seen.now) = (last_contact.map(at), at(now));
+    seen.last_contact = last_contact.map(at);
+    seen.now = at(now);
     seen
 }
 
@@ -249,7 +251,8 @@ fn cluster_is_ready_until_its_dialling_agent_is_silent() {
 fn hub_that_has_just_started_keeps_the_stored_condition() {
     let mut seen = pulled(Some(100), 101);
     play(&mut seen);
-    (seen.last_contact, seen.state) = (None, None);
+    seen.last_contact = None;
+    seen.state = None;
     seen.hub_started = seen.now;
     check_pulled(seen, "ClusterReady");
     let mut new = pulled(None, 1);
@@ -274,7 +277,8 @@ fn check_adoption(reapplied: bool, was_removed: bool, recovering: bool, want: &[
     if let Some(it) = &mut seen.cluster {
         it.metadata.uid = "u".into();
     }
-    (seen.reapplied, seen.was_removed) = (reapplied, was_removed);
+    seen.reapplied = reapplied;
+    seen.was_removed = was_removed;
     seen.recovering = recovering.then(|| "waits".into());
     assert_eq!(play(&mut seen), [], "it was never adopted");
     if let Some(it) = &mut seen.cluster {

@@ -33,7 +33,9 @@ fn fleet(placement: Value, rules: &[Rule]) -> Case {
 fn numbered(placement: Value, rules: &[Rule], clusters: &[(u32, u32, u32)]) -> Case {
     let mut case = Case::new(&constrained(placement, rules), &[]);
     for (i, (region, zone, free)) in clusters.iter().enumerate() {
-        let (name, region, zones) = (i.to_string(), region.to_string(), vec![zone.to_string()]);
+        let name = i.to_string();
+        let region = region.to_string();
+        let zones = vec![zone.to_string()];
         case.capacities.insert(name.clone(), *free);
         case.clusters.push(Cluster { name, region, zones, ready: true, ..Cluster::default() });
     }

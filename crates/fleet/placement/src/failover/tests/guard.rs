@@ -119,7 +119,8 @@ fn guard_counts_clusters_that_a_taint_policy_evicts() {
     let moves = |tainted: usize, seconds: i64, approved: bool| {
         let mut all = clusters(0, 3);
         for it in &mut all[..tainted] {
-            let (key, effect) = (NOT_READY_TAINT.into(), "NoExecute".into());
+            let key = NOT_READY_TAINT.into();
+            let effect = "NoExecute".into();
             let taint = crate::cluster::Taint { key, value: String::new(), effect };
             let since = Some(NOON - seconds * SECOND);
             it.taints.push(TimedTaint { taint, since, policy: Some("dns".into()) });

@@ -106,7 +106,8 @@ fn data_of_an_evicted_copy_stays() {
     assert_eq!(old(&web(), &dependencies), split(all, "ConfigMap Deployment"));
     assert_eq!(old(&web(), &dependencies[..1]), split("", "ConfigMap Namespace Deployment"));
     let mut own = web();
-    (own["apiVersion"], own["kind"]) = ("v1".into(), "PersistentVolumeClaim".into());
+    own["apiVersion"] = "v1".into();
+    own["kind"] = "PersistentVolumeClaim".into();
     assert_eq!(old(&own, &[]), split(all, ""));
 }
 
@@ -154,7 +155,8 @@ fn check_modes(resolution: &str, annotation: Option<&str>, want: Mode) {
         template["metadata"]["annotations"] = json!({"work.karmada.io/conflict-resolution": it});
     }
     let mut settings = template.clone();
-    (settings["apiVersion"], settings["kind"]) = ("v1".into(), "ConfigMap".into());
+    settings["apiVersion"] = "v1".into();
+    settings["kind"] = "ConfigMap".into();
     let binding = on_two(&json!({ "conflictResolution": resolution }));
     let rendered = render_with(&template, &binding, &[settings]).by_cluster;
     let modes: Vec<Mode> = rendered["eu"].iter().map(|it| it.mode).collect();

@@ -75,8 +75,8 @@ async fn listed_version_is_a_precondition_for_one_write() {
     let list = fleet.get(PODS).await;
     assert_eq!(list.names(), ["a.eu", "own"]);
     for item in list.body["items"].as_array().unwrap() {
-        let (path, version) =
-            (format!("{PODS}/{}", object::name(item)), object::resource_version(item));
+        let path = format!("{PODS}/{}", object::name(item));
+        let version = object::resource_version(item);
         for (value, code) in [("1", 200), ("2", 409)] {
             let patch = json!({"metadata": {"resourceVersion": version, "labels": {"a": value}}});
             assert_eq!(fleet.send("PATCH", &path, &patch).await.code, code, "{path}");

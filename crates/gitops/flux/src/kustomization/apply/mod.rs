@@ -170,7 +170,8 @@ impl Applier<'_> {
     }
 
     async fn check_owners(&self, items: &[Item], done: &mut Done) -> Result<(), Refused> {
-        let (mut written, mut left) = (Vec::new(), Vec::new());
+        let mut written = Vec::new();
+        let mut left = Vec::new();
         for item in items {
             let is_left =
                 || self.memory.read(self.me, &item.key, |it| it.is_some_and(LastApply::has_rival));
@@ -307,7 +308,8 @@ impl Applier<'_> {
         done.events.extend(
             marks::ciphertext(&item.value).map(|it| (true, "Encrypted", format!("{key}: {it}"))),
         );
-        let (payload, mut taken) = (self.payload(item).await, None);
+        let payload = self.payload(item).await;
+        let mut taken = None;
         if !mode.merge {
             taken = self
                 .take_over(admitted, item)
@@ -366,7 +368,8 @@ impl Applier<'_> {
         admitted: &Admitted,
         item: &Item,
     ) -> Result<Option<(Value, Takeover)>, Error> {
-        let (client, key) = (admitted.client_for(&item.key), &item.key);
+        let client = admitted.client_for(&item.key);
+        let key = &item.key;
         if self.to.value(key).is_none_or(|it| take_over(&it).is_none()) {
             return Ok(None);
         }

@@ -51,7 +51,8 @@ impl Applier<'_> {
         item: &Item,
         why: &Error,
     ) -> Refused {
-        let (key, place) = (&item.key, &item.place);
+        let key = &item.key;
+        let place = &item.place;
         let uid = self.to.value(key).map(|it| object::uid(&it).to_owned());
         let options = DeleteOptions { uid, ..DeleteOptions::default() };
         let deleted = admitted

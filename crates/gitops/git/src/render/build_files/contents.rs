@@ -23,10 +23,11 @@ impl BuildFiles {
         &self,
         decryptor: Option<&Decryptor<'_>>,
     ) -> Result<Contents<'_>, BuildError> {
-        let (mut contents, mut size) = (Contents::default(), 0);
+        let mut contents = Contents::default();
+        let mut size = 0;
         for (path, content) in &self.files {
-            let (file, is_needed) =
-                (original_path(path), !matches!(content, Content::Stored(_, None)));
+            let file = original_path(path);
+            let is_needed = !matches!(content, Content::Stored(_, None));
             let (mut content, kind) = match content {
                 Content::Stored(id, kind) => (self.source.read(file, *id)?, *kind),
                 Content::Fetched(content) => (content.clone(), None),

@@ -180,7 +180,8 @@ impl BuildFiles {
         item: &mut Value,
         bases: &mut Bases,
     ) -> Result<(), BuildError> {
-        let (directory, given) = (split(file).0, item.as_str().unwrap_or_default());
+        let directory = split(file).0;
+        let given = item.as_str().unwrap_or_default();
         let path = resolve(directory, given).unwrap_or_default();
         let original = original_path(&path);
         let content = match self.files.get(&path) {
@@ -189,8 +190,8 @@ impl BuildFiles {
             _ => given.to_owned(),
         };
         // kustomize reports a configuration that is not valid.
-        let (mut plugins, mut has_changed) =
-            (scalars::objects(&content).unwrap_or_default(), false);
+        let mut plugins = scalars::objects(&content).unwrap_or_default();
+        let mut has_changed = false;
         for plugin in &mut plugins {
             mentions::visit_plugin(&mut plugin.value, &mut |mention| {
                 let leaves = mention.path.contains("../") || is_url(mention.path);

@@ -45,7 +45,8 @@ impl<'a> Expander<'a> {
 
     pub fn expand(&mut self, text: &str) -> Result<Expanded, Fault> {
         self.has_secrets = false;
-        let (mut input, mut out) = (Input(text), String::with_capacity(text.len()));
+        let mut input = Input(text);
+        let mut out = String::with_capacity(text.len());
         while let Some(at) = input.0.find('$') {
             out.push_str(&input.0[..at]);
             input.0 = &input.0[at..];

@@ -112,7 +112,8 @@ fn trim(value: &str, pattern: &str, side: Side, select: fn(&[usize]) -> Option<&
         }
         characters
     };
-    let (mut value, pattern) = (turn(value.chars().collect()), turn(pattern.chars().collect()));
+    let mut value = turn(value.chars().collect());
+    let pattern = turn(pattern.chars().collect());
     let length = select(&glob::prefixes(&pattern, &value)).copied().unwrap_or_default();
     turn(value.split_off(length)).into_iter().collect()
 }

@@ -29,7 +29,8 @@ const ED25519: &[u8] = &[0x2B, 0x06, 0x01, 0x04, 0x01, 0xDA, 0x47, 0x0F, 0x01];
 
 /// The type and the body of each packet (4.2). `None` if one is cut off.
 pub(super) fn packets(bytes: &[u8]) -> Option<Vec<(u8, &[u8])>> {
-    let (mut bytes, mut found) = (Bytes(bytes), Vec::new());
+    let mut bytes = Bytes(bytes);
+    let mut found = Vec::new();
     while let Some(header) = bytes.byte() {
         found.push(match (header >> 6, header & 3) {
             (0b11, _) => (header & 0x3F, with_length(&mut bytes, 224)?),
@@ -78,7 +79,8 @@ impl<'a> Key<'a> {
         let mut bytes = Bytes(body.strip_prefix(&[4])?);
         let length = u16::try_from(body.len()).ok()?.to_be_bytes();
         let hashed = [&[0x99], length.as_slice(), body].concat();
-        let (created, algorithm) = (seconds(bytes.take(4)?)?, bytes.byte()?);
+        let created = seconds(bytes.take(4)?)?;
+        let algorithm = bytes.byte()?;
         Some(Self { hashed, created, algorithm, public: public_key(algorithm, bytes) })
     }
 
@@ -208,7 +210,8 @@ fn field<'a>(subpackets: &[(u8, &'a [u8])], kind: u8) -> Option<&'a [u8]> {
 }
 
 fn subpackets(bytes: &[u8]) -> Option<Vec<(u8, &[u8])>> {
-    let (mut bytes, mut found) = (Bytes(bytes), Vec::new());
+    let mut bytes = Bytes(bytes);
+    let mut found = Vec::new();
     while !bytes.0.is_empty() {
         let (kind, body) = with_length(&mut bytes, 255)?.split_first()?;
         found.push((*kind, body));

@@ -67,7 +67,8 @@ fn recursing(remote: &Remote) -> Composition {
 }
 
 fn with_password(server: &Server) -> Remote {
-    let (username, password) = (Some("a".to_owned()), Some("b".to_owned()));
+    let username = Some("a".to_owned());
+    let password = Some("b".to_owned());
     let credentials = Credentials { username, password, ..Credentials::default() };
     Remote { credentials, ..Remote::new(format!("{}/origin", server.url)) }
 }
@@ -131,7 +132,8 @@ fn sparse_checkout_keeps_its_paths_and_skips_other_submodules() {
 }
 
 fn including(other: &Fixture, from: &str, to: &str) -> Composition {
-    let (name, ignore) = ("other".to_owned(), Some("*.md".to_owned()));
+    let name = "other".to_owned();
+    let ignore = Some("*.md".to_owned());
     let include =
         Include { name, source: other.tree(""), ignore, from: from.into(), to: to.into() };
     Composition { includes: vec![include], ..Composition::default() }
@@ -156,7 +158,8 @@ fn include_copies_the_files_of_the_other_artifact_to_a_new_path() {
 
 #[test]
 fn composed_tree_outlives_its_includes_and_a_restart() {
-    let (fixture, other) = (Fixture::with(&[("a", "")]), Fixture::with(&[("b", "")]));
+    let fixture = Fixture::with(&[("a", "")]);
+    let other = Fixture::with(&[("b", "")]);
     let tree = fixture.cache.compose(&fixture.fetch().commit, &including(&other, "", "x"));
     let digest = tree.unwrap().digest();
     drop(other);
@@ -166,7 +169,8 @@ fn composed_tree_outlives_its_includes_and_a_restart() {
 
 #[test]
 fn included_files_need_space_on_disk() {
-    let (fixture, other) = (Fixture::with(&[("a", "")]), Fixture::with(&[("b", "other")]));
+    let fixture = Fixture::with(&[("a", "")]);
+    let other = Fixture::with(&[("b", "other")]);
     let composition = Composition { quota: Some(Arc::new(Full)), ..including(&other, "", "x") };
     let error = fixture.cache.compose(&fixture.fetch().commit, &composition).unwrap_err();
     assert!(lacks_space(&error), "{error:?}");
@@ -180,7 +184,8 @@ fn kept_tree_survives_the_replacement_of_stores() {
             BTreeMap::from([(format!("d/{index}"), Vec::new()), (".git/x".into(), Vec::new())]);
         fixture.cache.import(&files, "").unwrap().digest()
     };
-    let (kept, other) = (import(0), import(1));
+    let kept = import(0);
+    let other = import(1);
     fixture.cache.keep(&kept);
     (2..110).for_each(|it| drop(import(it)));
     assert_eq!(paths(&fixture.cache.root(&kept, "").unwrap()), "d/0");

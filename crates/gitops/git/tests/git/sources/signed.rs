@@ -118,7 +118,8 @@ fn with_signature(name: &str, change: impl FnOnce(&mut Vec<u8>)) -> String {
 
 /// Adds a subpacket that the signature does not cover. The packet's header has two bytes.
 fn add_unhashed(bytes: &mut Vec<u8>, subpacket: &[u8]) {
-    let (length_at, added) = (9 + usize::from(bytes[7]), u8::try_from(subpacket.len()).unwrap());
+    let length_at = 9 + usize::from(bytes[7]);
+    let added = u8::try_from(subpacket.len()).unwrap();
     bytes[1] += added;
     bytes[length_at] += added;
     let rest = bytes.split_off(length_at + 1);
@@ -132,8 +133,11 @@ fn valid_signature_with_additions_is_refused() {
     for name in ["ed25519", "ssh-ed25519-256"] {
         let commit = with_signature(name, |_| {});
         assert!(is_valid(&commit), "{commit}");
-        let (start, end) = (commit.find("-----BEGIN").unwrap(), commit.find("\n\n").unwrap());
-        let (signed, block, message) = (&commit[..end], &commit[start..end], &commit[end..]);
+        let start = commit.find("-----BEGIN").unwrap();
+        let end = commit.find("\n\n").unwrap();
+        let signed = &commit[..end];
+        let block = &commit[start..end];
+        let message = &commit[end..];
         for changed in [
             format!("{signed}\n {block}{message}"),
             format!("{signed}\ngpgsig {block}{message}"),
@@ -196,7 +200,8 @@ fn entry_may_hold_several_keys_and_comments() {
 fn damaged_key_verifies_nothing() {
     let Some(fixture) = repository() else { return };
     store(&fixture, "commit", &file("subkey.commit"), "refs/heads/main");
-    let (revision, key) = (fixture.fetch(), file("subkey.asc"));
+    let revision = fixture.fetch();
+    let key = file("subkey.asc");
     let verifies = |text: String| {
         let keys = TrustedKeys::from_secret(&BTreeMap::from([("a".into(), text.into())]));
         fixture.cache.verify_commit(&revision, &keys, NOW.parse().unwrap()).is_ok()
@@ -230,7 +235,8 @@ fn tag_is_verified_even_if_its_commit_was_fetched_before() {
     let Some(fixture) = repository() else { return };
     let server = Server::start(fixture.place.path().to_owned(), None);
     let remote = Remote::new(format!("{}/origin", server.url));
-    let (keys, now) = (keys(&["ed25519.asc"]), NOW.parse().unwrap());
+    let keys = keys(&["ed25519.asc"]);
+    let now = NOW.parse().unwrap();
     let unsigned = fixture.cache.fetch(&remote, &Reference::branch("main")).unwrap();
     assert_eq!(fixture.cache.verify_commit(&unsigned, &keys, now), Err(SignatureError::Unsigned));
     store(&fixture, "commit", &file("ed25519.commit"), "refs/heads/main");

@@ -80,7 +80,8 @@ async fn cluster_gets_no_secret_of_another_namespace() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn token_is_sent_only_to_its_own_endpoint() {
     let fleet = LocalHub::start().await;
-    let (first, second) = (Server::start().await, Server::start().await);
+    let first = Server::start().await;
+    let second = Server::start().await;
     fleet.create(&secret("kogge-system", "cluster-eu", "f1rst-token")).await.unwrap();
     fleet.create(&cluster("eu", &first, "kogge-system", "cluster-eu")).await.unwrap();
     wait_until_async(SOON, "its server gets it", async || {

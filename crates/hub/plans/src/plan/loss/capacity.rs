@@ -46,7 +46,8 @@ impl Capacity {
     /// The unpaid nodes that have got pods. Each of them has less capacity than it had.
     pub fn purchases(&self) -> Vec<Purchase> {
         let purchase = |(cluster, now): (&String, &Free)| {
-            let (mut nodes, mut price) = (0, Some(0));
+            let mut nodes = 0;
+            let mut price = Some(0);
             for offer in self.reported.get(cluster)?.iter().filter(|it| it.unpaid) {
                 let is_same = |it: &&FreeCapacity| {
                     it.unpaid && (&it.free, it.price) == (&offer.free, offer.price)

@@ -44,7 +44,8 @@ impl Instances {
                 LiveObject::all(&owner).map(|it| (it.id.clone(), it)).collect();
             let inputs = inputs(cache, &owner);
             for id in items(&owner, "/status/inventory/entries").iter().map(|it| text(it, "/id")) {
-                let (key, found) = (Id::parse(id).unwrap_or_default().key(), live.get(id));
+                let key = Id::parse(id).unwrap_or_default().key();
+                let found = live.get(id);
                 // A custom workload is known by its images.
                 let has_images = found.is_some_and(|it| !it.images.is_empty());
                 let is_running = (has_pods(&key) || has_images && kogge_health::is_custom(&key))
@@ -133,7 +134,8 @@ fn inputs(cache: &Cache, owner: &Value) -> String {
     if owner["kind"] == KUSTOMIZATION.name {
         let reference = &owner["spec"]["sourceRef"];
         let namespace = reference["namespace"].as_str().unwrap_or(object::namespace(owner));
-        let (kind, name) = (text(reference, "/kind"), text(reference, "/name"));
+        let kind = text(reference, "/kind");
+        let name = text(reference, "/name");
         let source = cache.value(&ObjectKey::new(kogge_flux::SOURCE_GROUP, kind, namespace, name));
         let origin = match source.as_ref().map(|it| &it["spec"]).filter(|it| it["url"].is_string())
         {

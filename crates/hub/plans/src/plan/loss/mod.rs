@@ -50,8 +50,10 @@ pub async fn plan(
         .filter_map(|it| stored_cluster(&live.hub.cache, &it.name))
         .collect();
     let all: Vec<&Cluster> = stored.iter().map(AsRef::as_ref).collect();
-    let (mut plan, now) = (Plan::default(), (live.hub.now)().as_millisecond());
-    let (observed, mut workloads) = (observe(&all, now), Workloads::new(&reader));
+    let mut plan = Plan::default();
+    let now = (live.hub.now)().as_millisecond();
+    let observed = observe(&all, now);
+    let mut workloads = Workloads::new(&reader);
     let cases = match request {
         Request::Loss(terms) | Request::Drain(terms) => vec![terms.clone()],
         _ => every_loss(&all).into_iter().map(|it| vec![it]).collect(),
@@ -160,10 +162,11 @@ fn dead(
     lost: &BTreeSet<String>,
     now: Millis,
 ) -> (Fleet, Option<String>) {
-    let (mut all, settings) = (observed.to_vec(), Settings::default());
+    let mut all = observed.to_vec();
+    let settings = Settings::default();
     for it in all.iter_mut().filter(|it| lost.contains(&it.name)) {
-        (it.link, it.peer_state) =
-            (Link::Unreachable, PeerState::Dead { since: now, observers: Vec::new() });
+        it.link = Link::Unreachable;
+        it.peer_state = PeerState::Dead { since: now, observers: Vec::new() };
         it.since = now - it.dead_after.filter(|time| *time < YEAR).unwrap_or(0);
     }
     let fleet = assess(now, &all, false, &settings);

@@ -76,8 +76,10 @@ impl BackupSummary {
 impl Run {
     #[expect(clippy::cast_precision_loss, reason = "Prometheus stores floats")]
     fn of(backup: &Backup) -> Self {
-        let (status, started) = (&backup.status, backup.started());
-        let (end, source) = (status.completion_timestamp, backup.source());
+        let status = &backup.status;
+        let started = backup.started();
+        let end = status.completion_timestamp;
+        let source = backup.source();
         let values = [
             (SUCCESS, end.map(seconds)),
             (DURATION, end.zip(started).map(|(end, start)| seconds(end) - seconds(start))),
@@ -119,7 +121,8 @@ pub(super) fn add(series: &mut Series, all: &[&BackupSummary], clusters: &[&str]
     if all.is_empty() {
         return;
     }
-    let (mut groups, mut schedules) = (Vec::new(), BTreeSet::from([String::new()]));
+    let mut groups = Vec::new();
+    let mut schedules = BTreeSet::from([String::new()]);
     let mut add_group = |is_healthy, family, label: (&'static str, &str), value: f64| {
         let mut series = Series::default();
         series.add(family, &[label], value);

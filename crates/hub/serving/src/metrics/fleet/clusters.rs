@@ -24,7 +24,8 @@ pub(super) struct ClusterSummary {
 
 impl ClusterSummary {
     pub fn of(cluster: &Cluster) -> Self {
-        let (spec, status) = (&cluster.spec, &cluster.status);
+        let spec = &cluster.spec;
+        let status = &cluster.status;
         let name = ("cluster", cluster.metadata.name.as_str());
         let holds = |kind| find_condition(&status.conditions, kind).is_some_and(Condition::is_true);
         let mode = match spec.sync_mode {

@@ -58,7 +58,8 @@ pub(super) fn collect(sources: &Sources, out: &mut DescriptorEncoder<'_>) -> fmt
 
 /// A workload's replicas on a cluster after overrides. `None` if the cluster sets the number.
 fn desired(sources: &Sources, template: &ObjectKey, target: &TargetCluster) -> Option<u32> {
-    let (works, cluster) = (&sources.hub.works, &target.name);
+    let works = &sources.hub.works;
+    let cluster = &target.name;
     let is_scaled = sources.reports.object_on(template, cluster).is_some_and(|it| it.scaled);
     if is_scaled || works.is_autoscaled(cluster, template) {
         return None;

@@ -123,7 +123,8 @@ fn sums(key: &ObjectKey, object: &Value, conditions: &[Condition]) -> Series {
     }
     if key.kind == "Federation" {
         for member in FederationStatus::deserialize(&object["status"]).unwrap_or_default().members {
-            let (state, reason) = (&format!("{:?}", member.state), &member.reason);
+            let state = &format!("{:?}", member.state);
+            let reason = &member.reason;
             sums.add(
                 MEMBERS,
                 &[("federation", &key.name), ("state", state), ("reason", reason)],

@@ -62,7 +62,8 @@ impl Series {
     /// Unhealthy objects come first. Otherwise the order stays, so each scrape makes the same choice.
     pub fn add_limited(&mut self, group: &str, mut objects: Vec<impl Limited>, limit: usize) {
         objects.sort_by_key(Limited::is_healthy);
-        let (mut total, mut omitted) = (0, 0);
+        let mut total = 0;
+        let mut omitted = 0;
         for object in objects {
             total += object.count();
             if total <= limit {

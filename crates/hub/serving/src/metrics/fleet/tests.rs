@@ -15,7 +15,8 @@ struct Fleet {
 impl Fleet {
     /// A fleet with the cluster `eu`.
     fn new(limit: usize) -> Self {
-        let (cache, revision) = (Cache::default(), Cell::new(0));
+        let cache = Cache::default();
+        let revision = Cell::new(0);
         let fleet = Self { cache, revision, summaries: Summaries::new(limit) };
         fleet.store(&cluster(&json!({})));
         fleet
@@ -87,7 +88,8 @@ fn dead_cluster_has_no_ready_replicas() {
 
 #[test]
 fn scrape_parses_only_changed_objects() {
-    let (fleet, parsed) = (Fleet::new(100), Cell::new(0));
+    let fleet = Fleet::new(100);
+    let parsed = Cell::new(0);
     let scrape = || {
         fleet.summaries.series(&fleet.cache, |_, target| {
             parsed.set(parsed.get() + u32::from(target.name == "eu"));
@@ -104,7 +106,8 @@ fn scrape_parses_only_changed_objects() {
 
 #[test]
 fn only_faults_of_a_binding_have_series() {
-    let (fleet, mut stuck) = (Fleet::new(100), binding("db", 2));
+    let fleet = Fleet::new(100);
+    let mut stuck = binding("db", 2);
     stuck["status"]["conditions"] = json!([
         {"type": "Scheduled", "status": "True", "reason": "Success"},
         {"type": "Failover", "status": "False", "reason": "KeepsData"},

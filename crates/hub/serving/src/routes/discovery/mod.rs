@@ -107,7 +107,8 @@ impl Discovery<'_> {
         &self,
         objects: impl IntoIterator<Item = Result<Vec<Target>, String>>,
     ) -> Result<Found, Failure> {
-        let (mut found, cluster) = (Found::default(), &self.api.name);
+        let mut found = Found::default();
+        let cluster = &self.api.name;
         for object in objects {
             match object {
                 Ok(targets) => found.targets.extend(targets),
@@ -124,7 +125,8 @@ impl Discovery<'_> {
     /// The EndpointSlices of all Services with these names, in any namespace.
     async fn slices(&self, services: &[Value]) -> Result<Vec<Value>, Failure> {
         let names: BTreeSet<&str> = services.iter().map(object::name).collect();
-        let (names, mut slices) = (Vec::from_iter(names), Vec::new());
+        let names = Vec::from_iter(names);
+        let mut slices = Vec::new();
         for names in names.chunks(SELECTED_SERVICES) {
             let selector = encode(&format!("{SERVICE_NAME_LABEL} in ({})", names.join(",")));
             let selected = format!("endpointslices?labelSelector={selector}&");
@@ -145,7 +147,9 @@ impl Discovery<'_> {
         let api = self.api;
         let scope = self.query.namespace.as_ref().map(|it| format!("/namespaces/{it}"));
         let path = format!("{root}{}/{resource}limit={PAGE_SIZE}", scope.unwrap_or_default());
-        let (mut kept, mut size, mut target) = (Vec::new(), 0, path.clone());
+        let mut kept = Vec::new();
+        let mut size = 0;
+        let mut target = path.clone();
         loop {
             let mut request = Request::new(Bytes::new());
             request.headers_mut().insert(header::ACCEPT, HeaderValue::from_static(accept));

@@ -41,7 +41,8 @@ impl<'a> Exporter<'a> {
     /// Prometheus sends its credentials to the resulting path. So no annotation may lead out of the
     /// pod's proxy.
     fn of(kind: &str, object: &'a Value) -> Result<Self, String> {
-        let (namespace, name) = (object::namespace(object), object::name(object));
+        let namespace = object::namespace(object);
+        let name = object::name(object);
         let invalid = |annotation, rule| format!("{kind} {namespace}/{name}: {annotation} {rule}");
         let scheme = object::annotation(object, SCHEME).unwrap_or("http");
         if scheme != "http" && scheme != "https" {

@@ -72,7 +72,8 @@ fn service_has_one_target_for_each_pod_and_tcp_port() {
                           {"addresses": ["10.9.9.9"]}],
         })
     };
-    let (service, slices) = (annotated(&[]), [&slice("fd00::1"), &slice("10.0.0.1")]);
+    let service = annotated(&[]);
+    let slices = [&slice("fd00::1"), &slice("10.0.0.1")];
     assert_eq!(urls(&PROXY.service(&service, &slices).unwrap()), "PODS/web-1:80/proxy/metrics");
     let direct = urls(&DIRECT.service(&service, &slices).unwrap());
     assert_eq!(direct, "http://10.9.9.9:80/metrics http://10.0.0.1:80/metrics");

@@ -143,7 +143,8 @@ impl Catalog {
 
     /// Opens the files of a backup.
     pub async fn open(&self, backup: &Backup, keys: Keys) -> anyhow::Result<Stored> {
-        let (name, phase) = (backup.name(), backup.status.phase);
+        let name = backup.name();
+        let phase = backup.status.phase;
         ensure!(phase.is_restorable(), "backup {name} is {phase}, so it has no files");
         Ok(Stored::open(self.files(name)?, backup.stored_name(), keys).await?)
     }

@@ -52,7 +52,8 @@ pub struct Args {
 
 pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::Result<()> {
     args.key.keys()?;
-    let (catalog, mut all) = (args.from.catalog(target).await?, Vec::new());
+    let catalog = args.from.catalog(target).await?;
+    let mut all = Vec::new();
     for backup in catalog.with_parts(&args.name).await? {
         let mut progress = ProgressLine::start();
         progress.show(&format!("Drilling {}", backup.name()));
@@ -83,7 +84,8 @@ async fn drill(catalog: &Catalog, backup: &Backup, args: &Args) -> anyhow::Resul
     let mut not_assessable = simulation.lacking(&contents.objects).await?;
     not_assessable.retain(|it, _| !args.exclude_resources.contains(it));
     let left_out = not_assessable.keys().chain(&args.exclude_resources).cloned().collect();
-    let (client, options) = (simulation.client(), options(backup, &simulation, left_out));
+    let client = simulation.client();
+    let options = options(backup, &simulation, left_out);
     let restore = Box::pin(kogge_transfer::restore(&client, &contents, &options));
     let restored = simulation.run(restore).await?.report;
     let seconds = start.elapsed().as_secs_f64();

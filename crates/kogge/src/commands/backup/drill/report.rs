@@ -79,7 +79,8 @@ impl Drilled {
 
     fn gaps(&self, compared: &Report) -> Vec<String> {
         let lacking = self.not_assessable.iter().map(|(resource, number)| {
-            let (objects, resource) = (count(number, "object"), printable(resource));
+            let objects = count(number, "object");
+            let resource = printable(resource);
             format!(
                 "Not assessable: {objects} of {resource}. Neither the simulation nor the backup \
                  defines this kind."
@@ -137,7 +138,8 @@ mod tests {
 
     #[test]
     fn object_that_accepts_no_patch_fails_the_drill() {
-        let (mut restored, mut compared) = (Report::default(), Report::default());
+        let mut restored = Report::default();
+        let mut compared = Report::default();
         compared.counts.unchanged = 1;
         assert_eq!(Drilled::new("a").graded(&restored, &compared).result, Grade::Passed);
         let message = "could not restore its managedFields: data: field is immutable";

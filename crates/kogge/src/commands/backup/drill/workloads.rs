@@ -25,12 +25,14 @@ pub struct Workloads {
 /// Returns when all workloads are ready, or no further pod has become ready for `patience`.
 pub async fn wait(cluster: &Client, patience: Duration) -> anyhow::Result<Workloads> {
     let is_ready = |it: &Value| health(it, clock::now()).state == State::Current;
-    let (mut most_pods, mut progressed) = (0, Instant::now());
+    let mut most_pods = 0;
+    let mut progressed = Instant::now();
     let settled = until_done(async || {
         let all = list(cluster).await?;
         let pods: i64 = all.iter().map(ready_pods).sum();
         if most_pods < pods {
-            (most_pods, progressed) = (pods, Instant::now());
+            most_pods = pods;
+            progressed = Instant::now();
         }
         Ok((all.iter().all(is_ready) || patience <= progressed.elapsed()).then_some(all))
     });

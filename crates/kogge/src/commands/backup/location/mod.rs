@@ -79,7 +79,8 @@ pub async fn for_url(hub: &Hub, url: &str, settings: &Settings) -> anyhow::Resul
     let all = hub.list(Kind::Location, "").await?;
     let spec = settings.store.spec(url)?;
     let is_same = |location: &&Value| {
-        let (server, own) = (&spec["config"]["s3Url"], &location["spec"]["config"]["s3Url"]);
+        let server = &spec["config"]["s3Url"];
+        let own = &location["spec"]["config"]["s3Url"];
         store::url_of(&location["spec"]) == store::url_of(&spec)
             && (server.is_null() || server == own)
     };
@@ -168,7 +169,8 @@ fn table(locations: &[Value]) -> String {
     let titles = ["NAME", "URL", "PHASE", "ACCESS", "ENCRYPTED", "DEFAULT", "PROBLEM"];
     let mut rows = vec![titles.map(str::to_owned).to_vec()];
     for it in locations {
-        let (spec, yes) = (&it["spec"], |it: bool| if it { "yes" } else { "no" });
+        let spec = &it["spec"];
+        let yes = |it: bool| if it { "yes" } else { "no" };
         let cells = [
             object::name(it),
             &store::url_of(spec),

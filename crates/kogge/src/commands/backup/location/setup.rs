@@ -62,7 +62,8 @@ impl From<store::Args> for Settings {
 
 impl Settings {
     pub fn objects(&self, name: &str, url: &str) -> anyhow::Result<Objects> {
-        let (mut spec, mut secrets) = (self.store.spec(url)?, Vec::new());
+        let mut spec = self.store.spec(url)?;
+        let mut secrets = Vec::new();
         let mut secret = |purpose: &str, key: &str, value: &[u8]| {
             let name = format!("backup-{name}-{purpose}");
             secrets.push(json!({"apiVersion": "v1", "kind": "Secret",
@@ -99,7 +100,8 @@ impl Settings {
     /// Returns whether a location has the value of each flag that is set.
     pub async fn agree_with(&self, hub: &Hub, location: &Value, url: &str) -> anyhow::Result<bool> {
         let wanted = self.objects(object::name(location), url)?;
-        let (spec, own) = (&wanted.location["spec"], &location["spec"]);
+        let spec = &wanted.location["spec"];
+        let own = &location["spec"];
         let mut config = spec["config"].as_object().into_iter().flatten();
         let fields = ["/credential", "/objectStorage/caCert"].map(|it| (spec.pointer(it), it));
         let mut agrees = config.all(|(key, value)| own["config"][key] == *value)
@@ -114,7 +116,8 @@ impl Settings {
 /// Writes a location, and waits for the hub's test of it. A new one that fails is removed again.
 /// Returns the sentence for the user.
 pub async fn write(hub: &Hub, objects: &Objects, old: Option<&Value>) -> anyhow::Result<String> {
-    let (name, spec) = (object::name(&objects.location), &objects.location["spec"]);
+    let name = object::name(&objects.location);
+    let spec = &objects.location["spec"];
     let directory = create_directory(hub, spec)?;
     // A hub without clusters lacks the namespace. Any other refusal shows in the next write.
     let namespaces = Resource::namespaces();
@@ -151,7 +154,8 @@ async fn write_and_test(
     old: Option<&Value>,
     created: &mut Vec<(Resource, String)>,
 ) -> anyhow::Result<()> {
-    let (location, name) = (&objects.location, object::name(&objects.location));
+    let location = &objects.location;
+    let name = object::name(&objects.location);
     // The hub tests a location after each change. The old status must not pass for that result.
     let reset = json!({"op": "add", "path": "/status", "value": {}});
     let patch = async |it: Value| {
@@ -162,7 +166,8 @@ async fn write_and_test(
         hub.client.merge(&Kind::Location.resource(), SYSTEM_NAMESPACE, name, None, &marks).await?;
     }
     for secret in &objects.secrets {
-        let (secrets, secret_name) = (Resource::secrets(), object::name(secret));
+        let secrets = Resource::secrets();
+        let secret_name = object::name(secret);
         match hub.client.create(&secrets, secret).await {
             Ok(_) => created.push((secrets, secret_name.to_owned())),
             Err(error) if !error.is_conflict() => return Err(error.into()),

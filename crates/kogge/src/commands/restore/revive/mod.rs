@@ -191,7 +191,8 @@ impl NewHub<'_> {
         stored: &Stored,
         encryption: &EncryptionArgs,
     ) -> anyhow::Result<Totals> {
-        let (staging, now) = (Staging::begin(dir)?, clock::now());
+        let staging = Staging::begin(dir)?;
+        let now = clock::now();
         let id = self.saved.id.parse().context("the id of the backup's hub is not a UUID")?;
         let first = crate::hub_identity::first_revision(self.saved.revision, now)?;
         let mut store = staging.create_hub(id, self.identity, encryption, first)?;

@@ -46,7 +46,8 @@ impl Staging {
     /// Locks a data directory against other restores, and removes the files of a killed one.
     pub fn begin(dir: &Path) -> anyhow::Result<Self> {
         data_dir::create(dir)?;
-        let (staged, failed) = (dir.join(RESTORING), || format!("could not use {}", dir.display()));
+        let staged = dir.join(RESTORING);
+        let failed = || format!("could not use {}", dir.display());
         let lock = File::open(dir).with_context(failed)?;
         match lock.try_lock() {
             Ok(()) => {}
@@ -84,7 +85,8 @@ impl Staging {
 
     /// Marks the hub as recovering, and moves it to its place.
     pub fn finish(self, recovering: &Recovering) -> anyhow::Result<()> {
-        let (from, to) = (self.staged.join("hub"), self.dir.join("hub"));
+        let from = self.staged.join("hub");
+        let to = self.dir.join("hub");
         kogge_engine::recovery::mark(&from, recovering)
             .context("could not record that the hub is in recovery")?;
         // The rename fails if a hub has started in the directory meanwhile.

@@ -155,7 +155,8 @@ fn restore_goes_to_another_cluster_and_namespace(fleet: &Shop) {
 
     let direct =
         format!("{restore}:direct --from=vault --kubeconfig=data/members/member2/kubeconfig");
-    let (first, second) = (fleet.json(&direct), fleet.json(&direct));
+    let first = fleet.json(&direct);
+    let second = fleet.json(&direct);
     assert_eq!(fleet.tea("member2", "direct").unwrap(), "3");
     assert!(3 <= first["counts"]["created"].as_u64().unwrap(), "{first:#}");
     assert!(3 <= second["counts"]["unchanged"].as_u64().unwrap(), "{second:#}");
@@ -213,7 +214,8 @@ fn truncated_archive_fails_everything(fleet: &Shop) {
 }
 
 fn schedule_is_replaced(fleet: &Shop) {
-    let (schedule, get) = ("backup schedule night", ["-n=kogge-system", "get", "schedule/night"]);
+    let schedule = "backup schedule night";
+    let get = ["-n=kogge-system", "get", "schedule/night"];
     let fields = "-o=jsonpath={.spec.schedule};{.spec.paused};{.metadata.annotations}";
     let stored = || fleet.hub.kubectl([&get[..], &[fields]].concat()).ok();
     let flags = "--schedule=@yearly --time-zone=Asia/Tokyo --keep=daily=7";

@@ -31,8 +31,8 @@ fn backups_and_restores_survive_kills_of_the_hub_and_the_loss_of_a_cluster() {
 
 impl Throttled {
     fn new(setup: Vault) -> Self {
-        let (eu, valve) =
-            (setup.member("eu"), Valve::to(format!("127.0.0.1:{}", setup.hub.port())));
+        let eu = setup.member("eu");
+        let valve = Valve::to(format!("127.0.0.1:{}", setup.hub.port()));
         let mut args = setup.hub.token(&["eu", "--hub", &format!("https://{}", valve.address)]);
         args.push("--gossip-address=127.0.0.1:0".to_owned());
         let agent = agent(&setup.hub.dir().join("agent"), &eu.api.kubeconfig, &args);

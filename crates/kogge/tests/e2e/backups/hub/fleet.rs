@@ -10,7 +10,8 @@ const FILES: &str = "/apis/velero.io/v1/namespaces/kogge-system/backups/all.eu/f
 #[test]
 fn fleet_is_backed_up_restored_and_deleted() {
     let Some(setup) = Vault::or_skip() else { return };
-    let (eu, us) = (setup.join("eu"), setup.join("us"));
+    let eu = setup.join("eu");
+    let us = setup.join("us");
     eu.api.create("namespace shop");
     eu.api.kubectl("create secret generic db -n shop --from-literal=password=hunter2").ok();
     backup_needs_the_consent_of_the_cluster(&setup, &eu.api);

@@ -70,7 +70,8 @@ fn schedule_keeps_its_newest_backups(setup: &Vault) -> Vec<String> {
 }
 
 fn backup_of_another_needs_a_target_and_never_expires(setup: &Vault, model: &str) {
-    let (from, to) = (setup.folder(model), setup.folder("old"));
+    let from = setup.folder(model);
+    let to = setup.folder("old");
     fs::create_dir(&to).unwrap();
     fs::copy(from.join(format!("{model}.tar.gz")), to.join("old.tar.gz")).unwrap();
     let marker = json!({"apiVersion": "velero.io/v1", "kind": "Backup",
@@ -94,9 +95,11 @@ fn backup_of_another_needs_a_target_and_never_expires(setup: &Vault, model: &str
 }
 
 fn encrypted_backup_needs_its_key_and_hides_the_identity(setup: &Vault) {
-    let (key, dir) = (kogge_bucket::generate_key().unwrap(), setup.hub.dir().join("vault"));
+    let key = kogge_bucket::generate_key().unwrap();
+    let dir = setup.hub.dir().join("vault");
     fs::create_dir(&dir).unwrap();
-    let (mut location, none) = (directory(&dir), json!({}));
+    let mut location = directory(&dir);
+    let none = json!({});
     location["config"] = json!({"kogge.dev/recipients": key.recipient});
     setup.apply("BackupStorageLocation vault", &none, &location).ok();
     setup.apply("Backup sealed", &none, &json!({"storageLocation": "vault"})).ok();
@@ -131,7 +134,8 @@ fn bucket_that_refuses_fails_the_backup_with_its_cause() {
     let Some(moto) = s3::Moto::start_or_skip() else { return };
     let Some(setup) = Vault::or_skip() else { return };
     moto.create_bucket("backups");
-    let (proxy, none) = (s3::Proxy::start(moto.address()), json!({}));
+    let proxy = s3::Proxy::start(moto.address());
+    let none = json!({});
     let location = json!({"provider": "aws", "objectStorage": {"bucket": "backups"},
         "credential": {"name": "s3", "key": "cloud"},
         "config": {"s3Url": proxy.url(), "region": "us-east-1", "s3ForcePathStyle": "true"}});

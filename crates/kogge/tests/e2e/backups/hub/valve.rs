@@ -27,7 +27,9 @@ impl Valve {
             for client in listener.incoming().flatten() {
                 let Ok(server) = TcpStream::connect(&server) else { continue };
                 for (from, to) in [(&client, &server), (&server, &client)] {
-                    let (this, from, to) = (this.clone(), from.try_clone(), to.try_clone());
+                    let this = this.clone();
+                    let from = from.try_clone();
+                    let to = to.try_clone();
                     thread::spawn(move || this.copy(from.unwrap(), to.unwrap()));
                 }
             }

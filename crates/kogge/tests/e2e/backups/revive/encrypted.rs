@@ -62,7 +62,8 @@ fn encrypted_backup_brings_the_fleet_back() {
     fleet.ok(&format!("backup create nightly --to vault --recipient {recipient}"));
     fleet.place("late");
     let news = commit_news(&fleet);
-    let (objects, versions) = (hub_objects(&fleet.hub.api), fleet.versions());
+    let objects = hub_objects(&fleet.hub.api);
+    let versions = fleet.versions();
     let last_revision = revision(&fleet.hub.api, "configmap/late");
 
     let admin = fleet.lose_hub();
@@ -126,7 +127,8 @@ fn deploy(fleet: &Installation, asia: &Api) -> String {
     let web = deployment("web", 2);
     init_with(&repository, &[("web.yaml", &web)], "first", &author(), pulled::now()).unwrap();
     let objects = OBJECTS.replace("REPOSITORY", repository.to_str().unwrap());
-    let (api, divided) = (deployment("api", 3), policy("api").on(&["eu", "us"]).divided());
+    let api = deployment("api", 3);
+    let divided = policy("api").on(&["eu", "us"]).divided();
     fleet.hub.api.apply(format!("{NAMESPACE}{divided}{api}{objects}"));
     hub.delete("configmap leaving -n kogge-system --wait=false");
     hub.kubectl("wait crd/coupons.example.com --for=condition=Established").ok();

@@ -49,7 +49,8 @@ fn repository(version: &str, server: &Server) -> String {
 #[test]
 fn definition_of_a_built_in_kind_changes_nothing() {
     let Some(hub) = Charted::start() else { return };
-    let (server, git) = (Server::start(), "crd/gitrepositories.source.toolkit.fluxcd.io");
+    let server = Server::start();
+    let git = "crd/gitrepositories.source.toolkit.fluxcd.io";
     for (name, kind) in [(REPOSITORIES, "HelmRepository"), (git, "GitRepository")] {
         apply(&hub.api, &definition(name, kind, "v1")).unwrap();
         hub.kubectl(&format!("wait --for=condition=Established {name}"));

@@ -32,8 +32,10 @@ fn start(example: &str, charts: &[(&str, &str)]) -> Option<Instances> {
         let config = ("application/vnd.cncf.helm.config.v1+json", &b"{}"[..]);
         fleet.charts.server.push(&format!("charts/{name}"), version, config, &[layer], &[]);
     }
-    let (root, server) = (data.join("flux").join(example), &fleet.charts.server);
-    let (registry, mut files) = (format!("oci://{}/charts", server.host()), Vec::new());
+    let root = data.join("flux").join(example);
+    let server = &fleet.charts.server;
+    let registry = format!("oci://{}/charts", server.host());
+    let mut files = Vec::new();
     collect(&root, &root, &mut files);
     for (_, text) in &mut files {
         let local = |line: &str| match line.trim().strip_prefix("url: ") {

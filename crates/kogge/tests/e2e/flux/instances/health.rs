@@ -94,7 +94,8 @@ fn each_way_shows_a_workload_alike() {
     let Some(fleet) = Instances::or_skip(&[]) else { return };
     deliver(&fleet);
     let shows = |name: &str, way: &str, want: &str| {
-        let (object, what) = (format!("deploy/{name}"), format!("{way}/{name} is {want}"));
+        let object = format!("deploy/{name}");
+        let what = format!("{way}/{name} is {want}");
         let why = || fleet.hub.kogge(["why", &object, "-n", way]).out;
         wait_until(PATIENCE, &what, || state(&why()).starts_with(want).then_some(()));
     };

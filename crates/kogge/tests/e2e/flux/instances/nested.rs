@@ -44,7 +44,8 @@ fn umbrella(children: &[&str]) -> String {
 }
 
 pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Instances) {
-    let (hub, member) = (&fleet.hub, &fleet.members[0]);
+    let hub = &fleet.hub;
+    let member = &fleet.members[0];
     hub.label("cluster member1", "disk=large");
     let disk = value_override("ledger", ("disk", "${MEMBER-CLUSTER-LABEL-KEY-disk}"), "");
     let placed = policy("HelmRelease", "umbrella", "clusterNames: [member1]");
@@ -53,7 +54,8 @@ pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Instances
     for child in ["hr/ledger.member1", "hr/extra.member1"] {
         ready(hub, HOME, child, "True InstallSucceeded");
     }
-    let (claim, has_claim) = ("-n default pvc/ledger", ["PersistentVolumeClaim", ""]);
+    let claim = "-n default pvc/ledger";
+    let has_claim = ["PersistentVolumeClaim", ""];
     assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
 
     apply(hub, &umbrella(&["ledger"]));

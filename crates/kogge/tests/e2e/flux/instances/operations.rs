@@ -58,7 +58,8 @@ fn tools_for_operations_know_instances() {
 fn install(hub: &Api, dir: &Path, receiver: &str) {
     let flags = kustomization((HOME, "flags"), "repo", "path: ./flags");
     let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: flags, namespace: default}}";
-    let (repository, files) = (dir.join("repo"), [("root/a.yaml", &*flags), ("flags/a.yaml", map)]);
+    let repository = dir.join("repo");
+    let files = [("root/a.yaml", &*flags), ("flags/a.yaml", map)];
     init_with(&repository, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
     let mut all = format!(
         "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\

@@ -82,7 +82,8 @@ fn kustomization(name: &str) -> String {
 }
 
 fn deliver(fleet: &Instances) {
-    let (hub, on_first) = (&fleet.hub, "clusterNames: [member1]");
+    let hub = &fleet.hub;
+    let on_first = "clusterNames: [member1]";
     let names = ["template", "template-fails", "instance", "instance-fails"];
     let file = |name: &str| {
         let objects = if name.ends_with("fails") { FAILING } else { WORKING };
@@ -109,7 +110,8 @@ fn no_output_shows_a_marked_secret() {
     let Some(fleet) = Instances::or_skip(&["-vv"]) else { return };
     nested::publish(&fleet);
     deliver(&fleet);
-    let (hub, dir) = (&fleet.hub, fleet.running.dir());
+    let hub = &fleet.hub;
+    let dir = fleet.running.dir();
     let vault = tempfile::tempdir().unwrap();
     hub.kogge(format!("backup create first --to {}", vault.path().display())).ok();
 

@@ -18,7 +18,8 @@ fn add_on(name: &str, more: &str) -> String {
 }
 
 pub(super) fn add_on_follows_the_labels_of_clusters(fleet: &Instances) {
-    let (hub, dns) = (&fleet.hub, "-n kube-system configmap/dns");
+    let hub = &fleet.hub;
+    let dns = "-n kube-system configmap/dns";
     let greeting = "${MEMBER-CLUSTER-NAME} on ${MEMBER-CLUSTER-LABEL-KEY-cloud}";
     hub.label("cluster member1", "cloud=aws dns=true");
     let selected = policy(KIND, "dns", "labelSelector: {matchLabels: {dns: 'true'}}");

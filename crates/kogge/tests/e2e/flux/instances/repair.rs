@@ -61,7 +61,8 @@ fn agent_repairs_instances_without_the_hub() {
     for parent in ["ks/site", "hr/dns"] {
         ready(hub, HOME, parent, "True ReconciliationSucceeded: 1 of 1 cluster");
     }
-    let (greeting, by) = (("dns", "greeting"), ("site", "by"));
+    let greeting = ("dns", "greeting");
+    let by = ("site", "by");
     set(member, greeting, "drift");
     returns(member, greeting, "hello");
     hub.shows("-n kogge-system get events", "data.greeting changed by kubectl-patch; restored");

@@ -41,7 +41,8 @@ fn add_tenant(fleet: &Instances, name: &str) {
 }
 
 fn values_of_a_cluster_choose_no_secret(fleet: &Instances) {
-    let (hub, member) = (&fleet.hub, &fleet.members[0]);
+    let hub = &fleet.hub;
+    let member = &fleet.members[0];
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: marked, namespace: kogge-system}, \
         stringData: {values.yaml: 'all: [{apiVersion: v1, kind: ConfigMap, metadata: {name: hunter2}}]'}}";
     apply(hub, secret);

@@ -79,10 +79,12 @@ const CHART: &str = "chart: shop, sourceRef: {kind: HelmRepository, name: app}";
 fn equal_sources_of_all_clusters_are_fetched_once() {
     let Some(fleet) = Instances::or_skip(&[]) else { return };
     ready(&fleet.hub, HOME, "helmrepository/shop", "True");
-    let (path, first) = (fleet.running.dir().join("served/app"), config_map("first"));
+    let path = fleet.running.dir().join("served/app");
+    let first = config_map("first");
     init_with(&path, &[("a.yaml", &first)], "first", &author(), now()).unwrap();
     let server = git::Server::start(fleet.running.dir().join("served"), None);
-    let (registry, charts) = (Server::start(), &fleet.charts.server);
+    let registry = Server::start();
+    let charts = &fleet.charts.server;
     let objects = [
         ("GitRepository", format!("url: 'http://{}/app', ref: {{branch: main}}", server.address())),
         ("OCIRepository", artifact(&registry)),
@@ -100,7 +102,8 @@ fn equal_sources_of_all_clusters_are_fetched_once() {
     let count = |all: &[kogge_testkit::registry::Request], part: &str| {
         all.iter().filter(|it| it.path.contains(part)).count()
     };
-    let (pulls, downloads) = (registry.requests(), charts.requests().split_off(earlier));
+    let pulls = registry.requests();
+    let downloads = charts.requests().split_off(earlier);
     assert_eq!(listings(), ONE_FETCH);
     assert_eq!([count(&pulls, "/manifests/"), count(&pulls, "/blobs/")], [1; 2]);
     assert_eq!([count(&downloads, "index.yaml"), count(&downloads, ".tgz")], [1; 2]);
@@ -119,7 +122,8 @@ fn equal_sources_of_all_clusters_are_fetched_once() {
 fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
     let Some(fleet) = Instances::or_skip(&[]) else { return };
     ready(&fleet.hub, HOME, "helmrepository/shop", "True");
-    let (registry, charts) = (Server::start(), &fleet.charts.server);
+    let registry = Server::start();
+    let charts = &fleet.charts.server;
     let login = |user: &str| {
         let auths = format!(
             r#"{{"auths":{{"{}":{{"username":"{user}","password":"secret"}}}}}}"#,

@@ -56,7 +56,8 @@ fn config_map(version: &str) -> String {
 
 /// The commit reaches the ConfigMap through a generator and a further Kustomization.
 fn commit_waits_for_its_stage(fleet: &Instances) {
-    let (hub, versions) = (&fleet.hub, || fleet.on_members("configmap/site", ".data.version"));
+    let hub = &fleet.hub;
+    let versions = || fleet.on_members("configmap/site", ".data.version");
     let children = "
 apiVersion: source.extensions.fluxcd.io/v1beta1
 kind: ArtifactGenerator

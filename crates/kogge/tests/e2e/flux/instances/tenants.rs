@@ -18,7 +18,8 @@ fn config_map(namespace: &str) -> String {
 }
 
 pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Instances) {
-    let (hub, member) = (&fleet.hub, &fleet.members[0]);
+    let hub = &fleet.hub;
+    let member = &fleet.members[0];
     let child = |namespace| kustomization((namespace, "child"), "team", "path: ./own");
     let files = [
         file("own/a.yaml", &config_map("team")),
@@ -63,7 +64,8 @@ pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Instan
 }
 
 pub(super) fn kubeconfig_reaches_a_cluster_without_plugins(fleet: &Instances) {
-    let (hub, member) = (&fleet.hub, &fleet.members[1]);
+    let hub = &fleet.hub;
+    let member = &fleet.members[1];
     fleet.repository(("kogge-system", "spoke"), &[file("a.yaml", &config_map("kube-public"))]);
     let secret = |namespace: &str, name: &str, kubeconfig: &str| {
         let path = fleet.running.dir().join(format!("{name}.kubeconfig"));

@@ -62,8 +62,8 @@ fn each_commit_gets_its_status_and_its_messages() {
     let good = hub.fetch(&config_map("second"));
     let status = server.wait(&github(&good), "");
     let uid = hub.wait(SYSTEM, "provider/github", ".metadata.uid", "-");
-    let (context, description) =
-        (format!("kustomization/app/{}", &uid[..8]), "reconciliation succeeded");
+    let context = format!("kustomization/app/{}", &uid[..8]);
+    let description = "reconciliation succeeded";
     assert_eq!(
         status.json(),
         json!({"context": context, "state": "success", "description": description})
@@ -122,7 +122,8 @@ fn repeated_failure_is_sent_once() {
 #[test]
 fn failing_providers_are_reported_and_delay_no_others() {
     let Some(hub) = Notified::start() else { return };
-    let (gate, tries) = (Arc::new(Mutex::new(())), AtomicUsize::new(0));
+    let gate = Arc::new(Mutex::new(()));
+    let tries = AtomicUsize::new(0);
     let closed = lock(&gate);
     let server = Server::start({
         let gate = gate.clone();

@@ -64,8 +64,8 @@ fn token_is_kept_until_shortly_before_it_expires() {
     let Some(pem) = private_key() else { return };
     let api = github(&pem);
     let mut fields = app(&api, &pem, "7\n");
-    let (it, client) =
-        (read(&fields).unwrap(), Client::new(&Options::new(Access::Machine)).unwrap());
+    let it = read(&fields).unwrap();
+    let client = Client::new(&Options::new(Access::Machine)).unwrap();
     for (minutes, requests) in [(0, 1), (45, 1), (55, 2)] {
         let now = crate::pulled::now() + SignedDuration::from_mins(minutes);
         assert_eq!(it.token(&client, now).unwrap(), TOKEN);
@@ -82,7 +82,8 @@ fn token_is_kept_until_shortly_before_it_expires() {
 #[test]
 fn app_fetches_a_repository_and_sets_the_status_of_its_commit() {
     let Some((hub, pem)) = Notified::start().zip(private_key()) else { return };
-    let (api, username) = (github(&pem), "x-access-token");
+    let api = github(&pem);
+    let username = "x-access-token";
     let login = Login { username: username.into(), password: TOKEN.into() }.header();
     std::os::unix::fs::symlink(hub.repository.path(), hub.running.dir().join("repository"))
         .unwrap();

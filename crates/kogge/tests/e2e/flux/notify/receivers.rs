@@ -117,7 +117,8 @@ fn push_is_applied_within_a_second() {
     hub.wait_applied("first");
     // A busy machine may delay some pushes. A debounce would delay all of them.
     let is_fast = (0..20).any(|number| {
-        let (deadline, value) = (Deadline::after(Duration::from_secs(1)), format!("push {number}"));
+        let deadline = Deadline::after(Duration::from_secs(1));
+        let value = format!("push {number}");
         hub.push(&path, &value);
         hub.wait_applied(&value);
         !deadline.is_over()
@@ -136,10 +137,12 @@ fn push_during_a_fetch_is_not_lost() {
     else {
         return;
     };
-    let (gate, listed) = (Arc::new(Mutex::new(())), Arc::new(Mutex::new(0)));
+    let gate = Arc::new(Mutex::new(()));
+    let listed = Arc::new(Mutex::new(0));
     let server = Server::start({
-        let (gate, listed, repository) =
-            (gate.clone(), listed.clone(), hub.repository.path().to_owned());
+        let gate = gate.clone();
+        let listed = listed.clone();
+        let repository = hub.repository.path().to_owned();
         move |request| {
             let response = upload_pack(&repository, request);
             *lock(&listed) += 1;
@@ -157,7 +160,8 @@ fn push_during_a_fetch_is_not_lost() {
     let path = hub.path(SYSTEM, "github");
     hub.wait_applied("first");
 
-    let (closed, before) = (lock(&gate), *lock(&listed));
+    let closed = lock(&gate);
+    let before = *lock(&listed);
     hub.push(&path, "early");
     wait_until(SOON, "the server has listed the early commit", || {
         (before < *lock(&listed)).then_some(())
@@ -188,7 +192,8 @@ fn only_valid_requests_trigger_and_only_the_selected_objects() {
         receiver(SYSTEM, "github", by_label),
         receiver(SYSTEM, "gitlab", json!({"type": "gitlab", "resources": missing})),
     ]);
-    let (path, gitlab) = (hub.path(SYSTEM, "github"), hub.path(SYSTEM, "gitlab"));
+    let path = hub.path(SYSTEM, "github");
+    let gitlab = hub.path(SYSTEM, "gitlab");
     let refused = [
         hub.github("/hook/other", "push", TOKEN, PUSH),
         hub.send("GET /api/v1/secrets HTTP/1.1\r\n\r\n"),

@@ -43,7 +43,8 @@ impl Service {
     }
 
     fn shell(&self, script: &str) -> Command {
-        let (mut shell, ca) = (Command::new("bash"), self.dir.join("public.crt"));
+        let mut shell = Command::new("bash");
+        let ca = self.dir.join("public.crt");
         shell.args(["-euo", "pipefail", "-c", script]).current_dir(&self.dir);
         shell.env("URL", self.url()).env("HOME", &self.dir).env("NO_PROXY", "127.0.0.1");
         shell.env("CURL_CA_BUNDLE", &ca).env("GIT_SSL_CAINFO", &ca);
@@ -84,8 +85,11 @@ fn programs() -> Option<PathBuf> {
 
 /// Starts Gitea with the private repository `ada/shop`. Returns its port for SSH too.
 fn gitea(hub: &Notified, programs: &Path) -> (Service, u16) {
-    let (mut it, ssh) = (Service::prepare(hub), ports::free().unwrap());
-    let (dir, port, url) = (it.dir.display(), it.port, it.url());
+    let mut it = Service::prepare(hub);
+    let ssh = ports::free().unwrap();
+    let dir = it.dir.display();
+    let port = it.port;
+    let url = it.url();
     let settings = format!(
         "I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true\nWORK_PATH = {dir}\n[database]\nDB_TYPE = sqlite3\n\
          [security]\nINSTALL_LOCK = true\n[webhook]\nALLOWED_HOST_LIST = loopback\n\
@@ -122,10 +126,12 @@ fn gitea_serves_a_source_calls_its_webhook_and_shows_the_status_after_a_rename()
     };
     let (gitea, _) = gitea(&hub, &programs);
     push(&hub, &gitea, "shop", "one");
-    let (url, ca) = (format!("{}/ada/shop", gitea.url()), gitea.run("cat public.crt"));
+    let url = format!("{}/ada/shop", gitea.url());
+    let ca = gitea.run("cat public.crt");
     let token = gitea.call("POST", "/users/ada/tokens", &json!({"name": "a", "scopes": ["all"]}));
     let token = serde_json::from_str::<Value>(&token).unwrap()["sha1"].take();
-    let (mut repository, login) = (source(SYSTEM, "repo", &url), json!({"name": "login"}));
+    let mut repository = source(SYSTEM, "repo", &url);
+    let login = json!({"name": "login"});
     repository["spec"]["secretRef"] = login.clone();
     let receiver = json!({"type": "github", "secretRef": {"name": "hook"},
         "resources": [{"kind": "GitRepository", "name": "repo"}]});
@@ -205,7 +211,8 @@ fn minio_stores_a_backup_in_a_bucket_with_object_lock() {
          put -d '{rule}' \"$URL/locked?object-lock=\"
          printf '[default]\\naws_access_key_id=ada\\naws_secret_access_key={PASSWORD}\\n' >aws"
     ));
-    let (dir, url) = (minio.dir.display(), minio.url());
+    let dir = minio.dir.display();
+    let url = minio.url();
     let flags = format!("--s3-url={url} --cacert={dir}/public.crt --credentials-file={dir}/aws");
     hub.api.apply(config_map("kept").replace(SYSTEM, "shop"));
     hub.api.kogge(format!("backup location add minio s3://locked/fleet {flags}")).ok();

@@ -63,7 +63,8 @@ impl Sources {
 #[test]
 fn parts_of_a_repository_are_applied_planned_rebuilt_and_removed() {
     let Some(mut hub) = Sources::start() else { return };
-    let (web, db) = (config_map("web", "first"), config_map("db", "first"));
+    let web = config_map("web", "first");
+    let db = config_map("db", "first");
     let both = [part("web.eu-1", "web"), part("db", "db")].join(",");
     hub.generate("parts.eu-1", REPO, &both);
     hub.reports(
@@ -142,7 +143,8 @@ fn rivals_circles_buckets_and_foreign_artifacts_are_reported() {
 
 #[test]
 fn tenants_keep_their_limits_in_artifacts() {
-    let (open, closed) = (Server::start(), Server::start());
+    let open = Server::start();
+    let closed = Server::start();
     let opened = format!("--open-addresses={}", open.host());
     let Some(hub) = Sources::start_with(&[&opened, "--source-storage=4Mi"]) else { return };
     let remote = format!("resources: ['{}/a.yaml']", closed.url());

@@ -27,7 +27,8 @@ struct Scene {
 impl Scene {
     fn start() -> Option<Self> {
         skip::unless(Command::new("git").arg("-v").output().ok(), "git is not installed")?;
-        let (files, repositories) = (Server::start(), TempDir::new().unwrap());
+        let files = Server::start();
+        let repositories = TempDir::new().unwrap();
         let git = git::Server::start(repositories.path().to_owned(), None);
         let open = format!("--open-addresses={},{}", files.host(), git.address());
         let setup = Setup::or_skip(&[&open, &format!("--source-storage={}Mi", 4 * SHARE_MIB)])?;
@@ -98,7 +99,8 @@ impl Scene {
         self.commit(name, script);
         let head =
             fs::read_to_string(self.repositories.path().join(name).join(".git/refs/heads/main"));
-        let (head, api) = (head.unwrap(), &self.hub.api);
+        let head = head.unwrap();
+        let api = &self.hub.api;
         let request = format!("reconcile.fluxcd.io/requestedAt={}", head.trim());
         api.kubectl(format!("annotate gitrepo {name} -n shop --overwrite {request}")).ok();
         api.shows(
@@ -137,7 +139,8 @@ fn hub_with_capped_memory_refuses_too_much_and_serves_another_tenant() {
     plans(&mut it);
     let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: served, namespace: bank}}";
     let source = it.commit("bank", &format!("echo '{map}' > a.yaml; {}", noise(SHARE_MIB / 2)));
-    let (source, follower) = (format!("{source}, {BRANCH}"), kustomization("GitRepository", "a"));
+    let source = format!("{source}, {BRANCH}");
+    let follower = kustomization("GitRepository", "a");
     it.apply("bank", &[("GitRepository", "a", &source), ("Kustomization", "a", &follower)]);
     it.hub.api.shows("get configmaps -n bank", "served");
     let (_, most) = usage::memory_mib(it.hub.running.process.pid()).unwrap();

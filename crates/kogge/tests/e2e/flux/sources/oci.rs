@@ -95,7 +95,8 @@ fn climbing() -> Vec<u8> {
 #[test]
 fn failed_pull_names_its_cause_and_keeps_the_artifact() {
     let Some(hub) = Sources::start() else { return };
-    let (registry, good) = (Server::start(), layer("good"));
+    let registry = Server::start();
+    let good = layer("good");
     push(&registry, "latest", &[(CONTENT, &good)]);
     registry.require(Auth::Token("robot", "hunter2"));
     pull(&hub, &registry, "");

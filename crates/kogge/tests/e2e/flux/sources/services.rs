@@ -11,7 +11,8 @@ use super::{Sources, artifact};
 fn sources_repeat_no_download_and_wait_as_their_servers_ask() {
     let Some(hub) = Sources::start() else { return };
     let server = Server::start();
-    let (url, registry) = (server.url(), server.host());
+    let url = server.url();
+    let registry = server.host();
     let plain = ["content-type: text/plain"];
     server.respond("/refused/info/refs", 401, &plain, "the token has expired");
     server.respond("/busy/info/refs", 429, &["retry-after: 600"], "");
@@ -58,7 +59,8 @@ fn self_signed_certificate_is_trusted_for_an_issuer_and_a_bucket() {
     let (server, pem) = git::Server::start_self_signed(dir.path().to_owned(), Some("nobody"));
     fs::write(dir.path().join("ca.crt"), pem).unwrap();
     fs::write(dir.path().join("aws"), kogge_testkit::s3::CREDENTIALS).unwrap();
-    let (url, dir) = (&server.url, dir.path().display());
+    let url = &server.url;
+    let dir = dir.path().display();
     let flags = format!("--oidc-issuer-url={url} --oidc-client-id=a --oidc-ca-file={dir}/ca.crt");
     let Some(hub) = Sources::start_with(&flags.split(' ').collect::<Vec<_>>()) else { return };
     let flags = format!("--s3-url={url} --cacert={dir}/ca.crt --credentials-file={dir}/aws");

@@ -43,8 +43,10 @@ const SHARED: &str = "--no-cross-namespace-refs=false";
 #[test]
 fn tenants_reach_no_closed_address_through_git_or_kustomize() {
     let Some(hub) = Sources::start_with(&[SHARED]) else { return };
-    let (registry, closed) = (Server::start(), Server::start());
-    let (url, named) = (closed.url(), closed.host().replace("127.0.0.1", "localhost"));
+    let registry = Server::start();
+    let closed = Server::start();
+    let url = closed.url();
+    let named = closed.host().replace("127.0.0.1", "localhost");
     let plugin = |path: &str| {
         format!(
             "{{apiVersion: builtin, kind: ConfigMapGenerator, metadata: {{name: a}}, \
@@ -77,7 +79,8 @@ fn tenants_reach_no_closed_address_through_git_or_kustomize() {
 
 #[test]
 fn flags_open_an_address_forbid_remote_bases_and_limit_the_disk() {
-    let (open, closed) = (Server::start(), Server::start());
+    let open = Server::start();
+    let closed = Server::start();
     let opened = format!("--open-addresses={}", open.host());
     let flags = [SHARED, &opened, "--no-remote-bases", "--source-storage=4Mi"];
     let Some(hub) = Sources::start_with(&flags) else { return };

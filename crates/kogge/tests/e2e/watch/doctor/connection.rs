@@ -58,7 +58,8 @@ fn first_broken_step_fails_and_later_ones_are_skipped() {
 
 #[test]
 fn each_fault_of_a_certificate_has_its_own_fix() {
-    let (hub, other) = (authority("kogge fleet"), authority("kogge fleet"));
+    let hub = authority("kogge fleet");
+    let other = authority("kogge fleet");
     let at = |it: &Server| check(&cluster(&it.url(), hub.certificate_pem()), &json!({}));
     at(&server(&hub, "hub.example", 0)).has("connection/tls", "failed", "but for hub.example").has(
         "connection/tls",
@@ -86,8 +87,10 @@ fn each_fault_of_a_certificate_has_its_own_fix() {
 
 #[test]
 fn proxy_that_ends_tls_is_found_whether_it_is_trusted_or_not() {
-    let (hub, company) = (authority("kogge fleet"), authority("Company Gateway"));
-    let (proxy, admin) = (server(&company, HERE, 0), hub.client("a", "b", days_ago(0)).unwrap());
+    let hub = authority("kogge fleet");
+    let company = authority("Company Gateway");
+    let proxy = server(&company, HERE, 0);
+    let admin = hub.client("a", "b", days_ago(0)).unwrap();
     check(&cluster(&proxy.url(), hub.certificate_pem()), &user(&admin))
         .has("connection/tls", "failed", "Company Gateway")
         .has("hub/login", "skipped", "connection");
@@ -108,8 +111,8 @@ fn wrong_clock_is_found() {
 #[test]
 fn machine_is_checked_before_the_first_start_and_stays_unchanged() {
     let dir = tempfile::tempdir().unwrap();
-    let (api, gossip) =
-        (TcpListener::bind((HERE, 0)).unwrap(), UdpSocket::bind((HERE, 0)).unwrap());
+    let api = TcpListener::bind((HERE, 0)).unwrap();
+    let gossip = UdpSocket::bind((HERE, 0)).unwrap();
     let run = |data: &str, ports: [u16; 2]| {
         let [port, gossip] = ports.map(|it| it.to_string());
         let args = ["--hub", "--port", &port, "--gossip-port", &gossip, "--data-dir", data];

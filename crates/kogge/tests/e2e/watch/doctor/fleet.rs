@@ -30,7 +30,8 @@ fn faults_of_users_clusters_and_agents_are_found() {
         "not a hub",
     );
 
-    let (data, state) = (hub.data(), dir.join("agent"));
+    let data = hub.data();
+    let state = dir.join("agent");
     let fleet =
         || doctor(&["--hub", "--data-dir", data.to_str().unwrap()], &data.join("kubeconfig"));
     let beside = |it: &Path| doctor(&["--agent", "--data-dir", state.to_str().unwrap()], it);

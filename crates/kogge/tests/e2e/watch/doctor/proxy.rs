@@ -17,7 +17,8 @@ fn spawn(name: &str, command: Command, dir: &Path) -> Process {
 
 #[test]
 fn commands_hub_and_agent_work_behind_a_proxy() {
-    let (dir, proxy) = (tempfile::tempdir().unwrap(), Proxy::start());
+    let dir = tempfile::tempdir().unwrap();
+    let proxy = Proxy::start();
     let dir = dir.path();
     let args = ["--gossip-port=0", "--name=127.0.0.1", "--name=0.0.0.0"];
     let Some(setup) = Setup::or_skip(&args) else { return };
@@ -36,7 +37,8 @@ fn commands_hub_and_agent_work_behind_a_proxy() {
     hub.api.apply(format!("{secret}\n---\n{object}"));
 
     let server = format!("https://127.0.0.1:{}", hub.port());
-    let (hidden, state) = (proxy.hide(&server), dir.join("agent"));
+    let hidden = proxy.hide(&server);
+    let state = dir.join("agent");
     let mut command = behind(kogge(), &proxy.url());
     command.args(hub.local_token("pulled").iter().map(|it| it.replace(&server, &hidden)));
     command.arg("--status-address=none").arg("--data-dir").arg(&state);

@@ -34,7 +34,8 @@ impl Server {
     pub fn start(ip: &str, identity: Option<&Identity>, days: i64) -> Self {
         let runtime = Runtime::new().unwrap();
         let listener = runtime.block_on(TcpListener::bind((ip, 0))).unwrap();
-        let (address, tls) = (listener.local_addr().unwrap(), identity.map(acceptor));
+        let address = listener.local_addr().unwrap();
+        let tls = identity.map(acceptor);
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let tls = tls.clone();

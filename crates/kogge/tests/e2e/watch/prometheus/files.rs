@@ -60,7 +60,8 @@ pub fn dashboards() -> [Value; 4] {
 
 /// Returns the queries of all panels and variables, and each selector of these and of the rules.
 pub fn queries() -> BTreeSet<String> {
-    let (mut queries, mut others) = (BTreeSet::new(), Vec::new());
+    let mut queries = BTreeSet::new();
+    let mut others = Vec::new();
     for dashboard in dashboards() {
         let targets = items(&dashboard["panels"]).flat_map(|it| items(&it["targets"]));
         queries.extend(targets.map(|it| expand(text(&it["expr"]))));

@@ -78,7 +78,8 @@ impl Scraped {
         let dir = running.dir();
         let api = hub.kubectl("config view --minify -o jsonpath={..server}").ok();
         let api = api.trim_start_matches("https://").to_owned();
-        let (to_hub, to_agent) = (Wire::to(&api), Wire::to(&status));
+        let to_hub = Wire::to(&api);
+        let to_agent = Wire::to(&status);
 
         let member = Member::start(dir, "edge");
         let join = hub.kogge(format!("token create edge --hub https://{}", to_hub.address)).ok();
@@ -104,7 +105,8 @@ impl Scraped {
 
     /// Starts a Prometheus that scrapes the hub, the agent, and a pod on member1.
     pub fn watch(&self) -> Prometheus {
-        let (dir, member) = (self.running.dir(), self.hub.member("member1"));
+        let dir = self.running.dir();
+        let member = self.hub.member("member1");
         member.apply(EXPORTER);
         let guide = files::read("docs/operations/scrape-exporters.md");
         let account = guide.split("```").find_map(|it| it.strip_prefix("yaml"));

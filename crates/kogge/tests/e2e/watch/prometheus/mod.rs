@@ -32,7 +32,8 @@ fn alerts_fire_for_their_faults_and_all_queries_return_data() {
         .filter(|it| !is_of_replicas(it) && !prometheus.had_data(it))
         .collect();
     assert!(empty.is_empty(), "these queries never returned data: {empty:#?}");
-    let (alerts, unit_tested) = (files::alerts(), files::unit_tested());
+    let alerts = files::alerts();
+    let unit_tested = files::unit_tested();
     for name in alerts.iter().map(|it| text(&it["alert"])) {
         let is_tested = prometheus.fired.contains(name) || unit_tested.contains(name);
         assert!(is_tested, "{name} needs a played fault or a unit test");
@@ -112,7 +113,8 @@ fn rules_pass_their_unit_tests() {
 fn each_alert_is_described_and_has_a_runbook() {
     let list = files::read("docs/reference/alerts.md");
     for alert in files::alerts() {
-        let (name, annotations) = (text(&alert["alert"]), &alert["annotations"]);
+        let name = text(&alert["alert"]);
+        let annotations = &alert["annotations"];
         assert!(["critical", "warning", "info"].contains(&text(&alert["labels"]["severity"])));
         assert!(annotations["summary"].is_string() && annotations["description"].is_string());
         assert!(list.contains(&format!("`{name}`")), "alerts.md lacks {name}");

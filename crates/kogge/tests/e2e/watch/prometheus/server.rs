@@ -48,7 +48,8 @@ fn check(command: &mut Command) {
 
 #[track_caller]
 fn get(address: &str, path: &str) -> String {
-    let (mut stream, mut response) = (TcpStream::connect(address).expect(address), String::new());
+    let mut stream = TcpStream::connect(address).expect(address);
+    let mut response = String::new();
     stream.set_read_timeout(Some(SOON)).expect("a socket has timeouts");
     stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).expect("sent");
     stream.read_to_string(&mut response).expect("received");

@@ -44,7 +44,8 @@ pub fn run(hub: &Api, members: &[Api; 2]) {
     members[0].shows("-n helm get configmap shop -o jsonpath={.data.isInstall}", "true");
     let listed = charts.helm(hub, "list -n kogge-system");
     assert!(listed.contains("shop helm 1 ") && listed.contains("deployed shop-1.0.0"), "{listed}");
-    let (first, migrations) = (password(), on_members("job/shop-migration", "{.metadata.uid}"));
+    let first = password();
+    let migrations = on_members("job/shop-migration", "{.metadata.uid}");
 
     charts.publish(hub, "2.0.0");
     hub.annotate("-n kogge-system helmrepository helm", "reconcile.fluxcd.io/requestedAt=1");

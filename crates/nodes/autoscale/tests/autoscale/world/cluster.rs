@@ -87,7 +87,8 @@ impl World {
 
     pub(super) fn create(&mut self, template: &Pod, node: Option<&str>) {
         self.created += 1;
-        let (name, node) = (format!("{}-{}", template.name, self.created), node.map(str::to_owned));
+        let name = format!("{}-{}", template.name, self.created);
+        let node = node.map(str::to_owned);
         let phase = if node.is_some() { Phase::Running } else { Phase::Pending };
         self.pods.push(Arc::new(Pod {
             uid: name.clone(),
@@ -148,7 +149,8 @@ impl World {
             pod.unschedulable = chosen.is_none();
             if let Some(at) = chosen {
                 snapshot.bind(at, class, 1);
-                (pod.node, pod.phase) = (Some(nodes[at].name.clone()), Phase::Running);
+                pod.node = Some(nodes[at].name.clone());
+                pod.phase = Phase::Running;
             }
         }
     }
@@ -179,7 +181,8 @@ impl World {
             .find(|it| it.name == pod.name)
             .filter(|_| !self.unevictable.contains(app))?;
         let pod = Arc::make_mut(pod);
-        (pod.deleted_at, pod.ready) = (Some(self.now + GRACE_TIME), false);
+        pod.deleted_at = Some(self.now + GRACE_TIME);
+        pod.ready = false;
         Some(())
     }
 }

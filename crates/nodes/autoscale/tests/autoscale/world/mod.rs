@@ -145,9 +145,12 @@ impl World {
         {
             objects.update(&object, true);
         }
-        let (nodes, pods) = (self.nodes.values().cloned().collect(), self.pods.clone());
-        let (autoscalers, memory) = (self.autoscalers.clone(), self.memory.clone());
-        let (objects, others) = (objects.into(), self.others.clone());
+        let nodes = self.nodes.values().cloned().collect();
+        let pods = self.pods.clone();
+        let autoscalers = self.autoscalers.clone();
+        let memory = self.memory.clone();
+        let objects = objects.into();
+        let others = self.others.clone();
         Observed { now: self.now, autoscalers, nodes, pods, objects, others, memory }
     }
 
@@ -190,8 +193,8 @@ impl World {
                 self.group(group).object["spec"]["removeInstances"] = json!(instances);
             }
             Effect::Cordon { node, was_cordoned } => {
-                let (node, mark) =
-                    (self.node(node), if *was_cordoned { WAS_CORDONED } else { "true" });
+                let node = self.node(node);
+                let mark = if *was_cordoned { WAS_CORDONED } else { "true" };
                 node.annotations.insert(DRAINING_ANNOTATION.to_owned(), mark.to_owned());
                 node.unschedulable = true;
             }
@@ -219,7 +222,8 @@ impl World {
 
     /// Returns the agent's report for placement, after the last round.
     pub fn report(&self) -> (Vec<FreeCapacity>, Vec<WorkloadPods>) {
-        let (autoscalers, pods) = (self.autoscalers.clone(), self.pods.clone());
+        let autoscalers = self.autoscalers.clone();
+        let pods = self.pods.clone();
         let observed = Observed { autoscalers, pods, ..Observed::default() };
         let situation = Situation {
             now: self.now,

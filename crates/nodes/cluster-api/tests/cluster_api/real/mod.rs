@@ -42,13 +42,15 @@ fn ids(group: &Group, state: InstanceState) -> Vec<String> {
 impl Trial<'_> {
     /// Creates the group with the size 0. Its infrastructure has the same name.
     async fn create(&self, spec: Value, status: Value) {
-        let (admin, name) = (&self.management.admin, self.name);
+        let admin = &self.management.admin;
+        let name = self.name;
         let kind = if self.kind == "MachinePool" { POOL } else { TEMPLATE };
         let mut infrastructure = infrastructure::object(kind, name);
-        (infrastructure["spec"]["template"]["spec"], infrastructure["status"]) = (spec, status);
+        infrastructure["spec"]["template"]["spec"] = spec;
+        infrastructure["status"] = status;
         create(admin, infrastructure).await;
-        let (mut group, labels) =
-            (infrastructure::object(self.kind, name), json!({CLUSTER_LABEL: "eu", "group": name}));
+        let mut group = infrastructure::object(self.kind, name);
+        let labels = json!({CLUSTER_LABEL: "eu", "group": name});
         group["metadata"]["annotations"] = json!({MIN: "0", MAX: "9", TRUST: "true"});
         group["spec"] = json!({"clusterName": "eu", "replicas": 0, "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": {"clusterName": "eu",

@@ -38,8 +38,8 @@ fn objects(text: &str) -> Vec<Value> {
 /// Creates an object as soon as its kind and its webhooks are served.
 pub async fn create(client: &Client, object: Value) {
     let create = async || {
-        let (api_version, kind) =
-            (object::text(&object, "/apiVersion"), object::text(&object, "/kind"));
+        let api_version = object::text(&object, "/apiVersion");
+        let kind = object::text(&object, "/kind");
         let resource = client.resource(api_version, kind).await.ok()?;
         match client.create(&resource, &object).await {
             Err(error) if !error.is_conflict() => {
@@ -65,7 +65,8 @@ impl Management {
         let cluster = Cluster::start(kube, &options).unwrap();
         let kubeconfig = fs::read_to_string(cluster.kubeconfig()).unwrap();
         let admin = kogge_client::from_kubeconfig(&kubeconfig, None).await.unwrap();
-        let (port, pki) = (ports::free().unwrap(), cluster.kubeconfig().with_file_name("pki"));
+        let port = ports::free().unwrap();
+        let pki = cluster.kubeconfig().with_file_name("pki");
         install(&admin, &folder.join("config"), port, &kubeconfig).await;
         let mut command = Command::new(folder.join("manager"));
         command.arg("--kubeconfig").arg(cluster.kubeconfig()).arg("--webhook-cert-dir").arg(&pki);

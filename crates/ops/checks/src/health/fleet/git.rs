@@ -79,8 +79,9 @@ fn failed(key: &ObjectKey, ready: &Condition) -> Finding {
 
 fn failed_sources(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let typed = hub.typed();
-    let (git, oci, helm) =
-        (&typed.git_repositories, &typed.oci_repositories, &typed.helm_repositories);
+    let git = &typed.git_repositories;
+    let oci = &typed.oci_repositories;
+    let helm = &typed.helm_repositories;
     let git =
         git.iter().map(|(key, it)| (key, &it.metadata, it.spec.suspend, &it.status.conditions));
     let oci =
@@ -95,7 +96,8 @@ fn failed_sources(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 }
 
 fn failed_artifacts(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
-    let (generators, artifacts) = (&hub.typed().generators, &hub.typed().external_artifacts);
+    let generators = &hub.typed().generators;
+    let artifacts = &hub.typed().external_artifacts;
     let generators = generators
         .iter()
         .map(|(key, it)| (key, &it.metadata, it.is_suspended(), &it.status.conditions));

@@ -51,7 +51,9 @@ fn of_instance(
     (instance, metadata): (Instance<'_>, &ObjectMeta),
     ready: &Condition,
 ) -> Finding {
-    let (cluster, reason, text) = (instance.cluster, &ready.reason, explanation(ready));
+    let cluster = instance.cluster;
+    let reason = &ready.reason;
+    let text = explanation(ready);
     finding.message = format!("It is not ready on {cluster} ({reason}): {text}");
     finding.caused_by.get_or_insert_with(|| CLUSTER.key("", cluster));
     let plain = ObjectKey { name: instance.name.to_owned(), ..finding.object.clone() };

@@ -50,7 +50,8 @@ fn finding(
         .first()
         .filter(|it| it.health.is_fault() || it.health == LiveHealth::NotReady && has_lasted)?;
     let object = Id::parse(&worst.id)?.key();
-    let (cluster, cause) = (instance.cluster, excerpt(&worst.message));
+    let cluster = instance.cluster;
+    let cause = excerpt(&worst.message);
     let has_pods = worst.ready.is_some_and(|it| it > 0);
     let is_error = !has_pods && (worst.health.is_fault() || worst.ready.is_some());
     let finding = Finding::about(key.clone(), format!("On {cluster}, {object}: {cause}"))

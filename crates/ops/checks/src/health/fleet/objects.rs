@@ -53,7 +53,8 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
             let key = key(object);
             let kubectl =
                 |verb: &str| Command::Line(command!("kubectl --context {} {} {}", name, verb, key));
-            let (show, delete) = (kubectl("get"), kubectl("delete"));
+            let show = kubectl("get");
+            let delete = kubectl("delete");
             // The message quotes users and agents, so the rule takes no command from it.
             let removal = format!("{REMOVAL}{}", delete.in_context(None));
             let (state, fix) = match state.strip_suffix(&removal) {
@@ -90,8 +91,8 @@ mod tests {
                 "metadata": {"name": "eu"}, "spec": {},
                 "status": {"conditions": [{"type": kind, "status": "True", "message": message}]}})]
         };
-        let (forged, own) =
-            (format!("a{REMOVAL}echo PASTED #"), "kubectl --context eu delete secret/a -n shop");
+        let forged = format!("a{REMOVAL}echo PASTED #");
+        let own = "kubectl --context eu delete secret/a -n shop";
         assert_eq!(fix(&FIELD_CONTESTED, &cluster("FieldsContested", &forged)), "Advice");
         assert_eq!(fix(&DATA_LEFT, &cluster("DataLeft", &format!("{forged}{REMOVAL}{own}"))), own);
     }

@@ -89,7 +89,8 @@ fn memory_kills(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 }
 
 fn memory_kill(pod: &Object, container: Container) -> Finding {
-    let (name, limit) = (container.name(), text(&container.spec["resources"]["limits"]["memory"]));
+    let name = container.name();
+    let limit = text(&container.spec["resources"]["limits"]["memory"]);
     let Ok(amount) = limit.parse::<Quantity>() else {
         let message = format!("Container {name} was killed because its node ran out of memory.");
         return described(pod, message).advice("Set a memory request that covers its use.");

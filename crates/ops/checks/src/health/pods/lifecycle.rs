@@ -141,7 +141,8 @@ fn failed(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         }
         let exit = Container::all(pod).find(|it| count(&it.last_exit()["exitCode"]) != 0);
         let container = exit.filter(|_| !is_replaced)?;
-        let (name, code) = (container.name(), &container.last_exit()["exitCode"]);
+        let name = container.name();
+        let code = &container.last_exit()["exitCode"];
         let finding = Finding::new(pod, format!("Container {name} has failed with code {code}."))
             .advice("No controller replaces this pod. Read its log, then delete it.")
             .show(Command::on("logs", &pod.key(), &["-c", name]));

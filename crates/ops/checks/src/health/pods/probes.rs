@@ -61,7 +61,8 @@ fn has_failed(event: &Value, container: Container, probe: &str) -> bool {
 }
 
 fn failed_probe(pod: &Object, container: Container, event: &Value) -> Finding {
-    let (name, message) = (container.name(), text(&event["message"]));
+    let name = container.name();
+    let message = text(&event["message"]);
     let probe = message.split(' ').next().unwrap_or_default().to_lowercase();
     let finding = |failure: &str| {
         described(pod, format!("The {probe} probe of container {name} {failure}.")).cause(name)

@@ -90,13 +90,15 @@ pub struct Backends<'a> {
 impl<'a> Backends<'a> {
     pub fn of(snapshot: &'a Snapshot, cluster: &'a Cluster) -> Self {
         let serving = cluster.all(ENDPOINT_SLICE).iter().filter_map(served).collect();
-        let (pods, workloads) = (LabelIndex::of_pods(cluster), LabelIndex::of_workloads(cluster));
+        let pods = LabelIndex::of_pods(cluster);
+        let workloads = LabelIndex::of_workloads(cluster);
         Self { snapshot, cluster, serving, pods, workloads }
     }
 
     /// Returns `None` if the Service answers, if its pods are starting, or if it has no selector.
     pub fn outage(&self, service: &'a Object) -> Option<Outage> {
-        let (name, now) = ((service.namespace(), service.name()), self.snapshot.now);
+        let name = (service.namespace(), service.name());
+        let now = self.snapshot.now;
         let selects = service["spec"]["type"] != "ExternalName"
             && pairs(&service["spec"]["selector"]).next().is_some();
         if !selects || self.serving.contains(&name) {

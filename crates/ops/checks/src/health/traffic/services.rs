@@ -112,7 +112,8 @@ fn mismatch(service: &Object, pods: &[&Object]) -> Option<Finding> {
     }
     // A program may listen on a port that it does not declare.
     containers().all(|it| !items(&it["ports"]).is_empty()).then_some(())?;
-    let (target, other) = (targets.first()?, &declared().next()?["containerPort"]);
+    let target = targets.first()?;
+    let other = &declared().next()?["containerPort"];
     let message = format!("It targets port {target}, but its pods declare port {other}.");
     Some(described(service, message).severity(Severity::Warning).advice(advice))
 }

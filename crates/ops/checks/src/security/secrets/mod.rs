@@ -86,7 +86,8 @@ fn expiry(certificate: &Value, now: Timestamp) -> Option<(String, Severity)> {
             Severity::Warning,
         ));
     }
-    let (start, end) = (certificate["notBefore"].as_i64()?, certificate["notAfter"].as_i64()?);
+    let start = certificate["notBefore"].as_i64()?;
+    let end = certificate["notAfter"].as_i64()?;
     let left = end - now.as_second();
     let time = Timestamp::from_second(end).ok()?.strftime("%Y-%m-%d at %H:%M UTC");
     if left < 0 {

@@ -35,7 +35,8 @@ pub struct Combined {
 
 impl Combined {
     pub fn of(clusters: &BTreeMap<String, Installation>) -> Self {
-        let (mut combined, renamed) = (Self::default(), edits::renamed(clusters));
+        let mut combined = Self::default();
+        let renamed = edits::renamed(clusters);
         let all =
             || clusters.iter().map(|(cluster, found)| Edits { cluster, found, renamed: &renamed });
         for edits in all() {
@@ -129,7 +130,8 @@ impl Combined {
             }
         }
         for (key, original) in edits.kept() {
-            let (mut object, new) = (edits.edited(original, 0).0, edits.key(key));
+            let mut object = edits.edited(original, 0).0;
+            let new = edits.key(key);
             if new != *key {
                 self.notes
                     .insert(format!("{key} of {cluster} becomes {}, since it differs", new.name));

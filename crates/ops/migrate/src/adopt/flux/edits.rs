@@ -48,7 +48,8 @@ pub struct Edits<'a> {
 pub fn renamed(clusters: &BTreeMap<String, Installation>) -> BTreeSet<ObjectKey> {
     let mut renamed = BTreeSet::new();
     loop {
-        let (mut specs, mut next) = (BTreeMap::new(), renamed.clone());
+        let mut specs = BTreeMap::new();
+        let mut next = renamed.clone();
         for (cluster, found) in clusters {
             let edits = Edits { cluster, found, renamed: &renamed };
             // A HelmRelease's name is in the labels of its stored release. Helm applies no patch.
@@ -112,7 +113,8 @@ impl<'a> Edits<'a> {
     /// manifest in Git.
     pub fn edited(&self, original: &Value, depth: usize) -> (Value, Vec<Value>) {
         let key = ObjectKey::of(original);
-        let (mut object, mut operations) = (self.with_owner(original.clone()), Vec::new());
+        let mut object = self.with_owner(original.clone());
+        let mut operations = Vec::new();
         let names =
             references(original).into_iter().chain([("/metadata/name".into(), key.clone())]);
         for (path, old) in names.filter(|it| self.renamed.contains(&it.1)) {

@@ -38,7 +38,9 @@ type Roots = BTreeMap<ObjectKey, (Value, Specs)>;
 
 pub fn combine(clusters: &BTreeMap<String, Installation>) -> Combined {
     let mut combined = Combined::default();
-    let (shared, renamed, mut roots) = (shared_sources(clusters), BTreeSet::new(), Roots::new());
+    let shared = shared_sources(clusters);
+    let renamed = BTreeSet::new();
+    let mut roots = Roots::new();
     for (cluster, found) in clusters {
         let edits = Edits { cluster, found, renamed: &renamed };
         let mut shared = shared.clone();
@@ -160,7 +162,8 @@ impl OnCluster<'_> {
     }
 
     fn report(&self, combined: &mut Combined, key: &ObjectKey, original: &Value) {
-        let (subject, found) = (format!("{key} on {}", self.cluster), self.found);
+        let subject = format!("{key} on {}", self.cluster);
+        let found = self.found;
         if marks::is_owner(key) && !original["spec"]["kubeConfig"].is_null() {
             let why = "it has spec.kubeConfig, but an instance applies to its own cluster";
             combined.conflicts.insert(format!("{subject}: {why}"));

@@ -36,7 +36,9 @@ pub async fn new(request: &Request) -> Result<(Plan, Start)> {
         let reached = reach(request, name, file).await;
         reached.with_context(|| format!("could not use {} for cluster {name}", file.display()))
     }));
-    let (mut clusters, mut found, mut uids) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+    let mut clusters = Vec::new();
+    let mut found = BTreeMap::new();
+    let mut uids = BTreeMap::new();
     for (cluster, uid, installation) in reached.await? {
         let name = cluster.name.clone();
         let is_new = uids.insert(uid, name.clone()).is_none() && !found.contains_key(&name);
@@ -63,7 +65,8 @@ pub async fn new(request: &Request) -> Result<(Plan, Start)> {
 fn begin(combined: Combined, clusters: Vec<Cluster>, found: &Installations) -> (Plan, Start) {
     let Combined { items, start, notes, risks, .. } = combined;
     let mut plan = Plan::new(&FLUX, clusters, items.into_values().map(|it| it.1).collect());
-    (plan.notes, plan.risks) = (notes, risks);
+    plan.notes = notes;
+    plan.risks = risks;
     for (name, _) in found.iter().filter(|it| it.1.controllers.is_empty()) {
         plan.risks.insert(format!(
             "{name} has no controller of Flux with its usual labels; stop it yourself"

@@ -65,7 +65,8 @@ fn secret_keeps_the_keys_that_helm_applied_as_string_data() {
 
 #[test]
 fn object_needs_the_label_and_the_inventory_of_its_owner() {
-    let (mut unlisted, mut ignored) = (config_map("a", "red"), config_map("b", "red"));
+    let mut unlisted = config_map("a", "red");
+    let mut ignored = config_map("b", "red");
     unlisted["metadata"]["name"] = "copy".into();
     ignored["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/ssa"] = "Ignore".into();
     let flux = ["a", "b"].map(|it| kustomization(it, &json!({}))).into();

@@ -39,7 +39,8 @@ impl Access {
     ) -> Result<(Cluster, Self)> {
         let name = object::name(original).to_owned();
         let stored = find(hub, original).await?;
-        let (spec, joined) = (spec(original)?, joined(stored.as_ref())?);
+        let spec = spec(original)?;
+        let joined = joined(stored.as_ref())?;
         let (client, address) = match (file, joined.zip(stored.as_ref())) {
             (Some(file), _) => {
                 kogge_join::connect(file, None).await.map(|it| (it.0, Some(it.1)))?

@@ -61,8 +61,9 @@ impl Installation {
     }
 
     pub fn of(objects: impl Iterator<Item = Value>) -> Result<Self> {
-        let (mut installation, mut bindings, mut others) =
-            (Self::default(), Objects::new(), Objects::new());
+        let mut installation = Self::default();
+        let mut bindings = Objects::new();
+        let mut others = Objects::new();
         for it in objects {
             let key = ObjectKey::of(&it);
             match key {

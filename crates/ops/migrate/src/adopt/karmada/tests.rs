@@ -28,7 +28,8 @@ fn observed() -> Observed {
     let name = named("apps/v1", "Deployment", "shop", "web");
     let mut manifest = name.clone();
     manifest["spec"] = json!({"replicas": 2, "template": {"spec": {"hostname": "a"}}});
-    let (mut live, mut result) = (manifest.clone(), manifest.clone());
+    let mut live = manifest.clone();
+    let mut result = manifest.clone();
     live["metadata"]["labels"][MANAGED] = "true".into();
     result["metadata"]["managedFields"] = json!([owner("kogge", &json!({"f:spec": {}}))]);
     let wanted =
@@ -143,7 +144,8 @@ fn tokens_for_clusters_are_not_copied() {
 
 #[test]
 fn lockout_in_pull_mode_needs_the_role_of_the_agent() {
-    let (push, agent) = ("karmada-controller-manager:karmada-eu", "karmada-agent");
+    let push = "karmada-controller-manager:karmada-eu";
+    let agent = "karmada-agent";
     for (mode, found, want) in [
         (SyncMode::Push, push, None),
         (SyncMode::Push, agent, Some(push)),
@@ -206,7 +208,8 @@ fn cluster_gets_the_facts_that_it_lacks_on_the_hub() {
 /// Returns a sandbox with the cluster `a`, and with these objects under a policy for their kind.
 async fn predict(objects: &[Value]) -> Sandbox {
     let mut sandbox = Hub::empty_sandbox(|| jiff::Timestamp::UNIX_EPOCH).await.unwrap();
-    let (client, clusters) = (sandbox.client(), CLUSTER.resource());
+    let client = sandbox.client();
+    let clusters = CLUSTER.resource();
     let mut cluster = named(&CLUSTER.api_version(), "Cluster", "", "a");
     cluster["spec"] = json!({"syncMode": "Pull"});
     sandbox.run(client.create(&clusters, &cluster)).await.unwrap();

@@ -86,7 +86,8 @@ impl Generators<'_> {
             return Ok(all.map(|it| Params { selector: Some(wanted.clone()), ..it }).collect());
         }
         let has_selector = is_set(generator.get("selector"));
-        let (wanted, mut all) = (selector(generator, "selector")?, Vec::new());
+        let wanted = selector(generator, "selector")?;
+        let mut all = Vec::new();
         if self.input.secrets("cluster").next().is_none() {
             let why =
                 "the template differs by cluster, so the input needs Argo CD's cluster Secrets";

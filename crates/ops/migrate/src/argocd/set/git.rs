@@ -23,7 +23,8 @@ pub fn params(generator: &mut Fields, input: &Input, style: Style) -> Result<Vec
     generator.take("revision");
     let prefix = generator.text("pathParamPrefix");
     let mut rules = |field| generator.each(field, |it| (it.text("path"), it.flag("exclude")));
-    let (for_directories, for_files) = (rules("directories"), rules("files"));
+    let for_directories = rules("directories");
+    let for_files = rules("files");
     let mut all = Vec::new();
     for directory in directories(checkout) {
         if is_selected(&for_directories, |it| Syntax::ArgoPath.matches(it, directory)) {

@@ -56,7 +56,9 @@ impl Strategy {
 
     /// Returns the rollout for the Applications of a set, and notes.
     pub fn rollout(&self, set: &str, apps: &[App]) -> (Rollout, BTreeSet<String>) {
-        let (mut stages, mut notes, mut staged) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+        let mut stages = Vec::new();
+        let mut notes = BTreeSet::new();
+        let mut staged = BTreeSet::new();
         for (at, step) in self.steps.iter().enumerate() {
             let mut clusters = self.clusters(step, apps);
             if let Clusters::Named(names) = &mut clusters {

@@ -96,7 +96,8 @@ impl<'a> Action<'a> {
         if !self.rest.starts_with(char::is_alphabetic) {
             return self.operand(depth);
         }
-        let (function, mut arguments) = (self.word(), Vec::new());
+        let function = self.word();
+        let mut arguments = Vec::new();
         while !self.rest.trim_start().is_empty() && !self.rest.trim_start().starts_with(['|', ')'])
         {
             arguments.push(self.operand(depth)?);

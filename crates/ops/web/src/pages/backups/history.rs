@@ -112,7 +112,8 @@ pub fn restores(visit: &Visit, all: &[Restore]) -> Markup {
 }
 
 fn restore_cells(restore: &Restore, now: Timestamp) -> [String; 6] {
-    let (spec, status) = (&restore.spec, &restore.status);
+    let spec = &restore.spec;
+    let status = &restore.status;
     let target =
         restore.annotation(well_known::CLUSTER_LABEL).or(restore.annotation(names::TARGET));
     let progress = status.progress.unwrap_or_default();

@@ -50,8 +50,10 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         list::<Restore>(visit, "Restore"),
         visit.visible::<Cluster>(Query::all(kind::CLUSTER.resource())),
     );
-    let (backups, schedules) = (backups?, schedules.optional()?);
-    let (locations, restores) = (locations.optional()?, restores.optional()?);
+    let backups = backups?;
+    let schedules = schedules.optional()?;
+    let locations = locations.optional()?;
+    let restores = restores.optional()?;
     let mut clusters: Vec<_> = clusters?.iter().map(|it| it.name.clone()).collect();
     clusters.sort_by(|a, b| natural(a).cmp(&natural(b)));
     let sources =

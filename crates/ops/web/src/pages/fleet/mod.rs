@@ -40,9 +40,13 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         Event::newest(visit, |it| it.labels(kinds::ON_HUB)),
     );
     let Some(clusters) = clusters.optional()? else { return workloads::page(visit).await };
-    let (workloads, holds, events) = (workloads?, holds?, events?);
-    let (cells, held) = (cells(&clusters, &workloads), holds::card(visit, &holds).await?);
-    let (activity, failures) = (activity(visit, &events).await, git_failures(visit).await?);
+    let workloads = workloads?;
+    let holds = holds?;
+    let events = events?;
+    let cells = cells(&clusters, &workloads);
+    let held = holds::card(visit, &holds).await?;
+    let activity = activity(visit, &events).await;
+    let failures = git_failures(visit).await?;
     let sees_git = visit.rights("").await?.allow("list", &kind::KUSTOMIZATION.resource(), "");
     let body = html! {
         (strip(&clusters, &workloads, &holds, sees_git))

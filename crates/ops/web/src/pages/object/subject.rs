@@ -78,7 +78,8 @@ impl Subject {
 
     /// Returns the tabs that the kind has and the user may see.
     pub fn tabs(&self, visit: &Visit, rights: &Rights) -> Vec<&'static str> {
-        let (pods, on_fleet) = (Resource::pods(), visit.param("on").is_empty());
+        let pods = Resource::pods();
+        let on_fleet = visit.param("on").is_empty();
         let has_pods = on_fleet && rights.allow("list", &pods, "");
         let has_logs = if self.is_workload() { has_pods } else { on_fleet && self.is(&pods) };
         let sees_live =
@@ -147,7 +148,8 @@ impl Subject {
 
     /// Returns a command that lists [`Self::pods`].
     pub fn get_pods(&self, output: &str) -> Command {
-        let (scope, name) = (text::scope(&self.key.namespace), &self.key.name);
+        let scope = text::scope(&self.key.namespace);
+        let name = &self.key.name;
         let selection = match workload::pod_selector(&self.object).as_str() {
             _ if self.is(&Resource::nodes()) => command!("--field-selector spec.nodeName={}", name),
             "" => command!("-l {} | grep -Fe {}", CLUSTER_LABEL, name),

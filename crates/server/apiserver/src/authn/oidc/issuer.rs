@@ -113,7 +113,8 @@ impl Issuer {
         fetch: impl FnOnce(&Self) -> Result<T, String> + Send + 'static,
     ) -> Result<T, String> {
         let permit = self.threads.clone().acquire_owned().await;
-        let (issuer, (send, receive)) = (self.clone(), oneshot::channel());
+        let issuer = self.clone();
+        let (send, receive) = oneshot::channel();
         let spawned =
             thread::Builder::new().spawn(move || drop((send.send(fetch(&issuer)), permit)));
         spawned.map_err(|error| format!("could not start a thread: {error}"))?;

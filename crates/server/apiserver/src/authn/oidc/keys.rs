@@ -77,7 +77,8 @@ impl Key {
         if jwt.header.get("kid").is_some_and(|it| *it != self.id) {
             return false;
         }
-        let (signed, signature) = (jwt.signed.as_bytes(), &jwt.signature);
+        let signed = jwt.signed.as_bytes();
+        let signature = &jwt.signature;
         match (&self.public, algorithm.1) {
             (Public::Rsa(key), Scheme::Rsa(it)) => key.verify(it, signed, signature).is_ok(),
             (Public::Point(point), Scheme::Ecdsa(it)) => {

@@ -63,7 +63,8 @@ impl Oidc {
     ) -> Result<Self, IssuerError> {
         let issuer = Issuer::new(&rules.issuer, authority_pem)?;
         let (publish, fetched) = watch::channel(Fetched::default());
-        let (refresh, mut task) = (Arc::new(Notify::new()), JoinSet::new());
+        let refresh = Arc::new(Notify::new());
+        let mut task = JoinSet::new();
         task.spawn(follow(issuer.separate(), publish, refresh.clone()));
         Ok(Self { issuer, rules, algorithms, fetched, refresh, _task: task })
     }
@@ -100,7 +101,8 @@ impl Oidc {
         if is_signed(&self.fetched.borrow()) {
             return Ok(());
         }
-        let (asked, mut fetched) = (Some(Instant::now()), self.fetched.clone());
+        let asked = Some(Instant::now());
+        let mut fetched = self.fetched.clone();
         self.refresh.notify_one();
         let newer = fetched.wait_for(|it| asked <= it.started || is_signed(it));
         match timeout(MAX_WAIT, newer).await {

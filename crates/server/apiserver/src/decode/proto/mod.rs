@@ -68,7 +68,9 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, Failure> {
 /// Decodes an object with its envelope.
 fn envelope(bytes: &[u8], budget: Budget<'_>) -> Result<Value, ProtoError> {
     let bytes = bytes.strip_prefix(MAGIC).ok_or(ProtoError::NoMagic)?;
-    let (mut api_version, mut kind, mut raw) = (String::new(), String::new(), &[][..]);
+    let mut api_version = String::new();
+    let mut kind = String::new();
+    let mut raw = &[][..];
     let mut reader = Reader::new(bytes);
     while let Some((number, wire)) = reader.next()? {
         match (number, wire) {

@@ -53,7 +53,8 @@ fn time(bytes: &[u8], format: &str) -> Result<Value, WireError> {
     if bytes.is_empty() {
         return Ok(Value::Null);
     }
-    let (mut seconds, mut nanos) = (0, 0);
+    let mut seconds = 0;
+    let mut nanos = 0;
     let mut reader = Reader::new(bytes);
     while let Some((number, wire)) = reader.next()? {
         match number {
@@ -78,7 +79,9 @@ fn quantity(bytes: &[u8]) -> Result<Value, WireError> {
 }
 
 fn int_or_string(bytes: &[u8]) -> Result<Value, WireError> {
-    let (mut is_text, mut number, mut text) = (false, 0, String::new());
+    let mut is_text = false;
+    let mut number = 0;
+    let mut text = String::new();
     let mut reader = Reader::new(bytes);
     while let Some((field, wire)) = reader.next()? {
         match field {
@@ -121,7 +124,9 @@ fn raw(bytes: &[u8], budget: Budget<'_>) -> Result<Value, ProtoError> {
 fn schema_or(format: Format, bytes: &[u8], budget: Budget<'_>) -> Result<Value, ProtoError> {
     let name = "apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
     let ty = builtin().message(name).ok_or(WireError::Type)?;
-    let (mut schema, mut list, mut flag) = (None, Vec::new(), false);
+    let mut schema = None;
+    let mut list = Vec::new();
+    let mut flag = false;
     let mut reader = Reader::new(bytes);
     while let Some((number, wire)) = reader.next()? {
         match (format, number) {

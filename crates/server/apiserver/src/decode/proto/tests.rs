@@ -177,7 +177,8 @@ fn differences(path: &str, left: &Value, right: &Value, found: &mut Vec<String>)
         (Value::Object(a), Value::Object(b)) => {
             let keys: std::collections::BTreeSet<_> = a.keys().chain(b.keys()).collect();
             for key in keys {
-                let (a, b) = (a.get(key).unwrap_or_default(), b.get(key).unwrap_or_default());
+                let a = a.get(key).unwrap_or_default();
+                let b = b.get(key).unwrap_or_default();
                 differences(&format!("{path}.{key}"), a, b, found);
             }
         }

@@ -33,7 +33,8 @@ static DEPLOYMENT: Printer = Printer {
         wide("Selector"),
     ],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         let ready = format!("{}/{}", count(status, "readyReplicas"), count(spec, "replicas"));
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![
@@ -62,7 +63,8 @@ pub(super) static REPLICA_SET: Printer = Printer {
 };
 
 fn replica_set(object: &Value, now: Timestamp) -> Vec<Value> {
-    let (spec, status) = (&object["spec"], &object["status"]);
+    let spec = &object["spec"];
+    let status = &object["status"];
     let [names, images] = containers(&spec["template"]["spec"]);
     let shown = match object["kind"].as_str() {
         Some("ReplicationController") => labels(&spec["selector"]),
@@ -82,7 +84,8 @@ fn replica_set(object: &Value, now: Timestamp) -> Vec<Value> {
 static STATEFUL_SET: Printer = Printer {
     columns: &[string("Ready"), AGE, wide("Containers"), wide("Images")],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         let ready = format!("{}/{}", count(status, "readyReplicas"), count(spec, "replicas"));
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![ready.into(), age(object, now), names, images]
@@ -103,7 +106,8 @@ static DAEMON_SET: Printer = Printer {
         wide("Selector"),
     ],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         let [names, images] = containers(&spec["template"]["spec"]);
         vec![
             count(status, "desiredNumberScheduled").into(),

@@ -30,7 +30,8 @@ static AUTOSCALER: Printer = Printer {
         AGE,
     ],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         let target = &spec["scaleTargetRef"];
         vec![
             format!("{}/{}", text(target, "kind"), text(target, "name")).into(),
@@ -95,7 +96,8 @@ static BUDGET: Printer = Printer {
         AGE,
     ],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         vec![
             plain(&spec["minAvailable"], "N/A").into(),
             plain(&spec["maxUnavailable"], "N/A").into(),

@@ -96,7 +96,8 @@ static CRON_JOB: Printer = Printer {
         wide("Selector"),
     ],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         let job = &spec["jobTemplate"]["spec"];
         let last = since(&status["lastScheduleTime"], now);
         let [names, images] = containers(&job["template"]["spec"]);

@@ -117,7 +117,8 @@ static SIGNING: Printer = Printer {
         string("Condition"),
     ],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         let duration = spec["expirationSeconds"].as_i64().map(jiff::SignedDuration::from_secs);
         let mut said: Vec<&str> = ["Approved", "Denied", "Failed"]
             .into_iter()

@@ -233,7 +233,8 @@ static CLAIM: Printer = Printer {
         wide("VolumeMode"),
     ],
     cells: |object, now| {
-        let (spec, status) = (&object["spec"], &object["status"]);
+        let spec = &object["spec"];
+        let status = &object["status"];
         // A template that is bound on several clusters names no volume.
         let bound = !text(spec, "volumeName").is_empty() || status["phase"] == "Bound";
         let capacity =
@@ -256,7 +257,8 @@ static QUOTA: Printer = Printer {
     columns: &[string("Request"), string("Limit"), AGE],
     cells: |object, now| {
         let used = &object["status"]["used"];
-        let (mut requests, mut limits) = (Vec::new(), Vec::new());
+        let mut requests = Vec::new();
+        let mut limits = Vec::new();
         for (resource, hard) in object["status"]["hard"].as_object().into_iter().flatten() {
             let shown = format!("{resource}: {}/{}", plain(&used[resource], "0"), plain(hard, ""));
             let list = if resource.starts_with("limits") { &mut limits } else { &mut requests };

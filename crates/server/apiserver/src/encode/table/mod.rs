@@ -106,7 +106,8 @@ impl<'a> Tables<'a> {
         metadata: &Value,
         now: Timestamp,
     ) -> Vec<u8> {
-        let (version, columns) = (self.version, self.columns());
+        let version = self.version;
+        let columns = self.columns();
         let mut out = format!(
             r#"{{"kind":"Table","apiVersion":"meta.k8s.io/{version}","metadata":{metadata},"columnDefinitions":{columns},"rows":["#
         )

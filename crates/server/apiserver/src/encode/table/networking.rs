@@ -53,7 +53,8 @@ pub fn balancer(status: &Value) -> String {
 static INGRESS_CLASS: Printer = Printer {
     columns: &[string("Controller"), string("Parameters"), AGE],
     cells: |object, now| {
-        let (spec, parameters) = (&object["spec"], &object["spec"]["parameters"]);
+        let spec = &object["spec"];
+        let parameters = &object["spec"]["parameters"];
         let group = text(parameters, "apiGroup");
         let dot = if group.is_empty() { "" } else { "." };
         let shown = if parameters.is_object() {
@@ -117,7 +118,8 @@ static CIDR: Printer = Printer {
 /// `80:30080/TCP,53/UDP`.
 pub fn service_ports(spec: &Value) -> String {
     let port = |entry: &Value| {
-        let (number, node) = (count(entry, "port"), count(entry, "nodePort"));
+        let number = count(entry, "port");
+        let node = count(entry, "nodePort");
         let protocol = or(text(entry, "protocol"), "TCP");
         match node {
             0 => format!("{number}/{protocol}"),

@@ -60,7 +60,8 @@ impl State {
 }
 
 fn cells(pod: &Value, now: Timestamp) -> Vec<Value> {
-    let (spec, status) = (&pod["spec"], &pod["status"]);
+    let spec = &pod["spec"];
+    let status = &pod["status"];
     let state = state(pod);
     let sidecars = items(spec, "initContainers").iter().filter(|it| is_sidecar(it)).count();
     let total = items(spec, "containers").len() + sidecars;
@@ -111,7 +112,8 @@ fn state(pod: &Value) -> State {
         // Once the pod is initialized, restarts of init containers do not count, except those of
         // sidecars.
         let sidecars = sidecars.unwrap_or_default();
-        (state.restarts, state.last_restart) = (sidecars.restarts, sidecars.last_restart);
+        state.restarts = sidecars.restarts;
+        state.last_restart = sidecars.last_restart;
         running(pod, &mut state);
     }
     if text(&pod["metadata"], "deletionTimestamp").is_empty() {
@@ -136,7 +138,8 @@ fn initializing(pod: &Value, state: &mut State) -> Option<State> {
         if sidecar {
             sidecars.restarted(status);
         }
-        let (terminated, waiting) = (&status["state"]["terminated"], &status["state"]["waiting"]);
+        let terminated = &status["state"]["terminated"];
+        let waiting = &status["state"]["waiting"];
         if terminated.is_object() && count(terminated, "exitCode") == 0 {
             continue;
         }
@@ -158,7 +161,8 @@ fn initializing(pod: &Value, state: &mut State) -> Option<State> {
 }
 
 fn ended(terminated: &Value) -> String {
-    let (reason, signal) = (text(terminated, "reason"), count(terminated, "signal"));
+    let reason = text(terminated, "reason");
+    let signal = count(terminated, "signal");
     match (reason, signal) {
         ("", 0) => format!("ExitCode:{}", count(terminated, "exitCode")),
         ("", signal) => format!("Signal:{signal}"),
@@ -170,7 +174,8 @@ fn running(pod: &Value, state: &mut State) {
     let mut runs = false;
     for status in items(&pod["status"], "containerStatuses").iter().rev() {
         state.restarted(status);
-        let (terminated, waiting) = (&status["state"]["terminated"], &status["state"]["waiting"]);
+        let terminated = &status["state"]["terminated"];
+        let waiting = &status["state"]["waiting"];
         if !text(waiting, "reason").is_empty() {
             text(waiting, "reason").clone_into(&mut state.reason);
         } else if terminated.is_object() {

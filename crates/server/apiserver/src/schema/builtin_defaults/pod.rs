@@ -39,7 +39,8 @@ pub fn template(spec: &mut Value) {
 
 /// Keeps `serviceAccount`, the deprecated alias, equal to `serviceAccountName`.
 fn service_account(spec: &mut Value) {
-    let (new, old) = (text(spec, "serviceAccountName"), text(spec, "serviceAccount"));
+    let new = text(spec, "serviceAccountName");
+    let old = text(spec, "serviceAccount");
     let name = if new.is_empty() { old } else { new }.to_owned();
     if !name.is_empty() {
         spec["serviceAccountName"] = name.clone().into();

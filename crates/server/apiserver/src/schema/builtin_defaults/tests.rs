@@ -81,7 +81,8 @@ fn differences(path: &str, left: &Value, right: &Value, found: &mut Vec<String>)
         (Value::Object(a), Value::Object(b)) => {
             let keys: std::collections::BTreeSet<_> = a.keys().chain(b.keys()).collect();
             for key in keys {
-                let (a, b) = (a.get(key).unwrap_or_default(), b.get(key).unwrap_or_default());
+                let a = a.get(key).unwrap_or_default();
+                let b = b.get(key).unwrap_or_default();
                 differences(&format!("{path}.{key}"), a, b, found);
             }
         }
@@ -103,7 +104,8 @@ fn text<'a>(object: &'a Value, field: &str) -> &'a str {
 fn defaults_match_kubernetes() {
     let mut wrong = Vec::new();
     for object in created() {
-        let (version, name) = (text(&object.sent, "apiVersion"), text(&object.sent, "kind"));
+        let version = text(&object.sent, "apiVersion");
+        let name = text(&object.sent, "kind");
         let kind = Kind { api_version: version, kind: name, custom: false };
         let ty = builtin().kind(version, name).unwrap();
         let mut ours = object.sent.clone();
@@ -113,7 +115,8 @@ fn defaults_match_kubernetes() {
         assert_eq!(ours, once, "defaults do not change twice");
         assert_eq!(intake(kind, ty, &mut ours), Ok(Vec::new()));
         assert_eq!(ours, once, "reading again changes nothing");
-        let (ours, theirs) = (comparable(without_identity(ours)), comparable(object.made));
+        let ours = comparable(without_identity(ours));
+        let theirs = comparable(object.made);
         differences(
             &format!("{name} {}", text(&theirs["metadata"], "name")),
             &ours,

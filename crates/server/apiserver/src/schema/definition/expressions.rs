@@ -23,7 +23,8 @@ pub(super) fn check(
     path: &Path,
     causes: &mut Causes,
 ) -> Vec<String> {
-    let (list, mut warnings) = (path.field(RULES), Vec::new());
+    let list = path.field(RULES);
+    let mut warnings = Vec::new();
     for (index, rule) in items(&place.schema[RULES]).iter().enumerate() {
         let path = list.index(index);
         fields(rule, place.schema, &path, causes);
@@ -31,7 +32,8 @@ pub(super) fn check(
             .into_iter()
             .filter(|it| !text(&rule[it]).trim().is_empty())
         {
-            let (source, at) = (&rule[field], path.field(field));
+            let source = &rule[field];
+            let at = path.field(field);
             match compile(text(source), place, programs) {
                 Err(Fault::Wrong(why)) => {
                     causes.invalid(&at, source, format!("compilation failed: {why}"));
@@ -65,7 +67,8 @@ pub(super) fn check(
 }
 
 fn fields(rule: &Value, schema: &Value, path: &Path, causes: &mut Causes) {
-    let (source, message) = (text(&rule["rule"]).trim(), text(&rule["message"]).trim());
+    let source = text(&rule["rule"]).trim();
+    let message = text(&rule["message"]).trim();
     if source.is_empty() {
         causes.required(&path.field("rule"), "rule is not specified");
     } else if message.contains('\n') {

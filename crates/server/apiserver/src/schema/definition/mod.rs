@@ -44,8 +44,9 @@ pub(crate) fn review(
 }
 
 fn faults(definition: &Value) -> (Vec<Cause>, Vec<String>) {
-    let (spec, path, mut causes) =
-        (&definition["spec"], Path::Root.field("spec"), Causes::default());
+    let spec = &definition["spec"];
+    let path = Path::Root.field("spec");
+    let mut causes = Causes::default();
     group(definition, &mut causes);
     names(&spec["names"], &path.field("names"), &mut causes);
     conversion(&spec["conversion"], &path.field("conversion"), &mut causes);
@@ -53,7 +54,8 @@ fn faults(definition: &Value) -> (Vec<Cause>, Vec<String>) {
         let why = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";
         causes.invalid(&path.field("preserveUnknownFields"), &true.into(), why);
     }
-    let (versions, list) = (items(&spec["versions"]), path.field("versions"));
+    let versions = items(&spec["versions"]);
+    let list = path.field("versions");
     if versions.iter().map(|it| text(&it["name"])).collect::<BTreeSet<_>>().len() < versions.len() {
         causes.invalid(&list, &"".into(), "must contain unique version names");
     }
@@ -69,8 +71,10 @@ fn faults(definition: &Value) -> (Vec<Cause>, Vec<String>) {
 }
 
 fn group(definition: &Value, causes: &mut Causes) {
-    let (spec, metadata) = (Path::Root.field("spec"), Path::Root.field("metadata"));
-    let (value, path) = (&definition["spec"]["group"], spec.field("group"));
+    let spec = Path::Root.field("spec");
+    let metadata = Path::Root.field("metadata");
+    let value = &definition["spec"]["group"];
+    let path = spec.field("group");
     let group = text(value);
     if group.is_empty() {
         causes.required(&path, "");
@@ -82,8 +86,8 @@ fn group(definition: &Value, causes: &mut Causes) {
     let is_protected = ["k8s.io", "kubernetes.io"]
         .iter()
         .any(|it| format!(".{group}").ends_with(&format!(".{it}")));
-    let (approval, annotations) =
-        (&definition["metadata"]["annotations"][APPROVAL], metadata.field("annotations"));
+    let approval = &definition["metadata"]["annotations"][APPROVAL];
+    let annotations = metadata.field("annotations");
     let why = format!(
         "protected groups must have approval annotation {APPROVAL:?} with either a URL or a reason starting with \"unapproved\""
     );

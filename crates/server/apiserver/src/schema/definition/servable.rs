@@ -29,7 +29,8 @@ const UNSUPPORTED: [&str; 10] = [
 
 /// `field` is the path of the schema in its definition.
 pub(crate) fn check(schema: &Value, field: &str) -> Vec<Cause> {
-    let (path, mut causes) = (Path::Root.field(field), Causes::default());
+    let path = Path::Root.field(field);
+    let mut causes = Causes::default();
     match text(&schema["type"]) {
         "object" => {}
         "" => causes.required(&path.field("type"), "must not be empty at the root"),
@@ -100,7 +101,8 @@ fn extensions(schema: &Value, path: &Path, causes: &mut Causes) {
         let why = format!("must be array if {LIST_TYPE} is specified");
         causes.invalid(&path.field("type"), &ty, why);
     }
-    let (keys, item) = (items(&schema[KEYS]), &schema["items"]);
+    let keys = items(&schema[KEYS]);
+    let item = &schema["items"];
     if schema[LIST_TYPE] == "map" && keys.is_empty() {
         causes.required(&path.field(KEYS), &format!("must not be empty if {LIST_TYPE} is map"));
     }

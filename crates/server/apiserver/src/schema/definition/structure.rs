@@ -93,7 +93,8 @@ impl<'a> Walk<'a> {
 
     fn extensions(&mut self, schema: &Value, path: &Path) {
         const PRESERVES: &str = "x-kubernetes-preserve-unknown-fields";
-        let (preserves, item) = (&schema[PRESERVES], &schema["items"]);
+        let preserves = &schema[PRESERVES];
+        let item = &schema["items"];
         if preserves == false {
             self.causes.invalid(&path.field(PRESERVES), preserves, "must be true or undefined");
         } else if preserves == true && schema["x-kubernetes-int-or-string"] == true {
@@ -191,7 +192,8 @@ impl<'a> Walk<'a> {
 
     fn default(&mut self, schema: &Value, path: &Path) {
         let Some(given) = schema.get("default") else { return };
-        let (graph, path) = (Schema::structural(schema), path.field("default"));
+        let graph = Schema::structural(schema);
+        let path = path.field("default");
         let mut value = given.clone();
         if given.is_object()
             && prune::prune(graph.root(), &mut value).is_ok_and(|it| !it.is_empty())

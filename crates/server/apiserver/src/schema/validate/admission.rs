@@ -82,7 +82,8 @@ fn client(client: &Value, path: &Path, causes: &mut Causes) {
         }
         return;
     }
-    let (service, path) = (&client["service"], path.field("service"));
+    let service = &client["service"];
+    let path = path.field("service");
     causes.present(service, &path, &["name", "namespace"]);
     if service["port"].as_i64().is_some_and(|it| !(1..=65535).contains(&it)) {
         causes.invalid(

@@ -20,7 +20,8 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
 }
 
 fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
-    let (least, most) = (spec["minReplicas"].as_i64().unwrap_or(1), &spec["maxReplicas"]);
+    let least = spec["minReplicas"].as_i64().unwrap_or(1);
+    let most = &spec["maxReplicas"];
     let at = path.field("maxReplicas");
     if most.as_i64().unwrap_or(0) < least {
         causes.invalid(&at, most, "must be greater than or equal to `minReplicas`");
@@ -35,7 +36,8 @@ fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
                    replicas";
         causes.forbidden(&path.field("metrics"), why);
     }
-    let (target, at) = (&spec["scaleTargetRef"], path.field("scaleTargetRef"));
+    let target = &spec["scaleTargetRef"];
+    let at = path.field("scaleTargetRef");
     for field in ["kind", "name"] {
         if text(target, field).is_empty() {
             causes.required(&at.field(field), "");
@@ -84,7 +86,8 @@ const SOURCES: [(&str, &str); 5] = [
 fn metrics(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("metrics");
     for (index, metric) in items(spec, "metrics").iter().enumerate() {
-        let (path, kind) = (path.index(index), text(metric, "type"));
+        let path = path.index(index);
+        let kind = text(metric, "type");
         if kind.is_empty() {
             causes.required(&path.field("type"), "must specify a metric source type");
         }
@@ -121,7 +124,8 @@ fn target(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
         let at = path.field("describedObject");
         causes.required_text(&source["describedObject"], &at, field, texts::segment);
     }
-    let (target, at) = (&source["target"], path.field("target"));
+    let target = &source["target"];
+    let at = path.field("target");
     if text(target, "type").is_empty() {
         causes.required(&at.field("type"), "must specify a metric target type");
     }

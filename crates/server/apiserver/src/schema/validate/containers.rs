@@ -45,7 +45,8 @@ pub fn all(spec: &Value, volumes: &Volumes, is_pod: bool, path: &Path, causes: &
         for (index, container) in items(spec, kind).iter().enumerate() {
             let path = path.index(index);
             common(container, &pod, &path, causes);
-            let (name, image) = (text(container, "name"), text(container, "image"));
+            let name = text(container, "name");
+            let image = text(container, "image");
             if !name.is_empty() && !names.insert(name) {
                 causes.duplicate(&path.field("name"), &name.into());
             }
@@ -204,7 +205,8 @@ fn probes(container: &Value, pod: &Value, is_short: bool, path: &Path, causes: &
         causes.absent(container, path, &["lifecycle", PROBES[0], PROBES[1], PROBES[2]], why);
         return;
     }
-    let (lifecycle, at) = (&container["lifecycle"], path.field("lifecycle"));
+    let lifecycle = &container["lifecycle"];
+    let at = path.field("lifecycle");
     for hook in ["postStart", "preStop"].into_iter().filter(|it| has(lifecycle, it)) {
         handler(&lifecycle[hook], &HOOKS, &at.field(hook), causes);
         let grace = pod["terminationGracePeriodSeconds"].as_i64().unwrap_or(30);
@@ -231,7 +233,8 @@ fn handler(asked: &Value, known: &[&str], path: &Path, causes: &mut Causes) {
             causes.required(&path.field("exec").field("command"), "");
         }
         Some(handler @ ("httpGet" | "tcpSocket" | "grpc")) => {
-            let (handler, path) = (&asked[handler], path.field(handler));
+            let path = path.field(handler);
+            let handler = &asked[handler];
             port(&handler["port"], &path.field("port"), causes);
             causes.one_of(handler, &path, "scheme", &["HTTP", "HTTPS"]);
             for name in items(handler, "httpHeaders").iter().map(|it| text(it, "name")) {

@@ -38,7 +38,8 @@ pub fn of_service(object: &Value, causes: &mut Causes) {
 }
 
 pub fn slice(object: &Value, causes: &mut Causes) {
-    let (root, kind) = (Path::Root, text(object, "addressType"));
+    let root = Path::Root;
+    let kind = text(object, "addressType");
     causes.required_one_of(object, &root, "addressType", &["FQDN", "IPv4", "IPv6"]);
     causes.each(object, &root, "endpoints", |endpoint, path, causes| {
         causes.present(endpoint, path, &["addresses"]);
@@ -53,7 +54,8 @@ pub fn slice(object: &Value, causes: &mut Causes) {
             }
         });
         host(endpoint, path, causes);
-        let (hints, at) = (&endpoint["hints"], path.field("hints"));
+        let hints = &endpoint["hints"];
+        let at = path.field("hints");
         for (field, rule) in
             [("forNodes", texts::subdomain as texts::Rule), ("forZones", texts::label_value)]
         {

@@ -101,7 +101,8 @@ fn value_from(variable: &Value, pod: &Pod, path: &Path, causes: &mut Causes) {
 }
 
 fn field(reference: &Value, supported: &[&str], path: &Path, causes: &mut Causes) {
-    let (name, at) = (text(reference, "fieldPath"), path.field("fieldPath"));
+    let name = text(reference, "fieldPath");
+    let at = path.field("fieldPath");
     if name.is_empty() {
         return causes.required(&at, "");
     }
@@ -136,7 +137,8 @@ fn field(reference: &Value, supported: &[&str], path: &Path, causes: &mut Causes
 }
 
 fn amount(reference: &Value, path: &Path, causes: &mut Causes) {
-    let (name, at) = (text(reference, "resource"), path.field("resource"));
+    let name = text(reference, "resource");
+    let at = path.field("resource");
     let units: &[&str] = if matches!(name, "limits.cpu" | "requests.cpu") {
         &["1m", "1"]
     } else {

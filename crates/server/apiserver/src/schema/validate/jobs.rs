@@ -19,8 +19,10 @@ const MOST_INDEXES: i64 = 100_000;
 const MOST_RULES: usize = 20;
 
 pub fn job(object: &Value, causes: &mut Causes) {
-    let (given, path) = (&object["spec"], Path::Root.field("spec"));
-    let (selector, at) = (&given["selector"], path.field("template"));
+    let given = &object["spec"];
+    let path = Path::Root.field("spec");
+    let selector = &given["selector"];
+    let at = path.field("template");
     if given["manualSelector"] != true {
         let is_own = !labels::is_empty(selector) && !is_generated(object);
         causes.refuse(is_own, given, &path, "selector", "`selector` not auto-generated");
@@ -86,7 +88,8 @@ fn spec(spec: &Value, path: &Path, causes: &mut Causes) {
     replacement(spec, path, causes);
     let template = path.field("template");
     pods::template(&spec["template"], &PodContext::default(), &template, causes);
-    let (pod, at) = (&spec["template"]["spec"], template.field("spec"));
+    let pod = &spec["template"]["spec"];
+    let at = template.field("spec");
     match text(pod, "restartPolicy") {
         "OnFailure" if has(spec, "podFailurePolicy") => {
             let why = "only \"Never\" is supported when podFailurePolicy is specified";
@@ -128,14 +131,17 @@ fn indexed(spec: &Value, path: &Path, causes: &mut Causes) {
 
 /// Counts the indexes of a list such as `0,2-4`. `None` unless they ascend and are below `end`.
 fn count_indexes(list: &str, end: i64) -> Option<i64> {
-    let (mut count, mut next) = (0, 0);
+    let mut count = 0;
+    let mut next = 0;
     for part in list.split(',').filter(|_| !list.is_empty()) {
         let (first, last) = part.split_once('-').unwrap_or((part, part));
-        let (first, last) = (first.parse::<i64>().ok()?, last.parse::<i64>().ok()?);
+        let first = first.parse::<i64>().ok()?;
+        let last = last.parse::<i64>().ok()?;
         if first < next || last < first || end <= last {
             return None;
         }
-        (count, next) = (count + last - first + 1, last + 1);
+        count = count + last - first + 1;
+        next = last + 1;
     }
     Some(count)
 }
@@ -169,7 +175,8 @@ fn failure_rule(rule: &Value, job: &Value, path: &Path, causes: &mut Causes) {
 
 /// The replacement policy and the failure policy of pods.
 fn replacement(spec: &Value, path: &Path, causes: &mut Causes) {
-    let (policy, at) = (&spec["podFailurePolicy"], path.field("podFailurePolicy"));
+    let policy = &spec["podFailurePolicy"];
+    let at = path.field("podFailurePolicy");
     if MOST_RULES < items(policy, "rules").len() {
         causes.invalid(
             &at.field("rules"),
@@ -201,7 +208,8 @@ pub fn cron_job(spec: &Value, path: &Path, causes: &mut Causes) {
     time_zone(spec, path, causes);
     causes.one_of(spec, path, "concurrencyPolicy", &["Allow", "Forbid", "Replace"]);
     let template = path.field("jobTemplate");
-    let (job, at) = (&spec["jobTemplate"]["spec"], template.field("spec"));
+    let job = &spec["jobTemplate"]["spec"];
+    let at = template.field("spec");
     self::spec(job, &at, causes);
     causes.refuse(has(job, "selector"), job, &at, "selector", "`selector` will be auto-generated");
     if job["manualSelector"] == true {

@@ -90,7 +90,8 @@ pub fn validate(kind: Kind, ty: Type, object: &Value, old: Option<&Value>) -> Ve
 
 /// Validates an object of a built-in kind, without regard to the stored one.
 pub fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
-    let (mut causes, spec) = (Causes::default(), Path::Root.field("spec"));
+    let mut causes = Causes::default();
+    let spec = Path::Root.field("spec");
     let is_strict = STRICT_FINALIZERS.contains(&group);
     let rule: texts::Rule = if is_strict { texts::finalizer } else { texts::label_key };
     causes.text(&object["metadata"], &Path::Root.field("metadata"), "finalizers", rule);

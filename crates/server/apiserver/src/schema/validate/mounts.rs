@@ -24,7 +24,8 @@ pub fn of_container(
     let mut places = BTreeSet::new();
     for (index, mount) in items(container, "volumeMounts").iter().enumerate() {
         let path = at.index(index);
-        let (name, place) = (text(mount, "name"), text(mount, "mountPath"));
+        let name = text(mount, "name");
+        let place = text(mount, "mountPath");
         if name.is_empty() {
             causes.required(&path.field("name"), "");
         }

@@ -124,13 +124,15 @@ fn backend(backend: &Value, path: &Path, causes: &mut Causes) {
 
 /// `path` is the path of the backend. Kubernetes reports a missing port there.
 fn service(service: &Value, path: &Path, causes: &mut Causes) {
-    let (at, name) = (path.field("service"), text(service, "name"));
+    let at = path.field("service");
+    let name = text(service, "name");
     if name.is_empty() {
         causes.required(&at.field("name"), "");
     } else if let Some(why) = NameRule::Label.check(name) {
         causes.invalid(&at.field("name"), &name.into(), why);
     }
-    let (port, at) = (&service["port"], at.field("port"));
+    let port = &service["port"];
+    let at = at.field("port");
     match (text(port, "name"), port["number"].as_i64().unwrap_or(0)) {
         ("", 0) => causes.required(path, "port name or number is required"),
         ("", _) => containers::port_number(&port["number"], &at.field("number"), causes),
@@ -149,7 +151,8 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
         let rules = path.field(direction);
         for (index, rule) in items(spec, direction).iter().enumerate() {
             let path = rules.index(index);
-            let (ports, peers) = (path.field("ports"), path.field(others));
+            let ports = path.field("ports");
+            let peers = path.field(others);
             for (index, it) in items(rule, "ports").iter().enumerate() {
                 policy_port(it, &ports.index(index), causes);
             }
@@ -175,7 +178,8 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
 
 fn policy_port(entry: &Value, path: &Path, causes: &mut Causes) {
     causes.one_of(entry, path, "protocol", &["TCP", "UDP", "SCTP"]);
-    let (port, last) = (&entry["port"], &entry["endPort"]);
+    let port = &entry["port"];
+    let last = &entry["endPort"];
     if !port.is_null() {
         containers::port(port, &path.field("port"), causes);
     }
@@ -199,7 +203,8 @@ fn peer(peer: &Value, path: &Path, causes: &mut Causes) {
         (false, false) => causes.required(path, "must specify a peer"),
         (true, true) => causes.forbidden(path, "may not specify both ipBlock and another peer"),
         (true, false) => {
-            let (block, at) = (&peer["ipBlock"], path.field("ipBlock"));
+            let block = &peer["ipBlock"];
+            let at = path.field("ipBlock");
             causes.check(text(block, "cidr"), &at.field("cidr"), texts::cidr);
             causes.each(block, &at, "except", |it, path, causes| {
                 let except = kogge_model::json::text(it);
@@ -223,6 +228,7 @@ fn is_outside(inner: &str, outer: &str) -> Option<bool> {
         };
         Some((number, bits.parse::<u32>().ok()?, is_old))
     };
-    let (inner, outer) = (read(inner)?, read(outer)?);
+    let inner = read(inner)?;
+    let outer = read(outer)?;
     Some(inner.2 != outer.2 || inner.1 <= outer.1 || (inner.0 ^ outer.0).leading_zeros() < outer.1)
 }

@@ -152,7 +152,8 @@ fn limit_range(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("limits");
     let mut kinds = BTreeSet::new();
     for (index, limit) in items(spec, "limits").iter().enumerate() {
-        let (path, kind) = (path.index(index), text(limit, "type"));
+        let path = path.index(index);
+        let kind = text(limit, "type");
         if !LIMITED.contains(&kind) && !kind.contains('/') {
             let why = "must be a standard limit type or fully qualified";
             causes.invalid(&path.field("type"), &kind.into(), why);

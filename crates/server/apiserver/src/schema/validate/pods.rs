@@ -48,7 +48,8 @@ pub fn kept_running(
     causes: &mut Causes,
 ) {
     template(pod_template, context, path, causes);
-    let (spec, path) = (&pod_template["spec"], path.field("spec"));
+    let spec = &pod_template["spec"];
+    let path = path.field("spec");
     causes.one_of(spec, &path, "restartPolicy", &["Always"]);
     if has(spec, "activeDeadlineSeconds") {
         let why = format!("activeDeadlineSeconds in {kind} is not Supported");
@@ -78,7 +79,8 @@ pub fn spec(spec: &Value, context: &PodContext, path: &Path, causes: &mut Causes
 
 fn dns(spec: &Value, path: &Path, causes: &mut Causes) {
     causes.one_of(spec, path, "dnsPolicy", &DNS);
-    let (config, at) = (&spec["dnsConfig"], path.field("dnsConfig"));
+    let config = &spec["dnsConfig"];
+    let at = path.field("dnsConfig");
     for (field, most) in [("nameservers", 3), ("searches", 32)] {
         let why = format!("must not have more than {most} items");
         causes.refuse(most < items(config, field).len(), config, &at, field, &why);
@@ -140,7 +142,8 @@ fn host_network(spec: &Value, is_pod: bool, path: &Path, causes: &mut Causes) {
         let ports = container_path.field("ports");
         for (index, port) in items(container, "ports").iter().enumerate() {
             let number = |field: &str| port[field].as_i64().unwrap_or(0);
-            let (host, own) = (number("hostPort"), number("containerPort"));
+            let host = number("hostPort");
+            let own = number("containerPort");
             if (is_pod || host != 0) && host != own {
                 let why = "must match `containerPort` when `hostNetwork` is true";
                 causes.invalid(&ports.index(index).field("hostPort"), &host.into(), why);

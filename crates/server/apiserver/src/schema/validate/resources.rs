@@ -26,7 +26,8 @@ fn is_not_overcommittable(name: &str) -> bool {
 
 /// Limits and requests of a container.
 pub fn of_container(resources: &Value, path: &Path, causes: &mut Causes) {
-    let (limits, requests) = (path.field("limits"), path.field("requests"));
+    let limits = path.field("limits");
+    let requests = path.field("requests");
     for (field, path) in [("limits", &limits), ("requests", &requests)] {
         for (name, value) in entries(resources, field) {
             self::name(name, &path.key(name), causes);
@@ -198,7 +199,8 @@ pub fn quota(limits: &Value, path: &Path, causes: &mut Causes) {
 
 /// The scopes of a ResourceQuota.
 pub fn scopes(spec: &Value, path: &Path, causes: &mut Causes) {
-    let (selector, at) = (&spec["scopeSelector"], path.field("scopeSelector"));
+    let selector = &spec["scopeSelector"];
+    let at = path.field("scopeSelector");
     let mut all: Vec<&str> = Vec::new();
     let mut check = |scope: &Value, path: &Path, causes: &mut Causes| {
         let Some((name, counts)) = SCOPES.into_iter().find(|it| scope == it.0) else {
@@ -263,8 +265,8 @@ pub fn ordered(limit: &Value, path: &Path, causes: &mut Causes) {
                 else {
                     continue;
                 };
-                let (least, most) =
-                    (least.as_str().unwrap_or_default(), most.as_str().unwrap_or_default());
+                let least = least.as_str().unwrap_or_default();
+                let most = most.as_str().unwrap_or_default();
                 let field = if low == "min" && high != "max" { high } else { low };
                 let why =
                     format!("{low_name} value {least} is greater than {high_name} value {most}");

@@ -29,7 +29,8 @@ pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn affinity(affinity: &Value, path: &Path, causes: &mut Causes) {
-    let (nodes, at) = (&affinity["nodeAffinity"], path.field("nodeAffinity"));
+    let nodes = &affinity["nodeAffinity"];
+    let at = path.field("nodeAffinity");
     if has(nodes, REQUIRED) {
         node_selector(&nodes[REQUIRED], &at.field(REQUIRED), causes);
     }
@@ -40,7 +41,8 @@ fn affinity(affinity: &Value, path: &Path, causes: &mut Causes) {
         node_term(&term["preference"], &path.field("preference"), causes);
     }
     for kind in ["podAffinity", "podAntiAffinity"] {
-        let (pods, at) = (&affinity[kind], path.field(kind));
+        let pods = &affinity[kind];
+        let at = path.field(kind);
         let required = at.field(REQUIRED);
         for (index, term) in items(pods, REQUIRED).iter().enumerate() {
             pod_term(term, &required.index(index), causes);
@@ -128,7 +130,8 @@ fn pod_term(term: &Value, path: &Path, causes: &mut Causes) {
     }
     causes.text(term, path, "namespaces", texts::label);
     label_keys(term, path, causes);
-    let (key, at) = (text(term, "topologyKey"), path.field("topologyKey"));
+    let key = text(term, "topologyKey");
+    let at = path.field("topologyKey");
     if key.is_empty() {
         causes.required(&at, "can not be empty");
     }
@@ -164,7 +167,8 @@ fn label_keys(holder: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn spread(spec: &Value, path: &Path, causes: &mut Causes) {
-    let (path, mut seen) = (path.field("topologySpreadConstraints"), BTreeSet::new());
+    let path = path.field("topologySpreadConstraints");
+    let mut seen = BTreeSet::new();
     for (index, constraint) in items(spec, "topologySpreadConstraints").iter().enumerate() {
         let path = path.index(index);
         let skew = &constraint["maxSkew"];
@@ -201,8 +205,10 @@ fn tolerations(spec: &Value, path: &Path, causes: &mut Causes) {
     let path = path.field("tolerations");
     for (index, toleration) in items(spec, "tolerations").iter().enumerate() {
         let path = path.index(index);
-        let (key, operator) = (text(toleration, "key"), text(toleration, "operator"));
-        let (value, effect) = (text(toleration, "value"), text(toleration, "effect"));
+        let key = text(toleration, "key");
+        let operator = text(toleration, "operator");
+        let value = text(toleration, "value");
+        let effect = text(toleration, "effect");
         let at = path.field("operator");
         if !key.is_empty()
             && let Some(why) = names::label_key(key)
@@ -253,7 +259,8 @@ pub fn priority_class(object: &Value, causes: &mut Causes) {
 
 pub fn runtime_class(object: &Value, causes: &mut Causes) {
     causes.required_text(object, &Path::Root, "handler", texts::label);
-    let (scheduling, path) = (&object["scheduling"], Path::Root.field("scheduling"));
+    let scheduling = &object["scheduling"];
+    let path = Path::Root.field("scheduling");
     labels::labels(scheduling, "nodeSelector", &path.field("nodeSelector"), causes);
     tolerations(scheduling, &path, causes);
     causes.distinct(scheduling, &path, "tolerations");

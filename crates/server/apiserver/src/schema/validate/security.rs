@@ -35,7 +35,8 @@ const ONLY_LINUX_CONTAINERS: [&str; 5] = [
 const NOT_ON_WINDOWS: &str = "cannot be set for a windows pod";
 
 pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
-    let (context, at) = (&spec[CONTEXT], path.field(CONTEXT));
+    let context = &spec[CONTEXT];
+    let at = path.field(CONTEXT);
     shared(context, (spec, &ONLY_LINUX_PODS), &at, causes);
     causes.each(context, &at, "supplementalGroups", id);
     sysctls(spec, &at, causes);
@@ -66,7 +67,8 @@ pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
 }
 
 pub fn of_container(container: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
-    let (context, at) = (&container[CONTEXT], path.field(CONTEXT));
+    let context = &container[CONTEXT];
+    let at = path.field(CONTEXT);
     shared(context, (pod, &ONLY_LINUX_CONTAINERS), &at, causes);
     causes.one_of(context, &at, "procMount", &["Default", "Unmasked"]);
     let is_unmasked = context["procMount"] == "Unmasked" && pod["hostUsers"] != false;
@@ -113,7 +115,8 @@ fn shared(context: &Value, (pod, only_linux): (&Value, &[&str]), path: &Path, ca
             profile(given, rule, &path.field(field), causes);
         }
     }
-    let (windows, at) = (&context["windowsOptions"], path.field("windowsOptions"));
+    let windows = &context["windowsOptions"];
+    let at = path.field("windowsOptions");
     causes.text(windows, &at, "gmsaCredentialSpecName", texts::subdomain);
     let is_empty = windows["gmsaCredentialSpec"] == "";
     causes.refuse(is_empty, windows, &at, "gmsaCredentialSpec", "cannot be an empty string");
@@ -191,7 +194,8 @@ fn sysctls(pod: &Value, path: &Path, causes: &mut Causes) {
     };
     let mut names = BTreeSet::new();
     causes.each(&pod[CONTEXT], path, "sysctls", |sysctl, item, causes| {
-        let (name, path) = (text(sysctl, "name"), item.field("name"));
+        let name = text(sysctl, "name");
+        let path = item.field("name");
         if name.is_empty() {
             causes.required(&path, "");
         } else if 253 < name.len() || !name.split(['.', '/']).all(is_segment) {

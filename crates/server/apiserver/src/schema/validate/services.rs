@@ -29,8 +29,8 @@ pub fn validate(spec: &Value, path: &Path, causes: &mut Causes) {
     ports(spec, path, causes);
     labels::labels(spec, "selector", &path.field("selector"), causes);
     causes.one_of(spec, path, "sessionAffinity", &["ClientIP", "None"]);
-    let (affinity, at) =
-        (&spec["sessionAffinityConfig"]["clientIP"], path.field("sessionAffinityConfig"));
+    let affinity = &spec["sessionAffinityConfig"]["clientIP"];
+    let at = path.field("sessionAffinityConfig");
     causes.within(affinity, &at.field("clientIP"), "timeoutSeconds", (1, 86_400));
     addresses(spec, path, causes);
     if !TYPES.contains(&kind) {
@@ -89,10 +89,12 @@ fn ports(spec: &Value, path: &Path, causes: &mut Causes) {
 /// Duplicate node ports and duplicate service ports.
 fn duplicate_ports(spec: &Value, path: &Path, kind: &str, causes: &mut Causes) {
     let path = path.field("ports");
-    let (mut on_nodes, mut numbers) = (BTreeSet::new(), BTreeSet::new());
+    let mut on_nodes = BTreeSet::new();
+    let mut numbers = BTreeSet::new();
     for (index, port) in items(spec, "ports").iter().enumerate() {
         let path = path.index(index);
-        let (protocol, on_node) = (text(port, "protocol"), port["nodePort"].as_i64().unwrap_or(0));
+        let protocol = text(port, "protocol");
+        let on_node = port["nodePort"].as_i64().unwrap_or(0);
         if on_node != 0 && kind == "ClusterIP" {
             let why = "may not be used when `type` is 'ClusterIP'";
             causes.forbidden(&path.field("nodePort"), why);

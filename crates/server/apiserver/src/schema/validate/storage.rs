@@ -33,7 +33,8 @@ pub fn claim(spec: &Value, path: &Path, causes: &mut Causes) {
     }
     class(spec, path, causes);
     for field in ["dataSource", "dataSourceRef"].into_iter().filter(|it| has(spec, it)) {
-        let (source, at) = (&spec[field], path.field(field));
+        let source = &spec[field];
+        let at = path.field(field);
         causes.present(source, &at, &["name", "kind"]);
         let group = text(source, "apiGroup");
         if group.is_empty() {
@@ -131,7 +132,8 @@ pub fn volume(spec: &Value, path: &Path, causes: &mut Causes) {
 }
 
 pub fn storage_class(object: &Value, causes: &mut Causes) {
-    let (root, provisioner) = (Path::Root, text(object, "provisioner"));
+    let root = Path::Root;
+    let provisioner = text(object, "provisioner");
     let at = root.field("provisioner");
     if provisioner.is_empty() {
         causes.required(&at, "");

@@ -23,7 +23,8 @@ fn widget() -> Schema {
 /// Returns the warnings for a valid object.
 fn verdict_of(schema: &Schema, object: &Value, is_strict: bool) -> Result<Vec<String>, Failure> {
     let text = |field: &str| object[field].as_str().unwrap_or_default();
-    let (api_version, name) = (text("apiVersion"), text("kind"));
+    let api_version = text("apiVersion");
+    let name = text("kind");
     let custom = api_version == "x.io/v1";
     let kind = Kind { api_version, kind: name, custom };
     let ty = if custom { schema.root() } else { builtin().kind(api_version, name).unwrap() };
@@ -44,7 +45,8 @@ fn verdict_of(schema: &Schema, object: &Value, is_strict: bool) -> Result<Vec<St
 #[test]
 fn validation_agrees_with_kubernetes() {
     let schema = widget();
-    let (mut wrong, mut other) = (Vec::new(), Vec::new());
+    let mut wrong = Vec::new();
+    let mut other = Vec::new();
     let mut total = 0;
     for line in include_str!("../../../testdata/verdicts.jsonl").lines() {
         let record: Value = serde_json::from_str(line).unwrap();
@@ -135,7 +137,8 @@ fn immutable_fields_are_protected() {
         "strategy": {"type": "Recreate"}}})
     };
     let by = |key: &str| json!({"matchExpressions": [{"key": key, "operator": "DoesNotExist"}]});
-    let (one, two) = (deployment(by("x")), deployment(by("y")));
+    let one = deployment(by("x"));
+    let two = deployment(by("y"));
     changed("apps/v1", "Deployment", &one, &two, &["spec.selector: Invalid value"]);
     changed("apps/v1", "Deployment", &one, &one, &[]);
     let sealed = json!({"data": {"a": "b"}, "immutable": true});

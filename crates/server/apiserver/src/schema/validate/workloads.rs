@@ -30,7 +30,8 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
         "CronJob" => {
             // The name of each Job has eleven more characters.
             let is_long = 52 < text(object, "/metadata/name").len();
-            let (metadata, at) = (&object["metadata"], Path::Root.field("metadata"));
+            let metadata = &object["metadata"];
+            let at = Path::Root.field("metadata");
             causes.refuse(is_long, metadata, &at, "name", "must be no more than 52 characters");
             jobs::cron_job(spec, &path, causes);
         }
@@ -106,8 +107,8 @@ fn deployment(spec: &Value, path: &Path, causes: &mut Causes) {
             causes.unsupported(&at, &shown, &["Recreate", "RollingUpdate"]);
         }
     }
-    let (deadline, ready) =
-        (&spec["progressDeadlineSeconds"], spec["minReadySeconds"].as_i64().unwrap_or(0));
+    let deadline = &spec["progressDeadlineSeconds"];
+    let ready = spec["minReadySeconds"].as_i64().unwrap_or(0);
     if deadline.as_i64().is_some_and(|it| it <= ready) {
         let at = path.field("progressDeadlineSeconds");
         causes.invalid(&at, deadline, "must be greater than minReadySeconds");
@@ -119,11 +120,13 @@ fn is_zero(amount: &Value) -> bool {
 }
 
 fn daemon_strategy(spec: &Value, path: &Path, causes: &mut Causes) {
-    let (strategy, at) = (&spec["updateStrategy"], path.field("updateStrategy"));
+    let strategy = &spec["updateStrategy"];
+    let at = path.field("updateStrategy");
     match text(strategy, "type") {
         "OnDelete" => {}
         "RollingUpdate" => {
-            let (rolling, at) = (&strategy["rollingUpdate"], at.field("rollingUpdate"));
+            let rolling = &strategy["rollingUpdate"];
+            let at = at.field("rollingUpdate");
             for field in ["maxUnavailable", "maxSurge"] {
                 causes.count_or_percent(rolling, &at, field);
                 causes.at_most_100_percent(rolling, &at, field);
@@ -149,8 +152,10 @@ fn stateful_set(spec: &Value, path: &Path, causes: &mut Causes) {
         let why = "must be 'OrderedReady' or 'Parallel'";
         causes.invalid(&path.field("podManagementPolicy"), &policy.into(), why);
     }
-    let (strategy, at) = (&spec["updateStrategy"], path.field("updateStrategy"));
-    let (rolling, rolls) = (&strategy["rollingUpdate"], at.field("rollingUpdate"));
+    let strategy = &spec["updateStrategy"];
+    let at = path.field("updateStrategy");
+    let rolling = &strategy["rollingUpdate"];
+    let rolls = at.field("rollingUpdate");
     match text(strategy, "type") {
         "RollingUpdate" => {
             causes.not_negative(rolling, &rolls, "partition");
@@ -167,10 +172,8 @@ fn stateful_set(spec: &Value, path: &Path, causes: &mut Causes) {
         "OnDelete" => {}
         _ => causes.invalid(&at, strategy, "must be 'RollingUpdate' or 'OnDelete'"),
     }
-    let (kept, at) = (
-        &spec["persistentVolumeClaimRetentionPolicy"],
-        path.field("persistentVolumeClaimRetentionPolicy"),
-    );
+    let kept = &spec["persistentVolumeClaimRetentionPolicy"];
+    let at = path.field("persistentVolumeClaimRetentionPolicy");
     for field in ["whenDeleted", "whenScaled"] {
         causes.one_of(kept, &at, field, &["Retain", "Delete"]);
     }

@@ -54,9 +54,11 @@ fn deprecated_label(key: &str) -> Option<&'static str> {
 
 /// Warnings about the pod or pod template at `path`.
 pub fn warn(pod: &Value, path: &Path, found: &mut Vec<String>) {
-    let (spec, at) = (&pod["spec"], path.field("spec"));
+    let spec = &pod["spec"];
+    let at = path.field("spec");
     nodes(spec, &at, found);
-    let (meta, annotations) = (&pod["metadata"]["annotations"], path.field("metadata"));
+    let meta = &pod["metadata"]["annotations"];
+    let annotations = path.field("metadata");
     let annotations = annotations.field("annotations");
     for (key, why) in DEPRECATED_ANNOTATIONS.into_iter().filter(|it| !meta[it.0].is_null()) {
         found.push(format!("{}: {why}", annotations.key(key)));
@@ -100,7 +102,8 @@ fn nodes(spec: &Value, path: &Path, found: &mut Vec<String>) {
             found.push(format!("{}: {why}", selector.key(key)));
         }
     }
-    let (nodes, affinity) = (&spec["affinity"]["nodeAffinity"], path.field("affinity"));
+    let nodes = &spec["affinity"]["nodeAffinity"];
+    let affinity = path.field("affinity");
     let affinity = affinity.field("nodeAffinity");
     let required = affinity.field(REQUIRED);
     let terms = required.field("nodeSelectorTerms");
@@ -113,7 +116,8 @@ fn nodes(spec: &Value, path: &Path, found: &mut Vec<String>) {
     }
     let spread = path.field("topologySpreadConstraints");
     for (index, constraint) in items(spec, "topologySpreadConstraints").iter().enumerate() {
-        let (path, key) = (spread.index(index), text(constraint, "topologyKey"));
+        let path = spread.index(index);
+        let key = text(constraint, "topologyKey");
         if let Some(why) = deprecated_label(key) {
             found.push(format!("{}: {key} is {why}", path.field("topologyKey")));
         }
@@ -140,8 +144,10 @@ fn no_selector(holder: &Value, path: &Path, found: &mut Vec<String>) {
 
 fn affinity(affinity: &Value, path: &Path, found: &mut Vec<String>) {
     for kind in ["podAffinity", "podAntiAffinity"] {
-        let (pods, path) = (&affinity[kind], path.field(kind));
-        let (required, preferred) = (path.field(REQUIRED), path.field(PREFERRED));
+        let pods = &affinity[kind];
+        let path = path.field(kind);
+        let required = path.field(REQUIRED);
+        let preferred = path.field(PREFERRED);
         for (index, term) in items(pods, REQUIRED).iter().enumerate() {
             no_selector(term, &required.index(index), found);
         }
@@ -179,7 +185,8 @@ fn environment(container: &Value, path: &Path, found: &mut Vec<String>) {
     let path = path.field("env");
     let mut seen = BTreeSet::new();
     for (index, variable) in items(container, "env").iter().enumerate() {
-        let (name, value) = (text(variable, "name"), text(variable, "value"));
+        let name = text(variable, "name");
+        let value = text(variable, "value");
         let reference = format!("$({name})");
         let refers_to_previous =
             variable["valueFrom"].is_null() && value != reference && value.contains(&reference);
@@ -228,7 +235,8 @@ fn ports(spec: &Value, path: &Path, found: &mut Vec<String>) {
 /// The type of conflict between two ports with equal number and protocol.
 fn conflict(port: &Value, other: &Value) -> Option<&'static str> {
     let host = |it: &Value| it["hostPort"].as_i64().unwrap_or(0);
-    let (address, others) = (text(port, "hostIP"), text(other, "hostIP"));
+    let address = text(port, "hostIP");
+    let others = text(other, "hostIP");
     if address == others && host(port) == host(other) {
         Some("duplicate")
     } else if host(port) == 0 || host(other) == 0 {

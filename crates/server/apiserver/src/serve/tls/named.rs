@@ -47,7 +47,8 @@ impl CertificateFiles {
                 .map(String::into_bytes)
                 .map_err(|it| failed(path, &it.to_string()))
         };
-        let (chain, key) = (read(&self.certificate)?, read(&self.key)?);
+        let chain = read(&self.certificate)?;
+        let key = read(&self.key)?;
         let chain = CertificateDer::pem_slice_iter(&chain).collect::<Result<Vec<_>, _>>().ok();
         let chain = chain.filter(|it| !it.is_empty());
         let chain = chain.ok_or_else(|| failed(&self.certificate, "it has no PEM certificate"))?;

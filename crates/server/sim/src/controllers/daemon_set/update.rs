@@ -140,7 +140,8 @@ mod tests {
         const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
         let mut nodes: BTreeMap<&str, NodePods> =
             NAMES.iter().take(count).map(|it| (*it, OLD)).collect();
-        let (mut least, mut most) = (count, count);
+        let mut least = count;
+        let mut most = count;
         for _ in 0..50 {
             let changes = step(&nodes, strategy);
             if changes.is_empty() {
@@ -156,7 +157,8 @@ mod tests {
             let available =
                 nodes.values().filter(|it| it.old_available || it.new_available).count();
             let all = nodes.values().map(|it| usize::from(it.old) + usize::from(it.new)).sum();
-            (least, most) = (least.min(available), most.max(all));
+            least = least.min(available);
+            most = most.max(all);
         }
         (nodes, least, most)
     }

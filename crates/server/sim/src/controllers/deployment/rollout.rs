@@ -47,7 +47,8 @@ pub(super) fn recreate(
     old: &[&Value],
     old_gone: bool,
 ) -> Rollout {
-    let (desired, current) = (replicas(deployment), new.map_or(0, replicas));
+    let desired = replicas(deployment);
+    let current = new.map_or(0, replicas);
     let new = if old_gone { desired } else { current.min(desired) };
     Rollout { new, old: vec![0; old.len()] }
 }

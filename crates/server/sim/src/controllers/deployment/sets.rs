@@ -39,7 +39,8 @@ pub(super) fn next_revision(new: Option<&Value>, old: &[&Value]) -> u64 {
 
 pub(super) fn new_set(deployment: &Value, count: i64, revision: u64) -> Value {
     let template = &deployment["spec"]["template"];
-    let (hash, mut template) = (hash(template), template.clone());
+    let hash = hash(template);
+    let mut template = template.clone();
     template["metadata"]["labels"][HASH] = hash.clone().into();
     let mut selector = deployment["spec"]["selector"].clone();
     selector["matchLabels"][HASH] = hash.clone().into();

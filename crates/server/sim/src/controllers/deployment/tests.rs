@@ -30,12 +30,14 @@ fn set(replicas: i64, available: i64) -> Value {
 /// the new and the old set, and the number of steps.
 fn settle(deployment: &Value, mut new: i64, mut old: i64) -> (i64, i64, u32) {
     for step in 0..200 {
-        let (new_set, old_set) = (set(new, new), set(old, old));
+        let new_set = set(new, new);
+        let old_set = set(old, old);
         let plan = rolling(deployment, Some(&new_set), &[&old_set]);
         if plan.new == new && plan.old == [old] {
             return (new, old, step);
         }
-        (new, old) = (plan.new, plan.old[0]);
+        new = plan.new;
+        old = plan.old[0];
     }
     (new, old, 200)
 }
@@ -47,7 +49,8 @@ proptest! {
         new in 0_i64..20, new_up in 0_i64..20, old in 0_i64..20, old_up in 0_i64..20,
     ) {
         let it = deployment(wanted, surge, unavailable);
-        let (new_set, old_set) = (set(new, new_up), set(old, old_up));
+        let new_set = set(new, new_up);
+        let old_set = set(old, old_up);
         let plan = rolling(&it, Some(&new_set), &[&old_set]);
         let unavailable = if surge == 0 && unavailable == 0 { 1 } else { unavailable };
         let grows = new < plan.new;
@@ -70,7 +73,9 @@ proptest! {
 
 #[test]
 fn a_paused_deployment_scales_its_sets_in_proportion() {
-    let (a, b, empty) = (set(2, 2), set(2, 2), set(0, 0));
+    let a = set(2, 2);
+    let b = set(2, 2);
+    let empty = set(0, 0);
     assert_eq!(paused(&deployment(5, 1, 0), &[&empty, &a]), [0, 5]);
     assert_eq!(paused(&deployment(3, 1, 0), &[&a, &b]), [2, 2]);
     assert_eq!(paused(&deployment(8, 1, 0), &[&a, &b]), [5, 4]);

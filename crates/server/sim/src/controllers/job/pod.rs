@@ -34,7 +34,8 @@ pub(super) fn new_pods(
 
 fn pod(job: &Value, index: Option<i64>) -> Value {
     let mut pod = from_template(job, &job["spec"]["template"], None);
-    let (name, uid) = (object::name(job), object::uid(job));
+    let name = object::name(job);
+    let uid = object::uid(job);
     let mut finalizers = object::items(job, "/spec/template/metadata/finalizers").to_vec();
     finalizers.push(TRACKING.into());
     pod["metadata"]["finalizers"] = finalizers.into();

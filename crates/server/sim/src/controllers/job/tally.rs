@@ -63,7 +63,8 @@ pub(super) fn tally(job: &Value, pods: &[&Value]) -> Tally {
         let uids = job["status"]["uncountedTerminatedPods"][field].as_array();
         uids.into_iter().flatten().filter_map(Value::as_str).collect()
     };
-    let (listed_succeeded, listed_failed) = (stored("succeeded"), stored("failed"));
+    let listed_succeeded = stored("succeeded");
+    let listed_failed = stored("failed");
     let mut tally = Tally {
         succeeded: object::count(job, "/status/succeeded"),
         failed: object::count(job, "/status/failed"),

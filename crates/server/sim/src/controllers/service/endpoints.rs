@@ -23,7 +23,8 @@ pub(super) fn sync(
     backends: &[Backend<'_>],
 ) -> Option<Effect> {
     let key = Key { kind: Kind::Endpoints, ..key.clone() };
-    let (subsets, labels) = (subsets(service, backends), Value::from(labels(service)));
+    let subsets = subsets(service, backends);
+    let labels = Value::from(labels(service));
     let Some(known) = cache.get(&key) else {
         let object = json!({
             "apiVersion": "v1", "kind": "Endpoints",

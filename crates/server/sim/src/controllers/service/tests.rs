@@ -176,7 +176,8 @@ fn addresses_and_node_ports_are_unique() {
     let Some(Effect::Patch { patch, .. }) = effects.first() else { panic!("{effects:?}") };
     let first = cluster.cache.get(&key()).unwrap();
     for path in ["/spec/clusterIP", "/spec/ports/0/nodePort"] {
-        let (one, two) = (first.pointer(path).unwrap(), patch.pointer(path).unwrap());
+        let one = first.pointer(path).unwrap();
+        let two = patch.pointer(path).unwrap();
         assert!(!one.is_null() && one != two, "{path}: {one} {two}");
     }
 }

@@ -61,7 +61,8 @@ pub(super) fn pod(set: &Value, template: &Value, ordinal: i64, revision: &str) -
 /// Creates the missing claims of a pod. They outlive the set unless its retention policy is
 /// `whenDeleted: Delete`.
 pub(super) fn missing_claims(cache: &Cache, set: &Value, ordinal: i64) -> Vec<Effect> {
-    let (pod, namespace) = (name_of(set, ordinal), object::namespace(set));
+    let pod = name_of(set, ordinal);
+    let namespace = object::namespace(set);
     let missing = templates(set).filter_map(|template| {
         let name = claim_name(template, &pod);
         let key = Key::new(Kind::PersistentVolumeClaim, namespace, &name);

@@ -37,7 +37,8 @@ impl State {
     }
 
     async fn renew_lease(&self, node: &Value) {
-        let (name, now) = (object::name(node), (self.config.now)());
+        let name = object::name(node);
+        let now = (self.config.now)();
         let patch = json!({"spec": {"renewTime": micros(now)}});
         let client = &self.config.client;
         let renewed = client.merge(&kinds::leases(), KUBE_NODE_LEASE, name, None, &patch).await;

@@ -102,7 +102,8 @@ impl Member {
 
     /// Waits until the objects of a kind meet the condition.
     pub async fn until(&self, of: &str, condition: impl Fn(&[Value]) -> bool) -> Vec<Value> {
-        let (resource, condition) = (kind(of), &condition);
+        let resource = kind(of);
+        let condition = &condition;
         let last = std::sync::Mutex::new(Vec::new());
         let list = || async {
             let found = self.client.list(&resource, "", "").await.ok()?;

@@ -200,7 +200,8 @@ async fn serve(dir: &Path) -> (SimMember, Serving) {
 fn a_simulated_member_rolls_out_and_back() {
     for version in Version::ALL {
         let Some(binary) = kubectl::or_skip(version) else { continue };
-        let (runtime, dir) = (Runtime::new().unwrap(), tempfile::tempdir().unwrap());
+        let runtime = Runtime::new().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let _served = runtime.block_on(serve(dir.path()));
         all(&Kubectl { binary, kubeconfig: dir.path().join("kubeconfig") });
     }
@@ -210,7 +211,8 @@ fn a_simulated_member_rolls_out_and_back() {
 fn simulated_kubelets_serve_streams_and_metrics() {
     for version in Version::ALL {
         let Some(binary) = kubectl::or_skip(version) else { continue };
-        let (runtime, dir) = (Runtime::new().unwrap(), tempfile::tempdir().unwrap());
+        let runtime = Runtime::new().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let _served = runtime.block_on(serve(dir.path()));
         let kubectl = Kubectl { binary, kubeconfig: dir.path().join("kubeconfig") };
         steps::streams(&kubectl);

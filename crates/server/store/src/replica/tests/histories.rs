@@ -55,7 +55,8 @@ impl World {
         match step {
             Step::Write(key, deletes) => {
                 for (index, node) in self.nodes.iter().enumerate() {
-                    let (store, own) = (node.store.clone(), format!("/own/{number}/{index}"));
+                    let store = node.store.clone();
+                    let own = format!("/own/{number}/{index}");
                     let mut shared = put(&format!("/{key}"), &own);
                     shared.change = if deletes { Change::Delete } else { shared.change };
                     self.writes.spawn(async move {
@@ -108,7 +109,8 @@ impl World {
 }
 
 async fn play(steps: Vec<Step>) {
-    let (journal, mut nodes) = (new_journal().await, Vec::new());
+    let journal = new_journal().await;
+    let mut nodes = Vec::new();
     for name in ["0", "1", "2"] {
         nodes.push(Node::start(&journal, name, Keys::default()).await);
     }

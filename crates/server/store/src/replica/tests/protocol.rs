@@ -74,7 +74,8 @@ async fn leader_that_leaves_is_replaced_at_once() {
 async fn outage_of_the_journal_deposes_nobody() {
     let (leader, follower) = pair().await;
     for is_cut in [true, false] {
-        (leader.link.faults().is_cut, follower.link.faults().is_cut) = (is_cut, is_cut);
+        leader.link.faults().is_cut = is_cut;
+        follower.link.faults().is_cut = is_cut;
         assert!(!follower.leads_within(6_000).await);
     }
     assert!(leader.store.has_permit());

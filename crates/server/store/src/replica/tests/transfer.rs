@@ -21,9 +21,11 @@ fn entries(count: u64) -> Vec<Entry> {
 
 #[tokio::test(start_paused = true)]
 async fn interrupted_upload_is_refused_and_can_be_repeated() {
-    let (journal, keys) = (Link::default(), Keys::default());
+    let journal = Link::default();
+    let keys = Keys::default();
     journal.faults().next.extend([Fault::LoseAnswer, Fault::LoseRequest]);
-    let (upload, all) = (Upload::prepare(&journal, ID).await.unwrap(), entries(300));
+    let upload = Upload::prepare(&journal, ID).await.unwrap();
+    let all = entries(300);
     assert!(
         timeout(Duration::from_millis(1500), upload.write(&journal, &keys, 300, &all))
             .await
@@ -58,7 +60,8 @@ async fn journal_retires_only_without_a_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn leader_rewrites_all_records_with_its_keys_and_causes_no_event() {
-    let (journal, text) = (Link::default(), Keys::generate("new"));
+    let journal = Link::default();
+    let text = Keys::generate("new");
     let keys = || Keys::parse(&text).unwrap();
     let mut all = entries(300);
     all[0].key = format!("{INTERNAL}ca.key").into();

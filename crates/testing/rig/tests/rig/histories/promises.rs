@@ -107,7 +107,8 @@ impl Promises {
             // An agent may be deleting pods that have just moved.
             rig.pass(Duration::from_secs(3));
         }
-        let (hub, key) = (rig.hub(), key(name));
+        let hub = rig.hub();
+        let key = key(name);
         let life = objects::life(&hub.find(&key).filter(|it| !object::is_deleting(it))?);
         let mut copies = Vec::new();
         for cluster in CLUSTERS {
@@ -163,7 +164,8 @@ impl Promises {
                         .map(Option::<&Value>::cloned)
                 };
                 let holds = is_green(&live) && version(&live) == version(&template);
-                let (here, there) = (&template["status"], &live["status"]);
+                let here = &template["status"];
+                let there = &live["status"];
                 self.check(GREEN, holds, || format!("{key} has {here}, and on {cluster} {there}"));
             }
         }
@@ -180,7 +182,9 @@ impl Promises {
 
     /// Call it after a quiet time in which everything runs.
     pub fn check_placement(&mut self, rig: &Rig) {
-        let (hub, mut allowed, mut open) = (rig.hub(), Vec::new(), Vec::new());
+        let hub = rig.hub();
+        let mut allowed = Vec::new();
+        let mut open = Vec::new();
         let Some(policy) = hub.find(&ObjectKey::of(&objects::policy(&[], false, None))) else {
             return;
         };

@@ -35,7 +35,8 @@ impl Story {
 
     /// The policy arrives before its objects, or after them.
     pub fn begin(&mut self, rig: &Rig, dice: &mut Dice) {
-        let (hub, disk) = (rig.hub(), rig.dir().join("backups"));
+        let hub = rig.hub();
+        let disk = rig.dir().join("backups");
         std::fs::create_dir(&disk).unwrap();
         let location = json!({"provider": "kogge.dev/filesystem", "default": true,
             "objectStorage": {"bucket": disk}});
@@ -64,7 +65,8 @@ impl Story {
     }
 
     pub fn step(&mut self, rig: &mut Rig, promises: &mut Promises, dice: &mut Dice) {
-        let (choice, cluster) = (dice.below(28), dice.pick(&CLUSTERS));
+        let choice = dice.below(28);
+        let cluster = dice.pick(&CLUSTERS);
         if self.store.is_empty() || dice.below(6) == 0 {
             self.log.push("copy the store".to_owned());
             self.store = rig.copy_store();
@@ -136,7 +138,8 @@ impl Story {
             8..=11 => self.apply(hub, name, dice),
             12..=14 => self.change_policy(hub, dice),
             15..=17 => {
-                let (name, tier) = (dice.pick(&CLUSTERS), dice.pick(&["gold", "gold", "iron"]));
+                let name = dice.pick(&CLUSTERS);
+                let tier = dice.pick(&["gold", "gold", "iron"]);
                 let is_tainted = dice.below(2) == 0;
                 self.log.push(format!("{name} has the tier {tier}, tainted: {is_tainted}"));
                 hub.try_apply(objects::cluster(name, tier, is_tainted)).ok().map(drop)
@@ -169,7 +172,8 @@ impl Story {
     }
 
     fn change_policy(&mut self, hub: &Api, dice: &mut Dice) -> Option<()> {
-        let (clusters, is_divided) = (some_clusters(dice), dice.below(2) == 0);
+        let clusters = some_clusters(dice);
+        let is_divided = dice.below(2) == 0;
         let purge = dice.pick(&[None, None, Some("Gracefully"), Some("Directly")]);
         self.log.push(format!("policy: {clusters:?}, divided: {is_divided}, failover: {purge:?}"));
         hub.try_apply(objects::policy(&clusters, is_divided, purge)).ok().map(drop)

@@ -314,8 +314,8 @@ impl Promises {
             if is_template && self.excuses.contains(&Excuse::Backlog(at)) {
                 continue;
             }
-            let (is_undone, moves) =
-                (self.excuses.contains(&Excuse::Undo), self.excuses.contains(&Excuse::Move));
+            let is_undone = self.excuses.contains(&Excuse::Undo);
+            let moves = self.excuses.contains(&Excuse::Move);
             let suffix = name.rsplit('-').next().and_then(|it| it.parse::<usize>().ok());
             let passes = match (before.get(name), now.get(name)) {
                 (Some(old), Some(new)) if is_undone => new.version <= old.version,
@@ -385,7 +385,8 @@ impl Promises {
 
     /// `web` is the template, if it is placed on the cluster.
     fn check_crashes(&mut self, world: &World, at: usize, web: Option<&Value>) {
-        let (cluster, name) = (world.host.cluster(at), CLUSTERS[at]);
+        let cluster = world.host.cluster(at);
+        let name = CLUSTERS[at];
         if let Some(web) = web.filter(|_| census::is_crashing(&cluster, "web")) {
             self.expect(SEEN, !is_green(web), || format!("web is ready, and crashes on {name}"));
         }

@@ -78,7 +78,8 @@ fn the_loss_of_the_agents_worker_does_not_fail_over_its_cluster() {
     on_shared_fleet(|fleet| {
         fleet.step("us-1 reaches a Service of eu-1", |it| export_cart(it, "loss"));
         let (node, before) = fleet.step("the worker of the leading agent is killed", |it| {
-            let (name, before) = (leader_node(it)?, pods(it, "eu-1", "loss")?);
+            let name = leader_node(it)?;
+            let before = pods(it, "eu-1", "loss")?;
             let nodes = &mut it.cluster("eu-1").nodes;
             nodes.iter_mut().find(|it| it.name() == name).expect("a pod runs on it").kill()?;
             Ok((name, before))

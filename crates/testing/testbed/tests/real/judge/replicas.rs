@@ -33,7 +33,8 @@ fn moves() -> [String; 2] {
 }
 
 fn start_etcd(fleet: &Fleet) -> Result<Process> {
-    let (site, url) = (&fleet.testbed.site, format!("http://{ADDRESS}:2379"));
+    let site = &fleet.testbed.site;
+    let url = format!("http://{ADDRESS}:2379");
     let mut etcd = site.command("etcd");
     etcd.args([
         "--data-dir=hub-etcd",

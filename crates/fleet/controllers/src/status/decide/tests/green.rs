@@ -26,7 +26,8 @@ fn silent_cluster_is_not_ready() {
 
 #[test]
 fn silent_cluster_shows_in_a_job_and_in_a_status_without_ready() {
-    let (started, phase) = (json!({"startTime": "t"}), json!({"phase": "Running"}));
+    let started = json!({"startTime": "t"});
+    let phase = json!({"phase": "Running"});
     let done = json!({"startTime": "t", "conditions": [{"type": "Complete", "status": "True"}]});
     let beside = |eu: &Value, us: &Value| {
         let us = Target { contact: Contact::Silent("timed out".into()), ..on("us", us.clone()) };

@@ -311,7 +311,7 @@ mod tests {
         let texts = [&root].into_iter().chain(root.get_subcommands()).filter_map(help);
         let text = texts.collect::<Vec<_>>().join("\n").replace("\\\n    ", "");
         let examples: Vec<_> = text.lines().filter_map(arguments).collect();
-        assert!(40 < examples.len(), "{examples:?}");
+        assert!(examples.len() > 40, "{examples:?}");
         for example in examples {
             if let Err(error) = Cli::try_parse_from(&example) {
                 panic!("{example:?}: {error}");

@@ -13,7 +13,7 @@ const SECOND: Duration = Duration::from_secs(1);
 pub async fn show<T>(label: &str, work: impl Future<Output = T>) -> T {
     let mut work = std::pin::pin!(work);
     let mut seconds = 0;
-    let is_shown = |seconds: u64| 2 <= seconds && io::stderr().is_terminal();
+    let is_shown = |seconds: u64| seconds >= 2 && io::stderr().is_terminal();
     let result = loop {
         tokio::select! {
             result = &mut work => break result,

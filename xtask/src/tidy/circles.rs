@@ -130,7 +130,7 @@ fn circles(graph: &Graph) -> Vec<BTreeSet<String>> {
         let back =
             others.iter().filter(|it| reach.get(*it).is_some_and(|all| all.contains(module)));
         let group: BTreeSet<String> = back.cloned().collect();
-        if 1 < group.len() {
+        if group.len() > 1 {
             groups.insert(group);
         }
     }

@@ -73,9 +73,9 @@ fn is_test(path: &str) -> bool {
 
 fn size(path: &str, own: &str, findings: &mut Vec<Finding>) {
     let lines = own.lines().count();
-    if STOP < lines {
+    if lines > STOP {
         fault(findings, format!("{path}: {lines} lines without tests, {STOP} is the end"));
-    } else if ASK < lines {
+    } else if lines > ASK {
         findings.push(Finding::Warning(format!("{path}: {lines} lines without tests")));
     }
 }

@@ -156,7 +156,7 @@ fn field_bits(field: usize, text: &str) -> Option<u64> {
 fn part_bits(field: usize, part: &str) -> Option<u64> {
     let (_, least, most) = FIELDS[field];
     let (range, step) = part.split_once('/').unwrap_or((part, "1"));
-    let step: u32 = step.parse().ok().filter(|it| 0 < *it)?;
+    let step: u32 = step.parse().ok().filter(|it| *it > 0)?;
     let (from, to) = match range {
         "*" | "?" => (least, most),
         it => match it.split_once('-') {

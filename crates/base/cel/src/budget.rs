@@ -43,7 +43,7 @@ pub(crate) fn spend(cost: usize) {
         budget.spent = budget.spent.saturating_add(cost);
         budget.spent
     });
-    if LIMIT < spent {
+    if spent > LIMIT {
         resume_unwind(Box::new(Exhausted));
     }
 }

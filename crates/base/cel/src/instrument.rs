@@ -43,7 +43,7 @@ impl Walk {
     }
 
     fn children(&mut self, node: &mut IdedExpr, depth: usize) -> Result<(), Error> {
-        if MAX_DEPTH < depth {
+        if depth > MAX_DEPTH {
             return Err(too_deep());
         }
         let depth = depth + 1;

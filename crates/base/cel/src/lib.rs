@@ -58,7 +58,7 @@ struct Parsed {
 
 impl Expression {
     pub fn compile(source: &str) -> Result<Self, Error> {
-        if MAX_LENGTH < source.len() {
+        if source.len() > MAX_LENGTH {
             return Err(Error::Invalid(format!("it is longer than {MAX_LENGTH} bytes")));
         }
         let parse = || Parsed::of(syntax_tree(&functions::environment(), source)?);

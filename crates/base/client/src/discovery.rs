@@ -32,7 +32,7 @@ impl Client {
             return Ok(found);
         }
         let mut discovered_at = self.kinds.discovered_at.lock().await;
-        if discovered_at.is_none_or(|at| DISCOVERY_INTERVAL <= at.elapsed()) {
+        if discovered_at.is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL) {
             self.kinds.replace(self.discover().await?);
             *discovered_at = Some(Instant::now());
         }

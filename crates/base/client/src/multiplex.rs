@@ -85,7 +85,7 @@ impl Watches {
     async fn connection(&self) -> Option<Arc<Connection>> {
         let mut connections = self.connections.lock().await;
         let all = connections.as_mut()?;
-        all.retain(|it| 0 < it.strong_count());
+        all.retain(|it| it.strong_count() > 0);
         let is_free =
             |it: &Arc<Connection>| Arc::strong_count(it) <= it.requests.current_max_send_streams();
         if let Some(free) = all.iter().filter_map(Weak::upgrade).find(is_free) {

@@ -114,7 +114,7 @@ impl ControllerMetrics {
     pub fn set_depth(&self, depth: usize) {
         let mut due = locks::lock(&self.due.0);
         due.clear();
-        due.extend((0 < depth).then(|| (Instant::now(), depth)));
+        due.extend((depth > 0).then(|| (Instant::now(), depth)));
     }
 
     fn begin(self: &Arc<Self>) -> Reconcile {

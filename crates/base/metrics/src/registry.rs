@@ -53,7 +53,7 @@ impl Registry {
     pub fn register(&self, collector: impl Collector) -> Registration {
         let registration = Registration::new(collector);
         let mut collectors = locks::lock(&self.collectors);
-        collectors.retain(|it| 0 < it.strong_count());
+        collectors.retain(|it| it.strong_count() > 0);
         collectors.push(Arc::downgrade(&registration.collector));
         registration
     }

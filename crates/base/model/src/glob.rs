@@ -56,7 +56,7 @@ impl Syntax {
                 pattern = rest;
                 continue;
             }
-            let crosses = self != Self::ArgoPath || 1 < stars;
+            let crosses = self != Self::ArgoPath || stars > 1;
             // In Argo CD, `**/` also matches no folder at all.
             let is_pair = self == Self::Argo || (self == Self::ArgoPath && stars % 2 == 0);
             let takes_slash = is_pair && pattern.get(stars) == Some(&b'/');

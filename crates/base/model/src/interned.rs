@@ -30,7 +30,7 @@ impl<T: Eq + Hash + Send + Sync + 'static> From<T> for Interned<T> {
             return Self(found);
         }
         let value = Arc::new(value);
-        known.retain(|_, it| 0 < it.strong_count());
+        known.retain(|_, it| it.strong_count() > 0);
         known.insert(hash, Arc::downgrade(&value) as Weak<_>);
         Self(value)
     }

@@ -23,7 +23,7 @@ fn distance(a: &[u8], b: &[u8]) -> usize {
         let mut row = vec![i + 1];
         for j in 0..b.len() {
             let best = (last[j] + usize::from(a[i] != b[j])).min(row[j] + 1).min(last[j + 1] + 1);
-            let is_swap = 0 < i && 0 < j && (a[i], a[i - 1]) == (b[j - 1], b[j]);
+            let is_swap = i > 0 && j > 0 && (a[i], a[i - 1]) == (b[j - 1], b[j]);
             row.push(if is_swap { best.min(older[j - 1] + 1) } else { best });
         }
         older = std::mem::replace(&mut last, row);
@@ -57,7 +57,7 @@ pub fn first_lines(lines: impl IntoIterator<Item = String>, most: usize) -> Vec<
     let mut lines = lines.into_iter();
     let mut first: Vec<String> = lines.by_ref().take(most).collect();
     let others = lines.count();
-    first.extend((0 < others).then(|| format!("and {others} more")));
+    first.extend((others > 0).then(|| format!("and {others} more")));
     first
 }
 
@@ -169,7 +169,7 @@ impl Table {
         let columns = rows.first().map_or(0, |row| row.as_ref().len());
         let widths: Vec<usize> = (0..columns).map(width).collect();
         let pad = |(column, cell): (usize, &String)| match widths[column] {
-            width if self.has_numbers && 0 < column => format!("{cell:>width$}"),
+            width if self.has_numbers && column > 0 => format!("{cell:>width$}"),
             width => format!("{cell:width$}"),
         };
         let mut text = String::new();

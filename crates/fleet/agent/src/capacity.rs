@@ -82,7 +82,7 @@ impl Capacity {
         loop {
             if probe_at <= Instant::now() {
                 let full = round.is_multiple_of(DISCOVER_EVERY) || state.api_enablements.is_empty();
-                match self.probe_in_time(&mut state, full || 0 < extra).await {
+                match self.probe_in_time(&mut state, full || extra > 0).await {
                     Ok(()) => {
                         failures = 0;
                         round = round.wrapping_add(1);
@@ -188,7 +188,7 @@ impl Capacity {
 }
 
 fn record_failure(state: &mut ClusterState, failures: u32, unready: Unready) {
-    if FAILURES <= failures || state.ready.is_none() {
+    if failures >= FAILURES || state.ready.is_none() {
         state.ready = Some(Err(unready));
     }
 }

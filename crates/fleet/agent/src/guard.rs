@@ -20,12 +20,12 @@ pub(crate) enum GuardDecision {
 impl DeletionGuard {
     /// Approves the deletions that are held now, and no later ones.
     pub fn approve(&mut self) {
-        self.approved = Some(self.held).filter(|it| 0 < *it);
+        self.approved = Some(self.held).filter(|it| *it > 0);
     }
 
     /// Whether deletions wait for approval.
     pub fn is_holding(&self) -> bool {
-        0 < self.held && self.approved.is_none()
+        self.held > 0 && self.approved.is_none()
     }
 
     /// Decides whether `unrequested` of `all` owned objects may be deleted.
@@ -50,7 +50,7 @@ impl DeletionGuard {
 
     /// Whether a batch of deletions is held or approved.
     pub fn is_engaged(&self) -> bool {
-        0 < self.held
+        self.held > 0
     }
 
     /// Ends the batch, and its approval with it.

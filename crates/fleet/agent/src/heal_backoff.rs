@@ -34,12 +34,12 @@ impl HealBackoff {
 
     /// Whether the back-off has begun, and has not ended with a quiet time.
     pub fn is_active(&self, now: Instant) -> bool {
-        FREE < self.count && self.last.is_some_and(|it| now.duration_since(it) <= QUIET)
+        self.count > FREE && self.last.is_some_and(|it| now.duration_since(it) <= QUIET)
     }
 
     /// Counts a repair. Returns `true` when the back-off begins.
     pub fn record(&mut self, now: Instant) -> bool {
-        if self.last.is_some_and(|it| QUIET < now.duration_since(it)) {
+        if self.last.is_some_and(|it| now.duration_since(it) > QUIET) {
             self.count = 0;
         }
         self.count = self.count.saturating_add(1);

@@ -157,7 +157,7 @@ impl Content {
             "" => Self::Volume,
             "apps" => Self::Set {
                 is_stopped: entries(live).any(|it| it.manager == STOP_MANAGER),
-                has_pods: 0 < number("/status/replicas")
+                has_pods: number("/status/replicas") > 0
                     || number("/status/observedGeneration") < number("/metadata/generation"),
             },
             _ => Self::Custom,

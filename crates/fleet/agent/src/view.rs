@@ -336,7 +336,7 @@ impl Contents {
             pod.spec = known.clone();
         } else {
             if self.pods.len() + 64 < self.specs.len() {
-                self.specs.retain(|it| 1 < Arc::strong_count(it));
+                self.specs.retain(|it| Arc::strong_count(it) > 1);
             }
             self.specs.insert(pod.spec.clone());
         }

@@ -100,7 +100,7 @@ impl Inbox {
     }
 
     fn add(&mut self, cluster: &str, event: Event) {
-        let is_full = MAX_BYTES <= self.bytes;
+        let is_full = self.bytes >= MAX_BYTES;
         let queue = self.queue(cluster);
         queue.received = queue.received.with(&event);
         if queue.is_listing && queue.mark.covers(&event) {

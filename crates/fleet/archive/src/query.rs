@@ -76,7 +76,7 @@ impl Found {
         self.items.sort_by_key(|it| it.last_timestamp);
         let excess = self.items.len().saturating_sub(query.limit.unwrap_or(DEFAULT_LIMIT));
         self.items.drain(..excess);
-        self.truncated |= other.truncated || 0 < excess;
+        self.truncated |= other.truncated || excess > 0;
         self.warnings.extend(other.warnings);
     }
 }

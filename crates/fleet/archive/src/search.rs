@@ -82,7 +82,7 @@ impl Archive {
                 .filter(|it| contains(it, &words))
                 .for_each(|it| newest.offer(cluster, &it));
         }
-        if 0 < damaged {
+        if damaged > 0 {
             warnings.push(format!("damaged or unreadable files in the archive: {damaged}"));
         }
         let truncated = limit < newest.items.len();

@@ -164,7 +164,7 @@ fn events_wait_for_a_failing_disk_and_dropped_ones_return_with_a_list() {
     (1..=4500).for_each(|n| source.add(large(n)));
     assert!(it.archive.flush(at(NOW)).is_err() && !source.needs_list());
     let Stats { dropped_events, write_errors, .. } = it.archive.stats();
-    assert!(0 < dropped_events && write_errors == 1);
+    assert!(dropped_events > 0 && write_errors == 1);
     fs::remove_file(&blocker).unwrap();
     it.flush(NOW);
     assert!(source.needs_list());
@@ -201,7 +201,7 @@ fn a_noisy_cluster_loses_only_its_own_history() {
         assert!(it.bytes("noisy") + it.bytes("quiet") <= 64 << 10);
     }
     assert_eq!(it.archive.stats().clusters["noisy"].bytes, it.bytes("noisy"));
-    assert!(0 < it.archive.stats().evicted_bytes);
+    assert!(it.archive.stats().evicted_bytes > 0);
     let kept = ["name=rare", "name=p1", "name=p10000"].map(|query| it.names(query));
     assert_eq!(kept, ["rare", "", "p10000"]);
 }

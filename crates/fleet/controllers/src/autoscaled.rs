@@ -23,7 +23,7 @@ pub fn running(
     let ResourceBinding { metadata, spec, .. } = binding;
     let is_settled = metadata.labels.contains_key(FOLLOWS_AUTOSCALERS)
         && spec.resource.api_version == "apps/v1"
-        && spec.replicas.is_some_and(|it| 0 < it)
+        && spec.replicas.is_some_and(|it| it > 0)
         && !spec.clusters.is_empty()
         && spec.graceful_eviction_tasks.iter().all(|it| !it.keeps_place())
         && spec.surplus.is_empty()
@@ -40,7 +40,7 @@ pub fn running(
         let is_scaled = report.scaled || hub.works.is_autoscaled(name, &key);
         let replicas = report.replicas.unwrap_or_else(|| own_replicas(&key.kind, status));
         // A share of 0 would remove the copy, and with it the autoscaler's way back.
-        (is_scaled && is_current && 0 < replicas).then(|| (name.clone(), replicas))
+        (is_scaled && is_current && replicas > 0).then(|| (name.clone(), replicas))
     };
     spec.clusters.iter().map(on).collect()
 }

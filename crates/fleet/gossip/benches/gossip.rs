@@ -66,7 +66,7 @@ fn rows() {
     println!("  copies each: {:.2}", lossy(1).copies);
     for members in [10, 50] {
         for loss in [0, TENTH, 3 * TENTH] {
-            let missed = (0..200).filter(|it| 0 < sim::update(members, loss, *it).missed).count();
+            let missed = (0..200).filter(|it| sim::update(members, loss, *it).missed > 0).count();
             println!("updates missed, {members} members, loss {loss} ppm: {missed} of 200");
         }
     }
@@ -115,7 +115,7 @@ fn lossy_updates(from: u64, count: u64) {
     let seeds = from..from + count;
     let all: Vec<_> = seeds.clone().map(|it| sim::update(1_000, 3 * TENTH, it)).collect();
     let missed: usize = all.iter().map(|it| it.missed).sum();
-    let late = seeds.zip(&all).filter(|it| it.1.to_all.is_none_or(|time| 1_500_000 <= time));
+    let late = seeds.zip(&all).filter(|it| it.1.to_all.is_none_or(|time| time >= 1_500_000));
     let late: Vec<u64> = late.map(|it| it.0).collect();
     println!(
         "{count} updates to 1,000 from seed {from}, 30 % loss: {missed} missed, 1.5 s or more took \

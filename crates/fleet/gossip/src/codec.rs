@@ -67,7 +67,7 @@ impl<'a> Reader<'a> {
         for shift in (0..64).step_by(7) {
             let byte = self.byte()?;
             let bits = u64::from(byte & 0x7f);
-            if (bits << shift) >> shift != bits || (byte == 0 && 0 < shift) {
+            if (bits << shift) >> shift != bits || (byte == 0 && shift > 0) {
                 return Err(Malformed::Limit);
             }
             value |= bits << shift;
@@ -113,7 +113,7 @@ impl<'a> Reader<'a> {
 
 /// Appends a number in its shortest encoding.
 pub fn put_number(out: &mut Vec<u8>, mut value: u64) {
-    while 0x7f < value {
+    while value > 0x7f {
         out.push(u8::try_from(value & 0x7f).expect("seven bits") | 0x80);
         value >>= 7;
     }

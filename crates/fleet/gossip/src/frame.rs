@@ -89,7 +89,7 @@ const WANT: u8 = 11;
 impl<'a> Frame<'a> {
     /// Decodes a frame and the sender's name.
     pub fn read(bytes: &'a [u8]) -> Read<(&'a str, Self)> {
-        if MAX_FRAME < bytes.len() {
+        if bytes.len() > MAX_FRAME {
             return Err(Malformed::Limit);
         }
         let mut reader = Reader::new(bytes);

@@ -138,7 +138,7 @@ impl MemberInfo {
         let quiet = Self { capacity: old.capacity.clone(), ..self.clone() };
         let now = &self.capacity;
         let before = &old.capacity;
-        quiet != *old || now.ready < before.ready || (before.nodes == 0 && 0 < now.nodes)
+        quiet != *old || now.ready < before.ready || (before.nodes == 0 && now.nodes > 0)
     }
 
     /// Whether other members accept this info: its addresses are few and short enough, and it fits

@@ -342,7 +342,7 @@ impl Node {
             }
             return;
         }
-        if self.join.joining && 0 < new_records {
+        if self.join.joining && new_records > 0 {
             // The table is arriving, so do not ask again yet.
             self.join.dial_due = Some(self.now + RETRY_INTERVAL / 2);
             self.join.since = self.now;

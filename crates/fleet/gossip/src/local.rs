@@ -185,7 +185,7 @@ impl Node {
     pub(crate) fn on_own_record(&mut self, record: &RecordRef<'_>) {
         let known = self.table.members.get(self.me).and_then(|it| it.record(record.kind));
         let known = known.map_or((Stamp::default(), 0), |it| (it.stamp, it.digest));
-        if (record.stamp, record.digest()) <= known || MAX_INCARNATION <= record.stamp.incarnation {
+        if (record.stamp, record.digest()) <= known || record.stamp.incarnation >= MAX_INCARNATION {
             return;
         }
         // The record may have another key than the present one, for example after a hub lost its

@@ -141,7 +141,7 @@ impl Node {
         if self.removed {
             self.while_removed(&event);
         } else {
-            if MAX_DELAY < late {
+            if late > MAX_DELAY {
                 self.resumed();
             }
             self.dispatch(event);
@@ -320,7 +320,7 @@ impl Node {
 
     pub(crate) fn send(&mut self, to: &Name, channel: Channel, frame: &Frame<'_>) {
         let bytes = frame.bytes(self.name.as_str());
-        let channel = if MAX_DATAGRAM < bytes.len() { Channel::Stream } else { channel };
+        let channel = if bytes.len() > MAX_DATAGRAM { Channel::Stream } else { channel };
         self.actions.push(Action::Send { to: to.clone(), channel, bytes });
     }
 

@@ -245,11 +245,11 @@ impl Node {
         let is_link_suspect = match self.vote_on(member_index) {
             Some(Vote::Cut | Vote::OneWay) => true,
             Some(Vote::Down) => false,
-            Some(Vote::Reached) | None => 0 < link_failures,
+            Some(Vote::Reached) | None => link_failures > 0,
         };
         if !is_link_suspect {
             self.fail(subject_index);
-        } else if 0 < tally(&self.table, member_index).down {
+        } else if tally(&self.table, member_index).down > 0 {
             self.probe_indirectly(subject_index);
         } else {
             self.schedule_next(subject_index, FAILED_INTERVAL);
@@ -265,7 +265,7 @@ impl Node {
         if reached_by_others && link_failures < LINK_FAILURES {
             self.local_health.degrade();
             self.subjects[subject_index].link_failures += 1;
-        } else if !reached_by_others && 0 < helpers_asked {
+        } else if !reached_by_others && helpers_asked > 0 {
             self.subjects[subject_index].link_failures = 0;
         }
         // One failure of a link is noise. If the member itself seems to fail, this member votes at
@@ -318,7 +318,7 @@ impl Node {
             (subject.helpers.len(), usize::from(subject.helpers_asked))
         };
         // A single observer may lie, so two are needed if more than two can reply.
-        2 <= reached || (asked <= 2 && 1 <= reached)
+        reached >= 2 || (asked <= 2 && reached >= 1)
     }
 
     /// Whether this member received no frames since then from members other than the subject,
@@ -326,7 +326,7 @@ impl Node {
     fn is_isolated(&self, subject: usize, since: Micros) -> bool {
         let others = self.table.living().filter(|it| *it != self.me && *it != subject).take(1);
         let seen = self.recent_peers.iter().any(|it| it.0 != subject && since <= it.1);
-        0 < others.count() && !seen
+        others.count() > 0 && !seen
     }
 
     /// A subject replied.

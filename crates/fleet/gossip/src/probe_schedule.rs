@@ -20,7 +20,7 @@ impl ProbeSchedule {
         let first = now + Self::INTERVAL;
         let after = self.0.iter().map(|it| it.1 + Self::INTERVAL);
         let free = |turn: &Micros| {
-            first <= *turn && self.0.iter().all(|it| Self::INTERVAL <= it.1.abs_diff(*turn))
+            first <= *turn && self.0.iter().all(|it| it.1.abs_diff(*turn) >= Self::INTERVAL)
         };
         let turn = after.chain([first]).filter(free).min().unwrap_or(first);
         self.0.push((observer, turn));

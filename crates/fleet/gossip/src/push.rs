@@ -132,7 +132,7 @@ impl Node {
         let frame = Frame::Push { part: push.part, record: push.record.bytes() };
         let bytes = frame.bytes(self.name.as_str());
         let to = self.table.members[push.to].name.clone();
-        let channel = if crate::frame::MAX_DATAGRAM < bytes.len() {
+        let channel = if bytes.len() > crate::frame::MAX_DATAGRAM {
             Channel::Stream
         } else {
             Channel::Datagram
@@ -172,7 +172,7 @@ impl Node {
         }
         let only = Part::single(self.table.members[push.to].hash);
         let lives = self.table.members[push.to].lives();
-        if (TAKE_OVER_AFTER <= tries || !lives) && push.part != only {
+        if (tries >= TAKE_OVER_AFTER || !lives) && push.part != only {
             let owner = push.owner;
             let record = push.record.clone();
             let part = push.part;
@@ -187,7 +187,7 @@ impl Node {
         }
         // The update that made the member unresponsive still gets all of its tries.
         let silent = self.table.members[push.to].unresponsive && tries <= UNRESPONSIVE_TRIES;
-        self.table.members[push.to].unresponsive |= UNRESPONSIVE_AFTER <= tries;
+        self.table.members[push.to].unresponsive |= tries >= UNRESPONSIVE_AFTER;
         let most = if silent { UNRESPONSIVE_TRIES } else { MAX_TRIES };
         if lives && tries < most {
             self.transmit(push, tries + 1, (tries + 1).min(MAX_COPIES));

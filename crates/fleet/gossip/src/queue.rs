@@ -66,7 +66,7 @@ impl Outbox {
         let place = (urgency(push.record.kind), self.count);
         self.queued.insert(place, push);
         self.positions.insert(key, place);
-        if MAX_QUEUE < self.queued.len()
+        if self.queued.len() > MAX_QUEUE
             && let Some((_, dropped)) = self.queued.pop_last()
         {
             self.positions.remove(&(dropped.to, dropped.owner, dropped.record.kind));
@@ -162,7 +162,7 @@ impl Unacknowledged {
         for (to, record) in outdated {
             self.take(to, record);
         }
-        if MAX_QUEUE <= self.sent.len() {
+        if self.sent.len() >= MAX_QUEUE {
             let least = self
                 .sent
                 .iter()
@@ -200,7 +200,7 @@ impl ForwardedParts {
         if self.0.contains(&(record, part)) {
             return false;
         }
-        if Self::KEPT <= self.0.len() {
+        if self.0.len() >= Self::KEPT {
             self.0.pop_front();
         }
         self.0.push_back((record, part));

@@ -28,10 +28,10 @@ impl RateLimit {
         if self.blocks(peer, kind, now) {
             return false;
         }
-        if MAX_ENTRIES <= self.0.len() {
+        if self.0.len() >= MAX_ENTRIES {
             self.0.retain(|_, until| now < *until);
         }
-        if MAX_ENTRIES <= self.0.len() {
+        if self.0.len() >= MAX_ENTRIES {
             return false;
         }
         self.0.insert((peer, kind.0), now + kind.1);

@@ -74,7 +74,7 @@ pub struct RecordRef<'a> {
 impl<'a> RecordRef<'a> {
     /// Decodes a record that fills `bytes`.
     pub fn read(bytes: &'a [u8]) -> Read<Self> {
-        if MAX_RECORD < bytes.len() {
+        if bytes.len() > MAX_RECORD {
             return Err(Malformed::Limit);
         }
         let mut reader = Reader::new(bytes);

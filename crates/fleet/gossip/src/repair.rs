@@ -230,7 +230,7 @@ impl Node {
         let mut chunk: Vec<&[u8]> = Vec::new();
         let mut size: usize = 0;
         for record in records {
-            if CHUNK < size + record.bytes().len() {
+            if size + record.bytes().len() > CHUNK {
                 let records = std::mem::take(&mut chunk);
                 let frame = Frame::Records(Batch { is_referral: false, forward: None, records });
                 self.send(to, Channel::Stream, &frame);
@@ -266,7 +266,7 @@ impl Node {
         self.counters.repaired += new_records as u64;
         self.on_batch(hash, batch, new_records);
         let current = self.repair.exchange.filter(|it| Some(it.peer) == peer);
-        if let Some(current) = current.filter(|_| 0 < new_records) {
+        if let Some(current) = current.filter(|_| new_records > 0) {
             self.repair.productive = true;
             let jitter = self.rng.below(NEXT_PEER_DELAY / 4);
             let since = self.now;

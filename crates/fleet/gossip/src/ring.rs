@@ -68,7 +68,7 @@ impl Part {
         out.push(self.bits);
         if self.bits == 64 {
             out.extend_from_slice(&self.prefix.to_le_bytes());
-        } else if 0 < self.bits {
+        } else if self.bits > 0 {
             put_number(out, self.prefix >> (64 - self.bits));
         }
     }
@@ -118,7 +118,7 @@ impl Table {
     pub fn watches(&self, observer: usize, subject: usize) -> bool {
         let mut nearer = 0;
         for (steps, at) in self.before(self.members[subject].hash).enumerate() {
-            if OBSERVERS <= nearer && NEAR <= steps {
+            if nearer >= OBSERVERS && steps >= NEAR {
                 return false;
             }
             if at == observer {
@@ -155,7 +155,8 @@ impl Table {
                 living += 1;
                 dialable += usize::from(it.dialable);
             }
-            if OBSERVERS <= if me.dialable { dialable } else { living } {
+            let counted = if me.dialable { dialable } else { living };
+            if counted >= OBSERVERS {
                 break;
             }
         }

@@ -35,7 +35,7 @@ impl Services {
             let fits = out.len();
             put_number(&mut out, shared as u64);
             put_bytes(&mut out, &name.as_bytes()[shared..]);
-            if MAX_BODY < out.len() {
+            if out.len() > MAX_BODY {
                 out.truncate(fits);
                 break;
             }
@@ -54,7 +54,7 @@ impl Services {
             let shared = before.as_bytes().get(..reader.count(MAX_SERVICE)?);
             let name = [shared.ok_or(Malformed::Limit)?, reader.bytes(MAX_SERVICE)?].concat();
             let name = String::from_utf8(name).map_err(|_| Malformed::Unknown)?;
-            if MAX_SERVICE < name.len() || name.as_str() <= before {
+            if name.len() > MAX_SERVICE || name.as_str() <= before {
                 return Err(Malformed::Limit);
             }
             names.push(name);
@@ -80,7 +80,7 @@ mod tests {
         let many = Services::new((0..500).map(|it| format!("shop/service-{it:03}")));
         let read = Services::read(&many.body()).unwrap();
         assert_eq!(read.total, 500);
-        assert!(100 < read.names.len() && many.names.starts_with(&read.names), "{read:?}");
+        assert!(read.names.len() > 100 && many.names.starts_with(&read.names), "{read:?}");
     }
 
     proptest! {

@@ -204,7 +204,7 @@ impl Table {
 
     /// Adds a member without records. Returns `None` if the table is full.
     pub fn add(&mut self, name: &Name, hash: u64) -> Option<usize> {
-        if MAX_MEMBERS <= self.members.len() {
+        if self.members.len() >= MAX_MEMBERS {
             return None;
         }
         let at = self.members.len();

@@ -439,7 +439,7 @@ fn one_exchange_in_sixteen_is_with_a_dead_member() {
         with_dead += count("b2");
         with_living += count("b0") + count("b1");
     }
-    assert!((10..60).contains(&with_dead) && 300 < with_living, "{with_dead} {with_living}");
+    assert!((10..60).contains(&with_dead) && with_living > 300, "{with_dead} {with_living}");
 }
 
 #[test]
@@ -453,7 +453,7 @@ fn only_votes_of_three_observers_declare_a_member_dead() {
         .iter()
         .filter(|it| *it != victim && !node.table.watches(node.table.named(it).unwrap(), at))
         .collect();
-    assert_eq!((observers.len(), 10 <= strangers.len()), (5, true));
+    assert_eq!((observers.len(), strangers.len() >= 10), (5, true));
     let later = |node: &mut Node, at: u64| node.handle(Event::Timer, at, &mut Vec::new());
 
     for by in &strangers {
@@ -588,9 +588,9 @@ fn recent_updates_are_forwarded_once_for_each_part() {
     let (mut node, names) = fleet_of(40);
     let somebody = node.table.hash_of(&names[0]);
     let octant = (0..8).map(|it| whole.child(it)).find(|it| it.contains(somebody)).unwrap();
-    assert!(7 < forwarded(&mut node, &record, &update_for(whole), 9 * SECOND));
+    assert!(forwarded(&mut node, &record, &update_for(whole), 9 * SECOND) > 7);
     assert_eq!(forwarded(&mut node, &record, &update_for(whole), 9 * SECOND), 0);
-    assert!(0 < forwarded(&mut node, &record, &update_for(octant), 9 * SECOND));
+    assert!(forwarded(&mut node, &record, &update_for(octant), 9 * SECOND) > 0);
     // The record arrived by repair, long ago.
     let (mut node, _) = fleet_of(40);
     let batch = crate::frame::Batch { is_referral: false, forward: None, records: vec![&record] };
@@ -604,7 +604,7 @@ fn floods_of_updates_are_stored_but_not_forwarded() {
     let (mut node, _) = fleet_of(40);
     let flood = (2..300).map(|version| info_of("b7", (1, version)));
     let forwards =
-        flood.filter(|it| 0 < forwarded(&mut node, it, &push("b7", it), 9 * SECOND)).count();
+        flood.filter(|it| forwarded(&mut node, it, &push("b7", it), 9 * SECOND) > 0).count();
     assert_eq!((forwards, info_stamp(&node, "b7").map(|it| it.version)), (40, Some(299)));
 }
 

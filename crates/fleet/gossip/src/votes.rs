@@ -42,7 +42,7 @@ impl Tally {
 
     /// Whether a quorum votes `Down`, regardless of `Reached` votes.
     pub fn has_down_quorum(self) -> bool {
-        0 < self.observers && QUORUM.min(self.observers) <= self.down
+        self.observers > 0 && QUORUM.min(self.observers) <= self.down
     }
 
     /// How long a quorum must last before the member is dead. The more votes, the shorter.
@@ -102,8 +102,8 @@ pub(crate) fn decide(table: &Table, subject: usize, now: Micros) -> Decision {
     let tally = tally(table, subject);
     // A dead member does not revive just because its observers changed. `Reached` votes from before
     // its death do not count, since their voters may have been dead as well.
-    let is_reached = 1 < tally.reached && member.died_at <= tally.reached_at;
-    if member.state == State::Dead && 0 < tally.down && !is_reached {
+    let is_reached = tally.reached > 1 && member.died_at <= tally.reached_at;
+    if member.state == State::Dead && tally.down > 0 && !is_reached {
         return Decision { quorum_since: member.quorum_since, ..still };
     }
     if !tally.declares_dead() {

@@ -100,7 +100,7 @@ pub fn is_custom(key: &ObjectKey) -> bool {
 impl KindChecks {
     /// Compiles the `healthCheckExprs` of a Kustomization or a HelmRelease.
     pub fn compile(rules: &[HealthCheckExpr]) -> Result<Self, String> {
-        if MAX_EXPRESSIONS < rules.len() {
+        if rules.len() > MAX_EXPRESSIONS {
             return Err(format!("spec.healthCheckExprs has more than {MAX_EXPRESSIONS} entries"));
         }
         let mut all = Self::default();

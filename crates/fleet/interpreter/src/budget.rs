@@ -60,23 +60,23 @@ impl Budget {
 
     /// Calls a function of Lua. No other code may do so.
     pub fn call(&self, function: &Function, arguments: MultiValue) -> mlua::Result<MultiValue> {
-        if MAX_DEPTH <= self.depth.get() {
+        if self.depth.get() >= MAX_DEPTH {
             return Err(Error::runtime("stack overflow"));
         }
         self.depth.set(self.depth.get() + 1);
         let packed = self.pack.call::<(Table, usize)>((function, arguments));
         self.depth.set(self.depth.get() - 1);
         let (results, count) = packed?;
-        if MAX_RESULTS < count {
+        if count > MAX_RESULTS {
             return Err(Error::runtime(format!("a function has more than {MAX_RESULTS} results")));
         }
         (1..=count).map(|it| results.raw_get::<mlua::Value>(it)).collect()
     }
 
     pub fn check(&self) -> mlua::Result<()> {
-        if MAX_INSTRUCTIONS < self.instructions.get() {
+        if self.instructions.get() > MAX_INSTRUCTIONS {
             Err(Error::runtime(format!("it ran more than {MAX_INSTRUCTIONS} instructions")))
-        } else if MAX_TIME < self.start.elapsed() {
+        } else if self.start.elapsed() > MAX_TIME {
             Err(Error::runtime(format!("it ran longer than {} s", MAX_TIME.as_secs())))
         } else {
             Ok(())

@@ -69,7 +69,7 @@ fn check_pattern(lua: &Lua, arguments: &MultiValue) -> mlua::Result<()> {
     let Some((subject, pattern)) = subject.zip(pattern) else { return Ok(()) };
     let length = subject.as_bytes().len();
     let pattern = pattern.as_bytes();
-    if MAX_PATTERN < pattern.len() || MAX_STEPS < worst_steps(length, &pattern) {
+    if pattern.len() > MAX_PATTERN || worst_steps(length, &pattern) > MAX_STEPS {
         return Err(Error::runtime(format!("the pattern is too costly for {length} bytes")));
     }
     Ok(())

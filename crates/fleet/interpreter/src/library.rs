@@ -18,7 +18,7 @@ pub(crate) fn install(lua: &Lua, now: Timestamp) -> mlua::Result<()> {
     let date = move |_: &Lua, (format, at): (Option<String>, Option<i64>)| {
         let at = at.map_or(Ok(now), Timestamp::from_second).map_err(Error::runtime)?;
         let format = format.as_deref().unwrap_or("%c").trim_start_matches('!');
-        if format.starts_with("*t") || MAX_FORMAT < format.len() {
+        if format.starts_with("*t") || format.len() > MAX_FORMAT {
             return Err(Error::runtime("os.date: the format is not supported"));
         }
         jiff::fmt::strtime::format(format, at).map_err(Error::runtime)

@@ -175,7 +175,7 @@ fn karmadas_own_scripts_give_the_results_of_its_tests() {
         }
     }
     eprintln!("{} of {cases} cases of Karmada's scripts have its result", cases - wrong.len());
-    assert!(500 < cases && wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(cases > 500 && wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 /// Returns the result of a case, and the expected one. `None` for `Retain`.

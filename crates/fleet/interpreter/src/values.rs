@@ -59,7 +59,7 @@ impl Converter {
     /// Returns `None` for an empty table of an unknown type.
     fn value(&mut self, value: &Value, depth: usize) -> mlua::Result<Option<Json>> {
         self.bytes += VALUE_BYTES + value.as_string().map_or(0, |it| it.as_bytes().len());
-        if MAX_BYTES < self.bytes || MAX_DEPTH < depth {
+        if self.bytes > MAX_BYTES || depth > MAX_DEPTH {
             return Err(Error::runtime("the result is too large, or nested too deeply"));
         }
         Ok(Some(match value {

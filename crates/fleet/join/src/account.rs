@@ -58,7 +58,7 @@ pub(super) async fn create(
     let token = token.context("the cluster's response contains no token")?.to_owned();
     let expires = object::text(&response, "/status/expirationTimestamp").parse::<Timestamp>();
     let lifetime = expires.map_or(SHORTEST, |it| it.duration_since((options.now)()));
-    if SHORTEST <= lifetime {
+    if lifetime >= SHORTEST {
         return Ok(token);
     }
     let hours = (lifetime.as_mins() + 30) / 60;

@@ -89,7 +89,7 @@ impl HubConnector {
 
     /// Aborts all streams and dials the next address from now on, if there are several.
     pub fn use_next_address(&self) {
-        if 1 < self.addresses.len() {
+        if self.addresses.len() > 1 {
             self.pass_over(self.current.load(Ordering::Relaxed));
             self.abort.send_replace(());
         }

@@ -148,7 +148,7 @@ impl RecordKeys {
             return None;
         }
         let mut verified = verified();
-        if MAX_VERIFIED <= verified.len() {
+        if verified.len() >= MAX_VERIFIED {
             verified.clear();
         }
         verified.insert(entry);

@@ -244,7 +244,7 @@ async fn read_tcp<S: AsyncRead>(
 
 async fn read_frame<S: AsyncRead>(stream: &mut ReadHalf<S>) -> io::Result<Bytes> {
     let length = usize::try_from(stream.read_u32().await?).unwrap_or(usize::MAX);
-    if MAX_FRAME < length {
+    if length > MAX_FRAME {
         return Err(io::Error::other("the frame is too long"));
     }
     let mut bytes = vec![0; length];
@@ -298,7 +298,7 @@ mod tests {
             let rest = bytes.get(4..).unwrap_or_default();
             match (claimed, read(&bytes)) {
                 (Some(claimed), Some(Ok(frame))) => prop_assert_eq!(&rest[..claimed], &frame[..]),
-                (Some(claimed), Some(Err(_))) => prop_assert!(MAX_FRAME < claimed),
+                (Some(claimed), Some(Err(_))) => prop_assert!(claimed > MAX_FRAME),
                 (Some(claimed), None) => prop_assert!(rest.len() < claimed && claimed <= MAX_FRAME),
                 (None, read) => prop_assert!(read.is_none()),
             }

@@ -126,11 +126,11 @@ impl Peer {
         let is_tcp = |it: &Link| !it.is_quic();
         let first_tcp = self.open.iter().position(is_tcp).unwrap_or(self.open.len());
         let at = if link.is_quic() { 0 } else { first_tcp };
-        if 0 < at {
+        if at > 0 {
             self.duplicate_until = Some(Instant::now() + DUPLICATE_FOR);
         }
         self.open.insert(at, link);
-        if MAX_LINKS < self.open.len() {
+        if self.open.len() > MAX_LINKS {
             let last = self.open.len() - 1;
             let oldest = if at == last { last - 1 } else { last };
             self.open.remove(oldest).close();

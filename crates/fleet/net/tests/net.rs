@@ -129,7 +129,7 @@ async fn restarted_members_keep_their_table() {
     let before = first.view().await.unwrap().incarnation;
     wait_until_async(SOON, "the table is on disk", async || {
         let table: PathBuf = dir.path().join("table");
-        std::fs::metadata(table).ok().filter(|it| 300 < it.len()).map(drop)
+        std::fs::metadata(table).ok().filter(|it| it.len() > 300).map(drop)
     })
     .await;
     drop(first);

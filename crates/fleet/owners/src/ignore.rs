@@ -31,7 +31,7 @@ pub struct Owner {
 impl IgnoreRules {
     /// `field` is the place of the rules, for errors.
     pub fn compile(rules: Vec<IgnoreRule>, field: &str) -> Result<Self, String> {
-        if MAX_RULES < rules.len() {
+        if rules.len() > MAX_RULES {
             return Err(format!("{field} has more than {MAX_RULES} entries"));
         }
         let compiled = rules.into_iter().enumerate().map(|(at, rule)| {

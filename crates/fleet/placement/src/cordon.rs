@@ -78,7 +78,7 @@ pub(crate) fn by_weight_without_growth(
     let mut kept = Assignment::new();
     closed.retain(|it| is_cordoned(it.cluster, tolerations));
     let is_open =
-        |(name, weight): &(&str, u64)| 0 < *weight && closed.iter().all(|it| it.name != *name);
+        |(name, weight): &(&str, u64)| *weight > 0 && closed.iter().all(|it| it.name != *name);
     if !weights.iter().any(is_open) {
         closed.clear();
     }
@@ -93,6 +93,6 @@ pub(crate) fn by_weight_without_growth(
         };
         weights.retain(|it| it.0 != full.name);
         replicas -= had(full);
-        kept.extend((0 < had(full)).then(|| (full.name.to_owned(), had(full))));
+        kept.extend((had(full) > 0).then(|| (full.name.to_owned(), had(full))));
     }
 }

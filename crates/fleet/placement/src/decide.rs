@@ -286,7 +286,7 @@ pub(crate) fn divide(
     omitted: &mut BTreeMap<String, Omitted>,
 ) -> Result<Vec<Target>, String> {
     let replicas = request.template.replicas;
-    let Some(wanted) = replicas.filter(|it| 0 < *it && strategy != Strategy::Duplicated) else {
+    let Some(wanted) = replicas.filter(|it| *it > 0 && strategy != Strategy::Duplicated) else {
         return Ok(same_for_each(request, strategy, chosen));
     };
     let tie = Tie::of(request.template.uid);
@@ -303,7 +303,7 @@ pub(crate) fn divide(
     };
     let last_tier = chosen
         .iter()
-        .filter(|it| 0 < it.tier && assigned.contains_key(it.name))
+        .filter(|it| it.tier > 0 && assigned.contains_key(it.name))
         .map(|it| it.tier)
         .max();
     for it in chosen.iter().filter(|it| !assigned.contains_key(it.name)) {

@@ -33,7 +33,7 @@ pub(crate) fn by_weight(replicas: u64, weights: &[(&str, u64)], tie: Tie) -> Ass
     let is_unweighted = weights.iter().all(|it| it.1 == 0);
     let parties: Vec<Party<'_>> = weights
         .iter()
-        .filter(|it| is_unweighted || 0 < it.1)
+        .filter(|it| is_unweighted || it.1 > 0)
         .map(|(name, weight)| Party { name, votes: if is_unweighted { 1 } else { *weight } })
         .collect();
     seats(replicas, &parties, tie)
@@ -58,7 +58,7 @@ pub(crate) fn by_tier(
     let mut left = replicas;
     for tier in sorted.chunk_by(|a, b| a.tier == b.tier) {
         let share = left.min(free(tier));
-        if 0 < share {
+        if share > 0 {
             all.extend(by_capacity(share, tier, aggregated, mode, tie)?);
             left -= share;
         }
@@ -79,14 +79,14 @@ fn by_capacity(
     let assigned: u64 = candidates.iter().map(previous).sum();
     let kept: Assignment = candidates
         .iter()
-        .filter(|it| 0 < previous(it))
+        .filter(|it| previous(it) > 0)
         .map(|it| (it.name.to_owned(), previous(it)))
         .collect();
     let votes_by = |votes: fn(&Candidate<'_>) -> u64| -> Vec<(Party<'_>, bool)> {
         candidates
             .iter()
             .map(|it| {
-                (Party { name: it.name, votes: votes(it) }, mode != Mode::Fresh && 0 < previous(it))
+                (Party { name: it.name, votes: votes(it) }, mode != Mode::Fresh && previous(it) > 0)
             })
             .collect()
     };
@@ -143,7 +143,7 @@ fn fewest(target: u64, mut parties: Vec<(Party<'_>, bool)>) -> Vec<(Party<'_>, b
 
 fn seats(replicas: u64, parties: &[Party<'_>], tie: Tie) -> Assignment {
     let given = webster(replicas, parties, tie);
-    let named = parties.iter().zip(given).filter(|it| 0 < it.1);
+    let named = parties.iter().zip(given).filter(|it| it.1 > 0);
     named.map(|(party, n)| (party.name.to_owned(), n)).collect()
 }
 

@@ -77,7 +77,7 @@ pub fn divide(seats: u64, parties: &[Party<'_>], tie: Tie) -> Vec<u64> {
     };
     let mut bids: BinaryHeap<Bid<'_>> =
         given.iter().enumerate().map(|(index, seats)| bid(index, *seats)).collect();
-    while 0 < remaining {
+    while remaining > 0 {
         let Some(best) = bids.pop() else { break };
         given[best.index] += 1;
         remaining -= 1;

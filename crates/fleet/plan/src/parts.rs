@@ -42,7 +42,7 @@ impl Move {
 fn surplus(targets: &Targets, other: &Targets) -> Vec<Share> {
     let share = |(cluster, replicas): (&String, &Option<u32>)| {
         let replicas = match other.get(cluster) {
-            Some(other) => Some((*replicas)?.checked_sub((*other)?).filter(|it| 0 < *it)?),
+            Some(other) => Some((*replicas)?.checked_sub((*other)?).filter(|it| *it > 0)?),
             None => *replicas,
         };
         Some(Share { cluster: cluster.clone(), replicas })

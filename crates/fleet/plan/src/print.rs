@@ -78,11 +78,11 @@ pub fn markdown(plan: &Plan) -> String {
         let counts: Vec<_> = (1..=lines.len()).collect();
         let shown = counts.partition_point(|it| block(title, &lines[..*it]).len() <= space);
         left_out += lines.len() - shown;
-        if 0 < shown {
+        if shown > 0 {
             text += &block(title, &lines[..shown]);
         }
     }
-    if 0 < left_out {
+    if left_out > 0 {
         text += &format!("\n**{left_out} lines do not fit.** Run `kogge plan` to see them.\n");
     }
     text

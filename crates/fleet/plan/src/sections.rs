@@ -129,7 +129,7 @@ pub(crate) fn summary(plan: &Plan) -> String {
         (number(&|it| it.suspended), "suspended"),
     ];
     let counts: Vec<_> =
-        counts.iter().filter(|it| 0 < it.0).map(|it| format!("{} {}", it.0, it.1)).collect();
+        counts.iter().filter(|it| it.0 > 0).map(|it| format!("{} {}", it.0, it.1)).collect();
     let mut text = match plan.clusters.iter().map(|it| it.names.len()).sum() {
         _ if !plan.losses.is_empty() => loss_summary(&plan.losses[0]),
         0 if plan.incomplete => "No visible changes on clusters.".to_owned(),
@@ -218,7 +218,7 @@ fn field(field: &Field) -> Vec<String> {
     let new = shown(&field.new);
     // Long values start shortly before their first difference.
     let equal = old.chars().zip(new.chars()).take_while(|it| it.0 == it.1).count();
-    let start = if VALUE_CHARS < old.len().max(new.len()) { equal.saturating_sub(40) } else { 0 };
+    let start = if old.len().max(new.len()) > VALUE_CHARS { equal.saturating_sub(40) } else { 0 };
     vec![format!("{path}: {} -> {}", excerpt(&old, start), excerpt(&new, start))]
 }
 
@@ -233,7 +233,7 @@ fn changed_lines(old: &Value, new: &Value) -> Vec<String> {
     let mut lines: Vec<_> = changed
         .map(|it| format!("  {} {}", it.tag(), excerpt(it.value().trim_end_matches('\n'), 0)))
         .collect();
-    if TEXT_LINES < lines.len() {
+    if lines.len() > TEXT_LINES {
         let more = lines.split_off(TEXT_LINES).len();
         lines.push(format!("  and {}", count(more, "more line")));
     }
@@ -244,7 +244,7 @@ fn excerpt(text: &str, start: usize) -> String {
     let mut rest = text.chars().skip(start);
     let shown: String = rest.by_ref().take(VALUE_CHARS).collect();
     let dots = |is_cut| if is_cut { "..." } else { "" };
-    format!("{}{shown}{}", dots(0 < start), dots(rest.next().is_some()))
+    format!("{}{shown}{}", dots(start > 0), dots(rest.next().is_some()))
 }
 
 fn moved(moved: &Move) -> String {

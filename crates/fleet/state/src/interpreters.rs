@@ -87,7 +87,7 @@ pub fn dependencies(hub: &Engine, template: &Value) -> Result<Vec<ObjectKey>, St
     let mut all = Vec::new();
     for dependency in named? {
         all.extend(resolve(&hub.cache, object::namespace(template), &dependency)?);
-        if MAX_DEPENDENCIES < all.len() {
+        if all.len() > MAX_DEPENDENCIES {
             return Err(format!("it has more than {MAX_DEPENDENCIES} dependencies"));
         }
     }

@@ -73,7 +73,7 @@ fn add(samples: &mut Vec<Sample>, counts: &ClusterNodeCounts, now: i64) {
     // The samples stay sorted if the clock is set back.
     samples.push(at(samples.last().map_or(now, |last| last.0.max(now))));
     samples.drain(..expired(samples, now));
-    if MAX_SAMPLES < samples.len() {
+    if samples.len() > MAX_SAMPLES {
         // The sample with the closest neighbours matters least. The first and the last one stay.
         let gap = |index: &usize| samples[index + 1].0 - samples[index - 1].0;
         if let Some(index) = (1..samples.len() - 1).min_by_key(gap) {

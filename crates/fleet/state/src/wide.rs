@@ -16,7 +16,7 @@ pub struct WideTurn(Mutex<()>);
 impl WideTurn {
     /// Returns at once for other templates.
     pub async fn take(&self, cache: &Cache, template: &ObjectKey) -> Option<MutexGuard<'_, ()>> {
-        cache.stored_binding(template).filter(|it| WIDE < it.bytes.len())?;
+        cache.stored_binding(template).filter(|it| it.bytes.len() > WIDE)?;
         let turn = self.0.lock().await;
         tokio::task::yield_now().await;
         Some(turn)

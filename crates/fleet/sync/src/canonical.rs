@@ -27,7 +27,7 @@ fn write(value: &Value, out: &mut Vec<u8>) {
         Value::Array(items) => {
             out.push(b'[');
             for (i, item) in items.iter().enumerate() {
-                if 0 < i {
+                if i > 0 {
                     out.push(b',');
                 }
                 write(item, out);

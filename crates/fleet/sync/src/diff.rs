@@ -24,7 +24,7 @@ fn compare(before: &Value, after: &Value, at: &str, found: &mut BTreeSet<String>
             for key in keys.into_iter().filter(|it| before[it] != after[it]) {
                 let path = below(at, key);
                 let has_separator = key.contains(|it: char| it == ',' || it.is_whitespace());
-                if has_separator || LONGEST_PATH < path.len() {
+                if has_separator || path.len() > LONGEST_PATH {
                     found.insert(at.to_owned());
                 } else {
                     compare(&before[key], &after[key], &path, found);

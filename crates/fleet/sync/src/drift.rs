@@ -79,7 +79,7 @@ pub fn describe_taken(taken: &[TakenField]) -> String {
     }
     let texts = by_change.iter().map(|((removed, manager, time), paths)| {
         let mut text = paths[..paths.len().min(MAX_PATHS)].join(", ");
-        if MAX_PATHS < paths.len() {
+        if paths.len() > MAX_PATHS {
             text += &[" and ", &(paths.len() - MAX_PATHS).to_string(), " more"].concat();
         }
         text += if *removed { " removed by " } else { " changed by " };

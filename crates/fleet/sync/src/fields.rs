@@ -61,7 +61,7 @@ pub fn paths(fields: &Value) -> BTreeSet<Path<'_>> {
 pub fn owns(fields: &Value, path: &[&str]) -> bool {
     let mut at = fields;
     for (depth, key) in path.iter().enumerate() {
-        if 0 < depth && at.as_object().is_some_and(Map::is_empty) {
+        if depth > 0 && at.as_object().is_some_and(Map::is_empty) {
             return true;
         }
         match at.get(*key) {

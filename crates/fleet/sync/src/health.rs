@@ -215,7 +215,7 @@ fn pending_pod(status: &Value, now: Timestamp) -> Health {
         .filter(|it| it["status"] == "False" && it["reason"] == "Unschedulable");
     let Some(found) = unschedulable else { return Health::new(State::InProgress, "pending") };
     let since: Option<Timestamp> = text(found, "/lastTransitionTime").parse().ok();
-    let long = since.is_some_and(|it| UNSCHEDULABLE_FOR < now.duration_since(it));
+    let long = since.is_some_and(|it| now.duration_since(it) > UNSCHEDULABLE_FOR);
     let state = if long { State::Failed } else { State::InProgress };
     Health::new(state, format!("unschedulable: {}", text(found, "/message")))
 }

@@ -33,7 +33,7 @@ pub const FEW: usize = 10;
 
 /// Whether deletions need approval: more than [`FEW`], and more than half of the owned objects.
 pub fn too_many(deletions: usize, owned: usize) -> bool {
-    FEW < deletions && owned < deletions * 2
+    deletions > FEW && owned < deletions * 2
 }
 
 /// Decides which objects of the inventory may be deleted. `approved` lifts [`Hold::Empty`] and

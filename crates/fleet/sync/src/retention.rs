@@ -52,7 +52,7 @@ pub fn keep_claims(share: &mut Value, live: &Value) -> bool {
     let all = |it: &Value| total(it).unwrap_or_else(|| replicas(it));
     let lost_here = replicas(live) - replicas(share);
     let lost_in_all = all(live) - all(share);
-    let keeps = if 0 < lost_here { lost_in_all < lost_here } else { is_keeping(live) };
+    let keeps = if lost_here > 0 { lost_in_all < lost_here } else { is_keeping(live) };
     share.pointer_mut(WHEN_SCALED).filter(|_| keeps).map(|it| *it = "Retain".into()).is_some()
 }
 

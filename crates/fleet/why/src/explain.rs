@@ -149,7 +149,7 @@ fn summary(
     let count = |state: State| clusters.iter().filter(|it| it.state == state).count();
     let missing = count(State::NotApplied);
     let (is_late, elapsed) = lateness(&typed.binding, now);
-    if 0 < missing && (is_late || clusters.iter().any(|it| it.is_refused)) {
+    if missing > 0 && (is_late || clusters.iter().any(|it| it.is_refused)) {
         let text = format!("is not applied on {missing} of {all_clusters} for {elapsed}");
         return (State::NotApplied, text);
     }
@@ -161,7 +161,7 @@ fn summary(
     let done = clusters.iter().filter(|it| it.state <= State::Complete).count();
     let failed = clusters.iter().filter(|it| it.has_failed).count();
     let (text, on) = match worst {
-        State::Unhealthy if 0 < failed => ("has failed", failed),
+        State::Unhealthy if failed > 0 => ("has failed", failed),
         State::Unhealthy => ("is unhealthy", count(worst)),
         State::Applied => ("is applied", done),
         State::Complete => ("is complete", done),
@@ -180,7 +180,7 @@ fn lateness(binding: &ResourceBinding, now: Timestamp) -> (bool, String) {
     let applied = failed(&binding.status.conditions, condition::FULLY_APPLIED);
     let since = applied.and_then(|it| it.last_transition_time);
     let seconds = since.map_or(0, |it| now.duration_since(it).as_secs().max(0));
-    (APPLY_TIME <= seconds, span(seconds))
+    (seconds >= APPLY_TIME, span(seconds))
 }
 
 /// Returns the available pods of the newest version, and the wanted replicas, as `kubectl rollout

@@ -18,7 +18,7 @@ pub fn text(explanation: &Explanation, now: Timestamp) -> String {
         explanation.from.iter().map(|it| line("from", it)).collect();
     if !explanation.placed.is_empty() {
         let all = &explanation.placed;
-        let is_long = MOST_REASONS < all.lines().count();
+        let is_long = all.lines().count() > MOST_REASONS;
         lines.push(line(
             "placed",
             &if is_long { kogge_model::omissions::fold(all) } else { all.clone() },

@@ -46,7 +46,7 @@ impl Clients {
     /// Allows an attempt until it is dropped. `None` if the cluster has enough of them.
     pub fn turn(&self, place: &Place) -> Option<OwnedSemaphorePermit> {
         let mut all = locks::lock(&self.limits);
-        all.retain(|_, it| 1 < Arc::strong_count(it));
+        all.retain(|_, it| Arc::strong_count(it) > 1);
         let size = if *place == Place::Hub { Semaphore::MAX_PERMITS } else { IN_CLUSTER };
         let limit = all.entry(place.clone()).or_insert_with(|| Arc::new(Semaphore::new(size)));
         limit.clone().try_acquire_owned().ok()

@@ -20,7 +20,7 @@ impl Tree {
         let mut changed = BTreeSet::new();
         let mut to_visit = vec![(self.path().to_owned(), self.id(), Some(older.id()))];
         while let Some((path, id, before)) = to_visit.pop() {
-            if before == Some(id) || MAX_DIRECTORIES <= changed.len() + to_visit.len() {
+            if before == Some(id) || changed.len() + to_visit.len() >= MAX_DIRECTORIES {
                 continue;
             }
             let before = before.map(|it| older_files.list(it, &path)).transpose()?;

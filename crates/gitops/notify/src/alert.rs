@@ -39,7 +39,7 @@ impl Filter {
                     Err(reason) => faults.push(format!("spec.{field}[{index}]: {reason}")),
                 }
             }
-            if PATTERNS < patterns.len() {
+            if patterns.len() > PATTERNS {
                 faults.push(format!("spec.{field}: only the first {PATTERNS} patterns are used"));
             }
             all

@@ -31,7 +31,7 @@ impl Duplicates {
     /// A success always counts as new, since it may end a failure. So does the failure after it.
     pub fn is_new(&mut self, alert: &str, event: &Event) -> bool {
         while let Some(&(time, key)) = self.order.front()
-            && (INTERVAL <= event.time.duration_since(time) || REMEMBERED <= self.order.len())
+            && (event.time.duration_since(time) >= INTERVAL || self.order.len() >= REMEMBERED)
         {
             self.order.pop_front();
             if self.known.get(&key) == Some(&time) {

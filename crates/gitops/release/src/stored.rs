@@ -129,7 +129,7 @@ fn content(secret: &Value) -> Option<Value> {
 
 /// `None` for the empty text and the year 1, which Go writes for a time that is not set.
 fn time(object: &Value, pointer: &str) -> Option<Timestamp> {
-    text(object, pointer).parse().ok().filter(|it| Timestamp::UNIX_EPOCH < *it)
+    text(object, pointer).parse().ok().filter(|it| *it > Timestamp::UNIX_EPOCH)
 }
 
 fn tests(release: &Value) -> BTreeMap<String, TestHook> {

@@ -91,7 +91,7 @@ pub(super) fn review(
         return Err(Failure::forbidden(message));
     }
     let size = request.object.to_string().len();
-    if MAX_BYTES < size {
+    if size > MAX_BYTES {
         let message =
             format!("the request has {size} bytes, but an agent's may have at most {MAX_BYTES}");
         return Err(Failure::forbidden(message));

@@ -73,7 +73,7 @@ impl HubEnforcer {
         let credentials = Credentials { server: key.0.clone(), ca, ..Credentials::default() };
         let client = kogge_client::from_token(&credentials, None).await.map_err(|it| chain(&it))?;
         let mut all = locks::lock(&self.clients);
-        if MAX_CLIENTS <= all.len() {
+        if all.len() >= MAX_CLIENTS {
             all.clear();
         }
         Ok(all.entry(key).or_insert(client).clone())

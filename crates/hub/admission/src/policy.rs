@@ -247,7 +247,7 @@ fn selection(
     let keys = cache.keys(|id| kinds.contains("*") || kinds.contains(&id.1));
     let mut selects_something = false;
     for (i, key) in keys.iter().filter(|it| templates::is_template(cache, it)).enumerate() {
-        if selects_something && MAX_CHECKED <= i {
+        if selects_something && i >= MAX_CHECKED {
             break;
         }
         let Some(object) = alone.has(cache, key).then(|| cache.value(key)).flatten() else {

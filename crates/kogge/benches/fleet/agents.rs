@@ -194,6 +194,6 @@ fn status(available: u32) -> Value {
     };
     json!({"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1, "readyReplicas": available,
         "availableReplicas": available, "conditions": [
-            condition("Available", 0 < available, reasons[0]),
+            condition("Available", available > 0, reasons[0]),
             condition("Progressing", true, reasons[1])]})
 }

@@ -54,7 +54,7 @@ fn every_flag_for_a_time_takes_days() {
         }
         flags.len() + command.get_subcommands().map(check).sum::<usize>()
     }
-    assert!(10 < check(&Cli::command()), "the test finds the flags");
+    assert!(check(&Cli::command()) > 10, "the test finds the flags");
 }
 
 #[test]

@@ -121,7 +121,7 @@ impl ProgressLine {
         let text = printable(text);
         if self.is_terminal {
             std::eprint!("\r\x1b[K{text:.WIDTH$}");
-        } else if LOG_INTERVAL <= self.logged.elapsed() {
+        } else if self.logged.elapsed() >= LOG_INTERVAL {
             self.logged = Instant::now();
             eprintln!("{text}");
         }

@@ -99,7 +99,7 @@ fn read_token(path: &Path) -> anyhow::Result<String> {
     };
     let mut source = source.take(LONGEST_TOKEN);
     let text = crate::text::read(&mut source)?;
-    ensure!(0 < source.limit(), "it is too long for a token");
+    ensure!(source.limit() > 0, "it is too long for a token");
     let token = text.trim();
     ensure!(!token.is_empty(), "it is empty");
     ensure!(

@@ -165,7 +165,7 @@ async fn is_old_upload(journal: &dyn Journal, snapshot: &Snapshot) -> Result<boo
 fn is_old_note(note: &[u8], now: Timestamp) -> bool {
     let note: Value = serde_json::from_slice(note).unwrap_or_default();
     let time = note[UPLOADED].as_str().and_then(|it| it.parse().ok());
-    time.is_some_and(|it| UPLOAD_IS_FRESH < now.duration_since(it))
+    time.is_some_and(|it| now.duration_since(it) > UPLOAD_IS_FRESH)
 }
 
 /// Refuses a key for writing that a running replica could not read.

@@ -40,7 +40,7 @@ fn nodes_follow_the_demand_of_pods() {
     hub.create("namespace shop");
     hub.apply(WEB);
     // Seven pods of 500m fit a node of 4 CPU beside the sample's.
-    let grown = |it: &Vec<usize>| it.len() == 3 && it.iter().all(|size| 5 < *size);
+    let grown = |it: &Vec<usize>| it.len() == 3 && it.iter().all(|size| *size > 5);
     wait_until(SOON, "every cluster has grown", || Some(nodes(hub)).filter(grown));
     hub.shows("get deploy web -n shop", "40/40");
     hub.shows("get events", "TriggeredScaleUp");

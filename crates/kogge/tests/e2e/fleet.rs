@@ -40,7 +40,7 @@ fn delay_and_loss_cause_no_false_deaths() {
     let members = view["members"].as_array().expect("a view");
     let trips: Vec<f64> =
         members.iter().filter_map(|it| it["roundTripMilliseconds"].as_f64()).collect();
-    assert!(trips.iter().filter(|it| 30.0 < **it).count() > 2, "{trips:?}");
+    assert!(trips.iter().filter(|it| **it > 30.0).count() > 2, "{trips:?}");
     fleet.wait_all_alive();
 }
 
@@ -181,7 +181,7 @@ fn links_and_processes(fleet: &mut Hosts, cast: &Cast) {
     }
     let view = fleet.member(watching).view();
     let votes = find_member(&view, &cast.stopped)["links"].as_array().expect("votes").clone();
-    assert!(2 < votes.iter().filter(|it| it["word"] == "Down").count(), "{votes:?}");
+    assert!(votes.iter().filter(|it| it["word"] == "Down").count() > 2, "{votes:?}");
     wait_dead(fleet, &cast.stopped, "True");
     wait_until(SOON, "the broken link is shown", || {
         let view = fleet.member(watching).view();
@@ -234,7 +234,7 @@ fn check_clusters_without_hub(fleet: &mut Hosts, rest: &[String]) {
     cluster.shows("get deployment local", "3/3");
     // The first pods had no requests, and fitted on one node.
     wait_until(SOON, "a node is added", || {
-        (1 < cluster.get("nodes -o name").lines().count()).then_some(())
+        (cluster.get("nodes -o name").lines().count() > 1).then_some(())
     });
     cluster.shows("get deployment local", "3/3");
     wait_until(SOON, "gossip reports the new capacity", || {

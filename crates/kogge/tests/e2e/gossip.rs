@@ -167,7 +167,7 @@ fn watch_continues_after_a_restart_of_the_hub() {
     let log = dir.path().join("watch.log");
     let mut watch = Process::spawn("watch", command, &log, Leash::Watchdog).expect("it starts");
     let rounds = |watch: &Process| watch.log().matches("NAME ").count();
-    wait_until(SOON, "two rounds", || (2 <= rounds(&watch)).then_some(()));
+    wait_until(SOON, "two rounds", || (rounds(&watch) >= 2).then_some(()));
     hub.process.kill().expect("killed");
     watch.wait_log("error: could not get the fleet", SOON);
     let once = hub.api.kogge("gossip");

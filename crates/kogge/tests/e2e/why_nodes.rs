@@ -32,7 +32,7 @@ fn why_explains_waiting_pods_and_nodes_that_stay_came_and_went() {
     let nodes: Vec<String> = wait_until(SOON, "member1 has grown", || {
         let names = hub.get("nodes -o name");
         let names = names.lines().filter(|it| it.ends_with(".member1")).map(str::to_owned);
-        Some(names.collect::<Vec<_>>()).filter(|it| 3 < it.len())
+        Some(names.collect::<Vec<_>>()).filter(|it| it.len() > 3)
     });
     let purpose = "pods of ReplicaSet default/web-";
     let texts = ["stays: pods request more than 50 % of it", "kubernetes-autoscaler", purpose];

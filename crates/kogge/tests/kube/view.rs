@@ -166,7 +166,7 @@ fn thousand_watches_pass_the_proxy(fleet: &Tour, name: &str, cluster: &Cluster) 
         let open = |_| client.lines("/api/v1/podtemplates?watch=true&resourceVersion=0");
         futures::stream::iter(0..1000).map(open).buffered(20).try_collect().await.unwrap()
     });
-    assert!(1000 <= open_requests(cluster, "podtemplates"));
+    assert!(open_requests(cluster, "podtemplates") >= 1000);
     let mut shell = fleet.shell(&fleet.pod_on(name));
     drop((watches, runtime));
     wait_until(SOON, "the watches end", || {

@@ -131,7 +131,7 @@ impl Fleet {
         let key = &workload.claimant.0;
         let on = |at: usize| {
             let ready = self.worlds[at].replicas(&key.name).filter(|it| it.ready).count();
-            let counted = self.reported[at].iter().find(|it| it.key == *key && 0 < it.waiting);
+            let counted = self.reported[at].iter().find(|it| it.key == *key && it.waiting > 0);
             let (waiting, all) = counted.map_or((0, 0), |it| (it.waiting, it.pods));
             let ready = u32::try_from(ready).unwrap();
             Pods { ready, waiting, placed: all - waiting, cause: String::new() }

@@ -156,7 +156,7 @@ fn growth(round: &Round<'_>, owner: usize) -> Vec<FreeCapacity> {
 /// Moves the outcomes into the plan, and returns the timers of the next round.
 fn finish(round: &mut Round<'_>, plan: &mut Plan) -> Timers {
     let mut timers = Timers::default();
-    plan.is_busy |= round.supplies.iter().any(|it| 0 < it.coming)
+    plan.is_busy |= round.supplies.iter().any(|it| it.coming > 0)
         || round.machines.iter().any(|it| it.stage == Stage::Starting || it.is_draining);
     let mut decisions = vec![BTreeMap::<_, Vec<String>>::new(); round.autoscalers.len()];
     for machine in round.machines.drain(..) {

@@ -201,7 +201,7 @@ impl Pause {
 
     /// Drops a pause that ended long ago.
     pub fn forget(pause: &mut Option<Self>, now: Timestamp) {
-        pause.take_if(|it| FORGET_TIME < now.duration_since(it.until));
+        pause.take_if(|it| now.duration_since(it.until) > FORGET_TIME);
     }
 }
 

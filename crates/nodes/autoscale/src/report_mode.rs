@@ -74,7 +74,7 @@ pub(crate) fn summarise(
     }
     let due = autoscaler.due;
     let elapsed = now.duration_since(memory.until);
-    if due != memory.rate || (due != (0, 0) && UPDATE_TIME <= elapsed) {
+    if due != memory.rate || (due != (0, 0) && elapsed >= UPDATE_TIME) {
         // A longer time means that the agent was down, and has seen nothing.
         let seconds = u64::try_from(elapsed.min(2 * UPDATE_TIME).as_secs()).unwrap_or(0);
         memory.sums.0 = memory.sums.0.saturating_add(memory.rate.0 * seconds);

@@ -169,7 +169,7 @@ impl<'a> Round<'a> {
     /// Requests nodes. `purpose` completes the sentence "the node was added".
     pub fn grow(&mut self, at: usize, by: usize, purpose: &str) {
         let supply = &mut self.supplies[at];
-        let Some(owner) = supply.owner.filter(|_| 0 < by) else { return };
+        let Some(owner) = supply.owner.filter(|_| by > 0) else { return };
         let group = supply.group.name.clone();
         let from = supply.target;
         supply.target += by;

@@ -95,7 +95,7 @@ impl Api {
         while let Some(frame) = frames.frame().await {
             let frame = frame.map_err(|it| failure::unanswered(call, &it))?;
             body.push(&frame.into_data().unwrap_or_default());
-            if MAX_BYTES < body.bytes.len() {
+            if body.bytes.len() > MAX_BYTES {
                 return Err(failure::too_large(call, MAX_BYTES));
             }
         }

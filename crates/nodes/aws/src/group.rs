@@ -76,7 +76,7 @@ fn obstacle(listed: &ScalingGroup) -> Option<String> {
 }
 
 fn warnings(listed: &ScalingGroup) -> Vec<String> {
-    let has_zones = 1 < listed.availability_zones.items.len();
+    let has_zones = listed.availability_zones.items.len() > 1;
     let all = [
         (
             has_zones,

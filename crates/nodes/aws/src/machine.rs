@@ -66,7 +66,7 @@ async fn launches(catalog: &mut Catalog<'_>, listed: &ScalingGroup) -> Result<Ve
     let overrides =
         overrides.filter(|it| !it.instance_type.is_empty() || it.instance_requirements.is_some());
     let overrides: Vec<Launch> = overrides.collect();
-    if MAX_OVERRIDES < overrides.len() {
+    if overrides.len() > MAX_OVERRIDES {
         return Err(invalid(&format!("it has more than {MAX_OVERRIDES} overrides; use fewer")));
     } else if !overrides.is_empty() {
         return Ok(overrides);

@@ -86,7 +86,7 @@ impl Aws {
             groups.extend(result.auto_scaling_groups.items);
             token = result.next_token;
             bytes += answer.bytes;
-            if MAX_BYTES < bytes {
+            if bytes > MAX_BYTES {
                 return Err(failure::too_large(&call, MAX_BYTES));
             } else if token.is_empty() {
                 return Ok((groups, answer.date));

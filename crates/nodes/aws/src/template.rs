@@ -76,7 +76,7 @@ fn of_machine(Sources { region, zones, machine, .. }: &Sources<'_>) -> NodeTempl
         ("pods", PODS, ""),
         ("nvidia.com/gpu", machine.gpus, ""),
     ];
-    let amounts = amounts.iter().filter(|it| 0 < it.1);
+    let amounts = amounts.iter().filter(|it| it.1 > 0);
     NodeTemplate {
         labels: labels.iter().filter_map(|it| Some((it.0.to_owned(), it.1?.to_owned()))).collect(),
         taints: Vec::new(),

@@ -99,7 +99,7 @@ impl<'a> Members<'a> {
             |it: &&Machine| is_group(&it.owner) || sets.iter().any(|set| set.uid == it.owner);
         let machines: Vec<&Machine> = machines.iter().filter(belongs).collect();
         let is_in_use =
-            |set: &&Set| 0 < set.replicas || machines.iter().any(|it| it.owner == set.uid);
+            |set: &&Set| set.replicas > 0 || machines.iter().any(|it| it.owner == set.uid);
         let is_updating =
             sets.iter().rev().skip(1).any(is_in_use) || machines.iter().any(|it| it.is_outdated);
         Self { machines, is_updating }

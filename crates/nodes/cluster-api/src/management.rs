@@ -117,7 +117,7 @@ impl Management {
                 _ => return Err(action.nonsense()),
             };
             count += items.len();
-            if MAX_OBJECTS < count {
+            if count > MAX_OBJECTS {
                 break;
             }
             for mut item in items {

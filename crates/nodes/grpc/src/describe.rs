@@ -92,7 +92,7 @@ pub(crate) fn price(price: f64) -> Result<Option<String>, Error> {
         return Err(nonsense("PricingNodePrice", "the price must be from 0 to 1000000000"));
     }
     let decimal = format!("{price:.6}");
-    Ok((0.0 < price).then(|| decimal.trim_end_matches('0').trim_end_matches('.').to_owned()))
+    Ok((price > 0.0).then(|| decimal.trim_end_matches('0').trim_end_matches('.').to_owned()))
 }
 
 pub(crate) fn options_request(id: &str) -> wire::OptionsRequest {
@@ -113,7 +113,7 @@ pub(crate) fn options_request(id: &str) -> wire::OptionsRequest {
 
 /// Returns the warning about the options that the server sets for a group.
 pub(crate) fn unsupported(options: &wire::Options) -> Option<String> {
-    let is_threshold_set = |value: f64| f64::EPSILON < (value - THRESHOLD).abs();
+    let is_threshold_set = |value: f64| (value - THRESHOLD).abs() > f64::EPSILON;
     let is_time_set = |old: Option<Time>, new: Option<Time>| {
         old.is_some_and(|it| it != NANOSECONDS) || new.is_some_and(|it| it != SECONDS)
     };

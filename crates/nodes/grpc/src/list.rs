@@ -40,7 +40,7 @@ pub(crate) async fn list(
     optional(server.read::<()>("Refresh", &()).await)?;
     let wire::Groups { groups } = server.read("NodeGroups", &()).await?;
     let invalid = |why: &str| nonsense("NodeGroups", why);
-    if MAX_GROUPS < groups.len() {
+    if groups.len() > MAX_GROUPS {
         return Err(invalid(&format!("it has more than {MAX_GROUPS} groups; select fewer")));
     }
     let is_listed = |id: &str| groups.iter().any(|it| it.id == id);

@@ -79,7 +79,7 @@ impl Write {
 }
 
 fn resize(group: &Group, delta: i32) -> Call {
-    let method = if 0 < delta { INCREASE } else { "NodeGroupDecreaseTargetSize" };
+    let method = if delta > 0 { INCREASE } else { "NodeGroupDecreaseTargetSize" };
     (method, wire::ResizeRequest { delta, id: group.id.clone() }.encode_to_vec())
 }
 

@@ -18,7 +18,7 @@ const MAX_BYTES: usize = 1 << 20;
 const UNNAMED: &str = "(unnamed)";
 
 pub(crate) fn check(listing: Listing) -> Result<Listing, Error> {
-    if MAX_GROUPS < listing.len() {
+    if listing.len() > MAX_GROUPS {
         let message = format!(
             "the provider lists {} groups, and kogge takes {MAX_GROUPS}; select fewer",
             listing.len()
@@ -52,7 +52,7 @@ pub fn check_count(instances: usize) -> Result<(), Error> {
 
 fn check_group(mut group: Group) -> Result<Group, String> {
     let bytes = group.instances.keys().map(|id| id.len() + 30).sum::<usize>();
-    if MAX_BYTES < bytes + json!(group.template).to_string().len() {
+    if bytes + json!(group.template).to_string().len() > MAX_BYTES {
         return Err("the instances and the template take more than 1 MiB; split the group".into());
     }
     if group.instances.contains_key("") {

@@ -186,7 +186,7 @@ impl Driver {
         let is_own = before.metadata.annotations.contains_key(ID_ANNOTATION) && !is_new;
         if is_own && gone_since.is_some_and(|since| since + GONE_TIME <= now) {
             round.deletions.push(before);
-        } else if is_new || !error.is_passing() || TRIES <= *misses {
+        } else if is_new || !error.is_passing() || *misses >= TRIES {
             round.updates.push(Update::failed(before, error, now));
         }
     }

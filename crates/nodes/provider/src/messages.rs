@@ -78,6 +78,6 @@ fn varies(word: &str) -> bool {
     let many = if is_stamp { 6 } else { 8 };
     word.starts_with("i-")
         || word.contains(":assumed-role/")
-        || 80 < word.len()
+        || word.len() > 80
         || (!is_setting && many <= word.bytes().filter(u8::is_ascii_digit).count())
 }

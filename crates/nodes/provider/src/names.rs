@@ -35,7 +35,7 @@ pub(crate) fn name_for(id: &str, is_taken: impl Fn(&str) -> bool) -> String {
     let last = id.trim_end_matches('/').rsplit('/').next().unwrap_or(id).to_ascii_lowercase();
     let words = last.split(|letter: char| !letter.is_ascii_alphanumeric());
     let mut name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
-    if name.is_empty() || LONGEST_NAME < name.len() || is_taken(&name) {
+    if name.is_empty() || name.len() > LONGEST_NAME || is_taken(&name) {
         name.truncate(LONGEST_NAME - 9);
         name = format!("{}-{}", name.trim_end_matches('-'), &hash(id.as_bytes())[..8]);
     }

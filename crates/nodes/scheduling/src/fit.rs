@@ -100,7 +100,7 @@ impl Snapshot {
             let skew = here + i64::from(check.selects_itself) - counts.fewest(check);
             require(skew <= check.max_skew, Reason::Spread)?;
         }
-        let has_pods = |counter: &usize| counts.around(*counter, position).is_some_and(|it| 0 < it);
+        let has_pods = |counter: &usize| counts.around(*counter, position).is_some_and(|it| it > 0);
         let is_first = |counter: &usize| {
             counts.is_empty(*counter) && counts.around(*counter, position).is_some()
         };

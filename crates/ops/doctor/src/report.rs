@@ -116,7 +116,7 @@ fn line(finding: &Finding, clusters: &[&str]) -> String {
     };
     let names = match clusters.len() {
         0 => String::new(),
-        all if NAMED_CLUSTERS < all && fix.is_none() => format!("{all} clusters: "),
+        all if all > NAMED_CLUSTERS && fix.is_none() => format!("{all} clusters: "),
         _ => format!("{}: ", clusters.join(", ")),
     };
     // Servers and certificates supply parts of a message. They must not control the terminal.

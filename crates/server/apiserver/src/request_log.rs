@@ -114,9 +114,9 @@ impl RequestLog {
         // Without this condition, everybody could fill the log.
         let is_known = user.is_some_and(|it| it != ANONYMOUS);
         let is_write = info.is_resource && !info.is_read_only() && !self.is_routine(&info);
-        if 400 <= code && is_known && is_write {
+        if code >= 400 && is_known && is_write {
             tracing::info!(path, verb, code, user, request, "a write failed");
-        } else if 400 <= code || info.is_resource {
+        } else if code >= 400 || info.is_resource {
             tracing::debug!(path, verb, code, user, request, "answered a request");
         }
     }
@@ -171,7 +171,7 @@ struct Writes {
 
 impl Writes {
     fn add(&mut self, key: &Key, write: Write) {
-        if MAX_WAITING <= self.count {
+        if self.count >= MAX_WAITING {
             *self = Self::default();
         }
         self.by_key.entry(key.clone()).or_default().push(write);

@@ -217,7 +217,7 @@ impl Queue {
     async fn next(&mut self) -> Option<Event> {
         if self.receive.is_empty() {
             let dropped = self.dropped.swap(0, Ordering::Relaxed);
-            if 0 < dropped {
+            if dropped > 0 {
                 tracing::warn!(target: "kogge_hub::engine::events", dropped, "events were dropped: too many were waiting");
             }
         }
@@ -229,7 +229,7 @@ impl Queue {
 pub async fn write(client: Client, mut queue: Queue, now: fn() -> Timestamp) {
     let mut known = Known::default();
     while let Some(batch) = queue.batch().await {
-        if REMEMBERED < known.len() {
+        if known.len() > REMEMBERED {
             known.clear();
         }
         let mut writing = Vec::new();

@@ -345,7 +345,7 @@ impl Queue {
                 let wait = RETRY.after(*failures);
                 *failures += 1;
                 // A first conflict is normal with two writers.
-                if 1 < *failures || !error.is_conflict() {
+                if *failures > 1 || !error.is_conflict() {
                     log_failure(
                         self.controller.name,
                         key,
@@ -395,7 +395,7 @@ mod tests {
             let mut runs = locks::lock(&self.0);
             let count = runs.entry(key.clone()).or_default();
             *count += 1;
-            assert!(1 < *count, "its first run");
+            assert!(*count > 1, "its first run");
             Ok(None)
         }
     }

@@ -62,7 +62,7 @@ impl Members {
     /// Returns the operation that stores a record. Writes its chunks first, if it needs any.
     pub async fn put_record(&self, position: u64, key: &str, record: &[u8]) -> Result<Op, Failure> {
         let mut value = value::pack(record);
-        if CHUNK < value.len() {
+        if value.len() > CHUNK {
             let id = format!("{position}-{}", Uuid::new_v4().simple());
             for (number, chunk) in value.chunks(CHUNK).enumerate() {
                 let key = self.key(&format!("c/{id}/{number:04}/{key}"));

@@ -281,7 +281,7 @@ impl Journal for Etcd {
             }
             let alarms =
                 errors.iter().filter_map(|it| it.split_once("alarm:")?.1.split_whitespace().next());
-            let quota_bytes = (0 < quota).then_some(quota.cast_unsigned());
+            let quota_bytes = (quota > 0).then_some(quota.cast_unsigned());
             Ok(Health {
                 size_bytes: (size > 0).then_some(size.cast_unsigned()),
                 compaction_fails: self.compaction_fails.load(Ordering::Relaxed),
@@ -307,7 +307,7 @@ fn follow_error(failure: Failure) -> FollowError {
 fn check_version(version: &str) -> Result<(), String> {
     let mut numbers = version.split('.').map(|it| it.parse().unwrap_or(0));
     let (major, minor) = OLDEST;
-    if OLDEST <= (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0)) {
+    if (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0)) >= OLDEST {
         return Ok(());
     }
     Err(format!("it has version {version}, and kogge needs {major}.{minor} or newer"))

@@ -22,7 +22,7 @@ pub(crate) const CHUNK: usize = 1 << 20;
 
 pub(crate) fn pack(record: &[u8]) -> Bytes {
     let mut deflated = vec![DEFLATED];
-    let is_smaller = SMALL < record.len()
+    let is_smaller = record.len() > SMALL
         && DeflateEncoder::new(record, Compression::fast())
             .read_to_end(&mut deflated)
             .is_ok_and(|it| it < record.len());

@@ -32,7 +32,7 @@ enum Effect {
 fn decide(node: &Value, renewed: Option<Timestamp>, now: Timestamp) -> Vec<Effect> {
     let since = tainted_since(node);
     // A node without a lease has just been created.
-    let silent = renewed.is_some_and(|it| LEASE_GRACE < now.duration_since(it));
+    let silent = renewed.is_some_and(|it| now.duration_since(it) > LEASE_GRACE);
     match (silent, since) {
         (true, None) => vec![Effect::MarkUnknown],
         (true, Some(since)) => vec![Effect::EvictPods(now.duration_since(since))],

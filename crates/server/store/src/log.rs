@@ -110,7 +110,7 @@ impl Log {
             Err(error) => return Err(failed(file, error.into())),
         };
         let found = tables::identify(&database, id).map_err(|it| failed(file.clone(), it))?;
-        if tables::ENCRYPTED < found.layout {
+        if found.layout > tables::ENCRYPTED {
             return Err(OpenError::Layout { file, found: found.layout, newest: tables::ENCRYPTED });
         }
         if let Some(expected) = id.filter(|it| *it != found.id) {

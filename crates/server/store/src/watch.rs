@@ -169,7 +169,7 @@ impl Watch {
             self.next_seq += 1;
             if event.key.starts_with(&*self.prefix) {
                 self.read.push_back(event.clone());
-                if BATCH <= self.read.len() {
+                if self.read.len() >= BATCH {
                     break;
                 }
             }

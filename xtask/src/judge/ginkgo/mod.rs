@@ -98,7 +98,7 @@ fn report(results: &[(Case, bool)], logs: &Path) -> anyhow::Result<ExitCode> {
     let passed = results.iter().filter(|it| it.1).count();
     let all = results.len();
     run::print(format!("{passed} of {all} cases passed; the logs are in {}", logs.display()))?;
-    Ok(if surprises.is_empty() && 0 < all { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if surprises.is_empty() && all > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Fails unless the page has a row for each heading, with the number of its cases.

@@ -118,7 +118,7 @@ fn parts(seen: &Observed, location: &str) -> Vec<Backup> {
 
 fn collision(seen: &Observed, part: &Backup) -> Option<String> {
     let name = part.name();
-    if 253 < name.len() {
+    if name.len() > 253 {
         return Some(format!("metadata.name: the name of the part {name} exceeds 253 characters"));
     }
     let other = seen.parts.iter().find(|it| it.name() == name)?;

@@ -54,7 +54,7 @@ fn answer(seen: &Observed, request: &Value) -> Vec<Effect> {
     match object::text(request, "/status/phase") {
         "Processed" => {
             let created = object::text(request, "/metadata/creationTimestamp").parse().ok();
-            let is_old = created.is_some_and(|it| REFUSAL_LIFE < seen.now.duration_since(it));
+            let is_old = created.is_some_and(|it| seen.now.duration_since(it) > REFUSAL_LIFE);
             is_old.then(|| Effect::Delete(target.clone())).into_iter().collect()
         }
         "InProgress" if !family.iter().any(|it| is_deleting(it)) => {

@@ -186,7 +186,7 @@ async fn save(backups: Arc<Backups>, this: Target, checkpoint: Checkpoint) -> Re
 /// The first errors, and the command that gives missing rights.
 fn notes(restored: &Restored, target: &Source) -> Vec<String> {
     let errors = restored.report.results().errors;
-    let advice = target.cluster().filter(|_| 0 < restored.denied);
+    let advice = target.cluster().filter(|_| restored.denied > 0);
     errors
         .iter()
         .take(QUOTED_ERRORS)

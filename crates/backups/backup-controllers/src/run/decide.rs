@@ -66,7 +66,7 @@ pub(super) fn decide(seen: &Observed) -> Step {
         return Step::Apply(target.wait(&seen.message, format!("waiting: {outage}"), RETRY));
     }
     // The last attempt may have written its marker, so only a location that answers can tell.
-    if ATTEMPTS <= seen.attempts && seen.marker.is_ok() {
+    if seen.attempts >= ATTEMPTS && seen.marker.is_ok() {
         return Step::GiveUp(fail(seen, format!("the hub stopped during attempt {ATTEMPTS}")));
     }
     let outage = seen.outage.clone().map(Failure::transient);
@@ -83,7 +83,7 @@ pub(super) fn decide(seen: &Observed) -> Step {
 pub(super) fn after_failure(seen: &Observed, failure: Failure) -> Step {
     let target = seen.target();
     let attempts = seen.attempts + 1;
-    if !failure.is_transient || ATTEMPTS <= attempts {
+    if !failure.is_transient || attempts >= ATTEMPTS {
         return Step::GiveUp(fail(seen, failure.message));
     }
     let message = format!("attempt {attempts} failed: {}", failure.message);

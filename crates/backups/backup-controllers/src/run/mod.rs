@@ -180,7 +180,7 @@ impl RunController {
 
 fn conclude(seen: &Observed, taken: &Taken) -> Step {
     let mut errors: Vec<String> = taken.errors.iter().take(QUOTED_ERRORS).cloned().collect();
-    if 0 < taken.denied {
+    if taken.denied > 0 {
         errors.push(format!("run: {}", grant(&seen.backup.source())));
     }
     let errors = (!errors.is_empty()).then(|| errors.join("; "));

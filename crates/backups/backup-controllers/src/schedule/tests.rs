@@ -43,7 +43,7 @@ impl World {
 
     /// Returns the names of all Backups.
     fn run(&mut self, time: &str) -> Vec<&str> {
-        while 0 < self.step(time, usize::MAX) {}
+        while self.step(time, usize::MAX) > 0 {}
         self.backups.iter().map(Backup::name).collect()
     }
 

@@ -45,7 +45,7 @@ async fn a_backup_has_the_objects_as_the_server_shows_them_and_veleros_files() {
     check(&taken, BackupPhase::Completed, OBJECTS);
     assert_eq!(taken.backup.annotation(names::SOURCE_VERSION), Some("v1.37.0"));
     assert_eq!(taken.backup.status.expiration.unwrap().as_second(), 1_800_000_000 + 720 * 3600);
-    assert!(progress.lock().unwrap().iter().any(|it| 0 < it.done && it.done < it.total));
+    assert!(progress.lock().unwrap().iter().any(|it| it.done > 0 && it.done < it.total));
 
     let objects = bucket.contents().await.objects;
     let web = objects.read(objects.find("deployments.apps", "shop", "web").unwrap()).unwrap();

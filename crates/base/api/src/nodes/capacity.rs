@@ -57,7 +57,7 @@ impl FreeCapacity {
         all.sort_by(|a, b| (a.unpaid, &a.free).cmp(&(b.unpaid, &b.free)));
         for entry in all.iter_mut() {
             let each = entry.each(&one);
-            while 0 < each && 0 < pods && 0 < entry.nodes {
+            while each > 0 && pods > 0 && entry.nodes > 0 {
                 let taken = each.min(pods);
                 let mut free = entry.free.clone();
                 let nodes = (pods / taken).min(entry.nodes);
@@ -73,7 +73,7 @@ impl FreeCapacity {
     /// Joins equal entries, and sorts them.
     pub fn merge(all: impl IntoIterator<Item = Self>) -> Vec<Self> {
         let mut sums: BTreeMap<(bool, Resources, Option<u64>), u32> = BTreeMap::new();
-        for entry in all.into_iter().filter(|it| 0 < it.nodes) {
+        for entry in all.into_iter().filter(|it| it.nodes > 0) {
             let sum = sums.entry((entry.unpaid, entry.free, entry.price)).or_default();
             *sum = sum.saturating_add(entry.nodes);
         }

@@ -133,7 +133,7 @@ impl Amounts {
     }
 
     pub fn covers(self, other: Self) -> bool {
-        0 < self.capacity_for(other)
+        self.capacity_for(other) > 0
     }
 }
 

@@ -54,7 +54,7 @@ pub struct Program(Arc<(Parsed, BTreeSet<Vec<String>>)>);
 
 impl Program {
     fn compile(source: &str) -> Result<Self, Fault> {
-        if MAX_LENGTH < source.len() {
+        if source.len() > MAX_LENGTH {
             return Err(Fault::Limit(format!("it is longer than {MAX_LENGTH} bytes")));
         }
         let parsed = crate::with_large_stack(4 * crate::PARSER_STACK, || {
@@ -197,7 +197,7 @@ impl<'v> Scope<'v> {
 
     fn evaluate(&mut self, program: &Program) -> Result<Box<dyn Val + 'v>, Fault> {
         let too_costly = || Fault::Limit("it exceeds the cost limit".to_owned());
-        if TOTAL_COST < self.cost {
+        if self.cost > TOTAL_COST {
             return Err(too_costly());
         }
         budget::reset();

@@ -87,7 +87,7 @@ impl Outbox {
     pub fn post(&mut self) -> serde_json::Result<(Vec<Report>, Vec<u8>)> {
         let mut batch = self.take();
         let mut body = serde_json::to_vec(&batch)?;
-        while MAX_BYTES < body.len() && 1 < batch.len() {
+        while body.len() > MAX_BYTES && batch.len() > 1 {
             self.put_back(batch.split_off(batch.len() / 2));
             body = serde_json::to_vec(&batch)?;
         }

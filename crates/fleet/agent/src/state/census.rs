@@ -28,8 +28,8 @@ fn count(objects: &mut Objects, tracked: &TrackedObject, is_complete: bool, now:
         // Before the desired state is complete, the object's work may still arrive.
         None if !is_owned || !is_complete => return,
         Some(work) if work.handling.suspended => &mut objects.suspended,
-        _ if 0 < tracked.failures && tracked.in_conflict => &mut objects.conflict,
-        _ if 0 < tracked.failures => &mut objects.failed,
+        _ if tracked.failures > 0 && tracked.in_conflict => &mut objects.conflict,
+        _ if tracked.failures > 0 => &mut objects.failed,
         None => &mut objects.deleting,
         Some(_) if decide(tracked, is_complete, now) == Action::None => &mut objects.applied,
         Some(_) => &mut objects.pending,

@@ -91,7 +91,7 @@ fn is_removed(tracked: &TrackedObject, may_delete: bool) -> bool {
 
 fn notice(tracked: &TrackedObject, now: Instant) -> Option<(NoticeKind, String)> {
     let meta = tracked.owned()?;
-    let obstacle = tracked.obstacle.as_deref().filter(|_| LASTING_FAILURES <= tracked.failures);
+    let obstacle = tracked.obstacle.as_deref().filter(|_| tracked.failures >= LASTING_FAILURES);
     if tracked.deleting_since.is_some_and(|it| it + HANGS_AFTER <= now) {
         let detail = match &*meta.finalizers {
             "" => "its contents or its containers have not ended".to_owned(),

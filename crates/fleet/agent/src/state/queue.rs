@@ -48,7 +48,7 @@ impl State {
                 {
                     self.retry_in(&key, wait);
                 }
-                Action::Apply(ApplyReason::Unverified) if MAX_VERIFYING <= self.verifying.len() => {
+                Action::Apply(ApplyReason::Unverified) if self.verifying.len() >= MAX_VERIFYING => {
                     // The rest of the queue is no more urgent.
                     self.queue.insert(entry);
                     return None;

@@ -96,7 +96,7 @@ impl State {
         }
         let is_younger =
             generation < std::mem::replace(&mut tracked.applied_generation, generation);
-        let is_reported = is_changed || is_younger || 0 < tracked.failures || done.keeps_replicas;
+        let is_reported = is_changed || is_younger || tracked.failures > 0 || done.keeps_replicas;
         tracked.is_overruled = !overruled.is_empty();
         tracked.succeeded();
         if done.kept_everything {
@@ -128,7 +128,7 @@ fn is_reported(fault: FailureKind, failures: u32) -> bool {
     match fault {
         // A missing namespace or kind usually appears within moments, so the first three failures
         // are not reported.
-        FailureKind::NotFound => 3 < failures,
+        FailureKind::NotFound => failures > 3,
         // The cluster did not refuse the object. The retry uses a new connection.
         FailureKind::Aborted => false,
         FailureKind::Refused | FailureKind::Other => true,

@@ -100,7 +100,7 @@ impl SummaryLink {
         change(&mut known);
         if let Some(state) = known.state.clone().filter(|_| *known != before) {
             let needs_new_pod =
-                self.pod.is_some() && !known.pods.has_remote_standby && 1 < state.nodes_total;
+                self.pod.is_some() && !known.pods.has_remote_standby && state.nodes_total > 1;
             let takeover_seconds = match (needs_new_pod, self.has_successor()) {
                 (true, _) => NEW_POD_SECONDS,
                 (false, true) => STANDBY_SECONDS,

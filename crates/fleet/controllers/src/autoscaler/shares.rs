@@ -39,8 +39,8 @@ pub(super) fn takes_workloads(cluster: &Cluster) -> bool {
 pub(super) fn add_load(loads: &mut BTreeMap<String, Load>, spec: &BindingSpec) {
     let can_move = |placement: &Placement| {
         placement.is_divided()
-            || 1 < placement.cluster_affinities.len()
-            || placement.spread_constraints.iter().any(|it| 0 < it.max_groups)
+            || placement.cluster_affinities.len() > 1
+            || placement.spread_constraints.iter().any(|it| it.max_groups > 0)
     };
     if spec.replica_requirements.is_none() || !spec.placement.as_ref().is_some_and(can_move) {
         return;
@@ -133,7 +133,7 @@ pub(super) fn headroom(shares: &mut [Share], loads: &BTreeMap<String, Load>) -> 
     for share in shares {
         let pods = by_name.get(&share.name).and_then(|it| u32::try_from(*it).ok());
         let headroom = |pods| Headroom { pods, requests: as_quantities(&one) };
-        share.headroom = pods.filter(|it| 0 < *it).map(headroom);
+        share.headroom = pods.filter(|it| *it > 0).map(headroom);
     }
     let sum: u64 = parts.iter().sum();
     let exposed = by_name.iter().zip(&hosts).filter(|((_, part), host)| sum - **part < host.load);

@@ -349,7 +349,7 @@ impl Controller for FailoverController {
 
     async fn reconcile(&self, _: &ObjectKey) -> Result<Requeue, Error> {
         let clusters = self.policies.clusters().len();
-        if SMALL_FLEET < clusters {
+        if clusters > SMALL_FLEET {
             tokio::time::sleep(GATHER_FOR_EACH * u32::try_from(clusters).unwrap_or_default()).await;
         }
         let at = (self.hub.now)();

@@ -51,7 +51,7 @@ fn annotation_sets_the_time_until_a_cluster_is_dead() {
         observed_cluster(0, 0, &eu, PeerState::Unobserved).dead_after
     };
     assert_eq!(limit("10s"), Some(10_000));
-    assert!(limit("never").is_some_and(|it| 1_000_000_000_000 < it));
+    assert!(limit("never").is_some_and(|it| it > 1_000_000_000_000));
     assert_eq!(limit("soon"), None);
 }
 

@@ -150,7 +150,7 @@ impl LearntController {
         let versions = |cluster: Arc<Cluster>| {
             let count = self.offered(&cluster).iter().filter(|it| *it == name).count();
             let own = cluster.metadata.name.clone();
-            (0 < count).then_some((std::cmp::Reverse(count), own != last, own))
+            (count > 0).then_some((std::cmp::Reverse(count), own != last, own))
         };
         let mut all: Vec<_> =
             self.hub.cache.shared_all(CLUSTER).into_iter().filter_map(versions).collect();
@@ -241,7 +241,7 @@ impl LearntController {
         let is_obsolete = |known: &Value| {
             let created = kogge_model::json::time(&known["metadata"]["creationTimestamp"])
                 .unwrap_or_default();
-            SHORTEST_LIFE <= (self.hub.now)().duration_since(created) && !is_in_use(cache, known)
+            (self.hub.now)().duration_since(created) >= SHORTEST_LIFE && !is_in_use(cache, known)
         };
         let found = self.find(name, known.as_ref(), sources).await;
         match &found {

@@ -99,7 +99,7 @@ fn about_size(
 
 /// Keeps the messages of a plan from growing with a large fleet.
 pub(super) fn shorten(plan: &mut Plan, seen: &Observed, fleet: usize) {
-    let Some(decision) = plan.decision.as_mut().filter(|_| SMALL_FLEET < fleet) else { return };
+    let Some(decision) = plan.decision.as_mut().filter(|_| fleet > SMALL_FLEET) else { return };
     let mut short = omissions::fold(&decision.message);
     if seen.is_narrowed || short.len() < decision.message.len() {
         short = format!("{short}\n{}", omissions::INCOMPLETE);

@@ -19,7 +19,7 @@ const TOGETHER: SignedDuration = SignedDuration::from_secs(2);
 pub(super) fn is_older(template: &Value, policy: &Value) -> bool {
     let times = last_write(template).zip(last_write(policy));
     object::label(template, RESTORE_NAME_LABEL).is_none()
-        && times.is_some_and(|(template, policy)| TOGETHER < policy.duration_since(template))
+        && times.is_some_and(|(template, policy)| policy.duration_since(template) > TOGETHER)
 }
 
 fn last_write(object: &Value) -> Option<Timestamp> {

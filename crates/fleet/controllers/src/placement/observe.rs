@@ -71,7 +71,7 @@ fn read(
     let sole_policy = place::sole_policy(policy.as_ref(), binding.as_ref(), quota.is_some());
     let mut clusters = policies.clusters();
     let fleet = clusters.len();
-    if let Some(policy) = sole_policy.filter(|_| narrows && SMALL_FLEET < fleet)
+    if let Some(policy) = sole_policy.filter(|_| narrows && fleet > SMALL_FLEET)
         && let Some(used) = used_clusters(binding.as_ref())
     {
         clusters = policies.selections.narrow(clusters, policy, used);
@@ -191,7 +191,7 @@ fn count_sets(free: &[FreeCapacity], components: &[Component]) -> u32 {
     pods.sort();
     let mut left = free.to_vec();
     let mut sets = u32::MAX;
-    for (one, replicas) in pods.iter().rev().filter(|it| 0 < it.1) {
+    for (one, replicas) in pods.iter().rev().filter(|it| it.1 > 0) {
         sets = sets.min(FreeCapacity::count(&left, one) / replicas);
         FreeCapacity::occupy(&mut left, one, *replicas);
     }
@@ -222,7 +222,7 @@ fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
         let status = report.status.unwrap_or_default();
         let [pods, updated, ready] = ["/replicas", "/updatedReplicas", "/availableReplicas"]
             .map(|it| object::count(&status, it));
-        is_complete |= 0 < ready && pods == updated && is_newest(name);
+        is_complete |= ready > 0 && pods == updated && is_newest(name);
         is_rolling |= waiting.as_ref().is_some_and(|it| it.rolling);
         let mut pods = Pods { ready: u32::try_from(ready).unwrap_or(0), ..Pods::default() };
         if let Some(it) = waiting {

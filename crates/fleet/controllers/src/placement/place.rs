@@ -276,7 +276,7 @@ fn follow_autoscalers(seen: &Observed, request: &Request<'_>) -> Option<Decision
 /// Whether the planner places a Pod, or all components of a template, as one replica. Earlier
 /// releases copied them to every cluster. These `copies` stay until the placement changes.
 fn counts_as_replica(placement: &Placement, mode: Mode, copies: usize) -> bool {
-    let has_earlier_copies = mode == Mode::SameRules && 1 < copies;
+    let has_earlier_copies = mode == Mode::SameRules && copies > 1;
     if placement.is_divided() { !has_earlier_copies } else { needs_capacity(placement) }
 }
 

@@ -36,7 +36,7 @@ fn has_newer_fields(placement: &Placement) -> bool {
 fn unnamed_limit(placement: &Placement) -> Option<usize> {
     let it = placement.spread_constraints.iter().find(|it| it.is_by_cluster())?;
     let is_static = placement.is_divided() && !placement.is_divided_by_capacity();
-    let applies = it.spread_by_field.is_empty() && 0 < it.max_groups && !is_static;
+    let applies = it.spread_by_field.is_empty() && it.max_groups > 0 && !is_static;
     applies.then_some(it.max_groups as usize)
 }
 

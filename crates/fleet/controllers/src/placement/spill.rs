@@ -164,7 +164,7 @@ pub(super) fn explain(
     }
     let obstacle = obstacle(seen, template);
     let waits = |name: &String, replicas: Option<u32>| {
-        seen.replicas.pods.get(name).is_some_and(|it| 0 < it.waiting && Some(it.placed) < replicas)
+        seen.replicas.pods.get(name).is_some_and(|it| it.waiting > 0 && Some(it.placed) < replicas)
     };
     let full = decided.targets.iter().filter(|it| waits(&it.name, it.replicas));
     let full = kogge_model::text::list(full.map(|it| &it.name), 5);
@@ -186,7 +186,7 @@ pub(super) fn explain(
 
 /// The time after which the pods or the capacity of other clusters may change a decision.
 pub(super) fn next_check(seen: &Observed, spec: &BindingSpec) -> Option<Duration> {
-    let is_waiting = seen.replicas.pods.values().any(|it| 0 < it.waiting);
+    let is_waiting = seen.replicas.pods.values().any(|it| it.waiting > 0);
     match &spec.capacity_move {
         Some(last) if !last.returning.is_empty() => Some(RETURN_CHECK),
         last => (last.is_some() || is_waiting).then_some(CAPACITY_CHECK),

@@ -65,11 +65,11 @@ impl Slice {
 
 /// Parses the slices of one service on one exporter. An error names the limit that they exceed.
 pub(super) fn parse(local: &[&str]) -> Result<Vec<Value>, String> {
-    if MAX_SLICES < local.len() {
+    if local.len() > MAX_SLICES {
         Err(format!("more than {MAX_SLICES} EndpointSlices"))
-    } else if MAX_BYTES < local.iter().map(|it| it.len()).sum() {
+    } else if local.iter().map(|it| it.len()).sum::<usize>() > MAX_BYTES {
         Err(format!("more than {} MiB of EndpointSlices", MAX_BYTES >> 20))
-    } else if MAX_VALUES < local.iter().map(|it| count_values(it.as_bytes())).sum() {
+    } else if local.iter().map(|it| count_values(it.as_bytes())).sum::<usize>() > MAX_VALUES {
         Err(format!("more than {MAX_VALUES} values in its EndpointSlices"))
     } else {
         Ok(local.iter().filter_map(|it| serde_json::from_str(it).ok()).collect())

@@ -43,7 +43,7 @@ impl<'a> Scripts<'a> {
         let start = Instant::now();
         let mut result = call(interpreter)?;
         self.spent += start.elapsed();
-        if MAX_TIME < self.spent {
+        if self.spent > MAX_TIME {
             result = Err(format!(
                 "the scripts for all clusters ran longer than {} s",
                 MAX_TIME.as_secs()

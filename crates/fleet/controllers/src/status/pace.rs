@@ -58,7 +58,7 @@ impl Pace {
 
     fn count(&mut self, template: &ObjectKey, now: Instant) {
         let passed = self.since.map(|it| now - it);
-        if passed.is_none_or(|it| PACE <= it) {
+        if passed.is_none_or(|it| it >= PACE) {
             let ended = std::mem::take(&mut self.changed).len();
             // After a second without changes the earlier count no longer matters.
             self.before = if passed.is_some_and(|it| it < PACE * 2) { ended } else { 0 };

@@ -61,7 +61,7 @@ impl Grown {
             .chain([(origin.cluster, origin.replicas)]);
         if templates::is_divided(binding) {
             let ratios = shares.filter_map(|(name, share)| {
-                Some((running(name)?, u64::from(share.filter(|it| 0 < *it)?)))
+                Some((running(name)?, u64::from(share.filter(|it| *it > 0)?)))
             });
             let largest = ratios
                 .max_by(|a, b| a.0.saturating_mul(b.1).cmp(&b.0.saturating_mul(a.1)))

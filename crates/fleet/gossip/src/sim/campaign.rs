@@ -185,7 +185,7 @@ impl World {
     pub(super) fn disturbed(&mut self, host: usize) {
         let it = &self.hosts[host];
         if let Some(checker) = &mut self.checker {
-            checker.disturbed(&it.name, it.stopped || 0 < it.slow, self.now);
+            checker.disturbed(&it.name, it.stopped || it.slow > 0, self.now);
         }
     }
 

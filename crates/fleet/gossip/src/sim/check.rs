@@ -189,7 +189,7 @@ impl Checker {
             return;
         }
         let mut found = Vec::new();
-        let enough = QUORUM <= self.healthy_members(now).len();
+        let enough = self.healthy_members(now).len() >= QUORUM;
         for ((observer, subject), (_, seen)) in &self.seen {
             if observer == subject || !self.is_healthy(observer, now) {
                 continue;

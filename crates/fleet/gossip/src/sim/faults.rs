@@ -243,7 +243,7 @@ fn fault(
             let flaps = 1 + rng.below(3);
             for flap in 0..flaps {
                 let begin = at + flap * span / flaps;
-                let again = 0 < flap;
+                let again = flap > 0;
                 script.push((begin, Fault::Split { groups: groups.clone(), again }));
                 script.push((begin + span / flaps * 2 / 3, Fault::Heal));
             }

@@ -217,7 +217,7 @@ fn members_that_die_together_do_not_confirm_each_other() {
             dead(&world).len() == 9
         });
         let took = took.unwrap_or_else(|| panic!("{seed}, {pause} s: {:?}", dead(&world)));
-        late += u32::from(13 < took);
+        late += u32::from(took > 13);
     }
     assert!(late <= 14, "{late} of 280 took long");
 }
@@ -235,7 +235,7 @@ fn one_way_links_are_reported() {
         row.observers.iter().any(|it| number(&it.0) == 0 && it.1 == Some(Vote::OneWay))
     });
     let seconds = reported.count();
-    assert!(10 < seconds, "{seconds}");
+    assert!(seconds > 10, "{seconds}");
 }
 
 #[test]
@@ -285,7 +285,7 @@ fn late_peer_does_not_revive_a_removed_member() {
     for by in (0..20).filter(|it| *it != 9) {
         assert_eq!(state(&world, by, 9), Some(State::Removed), "m{by}");
     }
-    assert!(0 < world.fault_counts.refused, "no member links to it");
+    assert!(world.fault_counts.refused > 0, "no member links to it");
 }
 
 #[test]

@@ -23,7 +23,7 @@ impl World {
         let to = usize::try_from(self.rng.below(self.hosts.len() as u64)).unwrap_or(0);
         let mut bytes = bytes.to_vec();
         let kind = self.rng.below(3);
-        if 0 < kind
+        if kind > 0
             && let Ok((_, frame)) = Frame::read(&bytes)
         {
             bytes = frame.bytes(self.hosts[host].name.as_str());
@@ -83,18 +83,18 @@ impl World {
             self.fault_counts.cut += 1;
             return;
         }
-        if 0 < self.net.loss && self.rng.chance(self.net.loss) {
+        if self.net.loss > 0 && self.rng.chance(self.net.loss) {
             self.fault_counts.lost += 1;
             return;
         }
         let channel = Channel::Datagram;
         let mut at = self.now + self.net.takes(from, to, &mut self.rng);
-        if 0 < self.net.duplicates && self.rng.chance(self.net.duplicates) {
+        if self.net.duplicates > 0 && self.rng.chance(self.net.duplicates) {
             self.fault_counts.duplicated += 1;
             let again = at + self.rng.below(50 * MS);
             self.push(again, ScheduledEvent::Frame { from, to, channel, bytes: bytes.clone() });
         }
-        if 0 < self.net.late && self.rng.chance(self.net.late) {
+        if self.net.late > 0 && self.rng.chance(self.net.late) {
             self.fault_counts.late += 1;
             at += self.rng.below(300 * MS);
         }
@@ -105,7 +105,7 @@ impl World {
         let channel = Channel::Stream;
         self.hosts[from].sent.add(channel, bytes.len());
         let open = self.net.open(from, to) && self.net.open(to, from);
-        if open && !(0 < self.net.loss && self.rng.chance(self.net.loss)) {
+        if open && !(self.net.loss > 0 && self.rng.chance(self.net.loss)) {
             let at = self.now + self.net.takes(from, to, &mut self.rng);
             self.push(at, ScheduledEvent::Frame { from, to, channel, bytes });
             return;

@@ -311,7 +311,7 @@ impl World {
             }
             return;
         }
-        if 0 < it.slow {
+        if it.slow > 0 {
             self.fault_counts.slowed += 1;
         }
         it.received.add(channel, bytes.len());

@@ -25,7 +25,7 @@ impl UsagePace {
         seen: &Observed,
         plan: &mut Plan,
     ) -> Option<Duration> {
-        let Some(cluster) = seen.cluster.as_ref().filter(|_| SMALL_FLEET < fleet) else {
+        let Some(cluster) = seen.cluster.as_ref().filter(|_| fleet > SMALL_FLEET) else {
             self.0.remove(name);
             return None;
         };

@@ -192,7 +192,7 @@ impl Observed {
             .iter()
             .filter(|it| self.clusters.get(&it.name).is_some_and(answered))
             .count();
-        staying < leaving || (staying == leaving && 1 < leaving)
+        staying < leaving || (staying == leaving && leaving > 1)
     }
 
     fn is_approved(&self) -> bool {

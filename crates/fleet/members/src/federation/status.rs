@@ -82,7 +82,7 @@ fn set_last_seen(
     let known = before.filter(|it| it.last_seen.is_some());
     let is_as_before = |it: &&MemberStatus| it.state == member.state && it.reason == member.reason;
     let is_older = |it: &MemberStatus, now: &Sighting| {
-        it.last_seen.is_none_or(|at| SEEN_INTERVAL <= now.at.duration_since(at))
+        it.last_seen.is_none_or(|at| now.at.duration_since(at) >= SEEN_INTERVAL)
     };
     match (known, sighting) {
         (Some(known), Some(now)) if known.last_seen.is_some_and(|it| now.at < it) => {

@@ -108,11 +108,11 @@ impl Rotation {
             }
             state.signing = signing;
         }
-        if 1 < keys {
+        if keys > 1 {
             self.fences.renew_signatures().await;
         }
         let steady_time = state.clock.steady_time(Instant::now(), now);
-        if authority.trust(now).keys.len() < keys && STEADY_TIME <= steady_time {
+        if authority.trust(now).keys.len() < keys && steady_time >= STEADY_TIME {
             self.void_outdated_members(now).await;
         }
     }
@@ -148,7 +148,7 @@ impl SteadyClock {
         let by_time = time.duration_since(self.last.0);
         let by_clock = clock.duration_since(self.last.1);
         let jump = by_clock - SignedDuration::try_from(by_time).unwrap_or(SignedDuration::MAX);
-        if JUMP < jump.unsigned_abs() {
+        if jump.unsigned_abs() > JUMP {
             self.since = time;
         }
         self.last = (time, clock);

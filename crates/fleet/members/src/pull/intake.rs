@@ -308,7 +308,7 @@ fn shorten_state(mut state: ClusterState) -> ClusterState {
     if let Some(agent) = &mut state.agent {
         agent.api_servers.retain(|it| is_host(&it.address) && is_host(&it.server_name));
         agent.api_servers.truncate(AgentSummary::MAX_ADDRESSES);
-        if LONGEST_AUTHORITY < agent.certificate_authority.len() {
+        if agent.certificate_authority.len() > LONGEST_AUTHORITY {
             agent.certificate_authority.clear();
         }
         agent.takeover_seconds = agent.takeover_seconds.min(MAX_TAKEOVER_SECONDS);
@@ -363,7 +363,7 @@ impl<'de, F: FnMut(&RawValue)> Visitor<'de> for Each<F> {
         let mut count = 0;
         while let Some(raw) = all.next_element::<&RawValue>()? {
             count += 1;
-            if MAX_REPORTS < count {
+            if count > MAX_REPORTS {
                 return Err(serde::de::Error::invalid_length(count, &self));
             }
             (self.0)(raw);

@@ -54,7 +54,7 @@ impl Streams {
         let open = all.entry(cluster.to_owned()).or_default();
         open.retain(|it| !it.is_finished());
         open.push_back(task.abort_handle());
-        while MAX_STREAMS < open.len() {
+        while open.len() > MAX_STREAMS {
             if let Some(oldest) = open.pop_front() {
                 oldest.abort();
             }
@@ -86,7 +86,7 @@ async fn forward(
     while let Some(mut line) = lines.next().await {
         while !line.is_empty() {
             let has_read_all = send.capacity() == send.max_capacity();
-            if has_read_all || CHUNK_SIZE <= sent {
+            if has_read_all || sent >= CHUNK_SIZE {
                 remaining = read_timeout;
                 sent = 0;
             }

@@ -106,7 +106,7 @@ pub(super) enum Effect {
 pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
     let request = &seen.request;
     if request.answered {
-        let is_old = request.made.is_some_and(|it| ANSWERED_TTL < seen.now.duration_since(it));
+        let is_old = request.made.is_some_and(|it| seen.now.duration_since(it) > ANSWERED_TTL);
         let is_kept = !is_old || may_be_fetched(seen);
         return if is_kept { Vec::new() } else { vec![Effect::Remove(request.name.clone())] };
     }

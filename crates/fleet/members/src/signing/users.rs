@@ -76,7 +76,7 @@ pub fn review(request: &Value) -> Result<Option<String>, Failure> {
         return Ok(signer.starts_with("kubernetes.io/").then_some(warning));
     }
     let warning = "spec.expirationSeconds: the certificate will be valid for 365 days only";
-    Ok((MAX_LIFE < Spec::of(request)?.life).then(|| warning.to_owned()))
+    Ok((Spec::of(request)?.life > MAX_LIFE).then(|| warning.to_owned()))
 }
 
 /// The patch for the status of an approved request: its certificate, or the condition Failed.

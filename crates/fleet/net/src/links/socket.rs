@@ -64,7 +64,7 @@ impl AsyncUdpSocket for Socket {
                 let meta = std::slice::from_mut(rest);
                 match self.inner.poll_recv(context, &mut [IoSliceMut::new(bytes)], meta) {
                     Poll::Ready(Ok(_)) => *start = 0,
-                    _ if 0 < used => break,
+                    _ if used > 0 => break,
                     other => return other,
                 }
             }
@@ -138,7 +138,7 @@ mod tests {
         let mut metas = [RecvMeta::default(); BATCH_SIZE];
         let meta = RecvMeta { len, stride, ..RecvMeta::default() };
         let used = distribute(&batch, &meta, &mut buffers, &mut metas);
-        assert!(0 < used && metas[..used].iter().all(|it| it.stride == stride));
+        assert!(used > 0 && metas[..used].iter().all(|it| it.stride == stride));
         let parts = memory.iter().zip(metas).take(used);
         let parts: Vec<Vec<u8>> = parts.map(|(it, meta)| it[..meta.len].to_vec()).collect();
         assert!(parts.concat().is_empty() || parts.concat() == batch, "in order, and all of it");

@@ -243,15 +243,15 @@ pub fn give_back(shares: &mut BTreeMap<String, u32>, task: &EvictionTask, is_div
     }
     let is_new = |name: &String| !task.clusters_before_failover.contains(name);
     let mut replicas = task.replicas.unwrap_or(0);
-    if is_divided && 0 < replicas {
+    if is_divided && replicas > 0 {
         replicas = replicas.min(shares.values().sum());
         for _ in 0..replicas {
-            let givers = shares.iter_mut().filter(|it| 0 < *it.1);
+            let givers = shares.iter_mut().filter(|it| *it.1 > 0);
             if let Some((_, share)) = givers.max_by_key(|it| (is_new(it.0), *it.1)) {
                 *share -= 1;
             }
         }
-        shares.retain(|_, it| 0 < *it);
+        shares.retain(|_, it| *it > 0);
     } else if let Some(name) = shares.keys().find(|it| is_new(it)).cloned() {
         shares.remove(&name);
     }

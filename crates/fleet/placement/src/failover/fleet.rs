@@ -293,10 +293,10 @@ fn guard(
         total += usize::from(counts);
         reached += usize::from(matches!(cluster.link, Link::Ready | Link::NotReady));
     }
-    if cut_off || (1 < total && reached == 0) {
+    if cut_off || (total > 1 && reached == 0) {
         return Some(Guard::CutOff);
     }
-    let too_many = total < 2 * failed || (2 < total && total <= 2 * failed);
+    let too_many = total < 2 * failed || (total > 2 && total <= 2 * failed);
     too_many.then_some(Guard::Majority { failed, total })
 }
 

@@ -58,7 +58,7 @@ fn steps(path: &str) -> Option<Vec<String>> {
         }
         rest = rest.strip_prefix('.').unwrap_or(rest);
         let end = rest.find(['.', '[']).unwrap_or(rest.len());
-        if 0 < end {
+        if end > 0 {
             steps.push(rest[..end].to_owned());
         } else if !rest.starts_with('[') {
             return None;

@@ -174,6 +174,6 @@ fn path_fault(path: &str) -> Option<&'static str> {
 
 fn operation_fault(operation: &PathOverrider) -> Option<&'static str> {
     let Some(steps) = steps(&operation.path) else { return Some(NO_POINTER) };
-    let is_too_deep = MAX_LEVELS < steps.len() + levels(&operation.value);
+    let is_too_deep = steps.len() + levels(&operation.value) > MAX_LEVELS;
     is_too_deep.then_some("the result would be nested too deeply")
 }

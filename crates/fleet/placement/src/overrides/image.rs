@@ -44,7 +44,7 @@ pub(super) fn separator(version: &str) -> Option<&'static str> {
     let Some((algorithm, hex)) = version.split_once(':') else {
         return (is_word(version) && version.len() <= 128).then_some(":");
     };
-    let is_hash = 32 <= hex.len() && hex.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_hash = hex.len() >= 32 && hex.bytes().all(|it| it.is_ascii_hexdigit());
     (algorithm.starts_with(char::is_alphabetic) && is_word(algorithm) && is_hash).then_some("@")
 }
 

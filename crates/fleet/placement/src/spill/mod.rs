@@ -67,7 +67,7 @@ pub fn before_return(
 ) -> BTreeMap<String, u32> {
     for (cluster, returning) in last.iter().flat_map(|it| &it.returning) {
         let rest = shares.remove(cluster).and_then(|it| it.checked_sub(*returning));
-        shares.extend(rest.filter(|it| 0 < *it).map(|it| (cluster.clone(), it)));
+        shares.extend(rest.filter(|it| *it > 0).map(|it| (cluster.clone(), it)));
     }
     shares
 }
@@ -86,7 +86,7 @@ pub fn adjust(request: &Request<'_>, spill: &Spill<'_>, decided: &mut Decision) 
     let is_reset = request.mode == Mode::Fresh || request.template.replicas == Some(0);
     let is_placed = decided.reason == Reason::Success;
     decided.capacity_move = spill.last.filter(|_| !(is_placed && is_reset)).map(interrupted);
-    let has_waiting = spill.pods.values().any(|it| 0 < it.waiting);
+    let has_waiting = spill.pods.values().any(|it| it.waiting > 0);
     let is_needed = has_waiting || spill.returns || spill.prefers_paid || spill.last.is_some();
     let wanted = request.template.replicas.filter(|_| is_placed && is_needed && !is_reset);
     let Some(wanted) = wanted.map(u64::from) else { return };
@@ -125,14 +125,14 @@ fn settle<'a>(slots: &mut Slots<'a>, spill: &Spill<'_>, wanted: u64) -> Option<C
     slots.add_up_to(wanted, Slot::below_ideal);
     let to = slots.list(|it| it.share.saturating_sub(it.had));
     let left = |slot: &Slot<'_>| slot.waiting.min(slot.had.saturating_sub(slot.share));
-    if let Some(full) = slots.iter().find(|it| 0 < left(it) && !to.is_empty()) {
+    if let Some(full) = slots.iter().find(|it| left(it) > 0 && !to.is_empty()) {
         let cause = spill.pods.get(full.name()).map_or("", |it| &it.cause);
         let message = format!("waiting replicas left {} for {to}: {cause}", slots.list(left));
-        return Some(new_record(spill, message, slots.iter().filter(|it| 0 < left(it))));
+        return Some(new_record(spill, message, slots.iter().filter(|it| left(it) > 0)));
     }
     let guests = slots.list(|it| it.share.saturating_sub(it.had.max(it.ideal)));
-    let homes = || slots.iter().filter(|it| 0 < it.below_ideal());
-    let why = if homes().any(|it| 0 < it.places()) { "would need a new node" } else { "is full" };
+    let homes = || slots.iter().filter(|it| it.below_ideal() > 0);
+    let why = if homes().any(|it| it.places() > 0) { "would need a new node" } else { "is full" };
     let homes = text::list(homes().map(Slot::name), 3);
     let message = format!("new replicas went to {guests}, since {homes} {why}");
     (!guests.is_empty()).then(|| new_record(spill, message, []))
@@ -152,7 +152,7 @@ fn start_return(
     slots.add_up_to(u64::MAX, |it| places(it).min(it.below_ideal()));
     let added =
         |it: &Slot<'_>| Some((it.name().to_owned(), u32::try_from(it.share - it.had).ok()?));
-    let returning: BTreeMap<_, _> = slots.iter().filter_map(added).filter(|it| 0 < it.1).collect();
+    let returning: BTreeMap<_, _> = slots.iter().filter_map(added).filter(|it| it.1 > 0).collect();
     let homes = slots.list(|it| it.share - it.had);
     let message = format!("replicas return to {homes}; the others stop when these are ready");
     (!returning.is_empty()).then(|| CapacityMove { returning, ..new_record(spill, message, []) })
@@ -165,7 +165,7 @@ fn follow_return(
     last: &CapacityMove,
     wanted: u64,
 ) -> Option<CapacityMove> {
-    let homes = || slots.iter().filter(|it| 0 < it.returning);
+    let homes = || slots.iter().filter(|it| it.returning > 0);
     if homes().count() < last.returning.len() {
         return None;
     }

@@ -47,7 +47,7 @@ impl<'a> Slot<'a> {
         let paused = spill.last.and_then(|it| it.full_until.get(candidate.name));
         let returning = spill.last.and_then(|it| it.returning.get(candidate.name));
         let returning = returning.map_or(0, |it| u64::from(*it));
-        let has_waiting = 0 < pods.waiting;
+        let has_waiting = pods.waiting > 0;
         // The reported capacity lacks the space of the returning replicas.
         candidate.free += returning;
         let is_full = has_waiting || paused.is_some_and(|end| spill.now < *end);
@@ -113,7 +113,7 @@ impl<'a> Slots<'a> {
             if request.mode != Mode::SameRules {
                 slot.share = slot.share.min(slot.ideal);
             }
-            slot.share = slot.share.max(u64::from(keeps_one && 0 < slot.ideal));
+            slot.share = slot.share.max(u64::from(keeps_one && slot.ideal > 0));
         }
         let is_aggregated = strategy == Strategy::Aggregated;
         Self { all, tie: Tie::of(request.template.uid), is_aggregated }
@@ -134,7 +134,7 @@ impl<'a> Slots<'a> {
     }
 
     pub fn has_overflow(&self) -> bool {
-        self.iter().any(|it| 0 < it.share && 0 < it.candidate.tier)
+        self.iter().any(|it| it.share > 0 && it.candidate.tier > 0)
     }
 
     /// Whether some replicas are not on their own cluster.
@@ -144,7 +144,7 @@ impl<'a> Slots<'a> {
 
     /// Returns the clusters with a number above 0: `eu (3), us (1)`.
     pub fn list(&self, count: impl Fn(&Slot<'a>) -> u64) -> String {
-        let counted = self.iter().filter(|it| 0 < count(it));
+        let counted = self.iter().filter(|it| count(it) > 0);
         text::list(counted.map(|it| format!("{} ({})", it.name(), count(it))), 5)
     }
 
@@ -169,14 +169,14 @@ impl<'a> Slots<'a> {
     }
 
     fn parts(&self, count: u64, most: impl Fn(&Slot<'a>) -> u64, on_fewest: bool) -> Vec<u64> {
-        let votes = self.iter().map(|it| (it.name(), most(it), 0 < it.share));
-        let parts = by_votes(count, votes.filter(|it| 0 < it.1), on_fewest, self.tie);
+        let votes = self.iter().map(|it| (it.name(), most(it), it.share > 0));
+        let parts = by_votes(count, votes.filter(|it| it.1 > 0), on_fewest, self.tie);
         self.iter().map(|it| parts.get(it.name()).copied().unwrap_or(0)).collect()
     }
 
     /// Makes the shares the targets of a decision. Returns `false` if a spread constraint forbids them.
     pub fn write_to(&self, request: &Request<'_>, decided: &mut Decision) -> bool {
-        let used = || self.iter().filter(|it| 0 < it.share);
+        let used = || self.iter().filter(|it| it.share > 0);
         let candidates: Vec<_> = used().map(|it| it.candidate).collect();
         let target = |slot: &Slot<'_>| Target {
             name: slot.name().to_owned(),
@@ -210,9 +210,9 @@ fn allowed<'a>(request: &Request<'a>, spill: &Spill<'_>, decided: &Decision) -> 
     let ordinary = shares(&decided.targets);
     if let Strategy::Static(rules) = request.placement.strategy() {
         let weights = weights_of(rules, &candidates);
-        let has_weights = weights.iter().any(|it| 0 < it.1);
+        let has_weights = weights.iter().any(|it| it.1 > 0);
         let mut weights = weights.into_iter();
-        candidates.retain(|_| weights.next().is_some_and(|it| 0 < it.1 || !has_weights));
+        candidates.retain(|_| weights.next().is_some_and(|it| it.1 > 0 || !has_weights));
     }
     // A cluster keeps its share of an unchanged division even if it no longer matches.
     let matching: BTreeSet<&str> = candidates.iter().map(|it| it.name).collect();
@@ -227,7 +227,7 @@ fn allowed<'a>(request: &Request<'a>, spill: &Spill<'_>, decided: &Decision) -> 
     let slots = candidates.into_iter().map(|it| Slot::new(it, spill));
     let (mut all, mut others): (Vec<_>, Vec<_>) =
         slots.partition(|it| ordinary.contains_key(it.name()));
-    let stays = |slot: &&Slot<'_>| 0 < slot.keeps || slot.waiting == 0;
+    let stays = |slot: &&Slot<'_>| slot.keeps > 0 || slot.waiting == 0;
     let mut used: Vec<_> = all.iter().filter(stays).map(|it| it.candidate).collect();
     others.sort_by_key(|it| (it.keeps + it.returning == 0, it.free == 0));
     for other in others {

@@ -82,7 +82,7 @@ impl Life {
             ready: true,
             ..Cluster::default()
         };
-        let previous = NAMES.map(str::to_owned).into_iter().zip(self.shares).filter(|it| 0 < it.1);
+        let previous = NAMES.map(str::to_owned).into_iter().zip(self.shares).filter(|it| it.1 > 0);
         let labels = &BTreeMap::new();
         let replicas = Some(self.replicas);
         let [api_version, kind, namespace, name, uid] = ["apps/v1", "Deployment", "", "web", "u"];
@@ -209,7 +209,7 @@ fn replicas_that_fit_nowhere_move_less_and_less_often() {
         life.waiting = life.shares;
         life.free = [50; 3];
         life.run(&life.pods());
-        moves += usize::from(120 <= minute && life.shares != life.waiting);
+        moves += usize::from(minute >= 120 && life.shares != life.waiting);
     }
     assert!((1..=12).contains(&moves), "{moves}");
 }

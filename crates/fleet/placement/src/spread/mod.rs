@@ -34,7 +34,7 @@ pub(crate) fn missing_value(placement: &Placement, cluster: &Cluster) -> Option<
 /// Whether a division by capacity has to use several clusters.
 pub(crate) fn has_minimum(placement: &Placement) -> bool {
     placement.is_divided_by_capacity()
-        && placement.spread_constraints.iter().any(|it| 1 < it.min_groups)
+        && placement.spread_constraints.iter().any(|it| it.min_groups > 1)
 }
 
 /// Whether a division by capacity may not use so many clusters, or so many of their groups.

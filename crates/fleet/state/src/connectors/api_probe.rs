@@ -71,7 +71,7 @@ impl ApiProbe {
             let is_cut_off = reports.ready(&self.cluster).is_some_and(|it| {
                 it.is_err_and(|unready| unready.reason == reason::CLUSTER_NOT_REACHABLE)
             });
-            if is_cut_off || SILENCE < now().duration_since(contact) {
+            if is_cut_off || now().duration_since(contact) > SILENCE {
                 let attempts = self.try_all(round).await;
                 locks::lock(&self.observations).record_outage(attempts, Instant::now());
                 if self.state() != ApiState::Pending {

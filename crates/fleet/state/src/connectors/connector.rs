@@ -231,9 +231,9 @@ pub async fn maintain(connector: Arc<ClusterConnector>, reports: Reports) {
             } else if is_healthy() {
                 connector.find_witness().await;
             }
-        } else if is_unreachable() && RELAY_TRIAL < since.elapsed() {
+        } else if is_unreachable() && since.elapsed() > RELAY_TRIAL {
             connector.drop_relay().await;
-        } else if DIRECT_RETRY < tried.elapsed() {
+        } else if tried.elapsed() > DIRECT_RETRY {
             successes = if connector.accepts().await { successes + 1 } else { 0 };
             tried = Instant::now();
             if successes == 2 {

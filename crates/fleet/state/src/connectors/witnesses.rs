@@ -46,7 +46,7 @@ impl Witnesses {
             now.duration_since(**time) < pause.clamp(FIRST_RETRY, RETRY)
         };
         let known = names.iter().filter(|it| self.reached.contains(*it)).count();
-        if WITNESSES <= known || BURST <= self.tried.values().filter(is_recent).count() {
+        if known >= WITNESSES || self.tried.values().filter(is_recent).count() >= BURST {
             return None;
         }
         let mut from_start =

@@ -33,7 +33,7 @@ impl ClusterCapacity {
         self.counts_pods = state.workloads.is_some();
         let workloads = state.workloads.as_mut().map(std::mem::take).unwrap_or_default();
         self.capacity.record_report(state.free_capacity.clone(), &workloads);
-        let waiting = workloads.into_iter().filter(|it| 0 < it.waiting);
+        let waiting = workloads.into_iter().filter(|it| it.waiting > 0);
         let after = waiting.map(|it| (it.key.clone(), it)).collect();
         let before = std::mem::replace(&mut self.waiting, after);
         let has_changed = |key: &&ObjectKey| before.get(key) != self.waiting.get(key);

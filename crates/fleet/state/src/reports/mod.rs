@@ -68,7 +68,7 @@ pub const SILENCE: SignedDuration = SignedDuration::from_secs(10);
 
 /// Whether an agent with this last contact has been silent for too long.
 pub fn is_silent(last: Timestamp, now: Timestamp) -> bool {
-    SILENCE < now.duration_since(last)
+    now.duration_since(last) > SILENCE
 }
 
 #[derive(Clone)]

@@ -169,7 +169,7 @@ impl OverrideInput<'_> {
 
     /// Checks an overridden object, and applies the rules for the content of templates.
     fn finish(&self, key: &ObjectKey, object: Value) -> Result<Value, String> {
-        if MAX_BYTES < object.to_string().len() {
+        if object.to_string().len() > MAX_BYTES {
             return Err("the result is larger than 3 MiB".to_owned());
         }
         // The agent adds its own entries, and not every kind has a schema that checks these maps.

@@ -104,7 +104,7 @@ fn end_of_crash_loop(pod: &Value, container: Container) -> Option<Timestamp> {
     let run = finished.duration_since(time(exit, "/startedAt")?);
     let always_restarts = container.spec["restartPolicy"] == "Always"
         || container.list == "containers" && pod["spec"]["restartPolicy"] == "Always";
-    if START <= run || exit["exitCode"] == 0 && !always_restarts {
+    if run >= START || exit["exitCode"] == 0 && !always_restarts {
         return None;
     }
     let Some(started) = time(container.status, "/state/running/startedAt") else {

@@ -42,7 +42,7 @@ pub fn own_replicas(kind: &str, status: &Value) -> u32 {
 fn surplus(status: &Value, want: i64) -> Option<Health> {
     let extra = status["replicas"].as_i64().unwrap_or(0) - want;
     let subject = if extra == 1 { "old pod is" } else { "old pods are" };
-    (0 < extra).then(|| Health::new(State::InProgress, format!("{extra} {subject} left")))
+    (extra > 0).then(|| Health::new(State::InProgress, format!("{extra} {subject} left")))
 }
 
 pub(super) fn deployment(object: &Value) -> Health {
@@ -96,7 +96,7 @@ pub(super) fn stateful_set(object: &Value) -> Health {
     let found = short(status, want, &counts).or_else(|| surplus(status, want));
     let partition = number(object, "/spec/updateStrategy/rollingUpdate/partition").unwrap_or(0);
     let rollout = || {
-        if 0 < partition {
+        if partition > 0 {
             return short(status, want - partition, &[("updated", "updatedReplicas")]);
         }
         let done = status["currentRevision"] == status["updateRevision"];
@@ -144,11 +144,11 @@ pub fn is_serving(object: &Value) -> bool {
     let count = |field: &str| status[field].as_i64().unwrap_or(0);
     let (have, want) = match (group(object), text(object, "/kind")) {
         ("apps", "Deployment") => {
-            return 0 < count("availableReplicas") && holds(status, "Available").is_some();
+            return count("availableReplicas") > 0 && holds(status, "Available").is_some();
         }
         ("apps", "StatefulSet") => (count("readyReplicas"), desired_replicas(object)),
         ("apps", "DaemonSet") => (count("numberAvailable"), count("desiredNumberScheduled")),
         _ => return false,
     };
-    0 < have && want <= have + 1
+    have > 0 && want <= have + 1
 }

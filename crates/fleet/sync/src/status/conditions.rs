@@ -96,7 +96,7 @@ fn by_cluster(template: &Template<'_>, reports: &[Report<'_>], field: &str) -> S
     let texts = reports.iter().map(|report| {
         let have = report.status.and_then(|status| status[field].as_u64()).unwrap_or(0);
         let want = desired_replicas(template, report);
-        (MAX_CLUSTERS < reports.len() && want <= have, format!("{} {have}/{want}", report.cluster))
+        (reports.len() > MAX_CLUSTERS && want <= have, format!("{} {have}/{want}", report.cluster))
     });
     let mut texts: Vec<_> = texts.collect();
     texts.sort_by_key(|it| it.0);

@@ -74,7 +74,7 @@ pub(super) fn deployment(
         reports.iter().map(|it| count(it, "unavailableReplicas")).max().unwrap_or(0)
     };
     // As in Kubernetes, the field is missing if it is zero.
-    if 0 < missing {
+    if missing > 0 {
         status.insert("unavailableReplicas".to_owned(), json!(missing));
     }
     conditions::of_deployment(template, reports, status);

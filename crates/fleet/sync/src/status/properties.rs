@@ -98,13 +98,13 @@ fn status_of(kind: &str, member: &Member, want: u32, marks: (bool, bool)) -> Val
     match kind {
         "Job" if member.is_stale => json!({}),
         "Job" => json!({"startTime": "t",
-            "conditions": [is("Failed", 0 < old), is("Complete", old + unready == 0)]}),
+            "conditions": [is("Failed", old > 0), is("Complete", old + unready == 0)]}),
         "DaemonSet" => json!({"observedGeneration": observed, "desiredNumberScheduled": want,
             "currentNumberScheduled": want, "updatedNumberScheduled": updated,
             "numberAvailable": ready.min(want), "numberReady": ready.min(want)}),
         "Widget" => {
             let all =
-                [is("Ready", unready == 0), is("Bound", missing == 0), is("Stalled", 0 < old)];
+                [is("Ready", unready == 0), is("Bound", missing == 0), is("Stalled", old > 0)];
             let mut all: Vec<Value> = all.into_iter().skip(usize::from(missing == 2)).collect();
             for member in all.iter_mut().filter(|_| marks.1) {
                 member["observedGeneration"] = json!(observed);

@@ -96,7 +96,7 @@ impl ClusterApis {
                     .entry(name)
                     .or_insert_with(|| (api.clone(), JoinSet::from_iter([start(api)])));
             }
-            if SMALL_FLEET < tasks.len() {
+            if tasks.len() > SMALL_FLEET {
                 // Each pass visits all clusters, and they often join in numbers.
                 tokio::time::sleep(std::time::Duration::from_millis(500)).await;
             }

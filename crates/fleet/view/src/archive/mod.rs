@@ -176,7 +176,7 @@ impl EventArchive {
             // The thread holds the permit, since it goes on if the caller leaves.
             let _permit = permit;
             let started = Instant::now();
-            archive.search(&query, now, || SEARCH_TIME < started.elapsed())
+            archive.search(&query, now, || started.elapsed() > SEARCH_TIME)
         });
         let mut found = found.await.map_err(|_| "the search was interrupted")?;
         found.warnings.extend(warnings);

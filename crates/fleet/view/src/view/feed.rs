@@ -164,7 +164,7 @@ impl<S: Sink> Feed<S> {
         loop {
             let path = format!("{base}?limit={limit}&continue={}", encode(&next));
             let json = match self.page(&path).await {
-                Err(failure) if failure.code == 413 && 10 < limit => {
+                Err(failure) if failure.code == 413 && limit > 10 => {
                     limit /= 10;
                     continue;
                 }
@@ -223,7 +223,7 @@ impl<S: Sink> Feed<S> {
             let chunk = chunk.map_err(|it| self.api.unavailable(&chain(&it)))?;
             for piece in chunk.split_inclusive(|it| *it == b'\n') {
                 line.extend_from_slice(piece);
-                if MAX_PAGE < line.len() {
+                if line.len() > MAX_PAGE {
                     return Err(self.api.too_large(MAX_PAGE));
                 }
                 if piece.ends_with(b"\n") {
@@ -260,7 +260,7 @@ impl<S: Sink> Feed<S> {
         let Some(object) = self.convert(json) else { return Ok(None) };
         let bytes = self.sink.upsert(&object);
         self.lease.iter().try_for_each(|it| it.set(bytes))?;
-        if MAX_BYTES < bytes {
+        if bytes > MAX_BYTES {
             return Err(self.api.too_large(MAX_BYTES));
         }
         Ok(Some(object))

@@ -52,7 +52,7 @@ async fn receive(
     while let Some(chunk) = chunks.next().await {
         json.extend_from_slice(&chunk.map_err(|it| api.unavailable(&chain(&it)))?);
         lease.set(json.len())?;
-        if MAX_PAGE < json.len() {
+        if json.len() > MAX_PAGE {
             return Err(api.too_large(MAX_PAGE));
         }
     }

@@ -137,7 +137,7 @@ impl FleetView {
             return Err(Failure::new(503, "ServiceUnavailable", why));
         }
         let mut warnings = summarize(warnings);
-        if 0 < reserving {
+        if reserving > 0 {
             warnings.push(format!(
                 "the namespace is reserved on {reserving} of the clusters; to see their {}, you \
                  need this right in all namespaces",
@@ -183,7 +183,7 @@ pub(super) fn summarize(mut warnings: Vec<(String, String)>) -> Vec<String> {
     let mut texts: Vec<String> = warnings.into_iter().map(|it| it.1).collect();
     if !rest.is_empty() {
         let names: Vec<&str> = rest.iter().take(LISTED).map(|it| it.0.as_str()).collect();
-        let more = if LISTED < rest.len() { ", ..." } else { "" };
+        let more = if rest.len() > LISTED { ", ..." } else { "" };
         texts.push(format!("also missing or outdated: {}{more}", names.join(", ")));
     }
     texts

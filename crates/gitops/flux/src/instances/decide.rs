@@ -163,7 +163,7 @@ fn refusal(policy: &Policy) -> Option<String> {
 fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
     let why = match leaving.iter().flat_map(|it| untaken(seen, it)).find(may_have_data) {
         Some(key) => format!("that could delete {key}"),
-        None if 1 < leaving.len() && seen.instances.len() < 2 * leaving.len() => {
+        None if leaving.len() > 1 && seen.instances.len() < 2 * leaving.len() => {
             "these are most of its clusters".to_owned()
         }
         None => return None,

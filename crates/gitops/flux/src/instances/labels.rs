@@ -59,7 +59,7 @@ pub(crate) fn may_end(
 ) -> bool {
     let Some((own, labels)) = Instance::of_metadata(metadata).zip(labels) else { return false };
     let age = labels.changed_at.and_then(|it| (hub.now)().duration_since(it).try_into().ok());
-    let Some(age) = age.filter(|it| SHORTEST_GUARD <= *it) else { return false };
+    let Some(age) = age.filter(|it| *it >= SHORTEST_GUARD) else { return false };
     let all = [KUSTOMIZATION, HELM_RELEASE].map(|it| hub.cache.all(it.group, it.name)).concat();
     let named = all.iter().filter(|it| it.0.name.ends_with(own.cluster)).map(|it| it.1.value());
     let mut near =

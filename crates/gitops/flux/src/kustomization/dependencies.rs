@@ -64,7 +64,7 @@ pub(super) fn check(
 
 fn expressions(kustomization: &Kustomization) -> Result<Vec<Option<Expression>>, Unmet> {
     let sources: Vec<Option<&str>> = kustomization.spec.depends_on.iter().map(ready_expr).collect();
-    if MAX_EXPRESSIONS < sources.iter().flatten().count() {
+    if sources.iter().flatten().count() > MAX_EXPRESSIONS {
         let message = format!("spec.dependsOn has more than {MAX_EXPRESSIONS} expressions");
         return Err(Unmet::Invalid(message));
     }

@@ -108,7 +108,7 @@ fn add_changes(metadata: &mut Metadata, changes: &Changes) {
     let new = changes.iter().map(|(id, it)| (escaped(id), it)).filter(|it| !is_listed(&it.0));
     let new = new.map(|(id, change)| line(&id, change));
     let mut lines: Vec<String> = known.lines().map(str::to_owned).chain(new).collect();
-    if MAX_CHANGES < lines.len() {
+    if lines.len() > MAX_CHANGES {
         let more: usize = metadata.get("more").and_then(|it| it.parse().ok()).unwrap_or(0);
         set(metadata, "more", more.saturating_add(lines.len() - MAX_CHANGES).to_string());
         lines.truncate(MAX_CHANGES);

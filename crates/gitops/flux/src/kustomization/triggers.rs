@@ -154,7 +154,7 @@ impl State {
             |it: &Option<Object>| Some(SourceFiles::read(&change.key, &it.as_ref()?.value()));
         match (read(&change.previous), read(&change.object)) {
             (before, after) if before == after => return false,
-            (Some(Ok(before)), Some(Ok(after))) if FEW < users.len() => {
+            (Some(Ok(before)), Some(Ok(after))) if users.len() > FEW => {
                 self.add_to_backlog(Update { before, after, delays: OnceCell::new() }, users);
             }
             _ => {}

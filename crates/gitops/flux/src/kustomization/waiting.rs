@@ -132,7 +132,7 @@ impl KustomizationController {
             if !rules.covers(key) {
                 return health::of(key, to.value(key).as_ref(), (hub.now)());
             }
-            if RULES_TIME < started.elapsed() {
+            if started.elapsed() > RULES_TIME {
                 return Health::InProgress("spec.healthCheckExprs takes too long".to_owned());
             }
             health::by_rule(key, Observed::of(&to, key).and_then(|it| rules.assess(&it)))

@@ -70,9 +70,9 @@ impl Outbox {
         let added = delivery.bytes();
         *own += added;
         *total += added;
-        while (QUEUE_LENGTH <= queue.waiting.len()
-            || NAMESPACE_BYTES < *own
-            || TOTAL_BYTES < *total)
+        while (queue.waiting.len() >= QUEUE_LENGTH
+            || *own > NAMESPACE_BYTES
+            || *total > TOTAL_BYTES)
             && let Some(oldest) = queue.waiting.pop_front()
         {
             *own -= oldest.bytes();
@@ -94,14 +94,14 @@ impl Outbox {
         };
         state.total -= delivery.bytes();
         let left = state.bytes.remove(&provider.namespace).unwrap_or(0) - delivery.bytes();
-        state.bytes.extend((0 < left).then(|| (provider.namespace.clone(), left)));
+        state.bytes.extend((left > 0).then(|| (provider.namespace.clone(), left)));
         Some((delivery, dropped))
     }
 
     /// The permits for the requests of a namespace.
     pub(super) fn permits(&self, namespace: &str) -> Arc<Semaphore> {
         let all = &mut locks::lock(&self.0).permits;
-        all.retain(|_, it| 0 < it.strong_count());
+        all.retain(|_, it| it.strong_count() > 0);
         all.get(namespace).and_then(Weak::upgrade).unwrap_or_else(|| {
             let permits = Arc::new(Semaphore::new(REQUESTS));
             all.insert(namespace.to_owned(), Arc::downgrade(&permits));

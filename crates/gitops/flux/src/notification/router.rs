@@ -35,7 +35,7 @@ pub(crate) async fn route(
     let mut duplicates = Duplicates::default();
     let mut batch = Vec::new();
     let mut senders = JoinSet::new();
-    while 0 < events.recv_many(&mut batch, BATCH).await {
+    while events.recv_many(&mut batch, BATCH).await > 0 {
         while senders.try_join_next().is_some() {}
         filters = refresh(&hub, filters);
         for event in batch.drain(..) {

@@ -64,7 +64,7 @@ impl Sender {
     /// Returns when the Provider's queue is empty.
     pub async fn drain(self, provider: ObjectKey) {
         while let Some((delivery, dropped)) = self.outbox.pop(&provider) {
-            if 0 < dropped {
+            if dropped > 0 {
                 self.warn(
                     &provider,
                     format!("dropped {dropped} notifications: too many were waiting"),

@@ -138,7 +138,7 @@ impl Twins {
     fn slot(&self, twin: &Twin) -> Slot {
         let mut all = locks::lock(&self.0);
         let now = Instant::now();
-        all.retain(|_, (slot, until)| now < *until || 1 < Arc::strong_count(slot));
+        all.retain(|_, (slot, until)| now < *until || Arc::strong_count(slot) > 1);
         let until = now + twin.wait(None).max(twin.wait(Some(Retry::Late)));
         let entry = all.entry(twin.id.clone()).or_insert_with(|| (Slot::default(), until));
         entry.1 = until;

@@ -126,7 +126,7 @@ impl Renderer {
 
     fn lock_of(&self, key: &str) -> Arc<Mutex<()>> {
         let running = &mut locks::lock(&self.cache).running;
-        running.retain(|_, it| 0 < it.strong_count());
+        running.retain(|_, it| it.strong_count() > 0);
         let lock = running.get(key).and_then(Weak::upgrade).unwrap_or_default();
         running.insert(key.to_owned(), Arc::downgrade(&lock));
         lock

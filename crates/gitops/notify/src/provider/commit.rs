@@ -198,7 +198,7 @@ fn words(reason: &str) -> String {
     let is_lower = |index: usize| letters.get(index).is_some_and(char::is_ascii_lowercase);
     let mut text = String::new();
     for (index, letter) in letters.iter().enumerate() {
-        if 0 < index && letter.is_ascii_uppercase() && (is_lower(index - 1) || is_lower(index + 1))
+        if index > 0 && letter.is_ascii_uppercase() && (is_lower(index - 1) || is_lower(index + 1))
         {
             text.push(' ');
         }

@@ -186,7 +186,7 @@ impl Destination {
         let headers = self.headers.iter().flat_map(|it| it.1.split(' '));
         let parts = headers.chain(path.split(['/', '?', '&', '=']));
         let secrets =
-            self.token.as_deref().into_iter().chain(parts.filter(|it| SHORTEST_SECRET <= it.len()));
+            self.token.as_deref().into_iter().chain(parts.filter(|it| it.len() >= SHORTEST_SECRET));
         secrets.fold(self.redact(text), |text, it| text.replace(it, "***"))
     }
 

@@ -45,7 +45,7 @@ impl<'a> Policy<'a> {
 
     pub fn is_exhausted(&self, status: &HelmReleaseStatus) -> bool {
         let retries = self.options.remediation.retries;
-        self.retry_interval().is_none() && 0 <= retries && retries < self.failures(status)
+        self.retry_interval().is_none() && retries >= 0 && retries < self.failures(status)
     }
 
     /// `Some` if a failure is retried without a limit, and not undone.
@@ -68,7 +68,7 @@ impl<'a> Policy<'a> {
 
     pub fn remediates_last_failure(&self) -> bool {
         let remediation = &self.options.remediation;
-        remediation.remediate_last_failure.unwrap_or(!self.is_install() && 0 < remediation.retries)
+        remediation.remediate_last_failure.unwrap_or(!self.is_install() && remediation.retries > 0)
     }
 
     /// Whether a failure is undone by an uninstall, and not by a rollback.

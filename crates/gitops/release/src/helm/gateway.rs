@@ -100,7 +100,7 @@ async fn serve(listener: TcpListener, route: Arc<Route>) {
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
-        if MOST_CONNECTIONS <= connections.len() {
+        if connections.len() >= MOST_CONNECTIONS {
             connections.join_next().await;
         }
         let Ok((stream, _)) = listener.accept().await else {

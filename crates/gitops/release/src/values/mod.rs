@@ -138,10 +138,10 @@ impl Secrets {
             Value::Object(all) => all.values().for_each(|it| self.add(it)),
             Value::Array(all) => all.iter().for_each(|it| self.add(it)),
             Value::Number(it) => self.add(&it.to_string().into()),
-            Value::String(text) if SHORTEST_HIDDEN <= text.len() => {
+            Value::String(text) if text.len() >= SHORTEST_HIDDEN => {
                 let quoted = value.to_string();
                 self.0.extend([STANDARD.encode(text), quoted.trim_matches('"').to_owned()]);
-                let lines = text.lines().map(str::trim).filter(|it| SHORTEST_HIDDEN <= it.len());
+                let lines = text.lines().map(str::trim).filter(|it| it.len() >= SHORTEST_HIDDEN);
                 self.0.extend(lines.map(str::to_owned));
             }
             _ => {}

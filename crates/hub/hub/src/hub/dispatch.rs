@@ -287,7 +287,7 @@ impl Dispatch {
         loop {
             self.capacity_changed.notified().await;
             self.send(Signal::Capacity);
-            if SMALL_FLEET < self.policies.clusters().len() {
+            if self.policies.clusters().len() > SMALL_FLEET {
                 tokio::time::sleep(CAPACITY_INTERVAL).await;
             }
         }

@@ -111,7 +111,7 @@ fn of_binding(binding: &ResourceBinding) -> Vec<Fact> {
         policy.map(|it| ("ApplyPolicySucceed", format!("selected by {it}"))),
         spec.replicas.map(|it| ("GetReplicasSucceed", count(it, "replica"))),
         holds(condition::FULLY_APPLIED).map(|it| (SYNCED, it.message.clone())),
-        (0 < reported).then(|| (AGGREGATED, format!("reported by {}", count(reported, "cluster")))),
+        (reported > 0).then(|| (AGGREGATED, format!("reported by {}", count(reported, "cluster")))),
         (!evicted.is_empty()).then(|| {
             ("EvictWorkloadFromClusterSucceed", format!("moved off {}", list(&evicted, MOST_NAMED)))
         }),
@@ -142,9 +142,9 @@ fn of_quota(quota: &FederatedResourceQuota) -> Vec<Fact> {
         find_condition(&status.conditions, "Applied").is_some_and(kogge_api::Condition::is_true);
     let reported = status.aggregated_status.len();
     vec![
-        (is_applied && 0 < assigned)
+        (is_applied && assigned > 0)
             .then(|| (SYNCED, format!("applied on {}", count(assigned, "cluster")))),
-        (0 < reported).then(|| (AGGREGATED, format!("reported by {}", count(reported, "cluster")))),
+        (reported > 0).then(|| (AGGREGATED, format!("reported by {}", count(reported, "cluster")))),
         (!status.overall.is_empty()).then(|| {
             ("CollectOverallStatusSucceed", "the usage of the fleet is counted".to_owned())
         }),

@@ -151,7 +151,7 @@ fn missing(status: Option<&Value>, decisions: Option<&Decisions>) -> Option<Stri
         return Some(counts.message);
     }
     let cause = "the agent has sent none, and one before kogge 0.3 never does";
-    (0 < counts.current_node_count).then(|| cause.to_owned())
+    (counts.current_node_count > 0).then(|| cause.to_owned())
 }
 
 /// Ends a message before its first `NAMESPACE/NAME`. The key of an annotation has dots, and stays.

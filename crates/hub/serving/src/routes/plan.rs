@@ -69,7 +69,7 @@ impl Slots {
     fn of_user(&self, user: &str) -> Arc<Semaphore> {
         let mut by_user = locks::lock(&self.by_user);
         // Each running or waiting plan holds a reference.
-        by_user.retain(|_, it| 1 < Arc::strong_count(it));
+        by_user.retain(|_, it| Arc::strong_count(it) > 1);
         by_user.entry(user.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(1))).clone()
     }
 }
@@ -135,13 +135,13 @@ fn check_sizes(request: &Request<RawObject>) -> Result<(), Refusal> {
         Request::Loss(terms) | Request::Drain(terms) => (terms.len(), &[][..]),
         Request::Revision(_) | Request::Recovery | Request::Resilience => return Ok(()),
     };
-    if MOST_OBJECTS < count {
+    if count > MOST_OBJECTS {
         return too_large(format!("the plan has {count} objects, and the limit is {MOST_OBJECTS}"));
     }
     for it in manifests {
         let subject = format!("the object at {:.200}", it.place);
         let json = it.value.get();
-        if LARGEST_OBJECT < json.len() {
+        if json.len() > LARGEST_OBJECT {
             return too_large(format!("{subject} has more than {LARGEST_OBJECT} bytes"));
         }
         check_values(&subject, json.as_bytes(), MAX_VALUES)?;

@@ -125,7 +125,7 @@ fn code(error: &kube::Error) -> u16 {
 fn requested_wait(error: &kube::Error) -> Option<Duration> {
     let kube::Error::Api(status) = error else { return None };
     let seconds = status.details.as_ref()?.retry_after_seconds;
-    (0 < seconds).then(|| Duration::from_secs(seconds.into()))
+    (seconds > 0).then(|| Duration::from_secs(seconds.into()))
 }
 
 /// Returns the wait after an attempt, counted from 0. `random`, between 0 and 1, spreads the

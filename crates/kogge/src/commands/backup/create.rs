@@ -128,7 +128,7 @@ fn note(backup: &Backup) -> Option<String> {
     let summary = BackupSummary::of(backup);
     let lacking = summary.lacking_data();
     let problem = summary.problem;
-    let warned = (0 < warnings && (problem.is_none() || backup.is_empty())).then(warned);
+    let warned = (warnings > 0 && (problem.is_none() || backup.is_empty())).then(warned);
     let note =
         problem.into_iter().chain(lacking).chain(warned).reduce(|a, b| format!("{a}; {b}"))?;
     Some(format!("{name}: {}\n", printable(&note)))

@@ -114,7 +114,7 @@ pub fn gaps(backup: &Backup) -> Option<String> {
 /// Returns the error that sets the exit status.
 pub fn judge(grades: &[Grade]) -> anyhow::Result<()> {
     let failed = grades.iter().filter(|it| Grade::NotTested <= **it).count();
-    if 0 < failed {
+    if failed > 0 {
         bail!("{failed} of {} did not pass", count(grades.len() as u64, "backup"));
     }
     if grades.contains(&Grade::NotAssessable) {

@@ -41,7 +41,7 @@ impl ArchiveArgs {
 
 fn size(text: &str) -> Result<u64, String> {
     let bytes = text.parse::<Quantity>().ok().and_then(|it| u64::try_from(it.units()).ok());
-    let bytes = bytes.filter(|it| MIN_BYTES <= *it);
+    let bytes = bytes.filter(|it| *it >= MIN_BYTES);
     bytes.ok_or_else(|| "it must be a size of at least 1Mi, such as 500Mi or 2Gi".to_owned())
 }
 

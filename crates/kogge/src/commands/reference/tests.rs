@@ -73,7 +73,7 @@ fn reads(code: &str) -> Vec<&str> {
     let is_computed = is_computed || code.contains(" env(\"AWS_");
     let parts: Vec<&str> = code.split('"').collect();
     let is_name = |it: &str| {
-        2 < it.len()
+        it.len() > 2
             && it.trim_end_matches("_S3").chars().all(|it| it.is_ascii_uppercase() || it == '_')
     };
     let is_read = |before: &str, name: &str| {

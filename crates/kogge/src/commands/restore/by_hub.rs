@@ -76,7 +76,7 @@ async fn start(hub: &Hub, mut wanted: Restore) -> anyhow::Result<String> {
     }
     // Restores of the same second have the same name.
     let earlier = all.iter().filter(|it| it.name().starts_with(wanted.name())).count();
-    if 0 < earlier {
+    if earlier > 0 {
         wanted.metadata.name += &format!("-{}", earlier + 1);
     }
     hub.create(Kind::Restore, &wanted.to_value()).await.context("could not start the restore")?;
@@ -99,9 +99,9 @@ async fn results(hub: &Hub, name: &str, status: &RestoreStatus) -> Results {
     let stored = read.ok().flatten().and_then(|it| serde_json::from_slice(&it).ok());
     stored.unwrap_or_else(|| {
         let mut results = Results::default();
-        results.errors.velero.extend((0 < status.errors).then(|| status.message.clone()));
+        results.errors.velero.extend((status.errors > 0).then(|| status.message.clone()));
         let warnings = format!("{}, whose text cannot be read", count(status.warnings, "warning"));
-        results.warnings.velero.extend((0 < status.warnings).then_some(warnings));
+        results.warnings.velero.extend((status.warnings > 0).then_some(warnings));
         results
     })
 }

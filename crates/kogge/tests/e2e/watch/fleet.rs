@@ -283,7 +283,7 @@ fn move_is_counted(api: &Api) {
     api.patch("cluster member1", taint);
     wait_until(SOON, "a move is counted", || {
         let moves = value(api, r#"kogge_failover_moves_total{cause="cluster"}"#);
-        moves.filter(|it| 0.0 < *it)
+        moves.filter(|it| *it > 0.0)
     });
 }
 

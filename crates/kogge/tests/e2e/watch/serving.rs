@@ -41,7 +41,7 @@ impl Port {
 
     #[track_caller]
     fn wait_positive(&self, name: &str, labels: &[&str]) {
-        let is_positive = || self.sum(name, labels).filter(|it| 0.0 < *it);
+        let is_positive = || self.sum(name, labels).filter(|it| *it > 0.0);
         wait_until(SOON, &format!("{name} {labels:?} is above 0"), is_positive);
     }
 }

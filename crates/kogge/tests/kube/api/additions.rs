@@ -139,7 +139,7 @@ impl Types {
         } else if path.len() == 1 || value.is_null() {
             *value = self.plain(path[0], field, random);
         }
-        if 1 < path.len() {
+        if path.len() > 1 {
             let holder = if value.is_array() { &mut value[0] } else { value };
             self.set(field, holder, &path[1..], random);
         }

@@ -248,7 +248,7 @@ async fn differences(pair: &Pair, webhook: &Proxy, name: &str, steps: &Value) ->
         let is_setup =
             ["policy", "binding", "validating", "mutating"].iter().any(|it| step.get(it).is_some());
         if (step.get("define").is_some() || is_setup && is_awaited)
-            && 300 <= own.0.code.max(other.0.code)
+            && own.0.code.max(other.0.code) >= 300
         {
             return vec![format!("{name}: refused\n    hub  {:?}\n    real {:?}", own.1, other.1)];
         }

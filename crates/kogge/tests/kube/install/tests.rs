@@ -74,7 +74,7 @@ fn binary_has_every_flag_of_the_charts() {
         let items = rendered.lines().filter_map(|it| it.trim().strip_prefix("- "));
         let flags = items.filter_map(|it| it.trim_matches('"').split('=').next());
         let flags: Vec<&str> = flags.filter(|it| it.starts_with("--")).collect();
-        assert!(10 < flags.len(), "{flags:?}");
+        assert!(flags.len() > 10, "{flags:?}");
         assert_eq!(flags.iter().find(|it| !known.contains(it)), None, "kogge {chart}");
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     let node = round.machines[at].node;
     let drain = update(round, candidate);
     let idle = now.duration_since(drain.progress);
-    let moves_pods = 0 < drain.pods || !drain.owners.is_empty();
+    let moves_pods = drain.pods > 0 || !drain.owners.is_empty();
     let unsettled = unsettled(round, &drain);
     let (limit, cause) = match (candidate.terminating, unsettled) {
         (0, None) => (REFUSED_TIME, "its pods could not be evicted"),
@@ -62,7 +62,7 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
         return give_up(round, at, "somebody has uncordoned it");
     }
     // The scheduler may follow a rule that the simulation lacks, and this node is known to suit.
-    if READY_TIME <= idle && unsettled.is_some_and(|it| it.node.is_none()) {
+    if idle >= READY_TIME && unsettled.is_some_and(|it| it.node.is_none()) {
         return give_up(round, at, "a moved pod has found no node");
     }
     // A drained node has another five minutes, in which its removal may fail.
@@ -73,13 +73,13 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
     autoscaler.outcome.unneeded += 1;
     round.machines[at].decision =
         (reason::DRAINING, "goes: it is unneeded, and is being drained".to_owned());
-    if 0 < autoscaler.outcome.status.up {
+    if autoscaler.outcome.status.up > 0 {
         return moves_pods;
     }
     autoscaler.outcome.status.down += 1;
-    let has_paused = drain.progress == drain.since || REPLACE_TIME <= idle;
-    let is_cordon_seen = CORDON_TIME <= now.duration_since(drain.since);
-    if 0 < drain.pods {
+    let has_paused = drain.progress == drain.since || idle >= REPLACE_TIME;
+    let is_cordon_seen = now.duration_since(drain.since) >= CORDON_TIME;
+    if drain.pods > 0 {
         if has_paused && candidate.terminating == 0 && unsettled.is_none_or(|it| it.node.is_some())
         {
             round
@@ -123,7 +123,7 @@ fn unready<'a>(observed: &'a Observed, drain: &Drain) -> impl Iterator<Item = &'
     let is_unready = |pod: &&Pod| {
         !pod.ready
             && !pod.deleting()
-            && LOWEST_PRIORITY <= pod.priority
+            && pod.priority >= LOWEST_PRIORITY
             && pod.owner.as_ref().is_some_and(|it| drain.owners.contains(&it.uid))
     };
     observed.pods.iter().map(Arc::as_ref).filter(is_unready)

@@ -91,7 +91,7 @@ pub(super) fn examine<'a>(
         let class = round.classes[*number];
         let is_picky = !round.snapshot.is_plain(class) || !pod.claims.is_empty();
         let size = utilization_of(&machine.node.allocatable, &pod.spec.requests.times(100));
-        (Reverse((LOWEST_PRIORITY <= pod.priority, is_picky, size)), class)
+        (Reverse((pod.priority >= LOWEST_PRIORITY, is_picky, size)), class)
     });
     Ok(candidate)
 }
@@ -227,7 +227,7 @@ fn utilization<'a>(allocatable: &Resources, pods: impl Iterator<Item = &'a Pod>)
     for pod in pods.filter(|it| !it.deleting()) {
         if !has_to_move(pod) {
             size.subtract(&pod.spec.requests);
-        } else if LOWEST_PRIORITY <= pod.priority {
+        } else if pod.priority >= LOWEST_PRIORITY {
             used.add(&pod.spec.requests);
         }
     }

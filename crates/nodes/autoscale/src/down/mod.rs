@@ -47,7 +47,7 @@ pub(crate) fn scale_down<'a>(round: &mut Round<'a>, owner: usize, budgets: &Budg
         // A node that waits for a terminating pod goes later, so no other may count on its cordon.
         (
             urgency,
-            0 < candidate.terminating,
+            candidate.terminating > 0,
             since,
             candidate.utilization,
             candidate.pods.len(),
@@ -169,14 +169,14 @@ fn begin(round: &mut Round<'_>, owner: usize, due: &[Candidate], mut is_rolling:
         .machines_of(owner)
         .filter(|it| it.1.is_draining && it.1.stage == Stage::Ready)
         .count();
-    let is_growing = 0 < round.autoscalers[owner].outcome.status.up;
+    let is_growing = round.autoscalers[owner].outcome.status.up > 0;
     let mut empty = Vec::new();
     let mut follows = vec![false; round.machines.len()];
     for candidate in due {
         let has_pods = !candidate.pods.is_empty();
-        let is_blocked = if has_pods { is_rolling } else { MAX_EMPTY <= cordoned };
+        let is_blocked = if has_pods { is_rolling } else { cordoned >= MAX_EMPTY };
         // A pod with a long grace period ends by itself, and would block the other drains.
-        if is_growing || is_blocked || 0 < candidate.terminating {
+        if is_growing || is_blocked || candidate.terminating > 0 {
             follows[candidate.at] = true;
             continue;
         }
@@ -214,7 +214,7 @@ fn begin(round: &mut Round<'_>, owner: usize, due: &[Candidate], mut is_rolling:
 /// being deleted, since they may still run.
 fn remove_lost(round: &mut Round<'_>, owner: usize) {
     let is_lost = |machine: &Machine<'_>| {
-        machine.memory.unready_since.is_some_and(|it| UNREADY_TIME <= round.now.duration_since(it))
+        machine.memory.unready_since.is_some_and(|it| round.now.duration_since(it) >= UNREADY_TIME)
     };
     let lost: Vec<usize> =
         round.machines_of(owner).filter(|it| is_lost(it.1)).map(|it| it.0).collect();

@@ -31,18 +31,18 @@ pub(super) fn replace(
 ) {
     let spec = round.autoscalers[owner].spec;
     let now = round.now;
-    let is_coming = 0 < round.count(owner, Stage::Starting)
-        || round.supplies_of(owner).any(|it| 0 < it.1.coming);
+    let is_coming = round.count(owner, Stage::Starting) > 0
+        || round.supplies_of(owner).any(|it| it.1.coming > 0);
     follow(round, owner, is_coming);
     let autoscaler = &round.autoscalers[owner];
     let is_removing =
-        !spec.only_reports && (0 < autoscaler.due.0 || 0 < autoscaler.outcome.status.down);
+        !spec.only_reports && (autoscaler.due.0 > 0 || autoscaler.outcome.status.down > 0);
     let mut may_start = !is_coming && !is_removing && autoscaler.memory.replacement.is_none();
     let mut stuck: Vec<&Candidate> = stuck.iter().filter(|_| spec.replaces).collect();
     stuck.sort_by_key(|it| Reverse(round.supplies[it.supply].group.price));
     // Each minute other nodes get their turn, so that those without a replacement hide none.
     let turn = usize::try_from(now.as_second() / 60).unwrap_or(0) * MAX_TRIED;
-    let shift = if MAX_TRIED < stuck.len() { turn % stuck.len() } else { 0 };
+    let shift = if stuck.len() > MAX_TRIED { turn % stuck.len() } else { 0 };
     stuck.rotate_left(shift);
     stuck.sort_by_key(|it| round.machines[it.at].memory.replaceable_since.is_none());
     let mut timers = vec![None; round.machines.len()];

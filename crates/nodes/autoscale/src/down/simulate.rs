@@ -128,7 +128,7 @@ impl Simulation {
     ) -> Result<Vec<Move>, Kept> {
         let pods = candidate.pods.iter().copied();
         let pods: Vec<usize> =
-            pods.filter(|it| LOWEST_PRIORITY <= round.pod(*it).priority).collect();
+            pods.filter(|it| round.pod(*it).priority >= LOWEST_PRIORITY).collect();
         for number in &pods {
             self.skip_full(round, round.classes[*number]);
         }
@@ -162,7 +162,7 @@ impl Simulation {
         }
         // The scheduler may choose worse nodes, where each pod costs one more place.
         let needed = round.autoscalers[self.owner].spec.headroom.0;
-        if 0 < needed && headroom < needed + moves.len() {
+        if needed > 0 && headroom < needed + moves.len() {
             round.snapshot.revert(mark);
             return Err(("Headroom", "it is a part of the fleetHeadroom".to_owned()));
         }

@@ -30,7 +30,7 @@ impl Budget {
             selector: selector.map(|it| Selector::from_value(it).unwrap_or_default()),
             allowed: if is_current { number("/status/disruptionsAllowed") } else { 0 },
             allows_unready: budget["spec"]["unhealthyPodEvictionPolicy"] == "AlwaysAllow"
-                || (0 < desired && desired <= number("/status/currentHealthy")),
+                || (desired > 0 && desired <= number("/status/currentHealthy")),
         }
     }
 

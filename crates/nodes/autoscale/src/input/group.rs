@@ -82,7 +82,7 @@ impl Group {
         let holds = |kind: &str| status.conditions.iter().any(|it| it.kind == kind && it.is_true());
         let shortages = [(OUT_OF_STOCK, "is out of stock"), (OUT_OF_QUOTA, "is out of quota")];
         let target = spec.desired_size.unwrap_or(spec.min_size) as usize;
-        if LARGEST < target {
+        if target > LARGEST {
             return Err(format!("spec.desiredSize: may not be more than {LARGEST}"));
         }
         let template = template(&name, &spec)?;

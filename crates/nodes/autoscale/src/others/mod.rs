@@ -96,7 +96,7 @@ impl Others {
             Shape::Any { taints, .. } => pod.spec.untolerated(taints).is_none(),
         };
         let is_busy = |pool: &&Pool| {
-            (0 < pool.growth && age < REQUEST_TIME) || (0 < pool.coming && age < DELIVERY_TIME)
+            (pool.growth > 0 && age < REQUEST_TIME) || (pool.coming > 0 && age < DELIVERY_TIME)
         };
         self.pools.iter().filter(is_busy).find(suits).map(|it| it.autoscaler)
     }

@@ -42,7 +42,7 @@ pub fn scaled_groups(status: &Value, now: Timestamp) -> BTreeSet<String> {
 }
 
 pub(super) fn groups(status: &Value, now: Timestamp) -> Vec<ScaledGroup> {
-    if updated(status).is_some_and(|time| FRESH_TIME < now.duration_since(time)) {
+    if updated(status).is_some_and(|time| now.duration_since(time) > FRESH_TIME) {
         return Vec::new();
     }
     let text = object::text(status, "/data/status");
@@ -100,7 +100,7 @@ impl ScaledGroup {
         };
         let workers = nodes.iter().filter(|it| it.ready && !it.control_plane);
         let passing_taints = |node: &Node| (node.unschedulable, node.taints.len());
-        let best = workers.filter(|_| 0 < self.ready).min_by_key(|node| {
+        let best = workers.filter(|_| self.ready > 0).min_by_key(|node| {
             (std::cmp::Reverse(likeness(node)), passing_taints(node), &node.allocatable)
         });
         best.cloned()

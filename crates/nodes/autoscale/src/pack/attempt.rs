@@ -125,10 +125,10 @@ impl<'a> Pass<'a> {
         let steps = self.packing.steps.len();
         let mut is_blocked = false;
         for &demand in self.recipe.order {
-            if 0 < self.packing.left[demand] {
+            if self.packing.left[demand] > 0 {
                 self.place(demand);
                 let has_rules = self.snapshot.has_rules(self.problem.demand[demand].class);
-                is_blocked |= has_rules && 0 < self.packing.left[demand];
+                is_blocked |= has_rules && self.packing.left[demand] > 0;
             }
         }
         is_blocked && steps < self.packing.steps.len()
@@ -143,7 +143,7 @@ impl<'a> Pass<'a> {
             }
             refusing.extend(self.fill(demand, place).then_some(place));
         }
-        while 0 < self.packing.left[demand] {
+        while self.packing.left[demand] > 0 {
             let before = self.packing.left[demand];
             refusing.retain(|place| self.fill(demand, *place));
             if self.packing.left[demand] == before {

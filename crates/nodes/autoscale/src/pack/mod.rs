@@ -40,7 +40,7 @@ pub(crate) fn pack(
 ) -> Packing {
     let without = fit(snapshot, demand, open);
     let can_help = |(it, left): (&Demand, &i64)| {
-        0 < *left && offers.iter().any(|offer| snapshot.may_take(it.class, &offer.pattern))
+        *left > 0 && offers.iter().any(|offer| snapshot.may_take(it.class, &offer.pattern))
     };
     if limit == 0 || !demand.iter().zip(&without.left).any(can_help) {
         return without;
@@ -106,7 +106,7 @@ impl<'a> Search<'a> {
         let rests: BTreeSet<Vec<usize>> = pairs.map(without).collect();
         for kept in &rests {
             for recipe in self.variants() {
-                if BUDGET <= self.work {
+                if self.work >= BUDGET {
                     return false;
                 }
                 if self.consider(&Recipe { kept, ..recipe }) {

@@ -66,7 +66,7 @@ pub(super) struct Problem<'a> {
 
 impl Packing {
     pub fn is_incomplete(&self) -> bool {
-        self.left.iter().any(|it| 0 < *it)
+        self.left.iter().any(|it| *it > 0)
     }
 }
 
@@ -112,7 +112,7 @@ impl<'a> Problem<'a> {
     /// Returns the priorities that have pods without a place, the highest first, with their numbers.
     pub fn unplaced(&self, packing: &Packing) -> Vec<(i64, i64)> {
         let mut left: BTreeMap<i64, i64> = BTreeMap::new();
-        for (priority, pods) in self.priorities.iter().zip(&packing.left).filter(|it| 0 < *it.1) {
+        for (priority, pods) in self.priorities.iter().zip(&packing.left).filter(|it| *it.1 > 0) {
             *left.entry(*priority).or_default() += pods;
         }
         left.into_iter().rev().collect()
@@ -148,7 +148,7 @@ fn rankings(sets: &[Vec<usize>], offers: &[Offer], total: &Resources) -> Vec<Vec
     // The part of the whole demand that one node holds.
     let value = |set: &usize| {
         let asked = [ResourceName::Cpu, ResourceName::Memory, ResourceName::Pods];
-        let asked = asked.iter().filter(|name| 0 < total.get(name));
+        let asked = asked.iter().filter(|name| total.get(name) > 0);
         let shares = asked.map(|name| share(offer(set).pattern.free().get(name), total.get(name)));
         shares.fold(share(1, 1), i128::min).max(1)
     };

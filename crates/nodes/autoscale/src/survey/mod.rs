@@ -57,7 +57,7 @@ pub(crate) fn survey<'a>(
     stages::assign(&mut round, &members);
     for supply in &mut round.supplies {
         let grant = supply.owner.and_then(|it| round.autoscalers[it].memory.grant);
-        let limits_price = grant.is_some_and(|it| 0 < it.serial && it.limit.price != u64::MAX);
+        let limits_price = grant.is_some_and(|it| it.serial > 0 && it.limit.price != u64::MAX);
         supply.lacks_price = limits_price && supply.group.price.is_none();
     }
     check_health(&mut round);
@@ -96,7 +96,7 @@ fn supply<'a>(observed: &Observed, group: &'a Group, timers: &mut Timers) -> Sup
     if memory.revision.is_some_and(|it| it.0 != group.revision) {
         memory.revision = Some((group.revision, observed.now));
         memory.sample = None;
-    } else if memory.revision.is_none() && 0 < group.target {
+    } else if memory.revision.is_none() && group.target > 0 {
         memory.revision = Some((group.revision, jiff::Timestamp::UNIX_EPOCH));
     }
     Supply {
@@ -166,7 +166,7 @@ fn machines<'a>(
 /// the network or the control plane, and new nodes would fail as well.
 fn check_health(round: &mut Round<'_>) {
     let is_unhealthy = |unready: usize, all: usize| {
-        TOLERATED_UNREADY < unready && all * TOLERATED_PERCENT < unready * 100
+        unready > TOLERATED_UNREADY && all * TOLERATED_PERCENT < unready * 100
     };
     let unready = round.machines.iter().filter(|it| it.stage == Stage::Unready).count();
     for owner in 0..round.autoscalers.len() {

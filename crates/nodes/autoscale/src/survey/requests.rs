@@ -114,7 +114,7 @@ fn cancel(round: &mut Round<'_>, at: usize, failed: Vec<Missing>, has_strangers:
         }
     }
     supply.stalled -= by;
-    if 0 < by || !ids.is_empty() {
+    if by > 0 || !ids.is_empty() {
         if let Some(owner) = supply.owner {
             round.autoscalers[owner].memory.promise = None;
         }

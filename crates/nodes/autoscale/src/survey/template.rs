@@ -108,7 +108,7 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     // A starting node lacks labels and devices, but its size is final.
     let starting = members.iter().map(|number| &round.machines[*number]);
     let starting = starting.filter(|it| it.stage == Stage::Starting).map(|it| it.node);
-    let sized = starting.filter(|it| 0 < it.allocatable.milli_cpu() && since <= it.created);
+    let sized = starting.filter(|it| it.allocatable.milli_cpu() > 0 && since <= it.created);
     if let Some(node) = sized.max_by_key(|it| it.created) {
         let before = template.clone();
         template.allocatable.clone_from(&node.allocatable);

@@ -19,7 +19,7 @@ const MIN_MEMORY: i64 = 128 << 20;
 pub(crate) fn average_pod(round: &Round<'_>, owner: usize) -> Resources {
     let mut pods = 0;
     let mut sum = Resources::default();
-    if 0 < round.autoscalers[owner].spec.min_pods {
+    if round.autoscalers[owner].spec.min_pods > 0 {
         let all = round
             .machines_of(owner)
             .flat_map(|it| &it.1.pods)
@@ -50,7 +50,7 @@ pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
     if nodes_lacking == 0 && pods_lacking == 0 {
         return;
     }
-    let purpose = if 0 < nodes_lacking {
+    let purpose = if nodes_lacking > 0 {
         format!("for minAvailable {}", spec.min_available)
     } else {
         format!("for the capacity of minPods {}", spec.min_pods)
@@ -113,7 +113,7 @@ fn choose(offers: &[Offer], each: &[usize], lacking: (usize, usize), limit: usiz
     while nodes < limit {
         let nodes_lacking = lacking.0.saturating_sub(nodes);
         let pods_lacking = lacking.1.saturating_sub(pods);
-        let helps = |at: &usize| 0 < nodes_lacking || (0 < pods_lacking && 0 < each[*at]);
+        let helps = |at: &usize| nodes_lacking > 0 || (pods_lacking > 0 && each[*at] > 0);
         let able = (0..offers.len()).filter(|at| added[*at] < offers[*at].limit).filter(helps);
         // Each offer is measured as if it had to supply all that is lacking.
         let cheapest = able.min_by_key(|at| {
@@ -128,7 +128,7 @@ fn choose(offers: &[Offer], each: &[usize], lacking: (usize, usize), limit: usiz
     }
     // A large node at the end can make smaller ones needless.
     for (count, each) in added.iter_mut().zip(each) {
-        while 0 < *count && lacking.0 < nodes && lacking.1 <= pods.saturating_sub(*each) {
+        while *count > 0 && lacking.0 < nodes && lacking.1 <= pods.saturating_sub(*each) {
             *count -= 1;
             nodes -= 1;
             pods = pods.saturating_sub(*each);
@@ -151,7 +151,7 @@ fn usable(round: &Round<'_>, owner: usize, average: &Resources) -> (usize, usize
 /// Returns why no more nodes are added.
 fn limit(round: &Round<'_>, owner: usize) -> String {
     if let (0, Some(most)) = (round.allowance(owner), round.autoscalers[owner].spec.max_available) {
-        let is_unready = 0 < round.count(owner, Stage::Unready);
+        let is_unready = round.count(owner, Stage::Unready) > 0;
         let unready = if is_unready { ", and nodes that are not ready count" } else { "" };
         return format!("maxAvailable is {most}{unready}");
     }

@@ -59,7 +59,7 @@ fn reclaim(round: &mut Round<'_>, waiting: &[Queue]) {
         let node = round.machines[at].node;
         let mark = round.snapshot.mark();
         let effect = Effect::uncordon(node);
-        let Some(owner) = round.machines[at].owner.filter(|_| 0 < before) else { continue };
+        let Some(owner) = round.machines[at].owner.filter(|_| before > 0) else { continue };
         if matches!(effect, Effect::Uncordon { stays_cordoned: true, .. }) {
             continue;
         }

@@ -34,7 +34,7 @@ pub(super) fn limits(round: &Round<'_>, owner: usize) -> u64 {
 
 /// Starts the record of a plan for `demand`, before its pods leave the queues.
 pub(super) fn begin(round: &Round<'_>, queues: &[Queue], demand: &[Demand]) -> Promise {
-    let asking = queues.iter().zip(demand).filter(|it| 0 < it.1.pods);
+    let asking = queues.iter().zip(demand).filter(|it| it.1.pods > 0);
     let youngest = asking.filter_map(|it| it.0.pods.first()).map(|it| round.pod(*it).created).max();
     Promise { youngest: youngest.unwrap_or_default(), ..Promise::default() }
 }
@@ -46,19 +46,19 @@ pub(super) fn complete(
     owner: usize,
     result: impl Iterator<Item = (Demand, i64)>,
 ) {
-    for (demand, served) in result.filter(|it| 0 < it.0.pods) {
+    for (demand, served) in result.filter(|it| it.0.pods > 0) {
         let key = fingerprint(round, demand.class);
         for (counts, pods) in
             [(&mut promise.served, served), (&mut promise.refused, demand.pods - served)]
         {
-            if 0 < pods {
+            if pods > 0 {
                 *counts.entry(key).or_default() += pods;
             }
         }
     }
     let grown = round.supplies_of(owner).filter(|(_, it)| it.group.target < it.target);
     promise.sizes = grown.map(|(_, it)| (it.group.name.clone(), it.target)).collect();
-    let growing = round.supplies_of(owner).filter(|it| 0 < it.1.coming);
+    let growing = round.supplies_of(owner).filter(|it| it.1.coming > 0);
     promise.groups = growing.map(|it| it.1.group.name.clone()).collect();
     promise.limits = limits(round, owner);
 }
@@ -97,7 +97,7 @@ pub(super) fn is_supplied(round: &Round<'_>, promise: &Promise) -> bool {
         .filter(|it| it.stage == Stage::Starting || is_fresh(it.node, round.now));
     let arrived: BTreeSet<usize> = new.filter_map(|it| it.supply).collect();
     let bringing =
-        round.supplies.iter().enumerate().filter(|(at, it)| 0 < it.coming || arrived.contains(at));
+        round.supplies.iter().enumerate().filter(|(at, it)| it.coming > 0 || arrived.contains(at));
     let bringing: BTreeSet<&String> = bringing.map(|it| &it.1.group.name).collect();
     promise.groups.iter().all(|name| bringing.contains(name))
 }
@@ -115,13 +115,13 @@ pub(super) fn finish_requests(round: &mut Round<'_>, owner: usize, promise: &Pro
         if supply.available(round.now) < by {
             return false;
         }
-        lacking.extend((0 < by).then_some((at, by)));
+        lacking.extend((by > 0).then_some((at, by)));
     }
     let all: usize = lacking.iter().map(|it| it.1).sum();
     let nodes = lacking.iter().flat_map(|(at, by)| std::iter::repeat_n(*at, *by));
     let cost = nodes.map(|at| round.supplies[at].cost()).sum();
     let is_allowed = || all <= round.allowance(owner) && round.left(owner).covers(cost);
-    if 0 < all && (!is_allowed() || promise.served.values().any(|it| 0 < *it)) {
+    if all > 0 && (!is_allowed() || promise.served.values().any(|it| *it > 0)) {
         return false;
     }
     for (at, by) in lacking {

@@ -102,7 +102,7 @@ pub(super) fn describe(pod: &Pod, count: Option<i64>) -> String {
     let pods = count.map_or("pods".to_owned(), |it| text::count(it, "pod"));
     match &pod.owner {
         Some(owner) => format!("{pods} of {} {}/{}", owner.kind, pod.namespace, owner.name),
-        None if count.is_some_and(|it| 1 < it) => {
+        None if count.is_some_and(|it| it > 1) => {
             format!("{pods} like {}/{}", pod.namespace, pod.name)
         }
         None => format!("pod {}/{}", pod.namespace, pod.name),

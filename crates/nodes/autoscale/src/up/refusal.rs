@@ -26,7 +26,7 @@ pub(super) fn explain(round: &mut Round<'_>, owner: usize, queues: &mut [Queue])
     let spec = round.autoscalers[owner].spec;
     let allowance = round.allowance(owner);
     let max_pods = spec.max_pods.unwrap_or(0);
-    if queues.iter().any(|it| 0 < it.past_limit) && round.autoscalers[owner].halt.is_none() {
+    if queues.iter().any(|it| it.past_limit > 0) && round.autoscalers[owner].halt.is_none() {
         let message =
             format!("the cluster has reached maxPods {max_pods}, so further pods get no nodes");
         round.report(owner, reason::MAX_PODS_REACHED, message);

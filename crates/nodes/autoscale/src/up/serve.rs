@@ -141,7 +141,7 @@ fn allowed(round: &Round<'_>, owner: usize, queues: &mut [Queue]) -> Vec<Demand>
     let starting: Vec<usize> = starting.filter_map(|it| it.1.supply).collect();
     let delivering = round
         .supplies_of(owner)
-        .filter(|(at, it)| 0 < it.coming + it.available(round.now) || starting.contains(at));
+        .filter(|(at, it)| it.coming + it.available(round.now) > 0 || starting.contains(at));
     let patterns: Vec<_> = delivering.filter_map(|it| it.1.pattern.as_ref()).collect();
     let counts = |pod: &Pod| has_to_move(pod) && !pod.deleting() && pod.namespace != KUBE_SYSTEM;
     let running = || {
@@ -189,7 +189,7 @@ fn keep_promise(
         Some((reason::TRIGGERED_SCALE_UP, Arc::from("waiting for nodes that are starting")));
     for (at, queue) in queues.iter_mut().enumerate() {
         demand[at].pods -= served[at].pods + if has_same_limits { refused[at] } else { 0 };
-        if 0 < packing.left[at] {
+        if packing.left[at] > 0 {
             let pods = take(queue, packing.left[at]);
             round.verdicts.push(Verdict { pods, target: None, event: event.clone() });
         }
@@ -258,7 +258,7 @@ fn on_present_node(round: &Round<'_>, at: usize, pod: &Pod) -> Option<(&'static 
             format!("waiting for node {name}, which is starting").into(),
         ));
     }
-    let is_overdue = !is_new(round, at) && SCHEDULER_TIME <= round.now.duration_since(pod.created);
+    let is_overdue = !is_new(round, at) && round.now.duration_since(pod.created) >= SCHEDULER_TIME;
     let message = || format!("no node is added: the pod fits on node {name}").into();
     is_overdue.then(|| (reason::NOT_TRIGGER_SCALE_UP, message()))
 }

@@ -20,7 +20,7 @@ fn places(world: &World) -> (u32, u32) {
 }
 
 fn waiting(world: &World) -> Vec<(u32, u32, String)> {
-    let waiting = world.report().1.into_iter().filter(|it| 0 < it.waiting);
+    let waiting = world.report().1.into_iter().filter(|it| it.waiting > 0);
     waiting.map(|it| (it.pods, it.waiting, it.cause)).collect()
 }
 

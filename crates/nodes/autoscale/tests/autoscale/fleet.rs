@@ -150,7 +150,7 @@ fn headroom_covers_each_loss_if_any_division_does() {
         let most = hosts.iter().map(|it| it.most);
         assert!(parts.iter().zip(most.clone()).all(|(part, most)| *part <= most));
         assert_eq!(covered(&parts), covered(&most.collect::<Vec<_>>()), "{hosts:?} {parts:?}");
-        for at in (0..parts.len()).filter(|at| 0 < parts[*at]) {
+        for at in (0..parts.len()).filter(|at| parts[*at] > 0) {
             let mut smaller = parts.clone();
             smaller[at] -= 1;
             assert_ne!(covered(&smaller), covered(&parts), "{hosts:?} {parts:?}");
@@ -205,7 +205,7 @@ fn late_messages_and_restarts_pass_no_budget_and_waste_none() {
         let mut holders =
             vec![Holder { is_ready: true, has_connected: true, ..Holder::default() }; 4];
         for step in 0..1_500 {
-            let is_calm = 1_000 <= step;
+            let is_calm = step >= 1_000;
             let at = if is_calm { step / 4 % 4 } else { random.pick(&[0, 1, 2, 3]) };
             let agent = &mut agents[at];
             let holder = &mut holders[at];

@@ -102,7 +102,7 @@ fn no_node_is_added_and_removed_again_for_the_same_pods() {
             let has_shrunk = world.log.iter().any(|it| matches!(it, Effect::Shrink { .. }));
             // A removal can free a place below a limit for pods that have waited all along.
             assert!(
-                !grows(&world) || is_replacement || !has_shrunk || 0 < pending,
+                !grows(&world) || is_replacement || !has_shrunk || pending > 0,
                 "{:?}",
                 world.reasons
             );

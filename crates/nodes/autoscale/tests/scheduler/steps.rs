@@ -267,7 +267,7 @@ fn evict(trial: &mut Trial<'_>, plan: &Plan) -> Judged {
     evicted.sort_by_cached_key(|_| trial.random.below(u64::MAX));
     trial.waiting = evicted;
     settle(trial)?;
-    trial.waiting.retain(|it| LOWEST_PRIORITY <= it.pod.priority);
+    trial.waiting.retain(|it| it.pod.priority >= LOWEST_PRIORITY);
     let Some(replica) = trial.waiting.first() else { return Ok(()) };
     Err(format!("pod {} stays pending after the eviction of {batch:?}", replica.pod.name))
 }

@@ -121,7 +121,7 @@ struct Faults {
 fn proxy(moto: SocketAddr, faults: &Faults, request: &Request) -> Option<Reply> {
     if faults.is_throttled {
         return Some(Reply::error(400, "Throttling", "Rate exceeded"));
-    } else if request.get("DesiredCapacity").parse().is_ok_and(|size: u32| MAX < size) {
+    } else if request.get("DesiredCapacity").parse().is_ok_and(|size: u32| size > MAX) {
         return Some(Reply::error(400, "ValidationError", "the size is above max value"));
     }
     let mut reply = exchange(moto, &request.raw);

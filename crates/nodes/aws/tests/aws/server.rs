@@ -131,7 +131,7 @@ fn serve(mut stream: &TcpStream, answer: &dyn Fn(&Request) -> Option<Reply>) -> 
 fn read_message(reader: &mut impl BufRead) -> Option<(String, String)> {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
-        reader.read_line(&mut head).ok().filter(|count| 0 < *count)?;
+        reader.read_line(&mut head).ok().filter(|count| *count > 0)?;
     }
     let lower = head.to_ascii_lowercase();
     let length = lower.lines().find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());

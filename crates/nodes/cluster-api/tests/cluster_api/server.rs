@@ -137,7 +137,7 @@ async fn serve(stream: TcpStream, answer: &(impl Fn(&Call) -> Answer + Sync)) ->
     loop {
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
-            stream.read_line(&mut head).await.ok().filter(|length| 0 < *length)?;
+            stream.read_line(&mut head).await.ok().filter(|length| *length > 0)?;
         }
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
         let mut body = vec![0; length.map_or(0, |it| it.parse().unwrap())];
@@ -214,7 +214,7 @@ impl State {
         if call.method == "DELETE" {
             assert_eq!(call.body["preconditions"]["uid"], target["metadata"]["uid"]);
             target["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
-        } else if call.is_scale && 0 < self.conflicts {
+        } else if call.is_scale && self.conflicts > 0 {
             target["metadata"]["resourceVersion"] = format!("1{}", self.conflicts).into();
             self.conflicts -= 1;
             return refusal(409);

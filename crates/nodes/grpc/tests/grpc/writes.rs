@@ -124,5 +124,5 @@ async fn slow_increase_counts_until_lists_show_it() {
     let end = tokio::time::Instant::now();
     let has_ended = async { while list().await.size != group.size {} };
     tokio::time::timeout(std::time::Duration::from_secs(30), has_ended).await.unwrap();
-    assert!(LAG <= end.elapsed());
+    assert!(end.elapsed() >= LAG);
 }

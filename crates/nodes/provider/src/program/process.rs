@@ -94,7 +94,7 @@ async fn read(
         }
         if keeps_end {
             bytes.drain(..bytes.len().saturating_sub(KEPT_ERRORS));
-        } else if MAX_OUTPUT < bytes.len() {
+        } else if bytes.len() > MAX_OUTPUT {
             let message = "it prints more than 32 MiB";
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
         }

@@ -103,7 +103,7 @@ fn blocking_budgets(_: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let [expected, required] =
             ["expectedPods", "desiredHealthy"].map(|it| count(&budget["status"][it]));
         // An operator blocks the eviction of a primary until it has switched over.
-        (0 < expected && expected <= required && budget.controller().is_none()).then(|| {
+        (expected > 0 && expected <= required && budget.controller().is_none()).then(|| {
             described(budget, "It requires all its pods, so their nodes cannot be drained.")
                 .advice("Add a replica, or allow one unavailable pod.")
                 .fix(Fix::Patch(json!({"spec": {"minAvailable": null, "maxUnavailable": 1}})))

@@ -149,10 +149,10 @@ fn without_pods(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         let Replicas { desired, created, .. } = Replicas::of(workload);
         let is_new = |it: &serde_json::Value| is_within(&it["time"], SETTLE, now);
         let has_changed = items(&workload["metadata"]["managedFields"]).iter().any(is_new);
-        if 0 < created || !is_settled(workload, SETTLE, now) || has_changed {
+        if created > 0 || !is_settled(workload, SETTLE, now) || has_changed {
             return None;
         }
-        let is_observed = 0 < count(&workload["status"]["observedGeneration"]);
+        let is_observed = count(&workload["status"]["observedGeneration"]) > 0;
         let message = match desired {
             _ if !is_observed => "Its controller has never handled it, so it has no pods.",
             0 => return None,

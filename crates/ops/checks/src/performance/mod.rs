@@ -60,7 +60,7 @@ impl Resource {
             Self::Cpu => quantity.milli(),
             Self::Memory => quantity.units() >> 20,
         };
-        (0 < amount).then_some(amount)
+        (amount > 0).then_some(amount)
     }
 
     fn quantity(self, amount: i64) -> String {
@@ -73,5 +73,5 @@ impl Resource {
 
 /// Returns the share in use, if it reaches [`FULL_PERCENT`].
 fn percent_if_full(used: i64, available: i64) -> Option<i64> {
-    Some(used.saturating_mul(100) / available).filter(|it| FULL_PERCENT <= *it)
+    Some(used.saturating_mul(100) / available).filter(|it| *it >= FULL_PERCENT)
 }

@@ -35,7 +35,7 @@ impl Replicas {
             etcd_bytes: single("kogge_etcd_size_bytes"),
             etcd_quota_bytes: single("kogge_etcd_quota_bytes"),
             alarms: series(metrics, "kogge_etcd_alarm")
-                .filter(|it| 0.0 < it.1)
+                .filter(|it| it.1 > 0.0)
                 .map(|it| it.0)
                 .collect(),
         })

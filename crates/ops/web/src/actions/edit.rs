@@ -22,11 +22,9 @@ pub(super) fn plan(Request { key, object, form, .. }: &Request<'_>) -> Plan {
     let posted =
         |name| Some(form.get(name)).filter(|it| !it.is_empty()).map(|it| format!("{it}\n"));
     let original = posted("original").unwrap_or_else(|| yaml::text(&strip(object.clone())));
-    if MAX_BYTES
-        < form_urlencoded::byte_serialize(original.replace('\n', "\r\n").as_bytes())
-            .map(str::len)
-            .sum()
-    {
+    let as_posted = original.replace('\n', "\r\n");
+    let bytes: usize = form_urlencoded::byte_serialize(as_posted.as_bytes()).map(str::len).sum();
+    if bytes > MAX_BYTES {
         return Plan {
             command,
             ..nothing("The object is too large for this page. Use the command.")

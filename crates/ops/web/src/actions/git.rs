@@ -144,7 +144,7 @@ fn held_objects(kustomization: &GitObject) -> Markup {
             code { (short_revision(&commit.revision)) }
         }
         (parts::table(["Change", "Kind", "Namespace", "Name"], rows))
-        @if MAX_HELD <= commit.held().count() {
+        @if commit.held().count() >= MAX_HELD {
             div.part { "These are the first " (MAX_HELD) " objects." }
         }
     }

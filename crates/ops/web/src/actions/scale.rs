@@ -20,7 +20,7 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
             input type="number" name="replicas" min="0" value=(wanted) autofocus;
         }
     };
-    let Some(replicas) = wanted.parse::<i32>().ok().filter(|it| 0 <= *it) else {
+    let Some(replicas) = wanted.parse::<i32>().ok().filter(|it| *it >= 0) else {
         return Ok(Plan::nothing(fields, "Replicas must be a whole number from 0 to 2147483647."));
     };
     let command = command!("kubectl scale {} --replicas={}", key, replicas.to_string()).into();

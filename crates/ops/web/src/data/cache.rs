@@ -62,7 +62,7 @@ impl Cache {
         let key = (TypeId::of::<T>(), name);
         let read = Instant::now();
         let mut entries = locks::lock(&self.entries);
-        if MAX_ENTRIES <= entries.len()
+        if entries.len() >= MAX_ENTRIES
             && !entries.contains_key(&key)
             && let Some(oldest) = entries.iter().min_by_key(|it| it.1.read).map(|it| it.0.clone())
         {

@@ -186,7 +186,7 @@ impl Visit {
         let mut allowed = BTreeSet::new();
         let names = listed.collect::<Vec<_>>();
         for (index, name) in self.viewer.remembered().into_iter().chain(names).enumerate() {
-            if !allowed.contains(&name) && (MAX_REVIEWS <= index || MAX_NAMESPACES <= allowed.len())
+            if !allowed.contains(&name) && (index >= MAX_REVIEWS || allowed.len() >= MAX_NAMESPACES)
             {
                 self.omits_namespaces.store(true, Ordering::Relaxed);
                 break;

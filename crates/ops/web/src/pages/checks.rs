@@ -74,7 +74,7 @@ fn report(visit: &Visit, report: &Report) -> Markup {
     let page = Paged::of(&visit.params, "problems", &found, PAGE_SIZE);
     let problems = html! {
         p.summary.muted { (report.summary()) }
-        @if PAGE_SIZE < report.problems.len() { (by_rule(visit, report)) }
+        @if report.problems.len() > PAGE_SIZE { (by_rule(visit, report)) }
         @for it in page.items { (finding(it)) }
         @if report.problems.is_empty() {
             (parts::empty("The rules that ran found no problem.", ""))
@@ -172,7 +172,7 @@ fn finding(finding: &Finding) -> Markup {
             p { b { (finding.subject) } ", " (finding.reach) }
             p { (finding.message) " " span.muted { (finding.advice) } }
             dl {
-                @if 1 < finding.clusters.len() {
+                @if finding.clusters.len() > 1 {
                     dt { "Clusters" }
                     dd { (list(&finding.clusters, MAX_CLUSTERS)) }
                 }
@@ -192,7 +192,7 @@ fn finding(finding: &Finding) -> Markup {
                     }
                 }
             }
-            @if 1 < finding.occurrences.len() { (occurrences(finding)) }
+            @if finding.occurrences.len() > 1 { (occurrences(finding)) }
         }
     }
 }

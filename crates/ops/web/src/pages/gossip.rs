@@ -35,7 +35,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
         members.iter().copied().partition(|it| it.name == report.from);
     let picture = html! {
         @if let Some(centre) = centre.first() { (graph::draw(centre, &around, &members)) }
-        @if graph::MAX_MEMBERS < around.len() {
+        @if around.len() > graph::MAX_MEMBERS {
             footer { "The graph has all members with a problem, and a sample of the others." }
         }
     };

@@ -109,7 +109,7 @@ impl Listing<'_> {
                         a href=(if self.cluster.is_empty() { link::to(key) } else { link::on_cluster(key, self.cluster) }) { (key.name) }
                         small { (key.namespace) }
                     }
-                    @for it in cells { td.message[40 < it.len()] { (it) } }
+                    @for it in cells { td.message[it.len() > 40] { (it) } }
                 }
             }
         };

@@ -52,7 +52,7 @@ pub async fn card(
         (choice)
         (form::text(visit, "q", "Filter lines"))
         (form::select("run", "Run", visit.param("run"), &RUNS))
-        @if 1 < containers.len() {
+        @if containers.len() > 1 {
             (form::select(
                 "container",
                 "Container",

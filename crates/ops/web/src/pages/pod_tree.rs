@@ -66,7 +66,7 @@ fn leaves(mut pods: Vec<&Pod>) -> Markup {
                     @let suffix = pod
                         .name()
                         .strip_prefix(&format!("{}-", pod.owner.1))
-                        .filter(|it| 5 <= it.len());
+                        .filter(|it| it.len() >= 5);
                     a   .chip
                         .status
                         .(pod.status.tone.class())
@@ -77,7 +77,7 @@ fn leaves(mut pods: Vec<&Pod>) -> Markup {
                         @if pod.status.tone != Tone::Good { (pod.status.text) }
                     }
                 }
-                @if MAX_PODS < pods.len() {
+                @if pods.len() > MAX_PODS {
                     a.chip href=(link::query(&[("tab", "pods"), ("cluster", &first.cluster)])) {
                         (pods.len() - MAX_PODS)
                         " more"

@@ -78,7 +78,7 @@ fn harmed(loss: &Loss) -> String {
 }
 
 fn tone(loss: &Loss) -> Tone {
-    if 0 < loss.count(Impact::Down) {
+    if loss.count(Impact::Down) > 0 {
         Tone::Bad
     } else if loss.is_survived() && loss.held.is_none() && loss.hub_lost.is_none() {
         Tone::Good

@@ -102,7 +102,7 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
         "" => None,
         name => api::with_timeout(async { Ok(visit.client().resource_named(name).await?) }).await?,
     };
-    let is_too_wide = terms.kind.is_empty() && MAX_CLUSTERS_FOR_ALL_KINDS < clusters.len();
+    let is_too_wide = terms.kind.is_empty() && clusters.len() > MAX_CLUSTERS_FOR_ALL_KINDS;
     if is_too_wide || kind.as_ref().is_some_and(index::is_in_fleet_view) {
         clusters.clear();
     }
@@ -193,7 +193,7 @@ fn best<'a>(
                     results.entry((rank, &it.name, &it.namespace, kind, group)).or_default();
                 places.push(place);
                 places.dedup();
-                if MAX_RESULTS < results.len() {
+                if results.len() > MAX_RESULTS {
                     results.pop_last();
                     has_more = true;
                 }
@@ -222,7 +222,7 @@ fn result(&(_, name, namespace, kind, group): &Rank<'_>, places: &[&str]) -> Mar
                 @for it in copies.iter().take(2) {
                     a.chip href=(to(it)) { (it) }
                 }
-                @if 2 < copies.len() {
+                @if copies.len() > 2 {
                     small { "+" (copies.len() - 2) }
                 }
             } @else if !copies.is_empty() {

@@ -58,7 +58,7 @@ pub(super) struct Session {
 
 impl Session {
     pub fn has_ended(&self) -> bool {
-        self.streams.is_closed() || self.method != Method::Key && LIFE < self.started.elapsed()
+        self.streams.is_closed() || self.method != Method::Key && self.started.elapsed() > LIFE
     }
 
     pub async fn read_in_turn<T>(&self, form: impl Future<Output = T>) -> T {

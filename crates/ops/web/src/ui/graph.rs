@@ -56,7 +56,7 @@ pub fn draw(centre: &MemberReport, around: &[&MemberReport], observed: &[&Member
         let angle = TAU * f64::from(index) / count;
         points.insert(&it.name, ((radius * angle.sin()).round(), (-radius * angle.cos()).round()));
     }
-    let is_dense = MAX_LABELS < around.len();
+    let is_dense = around.len() > MAX_LABELS;
     let size = (650.0 / count).clamp(2.0, 11.0).round();
     let width = radius + 130.0;
     let height = radius + 40.0;

@@ -40,7 +40,7 @@ impl<T> Render for Paged<'_, T> {
                     (self.total)
                     " "
                     (self.name)
-                    @if 1 < self.number {
+                    @if self.number > 1 {
                         a.button href=(to(self.number - 1)) aria-label={ "Previous " (self.name) } {
                             "‹"
                         }

@@ -104,7 +104,7 @@ pub fn plan(plan: &kogge_plan::Plan) -> Markup {
                     _ => span { (line) },
                 }
             }
-            @if MAX_LINES < lines.len() {
+            @if lines.len() > MAX_LINES {
                 span { "and " (lines.len() - MAX_LINES) " more lines" }
             }
         }
@@ -193,7 +193,7 @@ pub fn tone_bar(tones: impl IntoIterator<Item = Tone>) -> Markup {
     let mut end = 0;
     for tone in Tone::ALL {
         let count = tones.iter().filter(|it| **it == tone).count();
-        if 0 < count {
+        if count > 0 {
             let width = (count * 100 / tones.len()).max(4);
             parts.push((tone, end, width));
             end += width;
@@ -217,7 +217,7 @@ pub fn gibibytes(bytes: i64) -> String {
 }
 
 fn tenths(tenths: i64) -> String {
-    let is_whole = tenths % 10 == 0 || 1000 <= tenths;
+    let is_whole = tenths % 10 == 0 || tenths >= 1000;
     if is_whole {
         ((tenths + 5) / 10).to_string()
     } else {

@@ -75,7 +75,7 @@ pub fn difference(old: &Value, new: &Value) -> Option<Markup> {
                     ChangeTag::Equal => span { "  " (line) },
                 }
             }
-            @if MAX_DIFF_LINES < lines.len() {
+            @if lines.len() > MAX_DIFF_LINES {
                 span { "  and " (lines.len() - MAX_DIFF_LINES) " more lines" }
             }
         }

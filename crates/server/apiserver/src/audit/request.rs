@@ -154,7 +154,7 @@ impl AuditedRequest {
     fn record_response(&mut self, code: u16, body: &[u8]) {
         let wants_object = self.notes.wants_object && self.scope.level == Level::RequestResponse;
         let object: Option<Value> =
-            (wants_object || 400 <= code).then(|| serde_json::from_slice(body).ok()).flatten();
+            (wants_object || code >= 400).then(|| serde_json::from_slice(body).ok()).flatten();
         self.event.response_status = Some(response_status(code, object.as_ref()));
         if wants_object {
             self.event.response_object = object.map(|it| self.to_log(it));

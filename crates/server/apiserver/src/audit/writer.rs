@@ -140,7 +140,7 @@ impl Thread {
 
     fn report_lost(&mut self) {
         let lost = self.shared.lost.swap(0, Relaxed);
-        if 0 < lost {
+        if lost > 0 {
             tracing::error!(lost, "audit events were lost");
             let line = (self.lost_line)(lost);
             self.write(&line);
@@ -169,7 +169,7 @@ impl Thread {
 
     fn report(&mut self, error: &io::Error) {
         self.shared.failed_writes.fetch_add(1, Relaxed);
-        if self.reported.is_none_or(|it| REPORT_INTERVAL <= it.elapsed()) {
+        if self.reported.is_none_or(|it| it.elapsed() >= REPORT_INTERVAL) {
             tracing::error!(%error, "could not write the audit log; retrying");
             self.reported = Some(Instant::now());
         }

@@ -78,7 +78,7 @@ impl AccountTokens {
         let signer = authority.trusted().position(|it| {
             hmac::verify(&it.token_key(), jwt.signed.as_bytes(), &jwt.signature).is_ok()
         })?;
-        Some(OwnToken(jwt, 0 < signer))
+        Some(OwnToken(jwt, signer > 0))
     }
 }
 

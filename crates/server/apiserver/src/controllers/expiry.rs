@@ -103,7 +103,7 @@ fn of_event(event: &Value, now: Timestamp, ttl: Duration) -> Timestamp {
 fn of_job(job: &Value) -> Option<Timestamp> {
     let ttl = SignedDuration::from_secs(job["spec"]["ttlSecondsAfterFinished"].as_i64()?);
     let status = &job["status"];
-    if status["active"].as_i64().is_some_and(|it| 0 < it) {
+    if status["active"].as_i64().is_some_and(|it| it > 0) {
         return None;
     }
     let ends = |it: &&Value| {

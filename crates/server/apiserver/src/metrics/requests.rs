@@ -103,7 +103,7 @@ impl Requests {
         let mut series = (Labels::new(info, kind), code);
         let took = started.elapsed();
         let mut answered = locks::lock(&self.answered);
-        if MAX_SERIES <= answered.len() && !answered.contains_key(&series) {
+        if answered.len() >= MAX_SERIES && !answered.contains_key(&series) {
             series.0 = Labels::new(info, None);
         }
         let new = || (Counter::default(), Histogram::new(BUCKETS));

@@ -102,7 +102,7 @@ struct Message(Vec<u8>);
 
 impl Message {
     fn varint(&mut self, mut number: usize) {
-        while 0x80 <= number {
+        while number >= 0x80 {
             self.0.push(number.to_le_bytes()[0] | 0x80);
             number >>= 7;
         }

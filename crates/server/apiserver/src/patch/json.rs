@@ -15,7 +15,7 @@ const MAX_BYTES: usize = 3 * 1024 * 1024;
 /// 422 if an operation fails or nests the object too deeply.
 pub fn apply(live: &Value, patch: &Value) -> Result<Value, Failure> {
     let operations = patch.as_array().map_or(0, Vec::len);
-    if MAX_OPERATIONS < operations {
+    if operations > MAX_OPERATIONS {
         let message = format!(
             "Request entity too large: The allowed maximum operations in a JSON patch is \
              {MAX_OPERATIONS}, got {operations}"
@@ -30,7 +30,7 @@ pub fn apply(live: &Value, patch: &Value) -> Result<Value, Failure> {
     for (at, operation) in patch.0.into_iter().enumerate() {
         let operation = &lenient(&object, operation);
         copied += copied_bytes(&object, operation);
-        if MAX_BYTES < copied {
+        if copied > MAX_BYTES {
             let message = format!("the copies of a JSON patch may add at most {MAX_BYTES} bytes");
             return Err(Failure::new(413, "RequestEntityTooLarge", message));
         }

@@ -115,7 +115,7 @@ fn der(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let content = parts.concat();
     let mut length: Vec<u8> =
         content.len().to_be_bytes().into_iter().skip_while(|it| *it == 0).collect();
-    if 0x80 <= content.len() {
+    if content.len() >= 0x80 {
         length.insert(0, 0x80 | u8::try_from(length.len()).expect("a usize has few bytes"));
     }
     [vec![tag], length, content].concat()

@@ -50,7 +50,7 @@ pub(super) fn of_value(
 ) -> (Vec<Cause>, Vec<String>) {
     let mut walk = Walk { programs, cost: 0, causes: Vec::new(), warnings: Vec::new() };
     walk.value(Node { schema, value, old, is_unchanged: false }, &Path::Root);
-    if TOTAL_COST < walk.cost {
+    if walk.cost > TOTAL_COST {
         walk.warnings.push(
             "the rules of the definition exceed the cost limit, so only clusters check the rest"
                 .to_owned(),
@@ -87,7 +87,7 @@ struct Walk<'a> {
 impl Walk<'_> {
     fn value(&mut self, node: Node<'_>, path: &Path) {
         let Node { schema, value, .. } = node;
-        if value.is_null() || !schema.is_object() || TOTAL_COST < self.cost {
+        if value.is_null() || !schema.is_object() || self.cost > TOTAL_COST {
             return;
         }
         let old = node.old.filter(|it| !it.is_null());

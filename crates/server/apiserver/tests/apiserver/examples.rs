@@ -65,7 +65,7 @@ async fn published_manifests_are_handled_as_by_kubernetes() {
     let Some(folder) = folder() else { return };
     let verdicts = fs::read_to_string(folder.join("accepted.json")).unwrap();
     let verdicts: BTreeMap<String, bool> = serde_json::from_str(&verdicts).unwrap();
-    assert!(200 < verdicts.len(), "{}", verdicts.len());
+    assert!(verdicts.len() > 200, "{}", verdicts.len());
     let server = TestServer::start().await;
     let mut wrong = Vec::new();
     for (name, accepted) in &verdicts {

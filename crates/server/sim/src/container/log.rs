@@ -82,7 +82,7 @@ impl Log {
         stream::unfold((self, follow), move |(mut log, follow)| async move {
             // A large log is always ready, and would keep the thread to itself.
             tokio::task::consume_budget().await;
-            while 0 < log.remaining_bytes {
+            while log.remaining_bytes > 0 {
                 if let Some(chunk) = log.read(now()) {
                     return Some((chunk, (log, follow)));
                 }

@@ -88,7 +88,7 @@ impl Stdio {
             && let Some(byte) = self.byte().await
         {
             line.push(byte);
-            if LINE_BYTES < line.len() {
+            if line.len() > LINE_BYTES {
                 return Err(format!("a line is longer than {LINE_BYTES} bytes"));
             }
         }

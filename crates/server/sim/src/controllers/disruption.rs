@@ -29,7 +29,7 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Vec<Effect> {
         Ok(_) => ("SufficientPods", String::new()),
     };
     let generation = object::count(budget, "/metadata/generation");
-    let mut condition = Condition::new("DisruptionAllowed", 0 < allowed, reason, message);
+    let mut condition = Condition::new("DisruptionAllowed", allowed > 0, reason, message);
     condition.observed_generation = Some(generation);
     let mut conditions: Vec<Condition> =
         serde_json::from_value(budget["status"]["conditions"].clone()).unwrap_or_default();

@@ -108,7 +108,7 @@ async fn over_websocket(socket: WebSocket, greeting: &str) -> io::Result<()> {
     };
     let send = async {
         let mut buffer = BytesMut::with_capacity(BUFFER_BYTES);
-        while 0 < read.read_buf(&mut buffer).await? {
+        while read.read_buf(&mut buffer).await? > 0 {
             sink.send(Message::binary(buffer.split())).await.map_err(io::Error::other)?;
         }
         Ok(())

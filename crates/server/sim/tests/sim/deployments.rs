@@ -39,7 +39,7 @@ async fn a_rollout_stays_within_its_bounds_at_every_moment() {
         }
     };
     tokio::time::timeout(SOON, watched).await.unwrap();
-    assert!(most <= 5 && 4 <= least, "at most {most}, at least {least}");
+    assert!(most <= 5 && least >= 4, "at most {most}, at least {least}");
     member.until("Pod", |it| all_run(it, 4, "b")).await;
 }
 

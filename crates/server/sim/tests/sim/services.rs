@@ -29,7 +29,7 @@ async fn a_service_has_slices_and_endpoints_that_follow_its_pods() {
     member.until_one("Endpoints", "web", |it| count(it) == 2).await;
     let service = member.get("Service", "web").await;
     assert!(object::text(&service, "/spec/clusterIP").starts_with("10."));
-    assert!(service["spec"]["ports"][0]["nodePort"].as_i64().is_some_and(|it| 30_000 <= it));
+    assert!(service["spec"]["ports"][0]["nodePort"].as_i64().is_some_and(|it| it >= 30_000));
 
     member.patch("Deployment", "web", json!({"spec": {"replicas": 1}})).await;
     member.until_one("Endpoints", "web", |it| count(it) == 1).await;

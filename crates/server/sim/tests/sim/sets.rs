@@ -139,7 +139,7 @@ async fn a_daemon_set_rolls_out_node_by_node() {
         }
     };
     tokio::time::timeout(common::SOON, watched).await.unwrap();
-    assert!(2 <= least, "one node at a time: {least}");
+    assert!(least >= 2, "one node at a time: {least}");
     let set =
         member.until_one("DaemonSet", "d", |it| it["status"]["updatedNumberScheduled"] == 3).await;
     assert_eq!(set["status"]["numberAvailable"], 3);

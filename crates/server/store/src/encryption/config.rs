@@ -189,7 +189,7 @@ fn read_keys(cipher: Cipher, keys: &[NamedSecret]) -> Result<Vec<Key>, Error> {
 }
 
 fn read_key(cipher: Cipher, key: &NamedSecret) -> Result<Key, Error> {
-    if key.name.is_empty() || MAX_NAME < key.name.len() {
+    if key.name.is_empty() || key.name.len() > MAX_NAME {
         return Err(Error::new("name", format!("must have 1 to {MAX_NAME} bytes")));
     }
     // Go's decoder ignores line breaks.

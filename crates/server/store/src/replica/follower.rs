@@ -113,7 +113,7 @@ impl Follower<'_> {
                     }
                     if self.awaited.is_none() {
                         progressed = Instant::now();
-                    } else if STALL < progressed.elapsed() {
+                    } else if progressed.elapsed() > STALL {
                         self.stalls += 1;
                         return Ok(if self.stalls < STALLS { Next::Reopen } else { Next::Reload });
                     }

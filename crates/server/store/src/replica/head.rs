@@ -117,7 +117,7 @@ impl Head {
         }
         let damaged = |_| ReplicaError::Damaged("its head is not kogge's".to_owned());
         let Versioned { layout } = serde_json::from_slice(&mark.head).map_err(damaged)?;
-        if LAYOUT < layout {
+        if layout > LAYOUT {
             return Err(ReplicaError::Layout(layout));
         }
         serde_json::from_slice(&mark.head).map_err(damaged)

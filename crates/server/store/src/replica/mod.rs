@@ -235,7 +235,7 @@ impl Store for Replica {
         let request = Request { ops, answer };
         let changes = request.changed().count();
         let keys = request.changed().collect::<BTreeSet<_>>().len();
-        if keys < changes || Group::KEYS < keys {
+        if keys < changes || keys > Group::KEYS {
             let why = format!("a transaction may change {} keys, and each only once", Group::KEYS);
             return ready(Err(TxnError::Unavailable(why))).boxed();
         }

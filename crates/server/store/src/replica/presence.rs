@@ -77,7 +77,7 @@ pub(super) async fn keep(common: &Common, seen: &Mutex<Surroundings>) {
 pub(super) async fn end_stale_watches(common: &Common) {
     loop {
         sleep(INTERVAL).await;
-        if CUT_OFF < common.lag() && !common.is_leader() {
+        if common.lag() > CUT_OFF && !common.is_leader() {
             common.shared.end_watches();
         }
     }
@@ -103,7 +103,7 @@ async fn exchange(common: &Common, seen: &Mutex<Surroundings>) -> Result<(), Str
     journal.announce(&me.address, Some(note.into())).await?;
     for gone in others
         .iter()
-        .filter(|it| common.is_leader() && FORGOTTEN < now.duration_since(it.written_at))
+        .filter(|it| common.is_leader() && now.duration_since(it.written_at) > FORGOTTEN)
     {
         journal.announce(&gone.peer.address, None).await?;
     }

@@ -92,7 +92,7 @@ fn replicas_leave_a_cluster_without_stock_within_a_minute_and_return() {
     rig.restart_hub();
     for _ in 0..330 {
         rig.pass_seconds(1);
-        assert!(14 <= ready(&rig, "web").iter().sum::<i64>());
+        assert!(ready(&rig, "web").iter().sum::<i64>() >= 14);
     }
     assert_eq!(ready(&rig, "web"), [0, 7, 7]);
 }

@@ -121,7 +121,7 @@ fn a_change_costs_the_same_in_a_larger_fleet() {
     let small = costs(SIZES[0]);
     let large = costs(SIZES[1]);
     for ((change, small), (_, large)) in small.into_iter().zip(large) {
-        assert!(0 < small.0, "{change} wrote nothing");
+        assert!(small.0 > 0, "{change} wrote nothing");
         // The order of tasks can add a run.
         let is_alike = large.0 <= small.0 * 3 / 2 && large.1 <= small.1 * 3 / 2;
         assert!(is_alike, "{change}: writes and parsed bytes {small:?}, then {large:?}");

@@ -91,7 +91,7 @@ pub fn shrink(fleet: &Fleet) -> Result<()> {
         ),
     )?;
     let [served, failed] = ["served", "failed"].map(|word| requests.matches(word).count());
-    ensure!(failed == 0 && 10 < served, "{failed} requests failed, and {served} were served");
+    ensure!(failed == 0 && served > 10, "{failed} requests failed, and {served} were served");
     contains(&fleet.on("eu-1", NODES_OF_SHELF)?, "node-2 node-2")?;
     expect_instances(fleet, "0")?;
     wait_for("removed", || fleet.hub("kogge why node/node-6.eu-1"))

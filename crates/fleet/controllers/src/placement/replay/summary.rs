@@ -15,7 +15,7 @@ pub(super) fn capacity(cluster: &Value, one: &Resources) -> Result<u32, Error> {
     free.subtract(&read("allocating")?);
     let whole = [FreeCapacity { free, nodes: 1, unpaid: false, price: None }];
     let nodes = modelled_nodes(cluster)?;
-    let has_requests = one.iter().any(|(name, amount)| name != ResourceName::Pods && 0 < amount);
+    let has_requests = one.iter().any(|(name, amount)| name != ResourceName::Pods && amount > 0);
     if nodes.is_empty() || !has_requests {
         return Ok(FreeCapacity::count(&whole, one));
     }

@@ -65,7 +65,7 @@ impl<'a> Metric<'a> {
             }
             _ => (TargetKind::AverageValue, milli(&target["averageValue"])?),
         };
-        (0 < found.1).then_some(found)
+        (found.1 > 0).then_some(found)
     }
 
     /// The entry of `status.currentMetrics`.
@@ -81,7 +81,7 @@ impl<'a> Metric<'a> {
         let name = self.name();
         let show = |milli: i128| match name {
             "memory" => format!("{}Mi", (milli / 1000) >> 20),
-            _ if 100_000 <= milli => (milli / 1000).to_string(),
+            _ if milli >= 100_000 => (milli / 1000).to_string(),
             _ => quantity(milli),
         };
         let unit = match kind {

@@ -172,7 +172,7 @@ impl HpaController {
         self.warn(stored, &hpa.status.conditions, &status.conditions);
         let is_active = find_condition(&status.conditions, condition::SCALING_ACTIVE)
             .is_some_and(Condition::is_true);
-        Ok(if is_active || EARLY_ROUNDS < rounds { PERIOD } else { EARLY_PERIOD })
+        Ok(if is_active || rounds > EARLY_ROUNDS { PERIOD } else { EARLY_PERIOD })
     }
 }
 

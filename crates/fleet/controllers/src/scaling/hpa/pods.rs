@@ -67,7 +67,7 @@ impl Pod {
 
     /// Whether the pod is ready, and old enough to expect samples of it.
     pub fn is_established(&self, now: Timestamp) -> bool {
-        self.is_ready && self.started.is_some_and(|it| CPU_INITIALIZATION <= now.duration_since(it))
+        self.is_ready && self.started.is_some_and(|it| now.duration_since(it) >= CPU_INITIALIZATION)
     }
 
     /// Whether a sample of CPU usage may include the pod's start.

@@ -137,7 +137,7 @@ impl Formula<'_> {
         })?;
         let ratio = float(cautious) / float(self.target);
         let mut replicas = self.replicas(ratio, ratio * float(counted));
-        let is_reversed = is_high != (1.0 < ratio) || is_high != (self.current < replicas);
+        let is_reversed = is_high != (ratio > 1.0) || is_high != (self.current < replicas);
         if pods < counted && is_reversed {
             replicas = self.current;
         }
@@ -176,7 +176,7 @@ impl Formula<'_> {
 
     /// The replicas for a number of pods, unless `ratio` is within the tolerance.
     fn replicas(&self, ratio: f64, pods: f64) -> u32 {
-        let rules = self.behavior.map(|it| if 1.0 < ratio { &it.scale_up } else { &it.scale_down });
+        let rules = self.behavior.map(|it| if ratio > 1.0 { &it.scale_up } else { &it.scale_down });
         let tolerance = rules.and_then(|it| milli(&it.tolerance));
         if (1.0 - ratio).abs() <= tolerance.map_or(DEFAULT_TOLERANCE, |it| float(it) / 1000.0) {
             return self.current;

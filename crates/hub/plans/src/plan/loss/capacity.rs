@@ -54,13 +54,13 @@ impl Capacity {
                 };
                 let bought =
                     offer.nodes.saturating_sub(now.iter().find(is_same).map_or(0, |it| it.nodes));
-                if 0 < bought {
+                if bought > 0 {
                     nodes += bought;
                     price =
                         price.zip(offer.price).map(|(sum, each)| sum + each * u64::from(bought));
                 }
             }
-            (0 < nodes).then(|| Purchase {
+            (nodes > 0).then(|| Purchase {
                 cluster: cluster.clone(),
                 nodes,
                 hourly_price: price.map(decimal),

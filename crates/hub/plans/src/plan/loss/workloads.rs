@@ -228,7 +228,7 @@ impl Workload {
         moving.anchors.insert(self.key.clone(), anchors);
         for (cluster, replicas) in &after {
             let had = self.before.get(cluster).copied().flatten().unwrap_or(0);
-            let Some(gain) = replicas.and_then(|it| it.checked_sub(had)).filter(|it| 0 < *it)
+            let Some(gain) = replicas.and_then(|it| it.checked_sub(had)).filter(|it| *it > 0)
             else {
                 continue;
             };
@@ -340,7 +340,7 @@ impl Workload {
         };
         let impact = if running <= missing {
             Impact::Down
-        } else if self.is_divided || 0 < missing {
+        } else if self.is_divided || missing > 0 {
             Impact::Reduced
         } else {
             Impact::Covered

@@ -114,7 +114,7 @@ impl Discovery<'_> {
                 Ok(targets) => found.targets.extend(targets),
                 Err(why) => found.warnings.push(format!("cluster {cluster}: {why}")),
             }
-            if MAX_TARGETS < found.targets.len() {
+            if found.targets.len() > MAX_TARGETS {
                 let message = format!("cluster {cluster} has more than {MAX_TARGETS} targets");
                 return Err(Failure::new(413, "RequestEntityTooLarge", message));
             }
@@ -163,7 +163,7 @@ impl Discovery<'_> {
                     kept.push(without_managed_fields(object));
                 }
             }
-            if MAX_KEPT < size {
+            if size > MAX_KEPT {
                 return Err(api.too_large(MAX_KEPT));
             }
             if page.metadata.next.is_empty() {

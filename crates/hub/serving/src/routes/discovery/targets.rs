@@ -116,7 +116,7 @@ impl Route<'_> {
         let namespace = object::namespace(service);
         let endpoints = slices.iter().flat_map(|it| endpoints(namespace, it, exporter.port));
         let endpoints: Vec<_> = endpoints.take(MAX_ENDPOINTS + 1).collect();
-        if MAX_ENDPOINTS < endpoints.len() {
+        if endpoints.len() > MAX_ENDPOINTS {
             let name = object::name(service);
             return Err(format!(
                 "service {namespace}/{name} has more than {MAX_ENDPOINTS} targets"

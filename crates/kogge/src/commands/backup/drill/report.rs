@@ -47,7 +47,7 @@ impl Drilled {
 
     /// Workloads do not count, since simulated nodes and volumes differ from real ones.
     pub fn graded(self, restored: &Report, compared: &Report) -> Self {
-        let result = if is_refused(restored) || 0 < compared.errors() + compared.counts.differing {
+        let result = if is_refused(restored) || compared.errors() + compared.counts.differing > 0 {
             Grade::Failed
         } else if compared.counts.unchanged == 0 || !self.not_assessable.is_empty() {
             Grade::NotAssessable
@@ -103,7 +103,7 @@ fn is_refused(restored: &Report) -> bool {
     let mut warnings = restored.causes(Section::Warnings).iter();
     let is_patch = |it: &str| it.starts_with("could not restore its");
     // The error about an empty backup refuses no object.
-    (0 < restored.errors() && 0 < restored.counts.total())
+    (restored.errors() > 0 && restored.counts.total() > 0)
         || warnings.any(|it| it.reason == "Invalid" && is_patch(&it.message))
 }
 
@@ -124,7 +124,7 @@ fn readiness(workloads: &Workloads) -> Vec<String> {
     }
     let mut lines = vec![format!("{ready} of {} became ready.", count(total as u64, "workload"))];
     lines.extend(not_ready.iter().take(MOST_LINES).map(|it| format!("  {}", printable(it))));
-    if MOST_LINES < not_ready.len() {
+    if not_ready.len() > MOST_LINES {
         lines.push(format!("  and {} more; see -o json", not_ready.len() - MOST_LINES));
     }
     lines

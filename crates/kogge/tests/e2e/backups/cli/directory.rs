@@ -158,8 +158,8 @@ fn restore_goes_to_another_cluster_and_namespace(fleet: &Shop) {
     let first = fleet.json(&direct);
     let second = fleet.json(&direct);
     assert_eq!(fleet.tea("member2", "direct").unwrap(), "3");
-    assert!(3 <= first["counts"]["created"].as_u64().unwrap(), "{first:#}");
-    assert!(3 <= second["counts"]["unchanged"].as_u64().unwrap(), "{second:#}");
+    assert!(first["counts"]["created"].as_u64().unwrap() >= 3, "{first:#}");
+    assert!(second["counts"]["unchanged"].as_u64().unwrap() >= 3, "{second:#}");
     fleet.fails("backup list --kubeconfig=data/members/member2/kubeconfig", &["is not a hub"]);
 }
 

@@ -108,7 +108,7 @@ fn check(mut command: Command, status: i32, expected: &[&str]) -> String {
         assert!(text.contains(part), "{line:?} lacks {part:?}:\n{text}");
     }
     let has_key =
-        text.split_whitespace().any(|it| it.contains("AGE-SECRET-KEY-1") && 70 < it.len());
+        text.split_whitespace().any(|it| it.contains("AGE-SECRET-KEY-1") && it.len() > 70);
     let has_password = PASSWORD.iter().any(|it| text.contains(it));
     assert!(!has_key && !has_password, "{line:?} shows a secret:\n{text}");
     text

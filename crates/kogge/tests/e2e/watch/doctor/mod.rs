@@ -96,7 +96,7 @@ fn assert_documented(dir: &Path, owners: &[&str]) {
         sections.flat_map(str::lines).filter_map(|it| it.strip_prefix("| `")?.split('`').next());
     let rows: Vec<String> = rows.map(|it| it.replace("NAME", "member1")).collect();
     let found = files(dir);
-    assert!(3 < found.len(), "{found:?}");
+    assert!(found.len() > 3, "{found:?}");
     // The tests keep kubectl's cache beside the kubeconfig.
     for file in found.iter().filter(|it| !it.starts_with("kubectl-cache/")) {
         let file = file.trim_end_matches(".part");

@@ -174,7 +174,7 @@ impl World {
 
     pub(super) fn evict(&mut self, pod: &Pod) -> Option<()> {
         let app = &pod.labels["app"];
-        assert!(0 < self.allowed(app), "the plan ignores the budget of {app}");
+        assert!(self.allowed(app) > 0, "the plan ignores the budget of {app}");
         let pod = self
             .pods
             .iter_mut()

@@ -158,7 +158,7 @@ impl World {
         self.plan = decide(&self.observe());
         if steps == usize::MAX {
             self.memory = self.plan.memory.clone();
-        } else if 0 < steps {
+        } else if steps > 0 {
             self.memory = serde_json::from_str(&json!(self.plan.memory).to_string()).unwrap();
         }
         for (_, effect) in self.plan.effects.clone().into_iter().take(steps.saturating_sub(1)) {

@@ -129,7 +129,7 @@ fn restore_cells(restore: &Restore, now: Timestamp) -> [String; 6] {
 
 fn problem(restore: &Restore) -> String {
     let status = &restore.status;
-    let warnings = usize::try_from(status.warnings).ok().filter(|it| 0 < *it);
+    let warnings = usize::try_from(status.warnings).ok().filter(|it| *it > 0);
     let texts = [
         status.validation_errors.join("; "),
         status.failure_reason.clone(),

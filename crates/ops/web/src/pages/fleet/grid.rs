@@ -61,7 +61,7 @@ fn legend(cells: &[Cell<'_>]) -> Markup {
     html! {
         @for (tone, text) in LEGEND {
             @let count = cells.iter().filter(|it| it.status.tone == tone).count();
-            @if 0 < count { (parts::status(tone, format!("{count} {text}"))) }
+            @if count > 0 { (parts::status(tone, format!("{count} {text}"))) }
         }
     }
 }

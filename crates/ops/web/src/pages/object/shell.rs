@@ -27,7 +27,7 @@ pub(super) async fn tab(visit: &Visit, subject: &Subject) -> Result<(String, Mar
     let output = shell::read(visit, &subject.key, container).await?;
     let options: Vec<_> = names.iter().map(|it| (it, it)).collect();
     let aside = html! {
-        @if 1 < names.len() {
+        @if names.len() > 1 {
             (form::filter(visit, &["tab"], form::select("container", "Container", container, &options)))
         }
     };

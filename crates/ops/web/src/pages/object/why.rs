@@ -163,7 +163,7 @@ fn chosen(subject: &Subject, links_clusters: bool) -> Markup {
         let is_alike = |other: &Share| {
             (other.tone(), other.report.state) == (share.tone(), share.report.state)
         };
-        match groups.iter_mut().find(|it| MAX_BOXES < shares.len() && is_alike(it[0])) {
+        match groups.iter_mut().find(|it| shares.len() > MAX_BOXES && is_alike(it[0])) {
             Some(group) => group.push(share),
             None => groups.push(vec![share]),
         }
@@ -196,7 +196,7 @@ fn omitted(reasons: &str) -> Markup {
         groups.entry(reason).or_default().push(cluster);
     }
     let mut groups = Vec::from_iter(groups);
-    if MAX_BOXES < groups.len() {
+    if groups.len() > MAX_BOXES {
         let others = groups.split_off(MAX_BOXES - 1).into_iter().flat_map(|it| it.1).collect();
         groups.push(("the text below has their reasons", others));
     }

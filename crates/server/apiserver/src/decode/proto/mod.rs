@@ -55,7 +55,7 @@ impl Budget<'_> {
 
     fn count(self, values: usize) -> Result<(), WireError> {
         self.values.set(self.values.get() + values);
-        if MAX_VALUES < self.values.get() { Err(WireError::Values) } else { Ok(()) }
+        if self.values.get() > MAX_VALUES { Err(WireError::Values) } else { Ok(()) }
     }
 }
 

@@ -36,7 +36,7 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
 fn webhook(hook: &Value, path: &Path, causes: &mut Causes) {
     match text(&hook["name"]) {
         "" => causes.required(&path.field("name"), ""),
-        name if NameRule::Subdomain.check(name).is_none() && 2 <= name.matches('.').count() => {}
+        name if NameRule::Subdomain.check(name).is_none() && name.matches('.').count() >= 2 => {}
         _ => causes.invalid(
             &path.field("name"),
             &hook["name"],
@@ -109,7 +109,7 @@ fn rule(rule: &Value, path: &Path, causes: &mut Causes) {
     const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
     causes.present(rule, path, &["operations", "apiGroups", "apiVersions", "resources"]);
     for field in ["operations", "apiGroups", "apiVersions"] {
-        if 1 < items(&rule[field]).len() && items(&rule[field]).iter().any(|it| it == "*") {
+        if items(&rule[field]).len() > 1 && items(&rule[field]).iter().any(|it| it == "*") {
             causes.invalid(
                 &path.field(field),
                 &rule[field],

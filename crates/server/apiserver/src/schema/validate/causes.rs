@@ -230,7 +230,7 @@ impl Causes {
     /// A percentage of at most 100 %.
     pub fn at_most_100_percent(&mut self, holder: &Value, path: &Path, field: &str) {
         let Some(value) = holder.get(field) else { return };
-        if value.as_str().and_then(percent).is_some_and(|it| 100 < it) {
+        if value.as_str().and_then(percent).is_some_and(|it| it > 100) {
             self.invalid(&path.field(field), value, "must not be greater than 100%");
         }
     }

@@ -23,7 +23,7 @@ pub fn of_service(object: &Value, causes: &mut Causes) {
                 causes,
             );
             self::port(port, path, causes);
-            if 1 < items(subset, "ports").len() {
+            if items(subset, "ports").len() > 1 {
                 causes.present(port, path, &["name"]);
             }
         });

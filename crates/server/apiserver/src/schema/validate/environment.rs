@@ -92,7 +92,7 @@ fn value_from(variable: &Value, pod: &Pod, path: &Path, causes: &mut Causes) {
          `fileKeyRef`"
     } else if !text(variable, "value").is_empty() {
         "may not be specified when `value` is not empty"
-    } else if 1 < sources {
+    } else if sources > 1 {
         "may not have more than one field specified at a time"
     } else {
         return;

@@ -108,7 +108,7 @@ fn indexed(spec: &Value, path: &Path, causes: &mut Causes) {
     let completions = spec["completions"].as_i64().unwrap_or(i64::MAX);
     causes.within(spec, path, "parallelism", (i64::MIN, MOST_INDEXES));
     causes.within(spec, path, "maxFailedIndexes", (i64::MIN, completions.min(MOST_INDEXES)));
-    if MOST_INDEXES < completions && has(spec, "backoffLimitPerIndex") {
+    if completions > MOST_INDEXES && has(spec, "backoffLimitPerIndex") {
         causes.present(spec, path, &["maxFailedIndexes"]);
     }
     let (Some(policy), at) = (spec.get("successPolicy"), path.field("successPolicy")) else {
@@ -177,7 +177,7 @@ fn failure_rule(rule: &Value, job: &Value, path: &Path, causes: &mut Causes) {
 fn replacement(spec: &Value, path: &Path, causes: &mut Causes) {
     let policy = &spec["podFailurePolicy"];
     let at = path.field("podFailurePolicy");
-    if MOST_RULES < items(policy, "rules").len() {
+    if items(policy, "rules").len() > MOST_RULES {
         causes.invalid(
             &at.field("rules"),
             &"".into(),

@@ -38,7 +38,7 @@ pub fn annotations(meta: &Value, path: &Path, causes: &mut Causes) {
             causes.invalid(path, &key.into(), why);
         }
     }
-    if MAX_ANNOTATIONS < size {
+    if size > MAX_ANNOTATIONS {
         causes.too_long(path, MAX_ANNOTATIONS);
     }
 }
@@ -69,7 +69,7 @@ fn owner(owner: &Value, path: &Path, causes: &mut Causes) {
             causes.required(&path.field(field), "must not be empty");
         }
     }
-    if 1 < version.matches('/').count() || version.ends_with('/') {
+    if version.matches('/').count() > 1 || version.ends_with('/') {
         let why = "must be <group>/<version> or <version>";
         causes.invalid(&path.field("apiVersion"), &version.into(), why);
     }

@@ -162,7 +162,7 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
         }
     }
     let types = path.field("policyTypes");
-    if 2 < items(spec, "policyTypes").len() {
+    if items(spec, "policyTypes").len() > 2 {
         return causes.invalid(
             &types,
             &spec["policyTypes"],

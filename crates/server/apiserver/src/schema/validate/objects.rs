@@ -96,7 +96,7 @@ fn config_map(object: &Value, causes: &mut Causes) {
         causes.invalid(&data.key(key), &key.into(), "duplicate of key present in binaryData");
     }
     let texts: usize = entries(object, "data").filter_map(|it| it.1.as_str()).map(str::len).sum();
-    if MAX_DATA < texts + decoded(object, "binaryData") {
+    if texts + decoded(object, "binaryData") > MAX_DATA {
         causes.object_too_long(MAX_DATA);
     }
 }
@@ -111,7 +111,7 @@ fn decoded(object: &Value, field: &str) -> usize {
 fn secret(object: &Value, causes: &mut Causes) {
     keys(object, "data", causes);
     let path = Path::Root.field("data");
-    if MAX_DATA < decoded(object, "data") {
+    if decoded(object, "data") > MAX_DATA {
         causes.too_long(&path, MAX_DATA);
     }
     let data = &object["data"];

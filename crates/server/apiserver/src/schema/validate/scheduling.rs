@@ -160,7 +160,7 @@ fn label_keys(holder: &Value, path: &Path, causes: &mut Causes) {
         }
         // A pod has each key once in its selector, after the server has added it.
         let is_label = has(&holder["labelSelector"]["matchLabels"], kogge_model::json::text(key));
-        if 1 < usize::from(is_label) + selected.get(&key.as_str()).unwrap_or(&0) {
+        if usize::from(is_label) + selected.get(&key.as_str()).unwrap_or(&0) > 1 {
             causes.invalid(path, key, "exists in both matchLabelKeys and labelSelector");
         }
     });
@@ -250,7 +250,7 @@ fn tolerations(spec: &Value, path: &Path, causes: &mut Causes) {
 
 pub fn priority_class(object: &Value, causes: &mut Causes) {
     let is_system = text(&object["metadata"], "name").starts_with("system-");
-    if !is_system && object["value"].as_i64().is_some_and(|it| HIGHEST_PRIORITY < it) {
+    if !is_system && object["value"].as_i64().is_some_and(|it| it > HIGHEST_PRIORITY) {
         let why = format!("maximum allowed value of a user defined priority is {HIGHEST_PRIORITY}");
         causes.forbidden(&Path::Root.field("value"), &why);
     }

@@ -198,7 +198,7 @@ fn sysctls(pod: &Value, path: &Path, causes: &mut Causes) {
         let path = item.field("name");
         if name.is_empty() {
             causes.required(&path, "");
-        } else if 253 < name.len() || !name.split(['.', '/']).all(is_segment) {
+        } else if name.len() > 253 || !name.split(['.', '/']).all(is_segment) {
             let why = "must have at most 253 characters, in lower-case segments between '.' or '/'";
             causes.invalid(&path, &sysctl["name"], why);
         } else if !names.insert(name) {

@@ -66,7 +66,7 @@ pub fn config_key(key: &str) -> Option<&'static str> {
              'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is \
              '[-._a-zA-Z0-9]+')",
         ),
-        _ if 253 < key.len() => Some("must be no more than 253 characters"),
+        _ if key.len() > 253 => Some("must be no more than 253 characters"),
         "." => Some("must not be '.'"),
         ".." => Some("must not be '..'"),
         _ => key.starts_with("..").then_some("must not start with '..'"),

@@ -178,7 +178,7 @@ fn projected(volume: &Value, path: &Path, causes: &mut Causes) {
                 }
             }
         }
-        if sources.as_object().is_some_and(|it| 1 < it.len()) {
+        if sources.as_object().is_some_and(|it| it.len() > 1) {
             causes.forbidden(at, "may not specify more than 1 volume type per source");
         }
     });

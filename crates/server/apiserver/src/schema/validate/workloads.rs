@@ -29,7 +29,7 @@ pub fn validate(kind: &str, object: &Value, causes: &mut Causes) {
         "Job" => jobs::job(object, causes),
         "CronJob" => {
             // The name of each Job has eleven more characters.
-            let is_long = 52 < text(object, "/metadata/name").len();
+            let is_long = text(object, "/metadata/name").len() > 52;
             let metadata = &object["metadata"];
             let at = Path::Root.field("metadata");
             causes.refuse(is_long, metadata, &at, "name", "must be no more than 52 characters");

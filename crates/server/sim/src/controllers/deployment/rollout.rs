@@ -58,9 +58,9 @@ pub(super) fn recreate(
 pub(super) fn paused(deployment: &Value, sets: &[&Value]) -> Vec<i64> {
     let desired = replicas(deployment);
     let sizes: Vec<i64> = sets.iter().map(|it| replicas(it)).collect();
-    let active = sizes.iter().filter(|it| 0 < **it).count();
+    let active = sizes.iter().filter(|it| **it > 0).count();
     if active <= 1 {
-        let only = sizes.iter().position(|it| 0 < *it).unwrap_or(0);
+        let only = sizes.iter().position(|it| *it > 0).unwrap_or(0);
         let resized = |(at, size): (usize, &i64)| if at == only { desired } else { *size };
         return sizes.iter().enumerate().map(resized).collect();
     }
@@ -74,7 +74,7 @@ fn proportional(sizes: &[i64], total: i64) -> Vec<i64> {
     let all: i64 = sizes.iter().sum();
     let mut shares: Vec<i64> = sizes.iter().map(|it| it * total / all.max(1)).collect();
     let remaining = total - shares.iter().sum::<i64>();
-    if let Some(first) = sizes.iter().position(|it| 0 < *it) {
+    if let Some(first) = sizes.iter().position(|it| *it > 0) {
         shares[first] += remaining;
     }
     shares

@@ -65,7 +65,7 @@ fn annotations(deployment: &Value, set: Option<&Value>, new_revision: u64) -> Ma
     let mut annotations = set.map(of).unwrap_or_default();
     let copied = of(deployment).into_iter().filter(|(key, _)| key != LAST_APPLIED);
     annotations.extend(copied.filter(|(key, _)| !key.starts_with("deployment.kubernetes.io/")));
-    if let Some(before) = set.map(revision).filter(|it| 0 < *it && *it != new_revision) {
+    if let Some(before) = set.map(revision).filter(|it| *it > 0 && *it != new_revision) {
         let mut history: Vec<String> = annotations
             .get(HISTORY)
             .and_then(Value::as_str)

@@ -138,7 +138,7 @@ impl<'a> JobSync<'a> {
         let counts_terminating = self.job["spec"]["podReplacementPolicy"] == "Failed";
         let current = self.active.len() + if counts_terminating { self.terminating } else { 0 };
         let missing = desired.saturating_sub(current);
-        let wait = backoff(&self.tally, &self.pods, self.now).filter(|_| 0 < missing);
+        let wait = backoff(&self.tally, &self.pods, self.now).filter(|_| missing > 0);
         if wait.is_none() {
             let done = self.tally.indexes.as_ref();
             self.effects.extend(new_pods(self.job, &self.pods, done, missing));

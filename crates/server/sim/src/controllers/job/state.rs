@@ -50,7 +50,7 @@ pub(super) fn job_state(job: &Value, tally: &Tally, active: &[&Value], now: Time
     let completions = job["spec"]["completions"].as_i64();
     let succeeded = tally.all_succeeded();
     // Without `completions`, one success is enough as soon as no pod is active.
-    let is_complete = completions.map_or(0 < succeeded && active.is_empty(), |it| it <= succeeded);
+    let is_complete = completions.map_or(succeeded > 0 && active.is_empty(), |it| it <= succeeded);
     if is_complete {
         return JobState::Succeeded {
             reason: "CompletionsReached".to_owned(),
@@ -64,7 +64,7 @@ pub(super) fn job_state(job: &Value, tally: &Tally, active: &[&Value], now: Time
     let size = |it: i64| usize::try_from(it).unwrap_or(0);
     let pods = match completions {
         Some(completions) => size(parallelism.min(completions - succeeded)),
-        None if 0 < succeeded => active.len().min(size(parallelism)),
+        None if succeeded > 0 => active.len().min(size(parallelism)),
         None => size(parallelism),
     };
     JobState::Running(pods)

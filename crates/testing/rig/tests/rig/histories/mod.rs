@@ -34,7 +34,7 @@ fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
     let mut dice = Dice(seed);
     story.begin(&rig, &mut dice);
     for step in 0..STEPS {
-        if 0 < step {
+        if step > 0 {
             story.step(&mut rig, promises, &mut dice);
         }
         let millis = if step == 0 { 3_000 } else { dice.pick(&[0, 2, 300, 3_000, 3_000]) };

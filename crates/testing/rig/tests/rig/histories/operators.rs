@@ -85,7 +85,7 @@ fn status(live: &Value, is_broken: bool) -> Value {
         return if is_broken { Value::Null } else { json!({"conditions": [ready]}) };
     }
     let wanted = object::number(live, "/spec/replicas").unwrap_or(1);
-    let old = i64::from(is_broken && 0 < wanted);
+    let old = i64::from(is_broken && wanted > 0);
     json!({"observedGeneration": generation, "replicas": wanted + old, "updatedReplicas": wanted,
         "readyReplicas": wanted, "availableReplicas": wanted})
 }

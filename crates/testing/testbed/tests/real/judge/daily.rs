@@ -47,7 +47,7 @@ fn a_client_sees_no_failed_request_during_a_drain_and_its_undoing() {
                 ["ok", "failed"].map(|word| log.lines().filter(|line| *line == word).count());
             eprintln!("{ok} requests have succeeded");
             let errors: Vec<_> = log.lines().enumerate().filter(|line| line.1 != "ok").collect();
-            ensure!(100 < ok && failed == 0, "{failed} have failed: {errors:?}");
+            ensure!(ok > 100 && failed == 0, "{failed} have failed: {errors:?}");
             it.on("us-1", "kubectl -n maintenance delete pod load")
         });
     });

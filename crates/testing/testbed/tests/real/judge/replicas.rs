@@ -91,7 +91,7 @@ fn a_rolling_upgrade_of_three_hubs_fails_no_request() {
             let rounds = upgrade_under_load(it)?;
             let images = it.on("eu-1", "kubectl -n kogge get pods -o 'jsonpath={.items[*].spec.containers[0].image}'")?;
             ensure!(images.matches(":next").count() == 3, "{images}");
-            ensure!(it.hub("kubectl get configmaps -o name | grep -c load-")? == rounds.to_string() && 10 < rounds, "{rounds} rounds");
+            ensure!(it.hub("kubectl get configmaps -o name | grep -c load-")? == rounds.to_string() && rounds > 10, "{rounds} rounds");
             ensure!(pods(it, "eu-1", "shop")? == before, "the workload has other pods");
             it.hub("kubectl -n shop scale deployment/web --replicas=2 && kubectl -n shop rollout status deployment/web").map(drop)
         });

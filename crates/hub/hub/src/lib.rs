@@ -8,7 +8,8 @@ mod hub;
 
 pub use kogge_controllers::placement::{
     RUNS_EVERYWHERE,
-    handover::{from_karmada as binding_from_karmada, handed_over},
+    handover::handed_over,
+    karmada::from_karmada as binding_from_karmada,
     replay::{InvalidCase, replay},
 };
 pub use kogge_members::{

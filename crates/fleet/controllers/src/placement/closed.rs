@@ -7,7 +7,7 @@ use kogge_placement::{Cluster, Decision, Target, changes::may_select};
 use kogge_state::{context::Context, rollouts::windows_key};
 use kogge_sync::gate::{self, Change};
 
-use super::{binding::tasks, decide::Observed};
+use super::{binding::tasks, observed::Observed};
 
 /// The time between two questions to the gate.
 pub(super) const CHECK: Duration = Duration::from_secs(5);

@@ -1,134 +1,37 @@
 //! Turns the planner's decision into writes. Pure.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
-
-use kogge_api::{
-    condition,
-    policy::Preemption,
-    reason,
-    work::{BindingSpec, DRAIN, EvictionTask, ResourceBinding},
-};
-use kogge_placement::{Cluster, Policy, Reason, Target, follow::Anchors, surplus::Running};
+use kogge_api::{condition, policy::Preemption, reason, work::BindingSpec};
+use kogge_placement::{Policy, Reason};
 use kogge_state::{
-    peers::Peers, policies::names_kind_of, quotas::usage::Capacity,
-    reports::placement_status::PlacementStatus, templates, unplaced,
+    policies::names_kind_of, reports::placement_status::PlacementStatus, templates, unplaced,
 };
 use serde_json::Value;
 
 use super::{
     binding::{
         AWAITS_CHANGE, AWAITS_REPLICAS, annotations, group, has_annotations, has_placement,
-        last_policy, previous, spec, stored_annotations, tasks,
+        last_policy, previous, stored_annotations,
     },
     crowded,
     explain::{
         awaited_overrides, explain, how_to_take_over, is_kept_by_wildcard, name_of, unsupported,
     },
     follow, lazy,
+    observed::Observed,
     place::{fingerprint, is_lazy, place, state_in_force},
+    plan::{Effect, Plan, moved},
     quota, rebalance, size,
-    spill::{self, Replicas},
-    surplus, suspended, unselected,
+    spec::spec,
+    spill, surplus, suspended, unselected,
 };
 
 const GET_REPLICAS_FAILED: &str = "GetReplicasFailed";
 const WAITING_FOR_CHANGE: &str = "WaitingForChange";
 
-/// One template with its policy, its binding and the clusters, at one instant.
-#[derive(Clone, Debug)]
-pub struct Observed {
-    /// `None` if the template was deleted.
-    pub template: Option<Value>,
-    pub policy: Option<Policy>,
-    /// `None` if its namespace has no FederatedResourceQuota.
-    pub quota: Option<Capacity>,
-    /// The policy that a new object like it would get, if that is a different one.
-    pub passed_over: Option<Policy>,
-    pub clusters: Arc<Vec<Cluster>>,
-    /// `clusters` lacks some that the policy does not select.
-    pub is_narrowed: bool,
-    /// The number of replicas that fit on each cluster. A cluster without a report is absent.
-    pub available_replicas: BTreeMap<String, u32>,
-    pub replicas: Replicas,
-    pub binding: Option<ResourceBinding>,
-    pub peers: Peers,
-    /// The clusters that the policy has given up, and that take no removal now. Each has the gate's
-    /// message.
-    pub closed: BTreeMap<String, String>,
-    pub moving: Moving,
-}
-
-/// The input of the rules that all moves share.
-#[derive(Clone, Debug, Default)]
-pub struct Moving {
-    /// The template has neither pods nor data.
-    pub is_follower: bool,
-    /// The clusters of the workloads that it follows. `None` if there are none.
-    pub anchors: Option<Arc<Anchors>>,
-    /// The pods of a workload, on the clusters that may keep old ones.
-    pub running: BTreeMap<String, Running>,
-    /// The clusters whose stage has a revision that has not passed.
-    pub unproven: BTreeSet<String>,
-}
-
 impl Observed {
-    pub fn has_workload_affinity(&self) -> bool {
-        let is_grouped = |it: &kogge_api::policy::Placement| it.workload_affinity.is_some();
-        self.policy.as_ref().is_some_and(|it| it.spec.placement.workload_affinity.is_some())
-            || self.binding.iter().flat_map(|it| &it.spec.placement).any(is_grouped)
-    }
-
     /// The policy that names the template's kind, while a policy for `*` keeps the template.
     fn kept_from(&self, template: &Value, policy: &Policy) -> Option<&Policy> {
         self.passed_over.as_ref().filter(|it| is_kept_by_wildcard(template, policy, it))
-    }
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Effect {
-    CreateBinding {
-        annotations: BTreeMap<&'static str, String>,
-        spec: BindingSpec,
-    },
-    UpdateBinding {
-        annotations: BTreeMap<&'static str, String>,
-        spec: BindingSpec,
-    },
-    DeleteBinding,
-    RecordEvent {
-        warning: bool,
-        reason: &'static str,
-        message: String,
-    },
-    /// Records events about the template and the failed cluster that it left.
-    RecordMove {
-        from: String,
-        message: String,
-        is_drain: bool,
-    },
-}
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Plan {
-    pub effects: Vec<Effect>,
-    pub decision: Option<PlacementStatus>,
-}
-
-impl Plan {
-    /// The annotations and the spec of the binding that the plan writes.
-    pub fn binding(&self) -> Option<(&BTreeMap<&'static str, String>, &BindingSpec)> {
-        self.effects.iter().find_map(|effect| match effect {
-            Effect::CreateBinding { annotations, spec }
-            | Effect::UpdateBinding { annotations, spec } => Some((annotations, spec)),
-            _ => None,
-        })
-    }
-
-    pub fn spec(&self) -> Option<&BindingSpec> {
-        self.binding().map(|it| it.1)
     }
 }
 
@@ -171,9 +74,9 @@ fn decide_within_quota(seen: &Observed) -> Plan {
     if returns && !quota::allows(seen, &plan) {
         let mut seen = seen.clone();
         seen.replicas.lacks_quota = true;
-        return quota::limit(&seen, decide_unlimited(&seen));
+        return quota::limit(&seen, decide_unlimited(&seen), decide_unlimited);
     }
-    quota::limit(seen, plan)
+    quota::limit(seen, plan, decide_unlimited)
 }
 
 /// Decides without regard to quotas.
@@ -327,35 +230,6 @@ fn write(
         Some(it) if it.spec == spec && has_annotations(it, &annotations) => None,
         Some(_) => Some(Effect::UpdateBinding { annotations, spec }),
     }
-}
-
-/// Events about failed clusters that the template leaves by this decision.
-pub(super) fn moved(binding: Option<&ResourceBinding>, targets: &[Target]) -> Vec<Effect> {
-    let previous = previous(binding);
-    let has_departed = |task: &EvictionTask| {
-        previous.contains_key(&task.from_cluster)
-            && !targets.iter().any(|target| target.name == task.from_cluster)
-    };
-    let departed = tasks(binding).into_iter().filter(has_departed);
-    let grew = |target: &&Target| match (previous.get(&target.name), target.replicas) {
-        (Some(had), Some(now)) => *had < now,
-        (had, _) => had.is_none(),
-    };
-    let gets = |target: &Target| match target.replicas {
-        Some(replicas) => {
-            let had = previous.get(&target.name).copied().unwrap_or(0);
-            format!("{} (+{})", target.name, replicas.saturating_sub(had))
-        }
-        None => target.name.clone(),
-    };
-    let to: Vec<String> = targets.iter().filter(grew).map(gets).collect();
-    departed
-        .map(|task| {
-            let message =
-                format!("moved from {} to {} {}", task.from_cluster, to.join(", "), task.message);
-            Effect::RecordMove { is_drain: task.reason == DRAIN, from: task.from_cluster, message }
-        })
-        .collect()
 }
 
 /// Places nothing, since the policy has a suspension that kogge does not support.

@@ -10,8 +10,10 @@ use kogge_view::SMALL_FLEET;
 use serde_json::Value;
 
 use super::{
-    decide::{Effect, Observed, Plan},
-    follow, rebalance, spill,
+    follow,
+    observed::Observed,
+    plan::{Effect, Plan},
+    rebalance, spill,
 };
 
 pub fn name_of(policy: &Policy) -> String {

@@ -20,8 +20,9 @@ use serde_json::Value;
 
 use super::{
     binding::{annotation, has_placement},
-    decide::Observed,
-    handover, rebalance, size,
+    handover,
+    observed::Observed,
+    rebalance, size,
 };
 
 const MOST_NAMED: usize = 5;

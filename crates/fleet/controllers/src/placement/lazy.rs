@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     binding::{AWAITS_CHANGE, annotation},
-    decide::Observed,
+    observed::Observed,
     place::{fingerprint, is_lazy},
 };
 

@@ -7,7 +7,7 @@ use kogge_apiserver::request_id;
 use kogge_engine::causes::{self, Causes};
 use kogge_model::ObjectKey;
 
-use super::decide::Effect;
+use super::plan::Effect;
 
 pub(super) struct PlacementLog {
     /// The id of the request that caused the decision. A decision without one, such as a failover,

@@ -15,18 +15,23 @@ mod decide;
 mod explain;
 mod follow;
 pub mod handover;
+pub mod karmada;
 mod labels;
 mod lazy;
 mod log;
 mod observe;
+mod observed;
 pub mod parted;
 mod place;
+mod plan;
 mod preview;
 mod quota;
 mod rebalance;
 pub mod replay;
+mod requirements;
 mod running_job;
 mod size;
+mod spec;
 mod spill;
 mod surplus;
 mod suspended;
@@ -70,16 +75,21 @@ use kogge_sync::{
 };
 use serde_json::json;
 
-use self::decide::{Effect, Plan, decide};
-pub use self::place::RUNS_EVERYWHERE;
+use self::{
+    decide::decide,
+    plan::{Effect, Plan},
+};
 pub use self::{
-    decide::Observed,
     explain::{how_to_take_over, name_of},
     observe::{count_capacity_in, observe, observe_selected, observe_with},
-    place::{could_leave, fingerprint, follow_to, leave},
+    place::{RUNS_EVERYWHERE, could_leave, fingerprint, follow_to, leave},
     preview::preview,
-    size::{Size, as_quantities, requests, requirements},
+    size::requests,
     spill::LAST_MOVE,
+};
+pub use self::{
+    observed::Observed,
+    requirements::{Size, as_quantities, requirements},
 };
 
 /// The time between two checks of a policy that suspends the deletion of a template.

@@ -18,15 +18,14 @@ use kogge_sync::health::State;
 use kogge_view::SMALL_FLEET;
 use serde_json::Value;
 
-use super::{
-    binding, closed,
-    decide::{Moving, Observed},
-    follow, lazy, place,
-    size::{self, Custom, Size},
-    spill::Replicas,
-    unproven,
+use super::{binding, closed, follow, lazy, place, size, unproven};
+use crate::{
+    autoscaled,
+    placement::{
+        observed::{Moving, Observed, Replicas},
+        requirements::{Custom, Size},
+    },
 };
-use crate::autoscaled;
 
 /// Reads the input of a decision about a template.
 pub fn observe(hub: &Shared, policies: &Policies, reports: &Reports, key: &ObjectKey) -> Observed {

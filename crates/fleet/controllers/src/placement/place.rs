@@ -26,9 +26,9 @@ use super::{
         PLACED_TEMPLATE, annotation, group, has_placement, last_placement, last_policy, previous,
         returns, tasks,
     },
-    closed,
-    decide::Observed,
-    follow, handover, rebalance, running_job, size, spill, unproven,
+    closed, follow, handover,
+    observed::Observed,
+    rebalance, running_job, size, spill, unproven,
 };
 
 /// Returns the older state of a lazy policy that still applies: a change of the policy waits until

@@ -3,7 +3,7 @@
 use kogge_api::work::TargetCluster;
 use serde::Serialize;
 
-use super::decide::{Effect, Observed, decide};
+use super::{decide::decide, observed::Observed, plan::Effect};
 
 #[derive(Debug, Serialize)]
 pub struct Preview {

@@ -21,8 +21,9 @@ use kogge_state::{
 
 use super::{
     binding::{has_annotations, last_policy, previous, stored_annotations},
-    decide::{Effect, Observed, Plan, decide_unlimited, moved},
     explain::name_of,
+    observed::Observed,
+    plan::{Effect, Plan, moved},
 };
 
 /// A binding before its write.
@@ -86,7 +87,7 @@ pub(super) fn record_size(binding: &ResourceBinding, current: BindingSpec) -> Op
 }
 
 /// Returns the plan if it fits, and otherwise one with the largest part of it that does.
-pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
+pub(super) fn limit(seen: &Observed, plan: Plan, decide_unlimited: fn(&Observed) -> Plan) -> Plan {
     let Some(capacity) = &seen.quota else { return plan };
     let Some(wanted) = Draft::written_by(&plan) else { return plan };
     let before = usage_before(seen);
@@ -95,7 +96,8 @@ pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
     let binding = seen.binding.as_ref();
     let mut draft = if let Some(binding) = binding.filter(|_| !previous(binding).is_empty()) {
         let requests = [&wanted.spec, &binding.spec].map(|it| &it.replica_requirements);
-        let drafts = std::iter::once(wanted.clone()).chain(smaller(seen, binding));
+        let drafts =
+            std::iter::once(wanted.clone()).chain(smaller(seen, binding, decide_unlimited));
         let mut drafts = drafts.flat_map(|draft| {
             requests.map(|one| draft.clone().with(|it| it.replica_requirements.clone_from(one)))
         });
@@ -122,7 +124,11 @@ pub(super) fn limit(seen: &Observed, plan: Plan) -> Plan {
 
 /// Decides again without further replicas, then also by the last placement, and then also without
 /// further clusters.
-fn smaller(seen: &Observed, binding: &ResourceBinding) -> [Draft; 3] {
+fn smaller(
+    seen: &Observed,
+    binding: &ResourceBinding,
+    decide_unlimited: fn(&Observed) -> Plan,
+) -> [Draft; 3] {
     let draft = |it: &Observed| {
         Draft::written_by(&decide_unlimited(it)).unwrap_or_else(|| Draft::stored(binding))
     };

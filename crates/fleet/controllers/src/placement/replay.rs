@@ -24,10 +24,11 @@ use serde_json::{Value, json};
 
 use super::{
     binding::{PLACEMENT_RULES, group},
-    decide::{Effect, Observed, decide},
+    decide::decide,
+    observed::Observed,
+    plan::Effect,
     preview::preview,
     rebalance::CURRENT_RULES,
-    size,
 };
 
 /// Karmada's annotation with the placement of the last decision.
@@ -87,7 +88,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     let index = PolicyIndex::new(vec![policy(&case.policy)?]);
     let recorded = binding.as_ref().and_then(|it| recorded_policy(it, &template));
     let (policy, passed_over) = policies::follow(&index, &template, recorded);
-    let requirements = size::requirements(&template);
+    let requirements = super::requirements::requirements(&template);
     let mut clusters = Vec::new();
     let mut available_replicas = BTreeMap::new();
     for (i, object) in case.clusters.into_iter().enumerate() {
@@ -112,7 +113,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
     let clusters = Arc::new(clusters);
     Ok(Observed {
         is_narrowed: false,
-        replicas: super::spill::Replicas::default(),
+        replicas: super::observed::Replicas::default(),
         template,
         policy,
         quota: None,
@@ -122,7 +123,7 @@ fn observe(mut case: Case) -> Result<Observed, InvalidCase> {
         binding,
         peers,
         closed: BTreeMap::new(),
-        moving: super::decide::Moving::default(),
+        moving: super::observed::Moving::default(),
     })
 }
 

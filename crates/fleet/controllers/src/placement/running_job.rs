@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{
     binding::{group, last_placement},
-    decide::Observed,
+    observed::Observed,
 };
 
 /// Takes back a decision that would end a copy or change a share. A failure, a forced drain, another

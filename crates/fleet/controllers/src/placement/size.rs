@@ -1,97 +1,17 @@
-//! The replicas of a template and their requests. Pure.
+//! Chooses the size by which a template is placed. Pure.
 
-use std::collections::BTreeMap;
-
-use kogge_api::work::{BindingSpec, Component, ReplicaRequirements, ResourceBinding};
-use kogge_interpreter::Interpreter;
-use kogge_model::{
-    PodSpec, ResourceName, Resources, object::pod_template, quota::Demand, well_known::HANDED_OVER,
-};
+use kogge_api::work::{Component, ResourceBinding};
+use kogge_model::{Resources, object::pod_template, quota::Demand, well_known::HANDED_OVER};
 use kogge_placement::Policy;
 use kogge_state::{policies::names_kind_of, templates};
 use serde_json::Value;
 
 use super::{
     binding::{AWAITS_REPLICAS, annotation, has_placement, previous},
-    decide::Observed,
+    observed::Observed,
     rebalance,
+    requirements::{Size, requirements},
 };
-
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Size {
-    /// `None` if the template cannot be divided.
-    pub replicas: Option<u32>,
-    /// The requirements of one replica.
-    pub requirements: Option<ReplicaRequirements>,
-    /// The pods of a template without replicas. They run on one cluster.
-    pub components: Vec<Component>,
-}
-
-/// The size that a template has by other rules than those for the workloads of Kubernetes.
-#[derive(Clone, Debug, Default)]
-pub struct Custom {
-    /// The result of the scripts for its kind.
-    pub scripted: Option<Result<Size, String>>,
-    pub has_scale: bool,
-    /// The replicas of its scale subresource.
-    pub scale: Option<u32>,
-    /// A quota admits no more replicas.
-    pub most: Option<u32>,
-}
-
-impl Size {
-    /// `None` if no script describes the size.
-    pub fn by_scripts(scripts: &Interpreter, template: &Value) -> Option<Result<Self, String>> {
-        let of_replicas = |(replicas, requirements)| Self {
-            replicas: Some(replicas),
-            requirements,
-            components: Vec::new(),
-        };
-        match scripts.components(template).filter(|it| *it != Ok(Vec::new())) {
-            Some(all) => Some(all.map(|components| Self { components, ..Self::default() })),
-            None => Some(scripts.replicas(template)?.map(of_replicas)),
-        }
-    }
-
-    fn built_in(template: &Value) -> Self {
-        let requests = requirements(template);
-        let listed = || ReplicaRequirements {
-            resource_request: as_quantities(&requests),
-            ..ReplicaRequirements::default()
-        };
-        let requirements = (requests != Resources::default()).then(listed);
-        Self { replicas: templates::replicas(template), requirements, components: Vec::new() }
-    }
-
-    pub fn of_binding(spec: &BindingSpec) -> Self {
-        let requirements = spec.replica_requirements.clone();
-        let components = spec.components.clone();
-        Self { replicas: spec.replicas, requirements, components }
-    }
-
-    /// The requests of one replica, or of all components.
-    pub fn requests(&self) -> Resources {
-        if self.components.is_empty() {
-            ReplicaRequirements::requests(self.requirements.as_ref())
-        } else {
-            Component::sum(&self.components)
-        }
-    }
-}
-
-impl Custom {
-    pub(super) fn fault(&self) -> Option<&String> {
-        self.scripted.as_ref()?.as_ref().err()
-    }
-
-    fn size(&self) -> Option<&Size> {
-        self.scripted.as_ref()?.as_ref().ok()
-    }
-
-    pub(super) fn components(&self) -> &[Component] {
-        self.size().map_or(&[], |it| &it.components)
-    }
-}
 
 /// Returns the size with which a policy places a template. While a script fails, it keeps its last one.
 pub(super) fn of(seen: &Observed, template: &Value, policy: &Policy) -> Size {
@@ -183,21 +103,4 @@ pub fn requests(seen: &Observed) -> Resources {
 pub(super) fn demand(seen: &Observed, template: &Value) -> Demand {
     let of_pods = || Demand::of(&pod_template(template)["spec"]);
     seen.replicas.custom.size().map_or_else(of_pods, |it| Demand::of_requests(it.requests()))
-}
-
-/// The requests of a template's pods. Empty for kinds without pods.
-pub fn requirements(template: &Value) -> Resources {
-    let spec = pod_template(template).get("spec").and_then(|it| PodSpec::from_value(it).ok());
-    spec.map(|it| it.requests).unwrap_or_default()
-}
-
-/// Converts to a resource list of Kubernetes, without the number of pods.
-pub fn as_quantities(resources: &Resources) -> BTreeMap<String, String> {
-    let pods = ResourceName::Pods;
-    let listed = resources.iter().filter(|(name, amount)| *name != pods && *amount != 0);
-    let text = |name: &ResourceName, amount: i64| match name {
-        ResourceName::Other(_) => amount.to_string(),
-        _ => resources.quantity(name).to_string(),
-    };
-    listed.map(|(name, amount)| (name.as_str().to_owned(), text(&name, amount))).collect()
 }

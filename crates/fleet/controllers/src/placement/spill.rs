@@ -1,8 +1,8 @@
 //! The rules of a template for full clusters, and their explanation. Pure.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use kogge_api::{
     policy::Placement,
     work::{BindingSpec, CapacityMove},
@@ -13,11 +13,11 @@ use kogge_model::{
 };
 use kogge_placement::{
     Decision, Reason, Request,
-    spill::{Pods, RETURN_TIME, Spill, adjust, interrupted},
+    spill::{RETURN_TIME, Spill, adjust, interrupted},
 };
 use serde_json::Value;
 
-use super::{binding::last_placement, decide::Observed, size::Custom, suspended};
+use super::{binding::last_placement, observed::Observed, suspended};
 
 /// The start of the line about the last move.
 pub const LAST_MOVE: &str = "last move, at ";
@@ -25,33 +25,6 @@ pub const LAST_MOVE: &str = "last move, at ";
 /// The intervals of decisions while a return waits for its pods, and while one may become possible.
 const RETURN_CHECK: Duration = Duration::from_secs(2);
 const CAPACITY_CHECK: Duration = Duration::from_secs(15);
-
-/// The state of a template's pods, and the capacity for them.
-#[derive(Clone, Debug, Default)]
-pub struct Replicas {
-    pub now: Timestamp,
-    /// The part of the available replicas for which no node has to be bought, by cluster.
-    pub paid: BTreeMap<String, u32>,
-    pub pods: BTreeMap<String, Pods>,
-    /// An autoscaler on a cluster sets the replicas there.
-    pub is_scaled: bool,
-    /// A cluster has not reported the template to this process of the hub.
-    pub is_unreported: bool,
-    /// Pods wait during a rollout that no cluster has completed. The new version may fit nowhere,
-    /// and each move would then stop pods of the old one.
-    pub is_unproven: bool,
-    /// The number of claims that the hub had made when the capacity was counted.
-    pub claims: u64,
-    /// The namespace's quota has no space for replicas that run twice.
-    pub lacks_quota: bool,
-    /// The further replicas that the ResourceQuotas of a cluster admit, with the name of the tightest.
-    pub admitted: BTreeMap<String, (u32, String)>,
-    /// The replicas that autoscalers have set on each cluster, if the template follows them.
-    pub autoscaled: Option<BTreeMap<String, u32>>,
-    pub custom: Custom,
-    /// The template has no binding, and was last written before its lazy policy.
-    pub is_older_than_policy: bool,
-}
 
 /// Whether a binding with this placement moves waiting replicas without being asked. That is so for
 /// a division by capacity, unless an earlier release began it.

@@ -18,11 +18,8 @@ use kogge_placement::{
 use kogge_state::{context::Context, reports::Reports, templates};
 use serde_json::Value;
 
-use super::{
-    binding::{returns, shares},
-    decide::Observed,
-};
-use crate::copies;
+use super::binding::{returns, shares};
+use crate::{copies, placement::observed::Observed};
 
 /// The longest time between two checks. The binding's status has no report of an old copy.
 pub(super) const CHECK: Duration = Duration::from_secs(2);

@@ -14,9 +14,10 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::{
-    decide::{Effect, Observed, decide},
+    decide::decide,
+    observed::{Observed, Replicas},
+    plan::Effect,
     preview,
-    spill::Replicas,
 };
 
 struct Life {
@@ -106,7 +107,7 @@ impl Life {
             binding,
             peers: Arc::default(),
             closed: BTreeMap::new(),
-            moving: super::decide::Moving::default(),
+            moving: super::observed::Moving::default(),
         }
     }
 

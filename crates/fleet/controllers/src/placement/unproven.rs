@@ -16,7 +16,7 @@ use kogge_placement::{
 };
 use kogge_state::{context::Context, templates};
 
-use super::{binding::previous, decide::Observed};
+use super::{binding::previous, observed::Observed};
 
 /// The time between two checks of a planned move that waits.
 pub(super) const CHECK: Duration = Duration::from_secs(5);

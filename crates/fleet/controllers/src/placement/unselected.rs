@@ -17,12 +17,13 @@ use kogge_state::{kinds::LEAVING, overrides::FROZEN, reports::placement_status::
 use serde_json::Value;
 
 use super::{
-    binding::{annotation, annotations, last_policy, previous, returns, spec, tasks},
-    crowded,
-    decide::{Effect, Observed, Plan, moved},
-    follow,
+    binding::{annotation, annotations, last_policy, previous, returns, tasks},
+    crowded, follow,
+    observed::Observed,
     place::place,
+    plan::{Effect, Plan, moved},
     quota, rebalance, size,
+    spec::spec,
 };
 
 pub(super) fn decide(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Plan {

@@ -1,7 +1,17 @@
+use std::{collections::BTreeMap, sync::Arc};
+
+use kogge_api::work::ResourceBinding;
 use kogge_model::well_known::CLUSTER_POLICY_NAME;
+use kogge_placement::Cluster;
 use serde_json::json;
 
-use super::{super::place::could_leave, *};
+use super::{
+    super::{
+        observed::{Moving, Replicas},
+        place::could_leave,
+    },
+    *,
+};
 
 fn typed(binding: Value) -> ResourceBinding {
     serde_json::from_value(binding).unwrap()

@@ -17,7 +17,7 @@ use anyhow::Context as _;
 
 use crate::run;
 
-const TABLE: &str = "crates/server/apiserver/src/schema/table.txt";
+const TABLE: &str = "crates/server/schema/src/table.txt";
 const MODULES: [&str; 4] = ["api", "apimachinery", "apiextensions-apiserver", "kube-aggregator"];
 
 /// Write the API server's table of Kubernetes' own kinds

@@ -6,7 +6,7 @@
 use super::Finding;
 
 /// The crates without IO. Each may use those before it.
-const PURE: &str = "derive goyaml model cel api cloud scheduling autoscale gossip placement sync health \
+const PURE: &str = "derive goyaml model cel api schema cloud scheduling autoscale gossip placement sync health \
                     why plan sops notify backup cost checks";
 
 /// The other crates, each with the crates that it may use besides the pure ones. The binary and
@@ -118,6 +118,8 @@ fn has(names: &str, name: &str) -> bool {
 fn allows(name: &str, dependency: &str) -> bool {
     let with_io = WITH_IO.iter().find(|it| it.0 == name);
     match (dependency.strip_prefix("kogge-"), with_io) {
+        // It parses and formats UUIDs, and makes none.
+        (None, _) if name == "schema" && dependency == "uuid" => true,
         (None, _) => with_io.is_some() || !OUTSIDE.contains(&dependency),
         (Some(ours), _) if has(BASE, name) && !has(BASE, ours) => false,
         (Some(ours), Some((_, below))) => has(below, ours) || has(PURE, ours),

@@ -35,7 +35,6 @@ pub mod intent;
 mod local;
 mod metrics;
 mod mirror;
-mod names;
 mod nonresource;
 mod object;
 mod openapi;
@@ -51,14 +50,12 @@ pub mod resource_metrics;
 pub mod response;
 mod right;
 mod scale;
-pub mod schema;
 mod selector;
 pub mod serve;
 mod server;
 mod size;
 mod start;
 mod state;
-pub mod status;
 pub mod user;
 mod verbs;
 mod view;
@@ -84,3 +81,5 @@ pub use self::{
     user::User,
     view::{Encoded, LabelColumn, Reading, Source, View, ViewRequest},
 };
+use kogge_schema::names;
+pub use kogge_schema::{self as schema, status};

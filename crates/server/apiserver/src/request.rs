@@ -118,12 +118,8 @@ impl RequestInfo {
 
     /// `deployments.apps`, the format of messages.
     pub fn qualified_resource(&self) -> String {
-        qualified(&self.resource, &self.group)
+        crate::status::qualified(&self.resource, &self.group)
     }
-}
-
-pub(crate) fn qualified(resource: &str, group: &str) -> String {
-    if group.is_empty() { resource.to_owned() } else { format!("{resource}.{group}") }
 }
 
 fn verb(method: &Method, named: bool, watch: bool) -> &'static str {

@@ -16,8 +16,9 @@ use kogge_store::{Change, Event, Expect, Key, Op, Revision, Store, TxnError};
 use crate::{
     options::asks_watch,
     registry::Resource,
-    request::{RequestInfo, qualified},
+    request::RequestInfo,
     request_id::RequestId,
+    status::qualified,
     user::{ANONYMOUS, APISERVER, User},
 };
 

@@ -13,6 +13,7 @@ pub mod browser;
 pub mod cache;
 mod fleet;
 pub mod git;
+pub mod golden;
 pub mod kube;
 pub mod kubectl;
 pub mod manifests;

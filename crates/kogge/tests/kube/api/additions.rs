@@ -12,7 +12,7 @@ use super::{
 use crate::writes::Random;
 
 /// Each line has an object that kube-apiserver has accepted.
-const OBJECTS: &str = include_str!("../../../../server/apiserver/testdata/created.jsonl");
+const OBJECTS: &str = include_str!("../../../../testing/testkit/testdata/created.jsonl");
 
 /// Other cases cover these, or the server sets them.
 const LEFT_OUT: [&str; 9] = [

@@ -1,11 +1,9 @@
 use kogge_model::well_known::LAST_APPLIED;
+use kogge_testkit::golden::{created, without_identity};
 use serde_json::json;
 
 use super::*;
-use crate::{
-    registry::{Registry, fixed},
-    schema::golden::{created, without_identity},
-};
+use crate::registry::{Registry, fixed};
 
 const INTERNAL: &str = "hub";
 

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::{
     registry::{Registry, Resource, Verbs},
-    request::qualified,
+    status::qualified,
 };
 
 /// A store that measures the transactions of another one.

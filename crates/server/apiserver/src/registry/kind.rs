@@ -11,9 +11,8 @@ use crate::{
     convert::{self, Conversion},
     names::NameRule,
     object,
-    request::qualified,
     schema::{Schema, Type, builtin, builtin_defaults, defaults, intake, rules, validate},
-    status::{Failure, StatusDetails},
+    status::{Failure, StatusDetails, qualified},
 };
 
 /// One version of a kind.

@@ -83,7 +83,7 @@ async fn published_manifests_are_handled_as_by_kubernetes() {
 async fn initial_status_matches_kubernetes() {
     let server = TestServer::start().await;
     let mut wrong = Vec::new();
-    for line in include_str!("../../testdata/created.jsonl").lines() {
+    for line in include_str!("../../../../testing/testkit/testdata/created.jsonl").lines() {
         let record: Value = serde_json::from_str(line).unwrap();
         let mut sent = record["in"].clone();
         let made = &record["out"];

@@ -1,11 +1,11 @@
 //! A minimal encoder, objects as protobuf and JSON, and random input.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kogge_testkit::golden::{created, without_identity};
 use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
-use crate::schema::golden::{created, without_identity};
 
 fn varint(mut value: usize) -> Vec<u8> {
     let mut out = Vec::new();

@@ -51,7 +51,7 @@ fn main() -> anyhow::Result<()> {
             "releaseName: {name}, targetNamespace: kube-system, install: {{disableHooks: true}}, \
              values: {{greeting: '${{MEMBER-CLUSTER-NAME}}'}}"
         );
-        policy("HelmRelease", &name, "") + &release(("kogge-system", &name), "shop", &spec)
+        policy("HelmRelease", &name, "") + &release("kogge-system", &name, "shop", &spec)
     };
     let before = Usage::of(&hub)?;
     apply(&hub.api, &(0..add_ons).map(add_on).collect::<String>());

@@ -101,7 +101,7 @@ pub async fn serve_on(
         grant_admins(server).await?;
     }
     let admin =
-        authority.client(ADMIN, CLUSTER_ADMINS, issue_time(&**server.store(), (ADMIN, ""), now))?;
+        authority.client(ADMIN, CLUSTER_ADMINS, issue_time(&**server.store(), ADMIN, "", now))?;
     let extensions =
         Extensions { token_authority: Some(current), server_names: names, ..extensions };
     let serving = serve::listen_with(server.clone(), listener, &tls, extensions)?;

@@ -192,20 +192,21 @@ impl Client {
         namespace: &str,
         label_selector: &str,
     ) -> Result<Vec<Value>, Error> {
-        self.list_by(resource, namespace, ("labelSelector", label_selector)).await
+        self.list_by(resource, namespace, "labelSelector", label_selector).await
     }
 
     /// Lists the pods that are bound to a node.
     pub async fn pods_on(&self, node: &str) -> Result<Vec<Value>, Error> {
         let selector = format!("spec.nodeName={node}");
-        self.list_by(&Resource::pods(), "", ("fieldSelector", &selector)).await
+        self.list_by(&Resource::pods(), "", "fieldSelector", &selector).await
     }
 
     async fn list_by(
         &self,
         resource: &Resource,
         namespace: &str,
-        (parameter, selector): (&str, &str),
+        parameter: &str,
+        selector: &str,
     ) -> Result<Vec<Value>, Error> {
         let mut query = String::new();
         if !selector.is_empty() {

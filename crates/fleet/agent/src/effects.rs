@@ -168,7 +168,7 @@ async fn try_apply(
     }
     env::remove_duplicates(&mut object);
     let (before, kept) =
-        keep_steered(client, &resource, (&mut object, work), live, is_repair).await?;
+        keep_steered(client, &resource, &mut object, work, live, is_repair).await?;
     work.handling.mark(&mut object);
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     let mut object = leave_to_cluster(client, &resource, object, &ownership).await?;
@@ -179,8 +179,7 @@ async fn try_apply(
         removal::resume(client, &resource, key).await?;
     }
     let written =
-        match services::with_node_ports(client, &resource, (&object, work), before.as_ref()).await?
-        {
+        match services::with_node_ports(client, &resource, &object, work, before.as_ref()).await? {
             None => write(client, &resource, &object, before.as_ref(), owned).await?,
             applied => applied,
         };
@@ -216,7 +215,8 @@ fn is_stopped(meta: &Meta) -> bool {
 async fn keep_steered(
     client: &Client,
     resource: &Resource,
-    (object, work): (&mut Value, &Work),
+    object: &mut Value,
+    work: &Work,
     live: &Live,
     is_repair: bool,
 ) -> Result<(Option<Value>, Vec<String>), Error> {

@@ -69,7 +69,7 @@ pub async fn run_in(config: Config, namespaces: Namespaces, mut stop: watch::Rec
     let scaler =
         NodeScaler::new(&config, view.clone(), autoscalers, shared.times.clone(), meter.clone());
     let instances =
-        crate::instances::run(&config, &shared.namespaces, (&shared.times, view), watchlists);
+        crate::instances::run(&config, &shared.namespaces, &shared.times, view, watchlists);
     tokio::select! {
         () = stopped => {}
         () = reconcile_repeatedly(&config, &shared, &meter, &mut requests) => {}

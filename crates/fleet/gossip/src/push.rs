@@ -56,14 +56,15 @@ impl Node {
         part: Part,
         not: Option<usize>,
     ) {
-        self.forward_as(self.hash, (owner, record), part, not);
+        self.forward_as(self.hash, owner, record, part, not);
     }
 
     /// Chooses the recipients that the member with the hash `sender` would choose.
     fn forward_as(
         &mut self,
         sender: u64,
-        (owner, record): (usize, &Arc<Record>),
+        owner: usize,
+        record: &Arc<Record>,
         part: Part,
         not: Option<usize>,
     ) {
@@ -177,7 +178,7 @@ impl Node {
             let record = push.record.clone();
             let part = push.part;
             let recipient = self.table.members[push.to].hash;
-            self.forward_as(recipient, (owner, &record), part, Some(push.to));
+            self.forward_as(recipient, owner, &record, part, Some(push.to));
             // If the recipient was only a relay for a member in the part, that member has just been
             // served another way.
             if !part.contains(recipient) {

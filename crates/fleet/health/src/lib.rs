@@ -106,7 +106,7 @@ impl KindChecks {
         let mut all = Self::default();
         for (at, it) in rules.iter().enumerate() {
             let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
-            all.add(&format!("spec.healthCheckExprs[{at}]"), (&it.api_version, &it.kind), sources)?;
+            all.add(&format!("spec.healthCheckExprs[{at}]"), &it.api_version, &it.kind, sources)?;
         }
         Ok(all)
     }
@@ -115,7 +115,8 @@ impl KindChecks {
     fn add(
         &mut self,
         field: &str,
-        (api_version, kind): (&str, &str),
+        api_version: &str,
+        kind: &str,
         sources: (&str, Option<&str>, Option<&str>),
     ) -> Result<&Checks, String> {
         let checks = Checks::compile(sources.0, sources.1, sources.2);
@@ -178,7 +179,7 @@ impl FleetRules {
                 return Err(format!("{field}.apiVersion: expected GROUP/VERSION of a custom kind"));
             }
             let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
-            let checks = all.add(&field, (&it.api_version, &it.kind), sources)?;
+            let checks = all.add(&field, &it.api_version, &it.kind, sources)?;
             if checks_names {
                 checks.check_names(&VARIABLES).map_err(|error| format!("{field}: {error}"))?;
             }

@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     /// Returns the spec to apply while `manager` owns one field of the live spec.
-    fn kept(id: [&str; 2], specs: [Value; 2], (manager, field): (&str, &str), rule: &str) -> Value {
+    fn kept(id: [&str; 2], specs: [Value; 2], manager: &str, field: &str, rule: &str) -> Value {
         let [mut work, mut live] =
             specs.map(|it| json!({"apiVersion": id[0], "kind": id[1], "spec": it}));
         live["metadata"]["managedFields"] = json!([{"manager": manager, "operation": "Apply",
@@ -239,7 +239,7 @@ mod tests {
     fn selector_keeps_the_hash_of_argo_rollouts_and_takes_other_changes() {
         let pinned = |app| json!({"selector": {"app": app, "rollouts-pod-template-hash": "5d"}});
         let specs = [json!({"selector": {"app": "new"}}), pinned("old")];
-        assert_eq!(kept(["v1", "Service"], specs, ("rollouts", "selector"), ""), pinned("new"));
+        assert_eq!(kept(["v1", "Service"], specs, "rollouts", "selector", ""), pinned("new"));
     }
 
     #[test]
@@ -248,7 +248,7 @@ mod tests {
             |name, weight| json!({"rules": [{"backendRefs": [{"name": name, "weight": weight}]}]});
         let id = ["gateway.networking.k8s.io/v1", "HTTPRoute"];
         let check =
-            |name, manager| kept(id, [route(name, 100), route("a", 80)], (manager, "rules"), "");
+            |name, manager| kept(id, [route(name, 100), route("a", 80)], manager, "rules", "");
         assert_eq!(check("a", "flagger"), route("a", 80));
         assert_eq!(check("a", "kubectl-edit"), route("a", 100));
         assert_eq!(check("a", "helm"), route("a", 100));
@@ -259,7 +259,7 @@ mod tests {
     fn ignored_field_follows_the_hub_until_somebody_else_writes_it() {
         let check = |live, manager| {
             let specs = [json!({"replicas": 3}), live];
-            kept(["apps/v1", "Deployment"], specs, (manager, "replicas"), "/spec/replicas")
+            kept(["apps/v1", "Deployment"], specs, manager, "replicas", "/spec/replicas")
         };
         assert_eq!(check(json!({"replicas": 1}), "kogge"), json!({"replicas": 3}));
         assert_eq!(check(json!({"replicas": 1}), "kubectl"), json!({"replicas": 1}));

@@ -40,7 +40,7 @@ pub(crate) fn fetch(
         sparse.is_empty() || sparse.iter().any(|it| lies_in(path, it) || lies_in(it, path))
     };
     let mut entries = Vec::new();
-    let mut to_fetch = listed(tree, ("", &remote.url), skips_inactive)?;
+    let mut to_fetch = listed(tree, "", &remote.url, skips_inactive)?;
     let mut urls = Vec::new();
     while let Some(it) = to_fetch.pop() {
         if !is_needed(&it.path) {
@@ -54,7 +54,7 @@ pub(crate) fn fetch(
         let from = module.objects().map_err(failed)?;
         let to = tree.objects().map_err(failed)?;
         copy(&from, &to, module.id(), remote.quota.as_deref()).map_err(failed)?;
-        to_fetch.extend(listed(&module, (&it.path, &it.url), skips_inactive)?);
+        to_fetch.extend(listed(&module, &it.path, &it.url, skips_inactive)?);
         entries.push((it.path, EntryKind::Tree, module.id()));
         urls.push(it.url);
     }
@@ -79,7 +79,8 @@ fn fetch_one(
 /// The submodules of the repository at `url`, which is at the path `at`.
 fn listed(
     tree: &Tree,
-    (at, url): (&str, &str),
+    at: &str,
+    url: &str,
     skips_inactive: bool,
 ) -> Result<Vec<Submodule>, ComposeError> {
     let read = || -> Result<Vec<Submodule>, Source> {

@@ -198,7 +198,7 @@ async fn run_alone(
     let _disk = metrics_port::register_disk(&hub, dir);
     let metrics = metrics_port::listen_if_set((&hub).into(), args.metrics_address).await?;
     let webhook_url = webhooks.as_ref().map(|it| it.url.clone());
-    let _renewal = front.announce((&endpoint, &authority), webhook_url, metrics.as_ref(), out)?;
+    let _renewal = front.announce(&endpoint, &authority, webhook_url, metrics.as_ref(), out)?;
     print_recovery(&hub, out)?;
     front.print_next_steps(is_new, out)?;
     stop.requested().await;

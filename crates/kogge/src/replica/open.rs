@@ -64,7 +64,7 @@ pub async fn open(
     snapshot.head().check(id.unwrap_or(snapshot.head().id))?;
     check_keys(&others, &keys)?;
     let mut is_new = seen.is_none();
-    while let Some(older) = Older::find(journal, &snapshot, dir, (seen, is_new)).await? {
+    while let Some(older) = Older::find(journal, &snapshot, dir, seen, is_new).await? {
         older.begin_recovery(journal, snapshot, &keys).await?;
         is_new = false;
         snapshot = Snapshot::load(journal, &keys).await?;
@@ -106,7 +106,8 @@ impl Older {
         journal: &dyn Journal,
         snapshot: &Snapshot,
         dir: &Path,
-        (seen, is_new): (Option<u64>, bool),
+        seen: Option<u64>,
+        is_new: bool,
     ) -> anyhow::Result<Option<Self>> {
         let revision = snapshot.head().revision;
         if let Some(seen) = seen.filter(|it| revision < *it) {

@@ -27,7 +27,8 @@ const CHARTS: [(&str, &str); 3] = [
 fn objects(
     charts: &Charts,
     member: &Api,
-    (name, namespace): (&str, &str),
+    name: &str,
+    namespace: &str,
 ) -> BTreeMap<ObjectKey, Value> {
     let file = charts.dir.path().join("manifest.yaml");
     std::fs::write(&file, charts.output(member, &format!("get manifest {name} -n {namespace}")))
@@ -74,7 +75,7 @@ fn instance_equals_a_direct_install() {
         let install =
             format!("install {name} {name}-1.0.0.tgz -n {namespace} --create-namespace --no-hooks");
         charts.helm(&member, &install);
-        let direct = objects(&charts, &member, (name, namespace));
+        let direct = objects(&charts, &member, name, namespace);
         charts.helm(&member, &format!("uninstall {name} -n {namespace} --no-hooks"));
         let spec = format!(
             "releaseName: {name}, targetNamespace: {namespace}, storageNamespace: {namespace}, \
@@ -82,10 +83,10 @@ fn instance_equals_a_direct_install() {
         );
         apply(
             &hub.api,
-            &(policy("HelmRelease", name, "") + &release(("kogge-system", name), name, &spec)),
+            &(policy("HelmRelease", name, "") + &release("kogge-system", name, name, &spec)),
         );
         ready(&hub.api, "kogge-system", &format!("hr/{name}"), "1 of 1 cluster");
-        let by_instance = objects(&charts, &member, (name, namespace));
+        let by_instance = objects(&charts, &member, name, namespace);
         assert!(direct.keys().eq(by_instance.keys()), "{name}");
         for (key, object) in &direct {
             assert_eq!(by_instance[key], *object, "{key}");

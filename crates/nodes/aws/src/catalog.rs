@@ -63,7 +63,7 @@ impl<'a> Catalog<'a> {
             let types = answer.await?.body.instance_type_set.items;
             first(types.into_iter().filter(|it| it.name == name), "instance type", name)
         };
-        self.cached(Service::Ec2, (&caches.types, name.to_owned()), TYPE_AGE, read).await
+        self.cached(Service::Ec2, &caches.types, name.to_owned(), TYPE_AGE, read).await
     }
 
     pub async fn template(&mut self, template: &TemplateVersion) -> Result<Launch, Error> {
@@ -82,7 +82,7 @@ impl<'a> Catalog<'a> {
             let kind = format!("version {version} of the launch template");
             first(versions, &kind, name).map(|it| it.launch_template_data)
         };
-        self.cached(Service::Ec2, (&caches.templates, template.clone()), LAUNCH_AGE, read).await
+        self.cached(Service::Ec2, &caches.templates, template.clone(), LAUNCH_AGE, read).await
     }
 
     pub async fn configuration(&mut self, name: &str) -> Result<Launch, Error> {
@@ -95,7 +95,7 @@ impl<'a> Catalog<'a> {
             let Response::<Configurations> { result } = answer.body;
             first(result.launch_configurations.items, "launch configuration", name)
         };
-        self.cached(service, (&caches.configurations, name.to_owned()), LAUNCH_AGE, read).await
+        self.cached(service, &caches.configurations, name.to_owned(), LAUNCH_AGE, read).await
     }
 
     pub async fn managed_group(
@@ -113,7 +113,7 @@ impl<'a> Catalog<'a> {
         let path = format!("/clusters/{cluster}/node-groups/{name}");
         let read =
             async { Ok(api.get::<ManagedAnswer>("DescribeNodegroup", &path).await?.nodegroup) };
-        self.cached(Service::Eks, (&caches.managed, path.clone()), MANAGED_AGE, read).await
+        self.cached(Service::Eks, &caches.managed, path.clone(), MANAGED_AGE, read).await
     }
 
     /// Returns the latest activities of a group. They are not cached.
@@ -132,7 +132,8 @@ impl<'a> Catalog<'a> {
     async fn cached<K: Ord, V: Clone>(
         &mut self,
         service: Service,
-        (cache, key): (&Cache<K, V>, K),
+        cache: &Cache<K, V>,
+        key: K,
         age: Duration,
         read: impl Future<Output = Result<V, Error>>,
     ) -> Result<V, Error> {

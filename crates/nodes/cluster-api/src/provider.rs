@@ -67,7 +67,8 @@ impl ClusterApi {
     async fn read_all<T>(
         &self,
         kind: &str,
-        (namespace, selector): (&str, &str),
+        namespace: &str,
+        selector: &str,
         read: fn(&Value) -> T,
     ) -> Result<Vec<T>, Error> {
         let resource = self.management.resource(kind).await?;
@@ -77,7 +78,7 @@ impl ClusterApi {
     }
 
     async fn machines(&self, namespace: &str, selector: &str) -> Result<Vec<Machine>, Error> {
-        self.read_all("Machine", (namespace, selector), Machine::read).await
+        self.read_all("Machine", namespace, selector, Machine::read).await
     }
 
     /// Returns the status of an infrastructure template. Only v1beta1 refers to it with a version.
@@ -111,7 +112,7 @@ impl ClusterApi {
         // In this order each Machine has its MachineSet.
         let machines = self.machines(namespace, &machine_selector(&object)).await?;
         let sets = match kind {
-            DEPLOYMENT => self.read_all(SET, (namespace, ""), Set::read).await?,
+            DEPLOYMENT => self.read_all(SET, namespace, "", Set::read).await?,
             _ => Vec::new(),
         };
         let plan = decide::decide(request, &object, &Members::of(&object, &sets, &machines))?;

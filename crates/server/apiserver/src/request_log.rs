@@ -97,7 +97,8 @@ impl RequestLog {
     /// contain a secret. `caller` is `None` if it could not be authenticated.
     pub fn answered(
         &self,
-        (method, uri): (&Method, &Uri),
+        method: &Method,
+        uri: &Uri,
         id: &RequestId,
         caller: Option<&User>,
         status: StatusCode,

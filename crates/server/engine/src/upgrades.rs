@@ -14,7 +14,7 @@ pub async fn is_done(client: &Client, mark: &str) -> Result<bool, Error> {
 
 /// Marks a step of an upgrade, so that no later start repeats it.
 pub async fn mark_done(client: &Client, mark: &str) -> Result<(), Error> {
-    annotate(client, &namespaces(), ("", KUBE_SYSTEM), &json!({mark: "true"})).await
+    annotate(client, &namespaces(), "", KUBE_SYSTEM, &json!({mark: "true"})).await
 }
 
 /// Lists all objects of a kind, also those that an older release stored with too many levels.
@@ -37,7 +37,8 @@ pub fn namespaces() -> Resource {
 pub async fn annotate(
     client: &Client,
     resource: &Resource,
-    (namespace, name): (&str, &str),
+    namespace: &str,
+    name: &str,
     annotations: &Value,
 ) -> Result<(), Error> {
     let patch = json!({"metadata": {"annotations": annotations}});

@@ -39,12 +39,13 @@ pub fn validate(
                    correct the existing errors to complete validation";
         return (vec![Cause::invalid("<nil>", why)], Vec::new());
     }
-    of_value((schema, programs), &visible(object), old.map(visible).as_ref())
+    of_value(schema, programs, &visible(object), old.map(visible).as_ref())
 }
 
 /// Like [`validate`], for any value.
 pub(super) fn of_value(
-    (schema, programs): (&Value, &Programs),
+    schema: &Value,
+    programs: &Programs,
     value: &Value,
     old: Option<&Value>,
 ) -> (Vec<Cause>, Vec<String>) {

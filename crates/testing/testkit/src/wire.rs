@@ -63,8 +63,8 @@ impl Wire {
                             continue;
                         };
                         let is_dead = Arc::<AtomicBool>::default();
-                        forward((&client, &server), &state, is_dead.clone(), trap.clone());
-                        forward((&server, &client), &state, is_dead, Arc::default());
+                        forward(&client, &server, &state, is_dead.clone(), trap.clone());
+                        forward(&server, &client, &state, is_dead, Arc::default());
                         open.extend([client, server]);
                     }
                 }
@@ -116,7 +116,8 @@ impl Wire {
 /// Copies data until either side closes. After a silence it copies nothing more, even if the wire
 /// is fixed.
 fn forward(
-    (from, to): (&TcpStream, &TcpStream),
+    from: &TcpStream,
+    to: &TcpStream,
     state: &Arc<AtomicU8>,
     is_dead: Arc<AtomicBool>,
     trap: Arc<Mutex<Trap>>,

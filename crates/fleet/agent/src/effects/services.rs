@@ -13,7 +13,8 @@ use crate::link::Work;
 pub(super) async fn with_node_ports(
     client: &Client,
     resource: &Resource,
-    (object, work): (&Value, &Work),
+    object: &Value,
+    work: &Work,
     before: Option<&Value>,
 ) -> Result<Option<Value>, Error> {
     if work.handling.node_ports.is_empty() {

@@ -25,7 +25,8 @@ use crate::{Config, Namespaces, link::Desired, times::Times, view::View};
 pub(crate) async fn run(
     config: &Config,
     namespaces: &Namespaces,
-    (times, view): (&Times, &View),
+    times: &Times,
+    view: &View,
     desired: mpsc::UnboundedReceiver<Desired>,
 ) {
     let (watches, changes) = Watches::new(config.client.clone(), namespaces.clone());
@@ -33,7 +34,7 @@ pub(crate) async fn run(
     let repair = async {
         // An agent for some namespaces has no right to the Secrets.
         if !namespaces.is_limited() {
-            repair::run(config, times, (&watches, changes), &send_failures).await;
+            repair::run(config, times, &watches, changes, &send_failures).await;
         }
     };
     tokio::join!(repair, Monitor::new(config, view, &watches, failures).run(desired));

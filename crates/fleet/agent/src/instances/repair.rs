@@ -259,7 +259,8 @@ fn is_refusal(error: &Error) -> bool {
 pub(super) async fn run(
     config: &Config,
     times: &Times,
-    (watches, mut changes): (&Watches, mpsc::UnboundedReceiver<watches::Change>),
+    watches: &Watches,
+    mut changes: mpsc::UnboundedReceiver<watches::Change>,
     failures: &watch::Sender<Failures>,
 ) {
     drop(timeout(FIRST_CONTACT, times.changes().wait_for(Option::is_some)).await);

@@ -82,7 +82,7 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
         Ok(_) => broken(&counts).unwrap_or_else(|| ready(&autoscaler.spec, &covered, &silent)),
     };
     set_condition(&mut conditions, ready, seen.now);
-    let shares = divide(seen, (&covered, &counts), &mut conditions);
+    let shares = divide(seen, &covered, &counts, &mut conditions);
     let sum =
         |of: fn(&ClusterNodeCounts) -> u32| counts.iter().map(of).fold(0, u32::saturating_add);
     ClusterAutoscalerStatus {
@@ -99,7 +99,8 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
 /// Returns the shares of the covered clusters, and sets the conditions of budget and headroom.
 fn divide(
     seen: &Observed,
-    (covered, counts): (&[&Cluster], &[ClusterNodeCounts]),
+    covered: &[&Cluster],
+    counts: &[ClusterNodeCounts],
     conditions: &mut Vec<Condition>,
 ) -> Vec<Share> {
     let spec = &seen.autoscaler.spec;
@@ -124,7 +125,7 @@ fn divide(
     let mut all = covered.iter().filter(|_| has_budget || has_headroom).map(share).collect();
     if let Some(budget) = spec.fleet_budget {
         let condition;
-        (all, condition) = shares::budget(budget, (covered, counts), all, seen.now);
+        (all, condition) = shares::budget(budget, covered, counts, all, seen.now);
         set_condition(conditions, condition, seen.now);
     }
     if let Some(loads) = &seen.loads {

@@ -56,7 +56,8 @@ pub(super) fn add_load(loads: &mut BTreeMap<String, Load>, spec: &BindingSpec) {
 /// Returns the next share of each covered cluster with its stored headroom, and the condition.
 pub(super) fn budget(
     budget: Amounts,
-    (covered, counts): (&[&Cluster], &[ClusterNodeCounts]),
+    covered: &[&Cluster],
+    counts: &[ClusterNodeCounts],
     stored: Vec<Share>,
     now: Timestamp,
 ) -> (Vec<Share>, Condition) {

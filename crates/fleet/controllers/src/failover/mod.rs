@@ -241,7 +241,7 @@ impl FailoverController {
         for eviction in evictions {
             for (cluster, cause) in &eviction.from {
                 let last = self.last_status(subject, cluster);
-                tasks.push(eviction_task(now, &subject.binding, (cluster, cause), last.as_ref()));
+                tasks.push(eviction_task(now, &subject.binding, cluster, cause, last.as_ref()));
             }
         }
         (tasks != subject.binding.spec.graceful_eviction_tasks).then_some(tasks)

@@ -119,7 +119,8 @@ fn is_healthy(binding: &ResourceBinding) -> bool {
 pub(super) fn eviction_task(
     now: Timestamp,
     binding: &ResourceBinding,
-    (cluster, cause): (&str, &Cause),
+    cluster: &str,
+    cause: &Cause,
     last: Option<&Value>,
 ) -> EvictionTask {
     let spec = &binding.spec;

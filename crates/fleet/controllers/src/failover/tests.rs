@@ -155,7 +155,7 @@ fn two() -> Value {
 #[test]
 fn task_has_karmadas_fields_and_the_preserved_state() {
     let last = json!({"point": 7});
-    let task = eviction_task(NOON, &binding(&two()), ("eu", &dead_for_ten_seconds()), Some(&last));
+    let task = eviction_task(NOON, &binding(&two()), "eu", &dead_for_ten_seconds(), Some(&last));
     let task = serde_json::to_string_pretty(&task).expect("JSON");
     insta::assert_snapshot!(task, @r#"
     {
@@ -220,7 +220,7 @@ fn binding_is_healthy_when_all_clusters_report_its_newest_decision() {
 
 #[test]
 fn description_has_a_line_for_each_cluster() {
-    let mut task = eviction_task(NOON, &binding(&two()), ("eu", &dead_for_ten_seconds()), None);
+    let mut task = eviction_task(NOON, &binding(&two()), "eu", &dead_for_ten_seconds(), None);
     task.purge_mode = "Gracefully".into();
     task.message = "10 s after eu was dead".into();
     let waits = MoveStatus::TaintTolerated {

@@ -113,7 +113,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
     let decided = place(seen, template, older.as_ref().unwrap_or(policy));
     let decision = explain(seen, template, policy, older.as_ref(), &decided);
     let mut effects: Vec<Effect> =
-        write(seen, template, (policy, older), &decided).into_iter().collect();
+        write(seen, template, policy, older, &decided).into_iter().collect();
     if !decision.scheduled {
         let message = decision.message.clone();
         effects.push(Effect::RecordEvent {
@@ -167,7 +167,8 @@ fn notices(seen: &Observed, template: &Value, policy: &Policy) -> Vec<Effect> {
 fn write(
     seen: &Observed,
     template: &Value,
-    (policy, older): (&Policy, Option<Policy>),
+    policy: &Policy,
+    older: Option<Policy>,
     decided: &kogge_placement::Decision,
 ) -> Option<Effect> {
     let binding = seen.binding.as_ref();
@@ -211,7 +212,7 @@ fn write(
             };
         }
     }
-    let mut spec = spec(template, &applied, (size, &targets), binding);
+    let mut spec = spec(template, &applied, size, &targets, binding);
     spec.moves_waiting_replicas = spill::moves_by_default(seen, &applied.spec.placement);
     spec.capacity_move.clone_from(&decided.capacity_move);
     let mut annotations = annotations(policy, in_use, placed_template);
@@ -257,7 +258,7 @@ fn place_nothing(
 ) -> Plan {
     let mut effects = Vec::new();
     if seen.binding.is_none() {
-        let mut spec = spec(template, policy, (size::of(seen, template, policy), &[]), None);
+        let mut spec = spec(template, policy, size::of(seen, template, policy), &[], None);
         spec.moves_waiting_replicas = spill::moves_by_default(seen, &policy.spec.placement);
         let mut annotations = annotations(policy, None, None);
         if decision.reason == WAITING_FOR_CHANGE {

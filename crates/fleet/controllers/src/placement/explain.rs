@@ -51,7 +51,7 @@ pub(super) fn explain(
         );
     }
     let scheduled = decided.reason == Reason::Success;
-    lines.extend(about_size(seen, template, (policy, placement), decided));
+    lines.extend(about_size(seen, template, policy, placement, decided));
     lines
         .extend(rebalance::explain(seen.binding.as_ref(), placement, scheduled).map(str::to_owned));
     lines.extend(seen.passed_over.iter().map(|other| {
@@ -73,7 +73,8 @@ pub(super) fn explain(
 fn about_size(
     seen: &Observed,
     template: &Value,
-    (policy, placement): (&Policy, &kogge_api::policy::Placement),
+    policy: &Policy,
+    placement: &kogge_api::policy::Placement,
     decided: &kogge_placement::Decision,
 ) -> Vec<String> {
     let mut lines = Vec::new();

@@ -39,7 +39,7 @@ pub fn observe_selected(
     reports: &Reports,
     key: &ObjectKey,
 ) -> Observed {
-    read(hub, (policies, reports), (key, hub.cache.value(key)), true)
+    read(hub, policies, reports, key, hub.cache.value(key), true)
 }
 
 /// Like [`observe`], with `template` in place of the stored one.
@@ -50,13 +50,15 @@ pub fn observe_with(
     key: &ObjectKey,
     template: Option<Value>,
 ) -> Observed {
-    read(hub, (policies, reports), (key, template), false)
+    read(hub, policies, reports, key, template, false)
 }
 
 fn read(
     hub: &Shared,
-    (policies, reports): (&Policies, &Reports),
-    (key, template): (&ObjectKey, Option<Value>),
+    policies: &Policies,
+    reports: &Reports,
+    key: &ObjectKey,
+    template: Option<Value>,
     narrows: bool,
 ) -> Observed {
     let binding = binding::read(&hub.cache, key);

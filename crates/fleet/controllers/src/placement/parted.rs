@@ -42,8 +42,9 @@ pub async fn record(client: &Client) -> Result<(), Error> {
         let mut beside = workloads.get(&unit(binding)).into_iter().flatten();
         let is_stranded = stranded.contains(&*binding.metadata.uid);
         if may_follow && (is_stranded || beside.any(|it| differs(binding, it))) {
-            let name = (&*binding.metadata.namespace, &*binding.metadata.name);
-            annotate(client, &resource, name, &json!({PARTED: "true"})).await?;
+            let meta = &binding.metadata;
+            annotate(client, &resource, &meta.namespace, &meta.name, &json!({PARTED: "true"}))
+                .await?;
         }
     }
     mark_done(client, DONE).await

@@ -21,7 +21,8 @@ use super::{
 pub(super) fn spec(
     template: &Value,
     policy: &Policy,
-    (size, targets): (Size, &[Target]),
+    size: Size,
+    targets: &[Target],
     binding: Option<&ResourceBinding>,
 ) -> BindingSpec {
     // These two would make the hub write each binding of an earlier release.

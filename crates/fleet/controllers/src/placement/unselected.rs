@@ -64,7 +64,7 @@ fn stay(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Plan {
         message: message.clone(),
     };
     let current = last_policy(binding)
-        .map(|it| spec(template, &it, (size::of(seen, template, &it), &[]), Some(binding)));
+        .map(|it| spec(template, &it, size::of(seen, template, &it), &[], Some(binding)));
     let resized = current.and_then(|it| quota::record_size(binding, it));
     let effects = resized.into_iter().chain([event]).collect();
     Plan { effects, decision: Some(policy_gone(scheduled, message)) }
@@ -89,22 +89,22 @@ fn leave(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option
     }
     let policy = last_policy(binding)?;
     let why = "one of its clusters failed or left the fleet, so it moved by its last policy";
-    place_again(seen, template, binding, (&policy, &policy), why)
+    place_again(seen, template, binding, &policy, &policy, why)
 }
 
 fn rebalance(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
     let policy = rebalance::is_due(Some(binding)).then(|| last_policy(binding))??;
-    place_again(seen, template, binding, (&policy, &policy), "it was rebalanced by its last policy")
+    place_again(seen, template, binding, &policy, &policy, "it was rebalanced by its last policy")
 }
 
 fn end_return(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
     if returns(Some(binding)).next().is_some() {
         let policy = last_policy(binding)?;
-        return place_again(seen, template, binding, (&policy, &policy), "a drain has ended");
+        return place_again(seen, template, binding, &policy, &policy, "a drain has ended");
     }
     let is_returning = !binding.spec.capacity_move.as_ref()?.returning.is_empty();
     let policy = is_returning.then(|| last_policy(binding))??;
-    place_again(seen, template, binding, (&policy, &policy), "a return of replicas was taken back")
+    place_again(seen, template, binding, &policy, &policy, "a return of replicas was taken back")
 }
 
 fn follow_workloads(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Option<Plan> {
@@ -112,7 +112,7 @@ fn follow_workloads(seen: &Observed, template: &Value, binding: &ResourceBinding
     let lacks_one = anchors.clusters.iter().any(|it| !binding.spec.is_placed_on(it));
     let is_left = anchors.left.iter().any(|it| binding.spec.is_placed_on(it));
     let policy = (lacks_one || is_left).then(|| last_policy(binding))??;
-    place_again(seen, template, binding, (&policy, &policy), "a workload of its last policy moved")
+    place_again(seen, template, binding, &policy, &policy, "a workload of its last policy moved")
 }
 
 /// Divides the replicas again if their number changed or one of the clusters is gone. Only the
@@ -138,7 +138,7 @@ fn rescale(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Opti
     let among_them =
         Policy { spec: PolicySpec { placement, ..policy.spec.clone() }, ..policy.clone() };
     let why = "its clusters share its replicas by its last policy";
-    place_again(&seen, template, binding, (&among_them, &policy), why)
+    place_again(&seen, template, binding, &among_them, &policy, why)
 }
 
 /// Places the template by one policy and records the other.
@@ -146,12 +146,13 @@ fn place_again(
     seen: &Observed,
     template: &Value,
     binding: &ResourceBinding,
-    (by, recorded): (&Policy, &Policy),
+    by: &Policy,
+    recorded: &Policy,
     why: &str,
 ) -> Option<Plan> {
     let decided = place(seen, template, by);
     let mut spec =
-        spec(template, recorded, (size::of(seen, template, by), &decided.targets), Some(binding));
+        spec(template, recorded, size::of(seen, template, by), &decided.targets, Some(binding));
     spec.capacity_move.clone_from(&decided.capacity_move);
     // A division among its present clusters is not the requested rebalance.
     let is_rebalanced = rebalance::is_due(Some(binding)) && by.spec == recorded.spec;

@@ -136,12 +136,12 @@ fn applied(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'stat
     let live = &judged.live;
     if !has_status && !is_aggregated(&key.group, &key.kind) && !is_custom(key) {
         // For most kinds a cluster reports only that they exist.
-        return unless_outdated(target, (Health::new(State::Current, ""), "Healthy"));
+        return unless_outdated(target, Health::new(State::Current, ""), "Healthy");
     }
     let Some(health) = &judged.health else {
         // Many custom kinds are only settings, and never get a status.
         let rating = if has_status { "Unknown" } else { "Healthy" };
-        return unless_outdated(target, (Health::new(State::Current, UNJUDGED), rating));
+        return unless_outdated(target, Health::new(State::Current, UNJUDGED), rating);
     };
     let health = Health::new(health.state, truncated(&health.message));
     let is_job = key.group == "batch";
@@ -160,13 +160,14 @@ fn applied(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'stat
     let health =
         health.with_fault(live, target.report.fault.as_ref().filter(|_| is_applied(target)));
     let is_doubtful = rating == "Healthy" && health.state == State::Failed;
-    unless_outdated(target, (health, if is_doubtful { "Unknown" } else { rating }))
+    unless_outdated(target, health, if is_doubtful { "Unknown" } else { rating })
 }
 
 /// Reports progress instead of health while the cluster still runs an older version.
 fn unless_outdated(
     target: &Target,
-    (health, rating): (Health, &'static str),
+    health: Health,
+    rating: &'static str,
 ) -> (Health, &'static str) {
     if is_applied(target) || health.state != State::Current {
         return (health, rating);

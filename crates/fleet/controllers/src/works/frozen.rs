@@ -31,7 +31,8 @@ impl Freezer {
     /// rendered yet.
     pub async fn check(
         &self,
-        (hub, policies): (&Context, &Policies),
+        hub: &Context,
+        policies: &Policies,
         key: &ObjectKey,
         placed: Option<(&Value, &mut BindingSpec)>,
     ) -> Result<Requeue, Error> {

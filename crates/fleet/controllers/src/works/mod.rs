@@ -300,7 +300,7 @@ impl Controller for WorksController {
         let terms = stored.as_ref().map(|it| self.terms(template.as_ref(), it)).unwrap_or_default();
         let (mut binding, status) = stored.map(|it| (it.spec, it.status)).unzip();
         let placed = template.as_ref().zip(binding.as_mut());
-        if let Some(wait) = self.freezer.check((&self.hub, &self.policies), key, placed).await? {
+        if let Some(wait) = self.freezer.check(&self.hub, &self.policies, key, placed).await? {
             return Ok(Some(wait));
         }
         if let (Some(template), Some(binding)) = (&mut template, &mut binding)
@@ -322,14 +322,14 @@ impl Controller for WorksController {
             self.record_dependencies(key, needed.as_deref().unwrap_or_default(), leaves_pods);
         let mut rendered = match (&template, &binding) {
             (Some(template), Some(binding)) => {
-                self.desired_objects(template, (binding, &terms), needed)
+                self.desired_objects(template, binding, &terms, needed)
             }
             (None, Some(binding)) => (desired_after_deletion(key, binding), OverriddenWorks::new()),
             (_, None) => (DesiredObjects::default(), OverriddenWorks::new()),
         };
         rendered.0.kept = kept;
         if let Some(binding) = &binding {
-            self.stage(key, template.as_ref(), (binding, &terms), &mut rendered);
+            self.stage(key, template.as_ref(), binding, &terms, &mut rendered);
         }
         self.limit(key, template.as_ref(), &mut rendered);
         let (wanted, overridden) = rendered;

@@ -59,7 +59,8 @@ impl WorksController {
     pub(super) fn desired_objects(
         &self,
         template: &Value,
-        (binding, terms): (&BindingSpec, &Terms),
+        binding: &BindingSpec,
+        terms: &Terms,
         needed: Result<Vec<ObjectKey>, String>,
     ) -> Rendered {
         let found = needed.iter().flatten().filter_map(|it| self.hub.cache.value(it));
@@ -80,7 +81,8 @@ impl WorksController {
         &self,
         key: &ObjectKey,
         template: Option<&Value>,
-        (binding, terms): (&BindingSpec, &Terms),
+        binding: &BindingSpec,
+        terms: &Terms,
         rendered: &mut Rendered,
     ) {
         let rollouts = &self.hub.rollouts;

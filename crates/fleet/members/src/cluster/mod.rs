@@ -399,7 +399,7 @@ impl Controller for ClusterController {
         self.hub.connectors.watch_agent(&key.name, summary, &self.reports, self.hub.now);
         let mut plan = decide(&seen);
         let fleet = self.hub.apis.count();
-        let delay = locks::lock(&self.usage).delay((&key.name, fleet), &seen, &mut plan);
+        let delay = locks::lock(&self.usage).delay(&key.name, fleet, &seen, &mut plan);
         self.apply(key, seen.cluster.as_ref(), plan).await?;
         self.connect_api(&key.name);
         Ok(Some(time_until_silent(&seen).into_iter().chain(delay).min().unwrap_or(RESYNC)))

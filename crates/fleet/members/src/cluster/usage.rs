@@ -21,7 +21,8 @@ impl UsagePace {
     /// Removes a write of the usage that is too early from a plan, and returns the time until its turn.
     pub fn delay(
         &mut self,
-        (name, fleet): (&str, usize),
+        name: &str,
+        fleet: usize,
         seen: &Observed,
         plan: &mut Plan,
     ) -> Option<Duration> {

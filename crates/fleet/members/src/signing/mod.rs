@@ -110,7 +110,7 @@ impl SigningController {
         let encoded = STANDARD.decode(object::text(request, "/spec/request")).unwrap_or_default();
         let pem = String::from_utf8_lossy(&encoded);
         let now =
-            issue_time(&**self.hub.server.store(), (&subject.user, &subject.uid), (self.hub.now)());
+            issue_time(&**self.hub.server.store(), &subject.user, &subject.uid, (self.hub.now)());
         let AgentCertificates { authority, life } = &self.agents;
         let name = &subject.dns_name;
         match authority.get().certify(&pem, subject, now, *life) {
@@ -205,7 +205,7 @@ impl Controller for SigningController {
         if object::text(&object, "/spec/signerName") != SIGNER {
             let now = (self.hub.now)();
             let store = self.hub.server.store();
-            let issued = |user: &str| issue_time(&**store, (user, ""), now);
+            let issued = |user: &str| issue_time(&**store, user, "", now);
             if is_outdated(&object, now) {
                 self.remove(&key.name).await?;
             } else if let Some(patch) = users::decide(&object, &self.agents.authority.get(), issued)

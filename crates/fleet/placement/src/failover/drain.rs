@@ -72,7 +72,7 @@ pub fn plan(seen: &Observed<'_>, moves: &mut Moves) -> BTreeMap<String, Drain> {
     for (name, cluster) in &seen.fleet.clusters {
         if let Some(taint) = cluster.taints.iter().find(|it| it.is_drain()) {
             let is_forced = taint.taint.value == FORCED_DRAIN;
-            drains.insert(name.clone(), advance(seen, (name, cluster), is_forced, moves));
+            drains.insert(name.clone(), advance(seen, name, cluster, is_forced, moves));
         }
     }
     let mut is_active =
@@ -102,7 +102,8 @@ fn is_usable(cluster: &Assessment) -> bool {
 
 fn advance(
     seen: &Observed<'_>,
-    (name, cluster): (&str, &Assessment),
+    name: &str,
+    cluster: &Assessment,
     is_forced: bool,
     moves: &mut Moves,
 ) -> Drain {

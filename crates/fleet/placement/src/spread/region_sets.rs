@@ -85,7 +85,7 @@ mod tests {
 
     /// The regions are `a`, `b` and so on, each with its size and score.
     #[track_caller]
-    fn check(regions: &[(usize, u64)], (min, max): (usize, usize), clusters: usize, want: &str) {
+    fn check(regions: &[(usize, u64)], min: usize, max: usize, clusters: usize, want: &str) {
         let named = regions.iter().zip(["a", "b", "c", "d", "e", "f"]);
         let regions = named.map(|(&(size, score), name)| Region { name, size, score }).collect();
         let got = best(regions, Bounds { min, max }, clusters).unwrap_or_default();
@@ -94,33 +94,33 @@ mod tests {
 
     #[test]
     fn too_few_regions_or_clusters_give_no_set() {
-        check(&[], (2, 3), 1, "");
-        check(&[(1, 8)], (2, 3), 1, "");
-        check(&[(1, 8), (2, 3)], (2, 3), 4, "");
-        check(&[(2, 10), (3, 8)], (3, 3), 3, "");
-        check(&[(2, 10), (3, 8)], (1, 1), 4, "");
-        check(&[(2, 10)], (1, 1), 3, "");
+        check(&[], 2, 3, 1, "");
+        check(&[(1, 8)], 2, 3, 1, "");
+        check(&[(1, 8), (2, 3)], 2, 3, 4, "");
+        check(&[(2, 10), (3, 8)], 3, 3, 3, "");
+        check(&[(2, 10), (3, 8)], 1, 1, 4, "");
+        check(&[(2, 10)], 1, 1, 3, "");
     }
 
     #[test]
     fn highest_score_with_enough_clusters_wins() {
-        check(&[(1, 8)], (1, 3), 1, "a");
-        check(&[(2, 10), (3, 8)], (1, 1), 2, "a");
-        check(&[(2, 10), (3, 8)], (1, 1), 3, "b");
-        check(&[(1, 9), (3, 7), (2, 8), (4, 5)], (2, 2), 4, "ab");
-        check(&[(1, 7), (3, 4), (2, 6), (1, 7), (1, 5)], (1, 3), 6, "acb");
-        check(&[(1, 8), (1, 6), (1, 8), (5, 5), (2, 6), (3, 5)], (1, 3), 10, "edf");
-        check(&[(1, 6), (1, 5), (1, 4), (3, 3), (3, 2), (3, 1)], (1, 3), 6, "ade");
+        check(&[(1, 8)], 1, 3, 1, "a");
+        check(&[(2, 10), (3, 8)], 1, 1, 2, "a");
+        check(&[(2, 10), (3, 8)], 1, 1, 3, "b");
+        check(&[(1, 9), (3, 7), (2, 8), (4, 5)], 2, 2, 4, "ab");
+        check(&[(1, 7), (3, 4), (2, 6), (1, 7), (1, 5)], 1, 3, 6, "acb");
+        check(&[(1, 8), (1, 6), (1, 8), (5, 5), (2, 6), (3, 5)], 1, 3, 10, "edf");
+        check(&[(1, 6), (1, 5), (1, 4), (3, 3), (3, 2), (3, 1)], 1, 3, 6, "ade");
     }
 
     #[test]
     fn needless_regions_are_dropped() {
-        check(&[(1, 8), (4, 4), (1, 3), (3, 3), (3, 2), (5, 1)], (2, 6), 5, "ab");
+        check(&[(1, 8), (4, 4), (1, 3), (3, 3), (3, 2), (5, 1)], 2, 6, 5, "ab");
     }
 
     #[test]
     fn tie_goes_to_more_clusters_then_to_the_earlier_set() {
-        check(&[(3, 4), (4, 3), (3, 5), (1, 6)], (1, 2), 5, "ca");
-        check(&[(1, 6), (2, 5), (3, 4), (4, 3)], (1, 2), 5, "ad");
+        check(&[(3, 4), (4, 3), (3, 5), (1, 6)], 1, 2, 5, "ca");
+        check(&[(1, 6), (2, 5), (3, 4), (4, 3)], 1, 2, 5, "ad");
     }
 }

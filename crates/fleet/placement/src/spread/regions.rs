@@ -73,7 +73,7 @@ mod tests {
 
     /// The first `running` clusters run the template. Two regions are required.
     #[track_caller]
-    fn check((replicas, is_divided): (u64, bool), capacities: &[u64], running: usize, want: u64) {
+    fn check(replicas: u64, is_divided: bool, capacities: &[u64], running: usize, want: u64) {
         let cluster = &Cluster::default();
         let candidate = |(i, &free)| Candidate {
             name: "",
@@ -92,18 +92,18 @@ mod tests {
 
     #[test]
     fn duplicated_score_counts_clusters_with_capacity_for_all_replicas() {
-        check((20, false), &[30; 5], 2, 5_040);
-        check((20, false), &[30, 30, 30, 10, 10], 5, 3_100);
-        check((20, false), &[30, 30, 30, 10, 10], 2, 3_066);
-        check((10, false), &[5, 5], 2, 0);
+        check(20, false, &[30; 5], 2, 5_040);
+        check(20, false, &[30, 30, 30, 10, 10], 5, 3_100);
+        check(20, false, &[30, 30, 30, 10, 10], 2, 3_066);
+        check(10, false, &[5, 5], 2, 0);
     }
 
     #[test]
     fn divided_score_counts_capacity_up_to_the_share_of_a_region() {
-        check((100, true), &[30, 30, 30, 10, 10], 2, 50_100);
-        check((100, true), &[100; 5], 0, 50_000);
-        check((100, true), &[10, 10, 10, 10, 5], 2, 45_040);
-        check((100, true), &[10, 10, 10, 5, 5], 5, 40_100);
-        check((100, true), &[10, 10, 10, 5, 5], 2, 40_040);
+        check(100, true, &[30, 30, 30, 10, 10], 2, 50_100);
+        check(100, true, &[100; 5], 0, 50_000);
+        check(100, true, &[10, 10, 10, 10, 5], 2, 45_040);
+        check(100, true, &[10, 10, 10, 5, 5], 5, 40_100);
+        check(100, true, &[10, 10, 10, 5, 5], 2, 40_040);
     }
 }

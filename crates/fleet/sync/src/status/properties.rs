@@ -118,7 +118,7 @@ fn status_of(kind: &str, member: &Member, want: u32, marks: (bool, bool)) -> Val
     }
 }
 
-fn object(kind: &str, generation: i64, (replicas, partition): (u32, u32), status: &Value) -> Value {
+fn object(kind: &str, generation: i64, replicas: u32, partition: u32, status: &Value) -> Value {
     let version = match kind {
         "Job" => "batch/v1",
         "Widget" => "example.com/v1",
@@ -174,10 +174,10 @@ proptest! {
         let copies = members.iter().map(|member| {
             let want = member.overridden.unwrap_or(member.share);
             let status = member.has_status.then(|| status_of(kind, member, want, marks));
-            object(kind, GENERATIONS.1, (want, partition), &status.unwrap_or_default())
+            object(kind, GENERATIONS.1, want, partition, &status.unwrap_or_default())
         });
         let copies: Vec<Value> = copies.collect();
-        let hub = object(kind, GENERATIONS.0, (replicas, partition), &Value::Null);
+        let hub = object(kind, GENERATIONS.0, replicas, partition, &Value::Null);
         let hub = on_hub(hub, divided, &members, &copies);
         let is_workload = !matches!(kind, "Job" | "Widget");
         let clients: [(&str, Client<'_>); 6] = [
@@ -211,7 +211,7 @@ fn deployment_that_an_autoscaler_has_put_to_zero_is_rolled_out() {
         "conditions": [{"type": "Available", "status": "True"}]});
     let own = own_replicas("Deployment", &idle);
     assert_eq!(own, 0);
-    let copy = object("Deployment", GENERATIONS.1, (0, 0), &idle);
+    let copy = object("Deployment", GENERATIONS.1, 0, 0, &idle);
     let member = Member {
         share: 2,
         overridden: Some(0),
@@ -220,7 +220,7 @@ fn deployment_that_an_autoscaler_has_put_to_zero_is_rolled_out() {
         is_silent: false,
         has_status: true,
     };
-    let hub = object("Deployment", GENERATIONS.0, (2, 0), &Value::Null);
+    let hub = object("Deployment", GENERATIONS.0, 2, 0, &Value::Null);
     let hub = on_hub(hub, false, &[member], &[copy]);
     assert!(is_rolled_out(&hub) && is_current(&hub), "{hub}");
 }
@@ -263,7 +263,7 @@ fn helm_waits_for_a_job_on_a_dead_cluster() {
     let started = json!({"startTime": "t"});
     let reports = [report(&started), Report { state: State::Unknown, ..report(&started) }];
     let status = combined(("batch", "Job"), &Value::Null, &reports);
-    assert!(!is_current(&object("Job", 1, (1, 0), &status)), "{status}");
+    assert!(!is_current(&object("Job", 1, 1, 0, &status)), "{status}");
 }
 
 #[test]

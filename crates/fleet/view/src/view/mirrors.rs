@@ -107,7 +107,8 @@ impl Mirrors {
         let progress = ProgressByCluster::default();
         let mut tasks = JoinSet::new();
         tasks.spawn(run_feeds(
-            (self.apis.clone(), self.cache.clone()),
+            self.apis.clone(),
+            self.cache.clone(),
             resource.clone(),
             mirror.clone(),
             progress.clone(),
@@ -137,7 +138,8 @@ async fn wait_for_first_lists(progress: &ProgressByCluster, clusters: &[Arc<Clus
 
 /// Runs one feed for each cluster, as clusters join and leave.
 async fn run_feeds(
-    (apis, cache): (ClusterApis, Cache),
+    apis: ClusterApis,
+    cache: Cache,
     resource: Arc<Resource>,
     mirror: Arc<Mirror>,
     progress: ProgressByCluster,

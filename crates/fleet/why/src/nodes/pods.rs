@@ -30,7 +30,7 @@ impl WaitingPods {
 
 /// Whether the controller of a pod, given by its kind and name, is a workload or a part of it.
 /// Controllers name a ReplicaSet or a Job after its owner, with one suffix.
-pub fn is_part_of((kind, name): (&str, &str), workload: &ObjectKey) -> bool {
+pub fn is_part_of(kind: &str, name: &str, workload: &ObjectKey) -> bool {
     let name = match (workload.kind.as_str(), kind) {
         ("Deployment", "ReplicaSet") | ("CronJob", "Job") => name.rsplit_once('-').map(|it| it.0),
         (wanted, kind) => (wanted == kind).then_some(name),
@@ -42,7 +42,7 @@ pub fn is_part_of((kind, name): (&str, &str), workload: &ObjectKey) -> bool {
 /// an answer.
 pub fn waiting_pods(workload: &ObjectKey, all: &[ClusterDecisions]) -> Vec<WaitingPods> {
     let is_own = |it: &&PodDecision| {
-        it.namespace == workload.namespace && is_part_of((&it.kind, &it.name), workload)
+        it.namespace == workload.namespace && is_part_of(&it.kind, &it.name, workload)
     };
     let mut by_cluster = BTreeMap::<&str, Vec<WaitingPods>>::new();
     let (reporting, scaling): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.only_reports);

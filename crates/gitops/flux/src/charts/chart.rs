@@ -79,7 +79,7 @@ impl Controller for ChartController {
             _ => Vec::new(),
         };
         let of_sources = sources.iter().flat_map(|it| self.0.charts_of(it));
-        of_sources.chain(credentials::readers(&self.0.hub.cache, (GROUP, CHART), key)).collect()
+        of_sources.chain(credentials::readers(&self.0.hub.cache, GROUP, CHART, key)).collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {

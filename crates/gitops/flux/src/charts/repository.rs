@@ -72,7 +72,7 @@ impl Charts {
         if tenancy::is_trust_list(key) {
             return self.hub.cache.keys(|id| id.0 == GROUP && id.1 == REPOSITORY);
         }
-        credentials::readers(&self.hub.cache, (GROUP, REPOSITORY), key)
+        credentials::readers(&self.hub.cache, GROUP, REPOSITORY, key)
     }
 
     /// A client for a HelmRepository, with its Secrets and the index that the hub has stored.

@@ -134,11 +134,7 @@ pub(crate) fn on_hub(object: &Value) -> Vec<ObjectKey> {
 }
 
 /// The objects of a kind that may read an object of the hub as a Secret.
-pub(crate) fn readers(
-    cache: &Cache,
-    (group, kind): (&str, &str),
-    key: &ObjectKey,
-) -> Vec<ObjectKey> {
+pub(crate) fn readers(cache: &Cache, group: &str, kind: &str, key: &ObjectKey) -> Vec<ObjectKey> {
     let is_secret = key.group.is_empty() && key.kind == SECRET;
     let mut all = if is_secret { cache.all(group, kind) } else { Vec::new() };
     all.retain(|(_, it)| it.mentions(&key.name) && on_hub(&it.value()).contains(key));

@@ -55,7 +55,7 @@ impl GeneratorController {
             self.check_owner(key, &target)?;
             let files = files_of(output, &key.namespace, &sources, &mut budget).await?;
             let object = self.apply(&decide::artifact_object(generator, output)).await?;
-            let digest = self.publish(&object, (output, inputs), files).await?;
+            let digest = self.publish(&object, output, inputs, files).await?;
             let ObjectKey { name, namespace, .. } = target;
             inventory.push(GeneratedArtifact { name, namespace, digest, filename: String::new() });
         }
@@ -109,7 +109,8 @@ impl GeneratorController {
     async fn publish(
         &self,
         object: &Value,
-        (output, inputs): (&Output, &Inputs),
+        output: &Output,
+        inputs: &Inputs,
         files: Listing,
     ) -> Result<String, Failure> {
         let key = ObjectKey::of(object);

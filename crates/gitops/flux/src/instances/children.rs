@@ -28,7 +28,7 @@ pub(crate) fn adapt(
     if Instance::of_metadata(&writer.metadata).is_none() {
         return Ok(());
     }
-    objects.retain(|it| !is_program(&it.value) && !is_own(&it.value, (writer, source)));
+    objects.retain(|it| !is_program(&it.value) && !is_own(&it.value, writer, source));
     let is_child = |it: &&mut Value| kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it));
     let children = objects.iter_mut().map(|it| &mut it.value).filter(is_child).collect();
     let writer_with_rights = (&writer.metadata, &hub.tenants.identity(writer));
@@ -61,10 +61,10 @@ pub(crate) fn make_instances(
         let written = child["apiVersion"].take();
         let (group, version) = kinds::group_and_version(&key.kind).unwrap_or_default();
         child["apiVersion"] = format!("{group}/{version}").into();
-        *child = manifest::overridden(child.take(), &hub.fleet.overrides(&key), (cluster, home))
+        *child = manifest::overridden(child.take(), &hub.fleet.overrides(&key), cluster, home)
             .map_err(|it| format!("{key}: {it}"))?;
         child["apiVersion"] = written;
-        manifest::for_cluster(child, (&cluster.name, home), |it| targets.is_own(it, &cluster.name));
+        manifest::for_cluster(child, &cluster.name, home, |it| targets.is_own(it, &cluster.name));
         let stage = writer.annotations.get(INSTANCE_STAGE);
         if let Some(stage) = stage.filter(|_| stages::reads_sources(&key)) {
             child["metadata"]["annotations"][INSTANCE_STAGE] = stage.as_str().into();
@@ -88,7 +88,7 @@ fn is_program(object: &Value) -> bool {
 
 /// Whether an object is the writer or its source, as `flux bootstrap` has put them into Git. The
 /// objects on the hub take their place.
-fn is_own(object: &Value, (writer, source): (&Kustomization, &ObjectKey)) -> bool {
+fn is_own(object: &Value, writer: &Kustomization, source: &ObjectKey) -> bool {
     let key = ObjectKey::of(object);
     let plain = |path: &str| path.trim_start_matches("./").trim_matches('/').to_owned();
     let is_bootstrap = key.name == BOOTSTRAP

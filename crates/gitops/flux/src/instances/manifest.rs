@@ -34,7 +34,8 @@ const REFERENCES: [(&str, &str, &str, &str); 12] = [
 /// `is_own` answers whether a reference means the cluster's instance of its target.
 pub fn for_cluster(
     object: &mut Value,
-    (cluster, home): (&str, &str),
+    cluster: &str,
+    home: &str,
     mut is_own: impl FnMut(&ObjectKey) -> bool,
 ) {
     keep_defaults(object);
@@ -64,7 +65,8 @@ pub fn for_cluster(
 pub(super) fn overridden(
     object: Value,
     policies: &[OverridePolicy],
-    (cluster, home): (&Cluster, &str),
+    cluster: &Cluster,
+    home: &str,
 ) -> Result<Value, String> {
     let policies: Vec<_> = policies.iter().filter(|it| it.covers(home)).collect();
     if policies.is_empty() {
@@ -134,7 +136,7 @@ mod tests {
     fn instance(kind: &str, spec: &Value) -> Value {
         let metadata = json!({"name": "dns", "namespace": "addons"});
         let mut object = json!({"kind": kind, "metadata": metadata, "spec": spec});
-        for_cluster(&mut object, ("eu-1", "root"), |it| it.name != "shared");
+        for_cluster(&mut object, "eu-1", "root", |it| it.name != "shared");
         object
     }
 

@@ -232,7 +232,7 @@ impl Parents {
                 Versions::Staged => self.hub.fleet.staged(parent, cluster),
             };
             let is_absent = staged.as_ref().is_some_and(|it| it.parent.is_none());
-            let manifest = || self.manifest(parent, (cluster, staged), &mut targets);
+            let manifest = || self.manifest(parent, cluster, staged, &mut targets);
             (!is_absent).then(manifest).map(|it| (cluster.name.clone(), it))
         });
         Previewed {

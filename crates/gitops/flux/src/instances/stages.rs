@@ -155,7 +155,7 @@ pub fn health(
         return Some(Health::Suspended);
     }
     let all = with_results(cache, vec![root]);
-    all.iter().map(|it| rate((fleet, cache), it, revision)).max()
+    all.iter().map(|it| rate(fleet, cache, it, revision)).max()
 }
 
 /// Like [`health`], but a suspended instance counts if it has run a later revision. An instance that the
@@ -188,7 +188,7 @@ pub fn health_after_undo(
     }
     let mut all = with_results(cache, vec![root]);
     all.retain(|it| !stage.keeps_objects || has_terms(it));
-    let health = all.iter().map(|it| rate((fleet, cache), it, stage.revision)).max()?;
+    let health = all.iter().map(|it| rate(fleet, cache, it, stage.revision)).max()?;
     let mut children = all.iter().flat_map(results).filter_map(|it| cache.value(&it));
     let is_done = matches!(health, Health::Ready | Health::Unjudged(_));
     Some(if is_done && children.any(|it| is_stuck(&it)) { Health::Suspended } else { health })
@@ -208,7 +208,7 @@ pub(crate) fn reason_to_keep(instance: &ObjectMeta) -> Option<&'static str> {
     )
 }
 
-fn rate((fleet, cache): (&dyn Fleet, &Cache), instance: &Value, revision: u32) -> Health {
+fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> Health {
     let key = ObjectKey::of(instance);
     let about = |why: &str| format!("{} {}/{}: {why}", key.kind, key.namespace, key.name);
     let observed = &instance["status"]["observedGeneration"];

@@ -60,7 +60,7 @@ impl Parents {
                 withheld.insert(name.clone(), Ok(Value::Null));
                 continue;
             }
-            let manifest = self.manifest(parent, (cluster, staged), &mut targets);
+            let manifest = self.manifest(parent, cluster, staged, &mut targets);
             let manifest = (plan.refusal.is_none() && !is_withheld).then_some(manifest);
             writes.push(self.write(parent, name, stored, manifest));
         }
@@ -71,7 +71,8 @@ impl Parents {
     pub(super) fn manifest(
         &self,
         parent: &Value,
-        (cluster, staged): (&Cluster, Option<Staged>),
+        cluster: &Cluster,
+        staged: Option<Staged>,
         targets: &mut Targets<'_>,
     ) -> Result<Value, String> {
         let name = object::name(parent);
@@ -82,12 +83,12 @@ impl Parents {
         };
         it["spec"]["suspend"] = (parent["spec"]["suspend"] == true).into();
         variables::substitute_all(&mut it["spec"], cluster)?;
-        let mut it = manifest::overridden(it, &overrides, (cluster, namespace))?;
+        let mut it = manifest::overridden(it, &overrides, cluster, namespace)?;
         if it["spec"]["suspend"] != true {
             // The field then belongs to a user who suspends one instance.
             manifest::map(&mut it, "spec").remove("suspend");
         }
-        manifest::for_cluster(&mut it, (&cluster.name, namespace), |key| {
+        manifest::for_cluster(&mut it, &cluster.name, namespace, |key| {
             targets.is_own(key, &cluster.name)
         });
         it["metadata"]["annotations"][INSTANCE_OF] = name.into();

@@ -124,7 +124,7 @@ impl KustomizationController {
             (Some(message), _) => Attempt::failed(revision, PRUNE_FAILED, message),
             (None, Some(message)) => Attempt::failed(revision, condition::PRUNE_HELD, message),
             (None, None) => {
-                self.await_health(applier, kustomization, (revision, done), rules).await?
+                self.await_health(applier, kustomization, revision, done, rules).await?
             }
         };
         Ok(Attempt {

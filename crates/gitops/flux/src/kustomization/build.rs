@@ -186,7 +186,8 @@ impl KustomizationController {
     /// others the inventory counts.
     pub(super) async fn elsewhere(
         &self,
-        (me, to): (&ObjectKey, &Destination),
+        me: &ObjectKey,
+        to: &Destination,
         kustomization: &Kustomization,
         departed: &[InventoryEntry],
     ) -> Elsewhere {

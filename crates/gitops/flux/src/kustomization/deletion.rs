@@ -88,10 +88,10 @@ impl KustomizationController {
             return Ok(None);
         }
         let applier = self.applier(me, kustomization, to.clone(), "");
-        let error = match self.delete_objects(&applier, kustomization, (object, &request)).await {
+        let error = match self.delete_objects(&applier, kustomization, object, &request).await {
             Err(Stop::Waits(wait)) => {
                 let attempt = Attempt::blocked("", wait.reason, wait.message);
-                self.report_attempt(me, kustomization, object, (&attempt, &request)).await?;
+                self.report_attempt(me, kustomization, object, &attempt, &request).await?;
                 return Ok(Some(removal::pause(&self.hub, object)));
             }
             Err(Stop::Failed(error)) if to.is_remote() => error,
@@ -104,7 +104,7 @@ impl KustomizationController {
             return Ok(None);
         }
         let attempt = Attempt::failed("", PRUNE_FAILED, error.chain());
-        self.report_attempt(me, kustomization, object, (&attempt, &request)).await?;
+        self.report_attempt(me, kustomization, object, &attempt, &request).await?;
         Ok(Some(Clients::NEXT_TRY))
     }
 
@@ -112,7 +112,8 @@ impl KustomizationController {
         &self,
         applier: &Applier<'_>,
         kustomization: &Kustomization,
-        (object, request): (&Value, &str),
+        object: &Value,
+        request: &str,
     ) -> Result<Requeue, Stop> {
         let Applier { me, to, .. } = applier;
         let admitted = to.admit(gate::Change::Removal)?;
@@ -125,7 +126,7 @@ impl KustomizationController {
         // A user deleted this Kustomization, so it does not wait for others that cannot be built.
         let elsewhere = Elsewhere {
             unknown: None,
-            ..self.elsewhere((me, to), kustomization, entries(kustomization)).await
+            ..self.elsewhere(me, to, kustomization, entries(kustomization)).await
         };
         let mut plan = last_prune(applier, kustomization, &elsewhere);
         let missing = applier.cannot_prune(&plan).await?;
@@ -137,7 +138,7 @@ impl KustomizationController {
         }
         if let Some(message) = missing {
             let attempt = Attempt::failed("", PRUNE_FAILED, message);
-            self.report_attempt(me, kustomization, object, (&attempt, request)).await?;
+            self.report_attempt(me, kustomization, object, &attempt, request).await?;
             return Ok(Some(RIGHTS_CHECK));
         }
         let is_instance = matches!(to.place, Place::Cluster(_));

@@ -170,7 +170,7 @@ impl KustomizationController {
         let unplaceable =
             placeable::check(key, (owned, &placed), &before, allow).filter(|_| makes_templates);
         let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
-        self.report_attempt(key, kustomization, owner, (&attempt, &request)).await?;
+        self.report_attempt(key, kustomization, owner, &attempt, &request).await?;
         self.hub.creations.release(key);
         if attempt.used_approval {
             self.remove_approval(key).await?;

@@ -68,7 +68,7 @@ impl KustomizationController {
         let departed = left_git(kustomization, rendered);
         let me = applier.me;
         applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
-        let mut elsewhere = self.elsewhere((me, &applier.to), kustomization, &departed).await;
+        let mut elsewhere = self.elsewhere(me, &applier.to, kustomization, &departed).await;
         elsewhere.unknown = elsewhere.unknown.or(self.heir(me, kustomization, rendered, &departed));
         let KustomizationStatus { conditions, .. } = &kustomization.status;
         let ends_wait = removal::is_prune_approved(&kustomization.metadata, conditions);

@@ -37,7 +37,8 @@ impl KustomizationController {
         key: &ObjectKey,
         kustomization: &Kustomization,
         object: &Value,
-        (attempt, request): (&Attempt, &str),
+        attempt: &Attempt,
+        request: &str,
     ) -> Result<(), Error> {
         let plan = decide(kustomization, attempt, (self.hub.now)());
         let revision = attempt.revision.as_str();

@@ -59,7 +59,8 @@ impl KustomizationController {
         &self,
         applier: &Applier<'_>,
         kustomization: &Kustomization,
-        (revision, done): (&str, &Done),
+        revision: &str,
+        done: &Done,
         rules: Arc<HealthRules>,
     ) -> Result<Attempt, Error> {
         let me = applier.me;
@@ -78,7 +79,7 @@ impl KustomizationController {
             // The cache may still have the objects as they were before the apply, and healthy.
             self.hub.revisions.reached_revision(done.written).await;
         }
-        let found = self.assess((me, to), keys, rules).await?;
+        let found = self.assess(me, to, keys, rules).await?;
         let mut waiting = locks::lock(&self.waiting);
         let (has_failed, message) = match found {
             Health::NotChecked | Health::Healthy => {
@@ -108,7 +109,8 @@ impl KustomizationController {
 
     async fn assess(
         &self,
-        (me, to): (&ObjectKey, &Destination),
+        me: &ObjectKey,
+        to: &Destination,
         mut keys: Vec<ObjectKey>,
         rules: Arc<HealthRules>,
     ) -> Result<Health, Error> {

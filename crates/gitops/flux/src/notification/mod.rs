@@ -88,7 +88,7 @@ fn affected(hub: &Context, kind: &str, change: &Changed) -> Vec<ObjectKey> {
     let all = || hub.cache.all(GROUP, kind).into_iter().map(|it| it.0);
     match (key.group.as_str(), key.kind.as_str(), kind) {
         (GROUP, changed, _) if changed == kind => vec![key.clone()],
-        ("", "Secret", _) => credentials::readers(&hub.cache, (GROUP, kind), key),
+        ("", "Secret", _) => credentials::readers(&hub.cache, GROUP, kind, key),
         (GROUP, "Provider", "Alert") => all().filter(|it| it.namespace == key.namespace).collect(),
         _ if tenancy::is_trust_list(key) => all().collect(),
         _ => Vec::new(),

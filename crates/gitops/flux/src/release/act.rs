@@ -65,7 +65,7 @@ impl ReleaseController {
         let wanted = inputs.as_ref().map(|it| it.wanted.clone()).unwrap_or_default();
         let mut done = Finished::new(action, wanted, storage);
         if let Some(program) = program {
-            self.start_helm((subject, admitted), program, done, inputs, storage).await;
+            self.start_helm(subject, admitted, program, done, inputs, storage).await;
             return Ok(Some(LONG_QUEUE));
         }
         done.result = match (action, &storage.latest, &inputs) {
@@ -95,7 +95,8 @@ impl ReleaseController {
 
     async fn start_helm(
         &self,
-        (subject, admitted): (&Subject, Admitted),
+        subject: &Subject,
+        admitted: Admitted,
         program: Program,
         done: Finished,
         inputs: Option<Inputs>,

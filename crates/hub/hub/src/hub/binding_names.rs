@@ -52,7 +52,7 @@ async fn record_one(
     let stored = match client.get(&bindings, &first.namespace, &first.name).await {
         Err(error) if error.is_not_found() && first == own => {
             let reason = json!({UNPLACED: "stored by a release that could not place this name"});
-            return annotate(client, resource, (&key.namespace, &key.name), &reason).await;
+            return annotate(client, resource, &key.namespace, &key.name, &reason).await;
         }
         Err(error) if error.is_not_found() => return Ok(()),
         found => found?,

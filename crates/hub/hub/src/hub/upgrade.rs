@@ -100,7 +100,7 @@ async fn leave_to_clusters(client: &Client, name: &str) -> Result<(), Error> {
         Err(error) if error.is_not_found() => return Ok(()),
         found => found?,
     };
-    annotate(client, &definitions, ("", name), &json!({ON_CLUSTERS: "true"})).await?;
+    annotate(client, &definitions, "", name, &json!({ON_CLUSTERS: "true"})).await?;
     let advice = kinds::how_to_run(name);
     tracing::warn!("the hub stores objects of {name} without running them; {advice}");
     Ok(())
@@ -119,7 +119,7 @@ async fn record_instances(client: &Client) -> Result<(), Error> {
             let Some((annotation, advice)) = without_instances(&stored) else { continue };
             let namespace = object::namespace(&stored);
             let name = object::name(&stored);
-            annotate(client, &resource, (namespace, name), &annotation).await?;
+            annotate(client, &resource, namespace, name, &annotation).await?;
             tracing::warn!(namespace, name, "this {} {advice}", resource.kind);
         }
     }
@@ -150,7 +150,7 @@ async fn record_system(client: &Client) -> Result<(), Error> {
             if policies::system_selectors(it.namespace.as_deref(), &it.spec).contains(&true) {
                 let namespace = object::namespace(&stored);
                 let name = object::name(&stored);
-                annotate(client, &resource, (namespace, name), &json!({SYSTEM_OBJECTS: "false"}))
+                annotate(client, &resource, namespace, name, &json!({SYSTEM_OBJECTS: "false"}))
                     .await?;
                 tracing::warn!(
                     namespace,
@@ -173,7 +173,7 @@ async fn record_learning(client: &Client) -> Result<(), Error> {
     let annotation = json!({LEARN_KINDS: "false"});
     let clusters = list(client, &resource).await?;
     for cluster in &clusters {
-        annotate(client, &resource, ("", object::name(cluster)), &annotation).await?;
+        annotate(client, &resource, "", object::name(cluster), &annotation).await?;
     }
     if !clusters.is_empty() {
         tracing::info!(
@@ -193,7 +193,7 @@ async fn deactivate(client: &Client, group: &str, kinds: &[&str], mark: &str) ->
         for policy in list(client, &resource).await? {
             let namespace = object::namespace(&policy);
             let name = object::name(&policy);
-            annotate(client, &resource, (namespace, name), &annotation).await?;
+            annotate(client, &resource, namespace, name, &annotation).await?;
             tracing::warn!(
                 namespace,
                 name,
@@ -211,7 +211,7 @@ async fn record_pods(client: &Client) -> Result<(), Error> {
     let pods = Resource::pods();
     let annotation = json!({UNPLACED: "stored by a release that did not run Pods"});
     for pod in client.list(&pods, "", "").await? {
-        annotate(client, &pods, (object::namespace(&pod), object::name(&pod)), &annotation).await?;
+        annotate(client, &pods, object::namespace(&pod), object::name(&pod), &annotation).await?;
     }
     mark_done(client, PODS_DONE).await
 }
@@ -224,7 +224,7 @@ async fn record_rights(client: &Client, reserved: &[String]) -> Result<(), Error
     let policies = client.resource("policy.karmada.io/v1alpha1", "PropagationPolicy").await?;
     let policies = list(client, &policies).await?;
     for (namespace, annotations) in exceptions(&policies, reserved) {
-        annotate(client, &namespaces(), ("", &namespace), &json!(annotations)).await?;
+        annotate(client, &namespaces(), "", &namespace, &json!(annotations)).await?;
     }
     mark_done(client, RIGHTS_DONE).await
 }
@@ -245,7 +245,7 @@ async fn record_endpoints(client: &Client) -> Result<(), Error> {
         };
         if let Some(record) = missing_record(&cluster, &secret) {
             let annotation = json!({ENDPOINT: record.text()});
-            annotate(client, &secrets, (&key.namespace, &key.name), &annotation).await?;
+            annotate(client, &secrets, &key.namespace, &key.name, &annotation).await?;
         }
     }
     Ok(())

@@ -50,7 +50,8 @@ pub(super) fn subject<'a>(
 
 pub(super) async fn approve(
     reader: &Reader,
-    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    sandbox: &mut Sandbox,
+    placer: &mut Placer,
     approval: &Approval,
     plan: &mut Plan,
 ) -> Result<(), PlanError> {
@@ -76,7 +77,7 @@ pub(super) async fn approve(
         }
     }
     if !clusters.is_empty() {
-        evict(reader, (sandbox, placer), &clusters, plan).await?;
+        evict(reader, sandbox, placer, &clusters, plan).await?;
     }
     Ok(())
 }
@@ -84,7 +85,8 @@ pub(super) async fn approve(
 /// Moves the templates off clusters, to the point where their old copies go.
 async fn evict(
     reader: &Reader,
-    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    sandbox: &mut Sandbox,
+    placer: &mut Placer,
     clusters: &[String],
     plan: &mut Plan,
 ) -> Result<(), Error> {
@@ -125,7 +127,8 @@ async fn step_rollout(
 
 /// Places and renders everything, as the end of a recovery does.
 pub(super) async fn recover(
-    (sandbox, placer): (&mut Sandbox, &mut Placer),
+    sandbox: &mut Sandbox,
+    placer: &mut Placer,
     plan: &mut Plan,
 ) -> Result<(), Error> {
     let HubState { hub, policies, reports } = sandbox.state.clone();

@@ -21,7 +21,8 @@ use crate::sandbox::Sandbox;
 /// Renders both versions on the hub's runtime, since that of the copy cannot run programs. Then writes
 /// the templates of changed releases to the copy.
 pub(super) async fn render(
-    (reader, runtime): (&Reader, &Handle),
+    reader: &Reader,
+    runtime: &Handle,
     sandbox: &mut Sandbox,
     [live_git, git]: [Git; 2],
     versions: Versions,

@@ -62,14 +62,15 @@ pub fn compute(
 ) -> Result<Plan, PlanError> {
     let (copy, _directory) = git.fork()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-    let plan = Box::pin(run((live, Handle::current()), [git.clone(), copy], user, request));
+    let plan = Box::pin(run(live, Handle::current(), [git.clone(), copy], user, request));
     let plan = runtime.block_on(async { tokio::time::timeout(TIMEOUT, plan).await });
     runtime.shutdown_background();
     plan.map_err(|_| PlanError::Timeout)?
 }
 
 async fn run(
-    (live, runtime): (&HubState, Handle),
+    live: &HubState,
+    runtime: Handle,
     git: [Git; 2],
     user: &User,
     request: Request<RawObject>,
@@ -101,13 +102,13 @@ async fn run(
             return Ok(plan);
         }
         Request::Approval(it) => {
-            approval::approve(&reader, (&mut sandbox, &mut placer), &it, &mut plan).await?;
+            approval::approve(&reader, &mut sandbox, &mut placer, &it, &mut plan).await?;
         }
         Request::Loss(_) | Request::Drain(_) | Request::Resilience => {}
         Request::Recovery => {
             let [live_git, _] = git;
             let instances = runtime.spawn(preview::after_recovery(flux_context(live), live_git));
-            approval::recover((&mut sandbox, &mut placer), &mut plan).await?;
+            approval::recover(&mut sandbox, &mut placer, &mut plan).await?;
             describe_recovery(&reader, &runtime, &mut sandbox, &mut plan).await?;
             let instances = instances.await.map_err(io::Error::from)??;
             plan.incomplete |= instances.is_cut_short;
@@ -119,7 +120,7 @@ async fn run(
     let [live_git, git] = git;
     let git = [live_git.clone(), if sync.is_trusted { git } else { git.restricted() }];
     let versions = if steps_rollout { Versions::Staged } else { Versions::Newest };
-    let mut preview = charts::render((&reader, &runtime), &mut sandbox, git, versions).await?;
+    let mut preview = charts::render(&reader, &runtime, &mut sandbox, git, versions).await?;
     placer.settle(&mut sandbox).await?;
     // A deleted namespace needs a second round, since it waits for the deletion of its bindings.
     sync.settle(&mut sandbox, &mut plan).await;

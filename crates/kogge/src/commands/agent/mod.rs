@@ -156,7 +156,7 @@ async fn lead_and_serve(
     let hub = args.hubs().into_iter().next();
     let leadership = tokio::select! {
         () = stop.requested() => return Ok(()),
-        leadership = Box::pin(args.standby.lead(dir, (&cluster, hub.as_deref()), status)) => leadership?,
+        leadership = Box::pin(args.standby.lead(dir, &cluster, hub.as_deref(), status)) => leadership?,
     };
     if let Some(leadership) = &leadership {
         cluster.client = leadership.client();

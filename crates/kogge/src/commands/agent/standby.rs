@@ -44,7 +44,8 @@ impl StandbyArgs {
     pub async fn lead(
         &self,
         dir: &Path,
-        (cluster, hub): (&Cluster, Option<&str>),
+        cluster: &Cluster,
+        hub: Option<&str>,
         status: &Status,
     ) -> anyhow::Result<Option<Leadership>> {
         let Some(ObjectName { namespace, name }) = self.lease.clone() else { return Ok(None) };

@@ -27,7 +27,8 @@ impl Flags {
     /// Reads `kinds` from the selected clusters, and `hub_kinds` from the hub.
     pub async fn read(
         &self,
-        (access, hub): (&Access, &Client),
+        access: &Access,
+        hub: &Client,
         kinds: &[Kind],
         hub_kinds: &[Kind],
     ) -> anyhow::Result<Snapshot> {

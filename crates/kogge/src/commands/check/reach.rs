@@ -45,6 +45,6 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
         lists_all: args.all || args.flags.output.is_data(),
     };
     let hub = access.client().await?;
-    let snapshot = args.flags.read((&access, &hub), network::KINDS, &[]).await?;
+    let snapshot = args.flags.read(&access, &hub, network::KINDS, &[]).await?;
     args.flags.print(&network::reach(&snapshot, &question).map_err(Error::msg)?, out)
 }

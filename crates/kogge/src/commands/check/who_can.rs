@@ -61,7 +61,7 @@ pub async fn run(args: &Args, target: &Target, out: &mut dyn Write) -> anyhow::R
     {
         eprintln!("warning: {error}");
     }
-    let snapshot = args.flags.read((&access, &hub), rbac::KINDS, rbac::KINDS).await?;
+    let snapshot = args.flags.read(&access, &hub, rbac::KINDS, rbac::KINDS).await?;
     args.flags.print(&rbac::who_can(&snapshot, &request), out)
 }
 

@@ -60,7 +60,8 @@ impl Front {
     /// Prints the addresses, and keeps the admin's kubeconfig until the result is dropped.
     pub fn announce(
         &self,
-        (endpoint, authority): (&Endpoint, &CurrentAuthority),
+        endpoint: &Endpoint,
+        authority: &CurrentAuthority,
         webhooks: Option<String>,
         metrics: Option<&Listener>,
         out: &mut dyn Write,

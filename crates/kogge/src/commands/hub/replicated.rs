@@ -142,7 +142,7 @@ pub async fn run(
     let source = Source { registry, replica: Some(replica.clone()) };
     let metrics_port = metrics_port::listen_if_set(source, args.metrics_address).await?;
     let _renewal =
-        front.announce((&endpoint, &authority), webhook_url, metrics_port.as_ref(), out)?;
+        front.announce(&endpoint, &authority, webhook_url, metrics_port.as_ref(), out)?;
     writeln!(out, "This replica of the hub: {}", replica.me().address)?;
     front.print_next_steps(false, out)?;
     let running = Running {

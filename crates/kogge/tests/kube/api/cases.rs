@@ -68,7 +68,7 @@ impl Play<'_> {
             "delete" => ("DELETE", JSON, self.object(given)),
             other => panic!("{other} is not a verb"),
         };
-        let (mut answer, texts) = self.write((method, media), object, step).await;
+        let (mut answer, texts) = self.write(method, media, object, step).await;
         // Controllers fill in the status of a definition at their own pace.
         if answer.object["kind"] == "CustomResourceDefinition" {
             answer.object = answer.object["spec"].take();
@@ -78,7 +78,8 @@ impl Play<'_> {
 
     async fn write(
         &self,
-        (method, media): (&str, &str),
+        method: &str,
+        media: &str,
         mut object: Value,
         step: &Value,
     ) -> (Answer, Texts) {
@@ -141,7 +142,7 @@ impl Play<'_> {
         let definition = self.definition(given);
         self.kind = json!({"apiVersion": format!("{}/v1", text(&definition["spec"]["group"])), "kind": "Thing"});
         let (answer, texts) =
-            self.write(("PATCH", "application/apply-patch+yaml"), definition, &Value::Null).await;
+            self.write("PATCH", "application/apply-patch+yaml", definition, &Value::Null).await;
         (Answer { object: Value::Null, ..answer }, texts)
     }
 
@@ -152,7 +153,7 @@ impl Play<'_> {
         object["metadata"]["name"] = "probe".into();
         let step = json!({"query": "dryRun=All"});
         let is_changed = async || {
-            let (answer, texts) = self.write(("POST", JSON), object.clone(), &step).await;
+            let (answer, texts) = self.write("POST", JSON, object.clone(), &step).await;
             (!texts.is_empty() || answer.object["data"] != object["data"]).then_some(())
         };
         wait_until_async(SOON, &format!("{} has an effect", self.name), is_changed).await;

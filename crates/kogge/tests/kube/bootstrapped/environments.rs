@@ -28,7 +28,7 @@ fn clusters_that_differ_are_adopted_as_instances() {
     }
     let first = "apiVersion: v1\nkind: Namespace\n";
     commit(git, "infra/cache.yaml", first, &format!("{IN_KUBE_SYSTEM}{first}"));
-    let real = start_clusters((&binary, &helm), git, CLUSTERS);
+    let real = start_clusters(&binary, &helm, git, CLUSTERS);
     let members = real.each_ref().map(|it| &it.0);
     let patch = |member: &Api, name: &str, spec: &str| {
         let patch = format!(r#"--field-manager=flux --type=merge -p {{"spec":{spec}}}"#);

@@ -87,7 +87,8 @@ fn components() -> String {
 
 /// Starts the [`CLUSTERS`] with nodes and with Flux. `tiers` has a value of the release for each.
 pub fn start_clusters(
-    (binary, helm): (&Path, &Path),
+    binary: &Path,
+    helm: &Path,
     repository: &Path,
     tiers: [&str; 2],
 ) -> [(Api, Process, Cluster); 2] {
@@ -96,7 +97,7 @@ pub fn start_clusters(
             Cluster::start(binary, &Options::named(CLUSTERS[at]).with_scheduler()).unwrap();
         let nodes = cluster.sim_nodes(&["--nodes=2"]);
         let api = cluster.api();
-        install(&api, (CLUSTERS[at], tiers[at]), repository, helm);
+        install(&api, CLUSTERS[at], tiers[at], repository, helm);
         (api, nodes, cluster)
     };
     thread::scope(|scope| {
@@ -111,7 +112,7 @@ pub fn adopt_line(members: [&Api; 2]) -> String {
     format!("adopt flux {} {}", flag(0), flag(1))
 }
 
-fn install(cluster: &Api, (name, tier): (&str, &str), repository: &Path, helm: &Path) {
+fn install(cluster: &Api, name: &str, tier: &str, repository: &Path, helm: &Path) {
     let build = |dir: &str| cluster.kubectl(["kustomize", path(&repository.join(dir))]).ok();
     cluster.kubectl_with("apply --server-side --field-manager=flux", components()).ok();
     // Git has an object of this kind, but not its definition.

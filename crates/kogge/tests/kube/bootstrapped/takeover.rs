@@ -16,7 +16,7 @@ fn clusters_of_flux_are_adopted_without_restarts() {
     let hub = &fleet.api;
     let repository = &dir.path().join("repository");
     create_repository(repository);
-    let real = start_clusters((&binary, &helm), repository, ["any"; 2]);
+    let real = start_clusters(&binary, &helm, repository, ["any"; 2]);
     let members = real.each_ref().map(|it| &it.0);
     // Git does not set the replicas, as for a workload with an autoscaler.
     members[0].scale("deploy web -n shop-production", 3);

@@ -113,7 +113,7 @@ fn rolling_restart_finishes_helm_a_backup_and_an_orphaning_deletion() {
             "releaseName: shop, targetNamespace: default, values: {{greeting: {greeting}, migrationTime: 5}}"
         );
         instances::policy("HelmRelease", "shop", "clusterNames: [member0]")
-            + &instances::release(("kogge-system", "shop"), "shop", &spec)
+            + &instances::release("kogge-system", "shop", "shop", &spec)
     };
     apply(&rig.api, &release("one"));
     instances::ready(&rig.api, "kogge-system", "hr/shop.member0", "True");

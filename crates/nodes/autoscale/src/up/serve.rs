@@ -77,7 +77,7 @@ fn buy(round: &mut Round<'_>, owner: usize, queues: &mut [Queue], demand: &[Dema
     let open = open_nodes(round);
     let limit = round.allowance(owner);
     let mut packing = pack(&mut round.snapshot, demand, &open, &offers, limit);
-    if limit_to_budget(round, owner, (&supplies, &mut offers), (demand, &packing)) {
+    if limit_to_budget(round, owner, &supplies, &mut offers, demand, &packing) {
         packing = pack(&mut round.snapshot, demand, &open, &offers, limit);
     }
     let added: Vec<Option<usize>> =
@@ -94,8 +94,10 @@ fn buy(round: &mut Round<'_>, owner: usize, queues: &mut [Queue], demand: &[Dema
 fn limit_to_budget(
     round: &mut Round<'_>,
     owner: usize,
-    (supplies, offers): (&[usize], &mut [Offer]),
-    (demand, packing): (&[Demand], &Packing),
+    supplies: &[usize],
+    offers: &mut [Offer],
+    demand: &[Demand],
+    packing: &Packing,
 ) -> bool {
     let allowed = round.afford(owner, packing.nodes.iter().map(|it| supplies[*it]));
     if allowed.iter().all(|it| *it) {

@@ -39,7 +39,7 @@ impl<'a> Item<'a> {
 
     pub fn commit<'s>(&self, snapshot: &'s Snapshot) -> Option<Commit<'s>> {
         let owner = origin::owner(snapshot, &self.origin)?;
-        origin::commit(owner, self.rule, self.cluster, (&self.finding.object, &self.workload))
+        origin::commit(owner, self.rule, self.cluster, &self.finding.object, &self.workload)
     }
 }
 

@@ -121,7 +121,8 @@ pub(super) fn commit<'a>(
     kustomization: &'a Kustomization,
     rule: &Rule,
     cluster: &Cluster,
-    (object, workload): (&ObjectKey, &ObjectKey),
+    object: &ObjectKey,
+    workload: &ObjectKey,
 ) -> Option<Commit<'a>> {
     let start = last_change(kustomization, workload).filter(|(entry, verb)| {
         if rule.targets.contains(&Target::Manifests) {

@@ -103,7 +103,7 @@ impl Converted {
             notes.extend(more);
         }
         let is_covered = |it: &Application| {
-            app::convert(it, input).is_ok_and(|own| variables::covers(&apps, (it, &own.0), input))
+            app::convert(it, input).is_ok_and(|own| variables::covers(&apps, it, &own.0, input))
         };
         if input.secrets("cluster").next().is_none() {
             let note =

@@ -57,7 +57,7 @@ impl<'a> Output<'a> {
             if app.has_instances {
                 parent::mark(&mut object);
                 selectors.push(parent::selector(&object));
-                self.add_variants(&mut object, (app, at), account);
+                self.add_variants(&mut object, app, at, account);
             } else {
                 selectors.push(owner_selector(part.kind, &self.input.namespace, &name));
             }
@@ -104,12 +104,7 @@ impl<'a> Output<'a> {
         spec
     }
 
-    fn add_variants(
-        &mut self,
-        object: &mut Value,
-        (app, at): (&App, usize),
-        account: Option<&str>,
-    ) {
+    fn add_variants(&mut self, object: &mut Value, app: &App, at: usize, account: Option<&str>) {
         let name = format!("argocd-{}", self.unique("override", text(object, "/metadata/name")));
         let Clusters::Named(names) = &app.clusters else {
             return self.rules.extend(parent::move_release_name(object, &name));

@@ -103,11 +103,11 @@ pub fn rights(project: &Value, used: &BTreeSet<String>, input: &Input) -> Rights
             "clusterResourceWhitelist",
             "with * the ServiceAccount administers the hub, and can change its own TenantPolicy",
         );
-        objects.push(binding(&name, "", (&name, home)));
+        objects.push(binding(&name, "", &name, home));
         return Rights { account: Some(name), objects, notes: spec.finish() };
     }
     spec.note("destinations", "roles cover the namespaces in use");
-    objects.extend(used.iter().map(|it| binding(&name, it, (&name, home))));
+    objects.extend(used.iter().map(|it| binding(&name, it, &name, home)));
     // A ClusterRoleBinding with a wildcard would also cover the objects of all namespaces.
     let is_exact = |it: &Value| !text(it, "/kind").contains('*') && !is_set(&it["name"]);
     let (exact, others): (Vec<_>, Vec<_>) = cluster_kinds.into_iter().partition(is_exact);
@@ -116,7 +116,7 @@ pub fn rights(project: &Value, used: &BTreeSet<String>, input: &Input) -> Rights
     }
     if !exact.is_empty() {
         let wide = format!("{name}-cluster");
-        objects.extend([role(&wide, &exact), binding(&wide, "", (&name, home))]);
+        objects.extend([role(&wide, &exact), binding(&wide, "", &name, home)]);
     }
     Rights { account: Some(name), objects, notes: spec.finish() }
 }
@@ -130,7 +130,7 @@ fn role(name: &str, kinds: &[Value]) -> Value {
         "rules": kinds.iter().map(rule).collect::<Value>()})
 }
 
-fn binding(role: &str, namespace: &str, (account, home): (&str, &str)) -> Value {
+fn binding(role: &str, namespace: &str, account: &str, home: &str) -> Value {
     let mut binding = json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": "ClusterRoleBinding",
         "metadata": {"name": role},
         "roleRef": {"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": role},

@@ -60,7 +60,7 @@ pub fn is_in(name: &str) -> bool {
 
 /// Whether one of the `general` Applications gives a cluster the same as its own Application. A
 /// number in a label or another name in the fleet makes a difference.
-pub fn covers(general: &[App], (application, own): (&Application, &App), input: &Input) -> bool {
+pub fn covers(general: &[App], application: &Application, own: &App, input: &Input) -> bool {
     let Clusters::Named(names) = &own.clusters else { return false };
     let destination = &application.object["spec"]["destination"];
     let is_it = |secret: &&Value| {

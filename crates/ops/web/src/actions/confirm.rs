@@ -43,8 +43,7 @@ struct Confirmation {
 }
 
 pub async fn page(visit: &Visit, action: &str, key: ObjectKey) -> Result<Page> {
-    let prepared =
-        Confirmation::prepare(visit, action, &key, (&Params::default(), visit.now)).await;
+    let prepared = Confirmation::prepare(visit, action, &key, &Params::default(), visit.now).await;
     Ok(prepared.map_or_else(|it| Page::of_problem(&it).fixed(), |it| it.page(visit, &key, None)))
 }
 
@@ -56,7 +55,7 @@ pub async fn submit(
 ) -> Result<Submitted> {
     let time =
         form.get("time").parse().map_err(|_| Problem::invalid("time: it is not a timestamp"))?;
-    let confirmation = Confirmation::prepare(visit, action, key, (form, time)).await?;
+    let confirmation = Confirmation::prepare(visit, action, key, form, time).await?;
     if form.get("preview").is_empty() && confirmation.plan.draft.is_some() {
         return Ok(Submitted::Outdated(Box::new(confirmation.page(visit, key, None))));
     }
@@ -99,7 +98,8 @@ impl Confirmation {
         visit: &Visit,
         name: &str,
         key: &ObjectKey,
-        (form, time): (&Params, Timestamp),
+        form: &Params,
+        time: Timestamp,
     ) -> Result<Self> {
         let action = Action::ALL.into_iter().find(|it| it.name() == name && it.applies_to(key));
         let action = action

@@ -162,7 +162,7 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
     let mut inventory = GitObject::inventory(&object);
     inventory.sort_by_key(|it| !kinds::is_workload(it));
     let objects = Paged::of(&visit.params, "objects", &inventory, 30);
-    let leaves = leaves(visit, (&row, &object), objects.items).await?;
+    let leaves = leaves(visit, &row, &object, objects.items).await?;
     let history: Vec<_> = row.commits.iter().map(|it| Entry::new(&row, it)).collect();
     let body = html! {
         (held)
@@ -210,7 +210,8 @@ pub async fn page(visit: &Visit, namespace: &str, name: &str) -> Result<Page> {
 /// The objects of a Kustomization or a release, each with its health on the clusters.
 pub async fn leaves(
     visit: &Visit,
-    (kustomization, stored): (&GitObject, &Value),
+    kustomization: &GitObject,
+    stored: &Value,
     objects: &[ObjectKey],
 ) -> Result<Markup> {
     let mut chips = Vec::new();

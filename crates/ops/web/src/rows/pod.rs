@@ -37,11 +37,12 @@ impl Pod {
 
     /// Whether the pod is part of a workload.
     pub fn belongs_to(&self, workload: &ObjectKey) -> bool {
-        let owner = match (self.owner.0.as_str(), self.owner.1.as_str()) {
+        let (kind, name) = match (self.owner.0.as_str(), self.owner.1.as_str()) {
             ("", _) => ("Pod", self.name()),
             owner => owner,
         };
-        self.key.namespace == workload.namespace && kogge_why::nodes::is_part_of(owner, workload)
+        self.key.namespace == workload.namespace
+            && kogge_why::nodes::is_part_of(kind, name, workload)
     }
 }
 

@@ -96,7 +96,7 @@ fn of_user(user: &str, uid: &str) -> impl Iterator<Item = Revoked> {
 }
 
 /// The time of issue for a new certificate of a user. It is after the second of a revocation.
-pub fn issue_time(store: &dyn Store, (user, uid): (&str, &str), now: Timestamp) -> Timestamp {
+pub fn issue_time(store: &dyn Store, user: &str, uid: &str, now: Timestamp) -> Timestamp {
     let next = |until: Timestamp| until.checked_add(SignedDuration::from_secs(1)).ok();
     revoked_until(store, user, uid).and_then(next).map_or(now, |it| it.max(now))
 }
@@ -129,7 +129,7 @@ mod tests {
         let store = Embedded::in_memory();
         let issue = |user: &str| {
             let identity =
-                authority.client(user, "team", issue_time(&store, (user, ""), now)).unwrap();
+                authority.client(user, "team", issue_time(&store, user, "", now)).unwrap();
             let pem = x509_parser::pem::parse_x509_pem(identity.certificate_pem.as_bytes());
             user_of_certificate(&pem.unwrap().1.contents).unwrap()
         };

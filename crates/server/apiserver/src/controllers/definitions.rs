@@ -162,7 +162,7 @@ fn status(definition: &Definition, now: &str) -> Value {
         ("NamesAccepted", accepted, reason, message.as_str()),
         ("Established", established, established_reason, established_message),
     ] {
-        set_condition(&mut status, kind, value, (reason, message), now);
+        set_condition(&mut status, kind, value, reason, message, now);
     }
     status
 }
@@ -171,7 +171,8 @@ fn set_condition(
     status: &mut Value,
     kind: &str,
     value: &str,
-    (reason, message): (&str, &str),
+    reason: &str,
+    message: &str,
     now: &str,
 ) {
     let mut conditions = status["conditions"].as_array().cloned().unwrap_or_default();

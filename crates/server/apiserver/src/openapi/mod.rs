@@ -79,14 +79,14 @@ impl OpenApi {
     ) -> Result<Response<Body>, Failure> {
         if path == ["v2"] && accepts(headers, V2) {
             let encode = || v2::protobuf(&v2::document(kinds));
-            return Ok(self.cached((V2, V2_ANSWER), kinds, headers, &encode));
+            return Ok(self.cached(V2, V2_ANSWER, kinds, headers, &encode));
         }
         if !accepts_json(headers) {
             let message = "only the following media types are accepted: application/json";
             return Err(Failure::new(406, "NotAcceptable", message));
         }
         match path {
-            ["v2"] => Ok(self.cached(("v2", "application/json"), kinds, headers, &|| {
+            ["v2"] => Ok(self.cached("v2", "application/json", kinds, headers, &|| {
                 v2::document(kinds).to_string().into()
             })),
             ["v3"] => Ok(response::json(200, &index(kinds), false)),
@@ -106,14 +106,15 @@ impl OpenApi {
         if kinds.is_empty() {
             return Err(Failure::no_such_resource());
         }
-        Ok(self.cached((document_path, "application/json"), &kinds, headers, &|| {
+        Ok(self.cached(document_path, "application/json", &kinds, headers, &|| {
             document::document(&kinds).to_string().into()
         }))
     }
 
     fn cached(
         &self,
-        (name, media): (&str, &'static str),
+        name: &str,
+        media: &'static str,
         kinds: &[Kind],
         headers: &HeaderMap,
         create: &dyn Fn() -> Vec<u8>,

@@ -332,7 +332,7 @@ async fn answer_here(
         metrics.requests.record_unrouted(&method, &uri, answer.status().as_u16(), started);
     }
     if let Some(log) = context.server.state.request_log.get() {
-        log.answered((&method, &uri), &id, user.as_deref(), answer.status());
+        log.answered(&method, &uri, &id, user.as_deref(), answer.status());
     }
     id.add_to(audit::answered(audited, answer))
 }

@@ -44,7 +44,7 @@ fn node(schema: &Value, path: &Path, is_root: bool, causes: &mut Causes) {
     if !is_root && !is_open && text(&schema["type"]).is_empty() {
         causes.required(&path.field("type"), "must not be empty for specified object fields");
     }
-    one_of(schema, path, ("type", &TYPES), causes);
+    one_of(schema, path, "type", &TYPES, causes);
     for key in UNSUPPORTED.into_iter().filter(|it| fields.contains_key(*it)) {
         causes.forbidden(&path.field(key), &format!("{key} is not supported"));
     }
@@ -83,7 +83,7 @@ fn node(schema: &Value, path: &Path, is_root: bool, causes: &mut Causes) {
 }
 
 /// An empty text counts as none.
-fn one_of(schema: &Value, path: &Path, (field, supported): (&str, &[&str]), causes: &mut Causes) {
+fn one_of(schema: &Value, path: &Path, field: &str, supported: &[&str], causes: &mut Causes) {
     if schema[field] != "" {
         causes.one_of(schema, path, field, supported);
     }
@@ -93,7 +93,7 @@ fn extensions(schema: &Value, path: &Path, causes: &mut Causes) {
     const LIST_TYPE: &str = "x-kubernetes-list-type";
     const KEYS: &str = "x-kubernetes-list-map-keys";
     let ty = Value::from(text(&schema["type"]));
-    one_of(schema, path, (LIST_TYPE, &["atomic", "map", "set"]), causes);
+    one_of(schema, path, LIST_TYPE, &["atomic", "map", "set"], causes);
     if !text(&schema[LIST_TYPE]).is_empty() && ty != "array" {
         let why = format!("must be array if {LIST_TYPE} is specified");
         causes.invalid(&path.field("type"), &ty, why);
@@ -115,7 +115,7 @@ fn extensions(schema: &Value, path: &Path, causes: &mut Causes) {
             causes.required(&list.field("properties").key(text(key)).field("default"), &why);
         }
     }
-    one_of(schema, path, ("x-kubernetes-map-type", &["atomic", "granular"]), causes);
+    one_of(schema, path, "x-kubernetes-map-type", &["atomic", "granular"], causes);
     if schema["x-kubernetes-embedded-resource"] == true && ty != "object" {
         let why = "must be object if x-kubernetes-embedded-resource is true";
         causes.invalid(&path.field("type"), &ty, why);

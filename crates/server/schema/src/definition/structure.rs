@@ -56,11 +56,11 @@ impl<'a> Walk<'a> {
             let why = "must not specify anything other than name and generateName, but metadata is implicitly specified";
             self.causes.forbidden(&path.field("properties").key("metadata"), why);
         }
-        self.node(schema, path, (true, true));
+        self.node(schema, path, true, true);
     }
 
     /// `has_old` is false below a list whose items have no keys.
-    fn node(&mut self, schema: &Value, path: &Path, (is_root, has_old): (bool, bool)) {
+    fn node(&mut self, schema: &Value, path: &Path, is_root: bool, has_old: bool) {
         let is_resource = is_root || schema["x-kubernetes-embedded-resource"] == true;
         for (name, wanted) in [("apiVersion", "string"), ("kind", "string"), ("metadata", "object")]
         {
@@ -76,17 +76,17 @@ impl<'a> Walk<'a> {
         }
         self.extensions(schema, path);
         // Only at the root does Kubernetes ask that the fields of a branch exist outside it.
-        self.branches(schema, is_root.then_some(schema), (path, path));
+        self.branches(schema, is_root.then_some(schema), path, path);
         self.default(schema, path);
         let place = expressions::Place { schema, is_resource, has_old };
         self.warnings.extend(expressions::check(place, &self.programs, path, self.causes));
         for (name, field) in entries(&schema["properties"]) {
-            self.node(field, &path.field("properties").key(name), (false, has_old));
+            self.node(field, &path.field("properties").key(name), false, has_old);
         }
         let has_keys = schema["x-kubernetes-list-type"] == "map";
         for (name, has_old) in [("additionalProperties", has_old), ("items", has_old && has_keys)] {
             if schema[name].is_object() {
-                self.node(&schema[name], &path.field(name), (false, has_old));
+                self.node(&schema[name], &path.field(name), false, has_old);
             }
         }
     }
@@ -147,7 +147,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Checks the branches of `holder`. `outside` is the schema of the same value outside all branches.
-    fn branches(&mut self, holder: &Value, outside: Option<&Value>, (path, outer): (&Path, &Path)) {
+    fn branches(&mut self, holder: &Value, outside: Option<&Value>, path: &Path, outer: &Path) {
         let int_or_string = json!([{"type": "integer"}, {"type": "string"}]);
         for junctor in ["allOf", "anyOf", "oneOf"] {
             for (index, branch) in items(&holder[junctor])
@@ -155,15 +155,15 @@ impl<'a> Walk<'a> {
                 .enumerate()
                 .filter(|_| holder[junctor] != int_or_string)
             {
-                self.branch(branch, outside, (&path.field(junctor).index(index), outer));
+                self.branch(branch, outside, &path.field(junctor).index(index), outer);
             }
         }
         if let Some(branch) = holder.get("not") {
-            self.branch(branch, outside, (&path.field("not"), outer));
+            self.branch(branch, outside, &path.field("not"), outer);
         }
     }
 
-    fn branch(&mut self, branch: &Value, outside: Option<&Value>, (path, outer): (&Path, &Path)) {
+    fn branch(&mut self, branch: &Value, outside: Option<&Value>, path: &Path, outer: &Path) {
         if outside.is_some_and(Value::is_null) {
             return self.causes.required(outer, &format!("because it is defined in {path}"));
         }
@@ -172,20 +172,22 @@ impl<'a> Walk<'a> {
         {
             self.causes.forbidden(&path.field(field), "must be empty to be structural");
         }
-        self.branches(branch, outside, (path, outer));
+        self.branches(branch, outside, path, outer);
         for (name, field) in entries(&branch["properties"]) {
             let lists = [path, outer].map(|it| it.field("properties"));
             self.branch(
                 field,
                 outside.map(|it| &it["properties"][name]),
-                (&lists[0].key(name), &lists[1].key(name)),
+                &lists[0].key(name),
+                &lists[1].key(name),
             );
         }
         if let Some(item) = branch.get("items") {
             self.branch(
                 item,
                 outside.map(|it| &it["items"]),
-                (&path.field("items"), &outer.field("items")),
+                &path.field("items"),
+                &outer.field("items"),
             );
         }
     }
@@ -203,7 +205,7 @@ impl<'a> Walk<'a> {
         let mut faults = custom::validate(graph.root(), given, None);
         if faults.is_empty() {
             defaults::apply(graph.root(), &mut value);
-            faults = rules::of_value((schema, &self.programs), &value, None).0;
+            faults = rules::of_value(schema, &self.programs, &value, None).0;
         }
         for mut fault in faults {
             let below = fault.field.trim_start_matches("<nil>");

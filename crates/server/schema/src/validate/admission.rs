@@ -145,18 +145,13 @@ fn conditions(holder: &Value, variables: &[&str], path: &Path, causes: &mut Caus
     causes.each(holder, path, "matchConditions", |it, path, causes| {
         causes.required_text(it, path, "name", texts::label_key);
         causes.present(it, path, &["expression"]);
-        expression(it, ("expression", variables), path, causes);
+        expression(it, "expression", variables, path, causes);
     });
     causes.unique(holder, path, "matchConditions", "name");
 }
 
 /// An expression beyond the limits of this server may still be right for a cluster.
-fn expression(
-    holder: &Value,
-    (field, variables): (&str, &[&str]),
-    path: &Path,
-    causes: &mut Causes,
-) {
+fn expression(holder: &Value, field: &str, variables: &[&str], path: &Path, causes: &mut Causes) {
     let Some(source) = holder[field].as_str().filter(|it| !it.is_empty()) else { return };
     if let Err(Fault::Wrong(why)) =
         Programs::default().get(source).and_then(|it| it.check_variables(variables))
@@ -215,7 +210,7 @@ fn policy(spec: &Value, path: &Path, causes: &mut Causes) {
             causes.present(it, path, required);
             causes.one_of(it, path, "reason", &["Forbidden", "Invalid", "RequestEntityTooLarge"]);
             for field in ["expression", "messageExpression", "valueExpression"] {
-                expression(it, (field, variables), path, causes);
+                expression(it, field, variables, path, causes);
             }
         });
     }

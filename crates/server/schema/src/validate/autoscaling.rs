@@ -63,14 +63,14 @@ fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
 }
 
 fn scaling_rules(rules: &Value, path: &Path, causes: &mut Causes) {
-    causes.within(rules, path, "stabilizationWindowSeconds", (0, 3600));
+    causes.within(rules, path, "stabilizationWindowSeconds", 0, 3600);
     causes.one_of(rules, path, "selectPolicy", &["Disabled", "Max", "Min"]);
     let is_negative = text(rules, "tolerance").starts_with('-');
     causes.refuse(is_negative, rules, path, "tolerance", "must be greater than or equal to 0");
     causes.each(rules, path, "policies", |policy, path, causes| {
         causes.one_of(policy, path, "type", &["Percent", "Pods"]);
-        causes.within(policy, path, "value", (1, i64::MAX));
-        causes.within(policy, path, "periodSeconds", (1, 1800));
+        causes.within(policy, path, "value", 1, i64::MAX);
+        causes.within(policy, path, "periodSeconds", 1, 1800);
     });
 }
 
@@ -129,7 +129,7 @@ fn target(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
     if text(target, "type").is_empty() {
         causes.required(&at.field("type"), "must specify a metric target type");
     }
-    causes.within(target, &at, "averageUtilization", (1, i64::MAX));
+    causes.within(target, &at, "averageUtilization", 1, i64::MAX);
     for field in ["value", "averageValue"] {
         if target[field] == "0" || text(target, field).starts_with('-') {
             causes.invalid(&at.field(field), &target[field], "must be positive");

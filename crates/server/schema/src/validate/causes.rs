@@ -118,7 +118,7 @@ impl Causes {
     }
 
     /// A number within inclusive bounds, or absent.
-    pub fn within(&mut self, holder: &Value, path: &Path, field: &str, (least, most): (i64, i64)) {
+    pub fn within(&mut self, holder: &Value, path: &Path, field: &str, least: i64, most: i64) {
         let why = match holder[field].as_i64() {
             Some(it) if it < least => format!("must be greater than or equal to {least}"),
             Some(it) if most < it => format!("must be less than or equal to {most}"),

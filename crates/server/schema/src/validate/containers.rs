@@ -265,7 +265,7 @@ fn probe(kind: &str, probe: &Value, path: &Path, causes: &mut Causes) {
         causes.not_negative(probe, path, field);
     }
     let grace = "terminationGracePeriodSeconds";
-    causes.within(probe, path, grace, (1, i64::MAX));
+    causes.within(probe, path, grace, 1, i64::MAX);
     let is_idle = kind == "readinessProbe" && has(probe, grace);
     causes.refuse(is_idle, probe, path, grace, "must not be set for readinessProbes");
     let needed = &probe["successThreshold"];

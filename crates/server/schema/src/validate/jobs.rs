@@ -106,8 +106,8 @@ fn spec(spec: &Value, path: &Path, causes: &mut Causes) {
 
 fn indexed(spec: &Value, path: &Path, causes: &mut Causes) {
     let completions = spec["completions"].as_i64().unwrap_or(i64::MAX);
-    causes.within(spec, path, "parallelism", (i64::MIN, MOST_INDEXES));
-    causes.within(spec, path, "maxFailedIndexes", (i64::MIN, completions.min(MOST_INDEXES)));
+    causes.within(spec, path, "parallelism", i64::MIN, MOST_INDEXES);
+    causes.within(spec, path, "maxFailedIndexes", i64::MIN, completions.min(MOST_INDEXES));
     if completions > MOST_INDEXES && has(spec, "backoffLimitPerIndex") {
         causes.present(spec, path, &["maxFailedIndexes"]);
     }
@@ -125,7 +125,7 @@ fn indexed(spec: &Value, path: &Path, causes: &mut Causes) {
         let count = rule["succeededIndexes"].as_str().map(|it| count_indexes(it, completions));
         let why = "must be ascending indexes below completions, such as 0,2-4";
         causes.refuse(count == Some(None), rule, path, "succeededIndexes", why);
-        causes.within(rule, path, "succeededCount", (0, count.flatten().unwrap_or(completions)));
+        causes.within(rule, path, "succeededCount", 0, count.flatten().unwrap_or(completions));
     });
 }
 

@@ -109,7 +109,7 @@ pub fn faults(group: &str, kind: &str, object: &Value) -> Vec<Cause> {
         "discovery.k8s.io" => endpoints::slice(object, &mut causes),
         "node.k8s.io" => scheduling::runtime_class(object, &mut causes),
         "coordination.k8s.io" => {
-            causes.within(&object["spec"], &spec, "leaseDurationSeconds", (1, i64::MAX));
+            causes.within(&object["spec"], &spec, "leaseDurationSeconds", 1, i64::MAX);
             causes.not_negative(&object["spec"], &spec, "leaseTransitions");
         }
         "scheduling.k8s.io" if kind == "PriorityClass" => {

@@ -189,7 +189,7 @@ fn spread(spec: &Value, path: &Path, causes: &mut Causes) {
                 &constraint["topologyKey"],
             );
         }
-        causes.within(constraint, &path, "minDomains", (1, i64::MAX));
+        causes.within(constraint, &path, "minDomains", 1, i64::MAX);
         let is_idle = has(constraint, "minDomains") && otherwise != "DoNotSchedule";
         let why = "can only use minDomains if whenUnsatisfiable=DoNotSchedule";
         causes.refuse(is_idle, constraint, &path, "minDomains", why);

@@ -37,7 +37,7 @@ const NOT_ON_WINDOWS: &str = "cannot be set for a windows pod";
 pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
     let context = &spec[CONTEXT];
     let at = path.field(CONTEXT);
-    shared(context, (spec, &ONLY_LINUX_PODS), &at, causes);
+    shared(context, spec, &ONLY_LINUX_PODS, &at, causes);
     causes.each(context, &at, "supplementalGroups", id);
     sysctls(spec, &at, causes);
     causes.one_of(context, &at, "fsGroupChangePolicy", &["Always", "OnRootMismatch"]);
@@ -69,7 +69,7 @@ pub fn of_pod(spec: &Value, path: &Path, causes: &mut Causes) {
 pub fn of_container(container: &Value, pod: &Value, path: &Path, causes: &mut Causes) {
     let context = &container[CONTEXT];
     let at = path.field(CONTEXT);
-    shared(context, (pod, &ONLY_LINUX_CONTAINERS), &at, causes);
+    shared(context, pod, &ONLY_LINUX_CONTAINERS, &at, causes);
     causes.one_of(context, &at, "procMount", &["Default", "Unmasked"]);
     let is_unmasked = context["procMount"] == "Unmasked" && pod["hostUsers"] != false;
     causes.refuse(
@@ -101,7 +101,7 @@ pub fn of_container(container: &Value, pod: &Value, path: &Path, causes: &mut Ca
 }
 
 /// The fields that both contexts have. `only_linux` are further ones of this context.
-fn shared(context: &Value, (pod, only_linux): (&Value, &[&str]), path: &Path, causes: &mut Causes) {
+fn shared(context: &Value, pod: &Value, only_linux: &[&str], path: &Path, causes: &mut Causes) {
     for field in ["runAsUser", "runAsGroup", "fsGroup"] {
         id(&context[field], &path.field(field), causes);
     }

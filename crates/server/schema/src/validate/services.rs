@@ -31,7 +31,7 @@ pub fn validate(spec: &Value, path: &Path, causes: &mut Causes) {
     causes.one_of(spec, path, "sessionAffinity", &["ClientIP", "None"]);
     let affinity = &spec["sessionAffinityConfig"]["clientIP"];
     let at = path.field("sessionAffinityConfig");
-    causes.within(affinity, &at.field("clientIP"), "timeoutSeconds", (1, 86_400));
+    causes.within(affinity, &at.field("clientIP"), "timeoutSeconds", 1, 86_400);
     addresses(spec, path, causes);
     if !TYPES.contains(&kind) {
         causes.unsupported(&path.field("type"), &kind.into(), &TYPES);

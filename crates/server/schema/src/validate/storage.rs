@@ -162,10 +162,10 @@ pub fn storage_class(object: &Value, causes: &mut Causes) {
 /// The spec of a CSIDriver.
 pub fn driver(spec: &Value, path: &Path, causes: &mut Causes) {
     causes.one_of(spec, path, "fsGroupPolicy", &["File", "None", "ReadWriteOnceWithFSType"]);
-    causes.within(spec, path, "nodeAllocatableUpdatePeriodSeconds", (10, i64::MAX));
+    causes.within(spec, path, "nodeAllocatableUpdatePeriodSeconds", 10, i64::MAX);
     causes.unique(spec, path, "tokenRequests", "audience");
     causes.each(spec, path, "tokenRequests", |it, path, causes| {
-        causes.within(it, path, "expirationSeconds", (600, 1 << 32));
+        causes.within(it, path, "expirationSeconds", 600, 1 << 32);
     });
     let is_idle = has(spec, "serviceAccountTokenInSecrets") && !has(spec, "tokenRequests");
     causes.refuse(is_idle, spec, path, "serviceAccountTokenInSecrets", "needs tokenRequests");

@@ -190,7 +190,7 @@ fn projection(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
         "secret" | "configMap" => causes.present(source, path, &["name"]),
         "serviceAccountToken" => {
             causes.present(source, path, &["path"]);
-            causes.within(source, path, "expirationSeconds", (600, 1 << 32));
+            causes.within(source, path, "expirationSeconds", 600, 1 << 32);
         }
         "clusterTrustBundle" => {
             causes.present(source, path, &["path"]);
@@ -215,7 +215,7 @@ fn projection(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
             causes.required_text(source, path, "signerName", texts::signer);
             let keys = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
             causes.required_one_of(source, path, "keyType", &keys);
-            causes.within(source, path, "maxExpirationSeconds", (3600, 91 * 86_400));
+            causes.within(source, path, "maxExpirationSeconds", 3600, 91 * 86_400);
             for (key, _) in entries(source, "userAnnotations") {
                 causes.check(key, &path.field("userAnnotations"), |it| {
                     texts::domain_path(it).or(texts::label_key(it))

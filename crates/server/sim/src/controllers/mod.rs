@@ -172,7 +172,7 @@ impl Controllers {
                 Ok(created) => {
                     if let Some(event) = event {
                         let message = event.message(&created);
-                        self.record_event(&key, ("Normal", event.reason), &message).await;
+                        self.record_event(&key, "Normal", event.reason, &message).await;
                     }
                 }
                 Err(error) if error.is_not_found() => {}
@@ -210,7 +210,7 @@ impl Controllers {
             Effect::Delete(key) => self.delete(&key, None).await?,
             Effect::DeleteNow(key) => self.delete(&key, Some(0)).await?,
             Effect::RecordWarning { key, reason, message } => {
-                self.record_event(&key, ("Warning", reason), &message).await;
+                self.record_event(&key, "Warning", reason, &message).await;
             }
             Effect::Patch { key, subresource, patch } => {
                 let resource = key.kind.resource();
@@ -228,7 +228,7 @@ impl Controllers {
     }
 
     /// Writes a Kubernetes event, without a retry.
-    async fn record_event(&self, key: &Key, (kind, reason): (&str, &str), message: &str) {
+    async fn record_event(&self, key: &Key, kind: &str, reason: &str, message: &str) {
         let Some(object) = self.cache.get(key) else { return };
         let event = Event { object, kind, reason, message, component: MANAGER };
         let event = event.to_value((self.now)());

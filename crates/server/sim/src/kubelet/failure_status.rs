@@ -14,11 +14,12 @@ use crate::time::seconds;
 pub(super) fn status(
     pod: &Value,
     mut healthy: Value,
-    (failure, stage): (&Failure, Stage),
+    failure: &Failure,
+    stage: Stage,
     now: Timestamp,
 ) -> Value {
     let container = &mut healthy[failure.statuses()][failure.index];
-    advance(container, pod, (failure, stage), now);
+    advance(container, pod, failure, stage, now);
     let is_ready = container["ready"] == true;
     let has_run = has_run(container);
     let has_ended = stage == Stage::Exited && pod["spec"]["restartPolicy"] == "Never";
@@ -34,7 +35,7 @@ pub(super) fn status(
     .into();
     if !is_ready {
         let reason = if has_ended { "PodFailed" } else { "ContainersNotReady" };
-        status["conditions"] = conditions(pod, now, ("False", reason), !failure.is_init);
+        status["conditions"] = conditions(pod, now, "False", reason, !failure.is_init);
     }
     status
 }
@@ -43,12 +44,7 @@ fn has_run(container: &Value) -> bool {
     container["state"]["waiting"].is_null() || container["lastState"]["terminated"].is_object()
 }
 
-fn advance(
-    container: &mut Value,
-    pod: &Value,
-    (failure, stage): (&Failure, Stage),
-    now: Timestamp,
-) {
+fn advance(container: &mut Value, pod: &Value, failure: &Failure, stage: Stage, now: Timestamp) {
     let before = &pod["status"][failure.statuses()][failure.index];
     container["restartCount"] = before["restartCount"].as_u64().unwrap_or(0).into();
     container["lastState"] = if before.is_null() { json!({}) } else { before["lastState"].clone() };
@@ -135,7 +131,7 @@ mod tests {
         let now = Timestamp::UNIX_EPOCH;
         let mut step = || {
             let (stage, wait) = failure.next(pod, Duration::ZERO, now);
-            pod["status"] = status(pod, running(pod, now, "", ""), (&failure, stage), now);
+            pod["status"] = status(pod, running(pod, now, "", ""), &failure, stage, now);
             let container = &pod["status"][failure.statuses()][0];
             let (state, details) = container["state"].as_object().unwrap().iter().next().unwrap();
             let state = details["reason"].as_str().unwrap_or(state);

@@ -251,7 +251,7 @@ impl StepRunner {
         let healthy = || status::running(pod, now, &self.host, &self.address);
         let status = match step {
             Step::Fail { failure, stage, .. } => {
-                failure_status::status(pod, healthy(), (failure, *stage), now)
+                failure_status::status(pod, healthy(), failure, *stage, now)
             }
             Step::Finish { code, .. } => status::finished(pod, now, *code),
             Step::Stop => status::finished(pod, now, TERMINATED),
@@ -267,7 +267,7 @@ impl StepRunner {
             Step::Stop => self.record_stop(pod),
             Step::Fail { failure, stage, .. } => {
                 if let Some((kind, reason, message)) = failure_status::event(pod, failure, *stage) {
-                    self.recorder.record(pod, (kind, reason), &message);
+                    self.recorder.record(pod, kind, reason, &message);
                 }
             }
             _ => {}

@@ -35,19 +35,15 @@ impl Recorder {
     pub fn containers(&self, pod: &Value, reason: &str, verb: &str) {
         for container in pod["spec"]["containers"].as_array().into_iter().flatten() {
             let message = format!("{verb} container {}", object::text(container, "/name"));
-            self.record(pod, ("Normal", reason), &message);
+            self.record(pod, "Normal", reason, &message);
         }
     }
 
     pub fn node_ready(&self, node: &Value) {
-        self.record(
-            node,
-            ("Normal", "NodeReady"),
-            &format!("Node {} is ready", object::name(node)),
-        );
+        self.record(node, "Normal", "NodeReady", &format!("Node {} is ready", object::name(node)));
     }
 
-    pub fn record(&self, object: &Value, (kind, reason): (&str, &str), message: &str) {
+    pub fn record(&self, object: &Value, kind: &str, reason: &str, message: &str) {
         let event = Event { object, kind, reason, message, component: "kubelet" };
         let mut event = event.to_value((self.now)());
         if object["kind"] == "Node" {

@@ -16,7 +16,7 @@ pub(super) fn running(pod: &Value, now: Timestamp, host: &str, address: &str) ->
         "phase": "Running", "hostIP": host, "hostIPs": [{"ip": host}],
         "podIP": address, "podIPs": [{"ip": address}], "startTime": since,
         "qosClass": pod["status"]["qosClass"],
-        "conditions": conditions(pod, now, ("True", ""), true),
+        "conditions": conditions(pod, now, "True", "", true),
         "containerStatuses": containers(pod, "containers", &state, true),
     });
     let all = status["containerStatuses"].as_array_mut().into_iter().flatten();
@@ -56,7 +56,7 @@ pub(super) fn finished(pod: &Value, now: Timestamp, code: i64) -> Value {
         "startedAt": pod["status"]["startTime"], "finishedAt": seconds(now)}});
     json!({
         "phase": phase,
-        "conditions": conditions(pod, now, ("False", ready_reason), true),
+        "conditions": conditions(pod, now, "False", ready_reason, true),
         "containerStatuses": containers(pod, "containers", &state, false),
     })
 }
@@ -66,7 +66,8 @@ pub(super) fn finished(pod: &Value, now: Timestamp, code: i64) -> Value {
 pub(super) fn conditions(
     pod: &Value,
     now: Timestamp,
-    (ready, reason): (&str, &str),
+    ready: &str,
+    reason: &str,
     is_initialized: bool,
 ) -> Value {
     let known = pod["status"]["conditions"].as_array().cloned().unwrap_or_default();

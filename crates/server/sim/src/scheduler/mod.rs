@@ -185,7 +185,7 @@ impl Scheduler {
         });
         self.client.post(&Resource::pods(), &pod.namespace, &pod.name, "binding", &binding).await?;
         let message = format!("Successfully assigned {}/{} to {node}", pod.namespace, pod.name);
-        self.record_event(pod, ("Normal", "Scheduled"), &message).await;
+        self.record_event(pod, "Normal", "Scheduled", &message).await;
         Ok(())
     }
 
@@ -197,12 +197,12 @@ impl Scheduler {
         self.client
             .merge(&Resource::pods(), &pod.namespace, &pod.name, Some("status"), &patch)
             .await?;
-        self.record_event(pod, ("Warning", "FailedScheduling"), message).await;
+        self.record_event(pod, "Warning", "FailedScheduling", message).await;
         Ok(())
     }
 
     /// Writes a Kubernetes event, without a retry.
-    async fn record_event(&self, pod: &Pod, (kind, reason): (&str, &str), message: &str) {
+    async fn record_event(&self, pod: &Pod, kind: &str, reason: &str, message: &str) {
         let object = json!({"apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": pod.name, "namespace": pod.namespace, "uid": pod.uid}});
         let event = Event { object: &object, kind, reason, message, component: NAME };

@@ -19,7 +19,7 @@ async fn started(nodes: u32) -> Member {
 }
 
 /// Sets the annotation `kogge.dev/sim-NAME` and fields of the spec.
-async fn change(member: &Member, (name, value): (&str, &str), spec: Value) {
+async fn change(member: &Member, name: &str, value: &str, spec: Value) {
     let annotations = json!({format!("kogge.dev/sim-{name}"): value});
     let patch = json!({"metadata": {"annotations": annotations}, "spec": spec});
     member.patch("NodeGroup", "default", patch).await;
@@ -39,16 +39,16 @@ async fn node_starts_with_its_taint_and_without_its_devices() {
     let member = started(0).await;
     let taints = [TAINT, "own"].map(|key| json!({"key": key, "effect": "NoSchedule"}));
     let template = json!({"taints": taints, "capacity": {"nvidia.com/gpu": "2"}});
-    change(&member, ("device-time", "1h"), json!({"template": template})).await;
-    change(&member, ("taint-time", "1h"), json!({"desiredSize": 1})).await;
+    change(&member, "device-time", "1h", json!({"template": template})).await;
+    change(&member, "taint-time", "1h", json!({"desiredSize": 1})).await;
     let gpus = |node: &Value| node["status"]["allocatable"]["nvidia.com/gpu"].clone();
     let node = member.until_one("Node", "default-1", is_ready).await;
     assert_eq!((&node["spec"]["taints"][0], gpus(&node)), (&taints[0], json!("0")));
-    change(&member, ("taint-time", "1s"), json!({})).await;
+    change(&member, "taint-time", "1s", json!({})).await;
     let node =
         member.until_one("Node", "default-1", |it| it["spec"]["taints"] == json!([taints[1]]));
     assert_eq!(gpus(&node.await), "0");
-    change(&member, ("device-time", "1500ms"), json!({})).await;
+    change(&member, "device-time", "1500ms", json!({})).await;
     member.until_one("Node", "default-1", |it| gpus(it) == "2").await;
 }
 
@@ -56,11 +56,11 @@ async fn node_starts_with_its_taint_and_without_its_devices() {
 async fn named_instance_is_listed_as_deleting_until_it_has_stopped() {
     let member = started(2).await;
     let id = member.get("Node", "default-1").await["spec"]["providerID"].clone();
-    change(&member, ("stop-time", "1h"), json!({"desiredSize": 1, "removeInstances": [id]})).await;
+    change(&member, "stop-time", "1h", json!({"desiredSize": 1, "removeInstances": [id]})).await;
     let group = until_states(&member, &["Deleting", "Running"]).await;
     assert_eq!(group["status"]["instances"][0]["id"], id);
     assert_eq!(member.list("Node").await.len(), 2);
-    change(&member, ("stop-time", "0s"), json!({})).await;
+    change(&member, "stop-time", "0s", json!({})).await;
     until_states(&member, &["Running"]).await;
     member.until("Node", |all| all.len() == 1 && object::name(&all[0]) == "default-2").await;
 }
@@ -68,8 +68,8 @@ async fn named_instance_is_listed_as_deleting_until_it_has_stopped() {
 #[tokio::test]
 async fn quota_and_bad_annotations_have_conditions() {
     let member = started(1).await;
-    change(&member, ("boot-time", "soon"), json!({})).await;
-    change(&member, ("quota", "2"), json!({"desiredSize": 3})).await;
+    change(&member, "boot-time", "soon", json!({})).await;
+    change(&member, "quota", "2", json!({"desiredSize": 3})).await;
     let group = until_states(&member, &["Running", "Running", "Requested"]).await;
     assert_eq!(condition(&group, "OutOfQuota")["status"], "True");
     let message = object::text(condition(&group, "InvalidAnnotation"), "/message");

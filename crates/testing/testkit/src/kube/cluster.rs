@@ -205,7 +205,7 @@ fn start_once(binary: &Path, options: &Options) -> anyhow::Result<Cluster> {
     let mut home = Home::new(options)?;
     let mut processes = Vec::new();
     let ports = Ports { etcd: ports::free()?, etcd_peers: ports::free()?, api: ports::free()? };
-    match bring_up(binary, options, (&home, ports), &mut processes) {
+    match bring_up(binary, options, &home, ports, &mut processes) {
         Ok((probe, url, kubeconfig)) => {
             Ok(Cluster { processes, probe, url, etcd_port: ports.etcd, kubeconfig, home })
         }
@@ -220,7 +220,8 @@ fn start_once(binary: &Path, options: &Options) -> anyhow::Result<Cluster> {
 fn bring_up(
     binary: &Path,
     options: &Options,
-    (home, ports): (&Home, Ports),
+    home: &Home,
+    ports: Ports,
     running: &mut Vec<Process>,
 ) -> anyhow::Result<(Probe, String, PathBuf)> {
     let (files, admin) = certs::write(&home.path.join("pki"))?;

@@ -120,7 +120,7 @@ impl Plan<'_> {
         let mut proposals = Vec::new();
         let mut failure = None;
         for (index, metric) in spec.metrics.iter().map(Metric::of).enumerate() {
-            let result = propose((index, metric), workload, spec.behavior.as_ref(), self.now);
+            let result = propose(index, metric, workload, spec.behavior.as_ref(), self.now);
             let status =
                 result.as_ref().map_or_else(|_| json!({"type": ""}), |it| it.status.clone());
             self.status.current_metrics.push(status);
@@ -180,7 +180,7 @@ impl Plan<'_> {
     fn restrain(&mut self, wanted: u32) -> u32 {
         let spec = &self.hpa.spec;
         let current = self.status.current_replicas;
-        let stable = self.history.stabilize(spec.behavior.as_ref(), (current, wanted), self.now);
+        let stable = self.history.stabilize(spec.behavior.as_ref(), current, wanted, self.now);
         if stable != wanted {
             let reason = if stable < wanted { "ScaleUpStabilized" } else { "ScaleDownStabilized" };
             let message =

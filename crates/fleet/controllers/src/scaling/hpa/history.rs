@@ -42,7 +42,8 @@ impl History {
     pub fn stabilize(
         &mut self,
         behavior: Option<&Behavior>,
-        (current, wanted): (u32, u32),
+        current: u32,
+        wanted: u32,
         now: Timestamp,
     ) -> u32 {
         if self.recommendations.is_empty() {

@@ -47,7 +47,7 @@ pub(super) async fn workload(
     for cluster in &binding.clusters {
         let assigned = if is_divided || is_held { cluster.replicas.unwrap_or(0) } else { current };
         placed = if is_divided { placed.saturating_add(assigned) } else { placed.max(assigned) };
-        shares.push(share(hub, &query, template, (&cluster.name, assigned)));
+        shares.push(share(hub, &query, template, &cluster.name, assigned));
     }
     let shares = join_all(shares).await.into_iter().flatten().collect();
     Ok(Workload { replicas: current, placed, shares })
@@ -74,7 +74,8 @@ async fn share(
     hub: &Context,
     query: &Query<'_>,
     template: &ObjectKey,
-    (cluster, assigned): (&str, u32),
+    cluster: &str,
+    assigned: u32,
 ) -> Option<Share> {
     let overridden = hub.works.overridden(cluster, template);
     let own = overridden.iter().find(|it| it.work.key == *template);

@@ -58,7 +58,8 @@ struct Formula<'a> {
 
 /// `index` is the position of the metric in the spec.
 pub(super) fn propose(
-    (index, metric): (usize, Metric<'_>),
+    index: usize,
+    metric: Metric<'_>,
     workload: &Workload,
     behavior: Option<&Behavior>,
     now: Timestamp,

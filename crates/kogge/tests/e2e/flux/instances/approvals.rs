@@ -76,12 +76,12 @@ fn approval_lists_the_commits_and_the_changes_of_a_nested_release() {
     let Some(fleet) = Instances::or_skip(&[]) else { return };
     let hub = &fleet.hub;
     let files = [file("root/release.yaml", RELEASE), secret("hidden-one")];
-    fleet.repository((HOME, "site"), &[files, chart("1.0.0", "small")].concat());
-    let root = kustomization((HOME, "site"), "site", "path: ./root");
+    fleet.repository(HOME, "site", &[files, chart("1.0.0", "small")].concat());
+    let root = kustomization(HOME, "site", "site", "path: ./root");
     apply(hub, &(root + &policy("Kustomization", "site", "")));
     ready(hub, HOME, "ks/site", "True ReconciliationSucceeded: 2 of 2 clusters");
     ready(hub, HOME, "hr/api.member2", "True InstallSucceeded");
-    start_rollout(&fleet, ("kustomize.toolkit.fluxcd.io/v1", "Kustomization"), "site", APPROVED);
+    start_rollout(&fleet, "kustomize.toolkit.fluxcd.io/v1", "Kustomization", "site", APPROVED);
 
     let first = commit(&fleet, "Grow", &chart("1.1.0", "large"));
     commit(&fleet, "Rotate the token", &[secret("hidden-two")]);

@@ -29,8 +29,8 @@ fn files() -> Vec<(String, String)> {
         namespace: env, labels: {app.kubernetes.io/part-of: flux, app.kubernetes.io/version: v2.7.0}}\n";
     let common = "apiVersion: v1\nkind: Namespace\nmetadata: {name: env}\n".to_owned()
         + flux
-        + &kustomization((HOME, "root"), "clusters", "path: ./elsewhere")
-        + &kustomization((HOME, "apps"), "clusters", apps);
+        + &kustomization(HOME, "root", "clusters", "path: ./elsewhere")
+        + &kustomization(HOME, "apps", "clusters", apps);
     vec![
         file("member1/all.yaml", &(common.clone() + &config_map("only-here", ""))),
         file("member2/all.yaml", &common),
@@ -45,10 +45,10 @@ pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Instances
         let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
         file(&format!("{name}/all.yaml"), &namespace)
     });
-    fleet.repository((HOME, "colours"), &files);
+    fleet.repository(HOME, "colours", &files);
     hub.label("cluster member1", "colour=blue");
     let path = "path: './${MEMBER-CLUSTER-LABEL-KEY-colour}'";
-    let parent = kustomization((HOME, "colour"), "colours", path);
+    let parent = kustomization(HOME, "colour", "colours", path);
     apply(hub, &(parent + &policy("Kustomization", "colour", "clusterNames: [member1]")));
     ready(hub, HOME, "ks/colour", "True");
     hub.label("cluster member1", "colour=green");
@@ -62,12 +62,12 @@ pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Instances
 
 pub(super) fn each_cluster_runs_its_own_directory(fleet: &Instances) {
     let hub = &fleet.hub;
-    fleet.repository((HOME, "clusters"), &files());
+    fleet.repository(HOME, "clusters", &files());
     hub.kubectl("-n kogge-system create configmap vars --from-literal=tier=hub").ok();
     hub.annotate("-n kogge-system configmap vars", "kogge.dev/share-with-clusters=*");
     fleet.members[1].kubectl("-n kogge-system create configmap vars --from-literal=tier=own").ok();
     let root =
-        kustomization((HOME, "root"), "clusters", "path: './${MEMBER-CLUSTER-NAME}', wait: true");
+        kustomization(HOME, "root", "clusters", "path: './${MEMBER-CLUSTER-NAME}', wait: true");
     apply(hub, &(root + &policy("Kustomization", "root", "")));
     ready(hub, HOME, "ks/root", "True ReconciliationSucceeded: 2 of 2 clusters");
     assert_eq!(fleet.on_members("-n env configmap/app", ".data.tier"), ["hub", "own"]);
@@ -89,7 +89,8 @@ pub(super) fn each_cluster_runs_its_own_directory(fleet: &Instances) {
     assert_eq!(fleet.on_members("-n env configmap/app", ".data.tier"), ["hub", "own"]);
 
     let rival = kustomization(
-        (HOME, "rival"),
+        HOME,
+        "rival",
         "clusters",
         "path: ./apps, postBuild: {substitute: {tier: x}}",
     );

@@ -47,7 +47,7 @@ fn start(example: &str, charts: &[(&str, &str)]) -> Option<Instances> {
         *text = text.lines().map(|it| local(it) + "\n").collect();
     }
     fleet.hub.create("namespace flux-system");
-    fleet.repository(("flux-system", "flux-system"), &files);
+    fleet.repository("flux-system", "flux-system", &files);
     Some(fleet)
 }
 

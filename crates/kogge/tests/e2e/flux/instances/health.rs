@@ -74,8 +74,7 @@ fn deliver(fleet: &Instances) {
         ("chart/Chart.yaml", "{apiVersion: v2, name: states, version: 1.0.0}".to_owned()),
         ("chart/templates/all.yaml", all_states("chart")),
     ];
-    fleet
-        .repository(("kogge-system", "states"), &files.map(|(path, text)| (path.to_owned(), text)));
+    fleet.repository("kogge-system", "states", &files.map(|(path, text)| (path.to_owned(), text)));
     let release = "---
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
@@ -84,7 +83,7 @@ spec: {interval: 1h, timeout: 10m, targetNamespace: chart, install: {createNames
   chart: {spec: {chart: chart, sourceRef: {kind: GitRepository, name: states}}}}
 ";
     fleet.hub.apply(namespace("template") + &all_states("template"));
-    let directory = kustomization(("kogge-system", "directory"), "states", "path: directory");
+    let directory = kustomization("kogge-system", "directory", "states", "path: directory");
     fleet.hub.apply(policy("directory", "", "") + &directory);
     fleet.hub.apply(policy("chart", "clusterNames: [member1]", "") + release);
 }

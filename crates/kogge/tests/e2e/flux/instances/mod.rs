@@ -45,7 +45,7 @@ impl Instances {
     }
 
     /// Makes a repository of files, and a GitRepository `NAMESPACE/NAME` for it.
-    fn repository(&self, (namespace, name): (&str, &str), files: &[(String, String)]) {
+    fn repository(&self, namespace: &str, name: &str, files: &[(String, String)]) {
         let path = self.running.dir().join(name);
         let files: Vec<(&str, &str)> = files.iter().map(|it| (&*it.0, &*it.1)).collect();
         init_with(&path, &files, "first", &author(), Timestamp::UNIX_EPOCH).unwrap();
@@ -70,7 +70,7 @@ fn author() -> Author {
 }
 
 /// A Kustomization of a GitRepository in `kogge-system`, with more fields.
-fn kustomization((namespace, name): (&str, &str), source: &str, more: &str) -> String {
+fn kustomization(namespace: &str, name: &str, source: &str, more: &str) -> String {
     format!(
         "---\napiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\n\
          metadata: {{name: {name}, namespace: {namespace}}}\n\

@@ -40,14 +40,14 @@ fn umbrella(children: &[&str]) -> String {
         )
     };
     let all = children.iter().map(child).collect::<Vec<_>>().join(", ");
-    release((HOME, "umbrella"), "raw", &format!("values: {{all: [{all}]}}"))
+    release(HOME, "umbrella", "raw", &format!("values: {{all: [{all}]}}"))
 }
 
 pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Instances) {
     let hub = &fleet.hub;
     let member = &fleet.members[0];
     hub.label("cluster member1", "disk=large");
-    let disk = value_override("ledger", ("disk", "${MEMBER-CLUSTER-LABEL-KEY-disk}"), "");
+    let disk = value_override("ledger", "disk", "${MEMBER-CLUSTER-LABEL-KEY-disk}", "");
     let placed = policy("HelmRelease", "umbrella", "clusterNames: [member1]");
     apply(hub, &(disk + &placed + &umbrella(&["ledger", "extra"])));
     ready(hub, HOME, "hr/umbrella", "True");
@@ -77,7 +77,7 @@ pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Instances
     };
     let spec = "targetNamespace: default, install: {disableWait: true}, valuesFrom: [{kind: ConfigMap, name: late}]";
     let placed = policy("HelmRelease", "late", "clusterNames: [member1]");
-    apply(hub, &(values("large") + &placed + &release((HOME, "late"), "raw", spec)));
+    apply(hub, &(values("large") + &placed + &release(HOME, "late", "raw", spec)));
     ready(hub, HOME, "hr/late", "True");
     hub.label("cluster member1", "late=true");
     watch(hub, HOME, "hr/late.member1", "{.status.clusterLabels}", |it| it.contains("changedAt"));

@@ -56,7 +56,7 @@ fn tools_for_operations_know_instances() {
 
 /// `dns` works, and `cni` fails on `member2`. The parent `root` has the Kustomization `flags`.
 fn install(hub: &Api, dir: &Path, receiver: &str) {
-    let flags = kustomization((HOME, "flags"), "repo", "path: ./flags");
+    let flags = kustomization(HOME, "flags", "repo", "path: ./flags");
     let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: flags, namespace: default}}";
     let repository = dir.join("repo");
     let files = [("root/a.yaml", &*flags), ("flags/a.yaml", map)];
@@ -73,15 +73,15 @@ fn install(hub: &Api, dir: &Path, receiver: &str) {
          spec: {{providerRef: {{name: hook}}, eventSources: [{{kind: HelmRelease, name: cni}}]}}\n",
         repository.display()
     );
-    all += &value_override("cni", ("refuse", "here"), "clusterNames: [member2]");
+    all += &value_override("cni", "refuse", "here", "clusterNames: [member2]");
     all += &policy("Kustomization", "root", "");
-    all += &kustomization((HOME, "root"), "repo", "path: ./root");
+    all += &kustomization(HOME, "root", "repo", "path: ./root");
     for name in ["dns", "cni"] {
         let spec = format!(
             "releaseName: {name}, targetNamespace: kube-system, storageNamespace: kube-system, \
              install: {{disableHooks: true}}, uninstall: {{disableHooks: true}}"
         );
-        all += &(policy("HelmRelease", name, "") + &release((HOME, name), "shop", &spec));
+        all += &(policy("HelmRelease", name, "") + &release(HOME, name, "shop", &spec));
     }
     apply(hub, &all);
     ready(hub, HOME, "hr/cni", "InstanceFailed: 1 of 2 clusters");

@@ -89,14 +89,14 @@ fn deliver(fleet: &Instances) {
         let objects = if name.ends_with("fails") { FAILING } else { WORKING };
         (format!("{name}/all.yaml"), objects.replace("NAME", name))
     };
-    fleet.repository((HOME, "marked"), &names.map(file));
+    fleet.repository(HOME, "marked", &names.map(file));
     hub.kubectl_with("apply", marked(&[VARIABLES, OTHERS].concat())).ok();
     let policies = names[2..].iter().map(|it| policy("Kustomization", it, on_first));
     apply(hub, &policies.chain(names.map(kustomization)).collect::<String>());
     let values = "valuesFrom: [{kind: Secret, name: variables, valuesKey: values}]";
     apply(
         hub,
-        &(policy("HelmRelease", "chart", on_first) + &release((HOME, "chart"), "raw", values)),
+        &(policy("HelmRelease", "chart", on_first) + &release(HOME, "chart", "raw", values)),
     );
     for name in ["template", "instance"] {
         fleet.members[0].shows(["get", "configmap", name, "-n", "default", "-o", "json"], MARK);

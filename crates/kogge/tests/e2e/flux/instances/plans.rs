@@ -44,7 +44,7 @@ fn chart_of_instances_is_rendered_for_each_cluster(fleet: &Instances) {
     let hub = &fleet.hub;
     let dns = |version: &str, values: &str| {
         let spec = format!("releaseName: dns, {SPEC}, {values}");
-        release((HOME, "dns"), &format!("shop, version: {version}"), &spec)
+        release(HOME, "dns", &format!("shop, version: {version}"), &spec)
     };
     let selected = policy("HelmRelease", "dns", "");
     let created = ["member1, member2", "+ create deployment.apps/dns -n default"];
@@ -56,7 +56,7 @@ fn chart_of_instances_is_rendered_for_each_cluster(fleet: &Instances) {
     let text = plan_has(fleet, &dns("1.1.0", ""), &[r#"image: "shop:1.0.0" -> "shop:1.1.0""#]);
     assert!(!text.contains("secret/dns"), "a random password is no change: {text}");
     let own =
-        value_override("dns", ("greeting", "${MEMBER-CLUSTER-NAME}"), "clusterNames: [member2]");
+        value_override("dns", "greeting", "${MEMBER-CLUSTER-NAME}", "clusterNames: [member2]");
     let text = plan_has(fleet, &own, &["member2 ~ change configmap/dns", r#"-> "member2""#]);
     assert!(!text.contains("member1"), "{text}");
     let fewer = policy("HelmRelease", "dns", "clusterNames: [member1]");
@@ -77,7 +77,7 @@ fn chart_of_instances_is_rendered_for_each_cluster(fleet: &Instances) {
 fn chart_of_the_fleet_changes_its_templates(fleet: &Instances) {
     let web = |greeting: &str| {
         let spec = format!("releaseName: web, {SPEC}, values: {{greeting: {greeting}}}");
-        release((HOME, "web"), "shop, version: 1.0.0", &spec)
+        release(HOME, "web", "shop, version: 1.0.0", &spec)
     };
     apply(&fleet.hub, &web("one"));
     ready(&fleet.hub, HOME, "hr/web", "True InstallSucceeded");
@@ -91,16 +91,15 @@ fn revision_reaches_the_instances_in_a_result(fleet: &Instances) {
             "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: default}}\ndata: {{tier: {tier}}}\n"
         )
     };
-    let apps = |path: &str| kustomization((HOME, "apps"), "envs", &format!("path: ./apps/{path}"));
+    let apps = |path: &str| kustomization(HOME, "apps", "envs", &format!("path: ./apps/{path}"));
     let files = [
         file("member1/all.yaml", &apps("staging")),
         file("member2/all.yaml", &apps("production")),
         file("apps/staging/a.yaml", &(config_map("app", "one") + &config_map("old", "one"))),
         file("apps/production/a.yaml", &config_map("app", "one")),
     ];
-    fleet.repository((HOME, "envs"), &files);
-    let root =
-        kustomization((HOME, "envs"), "envs", "path: './${MEMBER-CLUSTER-NAME}', wait: true");
+    fleet.repository(HOME, "envs", &files);
+    let root = kustomization(HOME, "envs", "envs", "path: './${MEMBER-CLUSTER-NAME}', wait: true");
     apply(&fleet.hub, &(root + &policy("Kustomization", "envs", "")));
     ready(&fleet.hub, HOME, "ks/envs", "True ReconciliationSucceeded: 2 of 2 clusters");
 

@@ -14,7 +14,7 @@ const IN_KUBE_SYSTEM: &str = "targetNamespace: kube-system, storageNamespace: ku
 const NO_HOOKS: &str = "install: {disableHooks: true}";
 
 fn add_on(name: &str, more: &str) -> String {
-    release((HOME, name), "shop", &format!("releaseName: {name}, {IN_KUBE_SYSTEM}, {more}"))
+    release(HOME, name, "shop", &format!("releaseName: {name}, {IN_KUBE_SYSTEM}, {more}"))
 }
 
 pub(super) fn add_on_follows_the_labels_of_clusters(fleet: &Instances) {
@@ -23,7 +23,7 @@ pub(super) fn add_on_follows_the_labels_of_clusters(fleet: &Instances) {
     let greeting = "${MEMBER-CLUSTER-NAME} on ${MEMBER-CLUSTER-LABEL-KEY-cloud}";
     hub.label("cluster member1", "cloud=aws dns=true");
     let selected = policy(KIND, "dns", "labelSelector: {matchLabels: {dns: 'true'}}");
-    let values = value_override("dns", ("greeting", greeting), "");
+    let values = value_override("dns", "greeting", greeting, "");
     apply(hub, &(add_on("dns", "values: {cart: true}") + &selected + &values));
     ready(hub, HOME, "hr/dns", "True ReconciliationSucceeded: 1 of 1 cluster");
     assert_eq!(fleet.on_members(dns, ".data.greeting"), ["member1 on aws", ""]);
@@ -73,7 +73,7 @@ pub(super) fn add_on_follows_the_labels_of_clusters(fleet: &Instances) {
 
 pub(super) fn failed_cluster_holds_only_its_own_dependents(fleet: &Instances) {
     let hub = &fleet.hub;
-    let fails = value_override("cni", ("refuse", "here"), "clusterNames: [member2]");
+    let fails = value_override("cni", "refuse", "here", "clusterNames: [member2]");
     let mesh = add_on("mesh", &format!("{NO_HOOKS}, dependsOn: [{{name: cni}}]"));
     let policies = policy(KIND, "mesh", "") + &policy(KIND, "cni", "");
     apply(hub, &(fails + &policies + &mesh + &add_on("cni", NO_HOOKS)));
@@ -93,7 +93,8 @@ pub(super) fn failed_cluster_holds_only_its_own_dependents(fleet: &Instances) {
     ready(hub, HOME, "hr/mesh", "2 of 2 clusters");
 
     let twin = release(
-        (HOME, "twin"),
+        HOME,
+        "twin",
         "shop",
         &format!(
             "releaseName: cni, targetNamespace: kube-system, {NO_HOOKS}, values: {{greeting: other}}, storageNamespace: default"
@@ -107,7 +108,7 @@ pub(super) fn failed_cluster_holds_only_its_own_dependents(fleet: &Instances) {
 
 pub(super) fn release_that_runs_for_the_fleet_stays_there(fleet: &Instances) {
     let hub = &fleet.hub;
-    apply(hub, &release((HOME, "web"), "shop", &format!("targetNamespace: default, {NO_HOOKS}")));
+    apply(hub, &release(HOME, "web", "shop", &format!("targetNamespace: default, {NO_HOOKS}")));
     ready(hub, HOME, "hr/web", "True InstallSucceeded");
     apply(hub, &policy(KIND, "web", ""));
     watch(hub, HOME, "hr/web", "{.status.conditions[*].reason}", |it| it.contains("RunsForFleet"));
@@ -116,7 +117,7 @@ pub(super) fn release_that_runs_for_the_fleet_stays_there(fleet: &Instances) {
     let spec = format!(
         "releaseName: default-web, targetNamespace: default, storageNamespace: default, {NO_HOOKS}"
     );
-    apply(hub, &(policy(KIND, "late", "") + &release((HOME, "late"), "shop", &spec)));
+    apply(hub, &(policy(KIND, "late", "") + &release(HOME, "late", "shop", &spec)));
     ready(hub, HOME, "hr/late", "which a policy has placed on cluster member1");
 }
 

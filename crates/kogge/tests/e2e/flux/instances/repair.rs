@@ -55,8 +55,8 @@ fn agent_repairs_instances_without_the_hub() {
     let spec = "releaseName: dns, targetNamespace: default, install: {disableHooks: true}, \
                 values: {greeting: hello}";
     let site =
-        kustomization((HOME, "site"), "site", "path: ./") + &policy("Kustomization", "site", "");
-    let dns = release((HOME, "dns"), "shop", spec) + &policy("HelmRelease", "dns", "");
+        kustomization(HOME, "site", "site", "path: ./") + &policy("Kustomization", "site", "");
+    let dns = release(HOME, "dns", "shop", spec) + &policy("HelmRelease", "dns", "");
     apply(hub, &(source + &site + &dns));
     for parent in ["ks/site", "hr/dns"] {
         ready(hub, HOME, parent, "True ReconciliationSucceeded: 1 of 1 cluster");

@@ -28,7 +28,7 @@ spec: {policyName: own-hosts, validationActions: [Deny]}
 
 /// A release of the chart `raw` on the first cluster.
 fn raw(namespace: &str, name: &str, spec: &str) -> String {
-    policy("HelmRelease", name, ON_FIRST) + &release((namespace, name), "raw", spec)
+    policy("HelmRelease", name, ON_FIRST) + &release(namespace, name, "raw", spec)
 }
 
 /// Creates a namespace whose ServiceAccount may do everything in it on the first cluster.

@@ -39,8 +39,8 @@ fn follow(fleet: &Instances, objects: &[(&str, String)]) {
              metadata: {{name: app, namespace: {NAMESPACE}}}\nspec: {{interval: 1h, {spec}}}\n"
         );
     }
-    fleet.repository((HOME, "root"), &[file("all.yaml", &text)]);
-    let root = kustomization((HOME, "root"), "root", "path: .");
+    fleet.repository(HOME, "root", &[file("all.yaml", &text)]);
+    let root = kustomization(HOME, "root", "root", "path: .");
     apply(&fleet.hub, &(policy("Kustomization", "root", "") + &root));
     ready(&fleet.hub, HOME, "ks/root", "2 of 2 clusters");
 }

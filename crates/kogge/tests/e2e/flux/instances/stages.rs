@@ -21,7 +21,8 @@ pub(super) const APPROVED: &str =
 /// A rollout for the object of the same name. Returns when its first revision is complete.
 pub(super) fn start_rollout(
     fleet: &Instances,
-    (version, kind): (&str, &str),
+    version: &str,
+    kind: &str,
     name: &str,
     stages: &str,
 ) {
@@ -67,14 +68,14 @@ spec:
   artifacts: [{name: app, copy: [{from: '@git/app/**', to: '@artifact/'}]}]
 "
     .to_owned()
-        + &kustomization((HOME, "app"), "app", "path: ./")
+        + &kustomization(HOME, "app", "app", "path: ./")
             .replace("GitRepository", "ExternalArtifact");
     let files = [file("root/all.yaml", &children), file("app/site.yaml", &config_map("one"))];
-    fleet.repository((HOME, "site"), &files);
-    let root = kustomization((HOME, "site"), "site", "path: ./root, wait: true");
+    fleet.repository(HOME, "site", &files);
+    let root = kustomization(HOME, "site", "site", "path: ./root, wait: true");
     apply(hub, &(root + &policy("Kustomization", "site", "")));
     ready(hub, HOME, "ks/site", "True ReconciliationSucceeded: 2 of 2 clusters");
-    start_rollout(fleet, ("kustomize.toolkit.fluxcd.io/v1", "Kustomization"), "site", APPROVED);
+    start_rollout(fleet, "kustomize.toolkit.fluxcd.io/v1", "Kustomization", "site", APPROVED);
 
     let commit = |version: &str| {
         let repository = fleet.running.dir().join("site");
@@ -107,9 +108,9 @@ spec:
 fn chart_and_overrides_wait_for_their_stage(fleet: &Instances) {
     let hub = &fleet.hub;
     let spec = "releaseName: dns, targetNamespace: default, install: {disableHooks: true}";
-    apply(hub, &(release((HOME, "dns"), "shop", spec) + &policy("HelmRelease", "dns", "")));
+    apply(hub, &(release(HOME, "dns", "shop", spec) + &policy("HelmRelease", "dns", "")));
     ready(hub, HOME, "hr/dns", "True ReconciliationSucceeded: 2 of 2 clusters");
-    start_rollout(fleet, ("helm.toolkit.fluxcd.io/v2", "HelmRelease"), "dns", APPROVED);
+    start_rollout(fleet, "helm.toolkit.fluxcd.io/v2", "HelmRelease", "dns", APPROVED);
 
     let versions = || {
         let listed = |it| fleet.charts.helm(it, &format!("list -n {HOME} --filter ^dns$"));
@@ -130,7 +131,7 @@ fn chart_and_overrides_wait_for_their_stage(fleet: &Instances) {
         let request = format!("reconcile.fluxcd.io/requestedAt={version}");
         hub.kubectl(format!("-n {HOME} annotate --overwrite helmrepository shop {request}")).ok();
     };
-    apply(hub, &release((HOME, "dns"), "shop, version: 1.x", spec));
+    apply(hub, &release(HOME, "dns", "shop, version: 1.x", spec));
     reaches(fleet, "dns", "WaitingForApproval");
     let revision = || {
         hub.kubectl(format!("-n {HOME} get stagedrollout dns -o jsonpath={{.status.revision}}"))
@@ -145,7 +146,7 @@ fn chart_and_overrides_wait_for_their_stage(fleet: &Instances) {
 
     let greetings = || fleet.on_members("configmap/dns", ".data.greeting");
     let [_, before] = greetings();
-    apply(hub, &value_override("dns", ("greeting", "staged"), ""));
+    apply(hub, &value_override("dns", "greeting", "staged", ""));
     reaches(fleet, "dns", "WaitingForApproval");
     assert_eq!(greetings(), ["staged", &before]);
     let status = hub.kogge(format!("rollout status dns -n {HOME}")).out;
@@ -157,12 +158,12 @@ fn failed_values_stay_on_the_first_cluster(fleet: &Instances) {
     let with = |values: &str| {
         let spec =
             format!("releaseName: cni, install: {{disableHooks: true}}, values: {{{values}}}");
-        release((HOME, "cni"), "shop, version: 1.0.0", &format!("targetNamespace: default, {spec}"))
+        release(HOME, "cni", "shop, version: 1.0.0", &format!("targetNamespace: default, {spec}"))
     };
     apply(hub, &(with("greeting: one") + &policy("HelmRelease", "cni", "")));
     ready(hub, HOME, "hr/cni", "True ReconciliationSucceeded: 2 of 2 clusters");
     let stages = "{name: all, maxConcurrency: 1}";
-    start_rollout(fleet, ("helm.toolkit.fluxcd.io/v2", "HelmRelease"), "cni", stages);
+    start_rollout(fleet, "helm.toolkit.fluxcd.io/v2", "HelmRelease", "cni", stages);
 
     apply(hub, &with("migration: 1"));
     ready(hub, HOME, "stagedrollout/cni", "False Stopped: revision 2: stage all has failed");

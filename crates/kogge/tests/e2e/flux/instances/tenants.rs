@@ -20,17 +20,17 @@ fn config_map(namespace: &str) -> String {
 pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Instances) {
     let hub = &fleet.hub;
     let member = &fleet.members[0];
-    let child = |namespace| kustomization((namespace, "child"), "team", "path: ./own");
+    let child = |namespace| kustomization(namespace, "child", "team", "path: ./own");
     let files = [
         file("own/a.yaml", &config_map("team")),
         file("system/a.yaml", &config_map("kube-system")),
         file("near/a.yaml", &child("team")),
         file("far/a.yaml", &child("kogge-system")),
     ];
-    fleet.repository(("kogge-system", "team"), &files);
+    fleet.repository("kogge-system", "team", &files);
     hub.create("namespace team");
     let follow = |path: &str| {
-        apply(hub, &kustomization(("team", "team"), "team", &format!("path: ./{path}")));
+        apply(hub, &kustomization("team", "team", "team", &format!("path: ./{path}")));
     };
     apply(hub, &policy("Kustomization", "team", "clusterNames: [member1]"));
     follow("near");
@@ -52,7 +52,7 @@ pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Instan
     ready(hub, "team", "ks/team", "on the hub, ServiceAccount team/default may not");
 
     apply(hub, &policy("HelmRelease", "escape", "clusterNames: [member1]"));
-    apply(hub, &release(("team", "escape"), "shop", "storageNamespace: kube-system"));
+    apply(hub, &release("team", "escape", "shop", "storageNamespace: kube-system"));
     ready(hub, "team", "hr/escape", "could not read Helm's Secrets on cluster member1");
 
     hub.kubectl("-n team create rolebinding jane --clusterrole=cluster-admin --user=jane").ok();
@@ -66,7 +66,7 @@ pub(super) fn instance_has_only_the_rights_of_its_service_account(fleet: &Instan
 pub(super) fn kubeconfig_reaches_a_cluster_without_plugins(fleet: &Instances) {
     let hub = &fleet.hub;
     let member = &fleet.members[1];
-    fleet.repository(("kogge-system", "spoke"), &[file("a.yaml", &config_map("kube-public"))]);
+    fleet.repository("kogge-system", "spoke", &[file("a.yaml", &config_map("kube-public"))]);
     let secret = |namespace: &str, name: &str, kubeconfig: &str| {
         let path = fleet.running.dir().join(format!("{name}.kubeconfig"));
         fs::write(&path, kubeconfig).unwrap();
@@ -78,7 +78,7 @@ pub(super) fn kubeconfig_reaches_a_cluster_without_plugins(fleet: &Instances) {
     };
     let follow = |namespace: &str, secret: &str, more: &str| {
         let spec = format!("kubeConfig: {{secretRef: {{name: {secret}}}}}, {more}");
-        apply(hub, &kustomization((namespace, "spoke"), "spoke", &spec));
+        apply(hub, &kustomization(namespace, "spoke", "spoke", &spec));
     };
     let kubeconfig = member.kubectl("config view --minify --flatten").ok();
     secret(

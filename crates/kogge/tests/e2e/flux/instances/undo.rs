@@ -66,7 +66,8 @@ fn new_hub_fetches_the_earlier_chart_and_its_undo_keeps_a_new_claim() {
     ready(&hub, HOME, "hr/web", "True ReconciliationSucceeded");
     start_rollout(
         &fleet,
-        ("helm.toolkit.fluxcd.io/v2", "HelmRelease"),
+        "helm.toolkit.fluxcd.io/v2",
+        "HelmRelease",
         "web",
         "{name: all, soak: 1h}",
     );
@@ -129,7 +130,8 @@ spec: {{interval: 1h, prune: true, targetNamespace: default, sourceRef: {{kind: 
     ready(&hub, HOME, "ks/web", "True ReconciliationSucceeded");
     start_rollout(
         &fleet,
-        ("kustomize.toolkit.fluxcd.io/v1", "Kustomization"),
+        "kustomize.toolkit.fluxcd.io/v1",
+        "Kustomization",
         "web",
         "{name: all, soak: 1h}",
     );

@@ -25,7 +25,7 @@ pub fn policy(kind: &str, name: &str, affinity: &str) -> String {
 }
 
 /// An override of one value of a HelmRelease. `target` has the fields of its `targetCluster`.
-pub fn value_override(release: &str, (key, value): (&str, &str), target: &str) -> String {
+pub fn value_override(release: &str, key: &str, value: &str, target: &str) -> String {
     format!(
         "---\napiVersion: policy.karmada.io/v1alpha1\nkind: ClusterOverridePolicy\n\
          metadata: {{name: {release}-{key}}}\nspec:\n  {}\n  overrideRules:\n  \
@@ -36,7 +36,7 @@ pub fn value_override(release: &str, (key, value): (&str, &str), target: &str) -
 }
 
 /// A HelmRelease of a chart in the HelmRepository `kogge-system/shop`, with more fields.
-pub fn release((namespace, name): (&str, &str), chart: &str, more: &str) -> String {
+pub fn release(namespace: &str, name: &str, chart: &str, more: &str) -> String {
     format!(
         "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
          metadata: {{name: {name}, namespace: {namespace}}}\n\

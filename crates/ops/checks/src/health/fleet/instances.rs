@@ -22,7 +22,7 @@ pub(super) fn adapt(
 ) -> Finding {
     let Some(ready) = find_condition(conditions, condition::READY) else { return finding };
     match Instance::of_metadata(metadata) {
-        Some(instance) => of_instance(finding, hub, (instance, metadata), ready),
+        Some(instance) => of_instance(finding, hub, instance, metadata, ready),
         None if having(conditions, condition::INSTANCES, true).is_some() => {
             of_parent(finding, ready)
         }
@@ -48,7 +48,8 @@ fn of_parent(finding: Finding, ready: &Condition) -> Finding {
 fn of_instance(
     mut finding: Finding,
     hub: &Cluster,
-    (instance, metadata): (Instance<'_>, &ObjectMeta),
+    instance: Instance<'_>,
+    metadata: &ObjectMeta,
     ready: &Condition,
 ) -> Finding {
     let cluster = instance.cluster;

@@ -27,10 +27,10 @@ pub const UNHEALTHY: Rule = Rule {
 fn unhealthy(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let typed = hub.typed();
     let kustomizations = typed.kustomizations.iter().filter_map(|(key, it)| {
-        finding(snapshot, (key, &it.metadata), &it.status.conditions, &it.status.workloads)
+        finding(snapshot, key, &it.metadata, &it.status.conditions, &it.status.workloads)
     });
     let releases = typed.releases.iter().filter_map(|(key, it)| {
-        finding(snapshot, (key, &it.metadata), &it.status.conditions, &it.status.workloads)
+        finding(snapshot, key, &it.metadata, &it.status.conditions, &it.status.workloads)
     });
     kustomizations.chain(releases).collect()
 }
@@ -38,7 +38,8 @@ fn unhealthy(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
 /// Names the worst object of an instance. A rollout has ten minutes.
 fn finding(
     snapshot: &Snapshot,
-    (key, metadata): (&ObjectKey, &ObjectMeta),
+    key: &ObjectKey,
+    metadata: &ObjectMeta,
     conditions: &[Condition],
     objects: &[LiveObject],
 ) -> Option<Finding> {

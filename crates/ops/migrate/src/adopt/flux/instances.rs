@@ -140,8 +140,9 @@ impl OnCluster<'_> {
             root.1.insert(self.cluster.to_owned(), spec);
         }
         // The writer of an instance sets its real home.
-        let place = (self.cluster, key.namespace.as_str());
-        kogge_flux::for_cluster(&mut object, place, |it| !self.shared.contains(it));
+        kogge_flux::for_cluster(&mut object, self.cluster, &key.namespace, |it| {
+            !self.shared.contains(it)
+        });
         if is_root {
             object["metadata"]["annotations"][INSTANCE_OF] = key.name.as_str().into();
             // The parent can remove only those fields that have no other manager.

@@ -120,7 +120,7 @@ async fn with_instances(
     plan.observe(&sandbox, &BTreeMap::new()).await?;
     for (name, found) in found {
         let Some(cluster) = plan.clusters.iter().find(|it| it.name == name) else { continue };
-        let tried = Box::pin(trial::run(request, (&name, &cluster.client), found)).await;
+        let tried = Box::pin(trial::run(request, &name, &cluster.client, found)).await;
         let (steps, risks) =
             tried.with_context(|| format!("could not check the objects on {name}"))?;
         plan.risks.extend(risks.iter().map(|it| format!("on {name}, {it}")));

@@ -32,7 +32,8 @@ use crate::adopt::{
 /// Returns the steps, and the risks that belong to none of them.
 pub async fn run(
     request: &Request,
-    (name, cluster): (&str, &Client),
+    name: &str,
+    cluster: &Client,
     found: Installation,
 ) -> Result<(Vec<Step>, Vec<String>)> {
     let sent = found.manifests.clone();

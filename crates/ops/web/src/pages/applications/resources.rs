@@ -82,7 +82,7 @@ async fn other_objects(
     keys.sort_by_key(|it| !kinds::is_owner(it));
     let more = keys.len().saturating_sub(MAX_OBJECTS);
     keys.truncate(MAX_OBJECTS);
-    let leaves = git::leaves(visit, (row, &stored), &keys).await?;
+    let leaves = git::leaves(visit, row, &stored, &keys).await?;
     Ok(html! {
         (leaves)
         @if more > 0 {

@@ -49,13 +49,13 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
     let mut sync = JobSync::new(cache, job, now);
     match job_state(job, &sync.tally, &sync.active, now) {
         JobState::Failed { reason, message } => {
-            sync.finish(("FailureTarget", "Failed"), &reason, &message);
+            sync.finish("FailureTarget", "Failed", &reason, &message);
             // These pods keep their finalizer, so that they count as failed.
             sync.effects
                 .extend(sync.active.iter().map(|it| Effect::Delete(Key::of(Kind::Pod, it))));
         }
         JobState::Succeeded { reason, message } => {
-            sync.finish(("SuccessCriteriaMet", "Complete"), &reason, &message);
+            sync.finish("SuccessCriteriaMet", "Complete", &reason, &message);
             sync.delete_pods(usize::MAX);
         }
         JobState::Suspended => {
@@ -119,7 +119,7 @@ impl<'a> JobSync<'a> {
     }
 
     /// Sets the first condition at once, and the last one when all pods are finished and counted.
-    fn finish(&mut self, (first, last): (&str, &str), reason: &str, message: &str) {
+    fn finish(&mut self, first: &str, last: &str, reason: &str, message: &str) {
         self.set_condition((first, "True", reason, message));
         if self.active.is_empty() && self.terminating == 0 && self.tally.is_settled() {
             self.set_condition((last, "True", reason, message));

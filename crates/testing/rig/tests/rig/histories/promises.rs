@@ -101,7 +101,8 @@ impl Promises {
         &mut self,
         rig: &Rig,
         name: &'static str,
-        (propagation, last_life): (&'static str, usize),
+        propagation: &'static str,
+        last_life: usize,
     ) -> Option<()> {
         if propagation == "Orphan" {
             // An agent may be deleting pods that have just moved.

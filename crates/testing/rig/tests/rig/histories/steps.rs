@@ -148,7 +148,7 @@ impl Story {
                 let orphan = if name == "web" { "Orphan" } else { "Background" };
                 let propagation = dice.pick(&["Background", "Foreground", orphan, orphan]);
                 self.log.push(format!("delete {name}: {propagation}"));
-                promises.delete(rig, name, (propagation, self.counter))?;
+                promises.delete(rig, name, propagation, self.counter)?;
                 if dice.below(2) == 0 { Some(()) } else { self.apply(hub, name, dice) }
             }
             23 => {

@@ -3,6 +3,7 @@
 //! Each rule is a function from paths and texts to findings. This module reads the tracked files and
 //! prints the findings. `arrows` checks manifests, `base` second copies of the base, `circles` the
 //! imports between modules, `english` the comments, `fault_tests` docs/internals/fault-tests.md,
+//! `folders` the arrows between features, `packing` lines that are hard to read,
 //! `roadmap` the table of ROADMAP.md, `text` sizes, names and bans, and `words` the vocabulary.
 
 mod arrows;
@@ -10,6 +11,8 @@ mod base;
 mod circles;
 mod english;
 mod fault_tests;
+mod folders;
+mod packing;
 mod roadmap;
 mod text;
 mod words;
@@ -61,6 +64,8 @@ fn find(files: &Files) -> Vec<Finding> {
         text::check(path, text, &mut findings);
     }
     fault_tests::check(files, &mut findings);
+    folders::check(files, &mut findings);
+    packing::check(files, &mut findings);
     roadmap::check(files, &mut findings);
     base::check(files, &mut findings);
     words::check(files, &mut findings);

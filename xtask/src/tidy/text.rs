@@ -51,7 +51,7 @@ fn fault(findings: &mut Vec<Finding>, text: String) {
 }
 
 /// The file up to its test module. Empty if the file has only tests.
-fn without_tests<'a>(path: &str, text: &'a str) -> &'a str {
+pub fn without_tests<'a>(path: &str, text: &'a str) -> &'a str {
     if is_test(path) {
         return "";
     }

@@ -72,7 +72,7 @@ impl Inventory {
         Ok(())
     }
 
-    /// Edits the newest version, and returns the result. Of two hubs that write at once, one reads again.
+    /// Edits the newest version, and returns the result. Reads again if another hub wrote first.
     async fn change(&self, edit: impl Fn(&mut Content)) -> Result<Content, Error> {
         let mut written = self.written.lock().await;
         let mut conflicts = 0;

@@ -58,9 +58,9 @@ pub async fn pending(
     mark: &str,
 ) -> anyhow::Result<Option<String>> {
     let all = instances(hub).await?;
-    let is_current = |it: &&Value| {
-        it["spec"]["values"][MARK] == mark
-            && it["status"]["observedGeneration"] == it["metadata"]["generation"]
+    let is_current = |instance: &&Value| {
+        instance["spec"]["values"][MARK] == mark
+            && instance["status"]["observedGeneration"] == instance["metadata"]["generation"]
     };
     for name in chosen.iter().map(|it| &it.metadata.name) {
         let Some(instance) = all.get(name).filter(is_current) else {

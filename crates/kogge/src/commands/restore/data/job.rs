@@ -127,8 +127,8 @@ impl Job {
         let is_inside =
             |name: &String| name.split_once('/').is_some_and(|(it, _)| namespaces.contains(it));
         let mut all = self.cluster.discover().await?;
-        all.retain(|it| {
-            let names = self.objects.get(&format!("{}/{}", it.api_version(), it.kind));
+        all.retain(|resource| {
+            let names = self.objects.get(&format!("{}/{}", resource.api_version(), resource.kind));
             names.is_some_and(|names| names.iter().any(is_inside))
         });
         Ok(all)

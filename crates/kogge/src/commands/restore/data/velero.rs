@@ -77,7 +77,8 @@ pub async fn missing_part(job: &Job) -> anyhow::Result<Option<String>> {
     let instance = instance.with_context(|| {
         format!("no Velero runs on {}; run kogge backup volumes again, with this cluster among the others", job.name)
     })?;
-    let state = object::condition(&instance, "Ready").filter(|it| it["status"] != "True");
+    let state = object::condition(&instance, kogge_api::condition::READY)
+        .filter(|it| it["status"] != "True");
     Ok(Some(format!(
         "Velero is not ready on {}: {}",
         job.name,

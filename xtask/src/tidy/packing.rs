@@ -1,0 +1,129 @@
+//! Refuses code that saves lines at the reader's cost. Expects the layout of rustfmt.
+
+use std::path::Path;
+
+use super::{Files, Finding};
+
+/// The functions that take a tuple apart beside other parameters. The number may only fall.
+const KNOWN_TUPLE_PARAMETERS: usize = 52;
+
+pub fn check(files: &Files, findings: &mut Vec<Finding>) {
+    let mut with_tuples = Vec::new();
+    let is_rust = |path: &str| Path::new(path).extension().is_some_and(|it| it == "rs");
+    for (path, text) in files.iter().filter(|(path, _)| is_rust(path)) {
+        let mut rest = text.as_str();
+        for (line, number) in text.split_inclusive('\n').zip(1..) {
+            let mut fault =
+                |what| findings.push(Finding::Fault(format!("{path}:{number}: {what}")));
+            let code =
+                line.split('"').next().unwrap_or_default().split("//").next().unwrap_or_default();
+            if binds_through_tuple(rest.trim_start_matches(' ')) {
+                fault("bind one value in each statement");
+            }
+            if has_reversed_comparison(code) {
+                fault("put the constant on the right of the comparison");
+            }
+            if code.find("fn ").is_some_and(|at| has_tuple_parameter(&rest[at..])) {
+                with_tuples.push(format!("{path}:{number}"));
+            }
+            rest = &rest[line.len()..];
+        }
+    }
+    let found = with_tuples.len();
+    if found > KNOWN_TUPLE_PARAMETERS {
+        findings.push(Finding::Fault(format!(
+            "{found} functions pack parameters into a tuple, {KNOWN_TUPLE_PARAMETERS} are allowed: {}",
+            with_tuples.join(", ")
+        )));
+    } else if found < KNOWN_TUPLE_PARAMETERS {
+        findings.push(Finding::Fault(format!(
+            "xtask/src/tidy/packing.rs: lower the number to {found}"
+        )));
+    }
+}
+
+/// Splits a text that starts with a parenthesis into the items inside it and the text after it.
+fn list(text: &str) -> Option<(Vec<&str>, &str)> {
+    let inner = text.strip_prefix('(')?;
+    let mut items = Vec::new();
+    let mut start = 0;
+    let mut depth = 0;
+    for (at, symbol) in inner.char_indices() {
+        match symbol {
+            ',' | ')' if depth == 0 => {
+                items.extend(Some(inner[start..at].trim()).filter(|it| !it.is_empty()));
+                start = at + 1;
+                if symbol == ')' {
+                    return Some((items, &inner[start..]));
+                }
+            }
+            '(' | '[' | '{' => depth += 1,
+            ')' | ']' | '}' => depth -= 1,
+            _ => {}
+        }
+    }
+    None
+}
+
+fn binds_through_tuple(statement: &str) -> bool {
+    let names = list(statement.strip_prefix("let ").unwrap_or(statement));
+    let values = names.and_then(|(_, rest)| list(rest.strip_prefix(" =")?.trim_start()));
+    values.is_some_and(|(values, rest)| values.len() > 1 && rest.starts_with(';'))
+}
+
+/// A method or function whose only parameter is a pair may be the argument of `map`.
+fn has_tuple_parameter(function: &str) -> bool {
+    let Some((mut parameters, _)) = function.find('(').and_then(|at| list(&function[at..])) else {
+        return false;
+    };
+    parameters.retain(|it| it.contains(": ") && !it.starts_with("self:"));
+    let is_tuple = |it: &&str| list(it).is_some_and(|(_, rest)| rest.starts_with(": ("));
+    parameters.len() > 1 && parameters.iter().any(is_tuple)
+}
+
+fn has_reversed_comparison(code: &str) -> bool {
+    let words: Vec<&str> = std::iter::once("").chain(code.split_whitespace()).collect();
+    words.array_windows().any(|&[before, left, sign, right]| {
+        let starts_operand =
+            left.contains('(') || !["+", "-", "*", "/", "%", "<<", ">>"].contains(&before);
+        ["<", "<="].contains(&sign)
+            && starts_operand
+            && is_constant(left.rsplit('(').next().unwrap_or(left))
+            && !is_constant(right.trim_end_matches([')', ',', ';']))
+    })
+}
+
+fn is_constant(word: &str) -> bool {
+    let name = word.rsplit("::").next().unwrap_or(word);
+    !name.is_empty() && name.chars().all(|it| matches!(it, 'A'..='Z' | '0'..='9' | '_' | '.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_statement_binds_one_value() {
+        assert!(binds_through_tuple("let (a, mut b) =\n    (f(1, 2), 3);"));
+        assert!(binds_through_tuple("(self.a, b) = (1, 2);"));
+        assert!(!binds_through_tuple("let (a, b) = (self.split)(1, 2);"));
+        assert!(!binds_through_tuple("let (Some(a), Some(b)) = (a, b) else { return };"));
+    }
+
+    #[test]
+    fn parameters_stand_alone() {
+        assert!(has_tuple_parameter("fn f(a: u8, (b, c): (u8, u8)) {"));
+        assert!(!has_tuple_parameter("fn f(&self, (key, value): (u8, u8)) {"));
+        assert!(!has_tuple_parameter("fn f(a: u8, pair: (u8, u8)) {"));
+    }
+
+    #[test]
+    fn a_constant_stands_on_the_right() {
+        for reversed in ["if LIMIT < spent {", "assert!(0 <= left);", "1 < it.len()"] {
+            assert!(has_reversed_comparison(reversed), "{reversed}");
+        }
+        for plain in ["if spent > LIMIT {", "at + 1 < end", "it.0 < other", "assert!(A < B);"] {
+            assert!(!has_reversed_comparison(plain), "{plain}");
+        }
+    }
+}

@@ -1,7 +1,7 @@
 //! The readiness of a template's copy on one cluster. Every kind of move asks here.
 
 use kogge_agent::link::Outcome;
-use kogge_api::work::{AggregatedStatusItem, ResourceBinding};
+use kogge_api::work::{AggregatedStatusItem, ResourceBinding, rating};
 use kogge_model::{ObjectKey, command, object, shell::Command, well_known::STOP_FIRST};
 use kogge_placement::failover::drain::CopyState;
 use kogge_state::{
@@ -41,7 +41,7 @@ pub(super) fn state_by(
     if is_export_or_import(key) {
         return CopyState::Ready;
     } else if is_parent_kind(&key.group, &key.kind) && hub.works.get(cluster, key).is_none() {
-        return ready_if(!is_placed || judged.is_some_and(|it| it.health == "Healthy"));
+        return ready_if(!is_placed || judged.is_some_and(|it| it.health == rating::HEALTHY));
     }
     let is_old = binding.spec.old_copies().any(|it| it == cluster);
     if is_old && is_unreported(hub, reports, key, cluster) {
@@ -87,7 +87,7 @@ pub(super) fn state_by(
 fn is_healthy_or_unjudged(copy: &AggregatedStatusItem) -> bool {
     let lacks_rule = copy.state == State::Unknown.as_str();
     copy.applied
-        && copy.health != "Unhealthy"
+        && copy.health != rating::UNHEALTHY
         && (lacks_rule || copy.state == State::Current.as_str())
 }
 

@@ -1,6 +1,6 @@
 //! The state of an object on one cluster, from the item in the status of its binding.
 
-use kogge_api::work::AggregatedStatusItem;
+use kogge_api::work::{AggregatedStatusItem, rating};
 use kogge_model::object::{self, text};
 use serde::Serialize;
 use serde_json::Value;
@@ -68,7 +68,7 @@ impl OnCluster {
             replicas,
             message: item.applied_message.clone(),
             revision: String::new(),
-            is_refused: !item.applied && item.health == "Unhealthy",
+            is_refused: !item.applied && item.health == rating::UNHEALTHY,
             has_failed: has_failed(kind, status),
         }
     }
@@ -144,7 +144,7 @@ fn state(kind: &str, item: &AggregatedStatusItem) -> State {
     match (item.state.as_str(), item.health.as_str()) {
         // No health rule can judge the status of this kind.
         ("Current", "Unknown") => State::Applied,
-        ("Current", _) | ("", "Healthy") => match kind {
+        ("Current", _) | ("", rating::HEALTHY) => match kind {
             "Job" => State::Complete,
             "Pod" if phase == "Succeeded" => State::Complete,
             _ if item.status.is_none() => State::Applied,
@@ -154,8 +154,8 @@ fn state(kind: &str, item: &AggregatedStatusItem) -> State {
         ("InProgress", _) if kind == "Job" => State::Running,
         ("InProgress" | "Pending", _) => State::Pending,
         // An older hub reports only the health.
-        ("", "Unhealthy") if phase == "Pending" => State::Pending,
-        ("Failed", _) | ("", "Unhealthy") => State::Unhealthy,
+        ("", rating::UNHEALTHY) if phase == "Pending" => State::Pending,
+        ("Failed", _) | ("", rating::UNHEALTHY) => State::Unhealthy,
         ("Terminating", _) => State::Deleting,
         _ => State::Unknown,
     }

@@ -2,8 +2,11 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, condition, find_condition, flux::Kustomization, kind::CLUSTER,
-    reason, work::ResourceBinding,
+    Condition, ConditionStatus, condition, find_condition,
+    flux::Kustomization,
+    kind::CLUSTER,
+    reason,
+    work::{ResourceBinding, rating},
 };
 use kogge_model::{
     ObjectKey,
@@ -239,7 +242,7 @@ fn placement(observed: &Observed, typed: &Typed) -> String {
 /// Describes a volume claim that is not bound on all its clusters, since pods wait for it there.
 fn unbound(name: &str, binding: &ResourceBinding) -> Option<String> {
     let reports = binding.status.aggregated_status.iter();
-    let unbound: Vec<_> = reports.filter(|it| it.health != "Healthy").collect();
+    let unbound: Vec<_> = reports.filter(|it| it.health != rating::HEALTHY).collect();
     let reason = &unbound.first()?.applied_message;
     let clusters: Vec<&str> = unbound.iter().map(|it| it.cluster_name.as_str()).collect();
     Some(format!("persistentvolumeclaim/{name}: {reason} on {}", clusters.join(", ")))

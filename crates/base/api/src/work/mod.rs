@@ -4,6 +4,7 @@
 mod binding;
 mod compact;
 mod manifest;
+pub mod rating;
 
 pub use binding::{
     APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, Component,

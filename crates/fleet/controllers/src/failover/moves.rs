@@ -8,7 +8,7 @@ use kogge_api::{
     policy::PurgeMode,
     work::{
         APPLICATION_FAILURE, BindingSpec, DRAIN, DRAIN_ENDED, EvictionTask, ResourceBinding,
-        TAINT_UNTOLERATED, WORKLOADS_LEFT,
+        TAINT_UNTOLERATED, WORKLOADS_LEFT, rating,
     },
 };
 use kogge_model::{object, well_known::PARTED};
@@ -106,7 +106,7 @@ fn is_healthy(binding: &ResourceBinding) -> bool {
     let healthy = |name: &str| {
         let mut items = status.aggregated_status.iter().filter(|it| it.cluster_name == name);
         items.any(|it| {
-            it.applied && (it.health == "Healthy" || it.state == "Current" || is_autoscaler)
+            it.applied && (it.health == rating::HEALTHY || it.state == "Current" || is_autoscaler)
         })
     };
     let clusters = &binding.spec.clusters;
@@ -215,7 +215,7 @@ fn may_leave_unhealthy(spec: &BindingSpec) -> bool {
 impl BindingState {
     pub fn of(ResourceBinding { spec, status, .. }: ResourceBinding) -> Self {
         let items = status.aggregated_status.into_iter();
-        let unhealthy = items.filter(|it| it.applied && it.health == "Unhealthy");
+        let unhealthy = items.filter(|it| it.applied && it.health == rating::UNHEALTHY);
         Self {
             has_tasks: !spec.graceful_eviction_tasks.is_empty(),
             unhealthy: may_leave_unhealthy(&spec)

@@ -4,7 +4,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use kogge_api::{rollout::Phase, work::BindingSpec};
+use kogge_api::{
+    rollout::Phase,
+    work::{BindingSpec, rating},
+};
 use kogge_model::{ObjectKey, text::list, well_known::CORDON_TAINT};
 use kogge_placement::{
     Cluster, Decision, Mode, Reason, Request, Target,
@@ -34,7 +37,7 @@ pub(super) fn observe(hub: &Context, key: &ObjectKey, seen: &Observed) -> BTreeS
         let is_unproven = |cluster: &&Cluster| {
             let mut items = binding.status.aggregated_status.iter();
             let has_failed = match items.find(|it| it.cluster_name == cluster.name) {
-                Some(copy) => copy.health != "Healthy",
+                Some(copy) => copy.health != rating::HEALTHY,
                 None => rollout.status.phase == Phase::Stopped,
             };
             has_failed && rollout.revision_on(cluster) > Some(older)

@@ -5,7 +5,7 @@ use kogge_api::{
     Condition,
     ConditionStatus::{False, True, Unknown},
     condition, reason,
-    work::{AggregatedStatusItem, BindingStatus},
+    work::{AggregatedStatusItem, BindingStatus, rating},
 };
 use kogge_health::{UNJUDGED, is_custom};
 use kogge_model::{ObjectKey, text};
@@ -104,29 +104,32 @@ fn is_newest(target: &Target) -> bool {
 fn assess(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'static str) {
     match &target.contact {
         Contact::Silent(message) | Contact::Dead(message) => {
-            return (Health::new(State::Unknown, message), "Unknown");
+            return (Health::new(State::Unknown, message), rating::UNKNOWN);
         }
         Contact::Left => {
-            return (Health::new(State::Unknown, "the cluster left the fleet"), "Unknown");
+            return (Health::new(State::Unknown, "the cluster left the fleet"), rating::UNKNOWN);
         }
         Contact::Ready => {}
     }
     if let Some(Failure { message, .. }) = &target.override_failure {
-        return (Health::new(State::Failed, truncated(message)), "Unhealthy");
+        return (Health::new(State::Failed, truncated(message)), rating::UNHEALTHY);
     }
     if target.is_stored {
-        return (Health::new(State::Unknown, "no new report since the hub started"), "Unknown");
+        return (
+            Health::new(State::Unknown, "no new report since the hub started"),
+            rating::UNKNOWN,
+        );
     }
     match &target.report.outcome {
         Some(Outcome::Conflict(message) | Outcome::Failed(message)) if is_newest(target) => {
-            (Health::new(State::Failed, truncated(message)), "Unhealthy")
+            (Health::new(State::Failed, truncated(message)), rating::UNHEALTHY)
         }
         Some(Outcome::Applied) => match refusal(target) {
-            Some((_, message)) => (Health::new(State::Failed, message), "Unhealthy"),
+            Some((_, message)) => (Health::new(State::Failed, message), rating::UNHEALTHY),
             None => applied(key, target, judged),
         },
-        _ if target.is_suspended => (Health::new(State::Pending, SUSPENDED), "Unknown"),
-        _ => (Health::new(State::InProgress, "no report yet"), "Unknown"),
+        _ if target.is_suspended => (Health::new(State::Pending, SUSPENDED), rating::UNKNOWN),
+        _ => (Health::new(State::InProgress, "no report yet"), rating::UNKNOWN),
     }
 }
 
@@ -136,31 +139,31 @@ fn applied(key: &ObjectKey, target: &Target, judged: &Judged) -> (Health, &'stat
     let live = &judged.live;
     if !has_status && !is_aggregated(&key.group, &key.kind) && !is_custom(key) {
         // For most kinds a cluster reports only that they exist.
-        return unless_outdated(target, Health::new(State::Current, ""), "Healthy");
+        return unless_outdated(target, Health::new(State::Current, ""), rating::HEALTHY);
     }
     let Some(health) = &judged.health else {
         // Many custom kinds are only settings, and never get a status.
-        let rating = if has_status { "Unknown" } else { "Healthy" };
+        let rating = if has_status { rating::UNKNOWN } else { rating::HEALTHY };
         return unless_outdated(target, Health::new(State::Current, UNJUDGED), rating);
     };
     let health = Health::new(health.state, truncated(&health.message));
     let is_job = key.group == "batch";
     let rating = match health.state {
-        State::Current => "Healthy",
-        _ if judged.is_unhealthy => "Unhealthy",
+        State::Current => rating::HEALTHY,
+        _ if judged.is_unhealthy => rating::UNHEALTHY,
         // A Job that runs or is suspended is healthy, so that it is not moved.
-        State::InProgress | State::Pending if is_job => "Healthy",
-        State::InProgress if !has_status || health::is_serving(live) => "Unknown",
+        State::InProgress | State::Pending if is_job => rating::HEALTHY,
+        State::InProgress if !has_status || health::is_serving(live) => rating::UNKNOWN,
         // The hub cannot tell whether it serves meanwhile.
-        State::InProgress | State::Pending if is_custom(key) => "Unknown",
-        State::Unknown => "Unknown",
-        _ => "Unhealthy",
+        State::InProgress | State::Pending if is_custom(key) => rating::UNKNOWN,
+        State::Unknown => rating::UNKNOWN,
+        _ => rating::UNHEALTHY,
     };
     // Failover reads the rating. A fault of pods never makes it `Unhealthy`, so it moves nothing.
     let health =
         health.with_fault(live, target.report.fault.as_ref().filter(|_| is_applied(target)));
-    let is_doubtful = rating == "Healthy" && health.state == State::Failed;
-    unless_outdated(target, health, if is_doubtful { "Unknown" } else { rating })
+    let is_doubtful = rating == rating::HEALTHY && health.state == State::Failed;
+    unless_outdated(target, health, if is_doubtful { rating::UNKNOWN } else { rating })
 }
 
 /// Reports progress instead of health while the cluster still runs an older version.

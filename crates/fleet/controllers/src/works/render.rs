@@ -4,7 +4,7 @@
 use std::{cell::LazyCell, collections::BTreeMap, sync::Arc};
 
 use kogge_agent::link::Marks;
-use kogge_api::work::{BindingSpec, ResourceBinding};
+use kogge_api::work::{BindingSpec, ResourceBinding, rating};
 use kogge_engine::fleet_secrets::opens_cluster;
 use kogge_interpreter::Operation;
 use kogge_model::{ObjectKey, object};
@@ -281,5 +281,5 @@ impl WorksController {
 /// Reads the binding's status, which also has the reports from before the hub's start.
 fn has_copy(binding: &ResourceBinding, cluster: &str) -> bool {
     let mut own = binding.status.aggregated_status.iter().filter(|it| it.cluster_name == cluster);
-    own.any(|it| it.health == "Healthy" || it.status.is_some())
+    own.any(|it| it.health == rating::HEALTHY || it.status.is_some())
 }

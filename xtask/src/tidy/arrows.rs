@@ -72,7 +72,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("survey", "client"),
     ("web", "client survey"),
     ("testkit", "client"),
-    ("rig", "agent apiserver client engine flux git hub members owners sim store testkit"),
+    ("rig", "agent apiserver client engine git hub members owners sim store testkit"),
     ("testbed", "testkit"),
     ("provider-suite", "provider"),
     ("fuzz", "apiserver bucket git"),

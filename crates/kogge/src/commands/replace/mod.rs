@@ -92,7 +92,8 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             "that cluster is {name} already; to restore its data, use: kogge restore"
         );
     }
-    let named = args.backup.clone().or(attempt.map(|it| it.backup));
+    // An attempt on the lost cluster was another restore, maybe of an old backup.
+    let named = args.backup.clone().or(attempt.filter(|_| !is_new).map(|it| it.backup));
     let mut job = Job::new(&hub, source::choose(&hub, name, named).await?, name, args.data).await?;
     job.select(&[], &args.exclude_namespaces)?;
     job.cluster = join.cluster.clone();

@@ -39,7 +39,7 @@ pub async fn find(job: &Job) -> anyhow::Result<Vec<Obstacle>> {
 
 pub fn check_consent(job: &Job, all: &[Obstacle]) -> anyhow::Result<()> {
     ensure!(
-        all.iter().all(|it| job.retried.contains(&it.key.namespace)) || job.flags.replace_volumes,
+        all.is_empty() || job.flags.replace_volumes,
         "Velero fills only PVCs and pods that it creates, but {} has {}; to replace them, add \
          --replace-volumes, which retains the present volumes",
         job.name,

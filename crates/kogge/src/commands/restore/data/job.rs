@@ -48,8 +48,6 @@ pub struct Job {
     pub flags: Flags,
     /// Velero changes existing objects to match the backup.
     pub updates: bool,
-    /// The namespaces in which an earlier attempt has failed.
-    pub retried: BTreeSet<String>,
     /// The objects of the backup as `NAMESPACE/NAME`, by `GROUP/VERSION/KIND`.
     objects: BTreeMap<String, BTreeSet<String>>,
 }
@@ -66,7 +64,6 @@ impl Job {
             claims: stored.claims().await?,
             flags,
             updates: false,
-            retried: BTreeSet::new(),
             objects: json_of(&stored, File::ResourceList).await?,
         })
     }

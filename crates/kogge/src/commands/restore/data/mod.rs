@@ -16,7 +16,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
-use kogge_model::{terminal::printable, text::count};
+use kogge_model::{ObjectKey, object::items, terminal::printable, text::count};
 use serde_json::{Value, json};
 
 pub use self::{
@@ -56,16 +56,25 @@ pub async fn preview(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::
 pub async fn run(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Result<()> {
     let parts = interruptible(INTERRUPTED, prepare(job)).await?;
     let mut restores = Vec::new();
+    let mut rest = Vec::new();
     for (name, part) in &parts {
         let restored = interruptible(INTERRUPTED, restore(part, name)).await;
-        restores.extend(restored.with_context(|| pause::stays(job))?);
+        for restore in restored.with_context(|| pause::stays(job))? {
+            match velero::failure(job, &restore) {
+                Some(failure) if was_repeated(job, part, &restore) => {
+                    eprintln!("warning: in the earlier attempt, {failure}");
+                }
+                failure => rest.extend(failure),
+            }
+            restores.push(restore);
+        }
     }
-    velero::remove_location(job).await.with_context(|| pause::stays(job))?;
-    let mut rest: Vec<String> = restores.iter().filter_map(|it| velero::failure(job, it)).collect();
+    let placed = interruptible(INTERRUPTED, clean_up(job, &parts)).await;
+    let placed = placed.with_context(|| pause::stays(job))?;
     let waiting = takeover::waiting_instances(job).await?;
     pause::end(job).await?;
     if let Err(error) =
-        interruptible("the command was interrupted", takeover::run(job, &waiting)).await
+        interruptible("the command was interrupted", takeover::run(job, &placed, &waiting)).await
     {
         rest.push(format!("kogge has not taken all objects over yet, and keeps trying: {error:#}"));
     }
@@ -84,6 +93,27 @@ pub async fn run(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Resu
     Ok(())
 }
 
+/// Whether a Restore also had a namespace that a later one has restored again.
+fn was_repeated(job: &Job, part: &Job, restore: &Value) -> bool {
+    let had = items(restore, "/spec/includedNamespaces");
+    job.namespaces().difference(&part.namespaces()).any(|it| had.contains(&json!(it)))
+}
+
+/// The last steps of the pause, so that a second run repeats them. Returns the restored templates that stay.
+async fn clean_up(job: &Job, parts: &BTreeMap<String, Job>) -> anyhow::Result<Vec<ObjectKey>> {
+    let placed = takeover::sort_copies(job).await?;
+    let own = job.namespaces();
+    let all = attempts(&job.stored_cluster().await?);
+    for (namespace, attempt) in all.iter().filter(|(namespace, _)| own.contains(*namespace)) {
+        ensure!(parts.contains_key(&attempt.name), "another restore has begun in {namespace}");
+    }
+    // Another restore may read from the same location.
+    if all.keys().all(|it| own.contains(it)) {
+        velero::remove_location(job).await?;
+    }
+    Ok(placed)
+}
+
 /// Makes all checks that need no change, and then pauses the namespaces. Returns the name of each Restore
 /// with its part of the job. A namespace that an earlier run has restored keeps its Restore.
 async fn prepare(job: &Job) -> anyhow::Result<BTreeMap<String, Job>> {
@@ -92,10 +122,11 @@ async fn prepare(job: &Job) -> anyhow::Result<BTreeMap<String, Job>> {
     let mut open = job.namespaces();
     earlier.retain(|namespace, _| open.contains(namespace));
     let mut started = BTreeMap::<String, BTreeSet<String>>::new();
-    let mut retried = BTreeSet::new();
     for (namespace, attempt) in earlier {
         match velero::find(job, &attempt.name).await? {
-            Some(_) if attempt.backup == job.backup.name() => {
+            Some(restore)
+                if attempt.backup == job.backup.name() && velero::suffices(job, &restore) =>
+            {
                 eprintln!("Following restore {} for {namespace}.", attempt.name);
                 open.remove(&namespace);
                 started.entry(attempt.name).or_default().insert(namespace);
@@ -105,14 +136,13 @@ async fn prepare(job: &Job) -> anyhow::Result<BTreeMap<String, Job>> {
                 "a restore of {} still runs in {namespace}; wait for its end",
                 attempt.backup
             ),
-            None => retried.extend(attempt.is_retry.then_some(namespace)),
+            None => {}
         }
     }
     let mut parts: BTreeMap<_, _> =
         started.into_iter().map(|(name, namespaces)| (name, job.only(&namespaces))).collect();
     if !open.is_empty() {
-        let mut part = job.only(&open);
-        part.retried = retried;
+        let part = job.only(&open);
         part.check_gaps(Vec::new()).await?;
         clear::check_consent(&part, &clear::find(&part).await?)?;
         velero::await_backup(&part).await?;
@@ -132,13 +162,14 @@ async fn restore(job: &Job, name: &str) -> anyhow::Result<[Value; 2]> {
     let restore = velero::restore_data(job, name).await?;
     let faults = velero::faults(job, name).await?;
     if !faults.is_empty() {
-        let mut failed =
-            job.only(&faults.iter().map(|(claim, _)| claim.namespace.clone()).collect());
-        failed.retried = failed.namespaces();
+        let failed = job.only(&faults.iter().map(|(claim, _)| claim.namespace.clone()).collect());
         begin(&failed).await?;
         let lines = faults.iter().map(|(claim, why)| format!("PVC {claim} lacks its data: {why}"));
         let lines: Vec<String> = lines.chain(velero::failure(job, &restore)).collect();
-        bail!("the data is not back:\n  {}", lines.join("\n  "));
+        bail!(
+            "the data is not back:\n  {}\nto try again, run the command with --replace-volumes",
+            lines.join("\n  ")
+        );
     }
     Ok([restore, velero::restore_cron_jobs(job, name).await?])
 }

@@ -22,13 +22,10 @@ const ATTEMPTS: &str = "kogge.dev/data-restore";
 const AGENT_TIME: Duration = Duration::from_mins(1);
 
 #[derive(Clone, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 pub struct Attempt {
     pub backup: String,
     /// The name of Velero's Restore, which may not exist yet.
     pub name: String,
-    /// The PVCs of the namespace are from a failed attempt, so their replacement needs no consent.
-    pub is_retry: bool,
 }
 
 /// The attempts by namespace. One whose pause a user has ended must not pass for a later restore.
@@ -59,15 +56,10 @@ async fn record(job: &Job, restore: Option<&str>) -> anyhow::Result<()> {
         let mut all = attempts(&cluster);
         for namespace in job.namespaces() {
             if let Some(name) = restore {
-                let is_retry = job.retried.contains(&namespace);
                 paused.insert(namespace.clone());
                 all.insert(
                     namespace,
-                    Attempt {
-                        backup: job.backup.name().to_owned(),
-                        name: name.to_owned(),
-                        is_retry,
-                    },
+                    Attempt { backup: job.backup.name().to_owned(), name: name.to_owned() },
                 );
             } else {
                 paused.remove(&namespace);

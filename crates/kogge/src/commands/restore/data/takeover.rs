@@ -65,7 +65,7 @@ pub async fn waiting_instances(job: &Job) -> anyhow::Result<BTreeSet<ObjectKey>>
 
 /// Returns the restored templates that the hub places on the cluster. The agent would leave the others as
 /// they are for ever, so this removes or names them.
-async fn sort_copies(job: &Job) -> anyhow::Result<Vec<ObjectKey>> {
+pub async fn sort_copies(job: &Job) -> anyhow::Result<Vec<ObjectKey>> {
     let restored = job
         .list(&job.saved_kinds().await?, &format!("{MANAGED_LABEL},{RESTORE_NAME_LABEL}"))
         .await?;
@@ -103,10 +103,13 @@ async fn is_on_hub(job: &Job, key: &ObjectKey) -> anyhow::Result<bool> {
 }
 
 /// Waits until the agent has applied the restored templates, and the instances are ready.
-pub async fn run(job: &Job, instances: &BTreeSet<ObjectKey>) -> anyhow::Result<()> {
-    let placed = sort_copies(job).await?;
+pub async fn run(
+    job: &Job,
+    placed: &[ObjectKey],
+    instances: &BTreeSet<ObjectKey>,
+) -> anyhow::Result<()> {
     await_end(job.timeout(), async || {
-        for key in &placed {
+        for key in placed {
             let shares = binding(job, key).await?.status.aggregated_status;
             let own = shares.into_iter().find(|it| it.cluster_name == job.name).unwrap_or_default();
             if !own.applied {

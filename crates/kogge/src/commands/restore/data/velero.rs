@@ -154,7 +154,14 @@ pub async fn restore_data(job: &Job, name: &str) -> anyhow::Result<Value> {
 pub async fn restore_cron_jobs(job: &Job, name: &str) -> anyhow::Result<Value> {
     let spec = json!({"includedResources": ["cronjobs.batch"],
         "labelSelector": {"matchExpressions": [{"key": MANAGED_LABEL, "operator": "DoesNotExist"}]}});
-    restore(job, &format!("{name}-cronjobs"), spec).await
+    // An earlier run may have had other namespaces, and a repetition does no harm.
+    let name = format!("{name}-cronjobs-{:.4}", uuid::Uuid::new_v4().to_string());
+    restore(job, &name, spec).await
+}
+
+/// Whether an earlier Restore treats existing objects as the job asks.
+pub fn suffices(job: &Job, restore: &Value) -> bool {
+    !job.updates || restore["spec"]["existingResourcePolicy"] == "update"
 }
 
 /// Creates a Restore unless it exists, and waits for its end. Velero has its own time limit.

@@ -123,9 +123,10 @@ fn restore_fails_until_the_data_is_back_and_deletes_no_volume() {
         hub.kogge("check health --rule repair-paused").out.contains("while its data is restored")
     );
 
-    // The remains of a failed attempt need no consent.
+    // The remains of a failed attempt may have taken writes.
     restore(&cluster, &saved[0], "failed");
-    hub.kogge(RESTORE).fails("PVC default/data lacks its data");
+    hub.kogge(RESTORE).fails("add --replace-volumes");
+    hub.kogge(&replace).fails("PVC default/data lacks its data");
 
     // The next attempt is interrupted, and Velero ends it alone.
     let stored = hub.find(&kogge_api::kind::CLUSTER.key("", "member1")).unwrap();
@@ -138,6 +139,9 @@ fn restore_fails_until_the_data_is_back_and_deletes_no_volume() {
     copy["metadata"]["labels"] =
         json!({"velero.io/restore-name": name, "velero.io/pvc-uid": data["metadata"]["uid"]});
     cluster.apply(copy);
+    // With another policy, it would be a new restore.
+    hub.kogge(format!("{RESTORE} --existing-resource-policy update"))
+        .fails("add --replace-volumes");
     assert!(hub.kogge(&replace).ok().contains("The data of 1 PVC is back"));
     assert_eq!(cluster.get("pvc data -o jsonpath={.metadata.uid}"), data["metadata"]["uid"]);
     hub.kogge(RESTORE).fails("add --replace-volumes");

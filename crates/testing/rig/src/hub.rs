@@ -123,7 +123,7 @@ impl HubHost {
     /// A client with the view of the running hub's controllers.
     pub fn own_client(&self) -> Client {
         let hub = self.process.as_ref().expect("the hub runs");
-        kogge_client::from_service(hub.server().local(User::system("rig")))
+        kogge_client::from_service(hub.server().local(User::system(kogge_engine::HUB_USER)))
     }
 
     pub fn copy_store(&self) -> Vec<Entry> {

@@ -294,7 +294,8 @@ impl Controller for WorksController {
         let stored = unparsed.as_ref().and_then(Object::read::<ResourceBinding>);
         // Without a binding the clusters would lose the template. Placement writes this one again.
         if template.is_some() && unparsed.is_some() && stored.is_none() {
-            let fault = kogge_client::Fault::Invalid("its binding cannot be read".to_owned());
+            let why = "its binding cannot be read; a policy that selects it repairs that";
+            let fault = kogge_client::Fault::Invalid(why.to_owned());
             return Err(kogge_client::Error { verb: "render", target: key.to_string(), fault });
         }
         let terms = stored.as_ref().map(|it| self.terms(template.as_ref(), it)).unwrap_or_default();

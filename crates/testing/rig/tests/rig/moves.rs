@@ -543,3 +543,22 @@ fn cron_job_that_returns_from_an_unfinished_drain_repeats_no_run() {
     let later = runs("eu");
     assert!(!later.is_empty() && !later.contains(&done), "us ran {done}, and eu {later}");
 }
+
+#[test]
+fn unreadable_binding_removes_nothing_until_a_policy_repairs_it() {
+    let settings = plain("v1", "ConfigMap", NAMESPACE, "settings");
+    let rig = start(&json!({}), &[&settings]);
+    rig.hub().delete(format!("propagationpolicy app -n {NAMESPACE}"));
+    rig.pass_seconds(10);
+    let binding = BINDING.key(NAMESPACE, "settings-configmap");
+    rig.stored().merge(&binding, None, &json!({"spec": {"failover": {"cluster": 5}}})).unwrap();
+    rig.pass_seconds(60);
+    let failover = || rig.hub().find(&binding).unwrap()["spec"]["failover"].take();
+    assert_eq!(failover(), json!({"cluster": 5}));
+    assert_eq!(having(&rig, &settings), CLUSTERS);
+
+    set_policy(&rig, json!({"placement": {"clusterAffinity": {"clusterNames": [CLUSTERS[0]]}}}));
+    rig.pass_seconds(60);
+    assert_eq!(failover(), Value::Null);
+    assert_eq!(having(&rig, &settings), [CLUSTERS[0]]);
+}

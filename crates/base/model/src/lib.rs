@@ -7,12 +7,12 @@
 //!
 //! ```
 //! # use serde_json::json;
-//! let pod = crate::Pod::from_value(&json!({
+//! let pod = kogge_model::Pod::from_value(&json!({
 //!     "metadata": {"name": "web", "namespace": "default"},
 //!     "spec": {"containers": [{"resources": {"requests": {"cpu": "250m"}}}]},
 //! }))?;
 //! assert_eq!(pod.spec.requests.milli_cpu(), 250);
-//! # Ok::<(), crate::Error>(())
+//! # Ok::<(), kogge_model::Error>(())
 //! ```
 
 mod affinity;

@@ -7,7 +7,7 @@
 //! state machine), `view`, `snapshot`. [`sim`] simulates whole fleets.
 //!
 //! ```
-//! let update = crate::sim::update(50, 300_000, 7);
+//! let update = kogge_gossip::sim::update(50, 300_000, 7);
 //! assert_eq!(update.missed, 0, "30 % of all frames are lost, but no update");
 //! ```
 

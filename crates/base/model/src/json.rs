@@ -45,6 +45,11 @@ pub fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
     map.as_object().into_iter().flatten()
 }
 
+/// Whether unparsed JSON contains a text. The search is much quicker than parsing.
+pub fn mentions(json: &[u8], text: &str) -> bool {
+    memchr::memmem::find(json, text.as_bytes()).is_some()
+}
+
 /// The number of levels of maps and lists.
 pub fn levels(value: &Value) -> usize {
     match value {

@@ -29,7 +29,7 @@ pub(super) fn review(
 ) -> Result<Vec<String>, Failure> {
     let resource = &request.resource;
     let new = &request.object;
-    let old = &request.old;
+    let old = &*request.old;
     let mark = object::annotation(new, ENFORCE);
     let is_new_mark =
         request.operation != Operation::Delete && mark != object::annotation(old, ENFORCE);

@@ -93,7 +93,7 @@ fn of_changed(request: &AdmissionRequest, server: Option<&ApiServer>) -> Decided
 
 /// The whole object that a client applies or sends, as it wrote it. `None` for other patches.
 pub(super) fn manifest(request: &AdmissionRequest) -> Option<Value> {
-    let [before, now] = [&request.old, &request.object].map(|it| annotation(it, LAST_APPLIED));
+    let [before, now] = [&*request.old, &request.object].map(|it| annotation(it, LAST_APPLIED));
     let body = || str::from_utf8(&request.body).ok().filter(|_| !request.is_partial);
     let text = now.filter(|_| before != now).or_else(body)?;
     Some(yaml::documents(text, Reading::Kubectl).ok()?.pop()?.value)
@@ -101,7 +101,7 @@ pub(super) fn manifest(request: &AdmissionRequest) -> Option<Value> {
 
 /// Whether the client applies a manifest. An edit or a patch starts from the stored fields instead.
 fn is_whole(request: &AdmissionRequest) -> bool {
-    let [before, now] = [&request.old, &request.object].map(|it| annotation(it, LAST_APPLIED));
+    let [before, now] = [&*request.old, &request.object].map(|it| annotation(it, LAST_APPLIED));
     manifest(request).is_some_and(|manifest| {
         let version = request.resource.api_version();
         manifest["apiVersion"] == version

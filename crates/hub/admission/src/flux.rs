@@ -103,7 +103,7 @@ pub(super) fn check_parent_rights(
     request: &AdmissionRequest,
     server: &kogge_apiserver::ApiServer,
 ) -> Result<(), Failure> {
-    let versions = [&request.old, &request.object];
+    let versions = [&*request.old, &request.object];
     let selectors: Vec<_> =
         versions.iter().flat_map(|it| object::items(it, "/spec/resourceSelectors")).collect();
     let is_named = |kind: &kogge_api::Kind| {

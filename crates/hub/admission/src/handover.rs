@@ -24,7 +24,7 @@ pub(super) fn review(
 fn allows(request: &AdmissionRequest, hub: &Context) -> bool {
     let binding = match request.operation {
         Operation::Create => &request.object,
-        Operation::Delete => &request.old,
+        Operation::Delete => &*request.old,
         Operation::Update => return false,
     };
     request.resource.kind.ends_with("ResourceBinding")

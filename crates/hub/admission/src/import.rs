@@ -17,7 +17,7 @@ fn import(request: &AdmissionRequest) -> Option<&Value> {
 /// The faults that a write adds.
 pub(super) fn faults(request: &AdmissionRequest) -> Vec<Cause> {
     let Some(import) = import(request) else { return Vec::new() };
-    let old = &request.old;
+    let old = &*request.old;
     let mut causes = faults_of_service(import);
     let known = faults_of_service(old);
     causes.retain(|it| !known.contains(it));

@@ -20,7 +20,7 @@ use serde_json::{Map, Value};
 use super::handover::has_every_right;
 
 pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Failure> {
-    let old = &request.old;
+    let old = &*request.old;
     let new = &request.object;
     let is_marked = |it: &Value| object::annotation(it, INSTANCE_HOME).is_some();
     if !kogge_owners::kinds::is_served(&request.resource.group, &request.resource.kind)

@@ -44,7 +44,7 @@ pub(super) fn review(request: &AdmissionRequest, hub: &Context) -> Result<(), Fa
 }
 
 fn namespace_change(request: &AdmissionRequest) -> Option<String> {
-    let old = &request.old;
+    let old = &*request.old;
     let new = &request.object;
     let is_changed = |name: &&str| object::annotation(new, name) != object::annotation(old, name);
     let annotation = [RESERVED, ALLOW_OVERWRITE].into_iter().find(is_changed);

@@ -29,7 +29,7 @@ pub(super) fn assign(request: &mut AdmissionRequest, cache: &Cache) {
     let has_assigned = object::annotation(&request.old, ASSIGNED_NODE_PORTS).is_some();
     let insisted = if has_assigned { insisted(request) } else { Vec::new() };
     let service = &mut request.object;
-    let old = &request.old;
+    let old = &*request.old;
     let is_older = old["spec"]["type"] == "NodePort" && !has_assigned;
     // The annotation of a new Service comes from an export, or from a backup.
     let mut known = node_ports::assigned(if old.is_null() { service } else { old });

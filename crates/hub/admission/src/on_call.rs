@@ -50,7 +50,7 @@ pub(super) fn review(request: &AdmissionRequest, server: &ApiServer) -> Result<(
     {
         return Ok(());
     }
-    let old = &request.old;
+    let old = &*request.old;
     let new = &request.object;
     // An apply gives its author fields, and accepts an adopted cluster.
     let is_applied = !request.is_partial || is_reapplied(old) != is_reapplied(new);

@@ -21,7 +21,7 @@ pub(super) fn review(
     server: &ApiServer,
 ) -> Result<Vec<String>, Failure> {
     let new = &request.object;
-    let old = &request.old;
+    let old = &*request.old;
     if request.standing == Standing::Own || request.operation == Operation::Delete {
         return Ok(Vec::new());
     } else if request.resource.group.is_empty() && request.resource.kind == "Namespace" {

@@ -176,7 +176,8 @@ fn may_lift_limits(hub: &Context, user: &User) -> bool {
 
 fn check_exemption(request: &AdmissionRequest, hub: &Context) -> Result<(), Failure> {
     let is_exempt = |it: &&Value| object::annotation(it, EXEMPT) == Some("true");
-    if ![&request.old, &request.object].iter().any(is_exempt) || may_lift_limits(hub, &request.user)
+    if ![&*request.old, &request.object].iter().any(is_exempt)
+        || may_lift_limits(hub, &request.user)
     {
         return Ok(());
     }

@@ -72,7 +72,7 @@ pub struct AdmissionRequest {
     /// The object to store. Hooks may change it. Null for a deletion.
     pub object: Value,
     /// The stored object. Null for a creation.
-    pub old: Value,
+    pub old: Arc<Value>,
     /// The body of the request as the client sent it.
     pub body: Bytes,
     /// Whether the body is a patch that leaves all other fields as they are, unlike an applied one.

@@ -27,9 +27,9 @@ pub(super) async fn bind(call: &mut Call) -> Result<Response<Body>, Failure> {
             };
             return Err(Failure::stale("", "pods/binding", call.name(), &why));
         }
-        let mut pod = live.object.clone();
+        let mut pod = Value::clone(&live.object);
         assign(&mut pod, node, &object::time(call.state.now()));
-        match write::replace(call, &live, &pod).await {
+        match write::replace(call, &live, write::stored_bytes(call, &pod)).await {
             Ok(_) => return Ok(response::json(201, &success(), call.options.pretty)),
             Err(WriteError::Failure(failure)) => return Err(failure),
             Err(WriteError::Conflict) => {}

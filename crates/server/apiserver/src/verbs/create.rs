@@ -1,7 +1,9 @@
 //! Creates an object.
 
+use std::sync::Arc;
+
 use http::Response;
-use kogge_model::locks;
+use kogge_model::{json, locks};
 use kogge_store::Entry;
 use serde_json::Value;
 use uuid::Uuid;
@@ -56,7 +58,7 @@ pub(super) async fn insert(
             set_meta(&mut attempt, "name", names::generated(&prefix, Uuid::new_v4()));
         }
         let namespace = open_namespace(call, &attempt)?;
-        let attempt = write::admit(call, Operation::Create, attempt, &Value::Null)?;
+        let attempt = write::admit(call, Operation::Create, attempt, &Arc::default())?;
         let attempt = meta::finish(call, attempt, None, owners)?;
         configured::validate(call, &attempt, None).await?;
         match write::insert(call, &attempt, namespace).await {
@@ -114,8 +116,8 @@ fn open_namespace(call: &Call, object: &Value) -> Result<Option<Entry>, Failure>
     let Some(namespace) = call.namespace() else { return Ok(None) };
     let entry =
         call.stored_namespace().ok_or_else(|| Failure::not_found("", "namespaces", namespace))?;
-    let parsed: Value = serde_json::from_slice(&entry.value).unwrap_or_default();
-    if !is_terminating(&parsed) {
+    let parsed = || serde_json::from_slice(&entry.value).unwrap_or_default();
+    if !json::mentions(&entry.value, "deletionTimestamp") || !is_terminating(&parsed()) {
         return Ok(Some(entry));
     }
     let why = format!(

@@ -107,7 +107,7 @@ async fn remove(call: &mut Call, options: &DeleteOptions) -> Result<Outcome, Fai
         configured::mutate(call, Value::Null, Some(&live.object), FieldOwners::Known).await?;
         write::admit(call, Operation::Delete, Value::Null, &live.object)?;
         configured::validate(call, &Value::Null, Some(&live.object)).await?;
-        let mut object = live.object.clone();
+        let mut object = Value::clone(&live.object);
         mark(call, options, &mut object)?;
         match apply(call, &live, &object).await {
             Ok(outcome) => return Ok(outcome),
@@ -126,7 +126,7 @@ async fn apply(call: &Call, live: &Live, object: &Value) -> Result<Outcome, Writ
     if write::stored_bytes(call, object) == live.entry.value {
         return Ok(Outcome::Marked(live.stored()));
     }
-    Ok(Outcome::Marked(write::replace(call, live, object).await?))
+    Ok(Outcome::Marked(write::replace(call, live, write::stored_bytes(call, object)).await?))
 }
 
 fn check_preconditions(call: &Call, options: &DeleteOptions, live: &Value) -> Result<(), Failure> {

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{
     create, input,
     meta::{self, FieldOwners},
-    update, write,
+    update,
 };
 use crate::{
     authz, body::Body, call::Call, encode, object::remove_meta, options, patch,
@@ -81,7 +81,7 @@ async fn apply(call: &mut Call) -> Result<Response<Body>, Failure> {
     }
     let config = input::patch(call)?;
     let config = meta::check_kind(call, config)?;
-    if write::find(call).is_none() && call.info.subresource.is_empty() {
+    if call.state.store.get(&call.key()).is_none() && call.info.subresource.is_empty() {
         // The right to patch does not include creation.
         let creation = RequestInfo { verb: "create".into(), ..call.info.clone() };
         authz::check(&*call.state.authorizer, &call.user, &creation)?;

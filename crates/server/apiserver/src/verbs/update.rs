@@ -56,7 +56,7 @@ pub(super) async fn rewrite(
         let requested = call.resource.clone();
         if let Some(written) = unconverted(call, &object, &live.object, owners) {
             object["apiVersion"] = written.api_version().into();
-            live.object["apiVersion"] = written.api_version().into();
+            Arc::make_mut(&mut live.object)["apiVersion"] = written.api_version().into();
             call.resource = written;
         }
         let replaced = try_replace(call, &live, object, owners).await;
@@ -139,7 +139,7 @@ async fn try_replace(
         return Ok(live.stored());
     }
     size::check(bytes.len(), &object, Some(&live.object))?;
-    write::replace(call, live, &object).await
+    write::replace(call, live, bytes).await
 }
 
 /// These built-in kinds let a write to `status` change annotations, as in Kubernetes.
@@ -153,6 +153,9 @@ fn annotates_by_status(resource: &Resource) -> bool {
 /// Takes the status from a write to `status`, and for some kinds the annotations. Labels, and the
 /// annotations of kogge and Karmada, stay: they decide where an object runs.
 fn status_of(resource: &Resource, object: Value, live: &Value) -> Value {
+    if beside_status(&object).eq(beside_status(live)) {
+        return object;
+    }
     let mut result = live.clone();
     let new = &object["metadata"]["annotations"];
     let old = &live["metadata"]["annotations"];
@@ -177,6 +180,10 @@ fn status_of(resource: &Resource, object: Value, live: &Value) -> Value {
         }
     }
     result
+}
+
+fn beside_status(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    entries(object).filter(|(field, _)| *field != "status")
 }
 
 /// Takes only the finalizers from a write to a namespace's `finalize`.

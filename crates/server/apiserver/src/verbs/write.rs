@@ -1,5 +1,7 @@
 //! Admission and transactions, used by every write.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use kogge_store::{Change, Entry, Expect, Op, Revision, TxnError};
 use serde_json::Value;
@@ -22,7 +24,7 @@ pub(super) const ATTEMPTS: usize = 8;
 pub(super) struct Live {
     pub entry: Entry,
     /// Parsed, with its resourceVersion.
-    pub object: Value,
+    pub object: Arc<Value>,
 }
 
 impl Live {
@@ -34,7 +36,7 @@ impl Live {
 pub(super) fn find(call: &Call) -> Option<Live> {
     let entry = call.state.store.get(&call.key())?;
     let object = call.resource.read(&entry.value, entry.modified);
-    Some(Live { entry, object })
+    Some(Live { entry, object: Arc::new(object) })
 }
 
 pub(super) fn live(call: &Call) -> Result<Live, Failure> {
@@ -59,7 +61,7 @@ pub(super) fn admit(
     call: &mut Call,
     operation: Operation,
     object: Value,
-    old: &Value,
+    old: &Arc<Value>,
 ) -> Result<Value, Failure> {
     if call.state.config.admission.is_empty() {
         return Ok(object);
@@ -113,13 +115,8 @@ pub(super) async fn insert(
     }
 }
 
-/// Replaces `live`, unless another client has changed it.
-pub(super) async fn replace(
-    call: &Call,
-    live: &Live,
-    object: &Value,
-) -> Result<Stored, WriteError> {
-    let bytes = stored_bytes(call, object);
+/// Replaces `live` with the result of [`stored_bytes`], unless another client has changed it.
+pub(super) async fn replace(call: &Call, live: &Live, bytes: Bytes) -> Result<Stored, WriteError> {
     let expect = Expect::At(live.entry.modified);
     let op = Op { key: live.entry.key.clone(), expect, change: Change::Put(bytes.clone()) };
     let written = commit(call, vec![op]).await.map_err(refusal)?;

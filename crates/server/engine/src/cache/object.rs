@@ -68,7 +68,7 @@ impl Object {
 
     /// Whether the object's JSON contains a text. That is much quicker than parsing it.
     pub fn mentions(&self, text: &str) -> bool {
-        str::from_utf8(&self.bytes).is_ok_and(|it| it.contains(text))
+        kogge_model::json::mentions(&self.bytes, text)
     }
 
     pub fn is_deleting(&self) -> bool {

@@ -35,7 +35,7 @@ mod updates;
 mod volumes;
 mod workloads;
 
-use kogge_model::{object::group_of, well_known::RBAC_GROUP};
+use kogge_model::{json::entries, object::group_of, well_known::RBAC_GROUP};
 use serde_json::Value;
 
 use self::causes::Causes;
@@ -74,6 +74,9 @@ pub fn validate(kind: Kind, ty: Type, object: &Value, old: Option<&Value>) -> Ve
     if kind.custom {
         return custom::validate(ty, object, old);
     }
+    if old.is_some_and(|old| checked_fields(object).eq(checked_fields(old))) {
+        return Vec::new();
+    }
     let group = group_of(kind.api_version);
     let mut found = faults(group, kind.kind, object);
     if let Some(old) = old {
@@ -86,6 +89,12 @@ pub fn validate(kind: Kind, ty: Type, object: &Value, old: Option<&Value>) -> Ve
         found.extend(causes.done());
     }
     found
+}
+
+/// No rule of a built-in kind reads the status or the field managers.
+fn checked_fields(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let content = entries(object).filter(|(field, _)| *field != "status" && *field != "metadata");
+    content.chain(entries(&object["metadata"]).filter(|(field, _)| *field != "managedFields"))
 }
 
 /// Validates an object of a built-in kind, without regard to the stored one.

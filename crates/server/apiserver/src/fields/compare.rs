@@ -110,8 +110,10 @@ fn keys(ty: MaybeType, old: Option<&Value>, new: Option<&Value>, found: &mut Fou
     let old = as_map(old);
     let new = as_map(new);
     for (key, value) in old {
-        let below = node(child(ty, key).0, Some(value), new.get(key));
-        found.add(&Step::field(key), below);
+        let now = new.get(key);
+        if now != Some(value) {
+            found.add(&Step::field(key), node(child(ty, key).0, Some(value), now));
+        }
     }
     for (key, value) in new.iter().filter(|(key, _)| !old.contains_key(*key)) {
         found.add(&Step::field(key), node(child(ty, key).0, None, Some(value)));

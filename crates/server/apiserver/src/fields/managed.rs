@@ -7,6 +7,7 @@ use std::{
 };
 
 use jiff::Timestamp;
+use kogge_model::json::text;
 use serde_json::{Map, Value, json};
 
 use super::set::Set;
@@ -136,8 +137,12 @@ impl Owners {
 
     /// Parses `managedFields`. `None` if an entry is invalid.
     pub fn read(entries: &Value) -> Option<Self> {
+        Self::read_some(entries.as_array()?)
+    }
+
+    pub(super) fn read_some<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Option<Self> {
         let mut owners = BTreeMap::new();
-        for entry in entries.as_array()? {
+        for entry in entries {
             let (owner, owned) = read_entry(entry)?;
             owners.insert(owner, owned);
         }
@@ -146,22 +151,19 @@ impl Owners {
 
     /// Writes `metadata.managedFields` into `object`. Removes the field if there are no owners.
     pub fn write_to(&self, object: &mut Value) {
+        self.write_beside(Vec::new(), object);
+    }
+
+    /// Like [`Owners::write_to`], with the unparsed `entries` of other owners.
+    pub(super) fn write_beside(&self, mut entries: Vec<Value>, object: &mut Value) {
         let Some(meta) = object.get_mut("metadata").and_then(Value::as_object_mut) else { return };
-        if self.0.is_empty() {
+        entries.extend(self.0.iter().map(|(owner, owned)| entry(owner, owned)));
+        if entries.is_empty() {
             meta.remove("managedFields");
             return;
         }
-        let mut entries: Vec<_> = self.0.iter().collect();
-        entries.sort_by(|(a, x), (b, y)| {
-            let key = |owner: &Owner| (owner.name.clone(), owner.subresource.clone());
-            (a.operation.cmp(&b.operation))
-                .then_with(|| x.time.cmp(&y.time))
-                .then_with(|| a.name.cmp(&b.name))
-                .then_with(|| x.api_version.cmp(&y.api_version))
-                .then_with(|| key(a).cmp(&key(b)))
-        });
-        let entries = entries.into_iter().map(|(owner, owned)| entry(owner, owned)).collect();
-        meta.insert("managedFields".into(), entries);
+        entries.sort_by(|a, b| rank(a).cmp(&rank(b)));
+        meta.insert("managedFields".into(), entries.into());
     }
 
     /// All owned fields.
@@ -218,6 +220,10 @@ impl Owners {
     }
 }
 
+fn rank(entry: &Value) -> [&str; 5] {
+    ["operation", "time", "manager", "apiVersion", "subresource"].map(|field| text(&entry[field]))
+}
+
 fn entry(owner: &Owner, owned: &Owned) -> Value {
     let operation = match owner.operation {
         Operation::Apply => "Apply",
@@ -228,8 +234,8 @@ fn entry(owner: &Owner, owned: &Owned) -> Value {
         "operation": operation,
         "apiVersion": owned.api_version,
         "fieldsType": "FieldsV1",
-        "fieldsV1": owned.set.to_fields_v1(),
     });
+    entry["fieldsV1"] = owned.set.to_fields_v1();
     if let Some(time) = &owned.time {
         entry["time"] = time.as_str().into();
     }

@@ -59,7 +59,7 @@ impl Step {
     /// The inverse of [`Step::parse`].
     pub fn to_text(&self) -> String {
         match self {
-            Self::Field(name) => format!("f:{name}"),
+            Self::Field(name) => ["f:", name].concat(),
             Self::Value(value) => format!("v:{}", value.to_json()),
             Self::Index(index) => format!("i:{index}"),
             Self::Key(pairs) => {

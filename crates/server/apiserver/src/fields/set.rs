@@ -227,6 +227,14 @@ impl Set {
         Value::Object(out)
     }
 
+    /// Whether an unparsed `fieldsV1` may have a member of this set. Items of lists are not compared.
+    pub fn may_overlap(&self, fields_v1: &Value) -> bool {
+        self.entries.iter().any(|(step, node)| {
+            let overlaps = |below| node.member || node.below.may_overlap(below);
+            !matches!(step, Step::Field(_)) || fields_v1.get(step.to_text()).is_some_and(overlaps)
+        })
+    }
+
     /// Parses a `fieldsV1`. `None` if it is invalid.
     pub fn from_fields_v1(value: &Value) -> Option<Self> {
         let mut set = Self::default();

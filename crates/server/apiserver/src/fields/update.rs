@@ -1,5 +1,6 @@
 //! Updates field owners after a write that is not an apply.
 
+use kogge_model::json::text;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -24,9 +25,37 @@ pub fn on_create(new: &mut Value, ty: Type, write: &Write) {
 /// One empty entry removes all owners. An object without owners keeps having none.
 pub fn on_update(live: Option<&Value>, new: &mut Value, ty: Type, write: &Write) {
     match live {
-        Some(live) => on_write(live, new, ty, write, false),
+        Some(live) => {
+            if update_affected(live, new, ty, write).is_none() {
+                on_write(live, new, ty, write, false);
+            }
+        }
         None => on_create(new, ty, write),
     }
+}
+
+/// Does the work of [`on_write`] for the usual update, but parses only the owners that it affects.
+/// Returns `None`, and changes nothing, if the client has edited the owners or if they are at their limit.
+fn update_affected(live: &Value, new: &mut Value, ty: Type, write: &Write) -> Option<()> {
+    let stored = live["metadata"]["managedFields"].as_array()?;
+    let is_unedited = new["metadata"]["managedFields"].as_array() == Some(stored);
+    if !is_unedited || !(1..MAX_UPDATE_OWNERS).contains(&stored.len()) {
+        return None;
+    }
+    let changes = compare(Some(ty), live, new);
+    let is_affected = |entry: &Value| {
+        let fields = &entry["fieldsV1"];
+        let changed = [&changes.removed, &changes.modified, &changes.added];
+        (entry["manager"] == write.manager && text(&entry["subresource"]) == write.subresource)
+            || fields.as_object().is_none_or(Map::is_empty)
+            || changed.iter().any(|set| set.may_overlap(fields))
+    };
+    let mut owners = Owners::read_some(stored.iter().filter(|it| is_affected(it)))?;
+    record(&mut owners, &changes, write);
+    let mut others = std::mem::take(new["metadata"]["managedFields"].as_array_mut()?);
+    others.retain(|it| !is_affected(it));
+    owners.write_beside(others, new);
+    Some(())
 }
 
 fn on_write(live: &Value, new: &mut Value, ty: Type, write: &Write, create: bool) {

@@ -324,6 +324,28 @@ fn forced(live: Option<&Value>, manager: &str, spec: &Value) -> Value {
 }
 
 proptest! {
+    /// Without `managedFields` in the request, the server parses all owners of the stored object.
+    #[test]
+    fn update_has_the_same_owners_whether_or_not_it_repeats_them(
+        a in any_spec(),
+        b in any_spec(),
+        updates in prop::collection::vec(("[ac]", any_spec()), 1..4),
+    ) {
+        let schema = widget();
+        let mut live = forced(Some(&forced(None, "a", &a)), "b", &b);
+        for (manager, spec) in updates {
+            let mut repeating = live.clone();
+            repeating["spec"] = spec;
+            let mut bare = repeating.clone();
+            crate::object::remove_meta(&mut bare, "managedFields");
+            for new in [&mut repeating, &mut bare] {
+                on_update(Some(&live), new, schema.root(), &at(&manager, 60));
+            }
+            prop_assert_eq!(&repeating, &bare);
+            live = bare;
+        }
+    }
+
     #[test]
     fn apply_is_idempotent(a in any_spec(), b in any_spec()) {
         let live = forced(Some(&forced(None, "a", &a)), "b", &b);

@@ -118,7 +118,7 @@ impl Growth {
 /// Parses a stored object. Fields that are too deep to parse become null. Only older versions have
 /// stored such fields.
 pub fn read(stored: &[u8]) -> Value {
-    serde_json::from_slice(stored).unwrap_or_else(|error| {
+    kogge_model::Part::Whole.parse(stored).unwrap_or_else(|error| {
         let text = std::str::from_utf8(stored).unwrap_or_default();
         let object = shallow(text, SEARCH_LEVELS);
         let kind = &object["kind"];

@@ -22,7 +22,7 @@ pub mod upgrades;
 use jiff::Timestamp;
 use kogge_apiserver::{ApiServer, User};
 use kogge_client::{Client, Error};
-use kogge_model::{ObjectKey, Resource};
+use kogge_model::{ObjectKey, Part, Resource};
 use serde_json::{Value, json};
 
 use crate::{cache::Cache, events::Recorder, recovery::Recovery, revisions::Revisions};
@@ -73,7 +73,10 @@ impl Engine {
         key: &ObjectKey,
         status: &Value,
     ) -> Result<Option<Value>, Error> {
-        let same = self.cache.value(key).is_some_and(|it| contains(it.get("status"), status));
+        let same = self
+            .cache
+            .get(key)
+            .is_some_and(|it| contains(it.part(Part::STATUS).get("status"), status));
         if same { Ok(None) } else { self.merge_status(api_version, key, status).await }
     }
 
@@ -101,7 +104,9 @@ impl Engine {
         key: &ObjectKey,
         status: &Value,
     ) -> Result<Option<Value>, Error> {
-        let Some(now) = self.cache.value(key) else { return Ok(None) };
+        let Some(now) = self.cache.get(key).map(|it| it.part(Part::STATUS)) else {
+            return Ok(None);
+        };
         let mut patch = status.clone();
         if let (Some(fields), Some(old)) =
             (patch.as_object_mut(), now.get("status").and_then(Value::as_object))

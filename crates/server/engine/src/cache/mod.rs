@@ -49,11 +49,38 @@ pub struct Changed {
     /// Computed once for all controllers.
     templates: OnceLock<Vec<ObjectKey>>,
     status_only: OnceLock<bool>,
+    more_than_status: OnceLock<bool>,
+    value: OnceLock<Value>,
+    previous_value: OnceLock<Value>,
 }
 
 impl Changed {
     pub fn new(key: ObjectKey, object: Option<Object>, previous: Option<Object>) -> Self {
-        Self { key, object, previous, templates: OnceLock::new(), status_only: OnceLock::new() }
+        Self {
+            key,
+            object,
+            previous,
+            templates: OnceLock::new(),
+            status_only: OnceLock::new(),
+            more_than_status: OnceLock::new(),
+            value: OnceLock::new(),
+            previous_value: OnceLock::new(),
+        }
+    }
+
+    /// The new object without its field managers. It is parsed once for all controllers.
+    pub fn value(&self) -> Option<&Value> {
+        self.object.as_ref().map(|it| self.value.get_or_init(|| it.unmanaged()))
+    }
+
+    /// Like [`Changed::value`], for the previous object.
+    pub fn previous_value(&self) -> Option<&Value> {
+        self.previous.as_ref().map(|it| self.previous_value.get_or_init(|| it.unmanaged()))
+    }
+
+    /// Like [`Changed::value`], but the previous object after a deletion.
+    pub fn last_value(&self) -> Option<&Value> {
+        self.value().or_else(|| self.previous_value())
     }
 
     /// The templates of a binding before and after the change. They differ only if a user changed
@@ -83,13 +110,13 @@ impl Changed {
     /// Whether anything but the status and server-side metadata changed. True for a new or a
     /// deleted object.
     pub fn changes_more_than_status(&self) -> bool {
-        match (&self.object, &self.previous) {
-            (Some(now), Some(before)) => {
-                !self.is_status_only()
-                    && without_status(now.value()) != without_status(before.value())
-            }
-            _ => true,
+        if self.object.is_none() || self.previous.is_none() {
+            return true;
         }
+        *self.more_than_status.get_or_init(|| {
+            let content = |version: Option<&Value>| version.cloned().map(without_status);
+            !self.is_status_only() && content(self.value()) != content(self.previous_value())
+        })
     }
 }
 
@@ -143,6 +170,11 @@ impl Cache {
 
     pub fn value(&self, key: &ObjectKey) -> Option<Value> {
         self.get(key).map(|it| it.value())
+    }
+
+    /// See [`Object::unmanaged`].
+    pub fn unmanaged(&self, key: &ObjectKey) -> Option<Value> {
+        self.get(key).map(|it| it.unmanaged())
     }
 
     /// See [`Object::read`].

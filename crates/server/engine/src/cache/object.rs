@@ -8,6 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use kogge_api::Unreadable;
+use kogge_model::Part;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -35,6 +36,17 @@ impl Object {
     pub fn value(&self) -> Value {
         PARSED.set(PARSED.get() + self.bytes.len());
         kogge_apiserver::depth::read(&self.bytes)
+    }
+
+    /// Parses at least this part of the object.
+    pub fn part(&self, part: Part) -> Value {
+        PARSED.set(PARSED.get() + self.bytes.len());
+        part.parse(&self.bytes).unwrap_or_else(|_| self.value())
+    }
+
+    /// Parses the object without its field managers, in about half the time of [`Object::value`].
+    pub fn unmanaged(&self) -> Value {
+        self.part(Part::UNMANAGED)
     }
 
     /// Reads the object through its type, which is quicker than [`Object::value`]. Logs a warning if

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt as _;
 use http::{Method, Request, Response, header};
-use kogge_model::Resource;
+use kogge_model::{Part, Resource};
 use serde_json::{Value, json};
 
 use crate::{
@@ -32,6 +32,8 @@ pub struct Client {
     pub(crate) program: Option<&'static str>,
     pub(crate) write_check: Option<WriteCheck>,
     pub(crate) on_warning: Option<OnWarning>,
+    /// The part of an answer that the verbs return.
+    pub(crate) answer: Part,
     /// See [`Client::of_own_server`].
     pub(crate) is_own_server: bool,
 }
@@ -78,6 +80,7 @@ impl Client {
             write_check,
             program: None,
             on_warning: None,
+            answer: Part::Whole,
             is_own_server: false,
         }
     }
@@ -98,6 +101,15 @@ impl Client {
     #[must_use]
     pub fn with_write_check(&self, check: WriteCheck) -> Self {
         Self { write_check: Some(check), ..self.clone() }
+    }
+
+    /// Returns a client for writes. Its verbs return a *receipt*: the object with nothing but its name
+    /// and its resourceVersion.
+    #[must_use]
+    pub fn with_receipts(&self) -> Self {
+        const METADATA: Part =
+            Part::Only(&[("name", Part::Whole), ("resourceVersion", Part::Whole)]);
+        Self { answer: Part::Only(&[("metadata", METADATA)]), ..self.clone() }
     }
 
     /// Returns a client whose verbs pass the warnings of successful requests to `show`.

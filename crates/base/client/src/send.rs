@@ -40,14 +40,17 @@ impl Client {
     }
 
     async fn exchange(&self, request: Request<Vec<u8>>) -> Result<Value, kube::Error> {
-        let Some(show) = &self.on_warning else { return self.kube.request(request).await };
+        let parse = |body: &[u8]| self.answer.parse(body).map_err(kube::Error::SerdeError);
+        let Some(show) = &self.on_warning else {
+            return parse(self.kube.request_text(request).await?.as_bytes());
+        };
         let (head, body) = self.kube.send(request.map(ResponseBody::from)).await?.into_parts();
         let body = body.collect_bytes().await?;
         if head.status.is_success() {
             for it in forward::warnings(&head.headers) {
                 show(&it);
             }
-            return serde_json::from_slice(&body).map_err(kube::Error::SerdeError);
+            return parse(&body);
         }
         let plain = || kube::core::Status::failure(&String::from_utf8_lossy(&body), "");
         let status: kube::core::Status = serde_json::from_slice(&body).unwrap_or_else(|_| plain());

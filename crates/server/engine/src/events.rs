@@ -227,6 +227,7 @@ impl Queue {
 
 /// Writes events until the recorder is gone.
 pub async fn write(client: Client, mut queue: Queue, now: fn() -> Timestamp) {
+    let client = client.with_receipts();
     let mut known = Known::default();
     while let Some(batch) = queue.batch().await {
         if known.len() > REMEMBERED {

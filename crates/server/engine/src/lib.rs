@@ -66,7 +66,7 @@ impl Engine {
     }
 
     /// Merges a patch into an object's status, unless the cached object has all of it already.
-    /// Returns the object if it was written.
+    /// Returns a [receipt](Client::with_receipts) if it was written.
     pub async fn patch_status(
         &self,
         api_version: &str,
@@ -88,16 +88,16 @@ impl Engine {
     ) -> Result<Option<Value>, Error> {
         let resource = self.resource(api_version, &key.kind).await?;
         let patch = json!({ "status": status });
-        match self.client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await
-        {
+        let client = self.client.with_receipts();
+        match client.merge(&resource, &key.namespace, &key.name, Some("status"), &patch).await {
             // The object was deleted meanwhile.
             Err(error) if error.is_not_found() => Ok(None),
             other => other.map(Some),
         }
     }
 
-    /// Replaces an object's whole status. Fields that the new one lacks are removed. Returns the
-    /// object if it was written.
+    /// Replaces an object's whole status. Fields that the new one lacks are removed. Returns a
+    /// [receipt](Client::with_receipts) if it was written.
     pub async fn replace_status(
         &self,
         api_version: &str,

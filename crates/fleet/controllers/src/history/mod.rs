@@ -48,7 +48,7 @@ impl HistoryController {
 
     /// Returns after the cache has received a written object, so that the next run finds it.
     async fn apply(&self, key: &ObjectKey, effect: Effect) -> Result<(), Error> {
-        let client = &self.hub.client;
+        let client = self.hub.client.with_receipts();
         let revisions = self.hub.resource("apps/v1", revision::kind(&key.kind)).await?;
         let written = match effect {
             Effect::Create(revision) => client.create(&revisions, &revision).await?,

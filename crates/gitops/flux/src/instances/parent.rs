@@ -262,15 +262,16 @@ impl Parents {
         let Some(written) = live::write_status(&self.hub, key, status).await? else {
             return Ok(());
         };
-        let [before, now] = [parent, &written].map(|it| object::condition(it, condition::READY));
+        let [before, now] =
+            [&parent["status"], &written].map(|it| object::condition_in(it, condition::READY));
         let now = now.filter(|it| it["status"] != "Unknown");
         if let Some(now) = now.filter(|now| before.is_none_or(|it| it["reason"] != now["reason"])) {
             let [reason, message] =
                 ["/reason", "/message"].map(|it| object::text(now, it).to_owned());
             let event = Event::about(parent, now["status"] != "True", reason, message);
-            self.hub.events.record(
-                event.with_revision(object::text(&written, "/status/lastAttemptedRevision")),
-            );
+            self.hub
+                .events
+                .record(event.with_revision(object::text(&written, "/lastAttemptedRevision")));
         }
         Ok(())
     }

@@ -37,7 +37,8 @@ use crate::context::{Context, Fleet};
 /// The time after the start of the hub in which a stored condition stays while its agent reports again.
 const AFTER_START: Duration = Duration::from_secs(30);
 
-/// Replaces the status of a Kustomization or a HelmRelease, and waits until the cache has it.
+/// Replaces the status of a Kustomization or a HelmRelease, and waits until the cache has it. Returns
+/// the status if it was written.
 pub(crate) async fn write_status(
     hub: &Context,
     key: &ObjectKey,
@@ -49,7 +50,7 @@ pub(crate) async fn write_status(
     if let Some(written) = &written {
         hub.revisions.reached(written).await;
     }
-    Ok(written)
+    Ok(written.map(|_| status))
 }
 
 /// Adds the present health to the next status of an owner, and records an event if that is news.

@@ -29,9 +29,9 @@ pub fn key_on(cluster: &str, plain: &ObjectKey) -> ObjectKey {
     ObjectKey { name: Instance::name_on_hub(&plain.name, cluster), ..plain.clone() }
 }
 
-/// The instances of a parent, without those in their results.
+/// The instances of a parent, without those in their results, and without field managers.
 pub fn instances(cache: &Cache, parent: &ObjectKey) -> Vec<Value> {
-    let all = cache.with_prefix(&key_on("", parent), |_| true).into_iter().map(|it| it.value());
+    let all = cache.with_prefix(&key_on("", parent), |_| true).into_iter().map(|it| it.unmanaged());
     all.filter(|it| object::annotation(it, INSTANCE_OF) == Some(&parent.name)).collect()
 }
 
@@ -52,7 +52,7 @@ pub fn writers<'a>(
     cache: &'a Cache,
     instance: &Value,
 ) -> impl Iterator<Item = ObjectKey> + use<'a> {
-    std::iter::successors(writer(instance), |it| writer(&cache.value(it)?)).take(MAX_DEPTH)
+    std::iter::successors(writer(instance), |it| writer(&cache.unmanaged(it)?)).take(MAX_DEPTH)
 }
 
 /// The instance whose result has this one.

@@ -38,7 +38,7 @@ pub(super) struct Dropped {
 
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Plan {
-    /// The clusters that have an instance afterwards.
+    /// The clusters that have an instance afterwards, sorted.
     pub clusters: Vec<String>,
     /// The clusters whose instance is deleted.
     pub removed: Vec<String>,
@@ -73,8 +73,9 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
     let selected =
         seen.clusters.iter().filter(|it| instances::selects(policy, it, has_it(&it.name)));
     let mut clusters: Vec<String> = selected.map(|it| it.name.clone()).collect();
+    clusters.sort();
     let mut leaving: Vec<String> = present();
-    leaving.retain(|it| has_it(it) && !clusters.contains(it));
+    leaving.retain(|it| has_it(it) && clusters.binary_search(it).is_err());
     let (mut removed, mut given_up): (Vec<_>, Vec<_>) =
         leaving.into_iter().partition(|it| is_succeeded(seen, it));
     let mut plan = if clusters.is_empty() {

@@ -6,7 +6,7 @@
 //!
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
 //! `children` (the result of an instance), `labels` (the guard), `stages` (staged rollouts),
-//! `leaving` (instances that give their objects up), `departed` (clusters that have left), `triggers`.
+//! `leaving` (instances that give their objects up), `departed` (clusters that have left), `triggers` with `pace`.
 
 pub(crate) mod children;
 mod decide;
@@ -14,6 +14,7 @@ pub(crate) mod departed;
 pub(crate) mod labels;
 pub(crate) mod leaving;
 mod manifest;
+mod pace;
 mod parent;
 pub mod stages;
 mod status;

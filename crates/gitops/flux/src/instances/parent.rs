@@ -31,8 +31,10 @@ use tokio::time::Instant;
 use super::{
     decide::{Dropped, Observed, Plan, decide},
     departed::delete,
-    has_instances, has_results, is_asked, key_on, leaving, stages, status,
-    triggers::Targets,
+    has_instances, has_results, is_asked, key_on, leaving,
+    pace::Pace,
+    stages, status,
+    triggers::{self, Targets},
 };
 use crate::{
     context::{Shared, Versions},
@@ -52,6 +54,7 @@ pub(crate) struct Parents {
     settling: Mutex<BTreeMap<ObjectKey, Instant>>,
     /// The objects that have asked for instances.
     known: Mutex<BTreeSet<ObjectKey>>,
+    pace: Mutex<Pace>,
 }
 
 /// A parent after all stages and approvals.
@@ -68,16 +71,33 @@ pub(crate) struct Previewed {
 
 impl Parents {
     pub fn new(hub: Shared, kind: Kind) -> Self {
-        Self { hub, kind, settling: Mutex::default(), known: Mutex::default() }
+        Self {
+            hub,
+            kind,
+            settling: Mutex::default(),
+            known: Mutex::default(),
+            pace: Mutex::default(),
+        }
     }
 
     pub fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
-        super::triggers::affected_keys(&self.hub, self.kind, &locks::lock(&self.known), change)
+        let mut keys =
+            triggers::affected_keys(&self.hub, self.kind, &locks::lock(&self.known), change);
+        let is_edited = self.kind.matches(&change.key) && !change.is_status_only();
+        for key in keys.iter().chain(is_edited.then_some(&change.key)) {
+            locks::lock(&self.pace).hurry(key);
+        }
+        keys.extend(triggers::affected_parent(self.kind, change));
+        keys
     }
 
     /// Returns `None` if the caller has to run the object itself.
     pub async fn reconcile(&self, key: &ObjectKey) -> Result<Option<Requeue>, Error> {
-        let Some(object) = self.hub.cache.value(key) else {
+        if let Some(wait) = locks::lock(&self.pace).wait(key, Instant::now()) {
+            return Ok(Some(Some(wait)));
+        }
+        let Some(object) = self.hub.cache.unmanaged(key) else {
+            locks::lock(&self.pace).count(key, 0);
             locks::lock(&self.settling).remove(key);
             locks::lock(&self.known).remove(key);
             locks::lock(&self.hub.references).set(key, Vec::new());
@@ -87,6 +107,7 @@ impl Parents {
             return Ok(None);
         }
         let instances = self.instances(key);
+        locks::lock(&self.pace).count(key, instances.len());
         let is_asked =
             has_instances(&object) || !instances.is_empty() || is_asked(&self.hub, &object);
         locks::lock(&self.known).extend(is_asked.then(|| key.clone()));
@@ -121,7 +142,10 @@ impl Parents {
         let clusters = self.hub.fleet.clusters();
         let own = stages::instances(&self.hub.cache, parent).into_iter().filter_map(|instance| {
             let cluster = Instance::of(&instance)?.cluster.to_owned();
-            clusters.iter().any(|it| it.name == cluster).then_some((cluster, instance))
+            clusters
+                .binary_search_by(|it| it.name.cmp(&cluster))
+                .is_ok()
+                .then_some((cluster, instance))
         });
         own.collect()
     }

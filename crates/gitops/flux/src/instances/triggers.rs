@@ -10,8 +10,8 @@ use kogge_api::{
     kind::{CLUSTER, CLUSTER_ROLLOUT, HELM_CHART, POLICY, ROLLOUT},
 };
 use kogge_engine::cache::{Changed, Object};
-use kogge_model::{ObjectKey, locks, object};
-use kogge_owners::kinds;
+use kogge_model::{ObjectKey, locks};
+use kogge_owners::{kinds, lineage};
 
 use super::{is_asked, is_parent, key_on};
 use crate::{artifacts::sources::artifact_changed, context::Context};
@@ -55,8 +55,8 @@ impl<'a> Targets<'a> {
     }
 }
 
-/// The objects of `kind` that a change affects because they are parents or instances. `known` has
-/// those that have asked for instances.
+/// The objects of `kind` that a change affects because they are parents or instances, without the
+/// [`affected_parent`]. `known` has those that have asked for instances.
 pub(super) fn affected_keys(
     hub: &Context,
     kind: Kind,
@@ -77,12 +77,6 @@ pub(super) fn affected_keys(
     if !kinds::is_served(&key.group, &key.kind) {
         return Vec::new();
     }
-    let parent = versions()
-        .next()
-        .filter(|it| kind.matches(key) && it.mentions(INSTANCE_OF))
-        .and_then(|it| {
-            object::annotation(&it.value(), INSTANCE_OF).map(|name| kind.key(&key.namespace, name))
-        });
     let marker = format!("\"type\":\"{}\"", condition::INSTANCES);
     let [now, before] = [&change.object, &change.previous]
         .map(|version| version.as_ref().map(|it| it.mentions(&marker)));
@@ -94,7 +88,16 @@ pub(super) fn affected_keys(
         && !versions().any(|it| it.mentions(INSTANCE_HOME))
         && has_rollouts()
         && artifact_changed(change);
-    referrers.chain(known.iter().filter(|_| may_wait)).cloned().chain(parent).collect()
+    referrers.chain(known.iter().filter(|_| may_wait)).cloned().collect()
+}
+
+/// The parent of a changed instance of `kind`.
+pub(super) fn affected_parent(kind: Kind, change: &Changed) -> Option<ObjectKey> {
+    let last = change.object.as_ref().or(change.previous.as_ref())?;
+    if !kind.matches(&change.key) || !last.mentions(INSTANCE_OF) {
+        return None;
+    }
+    lineage::parent_of(change.last_value()?)
 }
 
 fn of_cluster(
@@ -113,8 +116,12 @@ fn of_cluster(
     let mut keys = Vec::new();
     if !change.is_status_only() || state(&change.object) != state(&change.previous) {
         if change.previous.is_some() {
-            keys = hub.cache.keys(|it| it.0 == kind.group && it.1 == kind.name);
-            keys.retain(|it| it.name.ends_with(&suffix));
+            keys = hub
+                .cache
+                .select(kind, |it| it.name.ends_with(&suffix))
+                .into_iter()
+                .map(|(key, _)| key)
+                .collect();
         }
         keys.extend(known.iter().cloned());
     }

@@ -45,7 +45,7 @@ impl Parents {
         let mut targets = Targets::of_parent(&self.hub);
         let mut writes = Vec::new();
         let mut withheld = status::Instances::new();
-        for cluster in clusters.iter().filter(|it| plan.clusters.contains(&it.name)) {
+        for cluster in clusters.iter().filter(|it| plan.clusters.binary_search(&it.name).is_ok()) {
             let name = &cluster.name;
             let staged = self.hub.fleet.staged(parent, cluster);
             let stored = instances.get(name);

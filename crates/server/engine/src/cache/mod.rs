@@ -237,6 +237,17 @@ impl Cache {
         objects.iter().map(|(key, object)| (key.clone(), object.clone())).collect()
     }
 
+    /// The objects of a kind with a `wanted` key, sorted by key.
+    pub fn select(
+        &self,
+        kind: Kind,
+        wanted: impl Fn(&ObjectKey) -> bool,
+    ) -> Vec<(ObjectKey, Object)> {
+        let kinds = self.lock();
+        let all = kinds.get(&(kind.group.to_owned(), kind.name.to_owned())).into_iter().flatten();
+        all.filter(|(key, _)| wanted(key)).map(|(key, it)| (key.clone(), it.clone())).collect()
+    }
+
     /// The objects of `prefix`'s kind and namespace with a `wanted` name that starts with its name.
     pub fn with_prefix(&self, prefix: &ObjectKey, wanted: impl Fn(&str) -> bool) -> Vec<Object> {
         let kinds = self.lock();

@@ -1,13 +1,13 @@
 //! Finds the API server to which a Kustomization or a HelmRelease writes. Pure.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use kogge_api::{
     Kind, ObjectMeta,
-    flux::{HelmRelease, INSTANCE_HOME, Instance, Kustomization},
+    flux::{HelmRelease, INSTANCE_OF, Instance, Kustomization, LiveHealth},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
-use kogge_engine::cache::Object;
+use kogge_engine::cache::{Cache, Object};
 use kogge_model::{ObjectKey, object};
 use serde_json::Value;
 
@@ -83,15 +83,48 @@ impl Place {
         }
     }
 
-    /// Whether this is the place of a stored owner. Most owners are not parsed for the answer.
+    /// Whether this is the place of a stored owner.
     pub fn is_of(&self, key: &ObjectKey, owner: &Object) -> bool {
-        let is_plain = || !owner.mentions(INSTANCE_HOME) && !owner.mentions(KUBE_CONFIG);
+        self.may_have(key) && Outline::of(owner).place == *self
+    }
+
+    /// The Kustomizations or the HelmReleases that write to this place.
+    pub fn owners(&self, cache: &Cache, kind: Kind) -> Vec<(ObjectKey, Object)> {
+        let mut all = cache.select(kind, |key| self.may_have(key));
+        all.retain(|(key, owner)| self.is_of(key, owner));
+        all
+    }
+
+    fn may_have(&self, owner: &ObjectKey) -> bool {
         match self {
-            Self::Hub if is_plain() => true,
-            Self::Cluster(name) if !key.name.ends_with(name) => false,
-            Self::KubeConfig { namespace, .. } if key.namespace != *namespace => false,
-            _ => Self::of(&owner.value()) == *self,
+            Self::Hub => true,
+            Self::Cluster(name) => owner.name.ends_with(name),
+            Self::KubeConfig { namespace, .. } => owner.namespace == *namespace,
         }
+    }
+}
+
+/// The facts about a Kustomization or a HelmRelease that other owners read often.
+pub struct Outline {
+    pub place: Place,
+    /// The name of the parent, for an instance that a policy has made.
+    pub parent: Option<String>,
+    /// The stored live health, with its message.
+    pub health: Option<(LiveHealth, String)>,
+}
+
+impl Outline {
+    /// Parses each revision of an owner once.
+    pub fn of(stored: &Object) -> Arc<Self> {
+        let outline = stored.derive(|stored| {
+            let owner = stored.unmanaged();
+            Some(Self {
+                place: Place::of(&owner),
+                parent: object::annotation(&owner, INSTANCE_OF).map(str::to_owned),
+                health: LiveHealth::of(&owner).map(|(health, why)| (health, why.to_owned())),
+            })
+        });
+        outline.expect("each object has an outline")
     }
 }
 

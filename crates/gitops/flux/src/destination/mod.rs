@@ -295,9 +295,7 @@ impl Destination {
 
     /// The Kustomizations or the HelmReleases that write to the same place.
     pub fn owners(&self, kind: Kind) -> Vec<(ObjectKey, Object)> {
-        let mut all = self.hub.cache.all(kind.group, kind.name);
-        all.retain(|(key, it)| self.place.is_of(key, it));
-        all
+        self.place.owners(&self.hub.cache, kind)
     }
 
     /// Whether a deleted owner must go without its objects, after a failure to remove them. An

@@ -75,8 +75,8 @@ impl Controller for DepartedController {
         }
         let cluster = match object {
             None => CLUSTER.matches(key).then(|| key.clone()),
-            Some(it) if previous.is_none() && kinds::is_served(&key.group, &key.kind) => {
-                Instance::of(&it.value()).map(|it| CLUSTER.key("", it.cluster))
+            Some(_) if previous.is_none() && kinds::is_served(&key.group, &key.kind) => {
+                change.value().and_then(Instance::of).map(|it| CLUSTER.key("", it.cluster))
             }
             Some(_) => None,
         };

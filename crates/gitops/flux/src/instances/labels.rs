@@ -11,14 +11,13 @@ use jiff::Timestamp;
 use kogge_api::{
     ObjectMeta, condition,
     flux::{ClusterLabels, Instance},
-    kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{duration, object};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 use super::leaving;
-use crate::context::Context;
+use crate::{context::Context, destination::Place};
 
 const DIGITS: usize = 16;
 /// The guard lasts at least this long, and this many intervals of the cluster's slowest instance.
@@ -60,11 +59,8 @@ pub(crate) fn may_end(
     let Some((own, labels)) = Instance::of_metadata(metadata).zip(labels) else { return false };
     let age = labels.changed_at.and_then(|it| (hub.now)().duration_since(it).try_into().ok());
     let Some(age) = age.filter(|it| *it >= SHORTEST_GUARD) else { return false };
-    let all = [KUSTOMIZATION, HELM_RELEASE].map(|it| hub.cache.all(it.group, it.name)).concat();
-    let named = all.iter().filter(|it| it.0.name.ends_with(own.cluster)).map(|it| it.1.value());
-    let mut near =
-        named.filter(|stored| Instance::of(stored).is_some_and(|it| it.cluster == own.cluster));
-    near.all(|it| has_followed(&it, &labels.hash, age))
+    let near = leaving::owners_at(hub, &Place::Cluster(own.cluster.to_owned()));
+    near.iter().all(|it| has_followed(it, &labels.hash, age))
 }
 
 /// Whether an instance has run with labels of this age, and has read its inputs again since.

@@ -31,8 +31,8 @@ pub(crate) fn yields(hub: &Context, other: &ObjectKey, me: &ObjectKey) -> bool {
 
 /// The Kustomizations and the HelmReleases of a place.
 pub(crate) fn owners_at(hub: &Context, place: &Place) -> Vec<Value> {
-    let all = [KUSTOMIZATION, HELM_RELEASE].map(|it| hub.cache.all(it.group, it.name)).concat();
-    all.iter().filter(|(key, it)| place.is_of(key, it)).map(|(_, it)| it.value()).collect()
+    let all = [KUSTOMIZATION, HELM_RELEASE].map(|it| place.owners(&hub.cache, it)).concat();
+    all.iter().map(|(_, it)| it.unmanaged()).collect()
 }
 
 pub(super) fn is_any_on(hub: &Context, cluster: &str) -> bool {

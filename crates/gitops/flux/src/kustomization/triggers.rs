@@ -76,7 +76,7 @@ impl Triggers {
         urgent.extend(state.awaited.referrers(key).cloned());
         let mut others: Vec<ObjectKey> = state.references.referrers(key).cloned().collect();
         if KUSTOMIZATION.matches(key) {
-            if changes_content(change) {
+            if change.changes_more_than_status() {
                 state.index(key, change.object.as_ref());
                 urgent.push(key.clone());
             }
@@ -193,23 +193,17 @@ impl Update {
     }
 }
 
-/// The first check parses neither object, and answers for most changes.
-fn changes_content(change: &Changed) -> bool {
-    !change.is_status_only() && change.changes_more_than_status()
-}
-
 /// The Kustomizations that an object belonged to, or belongs to.
 fn owners(change: &Changed) -> Vec<ObjectKey> {
     // Most objects have no such label. Searching the bytes avoids parsing them.
-    let is_marked = |object: &&Object| {
-        str::from_utf8(&object.bytes).is_ok_and(|it| it.contains(KUSTOMIZATION_NAME))
-    };
+    let is_marked = |object: &&Object| object.mentions(KUSTOMIZATION_NAME);
     let objects = [change.object.as_ref(), change.previous.as_ref()];
     let marked: Vec<&Object> = objects.into_iter().flatten().filter(is_marked).collect();
-    if marked.is_empty() || !changes_content(change) {
+    if marked.is_empty() || !change.changes_more_than_status() {
         return Vec::new();
     }
-    let mut keys: Vec<ObjectKey> = marked.into_iter().filter_map(|it| owner(&it.value())).collect();
+    let mut keys: Vec<ObjectKey> =
+        marked.into_iter().filter_map(|it| owner(&it.unmanaged())).collect();
     keys.dedup();
     keys
 }

@@ -29,12 +29,9 @@ pub struct LiveController(pub Shared);
 
 impl LiveController {
     fn instances(&self, suffix: &str) -> Vec<ObjectKey> {
-        let is_owner = |group: &str, kind: &str| {
-            [KUSTOMIZATION, HELM_RELEASE].iter().any(|it| it.group == group && it.name == kind)
-        };
-        let mut keys = self.0.cache.keys(|it| is_owner(&it.0, &it.1));
-        keys.retain(|it| it.name.contains('.') && it.name.ends_with(suffix));
-        keys
+        let is_instance = |it: &ObjectKey| it.name.ends_with(suffix) && it.name.contains('.');
+        let all = [KUSTOMIZATION, HELM_RELEASE].map(|kind| self.0.cache.select(kind, is_instance));
+        all.into_iter().flatten().map(|(key, _)| key).collect()
     }
 }
 
@@ -53,22 +50,19 @@ impl Controller for LiveController {
         }
         let is_owner = KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key);
         let last = object.as_ref().or(previous.as_ref());
-        let Some(last) = last.filter(|it| is_owner && it.mentions(INSTANCE_HOME)) else {
-            return Vec::new();
-        };
-        let now = last.value();
-        let before = previous.as_ref().filter(|_| object.is_some()).map(Object::value);
+        let instance = last.filter(|it| is_owner && it.mentions(INSTANCE_HOME));
+        let Some(now) = instance.and_then(|_| change.last_value()) else { return Vec::new() };
+        let before = change.previous_value().filter(|_| object.is_some());
         let has_new_health = before.is_none_or(|it| {
-            LiveHealth::of(&it) != LiveHealth::of(&now) || as_result(&it) != as_result(&now)
+            LiveHealth::of(it) != LiveHealth::of(now) || as_result(it) != as_result(now)
         });
-        let above =
-            lineage::parent_of(&now).or_else(|| lineage::writers(&self.0.cache, &now).next());
+        let above = lineage::parent_of(now).or_else(|| lineage::writers(&self.0.cache, now).next());
         above.filter(|_| has_new_health).into_iter().chain([key.clone()]).collect()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
         let hub = &self.0;
-        let stored = hub.cache.value(key).filter(|_| !hub.is_left_to_clusters(key));
+        let stored = hub.cache.unmanaged(key).filter(|_| !hub.is_left_to_clusters(key));
         let instance = stored.as_ref().filter(|it| Instance::of(it).is_some());
         if let Some((_, cluster)) = key.name.rsplit_once('.') {
             hub.fleet.watch(cluster, key, instance.map(|it| watchlist::of(&hub.cache, it)));
@@ -86,6 +80,7 @@ impl Controller for LiveController {
             let resource = hub.resource(object::text(&stored, "/apiVersion"), &key.kind).await?;
             match hub
                 .client
+                .with_receipts()
                 .merge(&resource, &key.namespace, &key.name, Some("status"), &patch)
                 .await
             {

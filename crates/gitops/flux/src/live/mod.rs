@@ -20,11 +20,8 @@ use kogge_api::{
     reason, set_condition,
 };
 use kogge_client::Error;
-use kogge_engine::{
-    cache::{Changed, Object},
-    events::Event,
-};
-use kogge_model::{ObjectKey, locks, object};
+use kogge_engine::{cache::Changed, events::Event};
+use kogge_model::{ObjectKey, json::entries, locks, object};
 use kogge_owners::{lineage::has_instances, place::Place};
 use kogge_sync::live::Sight;
 use serde::Deserialize as _;
@@ -44,7 +41,7 @@ pub(crate) async fn write_status(
     key: &ObjectKey,
     status: Value,
 ) -> Result<Option<Value>, Error> {
-    let Some(stored) = hub.cache.value(key) else { return Ok(None) };
+    let Some(stored) = hub.cache.unmanaged(key) else { return Ok(None) };
     let status = with_health(hub, &stored, status);
     let written = hub.replace_status(object::text(&stored, "/apiVersion"), key, &status).await?;
     if let Some(written) = &written {
@@ -151,28 +148,33 @@ pub(crate) fn cause(fleet: &dyn Fleet, key: &ObjectKey) -> Option<String> {
 /// For a change of nothing but an owner's live health, returns the owners that have to run: only an
 /// instance whose objects are gone, since the agent may be unable to restore them.
 pub(crate) fn runs_after(change: &Changed) -> Option<Vec<ObjectKey>> {
-    let (now, before) = change.object.as_ref().zip(change.previous.as_ref())?;
+    let stored = change.object.as_ref()?;
     let is_owner = KUSTOMIZATION.matches(&change.key) || HELM_RELEASE.matches(&change.key);
-    if !is_owner || !change.is_status_only() || !now.mentions(condition::WORKLOADS_HEALTHY) {
+    if !is_owner || !change.is_status_only() || !stored.mentions(condition::WORKLOADS_HEALTHY) {
         return None;
     }
-    let [(now, lacks_now), (before, lacked)] = [now, before].map(without_health);
-    let needs_run = lacks_now && !lacked;
-    (now == before).then(|| Vec::from_iter(needs_run.then(|| change.key.clone())))
+    let now = change.value()?;
+    let before = change.previous_value()?;
+    if !other_fields(now).eq(other_fields(before))
+        || !other_conditions(now).eq(other_conditions(before))
+    {
+        return None;
+    }
+    let needs_run = lacks_objects(now) && !lacks_objects(before);
+    Some(Vec::from_iter(needs_run.then(|| change.key.clone())))
 }
 
-/// Returns the rest of an owner's status, and whether the owner is an instance that lacks objects.
-fn without_health(owner: &Object) -> (Value, bool) {
-    let mut owner = owner.value();
-    let lacks_objects = Instance::of(&owner).is_some()
-        && LiveObject::all(&owner)
-            .any(|it| [LiveHealth::ObjectMissing, LiveHealth::RepairFailed].contains(&it.health));
-    let mut status = owner["status"].take();
-    if let Some(fields) = status.as_object_mut() {
-        fields.remove("workloads");
-        if let Some(Value::Array(all)) = fields.get_mut("conditions") {
-            all.retain(|it| !is_live_condition(it));
-        }
-    }
-    (status, lacks_objects)
+/// The fields of an owner's status that the live health has no part in.
+fn other_fields(owner: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    entries(&owner["status"]).filter(|(field, _)| *field != "workloads" && *field != "conditions")
+}
+
+fn other_conditions(owner: &Value) -> impl Iterator<Item = &Value> {
+    object::items(owner, "/status/conditions").iter().filter(|it| !is_live_condition(it))
+}
+
+fn lacks_objects(owner: &Value) -> bool {
+    Instance::of(owner).is_some()
+        && LiveObject::all(owner)
+            .any(|it| [LiveHealth::ObjectMissing, LiveHealth::RepairFailed].contains(&it.health))
 }

@@ -2,7 +2,7 @@
 
 use kogge_api::{
     condition,
-    flux::{Instance, LiveHealth},
+    flux::LiveHealth,
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
@@ -11,7 +11,10 @@ use kogge_model::{
     object::{self, items, text},
     text::{count, cut, list},
 };
-use kogge_owners::lineage;
+use kogge_owners::{
+    lineage,
+    place::{Outline, Place},
+};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
@@ -24,10 +27,11 @@ const MAX_QUOTED: usize = 500;
 /// These reasons are no failure of a run. The live health is newer than a health check.
 const PASSING: [&str; 3] =
     [reason::SOURCE_NOT_READY, reason::HEALTH_CHECK_FAILED, condition::PRUNE_HELD];
+const UNREPORTED: (LiveHealth, &str) = (LiveHealth::ReportPending, "it has not reported yet");
 
 /// The stored health of an instance.
 fn stored(instance: &Value) -> (LiveHealth, &str) {
-    LiveHealth::of(instance).unwrap_or((LiveHealth::ReportPending, "it has not reported yet"))
+    LiveHealth::of(instance).unwrap_or(UNREPORTED)
 }
 
 /// The health of an instance for its writer. Its objects may be healthy in an old version, while its
@@ -65,7 +69,7 @@ pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Ver
         let writers: Vec<_> = lineage::writers(&hub.cache, instance).collect();
         keys.retain(|it| !writers.contains(it));
     }
-    let children = keys.iter().filter_map(|it| hub.cache.value(it));
+    let children = keys.iter().filter_map(|it| hub.cache.unmanaged(it));
     // A suspended instance may never run.
     let children = children
         .filter(|it| it["spec"]["suspend"] != true || stored(it).0 != LiveHealth::ReportPending);
@@ -78,12 +82,19 @@ pub(super) fn with_results(hub: &Context, instance: &Value, own: Verdict) -> Ver
 
 /// A parent is as healthy as its worst instance. `None` without instances.
 pub(super) fn of_parent(hub: &Context, parent: &Value) -> Option<Verdict> {
-    let instances = lineage::instances(&hub.cache, &ObjectKey::of(parent));
+    let key = ObjectKey::of(parent);
+    let named = hub.cache.with_prefix(&lineage::key_on("", &key), |_| true);
+    let instances: Vec<_> = named.iter().map(Outline::of).collect();
     // A suspended instance stays for the return of a cluster that has left.
     let clusters = hub.fleet.clusters();
     let mut all: Vec<_> = instances
         .iter()
-        .filter_map(|it| Some((Instance::of(it)?.cluster, stored(it))))
+        .filter(|it| it.parent.as_ref() == Some(&key.name))
+        .filter_map(|instance| {
+            let Place::Cluster(cluster) = &instance.place else { return None };
+            let health = instance.health.as_ref().map(|(health, why)| (*health, why.as_str()));
+            Some((cluster.as_str(), health.unwrap_or(UNREPORTED)))
+        })
         .filter(|(cluster, _)| clusters.binary_search_by_key(cluster, |it| &it.name).is_ok())
         .collect();
     all.sort_by_key(|(_, (health, _))| std::cmp::Reverse(*health));

@@ -130,5 +130,6 @@ pub(super) fn objects_of_others(to: &Destination, me: &ObjectKey) -> BTreeSet<St
         to.owners(HELM_RELEASE).into_iter().filter(|it| it.0 != *me && !precedes(to, &it.0, me));
     let ids = releases.flat_map(|it| released::ids(to, &it.0));
     let ids = ids.chain(sharers::awaited_by_others(to, me, |_| true));
-    ids.chain(to.owners(KUSTOMIZATION).iter().flat_map(|it| inventory_of(&it.1.value()))).collect()
+    ids.chain(to.owners(KUSTOMIZATION).iter().flat_map(|it| inventory_of(&it.1.unmanaged())))
+        .collect()
 }

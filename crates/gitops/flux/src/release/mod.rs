@@ -81,6 +81,7 @@ pub(crate) struct ReleaseController {
     charts: Charts,
 
     parents: Parents,
+    index: Mutex<triggers::Index>,
     runs: Runs,
     claims: Claims,
     renders: Renders,
@@ -128,6 +129,7 @@ impl ReleaseController {
             git,
             charts,
             parents,
+            index: Mutex::default(),
             runs,
             claims: Claims::default(),
             renders: Renders::default(),
@@ -327,14 +329,19 @@ fn key_of(namespace: &str, name: &str) -> ObjectKey {
 impl Controller for ReleaseController {
     const NAME: &'static str = "release";
 
+    fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        locks::lock(&self.index).record(change);
+        Vec::new()
+    }
+
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         if HELM_RELEASE.matches(&change.key)
             && let Some(keys) = live::runs_after(change)
         {
             return keys;
         }
-        [triggers::affected_keys(&self.hub.cache, change), self.parents.affected_keys(change)]
-            .concat()
+        let releases = locks::lock(&self.index).affected_keys(&self.hub.cache, change);
+        [releases, self.parents.affected_keys(change)].concat()
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {

@@ -22,7 +22,7 @@ use kogge_sync::{gate::Change, inventory::Id};
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::{ReleaseController, Subject, children, rivals::is_taken, triggers::mentions};
+use super::{ReleaseController, Subject, children, rivals::is_taken};
 use crate::{
     destination::{Admitted, Destination},
     reader::Reader,
@@ -69,7 +69,7 @@ impl ReleaseController {
     /// The objects with the origin labels of a HelmRelease, of the kind and namespace of `like`.
     pub(super) fn labelled(&self, release: &HelmRelease, like: &ObjectKey) -> Vec<Value> {
         let all = self.hub.cache.with_prefix(like, |_| true).into_iter();
-        let all = all.filter(|it| mentions(it, GROUP)).map(|it| it.value());
+        let all = all.filter(|it| it.mentions(GROUP)).map(|it| it.value());
         all.filter(|live| {
             origin(live) == Some((&release.metadata.namespace, &release.metadata.name))
         })

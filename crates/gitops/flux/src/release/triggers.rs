@@ -1,15 +1,18 @@
 //! Finds the HelmReleases that a change affects.
 
+use std::collections::BTreeSet;
+
 use kogge_api::{
     condition, find_condition,
     flux::{DriftMode, HelmRelease},
-    kind::HELM_CHART,
+    kind::{HELM_CHART, HELM_RELEASE},
     placing::origin,
     reason,
 };
 use kogge_engine::{
     bindings,
     cache::{Cache, Changed, Object},
+    links::Links,
 };
 use kogge_model::{ObjectKey, object, well_known::SHARE_WITH_CLUSTERS};
 use kogge_owners::tenancy;
@@ -22,42 +25,77 @@ use crate::{rules::ownership::release_of, source};
 /// for the interval, since a commit may change them together with the HelmRelease.
 const WATCH: &str = "reconcile.fluxcd.io/watch";
 
-pub(super) fn affected_keys(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
-    let key = &change.key;
-    let all = || cache.all(GROUP, KIND).into_iter().map(|it| it.1).collect();
-    let mut keys = drifted(cache, change);
-    keys.extend(with_new_clusters(cache, change));
-    keys.extend(crate::system_objects::affected_keys(cache, kogge_api::kind::HELM_RELEASE, change));
-    if tenancy::is_trust_list(key) {
-        keys.extend(find(all(), "", |_| true));
-    } else if key.group == source::GROUP {
-        keys.extend(find(all(), &key.name, |it| chart::source_of(it).as_ref() == Some(key)));
-        if HELM_CHART.matches(key) && change.is_status_only() {
-            // An upgrade may wait for the chart of a dependency.
-            keys.extend(find(all(), reason::DEPENDENCY_NOT_READY, |_| true));
+/// The references of all HelmReleases, so that a change needs no search through them.
+#[derive(Default)]
+pub(super) struct Index {
+    /// The chart, the dependencies and the objects with values.
+    references: Links,
+    /// The HelmReleases that wait for a dependency.
+    waiting: BTreeSet<ObjectKey>,
+}
+
+impl Index {
+    pub fn record(&mut self, change: &Changed) {
+        let Changed { key, object, .. } = change;
+        if !HELM_RELEASE.matches(key) {
+            return;
         }
-    } else if key.group == GROUP {
-        keys.extend(find(all(), &key.name, |release| dependencies(release).any(|it| it.0 == *key)));
-        keys.extend(change.changes_more_than_status().then(|| key.clone()));
-    } else if key.group.is_empty() && ["ConfigMap", "Secret"].contains(&key.kind.as_str()) {
-        let neighbours = cache.with_prefix(&key_of(&key.namespace, ""), |_| true);
-        keys.extend(find(neighbours, &key.name, |it| awaits_values(it, change)));
-        if change.object.as_ref().is_some_and(|it| mentions(it, SHARE_WITH_CLUSTERS)) {
-            keys.extend(find(all(), SHARE_WITH_CLUSTERS, |it| awaits_values(it, change)));
+        if object.as_ref().is_some_and(|it| it.mentions(reason::DEPENDENCY_NOT_READY)) {
+            self.waiting.insert(key.clone());
+        } else {
+            self.waiting.remove(key);
+        }
+        if !change.is_status_only() {
+            let release = object.as_ref().and_then(|it| serde_json::from_slice(&it.bytes).ok());
+            self.references.set(key, release.as_ref().map(references).unwrap_or_default());
         }
     }
-    keys
+
+    pub fn affected_keys(&self, cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
+        let key = &change.key;
+        let all = || cache.all(GROUP, KIND).into_iter().map(|(_, stored)| stored).collect();
+        let referrers = self.references.referrers(key);
+        let mut keys = drifted(cache, change);
+        keys.extend(with_new_clusters(cache, change));
+        keys.extend(crate::system_objects::affected_keys(cache, HELM_RELEASE, change));
+        if tenancy::is_trust_list(key) {
+            keys.extend(find(all(), "", |_| true));
+        } else if key.group == source::GROUP {
+            keys.extend(referrers.cloned());
+            if HELM_CHART.matches(key) && change.is_status_only() {
+                // An upgrade may wait for the chart of a dependency.
+                keys.extend(self.waiting.iter().cloned());
+            }
+        } else if key.group == GROUP {
+            keys.extend(referrers.cloned());
+            keys.extend(change.changes_more_than_status().then(|| key.clone()));
+        } else if key.group.is_empty() && ["ConfigMap", "Secret"].contains(&key.kind.as_str()) {
+            let readers = referrers.filter_map(|it| cache.get(it)).collect();
+            keys.extend(find(readers, &key.name, |it| awaits_values(it, change)));
+            if change.object.as_ref().is_some_and(|it| it.mentions(SHARE_WITH_CLUSTERS)) {
+                keys.extend(find(all(), SHARE_WITH_CLUSTERS, |it| awaits_values(it, change)));
+            }
+        }
+        keys
+    }
+}
+
+fn references(release: &HelmRelease) -> Vec<ObjectKey> {
+    let values = release.spec.values_from.iter();
+    let values =
+        values.map(|it| ObjectKey::new("", &it.kind, &release.metadata.namespace, &it.name));
+    dependencies(release)
+        .map(|(key, _)| key)
+        .chain(chart::source_of(release))
+        .chain(values)
+        .collect()
 }
 
 /// The HelmReleases that are `wanted`. Only those that contain the text `name` are parsed.
 fn find(all: Vec<Object>, name: &str, wanted: impl Fn(&HelmRelease) -> bool) -> Vec<ObjectKey> {
-    let named = all.into_iter().filter(|it| mentions(it, name));
+    let named = all.into_iter().filter(|it| it.mentions(name));
     let parsed = named.filter_map(|it| serde_json::from_slice::<HelmRelease>(&it.bytes).ok());
     parsed.filter(wanted).map(|it| key_of(&it.metadata.namespace, &it.metadata.name)).collect()
-}
-
-pub(super) fn mentions(object: &Object, text: &str) -> bool {
-    str::from_utf8(&object.bytes).is_ok_and(|it| it.contains(text))
 }
 
 fn awaits_values(release: &HelmRelease, change: &Changed) -> bool {
@@ -73,20 +111,20 @@ fn with_new_clusters(cache: &Cache, change: &Changed) -> Option<ObjectKey> {
     if !bindings::is_binding(&change.key) || change.is_status_only() {
         return None;
     }
-    let template = cache.get(change.templates().first()?).filter(|it| mentions(it, GROUP))?;
+    let template = cache.get(change.templates().first()?).filter(|it| it.mentions(GROUP))?;
     release_of(&template.value())
-        .filter(|release| cache.get(release).is_some_and(|it| mentions(&it, RAN_ON)))
+        .filter(|release| cache.get(release).is_some_and(|it| it.mentions(RAN_ON)))
 }
 
 /// The HelmRelease of a changed object, if it detects drift.
 fn drifted(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
-    let Some(before) = change.previous.as_ref().filter(|it| mentions(it, GROUP)) else {
+    let Some(before) = change.previous.as_ref().filter(|it| it.mentions(GROUP)) else {
         return Vec::new();
     };
     if change.is_status_only() {
         return Vec::new();
     }
-    let owner = origin(&before.value()).and_then(|it| cache.get(&key_of(it.0, it.1)));
+    let owner = origin(&before.unmanaged()).and_then(|it| cache.get(&key_of(it.0, it.1)));
     let detects = |it: &HelmRelease| it.spec.drift_detection.mode != DriftMode::Disabled;
     find(owner.into_iter().collect(), "driftDetection", detects)
 }

@@ -15,7 +15,6 @@ use serde_json::Value;
 use super::{
     ReleaseController, Subject,
     objects::{first_few, name},
-    triggers::mentions,
 };
 
 /// Kinds that Helm waits for, and that become ready only on a cluster.
@@ -105,7 +104,7 @@ impl ReleaseController {
         let kinds =
             [("batch", "Job"), ("", "Pod")].map(|it| ObjectKey::new(it.0, it.1, namespace, ""));
         let all = kinds.iter().flat_map(|it| self.hub.cache.with_prefix(it, |_| true));
-        let mut hooks = all.filter(|it| mentions(it, HELM_HOOK)).map(|it| it.value());
+        let mut hooks = all.filter(|it| it.mentions(HELM_HOOK)).map(|it| it.value());
         hooks.any(|it| self.is_placed(&it) && !has_ended(&it))
     }
 }

@@ -5,15 +5,17 @@ mod binding;
 mod compact;
 mod manifest;
 pub mod rating;
+mod requirements;
 
 pub use binding::{
-    APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, Component,
-    DRAIN, DRAIN_ENDED, EvictionTask, KeptObject, ObjectReference, PARTED_FROM,
-    ReplicaRequirements, ResourceBinding, SuspendedClusters, Suspension, TAINT_UNTOLERATED,
-    TargetCluster, WORKLOADS_LEFT, policy_key, policy_name, returned_clusters,
+    APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, DRAIN,
+    DRAIN_ENDED, EvictionTask, KeptObject, ObjectReference, PARTED_FROM, ResourceBinding,
+    SuspendedClusters, Suspension, TAINT_UNTOLERATED, TargetCluster, WORKLOADS_LEFT, policy_key,
+    policy_name, returned_clusters,
 };
 pub use compact::without_nulls;
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
+pub use requirements::{Component, ReplicaRequirements};
 
 use crate::{Row, kind};
 

@@ -9,7 +9,7 @@ pub(crate) mod general;
 mod workloads;
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_api::{condition, reason};
+use kogge_api::{condition, reason, work::progress};
 use kogge_model::{
     object::{condition_in, group, items, number, text},
     well_known::DEFINITION_GROUP,
@@ -52,12 +52,12 @@ impl State {
     /// The spelling of kstatus.
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Current => "Current",
-            Self::Pending => "Pending",
-            Self::InProgress => "InProgress",
-            Self::Terminating => "Terminating",
-            Self::Failed => "Failed",
-            Self::Unknown => "Unknown",
+            Self::Current => progress::CURRENT,
+            Self::Pending => progress::PENDING,
+            Self::InProgress => progress::IN_PROGRESS,
+            Self::Terminating => progress::TERMINATING,
+            Self::Failed => progress::FAILED,
+            Self::Unknown => progress::UNKNOWN,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The state of an object on one cluster, from the item in the status of its binding.
 
-use kogge_api::work::{AggregatedStatusItem, rating};
+use kogge_api::work::{AggregatedStatusItem, progress, rating};
 use kogge_model::object::{self, text};
 use serde::Serialize;
 use serde_json::Value;
@@ -143,20 +143,20 @@ fn state(kind: &str, item: &AggregatedStatusItem) -> State {
     let phase = item.status.as_ref().map_or("", |it| text(it, "phase"));
     match (item.state.as_str(), item.health.as_str()) {
         // No health rule can judge the status of this kind.
-        ("Current", "Unknown") => State::Applied,
-        ("Current", _) | ("", rating::HEALTHY) => match kind {
+        (progress::CURRENT, rating::UNKNOWN) => State::Applied,
+        (progress::CURRENT, _) | ("", rating::HEALTHY) => match kind {
             "Job" => State::Complete,
             "Pod" if phase == "Succeeded" => State::Complete,
             _ if item.status.is_none() => State::Applied,
             _ => State::Healthy,
         },
-        ("InProgress", _) if has_pods => State::RollingOut,
-        ("InProgress", _) if kind == "Job" => State::Running,
-        ("InProgress" | "Pending", _) => State::Pending,
+        (progress::IN_PROGRESS, _) if has_pods => State::RollingOut,
+        (progress::IN_PROGRESS, _) if kind == "Job" => State::Running,
+        (progress::IN_PROGRESS | progress::PENDING, _) => State::Pending,
         // An older hub reports only the health.
         ("", rating::UNHEALTHY) if phase == "Pending" => State::Pending,
-        ("Failed", _) | ("", rating::UNHEALTHY) => State::Unhealthy,
-        ("Terminating", _) => State::Deleting,
+        (progress::FAILED, _) | ("", rating::UNHEALTHY) => State::Unhealthy,
+        (progress::TERMINATING, _) => State::Deleting,
         _ => State::Unknown,
     }
 }

@@ -4,6 +4,7 @@
 mod binding;
 mod compact;
 mod manifest;
+pub mod progress;
 pub mod rating;
 mod requirements;
 

@@ -8,7 +8,7 @@ use kogge_api::{
     policy::PurgeMode,
     work::{
         APPLICATION_FAILURE, BindingSpec, DRAIN, DRAIN_ENDED, EvictionTask, ResourceBinding,
-        TAINT_UNTOLERATED, WORKLOADS_LEFT, rating,
+        TAINT_UNTOLERATED, WORKLOADS_LEFT, progress, rating,
     },
 };
 use kogge_model::{object, well_known::PARTED};
@@ -105,8 +105,11 @@ fn is_healthy(binding: &ResourceBinding) -> bool {
     let is_autoscaler = binding.spec.resource.kind == "HorizontalPodAutoscaler";
     let healthy = |name: &str| {
         let mut items = status.aggregated_status.iter().filter(|it| it.cluster_name == name);
-        items.any(|it| {
-            it.applied && (it.health == rating::HEALTHY || it.state == "Current" || is_autoscaler)
+        items.any(|item| {
+            item.applied
+                && (item.health == rating::HEALTHY
+                    || item.state == progress::CURRENT
+                    || is_autoscaler)
         })
     };
     let clusters = &binding.spec.clusters;

@@ -6,7 +6,10 @@ use kogge_api::{
     Condition,
     ConditionStatus::{False, True},
     condition, reason,
-    work::{ResourceBinding, TargetCluster},
+    work::{
+        ResourceBinding, TargetCluster,
+        progress::{CURRENT, FAILED, IN_PROGRESS, PENDING, TERMINATING, UNKNOWN},
+    },
 };
 use kogge_controllers::placement::RUNS_EVERYWHERE;
 use kogge_model::{ObjectKey, object::group_of};
@@ -34,8 +37,7 @@ const TEMPLATES: Family = ("kogge_cluster_templates", "The templates on a cluste
 /// Replaces the reason `NowhereElse` if all other clusters have a copy, so that alerts can skip it.
 const EVERYWHERE: &str = "RunsEverywhere";
 
-const CURRENT: &str = "Current";
-const STATES: [&str; 6] = ["Unknown", CURRENT, "InProgress", "Pending", "Failed", "Terminating"];
+const STATES: [&str; 6] = [UNKNOWN, CURRENT, IN_PROGRESS, PENDING, FAILED, TERMINATING];
 
 /// The parts of a binding that metrics need.
 pub(super) struct BindingSummary {

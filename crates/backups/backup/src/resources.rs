@@ -75,10 +75,7 @@ impl ApiResource {
     }
 
     pub fn api_version(&self) -> String {
-        match self.group.as_str() {
-            "" => self.version.clone(),
-            group => format!("{group}/{}", self.version),
-        }
+        kogge_model::object::api_version(&self.group, &self.version)
     }
 
     /// Whether kubectl would accept `text` for it: `deploy`, `Deployment`, `deployments.apps`.

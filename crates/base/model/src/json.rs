@@ -58,3 +58,15 @@ pub fn levels(value: &Value) -> usize {
         _ => 0,
     }
 }
+
+/// Whether a field is in use. `false` and empty values are not.
+pub fn is_set(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(it) => *it,
+        Value::String(it) => !it.is_empty(),
+        Value::Number(_) => true,
+        Value::Array(items) => items.iter().any(is_set),
+        Value::Object(fields) => fields.values().any(is_set),
+    }
+}

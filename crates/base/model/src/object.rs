@@ -57,6 +57,11 @@ pub fn group_of(api_version: &str) -> &str {
     api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
+/// The `apiVersion` of a group's version. The core group is empty.
+pub fn api_version(group: &str, version: &str) -> String {
+    if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") }
+}
+
 pub fn name(object: &Value) -> &str {
     json::text(&object["metadata"]["name"])
 }

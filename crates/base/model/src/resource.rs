@@ -84,11 +84,7 @@ impl Resource {
 
     /// `v1` or `apps/v1`.
     pub fn api_version(&self) -> String {
-        if self.group.is_empty() {
-            self.version.clone()
-        } else {
-            format!("{}/{}", self.group, self.version)
-        }
+        crate::object::api_version(&self.group, &self.version)
     }
 
     /// Returns the URL path of a collection, or of one object. An empty namespace stands for all.

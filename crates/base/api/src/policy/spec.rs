@@ -1,5 +1,6 @@
 //! The spec of Karmada's propagation policies. Deserializes from `.spec` unchanged.
 
+use kogge_model::json::is_set;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::Value;
 
@@ -353,17 +354,6 @@ impl PolicySpec {
             .chain(other_scheduler.map(|_| "spec.schedulerName".to_owned()))
             .chain(malformed.map(|_| "spec.placement.workloadAffinity".to_owned()))
             .collect()
-    }
-}
-
-/// Whether a field is in use. `false` and empty values are not.
-fn is_set(value: &Value) -> bool {
-    match value {
-        Value::Null => false,
-        Value::Bool(it) => *it,
-        Value::Array(items) => items.iter().any(is_set),
-        Value::Object(fields) => fields.values().any(is_set),
-        Value::String(_) | Value::Number(_) => true,
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use kogge_model::json::is_set;
 use serde_json::Value;
 
 const FIELDS: &str = include_str!("fields.txt");
@@ -84,18 +85,6 @@ fn collect(
             }
         }
         _ => {}
-    }
-}
-
-/// Whether a field is in use. Null, `false` and empty values are not.
-fn is_set(value: &Value) -> bool {
-    match value {
-        Value::Null => false,
-        Value::Bool(it) => *it,
-        Value::String(it) => !it.is_empty(),
-        Value::Number(_) => true,
-        Value::Array(items) => items.iter().any(is_set),
-        Value::Object(fields) => fields.values().any(is_set),
     }
 }
 

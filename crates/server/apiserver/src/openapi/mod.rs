@@ -58,10 +58,7 @@ impl Kind<'_> {
     }
 
     fn api_version(&self) -> String {
-        match self.group {
-            "" => self.version.to_owned(),
-            group => format!("{group}/{}", self.version),
-        }
+        kogge_model::object::api_version(self.group, self.version)
     }
 }
 

@@ -4,6 +4,7 @@ use std::{borrow::Cow, sync::Arc};
 
 use bytes::Bytes;
 use kogge_cel::kubernetes::Programs;
+use kogge_model::object::api_version;
 use serde_json::Value;
 
 use super::row::{Column, KindRow, OnDefinition, ScalePaths, Scope, VersionRow};
@@ -292,8 +293,4 @@ impl Resource {
 pub(crate) fn storage_prefix(group: &str, plural: &str) -> String {
     let group = if group.is_empty() { "core" } else { group };
     format!("/{group}/{plural}/")
-}
-
-fn api_version(group: &str, version: &str) -> String {
-    if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") }
 }

@@ -24,7 +24,7 @@ use crate::{
     select::Template,
     spread::{self, Candidate, sort},
     webster::Tie,
-    workload_affinity::{Groups, Peer},
+    workload_affinity::{Peer, conflict, groups_of},
 };
 
 /// The clusters that the message of a decision names.
@@ -225,7 +225,7 @@ fn candidates<'a>(
     let mut omitted = BTreeMap::new();
     let most = request.template.replicas.unwrap_or(0);
     let tolerations = &cordon::tolerations(request.placement, request.template);
-    let groups = Groups::of(request.placement, request.template);
+    let groups = groups_of(request.placement, request.template);
     let grouped = groups.map(|it| (it, request.usable_clusters()));
     for cluster in request.clusters {
         if let Some(why) = request.moved_off.get(&cluster.name) {
@@ -238,7 +238,7 @@ fn candidates<'a>(
         let why = filter(request.template, affinity, tolerations, cluster, is_running);
         let why = why.or_else(|| {
             let (groups, usable) = grouped.as_ref().filter(|_| !is_running)?;
-            groups.conflict(cluster, request.peers, usable)
+            conflict(groups, cluster, request.peers, usable)
         });
         if let Some(why) = why.or_else(|| spread::missing_value(request.placement, cluster)) {
             omitted.insert(cluster.name.clone(), why);

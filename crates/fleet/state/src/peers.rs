@@ -61,7 +61,7 @@ pub fn peer(binding: &Value) -> Option<(ObjectKey, Peer)> {
     let scheduled = find_condition(&status.conditions, condition::SCHEDULED).filter(|_| is_current);
     let peer = Peer {
         name: format!("{} {}", spec.resource.kind, spec.resource.name),
-        groups: serde_json::from_value(spec.workload_affinity_groups?).ok()?,
+        groups: spec.workload_affinity_groups?,
         clusters: spec.clusters.into_iter().map(|it| it.name).collect(),
         fits_nowhere: scheduled.is_some_and(|it| it.reason == Reason::NoClusterFit.as_str()),
     };

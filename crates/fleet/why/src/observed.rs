@@ -5,13 +5,10 @@ use kogge_api::{
     fleet::Cluster,
     flux::Kustomization,
     kind,
-    work::{ObjectReference, ResourceBinding},
+    work::{Dependent, ResourceBinding},
 };
-use kogge_model::{
-    ObjectKey,
-    object::{items, text},
-};
-use serde::{Deserialize as _, de::DeserializeOwned};
+use kogge_model::{ObjectKey, object::items};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::nodes::ClusterDecisions;
@@ -82,10 +79,9 @@ impl Companion {
         if !is_computed || !binding.metadata.uid.is_empty() {
             return None;
         }
-        let dependent = |entry: &Value| {
-            let key = ObjectReference::deserialize(&entry["resource"]).ok()?.key();
-            let clusters: Vec<&str> =
-                items(entry, "/clusters").iter().map(|it| text(it, "/name")).collect();
+        let dependent = |entry: &Dependent| {
+            let key = entry.resource.as_ref()?.key();
+            let clusters: Vec<&str> = entry.clusters.iter().map(|it| it.name.as_str()).collect();
             Some(format!(
                 "{} on {}",
                 ObjectKey { namespace: String::new(), ..key },

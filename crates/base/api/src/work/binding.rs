@@ -11,7 +11,10 @@ use kogge_model::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::requirements::{Component, ReplicaRequirements};
+use super::{
+    groups::AffinityGroups,
+    requirements::{Component, ReplicaRequirements},
+};
 use crate::{
     Condition, Kind, condition, find_condition,
     fleet::Cluster,
@@ -111,11 +114,12 @@ pub struct BindingSpec {
     pub preserve_resources_on_deletion: Option<bool>,
     /// Its affinityGroup and antiAffinityGroup.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub workload_affinity_groups: Option<Value>,
+    #[schema(with(anything))]
+    pub workload_affinity_groups: Option<AffinityGroups>,
     /// Bindings of objects that use this one. Only the computed binding of a dependency has any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(each("A binding."))]
-    pub required_by: Vec<Value>,
+    #[schema(with(|about| list(about, anything("A binding."))))]
+    pub required_by: Vec<Dependent>,
     /// Whether replicas that get no node move, unless the policy forbids it. Bindings of earlier
     /// releases lack it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -159,6 +163,18 @@ pub struct CapacityMove {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(each("Number of replicas."))]
     pub returning: BTreeMap<String, u32>,
+}
+
+/// The binding of an object that uses a dependency.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Dependent {
+    pub namespace: String,
+    pub name: String,
+    pub clusters: Vec<TargetCluster>,
+    /// Karmada has no such field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource: Option<ObjectReference>,
 }
 
 /// The clusters that get no changes for now, as in the policy.

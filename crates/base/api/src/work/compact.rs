@@ -9,7 +9,7 @@ pub(super) fn serialize<S: Serializer>(field: &impl Serialize, out: S) -> Result
 
 /// Removes nulls and empty lists. The API server does not store nulls, so a binding with them would
 /// always differ from the stored one.
-pub fn without_nulls(mut value: Value) -> Value {
+fn without_nulls(mut value: Value) -> Value {
     if let Some(fields) = value.as_object_mut() {
         let before = std::mem::take(fields);
         let kept = before.into_iter().map(|(key, it)| (key, without_nulls(it)));

@@ -3,6 +3,7 @@
 
 mod binding;
 mod compact;
+mod groups;
 mod manifest;
 pub mod progress;
 pub mod rating;
@@ -10,11 +11,11 @@ mod requirements;
 
 pub use binding::{
     APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, DRAIN,
-    DRAIN_ENDED, EvictionTask, KeptObject, ObjectReference, PARTED_FROM, ResourceBinding,
-    SuspendedClusters, Suspension, TAINT_UNTOLERATED, TargetCluster, WORKLOADS_LEFT, policy_key,
-    policy_name, returned_clusters,
+    DRAIN_ENDED, Dependent, EvictionTask, KeptObject, ObjectReference, PARTED_FROM,
+    ResourceBinding, SuspendedClusters, Suspension, TAINT_UNTOLERATED, TargetCluster,
+    WORKLOADS_LEFT, policy_key, policy_name, returned_clusters,
 };
-pub use compact::without_nulls;
+pub use groups::AffinityGroups;
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 pub use requirements::{Component, ReplicaRequirements};
 

@@ -4,13 +4,13 @@ use kogge_api::{
     policy::ConflictResolution,
     work::{
         BindingSpec, DRAIN_ENDED, EvictionTask, ObjectReference, ReplicaRequirements,
-        ResourceBinding, without_nulls,
+        ResourceBinding,
     },
 };
 use kogge_model::object::{self, text};
-use kogge_placement::{Policy, Target, workload_affinity::Groups};
+use kogge_placement::{Policy, Target, workload_affinity::groups_of};
 use kogge_state::{marks, policies};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     binding::{returns, tasks},
@@ -35,7 +35,7 @@ pub(super) fn spec(
     let namespace = namespace.unwrap_or_default().to_owned();
     let suspension = suspended::of(policy);
     let labels = policies::labels(template);
-    let groups = Groups::of(&policy.spec.placement, &policies::template(template, &labels));
+    let groups = groups_of(&policy.spec.placement, &policies::template(template, &labels));
     BindingSpec {
         resource: ObjectReference {
             api_version: text(template, "/apiVersion").to_owned(),
@@ -65,7 +65,7 @@ pub(super) fn spec(
             .spec
             .preserve_resources_on_deletion
             .filter(|it| *it || shows_false),
-        workload_affinity_groups: groups.map(|it| without_nulls(json!(it))),
+        workload_affinity_groups: groups,
         ..BindingSpec::default()
     }
 }

@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_agent::link::{NoticeKind, Outcome};
 use kogge_api::{
     kind::BINDING,
-    work::{AggregatedStatusItem, BindingSpec, ObjectReference, ResourceBinding, TargetCluster},
+    work::{
+        AggregatedStatusItem, BindingSpec, Dependent, ObjectReference, ResourceBinding,
+        TargetCluster,
+    },
 };
 use kogge_engine::bindings;
 use kogge_model::{ObjectKey, object};
@@ -59,7 +62,8 @@ impl Records {
         let mut clusters = BTreeSet::new();
         for cluster in self.works.clusters() {
             for template in self.works.templates(&cluster, key) {
-                by_template.entry(template).or_default().push(json!({"name": cluster}));
+                let target = TargetCluster { name: cluster.clone(), replicas: None };
+                by_template.entry(template).or_default().push(target);
                 clusters.insert(cluster.clone());
             }
         }
@@ -78,9 +82,11 @@ impl Records {
         };
         let overwrites = share(|it| it.conflict_resolution == "Overwrite");
         let preserves = share(|it| it.preserve_resources_on_deletion == Some(true));
-        let required_by = |(it, clusters): &(ResourceBinding, Vec<Value>)| {
-            json!({"namespace": it.metadata.namespace, "name": it.metadata.name, "clusters": clusters,
-                "resource": it.spec.resource})
+        let required_by = |(binding, clusters): &(ResourceBinding, Vec<TargetCluster>)| Dependent {
+            namespace: binding.metadata.namespace.clone(),
+            name: binding.metadata.name.clone(),
+            clusters: clusters.clone(),
+            resource: Some(binding.spec.resource.clone()),
         };
         let ObjectKey { kind, namespace, name, .. } = key.clone();
         let api_version = object::text(&stored, "/apiVersion").to_owned();

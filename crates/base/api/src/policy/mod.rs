@@ -9,6 +9,7 @@ mod propagation;
 mod quota;
 mod selector;
 mod spec;
+mod suspension;
 mod taint;
 mod variable;
 
@@ -26,6 +27,7 @@ pub use spec::{
     SpreadConstraint, StatePreservation, StateRule, StaticWeight, Strategy, Toleration,
     WeightPreference, WorkloadAffinity,
 };
+pub use suspension::{PolicySuspension, SuspendedClusters, Suspension};
 pub use taint::{ClusterTaintPolicy, ClusterTaintPolicySpec, MatchCondition, TaintToAdd};
 pub use variable::{ClusterVariable, VARIABLE_PREFIX};
 

@@ -4,7 +4,7 @@ use kogge_model::json::is_set;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::Value;
 
-use super::{LabelSelector, Requirement};
+use super::{LabelSelector, PolicySuspension, Requirement};
 
 /// Also the type of `ClusterPropagationPolicy`. Neither kind has a status.
 pub type PropagationPolicy = crate::Object<PolicySpec, IgnoredAny>;
@@ -23,7 +23,7 @@ pub struct PolicySpec {
     pub conflict_resolution: ConflictResolution,
     pub scheduler_name: Option<String>,
     pub failover: Option<Failover>,
-    pub suspension: Option<Value>,
+    pub suspension: Option<PolicySuspension>,
     pub preserve_resources_on_deletion: Option<bool>,
     pub activation_preference: Option<ActivationPreference>,
     /// Names of the override policies that have to exist before this policy applies.
@@ -333,9 +333,8 @@ impl PolicySpec {
     /// Returns the unsupported fields in use that prevent placement. A policy with one of them
     /// places nothing.
     pub fn withholding(&self) -> Vec<&'static str> {
-        let set =
-            |field: &str| self.suspension.as_ref().and_then(|it| it.get(field)).is_some_and(is_set);
-        if set("scheduling") { vec!["suspension.scheduling"] } else { Vec::new() }
+        let is_suspended = self.suspension.as_ref().is_some_and(|it| is_set(&it.scheduling));
+        if is_suspended { vec!["suspension.scheduling"] } else { Vec::new() }
     }
 
     /// Returns the other unsupported fields in use: those in `ignored`, and supported fields with

@@ -19,7 +19,7 @@ use crate::{
     Condition, Kind, condition, find_condition,
     fleet::Cluster,
     meta::{Object, ObjectMeta, is_zero},
-    policy::{Failover, Placement, placement},
+    policy::{Failover, Placement, Suspension, placement},
     row::{Column, Row},
     schema::{HasSchema, anything, list, text},
 };
@@ -175,37 +175,6 @@ pub struct Dependent {
     /// Karmada has no such field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resource: Option<ObjectReference>,
-}
-
-/// The clusters that get no changes for now, as in the policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Suspension {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub dispatching: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub dispatching_on_clusters: Option<SuspendedClusters>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct SuspendedClusters {
-    pub cluster_names: Vec<String>,
-}
-
-impl Suspension {
-    /// Whether a cluster keeps its present objects.
-    pub fn holds(&self, cluster: &str) -> bool {
-        let listed = self.dispatching_on_clusters.iter().flat_map(|it| &it.cluster_names);
-        self.dispatching == Some(true) || listed.into_iter().any(|it| it == cluster)
-    }
-
-    /// Whether any cluster keeps its present objects.
-    pub fn holds_any(&self) -> bool {
-        let listed =
-            self.dispatching_on_clusters.as_ref().is_some_and(|it| !it.cluster_names.is_empty());
-        self.dispatching == Some(true) || listed
-    }
 }
 
 /// The placed object.

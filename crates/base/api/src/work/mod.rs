@@ -12,13 +12,14 @@ mod requirements;
 pub use binding::{
     APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, DRAIN,
     DRAIN_ENDED, Dependent, EvictionTask, KeptObject, ObjectReference, PARTED_FROM,
-    ResourceBinding, SuspendedClusters, Suspension, TAINT_UNTOLERATED, TargetCluster,
-    WORKLOADS_LEFT, policy_key, policy_name, returned_clusters,
+    ResourceBinding, TAINT_UNTOLERATED, TargetCluster, WORKLOADS_LEFT, policy_key, policy_name,
+    returned_clusters,
 };
 pub use groups::AffinityGroups;
 pub use manifest::{ManifestIdentifier, ManifestStatus, Work, WorkSpec, WorkStatus, Workload};
 pub use requirements::{Component, ReplicaRequirements};
 
+pub use crate::policy::{SuspendedClusters, Suspension};
 use crate::{Row, kind};
 
 pub(crate) fn rows() -> Vec<Row> {

@@ -76,7 +76,7 @@ pub(super) fn last_policy(binding: &ResourceBinding) -> Option<Policy> {
         placement: last_placement(Some(binding))?,
         propagate_deps: Some(stored.propagate_deps),
         failover: stored.failover.clone(),
-        suspension: stored.suspension.as_ref().map(|it| json!(it)),
+        suspension: stored.suspension.clone().map(Into::into),
         preserve_resources_on_deletion: stored.preserve_resources_on_deletion,
         conflict_resolution: if overwrites {
             ConflictResolution::Overwrite

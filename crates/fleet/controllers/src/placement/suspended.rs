@@ -8,7 +8,7 @@ use super::binding::{last_policy, previous, tasks};
 
 /// A policy's suspension, if it holds anything.
 pub(super) fn of(policy: &Policy) -> Option<Suspension> {
-    let suspension = serde_json::from_value(policy.spec.suspension.clone()?).ok()?;
+    let suspension = policy.spec.suspension.as_ref()?.clusters.clone();
     Some(suspension).filter(Suspension::holds_any)
 }
 

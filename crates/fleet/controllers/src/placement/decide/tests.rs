@@ -132,7 +132,7 @@ fn policy_with_unsupported_suspension_places_nothing() {
     let withheld = |binding: Option<Value>| {
         let mut seen = seen(binding);
         if let Some(policy) = &mut seen.policy {
-            policy.spec.suspension = Some(json!({"scheduling": true}));
+            policy.spec.suspension = serde_json::from_value(json!({"scheduling": true})).unwrap();
         }
         seen.clusters =
             Arc::new(vec![Cluster { name: "eu".into(), ready: true, ..Cluster::default() }]);

@@ -37,7 +37,8 @@ fn each_request_rebalances_once_with_or_without_a_policy() {
 #[test]
 fn rebalance_waits_for_the_end_of_a_suspension() {
     let mut life = joined();
-    life.policies[0].spec.suspension = Some(json!({"dispatching": true}));
+    life.policies[0].spec.suspension =
+        serde_json::from_value(json!({"dispatching": true})).unwrap();
     life.run();
     life.request_rebalance(1);
     assert!(life.check("eu=6").contains("a rebalance waits"));
@@ -133,7 +134,8 @@ fn group_that_was_removed_during_a_suspension_is_left_after_it() {
     spec["placement"]["clusterAffinities"] = json!([{"affinityName": "all"}, west]);
     let mut life = Life::new(6, [policy("", "all", &spec)]);
     life.run();
-    life.policies[0].spec.suspension = Some(json!({"dispatching": true}));
+    life.policies[0].spec.suspension =
+        serde_json::from_value(json!({"dispatching": true})).unwrap();
     life.policies[0].spec.placement.cluster_affinities.remove(0);
     life.check("cn=2 eu=2 us=2");
     life.policies[0].spec.suspension = None;

@@ -7,6 +7,7 @@
 
 use bytes::Bytes;
 use jiff::Timestamp;
+use kogge_model::Part;
 use serde_json::{Map, Value};
 
 use crate::depth;
@@ -86,7 +87,12 @@ fn after_head(stored: &[u8]) -> &[u8] {
 
 /// Parses a stored object and adds its resourceVersion.
 pub(crate) fn parse(stored: &[u8], revision: u64, api_version: &str) -> Value {
-    let mut object = depth::read(stored);
+    parse_part(stored, Part::Whole, revision, api_version)
+}
+
+/// Like [`parse`], for at least this part of the object.
+pub(crate) fn parse_part(stored: &[u8], part: Part, revision: u64, api_version: &str) -> Value {
+    let mut object = part.parse(stored).unwrap_or_else(|_| depth::read(stored));
     object["apiVersion"] = api_version.into();
     object["metadata"]["resourceVersion"] = revision.to_string().into();
     object

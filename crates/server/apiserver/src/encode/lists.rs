@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use http::Response;
+use kogge_model::Part;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -89,12 +90,18 @@ pub(super) fn table(
     items: &[Stored],
     meta: Option<&ListMeta>,
 ) -> Bytes {
-    let objects = items.iter().map(|it| call.resource.read(&it.bytes, it.revision));
+    let include = Include::parse(&call.options.include_object);
+    // kubectl prints no field managers in a table, and would need most of its time to decode them.
+    let is_for_printing = call.user_agent.starts_with("kubectl/")
+        && include != Include::Object
+        && !call.resource.columns.iter().any(|it| it.json_path.contains("managedFields"));
+    let part = if is_for_printing { Part::UNMANAGED } else { Part::Whole };
+    let objects = items.iter().map(|it| call.resource.read_part(&it.bytes, part, it.revision));
     let metadata = match (meta, items.first()) {
         (Some(meta), _) => meta.to_value(),
         (None, Some(one)) => json!({"resourceVersion": one.revision.to_string()}),
         (None, None) => json!({}),
     };
-    let tables = Tables::new(&call.resource, version, Include::parse(&call.options.include_object));
+    let tables = Tables::new(&call.resource, version, include);
     tables.with_column(call.column).encode(objects, &metadata, call.state.now()).into()
 }

@@ -4,7 +4,7 @@ use std::{borrow::Cow, sync::Arc};
 
 use bytes::Bytes;
 use kogge_cel::kubernetes::Programs;
-use kogge_model::object::api_version;
+use kogge_model::{Part, object::api_version};
 use serde_json::Value;
 
 use super::row::{Column, KindRow, OnDefinition, ScalePaths, Scope, VersionRow};
@@ -182,7 +182,12 @@ impl Resource {
 
     /// Parses a stored object in this version, with its resourceVersion.
     pub(crate) fn read(&self, stored: &[u8], revision: u64) -> Value {
-        let mut object = object::parse(stored, revision, &self.api_version);
+        self.read_part(stored, Part::Whole, revision)
+    }
+
+    /// Like [`Resource::read`], for at least this part of the object.
+    pub(crate) fn read_part(&self, stored: &[u8], part: Part, revision: u64) -> Value {
+        let mut object = object::parse_part(stored, part, revision, &self.api_version);
         if let Some(conversion) = self.conversion {
             (conversion.to_served)(&mut object);
         }

@@ -3,7 +3,7 @@
 //! `cargo xtask bench agents [COUNT]` starts 50 agents by default. Each agent is a process on a
 //! host of its own (a network namespace), with a simulated cluster. The hub has a host too.
 //! `cargo xtask bench agents memory` measures only memory, with 3
-//! agents.
+//! agents. `agents wide COUNT` places 50 Deployments on all clusters, as `fleet wide` does with light agents.
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 #![allow(clippy::disallowed_methods, reason = "a bench reads the clock")]
 
@@ -11,6 +11,7 @@
 mod hosts;
 #[path = "../../tests/support/pulled/mod.rs"]
 mod pulled;
+mod wide;
 
 use std::{
     fmt::Write as _,
@@ -41,6 +42,9 @@ fn main() -> anyhow::Result<()> {
     let count = std::env::args().skip(1).find_map(|it| it.parse().ok());
     let agents = count.unwrap_or(if only_memory { 3 } else { 50 });
     let Some((mut fleet, hosts)) = Hosts::or_skip(agents) else { return Ok(()) };
+    if std::env::args().any(|it| it == "wide") {
+        return wide::measure(&mut fleet, hosts);
+    }
     for host in &hosts {
         fleet.network.meter(host)?;
     }

@@ -92,6 +92,9 @@ impl Wakes for QuotaController {
             Signal::Report(ReportEvent::Placement(template)) => {
                 self.policies.quotas().keys(&template.namespace)
             }
+            Signal::Report(ReportEvent::Object { key, .. }) if key.kind != "ResourceQuota" => {
+                Vec::new()
+            }
             Signal::Report(event) => {
                 self.hub.reported_templates(event).into_iter().filter(is_quota).collect()
             }

@@ -4,7 +4,10 @@ use kogge_agent::link::{ClusterState, Report, Unready};
 use kogge_api::{condition, kind::BINDING};
 use kogge_engine::cache::parsed_bytes;
 use kogge_model::{object, omissions};
-use kogge_rig::Rig;
+use kogge_rig::{
+    Repository, Rig,
+    instances::{config_map, kustomization, policy},
+};
 use kogge_testkit::Api;
 use serde_json::{Value, json};
 
@@ -179,4 +182,36 @@ fn usage_is_written_twenty_times_a_second_and_ends_up_current() {
         let cluster = fleet.hub.find(&cluster_key(&name(number))).unwrap();
         assert_eq!(cluster["status"]["resourceSummary"]["allocated"]["cpu"], seconds.to_string());
     }
+}
+
+/// Above 16 instances, parents take turns.
+#[test]
+fn wide_parents_follow_commits_faults_and_deletions() {
+    const PARENTS: [&str; 2] = ["a", "b"];
+    let mut rig = Rig::up(0);
+    (0..17).for_each(|number| rig.add_bare(&name(number)));
+    let files = |namespace, version| {
+        PARENTS.map(|it| (format!("{it}/map.yaml"), config_map(namespace, it, version)))
+    };
+    let repository = Repository::with(&files("default", 1));
+    let hub = rig.hub();
+    hub.apply(repository.source("kogge-system", "apps", "5s"));
+    for it in PARENTS {
+        hub.apply(policy(it, "", "") + &kustomization(it, "apps", it, ""));
+    }
+    let both_show = |field: &str, text: &str| {
+        for it in PARENTS {
+            hub.shows(
+                format!("get kustomization {it} -n kogge-system -o jsonpath={{.status.{field}}}"),
+                text,
+            );
+        }
+    };
+    both_show("conditions[?(@.type=='Ready')].message", "17 of 17 clusters");
+    both_show("conditions[?(@.type=='WorkloadsHealthy')].message", "healthy on 17 of 17");
+    both_show("lastAppliedRevision", &repository.commit(&files("default", 2)));
+    repository.commit(&files("missing", 3));
+    both_show("conditions[?(@.type=='Ready')].reason", "InstanceFailed");
+    hub.delete("kustomization a -n kogge-system");
+    rig.cluster(&name(16)).wait_gone("get configmap a -n default");
 }

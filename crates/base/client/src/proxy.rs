@@ -189,7 +189,7 @@ async fn open_socks(proxy: kogge_fetch::Proxy, server: &str) -> io::Result<TcpSt
     let (host, port) = server.rsplit_once(':').unwrap_or_default();
     let host = host.to_owned();
     let port = port.parse().map_err(io::Error::other)?;
-    let connect = move || proxy.connect((&host, port), Access::Machine, CONNECT_TIMEOUT);
+    let connect = move || proxy.connect(&host, port, Access::Machine, CONNECT_TIMEOUT);
     let stream = tokio::task::spawn_blocking(connect).await??;
     stream.set_nonblocking(true)?;
     stream.set_nodelay(true)?;

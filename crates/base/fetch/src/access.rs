@@ -39,15 +39,16 @@ impl Access {
     /// [`Access::Machine`] for that of the environment. `timeout` limits each step.
     pub fn connect(
         self,
-        (host, port): (&str, u16),
+        host: &str,
+        port: u16,
         proxy: Option<(&Proxy, Self)>,
         timeout: Duration,
     ) -> io::Result<TcpStream> {
         let host = host.trim_matches(['[', ']']);
         if let Some((proxy, access)) = proxy {
-            self.check_name((host, port), access == Self::Machine)?;
+            self.check_name(host, port, access == Self::Machine)?;
             let failed = |it| io::Error::other(format!("the proxy failed: {it}"));
-            return proxy.connect((host, port), access, timeout).map_err(failed);
+            return proxy.connect(host, port, access, timeout).map_err(failed);
         }
         let mut stream = Err(io::Error::other("its name has no address"));
         for address in self.open_ones((host, port).to_socket_addrs()?.collect())? {
@@ -58,7 +59,7 @@ impl Access {
 
     /// Refuses a closed address before a proxy resolves the name. With `resolves`, that includes
     /// the addresses that this machine finds for the name.
-    pub(crate) fn check_name(self, (host, port): (&str, u16), resolves: bool) -> io::Result<()> {
+    pub(crate) fn check_name(self, host: &str, port: u16, resolves: bool) -> io::Result<()> {
         let mut addresses = Vec::from_iter(host.parse().map(|it| SocketAddr::new(it, port)));
         if self == Self::Network && resolves && addresses.is_empty() {
             let (send, receive) = channel();

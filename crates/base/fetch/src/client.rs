@@ -184,7 +184,7 @@ impl Client {
         let host = Host::of(url).ok_or_else(not_http)?;
         let proxy = self.options.proxy.clone().or_else(|| (self.default_proxy)(url));
         let is_hubs_proxy = proxy.is_some() && self.options.proxy.is_none();
-        let checked = self.options.access.check_name((host.name(), host.port()), is_hubs_proxy);
+        let checked = self.options.access.check_name(host.name(), host.port(), is_hubs_proxy);
         checked.map_err(|it| unreachable(url, it.to_string()))?;
         // The hub's proxy may run on the hub's machine.
         let access = if is_hubs_proxy { Access::Machine } else { self.options.access };

@@ -24,21 +24,22 @@ impl Proxy {
     /// until then. With [`Access::Network`] the address of the proxy must be open.
     pub fn connect(
         &self,
-        (host, port): (&str, u16),
+        host: &str,
+        port: u16,
         access: Access,
         timeout: Duration,
     ) -> io::Result<TcpStream> {
         let proxy = self.to_ureq().ok().filter(|_| !self.address().starts_with("https:"));
         let proxy =
             proxy.ok_or_else(|| io::Error::other("its address must not start with https"))?;
-        let mut stream = access.connect((proxy.host(), proxy.port()), None, timeout)?;
+        let mut stream = access.connect(proxy.host(), proxy.port(), None, timeout)?;
         stream.set_read_timeout(Some(timeout))?;
         let login = proxy.username().map(|it| (it, proxy.password().unwrap_or_default()));
         if self.is_socks() {
             log_in(&mut stream, login)?;
             request(&mut stream, host, port)?;
         } else {
-            request_over_http(&mut stream, (host, port), login)?;
+            request_over_http(&mut stream, host, port, login)?;
         }
         stream.set_read_timeout(None)?;
         Ok(stream)
@@ -47,7 +48,8 @@ impl Proxy {
 
 fn request_over_http(
     stream: &mut TcpStream,
-    (host, port): (&str, u16),
+    host: &str,
+    port: u16,
     login: Option<(&str, &str)>,
 ) -> io::Result<()> {
     let server =

@@ -207,7 +207,7 @@ fn name_is_checked_before_the_proxy_of_the_hub_gets_it() {
     let port = server.host().rsplit(':').next().unwrap().parse().unwrap();
     let timeout = std::time::Duration::from_secs(5);
     let error =
-        Access::Network.connect(("localhost", port), Some((&through, Access::Machine)), timeout);
+        Access::Network.connect("localhost", port, Some((&through, Access::Machine)), timeout);
     assert!(error.unwrap_err().to_string().ends_with("closed to tenants"));
     assert_eq!(proxy.requests(), []);
 }

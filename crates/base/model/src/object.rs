@@ -111,7 +111,7 @@ pub fn is_ready(object: &Value) -> bool {
 
 /// Returns the kind and the name of a pod's controller, or of the Deployment of that. `hash` is the
 /// pod's label `pod-template-hash`.
-pub fn workload_of<'a>((kind, name): (&'a str, &'a str), hash: Option<&str>) -> (&'a str, &'a str) {
+pub fn workload_of<'a>(kind: &'a str, name: &'a str, hash: Option<&str>) -> (&'a str, &'a str) {
     let hash = hash.filter(|_| kind == "ReplicaSet");
     let deployment = hash.and_then(|it| name.strip_suffix(it)?.strip_suffix('-'));
     deployment.map_or((kind, name), |it| ("Deployment", it))

@@ -93,7 +93,9 @@ fn requirements(lua: &Lua, template: Table) -> mlua::Result<Value> {
 }
 
 /// Returns the objects that a pod template names.
-fn dependencies(lua: &Lua, (template, namespace): (Table, Option<String>)) -> mlua::Result<Value> {
+fn dependencies(lua: &Lua, arguments: (Table, Option<String>)) -> mlua::Result<Value> {
+    // mlua passes the arguments of a Lua function as one tuple.
+    let (template, namespace) = arguments;
     let spec = &Converter::default().decode(&Value::Table(template))?["spec"];
     let namespace = namespace.unwrap_or_else(|| "default".to_owned());
     let pod = json!({"kind": "Pod", "metadata": {"namespace": namespace}, "spec": spec});

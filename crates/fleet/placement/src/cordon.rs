@@ -71,7 +71,8 @@ pub(crate) fn pin_forbidden<'a>(
 pub(crate) fn by_weight_without_growth(
     mut replicas: u64,
     mut weights: Vec<(&str, u64)>,
-    (chosen, tolerations): (&[Candidate<'_>], &[Toleration]),
+    chosen: &[Candidate<'_>],
+    tolerations: &[Toleration],
     tie: Tie,
 ) -> Assignment {
     let mut closed = Vec::from_iter(chosen);

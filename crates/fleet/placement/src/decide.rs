@@ -294,8 +294,9 @@ pub(crate) fn divide(
     let wanted = u64::from(wanted) - pinned.values().sum::<u64>();
     let chosen = &chosen[..];
     let mut assigned = if let Strategy::Static(weights) = strategy {
-        let open = (chosen, &request.placement.cluster_tolerations[..]);
-        cordon::by_weight_without_growth(wanted, weights_of(weights, chosen), open, tie)
+        let weights = weights_of(weights, chosen);
+        let tolerations = &request.placement.cluster_tolerations;
+        cordon::by_weight_without_growth(wanted, weights, chosen, tolerations, tie)
     } else {
         let aggregated = strategy == Strategy::Aggregated;
         by_tier(wanted, chosen, aggregated, request.mode, tie)

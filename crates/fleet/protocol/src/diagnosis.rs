@@ -105,14 +105,19 @@ pub async fn missing_rights(
     server: &Client,
     needed: &[(&str, &str, &str, &str)],
 ) -> Result<Vec<String>, Error> {
-    let reviews = needed.iter().map(|it| review(server, *it));
+    let reviews = needed.iter().map(|&(verb, group, resource, namespace)| {
+        review(server, verb, group, resource, namespace)
+    });
     Ok(try_join_all(reviews).await?.into_iter().flatten().collect())
 }
 
 /// Describes a right if the user lacks it.
 async fn review(
     server: &Client,
-    (verb, group, resource, namespace): (&str, &str, &str, &str),
+    verb: &str,
+    group: &str,
+    resource: &str,
+    namespace: &str,
 ) -> Result<Option<String>, Error> {
     let is_allowed = server.can_i(Access { verb, group, resource, namespace, name: "" }).await?;
     let scope = if namespace.is_empty() { String::new() } else { format!(" in {namespace}") };

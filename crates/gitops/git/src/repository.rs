@@ -126,7 +126,8 @@ impl Repository {
     pub fn copy_from(
         &self,
         other: &Self,
-        (digest, commit): (&str, Option<&str>),
+        digest: &str,
+        commit: Option<&str>,
         quota: Option<&dyn Quota>,
     ) -> Result<Tree, FetchError> {
         let source = other.store();

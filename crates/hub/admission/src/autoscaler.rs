@@ -19,7 +19,7 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
 /// Checks that an autoscaler's lower bounds are not above the upper ones.
 fn crossed_bounds(spec: &Value) -> Vec<Cause> {
     let pairs = [("minAvailable", "maxAvailable"), ("minPods", "maxPods")];
-    pairs.into_iter().filter_map(|it| crossed(spec, "spec", it)).collect()
+    pairs.into_iter().filter_map(|(low, high)| crossed(spec, "spec", low, high)).collect()
 }
 
 /// Without any time, the autoscaler would give up each node as soon as it has requested it.

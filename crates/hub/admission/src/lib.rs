@@ -346,7 +346,7 @@ fn invalid(request: &AdmissionRequest, causes: Vec<Cause>) -> Failure {
     Failure::invalid(&request.resource.group, &request.resource.kind, name, causes)
 }
 
-fn crossed(holder: &Value, path: &str, (low, high): (&str, &str)) -> Option<Cause> {
+fn crossed(holder: &Value, path: &str, low: &str, high: &str) -> Option<Cause> {
     let least = holder[low].as_u64()?;
     let most = holder[high].as_u64()?;
     (most < least).then(|| Cause {

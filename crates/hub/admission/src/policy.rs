@@ -157,7 +157,7 @@ pub(super) fn crossed_groups(spec: &PolicySpec) -> Vec<Cause> {
     all.filter(|(_, it)| it.max_groups != 0)
         .filter_map(|(index, constraint)| {
             let path = format!("spec.placement.spreadConstraints[{index}]");
-            crossed(&json!(constraint), &path, ("minGroups", "maxGroups"))
+            crossed(&json!(constraint), &path, "minGroups", "maxGroups")
         })
         .collect()
 }

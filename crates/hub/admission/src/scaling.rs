@@ -171,7 +171,7 @@ fn cron_faults(spec: &Value) -> Vec<Cause> {
     for (index, rule) in rules.iter().enumerate() {
         let at = format!("spec.rules[{index}]");
         let given = &spec["rules"][index];
-        causes.extend(crossed(given, &at, ("targetMinReplicas", "targetMaxReplicas")));
+        causes.extend(crossed(given, &at, "targetMinReplicas", "targetMaxReplicas"));
         let mut refuse = |field: &str, why: &str| {
             causes.push(fault(format!("{at}.{field}"), &given[field], why));
         };

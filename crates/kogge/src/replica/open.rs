@@ -28,7 +28,8 @@ const UPLOAD_IS_FRESH: SignedDuration = SignedDuration::from_hours(1);
 /// nor the directory has seen one. `keys` reads the keys, and may create them if it gets false.
 pub async fn open(
     journal: &dyn Journal,
-    (dir, address): (&Path, &str),
+    dir: &Path,
+    address: &str,
     keys: impl FnOnce(bool) -> anyhow::Result<Keys>,
 ) -> anyhow::Result<(Snapshot, Keys)> {
     ensure!(

@@ -29,7 +29,8 @@ pub fn has_any(schema: &Value) -> bool {
 
 /// Returns the faults of an object, and warnings. `known` are its other faults.
 pub fn validate(
-    (schema, programs): (&Value, &Programs),
+    schema: &Value,
+    programs: &Programs,
     object: &Value,
     old: Option<&Value>,
     known: &[Cause],
@@ -150,11 +151,11 @@ impl Walk<'_> {
         let evaluate = |sorts, cost| {
             let mut scope = Scope::default();
             scope.cost = cost;
-            scope.bind_typed("self", (node.value, node.schema), sorts);
+            scope.bind_typed("self", node.value, node.schema, sorts);
             match node.old {
-                old if is_optional => scope.bind_optional("oldSelf", (old, node.schema), sorts),
+                old if is_optional => scope.bind_optional("oldSelf", old, node.schema, sorts),
                 Some(old) if is_transition || rule.get("messageExpression").is_some() => {
-                    scope.bind_typed("oldSelf", (old, node.schema), sorts);
+                    scope.bind_typed("oldSelf", old, node.schema, sorts);
                 }
                 _ => {}
             }

@@ -75,12 +75,12 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         }
     });
     let cases = cases.collect();
-    let run = (&args.cases, logs.as_path());
     if args.real {
         let real = real(&binary, &kubectl)?;
         let kubeconfig = real.kubeconfig();
         return ginkgo::judge(
-            run,
+            &args.cases,
+            &logs,
             cases,
             || Ok(()),
             |(), case| {
@@ -90,7 +90,9 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     }
     let kogge = test::build()?;
     let start = || Fleet::start(&kogge, "--members=1");
-    ginkgo::judge(run, cases, start, |fleet, case| fleet.run(case, (&mut suite(), ".go"), &logs))
+    ginkgo::judge(&args.cases, &logs, cases, start, |fleet, case| {
+        fleet.run(case, &mut suite(), ".go", &logs)
+    })
 }
 
 fn real(binary: &Path, program: &Path) -> anyhow::Result<Cluster> {

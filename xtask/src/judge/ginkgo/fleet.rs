@@ -46,7 +46,8 @@ impl Fleet {
     pub fn run(
         &self,
         case: &Case,
-        (suite, ending): (&mut Command, &str),
+        suite: &mut Command,
+        ending: &str,
         logs: &Path,
     ) -> anyhow::Result<bool> {
         let dir = self.dir.path();

@@ -57,7 +57,8 @@ pub fn listed(list: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Runs the cases, the longest first. Each worker has a server of its own from `start`.
 pub fn judge<S>(
-    (args, logs): (&Args, &Path),
+    args: &Args,
+    logs: &Path,
     mut cases: Vec<Case>,
     start: impl Fn() -> anyhow::Result<S> + Sync,
     play: impl Fn(&S, &Case) -> anyhow::Result<bool> + Sync,

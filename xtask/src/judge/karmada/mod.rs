@@ -49,9 +49,9 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     let suite = folder.join("suite");
     let logs = folder.join("logs");
     let play = |fleet: &Fleet, case: &Case| {
-        fleet.run(case, (Command::new(&suite).arg("--poll-interval=500ms"), "_test.go"), &logs)
+        fleet.run(case, Command::new(&suite).arg("--poll-interval=500ms"), "_test.go", &logs)
     };
-    let code = ginkgo::judge((args, &logs), cases::list(&suite)?, || start(&kogge, &folder), play)?;
+    let code = ginkgo::judge(args, &logs, cases::list(&suite)?, || start(&kogge, &folder), play)?;
     if args.filters.is_empty() {
         let mut tests = run::cargo(&["test", "--workspace", "--lib", "karmadas_own_scripts"]);
         tests.args(["--quiet", "--", "--nocapture"]);

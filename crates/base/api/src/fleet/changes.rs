@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(now: &str, owner: &ObjectMeta, (is_closed, message, next): (bool, &str, &str)) {
+    fn check(now: &str, owner: &ObjectMeta, is_closed: bool, message: &str, next: &str) {
         let times: ChangeTimes = serde_json::from_value(office()).unwrap();
         let state = times.state(owner, now.parse().unwrap());
         assert_eq!((state.is_closed, &*state.message), (is_closed, message));
@@ -272,13 +272,12 @@ mod tests {
     #[test]
     fn windows_and_freezes_follow_the_clocks_of_their_zone() {
         let plain = &ObjectMeta::default();
-        let open = (false, "a window is open until 2026-07-02 17:00 CEST", "2026-07-02T15:00:00Z");
-        check("2026-07-02T07:00:00Z", plain, open);
-        let weekend =
-            (true, "no window is open until 2026-07-06 09:00 CEST", "2026-07-06T07:00:00Z");
-        check("2026-07-02T15:00:00Z", plain, weekend);
+        let open = "a window is open until 2026-07-02 17:00 CEST";
+        check("2026-07-02T07:00:00Z", plain, false, open, "2026-07-02T15:00:00Z");
+        let weekend = "no window is open until 2026-07-06 09:00 CEST";
+        check("2026-07-02T15:00:00Z", plain, true, weekend, "2026-07-06T07:00:00Z");
         let frozen = "changes are frozen until 2027-01-04 00:00 CET: holidays";
-        check("2026-12-22T10:00:00Z", plain, (true, frozen, "2026-12-22T16:00:00Z"));
+        check("2026-12-22T10:00:00Z", plain, true, frozen, "2026-12-22T16:00:00Z");
     }
 
     #[test]
@@ -287,9 +286,9 @@ mod tests {
         let until = "2026-12-22T11:00:00Z";
         owner.annotations.insert(OPEN_UNTIL.to_owned(), until.to_owned());
         let open = "no window and no freeze applies until 2026-12-22T11:00:00Z";
-        check("2026-12-22T10:00:00Z", &owner, (false, open, until));
+        check("2026-12-22T10:00:00Z", &owner, false, open, until);
         let frozen = "changes are frozen until 2027-01-04 00:00 CET: holidays";
-        check(until, &owner, (true, frozen, "2026-12-22T16:00:00Z"));
+        check(until, &owner, true, frozen, "2026-12-22T16:00:00Z");
     }
 
     #[test]

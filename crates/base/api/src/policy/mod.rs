@@ -50,20 +50,25 @@ pub(crate) fn rows() -> Vec<Row> {
     let namespaced = |name, plural| Kind::namespaced(kind::POLICIES, "v1alpha1", name, plural);
     let global = |name, plural| Kind::global(kind::POLICIES, "v1alpha1", name, plural);
     vec![
-        row(kind::POLICY, &["pp"], propagation::spec()),
-        row(kind::CLUSTER_POLICY, &["cpp"], propagation::spec()),
-        row(namespaced("OverridePolicy", "overridepolicies"), &["op"], overrides::spec()),
+        row(kind::POLICY, &["pp"], propagation::schema()),
+        row(kind::CLUSTER_POLICY, &["cpp"], propagation::schema()),
+        row(namespaced("OverridePolicy", "overridepolicies"), &["op"], overrides::schema()),
         row(
             global("ClusterOverridePolicy", "clusteroverridepolicies"),
             &["cop"],
-            overrides::spec(),
+            overrides::schema(),
         ),
-        row(global("ClusterTaintPolicy", "clustertaintpolicies"), &[], taint::spec()),
+        row(global("ClusterTaintPolicy", "clustertaintpolicies"), &[], taint::schema()),
         quota::row(),
     ]
 }
 
-fn row(kind: Kind, short_names: &'static [&'static str], (about, spec): (&str, Schema)) -> Row {
+/// Returns the schema of a kind whose only field is its spec.
+fn with_spec(about: &str, spec: Schema) -> Schema {
+    root(about, [("spec", spec)]).required(&["spec"])
+}
+
+fn row(kind: Kind, short_names: &'static [&'static str], schema: Schema) -> Row {
     let mut columns = Vec::new();
     if kind.name.ends_with("PropagationPolicy") {
         columns.push(Column::text("Conflict-Resolution", ".spec.conflictResolution"));
@@ -75,7 +80,7 @@ fn row(kind: Kind, short_names: &'static [&'static str], (about, spec): (&str, S
         categories: &["karmada-io", "fleet"],
         has_status: false,
         columns,
-        ..Row::with_schema(kind, root(about, [("spec", spec)]).required(&["spec"]))
+        ..Row::with_schema(kind, schema)
     }
 }
 

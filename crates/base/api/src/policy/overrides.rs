@@ -4,7 +4,7 @@ use super::resource_selectors;
 use crate::fleet::affinity_schema;
 use crate::schema::{Schema, any_value, list, map, object, one_of, text};
 
-pub(super) fn spec() -> (&'static str, Schema) {
+pub(super) fn schema() -> Schema {
     let rule = [
         ("targetCluster", affinity_schema("Clusters of this rule. The default is all.")),
         ("overriders", overriders()),
@@ -21,7 +21,7 @@ pub(super) fn spec() -> (&'static str, Schema) {
             ("overriders", overriders()),
         ],
     );
-    ("Changes objects for particular clusters.", spec)
+    super::with_spec("Changes objects for particular clusters.", spec)
 }
 
 fn overriders() -> Schema {

@@ -6,7 +6,7 @@ use crate::schema::{
     Schema, any_value, anything, boolean, count, integer, list, object, one_of, text,
 };
 
-pub(super) fn spec() -> (&'static str, Schema) {
+pub(super) fn schema() -> Schema {
     let spec = object(
         "Objects to place, and their clusters.",
         [
@@ -65,7 +65,7 @@ pub(super) fn spec() -> (&'static str, Schema) {
         ],
     )
     .required(&["resourceSelectors"]);
-    ("Selects objects and the clusters that run them.", spec)
+    super::with_spec("Selects objects and the clusters that run them.", spec)
 }
 
 /// The schema of `placement`: clusters, and the division of replicas.

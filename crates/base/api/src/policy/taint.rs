@@ -45,7 +45,7 @@ pub struct TaintToAdd {
     pub effect: String,
 }
 
-pub(super) fn spec() -> (&'static str, Schema) {
+pub(super) fn schema() -> Schema {
     let conditions = |about: &str| {
         let one = [
             ("conditionType", text("Type of the condition.")),
@@ -79,5 +79,5 @@ pub(super) fn spec() -> (&'static str, Schema) {
         ],
     )
     .required(&["taints"]);
-    ("Taints clusters by their conditions.", spec)
+    super::with_spec("Taints clusters by their conditions.", spec)
 }

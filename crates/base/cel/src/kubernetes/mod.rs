@@ -138,7 +138,7 @@ impl<'v> Scope<'v> {
     }
 
     /// Binds a value with the types of its OpenAPI schema. `sorts` sorts the lists that have no order.
-    pub fn bind_typed(&mut self, name: &str, (value, schema): (&'v Value, &Value), sorts: bool) {
+    pub fn bind_typed(&mut self, name: &str, value: &'v Value, schema: &Value, sorts: bool) {
         self.context.add_variable_as_val(name, typed::from_json(value, schema, sorts));
     }
 
@@ -146,7 +146,8 @@ impl<'v> Scope<'v> {
     pub fn bind_optional(
         &mut self,
         name: &str,
-        (value, schema): (Option<&'v Value>, &Value),
+        value: Option<&'v Value>,
+        schema: &Value,
         sorts: bool,
     ) {
         let value = value.map_or_else(CelOptional::none, |it| {

@@ -198,7 +198,7 @@ impl<'a> Monitor<'a> {
                 is_settled = false;
                 continue;
             };
-            let report = it.judge(objects, (&faults, &failures), now).await;
+            let report = it.judge(objects, &faults, &failures, now).await;
             let has_pods = |listed: &&LiveObject| !listed.images.is_empty();
             is_settled &= report
                 .objects
@@ -260,7 +260,8 @@ impl Monitored {
     async fn judge(
         &mut self,
         objects: Vec<(ObjectKey, Found)>,
-        (faults, failures): (&BTreeMap<ObjectKey, Fault>, &Failures),
+        faults: &BTreeMap<ObjectKey, Fault>,
+        failures: &Failures,
         now: Timestamp,
     ) -> LiveReport {
         let mut listed = Vec::new();

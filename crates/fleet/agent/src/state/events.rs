@@ -66,8 +66,7 @@ impl State {
         let key = ObjectKey::of(object);
         let meta = Meta::of(object);
         let tracked = self.objects.entry(key.clone()).or_default();
-        let version = meta.version;
-        let spec = (meta.generation, meta.replicas);
+        let Meta { version, generation, replicas, .. } = meta;
         // A deletion also ends a pod, before its work is done.
         if !meta.deleting {
             tracked.has_finished = kogge_sync::pod::has_finished(object);
@@ -76,7 +75,7 @@ impl State {
         self.record_version((&key.group, &key.kind), version);
         let Some(tracked) = self.objects.get_mut(&key) else { return };
         if tracked.desired.is_some() {
-            report_status(&*self.link, &key, tracked, spec, object.get("status"));
+            report_status(&*self.link, &key, tracked, generation, replicas, object.get("status"));
             drift::record_taken_fields(tracked, object);
         }
         self.enqueue(&key);
@@ -164,7 +163,8 @@ pub(super) fn report_status(
     link: &dyn HubLink,
     key: &ObjectKey,
     tracked: &mut TrackedObject,
-    (generation, replicas): (i64, Option<u32>),
+    generation: i64,
+    replicas: Option<u32>,
     status: Option<&Value>,
 ) {
     // The hub may still have the status of an earlier object of this name.

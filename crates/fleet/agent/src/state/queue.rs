@@ -84,7 +84,7 @@ impl State {
             scaled: false,
         });
         if tracked.live == Live::Absent {
-            report_status(&*self.link, key, tracked, (0, None), None);
+            report_status(&*self.link, key, tracked, 0, None, None);
         }
     }
 

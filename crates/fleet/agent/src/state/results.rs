@@ -92,7 +92,7 @@ impl State {
         let is_latest = tracked.newest <= version;
         tracked.observe(Live::Present(meta), version);
         if is_latest && tracked.desired.is_some() {
-            report_status(&*self.link, key, tracked, (generation, replicas), status.as_ref());
+            report_status(&*self.link, key, tracked, generation, replicas, status.as_ref());
         }
         let is_younger =
             generation < std::mem::replace(&mut tracked.applied_generation, generation);

@@ -30,7 +30,7 @@ impl FailoverController {
             let mut seen =
                 observed_cluster(now, self.started, cluster, self.fleet_health.peer_state(name));
             if let Ok(at) = targets.binary_search_by(|it| it.name.cmp(name)) {
-                rules.apply(now, (&targets[at], &cluster.status.conditions), &mut seen);
+                rules.apply(now, &targets[at], &cluster.status.conditions, &mut seen);
             }
             seen
         };

@@ -61,7 +61,8 @@ impl TaintPolicies {
     pub fn apply(
         &self,
         now: Millis,
-        (cluster, conditions): (&Cluster, &[Condition]),
+        cluster: &Cluster,
+        conditions: &[Condition],
         observed: &mut ObservedCluster,
     ) {
         // A cluster that has had no time to answer has not failed.
@@ -138,7 +139,7 @@ mod tests {
             vec![Condition::new("Ready", kogge_api::ConditionStatus::Unknown, reason, "")];
         let mut observed = observed_cluster(0, 0, &eu, PeerState::Unobserved);
         let [first, second] = [1, 2].map(|now| {
-            policies.apply(now, (&Cluster::default(), &eu.status.conditions), &mut observed);
+            policies.apply(now, &Cluster::default(), &eu.status.conditions, &mut observed);
             observed.taints.clone()
         });
         assert_eq!(record(&first).as_deref(), want);

@@ -66,7 +66,10 @@ impl Grown {
             let largest = ratios
                 .max_by(|a, b| a.0.saturating_mul(b.1).cmp(&b.0.saturating_mul(a.1)))
                 .filter(|it| it.1 < it.0);
-            return Self { binding: largest.map(|it| scaled(binding, it)), ..Self::default() };
+            return Self {
+                binding: largest.map(|(running, share)| scaled(binding, running, share)),
+                ..Self::default()
+            };
         }
         let replicas = shares.filter_map(|it| running(it.0)).max();
         let larger = replicas.filter(|it| template["spec"]["replicas"].as_u64().unwrap_or(1) < *it);
@@ -79,7 +82,7 @@ impl Grown {
     }
 }
 
-fn scaled(binding: &BindingSpec, (running, share): (u64, u64)) -> BindingSpec {
+fn scaled(binding: &BindingSpec, running: u64, share: u64) -> BindingSpec {
     let mut grown = binding.clone();
     let old = grown.graceful_eviction_tasks.iter_mut().map(|it| &mut it.replicas);
     for replicas in grown.clusters.iter_mut().map(|it| &mut it.replicas).chain(old).flatten() {

@@ -27,15 +27,26 @@ const REPORT_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_mul(3);
 const HEARTBEATS: usize = 250;
 const SLOWEST_PACE: u8 = 5;
 
-/// Returns the stream as lines of JSON. `id` is the uid in the agent's certificate, and `known` the
-/// digest of its works.
+/// The agent that opens a stream.
+#[derive(Clone, Copy)]
+pub struct Subscriber<'a> {
+    /// The name of the agent's cluster.
+    pub name: &'a str,
+    /// The uid in the agent's certificate.
+    pub id: &'a str,
+    /// The digest of the agent's works.
+    pub known: Option<&'a str>,
+}
+
+/// Returns the stream as lines of JSON.
 pub fn lines(
     hub: Shared,
     reports: Reports,
     positions: Positions,
-    (name, id, known): (&str, &str, Option<&str>),
+    agent: Subscriber<'_>,
     draining: Option<Draining>,
 ) -> impl Stream<Item = Bytes> + Send + use<> {
+    let Subscriber { name, id, known } = agent;
     let standing = hub.standing_for_agent(name);
     let (desired, pause_reason) = match gate::decide(&standing, Change::Repair) {
         Ok(pass) => {

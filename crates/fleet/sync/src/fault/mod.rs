@@ -57,7 +57,7 @@ pub fn workload(pod: &Value) -> Option<(&str, &str)> {
     let owners = items(pod, "/metadata/ownerReferences");
     let owner = owners.iter().find(|it| it["controller"] == true)?;
     let hash = pod["metadata"]["labels"]["pod-template-hash"].as_str();
-    Some(kogge_model::object::workload_of((text(owner, "/kind"), text(owner, "/name")), hash))
+    Some(kogge_model::object::workload_of(text(owner, "/kind"), text(owner, "/name"), hash))
 }
 
 /// Returns a controller's message as one short line with a full stop.

@@ -238,7 +238,7 @@ fn report(status: &Value) -> Report<'_> {
     }
 }
 
-fn combined((group, kind): (&str, &str), status: &Value, reports: &[Report<'_>]) -> Value {
+fn combined(group: &str, kind: &str, status: &Value, reports: &[Report<'_>]) -> Value {
     let spec = &Value::Null;
     let it = Template { group, kind, generation: 1, replicas: None, divided: false, spec, status };
     aggregate(&it, reports, Timestamp::UNIX_EPOCH).unwrap()
@@ -249,8 +249,9 @@ fn first_address_shows_once_each_living_cluster_has_one() {
     let some = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}});
     let none = json!({});
     let dead = Report { state: State::Unknown, ..report(&none) };
-    for kind in [("", "Service"), ("networking.k8s.io", "Ingress")] {
-        let is_shown = |before, other| combined(kind, before, &[report(&some), other]) == some;
+    for (group, kind) in [("", "Service"), ("networking.k8s.io", "Ingress")] {
+        let is_shown =
+            |before, other| combined(group, kind, before, &[report(&some), other]) == some;
         assert!(!is_shown(&none, report(&none)));
         assert!(!is_shown(&none, Report { is_silent: true, ..dead }));
         assert!(is_shown(&none, report(&some)) && is_shown(&none, dead));
@@ -262,7 +263,7 @@ fn first_address_shows_once_each_living_cluster_has_one() {
 fn helm_waits_for_a_job_on_a_dead_cluster() {
     let started = json!({"startTime": "t"});
     let reports = [report(&started), Report { state: State::Unknown, ..report(&started) }];
-    let status = combined(("batch", "Job"), &Value::Null, &reports);
+    let status = combined("batch", "Job", &Value::Null, &reports);
     assert!(!is_current(&object("Job", 1, 1, 0, &status)), "{status}");
 }
 
@@ -272,5 +273,5 @@ fn healthy_cluster_does_not_hide_the_fallback_of_another() {
     let on = fallback("True");
     let off = fallback("False");
     let reports = [report(&off), Report { state: State::Failed, ..report(&on) }];
-    assert_eq!(combined(("keda.sh", "ScaledObject"), &Value::Null, &reports), on);
+    assert_eq!(combined("keda.sh", "ScaledObject", &Value::Null, &reports), on);
 }

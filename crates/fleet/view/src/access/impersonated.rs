@@ -19,12 +19,13 @@ impl ClusterApis {
     pub fn client(&self, cluster: &str, user: Option<String>) -> Client {
         let apis = self.clone();
         let cluster = cluster.to_owned();
-        let header = user.map_or((AS_AGENT, "true".to_owned()), |it| (IMPERSONATE_USER, it));
+        let (header, value) =
+            user.map_or((AS_AGENT, "true".to_owned()), |it| (IMPERSONATE_USER, it));
         kogge_client::from_service(tower::service_fn(move |request| {
             let left = || io::Error::other(format!("cluster {cluster} is not in the fleet"));
             let api = apis.get(&cluster).ok_or_else(left);
-            let header = header.clone();
-            async move { send(api?, header, request).await }
+            let value = value.clone();
+            async move { send(api?, header, value, request).await }
         }))
     }
 }
@@ -35,7 +36,7 @@ impl ClusterApi {
     pub fn client_as(self: &Arc<Self>, user: &'static str) -> Client {
         let api = self.clone();
         kogge_client::from_service(tower::service_fn(move |it| {
-            send(api.clone(), (IMPERSONATE_USER, user.to_owned()), it)
+            send(api.clone(), IMPERSONATE_USER, user.to_owned(), it)
         }))
     }
 
@@ -67,7 +68,8 @@ where
 
 async fn send<B>(
     api: Arc<ClusterApi>,
-    (header, value): (&'static str, String),
+    header: &'static str,
+    value: String,
     request: Request<B>,
 ) -> io::Result<Response<Body>>
 where

@@ -121,7 +121,8 @@ impl EventArchive {
     /// Like [`Self::start`], but adds no Events. The old ones expire.
     pub fn keep(
         self: Arc<Self>,
-        (client, now): (Client, fn() -> Timestamp),
+        client: Client,
+        now: fn() -> Timestamp,
         dir: PathBuf,
         bounds: Bounds,
     ) -> impl Future<Output = ()> + Send {

@@ -56,7 +56,8 @@ struct Running {
 impl Mirrors {
     pub fn new(
         apis: ClusterApis,
-        (store, cache): (Arc<dyn Store>, Cache),
+        store: Arc<dyn Store>,
+        cache: Cache,
         budget: Budget,
         now: fn() -> Timestamp,
     ) -> Self {

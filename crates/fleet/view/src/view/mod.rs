@@ -71,7 +71,7 @@ impl FleetView {
     ) -> Arc<Self> {
         let store = server.store().clone();
         let budget = Budget::new("objects in the fleet view", MIRRORED_BYTES);
-        let mirrors = Mirrors::new(apis.clone(), (store.clone(), cache.clone()), budget, now);
+        let mirrors = Mirrors::new(apis.clone(), store.clone(), cache.clone(), budget, now);
         let metrics = Budget::new("metrics", METRICS_BYTES);
         Arc::new(Self { apis, cache, store, registry: server.registry(), mirrors, metrics })
     }

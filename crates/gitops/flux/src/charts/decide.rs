@@ -184,8 +184,16 @@ fn event(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<(bool, String, 
 fn next_check(seen: &Observed<'_>, after: &HelmChartStatus) -> Option<Duration> {
     find_condition(&after.conditions, condition::READY)?;
     let retry = seen.outcome.as_ref().err().map(|it| it.retry);
-    let source = (seen.metadata, seen.status.conditions.as_slice());
-    Some(time_until_fetch(seen.interval, retry, source, seen.now).max(MIN_INTERVAL))
+    Some(
+        time_until_fetch(
+            seen.interval,
+            retry,
+            seen.metadata,
+            seen.status.conditions.as_slice(),
+            seen.now,
+        )
+        .max(MIN_INTERVAL),
+    )
 }
 
 #[cfg(test)]

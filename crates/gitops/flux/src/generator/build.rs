@@ -120,8 +120,7 @@ impl GeneratorController {
         let (digest, was_lost) = self.store(&key, files, before.digest.clone()).await?;
         let artifact = decide::artifact(output, &key.namespace, inputs, digest.clone());
         let revision = artifact.revision.clone();
-        let mut status =
-            json!(decide::artifact_status(old, (artifact, was_lost), (self.hub.now)()));
+        let mut status = json!(decide::artifact_status(old, artifact, was_lost, (self.hub.now)()));
         remove_others(&mut status, &object["status"]);
         if let Some(written) = self.hub.patch_status(API_VERSION, &key, &status).await? {
             self.hub.revisions.reached(&written).await;

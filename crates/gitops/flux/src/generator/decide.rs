@@ -157,7 +157,8 @@ pub(super) fn artifact(output: &Output, home: &str, inputs: &Inputs, digest: Str
 /// The status of an ExternalArtifact after a build. `was_lost` if the hub lacked its old files.
 pub(super) fn artifact_status(
     mut status: ExternalArtifactStatus,
-    (artifact, was_lost): (Artifact, bool),
+    artifact: Artifact,
+    was_lost: bool,
     now: Timestamp,
 ) -> ExternalArtifactStatus {
     let is_same = |it: &Artifact| it.revision == artifact.revision && it.digest == artifact.digest;

@@ -183,11 +183,16 @@ fn artifact(fields: &Value, commit: &str) -> Artifact {
 fn equal_files_keep_their_revision_and_their_time() {
     let fields = json!({"name": "a", "originRevision": "@s"});
     let [early, late] = [1, 2].map(|it| Timestamp::from_second(it).unwrap());
-    let first = (artifact(&fields, "first"), true);
-    let first = decide::artifact_status(ExternalArtifactStatus::default(), first, early);
+    let first = decide::artifact_status(
+        ExternalArtifactStatus::default(),
+        artifact(&fields, "first"),
+        true,
+        early,
+    );
     let after = |was_lost| {
-        let built = (artifact(&fields, "second"), was_lost);
-        decide::artifact_status(first.clone(), built, late).artifact.unwrap()
+        decide::artifact_status(first.clone(), artifact(&fields, "second"), was_lost, late)
+            .artifact
+            .unwrap()
     };
     assert_eq!(after(false).revision, first.artifact.as_ref().unwrap().revision);
     assert_eq!(after(false).metadata["org.opencontainers.image.revision"], "second");

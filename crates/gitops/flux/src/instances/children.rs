@@ -22,7 +22,8 @@ const BOOTSTRAP: &str = "flux-system";
 /// Changes nothing if `writer` is no instance. `source` is the key of its source.
 pub(crate) fn adapt(
     hub: &Context,
-    (writer, source): (&Kustomization, &ObjectKey),
+    writer: &Kustomization,
+    source: &ObjectKey,
     objects: &mut Vec<RenderedObject>,
 ) -> Result<(), String> {
     if Instance::of_metadata(&writer.metadata).is_none() {
@@ -31,15 +32,15 @@ pub(crate) fn adapt(
     objects.retain(|it| !is_program(&it.value) && !is_own(&it.value, writer, source));
     let is_child = |it: &&mut Value| kinds::runs_on_hub(&hub.cache, &ObjectKey::of(it));
     let children = objects.iter_mut().map(|it| &mut it.value).filter(is_child).collect();
-    let writer_with_rights = (&writer.metadata, &hub.tenants.identity(writer));
-    make_instances(hub, KUSTOMIZATION, writer_with_rights, children)
+    make_instances(hub, KUSTOMIZATION, &writer.metadata, &hub.tenants.identity(writer), children)
 }
 
 /// Turns objects of Flux's kinds into instances of the cluster of their writer, which has `kind`.
 pub(crate) fn make_instances(
     hub: &Context,
     kind: Kind,
-    (writer, identity): (&ObjectMeta, &Identity),
+    writer: &ObjectMeta,
+    identity: &Identity,
     mut children: Vec<&mut Value>,
 ) -> Result<(), String> {
     let Some(instance) = Instance::of_metadata(writer) else { return Ok(()) };

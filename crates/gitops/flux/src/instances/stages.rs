@@ -145,7 +145,8 @@ pub fn is_input(change: &Changed) -> bool {
 
 /// Rates a revision of a parent on one cluster. `None` if the cluster has no instance.
 pub fn health(
-    (fleet, cache): (&dyn Fleet, &Cache),
+    fleet: &dyn Fleet,
+    cache: &Cache,
     parent: &ObjectKey,
     cluster: &str,
     revision: u32,

@@ -26,10 +26,19 @@ use crate::{
 /// The time between two attempts on a closed cluster. Its opening starts one at once.
 const WHILE_CLOSED: Duration = Duration::from_mins(5);
 
+/// A revision whose objects are all applied.
+struct Applied<'a> {
+    revision: &'a str,
+    done: &'a Done,
+    /// The result of [`prune::is_unchanged`].
+    is_unchanged: bool,
+}
+
 impl KustomizationController {
     pub(super) async fn attempt(
         &self,
-        (me, to): (&ObjectKey, Destination),
+        me: &ObjectKey,
+        to: Destination,
         kustomization: &Kustomization,
         object: &Value,
     ) -> Result<Attempt, Error> {
@@ -70,9 +79,8 @@ impl KustomizationController {
         if let Some(refused) = refused.or_else(|| applier.to.breach().map(Refused::Waits)) {
             return Ok(partly(kustomization, &done, failure(&revision, refused)));
         }
-        let applied = (revision.as_str(), &done);
-        match self.complete(&applier, (kustomization, object), applied, (rules, is_unchanged)).await
-        {
+        let applied = Applied { revision: &revision, done: &done, is_unchanged };
+        match self.complete(&applier, kustomization, object, applied, rules).await {
             // The hub's own errors pass at once, and those of a cluster may last.
             Err(error) if applier.to.is_remote() => Ok(partly(
                 kustomization,
@@ -87,10 +95,12 @@ impl KustomizationController {
     async fn complete(
         &self,
         applier: &Applier<'_>,
-        (kustomization, object): (&Kustomization, &Value),
-        (revision, done): (&str, &Done),
-        (rules, is_unchanged): (Arc<HealthRules>, bool),
+        kustomization: &Kustomization,
+        object: &Value,
+        applied: Applied<'_>,
+        rules: Arc<HealthRules>,
     ) -> Result<Attempt, Error> {
+        let Applied { revision, done, is_unchanged } = applied;
         if let (Some(set), Ok(admitted)) = (&done.unpublished, applier.to.admit(Change::Repair)) {
             admitted.publish(set).await;
         }

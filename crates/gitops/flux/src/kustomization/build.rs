@@ -66,12 +66,12 @@ impl KustomizationController {
                 Err(Attempt::blocked(&revision, reason::ARTIFACT_FAILED, message))
             }
             Err((reason, message, retry)) => {
-                let source = (&kustomization.metadata, kustomization.status.conditions.as_slice());
                 let wait = |_| {
                     time_until_fetch(
                         Some(&kustomization.spec.interval),
                         retry,
-                        source,
+                        &kustomization.metadata,
+                        kustomization.status.conditions.as_slice(),
                         (self.hub.now)(),
                     )
                 };
@@ -142,8 +142,13 @@ impl KustomizationController {
         let options = render_options(kustomization, &found).map_err(|it| failure(&it))?;
         let mut rendered = self.build_with(kustomization, source, options).await?;
         if Instance::of_metadata(metadata).is_some() {
-            let writer = (kustomization, &source_of(kustomization));
-            children::adapt(&self.hub, writer, Arc::make_mut(&mut rendered)).map_err(failed)?;
+            children::adapt(
+                &self.hub,
+                kustomization,
+                &source_of(kustomization),
+                Arc::make_mut(&mut rendered),
+            )
+            .map_err(failed)?;
         }
         Ok(rendered)
     }

@@ -146,7 +146,7 @@ impl KustomizationController {
         let known = kustomization.status.cluster_labels.as_ref();
         let mut seen = labels::observe(&self.hub, metadata, known);
         let may_end = labels::may_end(&self.hub, metadata, seen.as_ref());
-        let mut attempt = self.attempt((key, to), kustomization, owner).await?;
+        let mut attempt = self.attempt(key, to, kustomization, owner).await?;
         if let Some(it) = seen.as_mut().filter(|_| may_end && attempt.has_pruned_all) {
             it.changed_at = None;
         }
@@ -168,7 +168,7 @@ impl KustomizationController {
         let allow = kustomization.metadata.annotations.get(placeable::ALLOW);
         let placed = system_objects::placed(&self.hub, owned);
         let unplaceable =
-            placeable::check(key, (owned, &placed), &before, allow).filter(|_| makes_templates);
+            placeable::check(key, owned, &placed, &before, allow).filter(|_| makes_templates);
         let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
         self.report_attempt(key, kustomization, owner, &attempt, &request).await?;
         self.hub.creations.release(key);

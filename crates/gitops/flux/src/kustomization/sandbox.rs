@@ -92,7 +92,7 @@ impl KustomizationController {
         let decryption = if decrypts { Decryption::Keep } else { Decryption::Refuse };
         let built = self.build_with(&instance, source, Options { decryption, ..options }).await;
         let mut objects = Arc::unwrap_or_clone(built.map_err(|it| refuse(it.1))?);
-        children::adapt(&self.hub, (&instance, &source_of(&instance)), &mut objects)
+        children::adapt(&self.hub, &instance, &source_of(&instance), &mut objects)
             .map_err(refuse)?;
         Ok(objects.into_iter().map(|it| it.value).collect())
     }
@@ -131,7 +131,7 @@ impl KustomizationController {
         skip_waits(&mut it);
         self.record_placeholders(&it, &[]);
         let to = Destination::open(&self.hub, (&it).into()).await.for_request("plan");
-        let attempt = self.attempt((key, to), &it, &object).await;
+        let attempt = self.attempt(key, to, &it, &object).await;
         match attempt.map_or_else(|error| Some(failed(error)), |it| obstacle(it.outcome))? {
             Obstacle::Fails(why) if self.has_placeholders(&it) => Some(Obstacle::Waits(format!(
                 "not planned, possibly since placeholders stand for its secrets: {why}"

@@ -44,8 +44,13 @@ pub(super) async fn prepare(
     }
     let Subject { key: me, it, to, .. } = subject;
     let mut objects = carried.objects.clone();
-    let writer = (&it.metadata, &to.identity);
-    make_instances(&to.hub, HELM_RELEASE, writer, objects.iter_mut().collect())?;
+    make_instances(
+        &to.hub,
+        HELM_RELEASE,
+        &it.metadata,
+        &to.identity,
+        objects.iter_mut().collect(),
+    )?;
     let mut all = Vec::new();
     let mut checked = BTreeSet::new();
     for mut child in objects {

@@ -61,7 +61,7 @@ impl ReleaseController {
         let before = Before { conditions: &subject.it.status.conditions, inventory };
         let allow = subject.it.metadata.annotations.get(placeable::ALLOW);
         let placed = crate::system_objects::placed(&self.hub, entries(status));
-        let found = placeable::check(&subject.key, (entries(status), &placed), &before, allow);
+        let found = placeable::check(&subject.key, entries(status), &placed, &before, allow);
         let found = found.filter(|_| !subject.to.is_remote());
         self.set_finding(subject, status, PLACEABLE, found);
     }

@@ -45,7 +45,8 @@ pub(crate) struct Before<'a> {
 /// clusters get. `allow` is its annotation [`ALLOW`].
 pub(crate) fn check(
     me: &ObjectKey,
-    (inventory, placed): (&[InventoryEntry], &BTreeSet<ObjectKey>),
+    inventory: &[InventoryEntry],
+    placed: &BTreeSet<ObjectKey>,
     before: &Before<'_>,
     allow: Option<&String>,
 ) -> Option<Condition> {
@@ -103,7 +104,7 @@ mod tests {
     fn reason(id: &str, before: &Before<'_>, allow: &str) -> Option<String> {
         let me = ObjectKey::new("", "HelmRelease", "infra", "web");
         let placed = [ObjectKey::new("", "Service", "kube-system", "named")].into();
-        check(&me, (&entries(id), &placed), before, Some(&allow.to_owned())).map(|it| it.reason)
+        check(&me, &entries(id), &placed, before, Some(&allow.to_owned())).map(|it| it.reason)
     }
 
     #[test]

@@ -23,7 +23,7 @@ impl LocalCopy<'_> {
         let was_lost = to.root(self.in_use, "").is_none();
         to.keep(self.in_use);
         let commit = fetched.artifact.revision.rsplit_once("sha1:").map(|it| it.1);
-        to.copy_from(&from, (&fetched.artifact.digest, commit), Some(self.account)).ok()?;
+        to.copy_from(&from, &fetched.artifact.digest, commit, Some(self.account)).ok()?;
         Some(Fetched { was_lost, ..fetched })
     }
 }

@@ -183,7 +183,8 @@ pub(super) fn progressing<S: Clone>(
 pub(crate) fn time_until_fetch(
     interval: Option<&str>,
     retry: Option<Retry>,
-    (metadata, conditions): (&ObjectMeta, &[Condition]),
+    metadata: &ObjectMeta,
+    conditions: &[Condition],
     now: Timestamp,
 ) -> Duration {
     let interval = interval.and_then(duration::parse_go).unwrap_or(Duration::from_mins(1));
@@ -297,9 +298,15 @@ mod tests {
         let failed = Err(failure(condition::FETCH_FAILED, "Gone"));
         let status = plan(&SourceStatus::default(), &failed, 0).status.unwrap();
         let wait = |interval, retry, second| {
-            let source = (&ObjectMeta::default(), status.conditions.as_slice());
             let now = Timestamp::from_second(second).unwrap();
-            time_until_fetch(Some(interval), retry, source, now).as_secs()
+            time_until_fetch(
+                Some(interval),
+                retry,
+                &ObjectMeta::default(),
+                status.conditions.as_slice(),
+                now,
+            )
+            .as_secs()
         };
         assert_eq!(wait("1s", None, 100), 1);
         assert_eq!(wait("10m", Some(Retry::Soon), 0), 1);

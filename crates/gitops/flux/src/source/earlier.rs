@@ -58,7 +58,7 @@ impl SourceController {
             self.prepare::<F>(key, source, &typed).await.map_err(|it| it.message)?;
         fetch.go_back_to(&artifact.revision);
         let (fetched, _) =
-            self.start(key, source, (fetch, None)).await.map_err(|it| it.to_string())?;
+            self.start(key, source, fetch, None).await.map_err(|it| it.to_string())?;
         fetched.map_err(|it| it.message)?;
         if self.pin(key, source, artifact).await { Ok(()) } else { Err(OTHER_FILES.to_owned()) }
     }

@@ -155,7 +155,7 @@ impl SourceController {
     ) -> Result<Requeue, Error> {
         let Ok(it) = serde_json::from_value::<Source<F>>(object.clone()) else { return Ok(None) };
         let (fetched, age) = match self.prepare::<F>(key, object, &it).await {
-            Ok(fetch) => self.run(key, object, &it, fetch).await,
+            Ok((fetch, identity)) => self.run(key, object, &it, fetch, identity).await,
             Err(failure) => (Err(failure), Duration::ZERO),
         };
         let unsupported = Unsupported::of(&key.kind, &object["spec"]);
@@ -178,7 +178,7 @@ impl SourceController {
         }
         let interval = object["spec"]["interval"].as_str();
         let retry = fetched.err().map(|it| it.retry);
-        let next = time_until_fetch(interval, retry, (metadata, &status.conditions), now);
+        let next = time_until_fetch(interval, retry, metadata, &status.conditions, now);
         Ok(twins::due(Some(next), age))
     }
 
@@ -225,7 +225,8 @@ impl SourceController {
         &self,
         key: &ObjectKey,
         object: &Value,
-        (fetch, identity): (F, Option<Value>),
+        fetch: F,
+        identity: Option<Value>,
     ) -> JoinHandle<Outcome<F>> {
         let twin = identity.map(|it| Twin::new(object, &it, (self.hub.now)()));
         let git = self.git.clone();
@@ -254,9 +255,10 @@ impl SourceController {
         key: &ObjectKey,
         object: &Value,
         stored: &Source<F>,
-        fetch: (F, Option<Value>),
+        fetch: F,
+        identity: Option<Value>,
     ) -> Outcome<F> {
-        let mut running = self.start(key, object, fetch);
+        let mut running = self.start(key, object, fetch, identity);
         let ended = if let Ok(ended) = tokio::time::timeout(SLOW, &mut running).await {
             ended
         } else {

@@ -26,7 +26,7 @@ impl StandbyController {
         let (fetch, identity) = self.0.prepare::<F>(key, object, &source).await.ok()?;
         // The result of a twin's earlier fetch does not have a new artifact.
         let identity = identity.map(|it| json!([it, object::text(object, DIGEST)]));
-        self.0.start(key, object, (fetch, identity)).await.ok()?.0.ok().map(drop)
+        self.0.start(key, object, fetch, identity).await.ok()?.0.ok().map(drop)
     }
 }
 

@@ -36,7 +36,9 @@ pub(crate) struct Twin {
     /// The time at which the object was found with a new request for a fetch.
     requested: Option<Instant>,
     interval: Option<String>,
-    before: (ObjectMeta, Vec<Condition>),
+    metadata: ObjectMeta,
+    /// The conditions before the fetch.
+    conditions: Vec<Condition>,
     now: Timestamp,
 }
 
@@ -82,17 +84,20 @@ impl Twin {
             key: ObjectKey::of(object),
             requested: is_requested.then(Instant::now),
             interval: object["spec"]["interval"].as_str().map(str::to_owned),
-            before: (
-                ObjectMeta::deserialize(&object["metadata"]).unwrap_or_default(),
-                Vec::deserialize(&status["conditions"]).unwrap_or_default(),
-            ),
+            metadata: ObjectMeta::deserialize(&object["metadata"]).unwrap_or_default(),
+            conditions: Vec::deserialize(&status["conditions"]).unwrap_or_default(),
             now,
         }
     }
 
     fn wait(&self, retry: Option<Retry>) -> Duration {
-        let before = (&self.before.0, self.before.1.as_slice());
-        time_until_fetch(self.interval.as_deref(), retry, before, self.now)
+        time_until_fetch(
+            self.interval.as_deref(),
+            retry,
+            &self.metadata,
+            &self.conditions,
+            self.now,
+        )
     }
 
     /// A request needs a fetch that began after it, since it may announce a new commit.

@@ -96,7 +96,8 @@ impl Connector {
             }
             proxy => proxy.as_ref().map(|(proxy, access)| (proxy, *access)),
         };
-        let tunnel = self.access.connect(server(&self.url), proxy, self.timeout);
+        let (host, port) = server(&self.url);
+        let tunnel = self.access.connect(host, port, proxy, self.timeout);
         tunnel.and_then(Tunnel::to).map(Some).map_err(|it| unreachable(it.to_string()))
     }
 

@@ -450,11 +450,15 @@ fn pack_of_a_tenant_with_a_large_file_is_fetched_again_in_its_turn() {
 #[test]
 fn proxy_with_connect_also_carries_plain_connections() {
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
-    let target = (proxy::NAME, server.local_addr().unwrap().port());
     let address = proxy::start();
     let connect = |login| {
         let proxy = Proxy::new(&address, Some(login)).unwrap();
-        proxy.connect(target, Access::Machine, Duration::from_secs(30))
+        proxy.connect(
+            proxy::NAME,
+            server.local_addr().unwrap().port(),
+            Access::Machine,
+            Duration::from_secs(30),
+        )
     };
     assert_eq!(connect(("user", "wrong")).unwrap_err().to_string(), "it answered 407");
     connect(proxy::LOGIN).unwrap();

@@ -66,7 +66,7 @@ impl Routes {
             AgentRoute::Desired => {
                 self.adopt_if_unregistered(name, id, hints.facts).await?;
                 let known = request.uri().query().and_then(known_works);
-                Ok(self.desired((name, id, known), draining))
+                Ok(self.desired(desired_stream::Subscriber { name, id, known }, draining))
             }
             AgentRoute::Reports => {
                 let relay = relay(request.uri().query());
@@ -150,9 +150,10 @@ impl Routes {
 
     fn desired(
         &self,
-        agent @ (name, ..): (&str, &str, Option<&str>),
+        agent: desired_stream::Subscriber<'_>,
         draining: Option<Draining>,
     ) -> Response<Body> {
+        let name = agent.name;
         tracing::info!(target: "kogge_hub::routes::agents", cluster = name, "the agent has connected");
         let hub = self.hub.clone();
         let reports = self.reports.clone();

@@ -102,7 +102,7 @@ impl RolloutController {
             let instances = parents.iter().map(|parent| {
                 let key = ObjectKey::of(parent);
                 let health =
-                    stages::health((&fleet, &self.hub.cache), &key, &cluster.name, status.revision);
+                    stages::health(&fleet, &self.hub.cache, &key, &cluster.name, status.revision);
                 self.rate_parent(parent, cluster, health)
             });
             let copies = templates

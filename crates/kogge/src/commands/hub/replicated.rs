@@ -200,10 +200,9 @@ impl Store {
         let path = dir.to_owned();
         let opened = handle.spawn(async move {
             let journal = Arc::new(etcd.wait(compaction).await?);
-            let (snapshot, keys) = open::open(&*journal, (&path, &me.address), |exists| {
-                encryption.keys(&path, exists)
-            })
-            .await?;
+            let (snapshot, keys) =
+                open::open(&*journal, &path, &me.address, |exists| encryption.keys(&path, exists))
+                    .await?;
             let (replica, task) =
                 Replica::new(snapshot, ReplicaSetup { journal, keys, me, now: clock::now });
             anyhow::Ok((replica, tokio::spawn(task)))

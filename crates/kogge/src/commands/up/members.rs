@@ -78,7 +78,7 @@ impl Member {
         .await;
         let sim = sim.with_context(|| format!("could not start {name}"))?;
         let token = token(&member_dir.join("token"))?;
-        let Endpoint { serving, admin, address } = serve(&sim, dir, (&name, &token), port).await?;
+        let Endpoint { serving, admin, address } = serve(&sim, dir, &name, &token, port).await?;
         Ok(Self {
             region: region(number),
             name,
@@ -100,7 +100,7 @@ impl Member {
     pub async fn serve_again(&mut self, dir: &Path) -> anyhow::Result<()> {
         self.stop().await;
         let endpoint =
-            serve(&self.sim, dir, (&self.name, &self.token), Port::Preferred(self.port)).await?;
+            serve(&self.sim, dir, &self.name, &self.token, Port::Preferred(self.port)).await?;
         self.admin = endpoint.admin;
         self.port = endpoint.address.port();
         self.serving = Some(endpoint.serving);
@@ -116,7 +116,8 @@ impl Member {
 async fn serve(
     sim: &SimMember,
     dir: &Path,
-    (name, token): (&str, &str),
+    name: &str,
+    token: &str,
     port: Port,
 ) -> anyhow::Result<Endpoint> {
     let known = StaticTokens([(token.to_owned(), User::system("kogge-hub"))].into());

@@ -210,8 +210,8 @@ async fn added_fields_get_the_verdicts_of_kubernetes() {
             ("POST", format!("{collection}?dryRun=All"), JSON)
         };
         let ((hub, own), (real, texts)) = tokio::join!(
-            pair.hub.send((method, &url), media, &changed),
-            pair.real.send((method, &url), media, &changed)
+            pair.hub.send(method, &url, media, &changed),
+            pair.real.send(method, &url, media, &changed)
         );
         let (verdict, mut texts) =
             if hub.code < 300 { ("accepts", texts) } else { ("refuses", own) };
@@ -225,7 +225,7 @@ async fn added_fields_get_the_verdicts_of_kubernetes() {
     let mut results: Vec<_> = round(count - count / 3, false).collect().await;
     for (collection, object, _) in &objects {
         for server in [&pair.hub, &pair.real] {
-            let (answer, texts) = server.send(("POST", collection), JSON, object).await;
+            let (answer, texts) = server.send("POST", collection, JSON, object).await;
             assert_eq!(answer.code, 201, "{texts:?}");
         }
     }

@@ -51,7 +51,7 @@ impl Play<'_> {
                     .replace("/NS/", "/namespaces/judge/");
                 return self
                     .server
-                    .send((text(&given[0]), &path), given[3].as_str().unwrap_or(JSON), &given[2])
+                    .send(text(&given[0]), &path, given[3].as_str().unwrap_or(JSON), &given[2])
                     .await;
             }
             "define" => return self.define(given).await,
@@ -102,7 +102,8 @@ impl Play<'_> {
         }
         self.server
             .send(
-                (method, &format!("{collection}{name}{part}?{options}{}", text(&step["query"]))),
+                method,
+                &format!("{collection}{name}{part}?{options}{}", text(&step["query"])),
                 media,
                 &object,
             )

@@ -115,8 +115,8 @@ async fn edited_manifests_get_the_answers_of_kubernetes() {
         let (path, mut object) = random.pick(&served);
         let edit = edit(&mut object, &random);
         let ((hub, _), (real, texts)) = tokio::join!(
-            pair.hub.send(("POST", &path), JSON, &object),
-            pair.real.send(("POST", &path), JSON, &object)
+            pair.hub.send("POST", &path, JSON, &object),
+            pair.real.send("POST", &path, JSON, &object)
         );
         let difference =
             hub.difference(&real).map(|it| format!("{edit}: {it}: {:.400}", texts.join("; ")));

@@ -54,7 +54,7 @@ impl Server {
         let text = std::fs::read_to_string(kubeconfig).unwrap();
         let server = Self(kogge_client::from_kubeconfig_without_proxy(&text).await.unwrap());
         let namespace = json!({"metadata": {"name": NAMESPACE, "labels": {"team": "a"}}});
-        assert_eq!(server.send(("POST", "/api/v1/namespaces"), JSON, &namespace).await.0.code, 201);
+        assert_eq!(server.send("POST", "/api/v1/namespaces", JSON, &namespace).await.0.code, 201);
         server
     }
 
@@ -69,7 +69,8 @@ impl Server {
     /// A string as the body is sent as it is.
     pub async fn send(
         &self,
-        (method, path): (&str, &str),
+        method: &str,
+        path: &str,
         media: &str,
         body: &Value,
     ) -> (Answer, Texts) {

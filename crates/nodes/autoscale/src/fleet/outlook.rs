@@ -141,9 +141,9 @@ type Workload<'a> = (&'a str, &'a str, &'a str);
 
 /// Returns the controller of a pod, or the Deployment of that. A pod without one is its own.
 fn workload(pod: &Pod) -> Workload<'_> {
-    let owner = pod.owner.as_ref().map_or(("Pod", &*pod.name), |it| (&it.kind, &it.name));
+    let (kind, name) = pod.owner.as_ref().map_or(("Pod", &*pod.name), |it| (&it.kind, &it.name));
     let (kind, name) =
-        object::workload_of(owner, pod.labels.get("pod-template-hash").map(String::as_str));
+        object::workload_of(kind, name, pod.labels.get("pod-template-hash").map(String::as_str));
     (&pod.namespace, kind, name)
 }
 

@@ -93,10 +93,12 @@ pub(crate) fn validate(attempt: &Attempt<'_>, object: &Value) -> Result<(), Fail
     if !audited.is_empty() {
         attempt.annotate(FAILURES.to_owned(), Value::Array(audited).to_string());
     }
-    denial.map_or(Ok(()), |it| Err(refusal(&attempt.call.resource, attempt.name(object), it)))
+    denial.map_or(Ok(()), |(message, reason)| {
+        Err(refusal(&attempt.call.resource, attempt.name(object), message, reason))
+    })
 }
 
-fn refusal(resource: &Resource, name: &str, (message, reason): (String, &'static str)) -> Failure {
+fn refusal(resource: &Resource, name: &str, message: String, reason: &'static str) -> Failure {
     let codes = [("Forbidden", 403), ("Unauthorized", 401), ("RequestEntityTooLarge", 413)];
     let code = codes.into_iter().find(|it| it.0 == reason).map_or(422, |it| it.1);
     Failure { code, reason, ..resource.forbidden(name, &message) }

@@ -56,6 +56,14 @@ pub(super) struct Caller {
     pub peer: Option<Arc<CertifiedUser>>,
 }
 
+/// The leader of one term.
+pub(super) struct Leader<'a> {
+    pub address: &'a str,
+    pub term: u64,
+    /// This replica's standing, which shows the end of the term.
+    pub standing: watch::Receiver<Standing>,
+}
+
 pub(super) enum Sent {
     Answered(Response<Body>),
     /// Nothing has reached the leader, for this reason.
@@ -101,14 +109,16 @@ impl Forwarder {
     /// Sends a request to the leader of a term. Its answer ends with that term.
     pub async fn send(
         &self,
-        (leader, standing, term): (&str, watch::Receiver<Standing>, u64),
-        (context, caller): (&Context, &Caller),
+        leader: Leader<'_>,
+        context: &Context,
+        caller: &Caller,
         mut request: Request<Incoming>,
     ) -> Sent {
+        let Leader { address, term, standing } = leader;
         let Some(sealed) = self.seal(caller, term) else {
             return Sent::Returned(request, "the hub has no CA".to_owned());
         };
-        let mut sender = match self.connection(leader, term).await {
+        let mut sender = match self.connection(address, term).await {
             Ok(sender) => sender,
             Err(error) => return Sent::Returned(request, error.to_string()),
         };

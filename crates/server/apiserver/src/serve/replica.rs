@@ -13,7 +13,7 @@ use tokio::{
 
 use super::{
     Context,
-    forwarder::{Caller, Sent},
+    forwarder::{Caller, Leader, Sent},
 };
 use crate::{
     body::Body,
@@ -145,8 +145,12 @@ impl Hop<'_> {
                         .await;
                 }
                 (None, Some(Peer { address, .. })) if seen.role == Role::Follower => {
-                    let to = (address.as_str(), self.store.standing(), seen.term);
-                    match context.forwarder.send(to, (&context, self.caller), request).await {
+                    let to = Leader {
+                        address: address.as_str(),
+                        term: seen.term,
+                        standing: self.store.standing(),
+                    };
+                    match context.forwarder.send(to, &context, self.caller, request).await {
                         Sent::Answered(response) => return Placed::Answered(response),
                         Sent::Returned(returned, error) => {
                             why = format!("{address}: {error}; check its --advertise-address");

@@ -250,7 +250,7 @@ fn rules_of_definitions(
         return definition::review(object, live, known);
     }
     let Some(programs) = &call.resource.rules else { return Default::default() };
-    rules::validate((&call.resource.open_api, programs), object, live, known)
+    rules::validate(&call.resource.open_api, programs, object, live, known)
 }
 
 /// Adds warnings about probable mistakes when an object is created or its generation changes.

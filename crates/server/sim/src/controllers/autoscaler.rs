@@ -11,7 +11,7 @@ use super::{
     Effect,
     cache::Cache,
     kind::{Key, Kind},
-    pods::{new_condition, replicas, status_patch},
+    pods::{ConditionFields, new_condition, replicas, status_patch},
 };
 use crate::time::seconds;
 
@@ -107,7 +107,7 @@ fn target_not_found(kind: &str, name: &str) -> Condition {
 fn with_conditions(scaler: &Value, new: &[Condition], now: Timestamp) -> Value {
     let mut conditions = scaler["status"]["conditions"].as_array().cloned().unwrap_or_default();
     for (kind, value, reason, message) in new {
-        let it = new_condition(scaler, (kind, value, reason, message), now);
+        let it = new_condition(scaler, ConditionFields { kind, value, reason, message }, now);
         match conditions.iter_mut().find(|known| known["type"] == *kind) {
             Some(known) => *known = it,
             None => conditions.push(it),

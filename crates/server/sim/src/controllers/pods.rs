@@ -100,13 +100,19 @@ pub(super) fn status_patch(key: &Key, current: &Value, status: &Value) -> Option
     })
 }
 
+/// A condition without its times.
+#[derive(Clone, Copy)]
+pub(super) struct ConditionFields<'a> {
+    pub kind: &'a str,
+    pub value: &'a str,
+    pub reason: &'a str,
+    pub message: &'a str,
+}
+
 /// Returns a condition. It keeps the transition time of the object's condition of this type if
 /// the status is the same.
-pub(super) fn new_condition(
-    holder: &Value,
-    (kind, value, reason, message): (&str, &str, &str, &str),
-    now: Timestamp,
-) -> Value {
+pub(super) fn new_condition(holder: &Value, fields: ConditionFields<'_>, now: Timestamp) -> Value {
+    let ConditionFields { kind, value, reason, message } = fields;
     let before = condition(holder, kind).filter(|it| it["status"] == value);
     let since = before.map(|it| it["lastTransitionTime"].clone());
     let since = since.unwrap_or_else(|| crate::time::seconds(now).into());

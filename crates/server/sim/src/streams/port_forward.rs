@@ -40,7 +40,10 @@ pub(crate) fn serve(
     upgrade::accept(request, &PROTOCOLS, move |connection| async move {
         let session = async {
             match connection {
-                Connection::Spdy(socket) => over_spdy(spdy::split(socket), &greeting).await,
+                Connection::Spdy(socket) => {
+                    let (reader, writer) = spdy::split(socket);
+                    over_spdy(reader, writer, &greeting).await
+                }
                 Connection::WebSocket(socket) => over_websocket(*socket, &greeting).await,
             }
         };
@@ -51,7 +54,7 @@ pub(crate) fn serve(
     })
 }
 
-async fn over_spdy((mut reader, writer): (Reader, Writer), greeting: &str) -> io::Result<()> {
+async fn over_spdy(mut reader: Reader, writer: Writer, greeting: &str) -> io::Result<()> {
     let mut waiting: HashMap<u32, (u16, Vec<u8>)> = HashMap::new();
     loop {
         match reader.next().await? {
@@ -113,9 +116,10 @@ async fn over_websocket(socket: WebSocket, greeting: &str) -> io::Result<()> {
         }
         Ok(())
     };
+    let (reader, writer) = spdy::split(inner);
     tokio::select! {
         result = receive => result,
         result = send => result,
-        result = over_spdy(spdy::split(inner), greeting) => result,
+        result = over_spdy(reader, writer, greeting) => result,
     }
 }

@@ -62,7 +62,10 @@ pub(crate) fn serve(
         let (stdio, pipes) = Stdio::new(streams.stdin, streams.tty);
         let transport = async {
             match connection {
-                Connection::Spdy(socket) => over_spdy(spdy::split(socket), streams, pipes).await,
+                Connection::Spdy(socket) => {
+                    let (reader, writer) = spdy::split(socket);
+                    over_spdy(reader, writer, streams, pipes).await
+                }
                 Connection::WebSocket(socket) => {
                     over_websocket(*socket, streams, pipes).await.map_err(io::Error::other)
                 }
@@ -109,7 +112,8 @@ fn status(code: u8) -> Value {
 }
 
 async fn over_spdy(
-    (mut reader, writer): (Reader, Writer),
+    mut reader: Reader,
+    writer: Writer,
     streams: Streams,
     Pipes { mut input, mut output }: Pipes,
 ) -> io::Result<()> {

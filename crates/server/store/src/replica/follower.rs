@@ -86,8 +86,9 @@ impl Follower<'_> {
             let applied = &applied;
             async move {
                 sleep(pause).await;
-                let begun = (Moment::now(common.now), applied.load(Ordering::Relaxed));
-                Some(((begun, Tip::read(&*common.journal).await), POLL))
+                let begun = Moment::now(common.now);
+                let counter = applied.load(Ordering::Relaxed);
+                Some(((begun, counter, Tip::read(&*common.journal).await), POLL))
             }
         }));
         let mut progressed = Instant::now();
@@ -107,8 +108,8 @@ impl Follower<'_> {
                         return Ok(Next::TakeOver);
                     }
                 }
-                Some((begun, read)) = reads.next() => {
-                    if self.compare(begun, read)? {
+                Some((begun, counter, read)) = reads.next() => {
+                    if self.compare(begun, counter, read)? {
                         return Ok(Next::TakeOver);
                     }
                     if self.awaited.is_none() {
@@ -189,7 +190,8 @@ impl Follower<'_> {
     /// leader is gone.
     fn compare(
         &mut self,
-        (begun, applied): (Moment, u64),
+        begun: Moment,
+        applied: u64,
         read: Result<Option<Tip>, ReplicaError>,
     ) -> Result<bool, ReplicaError> {
         let head = match read {

@@ -43,7 +43,7 @@ pub fn pods(version: usize) -> Value {
         "spec": {"containers": [{"name": "a", "image": format!("a:{version}")}]}}})
 }
 
-pub fn template(name: &str, life: usize, (version, replicas): (usize, usize)) -> Value {
+pub fn template(name: &str, life: usize, version: usize, replicas: usize) -> Value {
     let mut spec = pods(version);
     spec["replicas"] = replicas.into();
     let mut it = match name {
@@ -69,7 +69,7 @@ pub fn template(name: &str, life: usize, (version, replicas): (usize, usize)) ->
 }
 
 pub fn key(name: &str) -> ObjectKey {
-    ObjectKey::of(&template(name, 0, (0, 0)))
+    ObjectKey::of(&template(name, 0, 0, 0))
 }
 
 pub fn life(object: &Value) -> usize {
@@ -117,7 +117,7 @@ pub fn definition_policy(clusters: &[&str]) -> Value {
 /// Places all templates but the claim on those of `clusters` that have the tier gold.
 pub fn policy(clusters: &[&str], is_divided: bool, purge_mode: Option<&str>) -> Value {
     let selector = |name: &&str| {
-        let it = template(name, 0, (0, 0));
+        let it = template(name, 0, 0, 0);
         json!({"apiVersion": it["apiVersion"], "kind": it["kind"]})
     };
     let selectors: Vec<Value> = TEMPLATES[..4].iter().map(selector).collect();

@@ -188,7 +188,7 @@ impl Plan<'_> {
             self.set(condition::ABLE_TO_SCALE, true, reason, &message);
         }
         let bounded = stable.max(spec.min_replicas).min(spec.max_replicas);
-        let allowed = self.history.limit(spec.behavior.as_ref(), (current, bounded), self.now);
+        let allowed = self.history.limit(spec.behavior.as_ref(), current, bounded, self.now);
         let limits = [
             (allowed < bounded, "ScaleUpLimit", "the rate limit allows"),
             (bounded < allowed, "ScaleDownLimit", "the rate limit keeps"),

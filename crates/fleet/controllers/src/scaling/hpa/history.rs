@@ -65,7 +65,8 @@ impl History {
     pub fn limit(
         &self,
         behavior: Option<&Behavior>,
-        (current, wanted): (u32, u32),
+        current: u32,
+        wanted: u32,
         now: Timestamp,
     ) -> u32 {
         let Some(behavior) = behavior else { return wanted.min(current.saturating_mul(2).max(4)) };

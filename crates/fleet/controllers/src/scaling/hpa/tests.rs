@@ -88,7 +88,7 @@ impl Autoscaler {
     }
 
     #[track_caller]
-    fn check(&mut self, second: i64, clusters: &str, (from, to): (u32, u32), reason: &str) {
+    fn check(&mut self, second: i64, clusters: &str, from: u32, to: u32, reason: &str) {
         let replicas = self.run(second, from, clusters);
         let conditions = &self.hpa.status.conditions;
         let has_reason = conditions.iter().any(|it| it.reason == reason);
@@ -103,64 +103,64 @@ impl Autoscaler {
 const FREE: &str = "DesiredWithinRange";
 
 #[track_caller]
-fn check(clusters: &str, change: (u32, u32), reason: &str) {
-    Autoscaler::without_window(&[cpu()]).check(0, clusters, change, reason);
+fn check(clusters: &str, from: u32, to: u32, reason: &str) {
+    Autoscaler::without_window(&[cpu()]).check(0, clusters, from, to, reason);
 }
 
 #[test]
 fn replicas_follow_the_average_of_all_clusters() {
-    check("100 100 | 50 50", (4, 6), FREE);
-    check("30 30 30 | 30", (4, 3), FREE);
+    check("100 100 | 50 50", 4, 6, FREE);
+    check("30 30 30 | 30", 4, 3, FREE);
 }
 
 #[test]
 fn duplicated_replicas_count_for_each_cluster() {
-    check("100 100 | 50 50", (2, 3), FREE);
+    check("100 100 | 50 50", 2, 3, FREE);
 }
 
 #[test]
 fn deviation_within_the_tolerance_changes_nothing() {
-    check("54 54 | 54 54", (4, 4), FREE);
+    check("54 54 | 54 54", 4, 4, FREE);
     let exact = json!({"scaleUp": {"tolerance": "0.05"}});
-    Autoscaler::new(&[cpu()], &exact).check(0, "54 54 | 54 54", (4, 5), FREE);
+    Autoscaler::new(&[cpu()], &exact).check(0, "54 54 | 54 54", 4, 5, FREE);
 }
 
 #[test]
 fn unknown_usage_counts_against_the_change() {
-    check("10 10 | 10 -", (4, 3), FREE);
-    check("40 - | 40 -", (4, 4), FREE);
-    check("60 - | 60 -", (4, 4), FREE);
+    check("10 10 | 10 -", 4, 3, FREE);
+    check("40 - | 40 -", 4, 4, FREE);
+    check("60 - | 60 -", 4, 4, FREE);
     for starting in ["new:900", "unready:900", "Pending:-"] {
-        check(&format!("100 100 | 100 {starting}"), (4, 6), FREE);
+        check(&format!("100 100 | 100 {starting}"), 4, 6, FREE);
     }
-    check("50 50 Failed:900", (2, 2), FREE);
-    check("new:900 new:900", (2, 2), "FailedGetResourceMetric");
+    check("50 50 Failed:900", 2, 2, FREE);
+    check("new:900 new:900", 2, 2, "FailedGetResourceMetric");
 }
 
 #[test]
 fn silent_cluster_prevents_only_a_decrease() {
-    check("5 5 | ? ?", (4, 4), "ScaleDownHeld");
-    check("75 75 | ? ?", (4, 6), "MetricsMissing");
-    check("75 75 | ? ?", (2, 3), "MetricsMissing");
-    check("? ? | ? ?", (4, 4), "FailedGetResourceMetric");
+    check("5 5 | ? ?", 4, 4, "ScaleDownHeld");
+    check("75 75 | ? ?", 4, 6, "MetricsMissing");
+    check("75 75 | ? ?", 2, 3, "MetricsMissing");
+    check("? ? | ? ?", 4, 4, "FailedGetResourceMetric");
 }
 
 #[test]
 fn replicas_that_start_on_another_cluster_are_not_added_again() {
     for starting in ["new:-", "unready:-", "Pending:-"] {
-        check(&format!("75 75 | {starting}"), (3, 3), "MetricsMissing");
-        check(&format!("120 120 | {starting}"), (3, 5), "MetricsMissing");
+        check(&format!("75 75 | {starting}"), 3, 3, "MetricsMissing");
+        check(&format!("120 120 | {starting}"), 3, 5, "MetricsMissing");
     }
-    check("75 75 | - -", (4, 6), "MetricsMissing");
+    check("75 75 | - -", 4, 6, "MetricsMissing");
 }
 
 #[test]
 fn bounds_apply_even_without_metrics() {
-    check("?", (1, 2), "SucceededRescale");
-    check("?", (30, 20), "SucceededRescale");
-    check("1 1 1", (3, 2), "TooFewReplicas");
-    check(&"99 ".repeat(15), (15, 20), "TooManyReplicas");
-    check("", (0, 0), "ScalingDisabled");
+    check("?", 1, 2, "SucceededRescale");
+    check("?", 30, 20, "SucceededRescale");
+    check("1 1 1", 3, 2, "TooFewReplicas");
+    check(&"99 ".repeat(15), 15, 20, "TooManyReplicas");
+    check("", 0, 0, "ScalingDisabled");
 }
 
 #[test]
@@ -174,27 +174,27 @@ fn each_type_of_metric_has_its_formula() {
         (json!({"type": "Object", "object": {"target": average}}), 5),
         (json!({"type": "Object", "object": {"target": {"type": "Value", "value": "160"}}}), 3),
     ] {
-        Autoscaler::without_window(&[cpu(), metric]).check(0, "50 50 | 50 50", (2, want), FREE);
+        Autoscaler::without_window(&[cpu(), metric]).check(0, "50 50 | 50 50", 2, want, FREE);
     }
 }
 
 #[test]
 fn failed_metric_prevents_only_a_decrease() {
     let mut it = Autoscaler::without_window(&[json!({"type": "External"}), cpu()]);
-    it.check(0, "5 5 5", (3, 3), "InvalidMetricSourceType");
-    it.check(15, "100 100 100", (3, 6), "FieldsNotSupported");
+    it.check(0, "5 5 5", 3, 3, "InvalidMetricSourceType");
+    it.check(15, "100 100 100", 3, 6, "FieldsNotSupported");
 }
 
 #[test]
 fn window_starts_again_after_a_restart_or_silence() {
     let mut it = Autoscaler::new(&[cpu()], &Value::Null);
-    it.check(0, "25 25 | 25 25", (4, 4), "ScaleDownStabilized");
+    it.check(0, "25 25 | 25 25", 4, 4, "ScaleDownStabilized");
     it.restart();
-    it.check(400, "25 25 | 25 25", (4, 4), "ScaleDownStabilized");
-    it.check(800, "25 25 | ? ?", (4, 4), "ScaleDownHeld");
-    it.check(1099, "25 25 | 25 25", (4, 4), "ScaleDownStabilized");
-    it.check(1100, "25 25 | 25 25", (4, 2), FREE);
-    it.check(1115, "400 | 400", (2, 4), "ScaleUpLimit");
+    it.check(400, "25 25 | 25 25", 4, 4, "ScaleDownStabilized");
+    it.check(800, "25 25 | ? ?", 4, 4, "ScaleDownHeld");
+    it.check(1099, "25 25 | 25 25", 4, 4, "ScaleDownStabilized");
+    it.check(1100, "25 25 | 25 25", 4, 2, FREE);
+    it.check(1115, "400 | 400", 2, 4, "ScaleUpLimit");
 }
 
 #[test]
@@ -206,15 +206,15 @@ fn rate_limits_hold_for_their_period_and_across_a_restart() {
     };
     let behavior = json!({"scaleUp": rules("Max", 10), "scaleDown": rules("Min", 0)});
     let mut it = Autoscaler::new(&[cpu()], &behavior);
-    it.check(0, "200 200 200", (3, 3), "ScaleUpStabilized");
-    it.check(15, "200 200 200", (3, 5), "ScaleUpLimit");
-    it.check(30, "99 99 99 99 99", (5, 5), "ScaleUpLimit");
-    it.check(100, "1 1 1 1 1", (5, 4), "ScaleDownLimit");
+    it.check(0, "200 200 200", 3, 3, "ScaleUpStabilized");
+    it.check(15, "200 200 200", 3, 5, "ScaleUpLimit");
+    it.check(30, "99 99 99 99 99", 5, 5, "ScaleUpLimit");
+    it.check(100, "1 1 1 1 1", 5, 4, "ScaleDownLimit");
     it.restart();
-    it.check(159, "1 1 1 1", (4, 4), "ScaleDownLimit");
-    it.check(160, "1 1 1 1", (4, 3), "ScaleDownLimit");
+    it.check(159, "1 1 1 1", 4, 4, "ScaleDownLimit");
+    it.check(160, "1 1 1 1", 4, 3, "ScaleDownLimit");
     let never = json!({"scaleDown": rules("Disabled", 0)});
-    Autoscaler::new(&[cpu()], &never).check(0, "1 1 1", (3, 3), "ScaleDownLimit");
+    Autoscaler::new(&[cpu()], &never).check(0, "1 1 1", 3, 3, "ScaleDownLimit");
 }
 
 proptest! {

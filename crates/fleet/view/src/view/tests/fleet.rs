@@ -74,7 +74,8 @@ impl Fleet {
         let own = Arc::get_mut(&mut view).unwrap();
         own.mirrors = Mirrors::new(
             apis,
-            (hub.store().clone(), Cache::default()),
+            hub.store().clone(),
+            Cache::default(),
             Budget::new("objects", bytes),
             now,
         );

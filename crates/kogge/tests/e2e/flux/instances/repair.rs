@@ -21,11 +21,11 @@ fn config_map(name: &str) -> String {
     format!("---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}\ndata: {{by: git}}\n")
 }
 
-fn set(member: &Api, (name, key): (&str, &str), value: &str) {
+fn set(member: &Api, name: &str, key: &str, value: &str) {
     member.kubectl(format!(r#"patch configmap {name} -p {{"data":{{"{key}":"{value}"}}}}"#)).ok();
 }
 
-fn returns(member: &Api, (name, key): (&str, &str), value: &str) {
+fn returns(member: &Api, name: &str, key: &str, value: &str) {
     member.shows(format!("get configmap {name} -o jsonpath={{.data.{key}}}"), value);
 }
 
@@ -61,10 +61,8 @@ fn agent_repairs_instances_without_the_hub() {
     for parent in ["ks/site", "hr/dns"] {
         ready(hub, HOME, parent, "True ReconciliationSucceeded: 1 of 1 cluster");
     }
-    let greeting = ("dns", "greeting");
-    let by = ("site", "by");
-    set(member, greeting, "drift");
-    returns(member, greeting, "hello");
+    set(member, "dns", "greeting", "drift");
+    returns(member, "dns", "greeting", "hello");
     hub.shows("-n kogge-system get events", "data.greeting changed by kubectl-patch; restored");
 
     fs::remove_file(repository.join("old.yaml")).unwrap();
@@ -77,10 +75,10 @@ fn agent_repairs_instances_without_the_hub() {
     member.delete("deployment dns");
     let _running = start(&["agent".to_owned()]);
     member.shows("get deployment dns", "1/1");
-    set(member, by, "drift");
-    returns(member, by, "git");
+    set(member, "site", "by", "drift");
+    returns(member, "site", "by", "git");
     member.delete("configmap site");
-    returns(member, by, "git");
+    returns(member, "site", "by", "git");
     member.lacks("configmap old");
 
     fleet.restart();
@@ -89,10 +87,10 @@ fn agent_repairs_instances_without_the_hub() {
     kogge_testkit::wait_until(SOON, "the repair of the release ends", || {
         (!member.get("-n kogge-system secrets").contains(".dns.eu")).then_some(())
     });
-    set(member, greeting, "mine");
-    set(member, by, "drift");
-    returns(member, by, "git");
-    returns(member, greeting, "mine");
+    set(member, "dns", "greeting", "mine");
+    set(member, "site", "by", "drift");
+    returns(member, "site", "by", "git");
+    returns(member, "dns", "greeting", "mine");
 
     hub.delete("-n kogge-system ks site");
     hub.wait_gone(["-n", HOME, "get", "ks", "site.eu"]);

@@ -74,7 +74,8 @@ fn unschedulable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         // Newer schedulers do not name the taint that a failed node has.
         let would_fit = |node: &&Object| {
             lower.contains("taint")
-                && (nodes.len() == 1 || request.is_some_and(|it| holds(node, it)))
+                && (nodes.len() == 1
+                    || request.is_some_and(|(name, amount)| holds(node, name, amount)))
         };
         let caused_by = if advice == VOLUME {
             references::unbound_claim(cluster, pod)
@@ -97,7 +98,7 @@ fn request<'a>(pod: &Object, message: &'a str) -> Option<(&'a str, Quantity)> {
     Some((name, Pod::from_value(pod).ok()?.spec.requests.quantity(&ResourceName::of(name))))
 }
 
-fn holds(node: &Object, (name, request): (&str, Quantity)) -> bool {
+fn holds(node: &Object, name: &str, request: Quantity) -> bool {
     let allocatable = text(&node["status"]["allocatable"][name]).parse::<Quantity>();
     allocatable.is_ok_and(|it| !it.minus(request).is_negative())
 }

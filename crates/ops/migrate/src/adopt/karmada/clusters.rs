@@ -33,7 +33,8 @@ pub struct Access {
 impl Access {
     /// Connects with `file`, or else with the hub's credentials, or else with those of Karmada.
     pub async fn reach(
-        (karmada, hub): (&Client, &Client),
+        karmada: &Client,
+        hub: &Client,
         original: &Value,
         file: Option<&Path>,
     ) -> Result<(Cluster, Self)> {

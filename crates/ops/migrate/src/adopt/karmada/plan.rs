@@ -19,7 +19,7 @@ use crate::adopt::{
 
 pub async fn new(karmada: &Client, request: &Request) -> Result<(Plan, Vec<Access>)> {
     let Installation { clusters, items, sent, notes } = Installation::read(karmada).await?;
-    let reached = reach_all((karmada, &request.hub), &clusters, &request.files).await?;
+    let reached = reach_all(karmada, &request.hub, &clusters, &request.files).await?;
     let (clusters, access): (_, Vec<_>) = reached.into_iter().unzip();
     let mut plan = Plan::new(&KARMADA, clusters, items);
     plan.notes = notes;
@@ -52,7 +52,8 @@ fn check_clusters(plan: &mut Plan, access: &[Access]) -> Result<()> {
 }
 
 async fn reach_all(
-    servers: (&Client, &Client),
+    karmada: &Client,
+    hub: &Client,
     clusters: &[Value],
     files: &[(String, PathBuf)],
 ) -> Result<Vec<(Cluster, Access)>> {
@@ -63,7 +64,7 @@ async fn reach_all(
     all(clusters.iter().map(|cluster| async move {
         let name = object::name(cluster);
         let file = files.iter().find(|it| it.0 == name).map(|it| it.1.as_path());
-        Access::reach(servers, cluster, file).await.with_context(|| match file {
+        Access::reach(karmada, hub, cluster, file).await.with_context(|| match file {
             Some(file) => format!("could not use {} for cluster {name}", file.display()),
             None => {
                 format!("could not use cluster {name} without --cluster-kubeconfig {name}=FILE")

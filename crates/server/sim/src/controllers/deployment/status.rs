@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::rollout::bounds;
 use crate::{
-    controllers::pods::{self, replicas},
+    controllers::pods::{self, ConditionFields, replicas},
     time::seconds,
 };
 
@@ -65,14 +65,19 @@ pub(super) fn summary(
 fn availability(deployment: &Value, counts: Counts, now: Timestamp) -> Value {
     let (_, unavailable) = bounds(deployment, counts.desired);
     let fields = if counts.desired - unavailable <= counts.available {
-        ("Available", "True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
+        ConditionFields {
+            kind: "Available",
+            value: "True",
+            reason: "MinimumReplicasAvailable",
+            message: "Deployment has minimum availability.",
+        }
     } else {
-        (
-            "Available",
-            "False",
-            "MinimumReplicasUnavailable",
-            "Deployment does not have minimum availability.",
-        )
+        ConditionFields {
+            kind: "Available",
+            value: "False",
+            reason: "MinimumReplicasUnavailable",
+            message: "Deployment does not have minimum availability.",
+        }
     };
     deployment_condition(deployment, fields, false, now)
 }
@@ -95,7 +100,7 @@ fn progress(
     let progressing = |value, reason, message: &str, restart| {
         Some(deployment_condition(
             deployment,
-            ("Progressing", value, reason, message),
+            ConditionFields { kind: "Progressing", value, reason, message },
             restart,
             now,
         ))
@@ -149,13 +154,14 @@ fn has_progressed(deployment: &Value, counts: Counts) -> bool {
 /// existing condition if status and reason are the same, unless `restart` is set.
 fn deployment_condition(
     deployment: &Value,
-    fields: (&str, &str, &str, &str),
+    fields: ConditionFields<'_>,
     restart: bool,
     now: Timestamp,
 ) -> Value {
     let mut it = pods::new_condition(deployment, fields, now);
-    let known = condition(deployment, fields.0);
-    let same = known.filter(|it| it["status"] == fields.1 && it["reason"] == fields.2 && !restart);
+    let known = condition(deployment, fields.kind);
+    let same = known
+        .filter(|it| it["status"] == fields.value && it["reason"] == fields.reason && !restart);
     it["lastUpdateTime"] =
         same.map_or_else(|| seconds(now).into(), |known| known["lastUpdateTime"].clone());
     it

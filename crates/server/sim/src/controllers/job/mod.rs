@@ -28,7 +28,9 @@ use super::{
     Effect, Plan,
     cache::{Cache, controller_of},
     kind::{Key, Kind},
-    pods::{count, is_active, is_finished, new_condition, status_patch, to_delete},
+    pods::{
+        ConditionFields, count, is_active, is_finished, new_condition, status_patch, to_delete,
+    },
 };
 use crate::time::seconds;
 
@@ -59,7 +61,7 @@ pub(super) fn decide(cache: &Cache, key: &Key, now: Timestamp) -> Plan {
             sync.delete_pods(usize::MAX);
         }
         JobState::Suspended => {
-            sync.set_condition(("Suspended", "True", "JobSuspended", "Job suspended"));
+            sync.set_condition("Suspended", "True", "JobSuspended", "Job suspended");
             sync.status["startTime"] = Value::Null;
             sync.delete_pods(usize::MAX);
         }
@@ -109,10 +111,11 @@ impl<'a> JobSync<'a> {
     }
 
     /// Sets a condition from its type, status, reason and message.
-    fn set_condition(&mut self, fields: (&str, &str, &str, &str)) {
+    fn set_condition(&mut self, kind: &str, value: &str, reason: &str, message: &str) {
+        let fields = ConditionFields { kind, value, reason, message };
         let mut new = new_condition(self.job, fields, self.now);
         new["lastProbeTime"] = new["lastTransitionTime"].clone();
-        match self.conditions.iter_mut().find(|it| it["type"] == fields.0) {
+        match self.conditions.iter_mut().find(|it| it["type"] == kind) {
             Some(known) => *known = new,
             None => self.conditions.push(new),
         }
@@ -120,9 +123,9 @@ impl<'a> JobSync<'a> {
 
     /// Sets the first condition at once, and the last one when all pods are finished and counted.
     fn finish(&mut self, first: &str, last: &str, reason: &str, message: &str) {
-        self.set_condition((first, "True", reason, message));
+        self.set_condition(first, "True", reason, message);
         if self.active.is_empty() && self.terminating == 0 && self.tally.is_settled() {
-            self.set_condition((last, "True", reason, message));
+            self.set_condition(last, "True", reason, message);
             if last == "Complete" {
                 self.status["completionTime"] = seconds(self.now).into();
             }
@@ -131,7 +134,7 @@ impl<'a> JobSync<'a> {
 
     fn scale(&mut self, desired: usize) {
         if condition(self.job, "Suspended").is_some_and(|it| it["status"] == "True") {
-            self.set_condition(("Suspended", "False", "JobResumed", "Job resumed"));
+            self.set_condition("Suspended", "False", "JobResumed", "Job resumed");
             self.status["startTime"] = seconds(self.now).into();
         }
         self.delete_pods(self.active.len().saturating_sub(desired));

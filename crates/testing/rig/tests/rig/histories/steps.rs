@@ -161,14 +161,17 @@ impl Story {
     }
 
     fn apply(&mut self, hub: &Api, name: &str, dice: &mut Dice) -> Option<()> {
-        let content = (self.next(), dice.pick(&[0, 1, 1, 2, 4]));
+        let version = self.next();
+        let replicas = dice.pick(&[0, 1, 1, 2, 4]);
         let life = match hub.find(&key(name)) {
             Some(it) if object::is_deleting(&it) => return None,
             Some(it) => objects::life(&it),
             None => self.next(),
         };
-        self.log.push(format!("apply {name}, life {life}, version and replicas {content:?}"));
-        hub.try_apply(objects::template(name, life, content)).ok().map(drop)
+        self.log.push(format!(
+            "apply {name}, life {life}, version and replicas ({version}, {replicas})"
+        ));
+        hub.try_apply(objects::template(name, life, version, replicas)).ok().map(drop)
     }
 
     fn change_policy(&mut self, hub: &Api, dice: &mut Dice) -> Option<()> {

@@ -44,7 +44,7 @@ fn policies(namespace: &str) -> String {
 }
 
 /// The object has the marks of a release of its name, so that Helm may wait for it.
-fn manifest(namespace: &str, (kind, name, replicas): (&str, &str, u32), env: &str) -> String {
+fn manifest(namespace: &str, kind: &str, name: &str, replicas: u32, env: &str) -> String {
     let selector = format!("selector: {{matchLabels: {{app: {name}}}}}");
     let serve =
         "'test $GOOD && exec httpd -f'], readinessProbe: {tcpSocket: {port: 80}, periodSeconds: 3}";
@@ -81,7 +81,10 @@ fn apply_and_wait(fleet: &mut Fleet, namespace: &str, env: &str, seconds: u32) -
     let all: Vec<_> = WORKLOADS.into_iter().chain(job).collect();
     let names: Vec<String> = all.iter().map(|it| format!("{}/{}", it.0, it.1)).collect();
     let [eu, us] = ["eu-1", "us-1"].map(|it| fleet.cluster(it).kubeconfig().display().to_string());
-    let manifests: String = all.iter().map(|it| manifest(namespace, *it, env)).collect();
+    let manifests: String = all
+        .iter()
+        .map(|&(kind, name, replicas)| manifest(namespace, kind, name, replicas, env))
+        .collect();
     let table = fleet.hub(&format!(
         "{{ {}\n}} >/dev/null\nNAMESPACE={namespace} LIMIT={seconds} WORKLOADS='{}'\n\
          declare -A CLUSTERS=([eu-1]='{eu}' [us-1]='{us}')\n{}",

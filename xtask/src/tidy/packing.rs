@@ -4,11 +4,7 @@ use std::path::Path;
 
 use super::{Files, Finding};
 
-/// The functions that take a tuple apart beside other parameters. The number may only fall.
-const KNOWN_TUPLE_PARAMETERS: usize = 52;
-
 pub fn check(files: &Files, findings: &mut Vec<Finding>) {
-    let mut with_tuples = Vec::new();
     let is_rust = |path: &str| Path::new(path).extension().is_some_and(|it| it == "rs");
     for (path, text) in files.iter().filter(|(path, _)| is_rust(path)) {
         let mut rest = text.as_str();
@@ -24,21 +20,10 @@ pub fn check(files: &Files, findings: &mut Vec<Finding>) {
                 fault("put the constant on the right of the comparison");
             }
             if code.find("fn ").is_some_and(|at| has_tuple_parameter(&rest[at..])) {
-                with_tuples.push(format!("{path}:{number}"));
+                fault("replace the tuple with plain parameters or a struct");
             }
             rest = &rest[line.len()..];
         }
-    }
-    let found = with_tuples.len();
-    if found > KNOWN_TUPLE_PARAMETERS {
-        findings.push(Finding::Fault(format!(
-            "{found} functions pack parameters into a tuple, {KNOWN_TUPLE_PARAMETERS} are allowed: {}",
-            with_tuples.join(", ")
-        )));
-    } else if found < KNOWN_TUPLE_PARAMETERS {
-        findings.push(Finding::Fault(format!(
-            "xtask/src/tidy/packing.rs: lower the number to {found}"
-        )));
     }
 }
 
@@ -115,6 +100,15 @@ mod tests {
         assert!(has_tuple_parameter("fn f(a: u8, (b, c): (u8, u8)) {"));
         assert!(!has_tuple_parameter("fn f(&self, (key, value): (u8, u8)) {"));
         assert!(!has_tuple_parameter("fn f(a: u8, pair: (u8, u8)) {"));
+    }
+
+    #[test]
+    fn each_tuple_parameter_is_a_fault() {
+        let text = "fn f(a: u8, (b, c): (u8, u8)) {}";
+        let mut findings = Vec::new();
+        check(&Files::from([("a.rs".to_owned(), text.to_owned())]), &mut findings);
+        let fault = "a.rs:1: replace the tuple with plain parameters or a struct";
+        assert_eq!(findings, [Finding::Fault(fault.to_owned())]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! A client for the Kubernetes API on plain JSON objects: requests, discovery and watches.
 //!
 //! The same client is used for a cluster over TLS and for an API server in this process. It has no
-//! rules of kogge. Reading order: [`Client`] (the verbs),
+//! rules of kogge. Reading order: [`Client`], `verbs`,
 //! [`discovery`], [`watch`] (lists that stay up to date), [`forward`] (requests of others),
 //! [`tunnel`] (a cluster that cannot be dialled). `connect` creates a client from a `kubeconfig`,
 //! with a `transport` that has `tls` and a `login`. [`kubeconfig_files`] finds and merges the
@@ -33,10 +33,11 @@ mod stream;
 mod tls;
 mod transport;
 pub mod tunnel;
+mod verbs;
 pub mod watch;
 
 pub use address::Address;
-pub use client::{Apply, Client, DeleteOptions, WriteCheck, encode};
+pub use client::{Client, WriteCheck, encode};
 pub use connect::{
     Credentials, from_kubeconfig, from_kubeconfig_with_dial, from_kubeconfig_without_proxy,
     from_service, from_token, from_token_without_proxy, kube_client, through_hub, unreachable,
@@ -48,3 +49,4 @@ pub use limits::{Allowance, Size};
 pub use proxy::Proxy;
 pub use rights::Access;
 pub use tls::tls_config;
+pub use verbs::{Apply, DeleteOptions};

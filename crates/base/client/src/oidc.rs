@@ -64,7 +64,9 @@ pub(crate) fn id_token(user: &Value) -> Result<(String, Duration), String> {
     let tokens = refresh(&config)?;
     let token = text(&tokens, "/id_token");
     let next = tokens["refresh_token"].as_str().filter(|it| !it.is_empty()).unwrap_or(once);
-    let edit = |content: &str| with_tokens(content, (stored, once), (token, next));
+    let old = TokenPair { id: stored, refresh: once };
+    let new = TokenPair { id: token, refresh: next };
+    let edit = |content: &str| with_tokens(content, old, new);
     rewrite(&mut file, edit).map_err(unusable)?;
     Ok((token.to_owned(), remaining(token).unwrap_or_default()))
 }
@@ -80,18 +82,25 @@ fn rewrite(file: &mut File, edit: impl Fn(&str) -> Option<String>) -> io::Result
     file.sync_all()
 }
 
+#[derive(Clone, Copy)]
+struct TokenPair<'a> {
+    id: &'a str,
+    refresh: &'a str,
+}
+
 /// Gives the new ID token and refresh token to each user with the old refresh token. Comments stay
 /// if a replacement in the text has that result.
-fn with_tokens(content: &str, old: (&str, &str), new: (&str, &str)) -> Option<String> {
+fn with_tokens(content: &str, old: TokenPair<'_>, new: TokenPair<'_>) -> Option<String> {
     let mut wanted = parse(content)?;
     for entry in wanted.get_mut("users")?.as_array_mut()? {
-        if text(&entry["user"], REFRESH_TOKEN) == old.1 {
+        if text(&entry["user"], REFRESH_TOKEN) == old.refresh {
             let config = &mut entry["user"]["auth-provider"]["config"];
-            config["id-token"] = new.0.into();
-            config["refresh-token"] = new.1.into();
+            config["id-token"] = new.id.into();
+            config["refresh-token"] = new.refresh.into();
         }
     }
-    let replaced = (!old.0.is_empty()).then(|| content.replace(old.0, new.0).replace(old.1, new.1));
+    let replaced = (!old.id.is_empty())
+        .then(|| content.replace(old.id, new.id).replace(old.refresh, new.refresh));
     let replaced = replaced.filter(|it| parse(it).as_ref() == Some(&wanted));
     Some(replaced.unwrap_or_else(|| to_string(&wanted)))
 }
@@ -164,7 +173,9 @@ mod tests {
                 "users:\n- name: u\n  user:\n    auth-provider:\n      config:\n        \
                  id-token: {id}\n        refresh-token: {old}\n"
             );
-            let written = parse(&with_tokens(&file, (id, old), ("d.e.f", new)).unwrap()).unwrap();
+            let before = TokenPair { id, refresh: old };
+            let after = TokenPair { id: "d.e.f", refresh: new };
+            let written = parse(&with_tokens(&file, before, after).unwrap()).unwrap();
             let wanted = json!({"id-token": "d.e.f", "refresh-token": new});
             assert_eq!(written["users"][0]["user"]["auth-provider"]["config"], wanted);
         }

@@ -12,19 +12,26 @@ const MAX_ENTRIES: usize = 4_096;
 #[derive(Debug, Default)]
 pub(crate) struct RateLimit(BTreeMap<(u64, u8), Micros>);
 
+#[derive(Clone, Copy)]
+pub(crate) struct RequestKind {
+    id: u8,
+    /// The time for which one request blocks the next.
+    pause: Micros,
+}
+
 impl RateLimit {
-    pub const JOIN: (u8, Micros) = (0, 500 * MS);
-    pub const SYNC: (u8, Micros) = (1, 200 * MS);
-    pub const WANT: (u8, Micros) = (2, 200 * MS);
-    pub const CHECK: (u8, Micros) = (3, 100 * MS);
-    pub const FENCE: (u8, Micros) = (4, SECOND);
-    pub const TABLE: (u8, Micros) = (6, SECOND);
-    pub const LOST: (u8, Micros) = (7, SECOND);
+    pub const JOIN: RequestKind = RequestKind { id: 0, pause: 500 * MS };
+    pub const SYNC: RequestKind = RequestKind { id: 1, pause: 200 * MS };
+    pub const WANT: RequestKind = RequestKind { id: 2, pause: 200 * MS };
+    pub const CHECK: RequestKind = RequestKind { id: 3, pause: 100 * MS };
+    pub const FENCE: RequestKind = RequestKind { id: 4, pause: SECOND };
+    pub const TABLE: RequestKind = RequestKind { id: 6, pause: SECOND };
+    pub const LOST: RequestKind = RequestKind { id: 7, pause: SECOND };
     /// After a forged record, this member ignores the peer's records for a while.
-    pub const FORGED: (u8, Micros) = (5, SECOND);
+    pub const FORGED: RequestKind = RequestKind { id: 5, pause: SECOND };
 
     /// Whether `peer` may make a request of this `kind` now. If so, blocks the next one.
-    pub fn allows(&mut self, peer: u64, kind: (u8, Micros), now: Micros) -> bool {
+    pub fn allows(&mut self, peer: u64, kind: RequestKind, now: Micros) -> bool {
         if self.blocks(peer, kind, now) {
             return false;
         }
@@ -34,13 +41,13 @@ impl RateLimit {
         if self.0.len() >= MAX_ENTRIES {
             return false;
         }
-        self.0.insert((peer, kind.0), now + kind.1);
+        self.0.insert((peer, kind.id), now + kind.pause);
         true
     }
 
     /// Whether requests of this `kind` from `peer` are blocked.
-    pub fn blocks(&self, peer: u64, kind: (u8, Micros), now: Micros) -> bool {
-        self.0.get(&(peer, kind.0)).is_some_and(|until| now < *until)
+    pub fn blocks(&self, peer: u64, kind: RequestKind, now: Micros) -> bool {
+        self.0.get(&(peer, kind.id)).is_some_and(|until| now < *until)
     }
 }
 

@@ -160,7 +160,8 @@ impl Record {
 
     /// The content, encoded by kind.
     pub fn body(&self) -> &[u8] {
-        &self.bytes[usize::from(self.body.0)..usize::from(self.body.1)]
+        let (start, end) = self.body;
+        &self.bytes[usize::from(start)..usize::from(end)]
     }
 
     /// Half of the digest. Acknowledgements identify a record by it.

@@ -136,22 +136,24 @@ impl Rotation {
 /// Measures for how long the clock has run without a jump.
 struct SteadyClock {
     since: Instant,
-    last: (Instant, Timestamp),
+    last_time: Instant,
+    last_clock: Timestamp,
 }
 
 impl SteadyClock {
     fn new(time: Instant, clock: Timestamp) -> Self {
-        Self { since: time, last: (time, clock) }
+        Self { since: time, last_time: time, last_clock: clock }
     }
 
     fn steady_time(&mut self, time: Instant, clock: Timestamp) -> Duration {
-        let by_time = time.duration_since(self.last.0);
-        let by_clock = clock.duration_since(self.last.1);
+        let by_time = time.duration_since(self.last_time);
+        let by_clock = clock.duration_since(self.last_clock);
         let jump = by_clock - SignedDuration::try_from(by_time).unwrap_or(SignedDuration::MAX);
         if jump.unsigned_abs() > JUMP {
             self.since = time;
         }
-        self.last = (time, clock);
+        self.last_time = time;
+        self.last_clock = clock;
         time.duration_since(self.since)
     }
 }

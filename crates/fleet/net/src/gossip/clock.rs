@@ -15,19 +15,20 @@ const SLOWDOWN: u32 = 10;
 #[derive(Clone, Copy)]
 pub(super) struct Clock {
     /// A reading of this clock, and its instant.
-    base: (Duration, Instant),
+    reading: Duration,
+    read_at: Instant,
     slow_until: Instant,
 }
 
 impl Clock {
     pub fn start() -> Self {
         let now = Instant::now();
-        Self { base: (Duration::ZERO, now), slow_until: now }
+        Self { reading: Duration::ZERO, read_at: now, slow_until: now }
     }
 
     fn elapsed(self, now: Instant) -> Duration {
-        let slow = self.slow_until.min(now).saturating_duration_since(self.base.1);
-        self.base.0 + slow / SLOWDOWN + now.saturating_duration_since(self.slow_until)
+        let slow = self.slow_until.min(now).saturating_duration_since(self.read_at);
+        self.reading + slow / SLOWDOWN + now.saturating_duration_since(self.slow_until)
     }
 
     pub fn now(self) -> Micros {
@@ -45,7 +46,7 @@ impl Clock {
     pub fn slow_down(&mut self, duration: Duration) {
         let now = Instant::now();
         let slow_until = self.slow_until.max(now + duration.min(OVERLOAD.end));
-        *self = Self { base: (self.elapsed(now), now), slow_until };
+        *self = Self { reading: self.elapsed(now), read_at: now, slow_until };
     }
 
     /// Converts a moment to an instant, at most an hour from now.

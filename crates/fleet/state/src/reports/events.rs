@@ -80,19 +80,28 @@ struct Waiting {
 }
 
 #[derive(Clone)]
-pub(super) struct Sender(mpsc::UnboundedSender<ReportEvent>, Arc<Mutex<Waiting>>);
+pub(super) struct Sender {
+    events: mpsc::UnboundedSender<ReportEvent>,
+    waiting: Arc<Mutex<Waiting>>,
+}
 
-pub struct ReportEvents(mpsc::UnboundedReceiver<ReportEvent>, Arc<Mutex<Waiting>>);
+pub struct ReportEvents {
+    events: mpsc::UnboundedReceiver<ReportEvent>,
+    waiting: Arc<Mutex<Waiting>>,
+}
 
 pub(super) fn channel() -> (Sender, ReportEvents) {
     let (send, receive) = mpsc::unbounded_channel();
     let waiting = Arc::default();
-    (Sender(send, Arc::clone(&waiting)), ReportEvents(receive, waiting))
+    (
+        Sender { events: send, waiting: Arc::clone(&waiting) },
+        ReportEvents { events: receive, waiting },
+    )
 }
 
 impl Sender {
     pub fn send(&self, event: ReportEvent) {
-        let mut waiting = locks::lock(&self.1);
+        let mut waiting = locks::lock(&self.waiting);
         let is_new = match event.id() {
             Some(id) => waiting.ids.insert(id),
             None if waiting.messages == MAX_MESSAGES => false,
@@ -103,15 +112,15 @@ impl Sender {
         };
         if is_new {
             // The receiver is gone only while the hub stops.
-            let _ = self.0.send(event);
+            let _ = self.events.send(event);
         }
     }
 }
 
 impl ReportEvents {
     pub async fn recv(&mut self) -> Option<ReportEvent> {
-        let event = self.0.recv().await?;
-        let mut waiting = locks::lock(&self.1);
+        let event = self.events.recv().await?;
+        let mut waiting = locks::lock(&self.waiting);
         match event.id() {
             Some(id) => drop(waiting.ids.remove(&id)),
             None => waiting.messages -= 1,

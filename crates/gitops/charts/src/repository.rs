@@ -186,7 +186,7 @@ impl Repository {
     }
 
     fn charged<W>(&self, to: W) -> Charged<'_, W> {
-        Charged(to, self.settings.quota.as_deref())
+        Charged { writer: to, quota: self.settings.quota.as_deref() }
     }
 
     /// An index may also name a chart in a registry.

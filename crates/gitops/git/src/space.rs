@@ -28,16 +28,19 @@ impl PartialEq for dyn Quota {
 }
 
 /// Charges each write to a quota, if there is one.
-pub struct Charged<'a, W>(pub W, pub Option<&'a dyn Quota>);
+pub struct Charged<'a, W> {
+    pub writer: W,
+    pub quota: Option<&'a dyn Quota>,
+}
 
 impl<W: Write> Write for Charged<'_, W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        charge(self.1, bytes.len() as u64)?;
-        self.0.write_all(bytes).map(|()| bytes.len())
+        charge(self.quota, bytes.len() as u64)?;
+        self.writer.write_all(bytes).map(|()| bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
+        self.writer.flush()
     }
 }
 

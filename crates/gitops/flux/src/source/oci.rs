@@ -167,7 +167,7 @@ impl OciFetch {
         };
         let mut packed = tempfile::tempfile().map_err(no_file)?;
         self.registry
-            .blob(layer, &mut Charged(&mut packed, Some(account)), MAX_BYTES)
+            .blob(layer, &mut Charged { writer: &mut packed, quota: Some(account) }, MAX_BYTES)
             .map_err(|it| failure(PULL_FAILED, &it))?;
         packed.rewind().map_err(no_file)?;
         let _permit = UNPACKING.acquire(&self.key.namespace);

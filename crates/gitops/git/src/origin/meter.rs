@@ -43,7 +43,7 @@ impl Meter {
     }
 
     pub fn reading<R: Read>(&self, inner: R) -> Metered<R> {
-        Metered(inner, self.clone())
+        Metered { inner, meter: self.clone() }
     }
 
     fn count(&self, bytes: u64) -> Result<(), String> {
@@ -62,12 +62,15 @@ impl Meter {
     }
 }
 
-pub(super) struct Metered<R>(R, Meter);
+pub(super) struct Metered<R> {
+    inner: R,
+    meter: Meter,
+}
 
 impl<R: Read> Read for Metered<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.0.read(buffer)?;
-        let meter = &self.1;
+        let count = self.inner.read(buffer)?;
+        let meter = &self.meter;
         meter.count(count as u64).map(|()| count).map_err(|reason| {
             meter.fault.note(FetchError::TooLarge { url: meter.url.clone(), reason });
             io::Error::other("it is too large")

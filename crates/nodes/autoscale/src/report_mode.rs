@@ -72,23 +72,25 @@ pub(crate) fn summarise(
         memory.since = now;
         memory.until = now;
     }
-    let due = autoscaler.due;
+    let due = (autoscaler.due_nodes, autoscaler.due_price);
     let elapsed = now.duration_since(memory.until);
     if due != memory.rate || (due != (0, 0) && elapsed >= UPDATE_TIME) {
         // A longer time means that the agent was down, and has seen nothing.
         let seconds = u64::try_from(elapsed.min(2 * UPDATE_TIME).as_secs()).unwrap_or(0);
-        memory.sums.0 = memory.sums.0.saturating_add(memory.rate.0 * seconds);
-        memory.sums.1 = memory.sums.1.saturating_add(memory.rate.1.saturating_mul(seconds));
+        let (nodes, price) = memory.rate;
+        let (node_seconds, price_seconds) = &mut memory.sums;
+        *node_seconds = node_seconds.saturating_add(nodes * seconds);
+        *price_seconds = price_seconds.saturating_add(price.saturating_mul(seconds));
         memory.rate = due;
         memory.until = now;
     }
     let outcome = &mut autoscaler.outcome;
     if outcome.status.up == 0 {
-        outcome.status.down += usize::try_from(due.0).unwrap_or(0);
+        outcome.status.down += usize::try_from(autoscaler.due_nodes).unwrap_or(0);
     }
     let add = text::count(outcome.status.up, "node");
     let remove = text::count(outcome.status.down, "node");
-    let saving = match (autoscaler.spending, due.1) {
+    let saving = match (autoscaler.spending, autoscaler.due_price) {
         (0, 0) => String::new(),
         (0, saved) => format!(", and save {} an hour", money(saved)),
         (spent, _) => format!(", and spend {} more an hour", money(spent)),
@@ -97,10 +99,11 @@ pub(crate) fn summarise(
     outcome
         .reasons
         .push((reason::REPORT, format!("kogge would add {add}, remove {remove}{saving}")));
+    let (node_seconds, price_seconds) = memory.sums;
     outcome.savings = Some(Savings {
-        hourly: money(due.1),
-        total: money(memory.sums.1 / 3600),
-        node_hours: u32::try_from(memory.sums.0 / 3600).unwrap_or(u32::MAX),
+        hourly: money(autoscaler.due_price),
+        total: money(price_seconds / 3600),
+        node_hours: u32::try_from(node_seconds / 3600).unwrap_or(u32::MAX),
         since: format!("{:.0}", memory.since),
     });
 }

@@ -47,7 +47,8 @@ pub(crate) struct Autoscaler<'a> {
     /// The waiting pods that it has found a node for.
     pub served: Vec<usize>,
     /// The number and the price of the nodes that have been unneeded for long enough.
-    pub due: (u64, u64),
+    pub due_nodes: u64,
+    pub due_price: u64,
     /// The price of the nodes that this round requests.
     pub spending: u64,
     /// The nodes that its grant has prevented in this round.

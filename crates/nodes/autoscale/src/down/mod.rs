@@ -156,8 +156,8 @@ fn wait(round: &mut Round<'_>, owner: usize, mut unneeded: Vec<Candidate>) -> Ve
             return false;
         }
         machine.decision.1 = format!("is unneeded, and {due}");
-        autoscaler.due.0 += 1;
-        autoscaler.due.1 += round.supplies[candidate.supply].group.price.unwrap_or(0);
+        autoscaler.due_nodes += 1;
+        autoscaler.due_price += round.supplies[candidate.supply].group.price.unwrap_or(0);
         true
     });
     unneeded

@@ -36,7 +36,7 @@ pub(super) fn replace(
     follow(round, owner, is_coming);
     let autoscaler = &round.autoscalers[owner];
     let is_removing =
-        !spec.only_reports && (autoscaler.due.0 > 0 || autoscaler.outcome.status.down > 0);
+        !spec.only_reports && (autoscaler.due_nodes > 0 || autoscaler.outcome.status.down > 0);
     let mut may_start = !is_coming && !is_removing && autoscaler.memory.replacement.is_none();
     let mut stuck: Vec<&Candidate> = stuck.iter().filter(|_| spec.replaces).collect();
     stuck.sort_by_key(|it| Reverse(round.supplies[it.supply].group.price));
@@ -63,7 +63,7 @@ pub(super) fn replace(
             continue;
         }
         let node = machine.node.name.clone();
-        round.autoscalers[owner].due.1 += saving;
+        round.autoscalers[owner].due_price += saving;
         if may_start && !spec.only_reports {
             round.grow(supply, 1, &format!("to replace the more expensive node {node}"));
             round.autoscalers[owner].memory.replacement =

@@ -67,7 +67,8 @@ fn add_machine(round: &mut Round<'_>, at: usize, daemons: &[Daemon]) {
     let mut limits = round.observed.objects.surroundings.volume_limits(&node.name);
     if machine.stage == Stage::Starting {
         let supply = machine.supply.map(|it| &round.supplies[it]);
-        node = when_started(&node, supply.map(|it| &*it.template), start_rules(round, at).1).into();
+        node = when_started(&node, supply.map(|it| &*it.template), start_rules(round, at).taints)
+            .into();
         limits = limits.filter(|it| !it.is_empty()).or_else(|| supply?.limits.clone());
     }
     let prepared = round.snapshot.prepare(node.clone(), limits);

@@ -84,7 +84,8 @@ fn autoscaler<'a>(name: &'a str, spec: &'a Spec, timers: &mut Timers) -> Autosca
         outcome: Outcome::default(),
         halt: None,
         served: Vec::new(),
-        due: (0, 0),
+        due_nodes: 0,
+        due_price: 0,
         spending: 0,
         lacking: Amounts::ZERO,
     }

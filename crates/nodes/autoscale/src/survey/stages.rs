@@ -44,16 +44,24 @@ fn owner(round: &Round<'_>, node: &Node) -> Option<usize> {
     round.autoscalers.iter().position(|it| it.spec.selects(node))
 }
 
+pub(super) struct StartRules<'a> {
+    pub time: SignedDuration,
+    pub taints: &'a [String],
+}
+
 /// Returns the time to start, and the further startup taints, that apply to a node.
-pub(super) fn start_rules<'a>(round: &Round<'a>, at: usize) -> (SignedDuration, &'a [String]) {
+pub(super) fn start_rules<'a>(round: &Round<'a>, at: usize) -> StartRules<'a> {
     let machine = &round.machines[at];
     let of_group = || owner(round, &round.supplies[machine.supply?].group.template);
     let spec = owner(round, machine.node).or_else(of_group).map(|it| round.autoscalers[it].spec);
-    spec.map_or((PROVISION_TIME, &[]), |it| (it.provision_time, &it.startup_taints))
+    spec.map_or(StartRules { time: PROVISION_TIME, taints: &[] }, |spec| StartRules {
+        time: spec.provision_time,
+        taints: &spec.startup_taints,
+    })
 }
 
 pub(super) fn is_young(round: &Round<'_>, at: usize) -> bool {
-    round.now.duration_since(round.machines[at].node.created) < start_rules(round, at).0
+    round.now.duration_since(round.machines[at].node.created) < start_rules(round, at).time
 }
 
 fn stage(round: &Round<'_>, at: usize) -> Stage {
@@ -70,7 +78,7 @@ fn stage(round: &Round<'_>, at: usize) -> Stage {
 
 fn is_unfinished(round: &Round<'_>, at: usize) -> bool {
     let machine = &round.machines[at];
-    let further = start_rules(round, at).1;
+    let further = start_rules(round, at).taints;
     let declared = machine.supply.map(|it| &round.supplies[it].group.template);
     !machine.node.ready
         || machine.node.taints.iter().any(|taint| is_startup_taint(&taint.key, further))
@@ -130,7 +138,7 @@ fn update_memory(round: &mut Round<'_>, at: usize) {
     }
     let has_failed = !is_young && had_started == Some(false) && is_unfinished(round, at);
     if let Some(supply) = round.machines[at].supply.filter(|_| has_failed) {
-        let time = duration::format_go(start_rules(round, at).0.unsigned_abs());
+        let time = duration::format_go(start_rules(round, at).time.unsigned_abs());
         let cause = format!("has a node that did not finish its start in {time}");
         Pause::begin(&mut round.supplies[supply].memory.pause, now, cause);
     }

@@ -37,7 +37,8 @@ pub const KINDS: &[Kind] = &[
     kinds::CRON_JOB,
 ];
 
-const DNS_LABEL: (&str, &str) = ("k8s-app", "kube-dns");
+const DNS_LABEL: &str = "k8s-app";
+const DNS_APP: &str = "kube-dns";
 
 /// The reading of the cases that depend on the network plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +95,7 @@ impl<'a> Network<'a> {
             policies.entry(policy.namespace).or_default().push(policy);
         }
         let label_keys = policies.values().flatten().flat_map(Policy::label_keys);
-        let pods = workloads::read(cluster, &label_keys.chain([DNS_LABEL.0]).collect());
+        let pods = workloads::read(cluster, &label_keys.chain([DNS_LABEL]).collect());
         let names = pods.iter().map(|it| it.workload.namespace.as_str());
         let names: BTreeSet<&str> =
             names.chain(cluster.all(kinds::NAMESPACE).iter().map(Object::name)).collect();
@@ -111,8 +112,7 @@ impl<'a> Network<'a> {
 
     /// The pods of the cluster's DNS.
     pub fn dns(&self) -> impl Iterator<Item = &Pods> {
-        let is_dns =
-            |pods: &&Pods| pods.labels.get(DNS_LABEL.0).is_some_and(|it| it == DNS_LABEL.1);
+        let is_dns = |pods: &&Pods| pods.labels.get(DNS_LABEL).is_some_and(|it| it == DNS_APP);
         self.pods.iter().filter(|it| it.workload.namespace == KUBE_SYSTEM).filter(is_dns)
     }
 

@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{Cluster, Command, Object, kinds, title};
 
-const WEBHOOKS: Check = ("webhook", "Webhooks");
-const STORED: Check = ("stored-version", "Stored versions");
+const WEBHOOKS: Check = Check { name: "webhook", subject: "Webhooks" };
+const STORED: Check = Check { name: "stored-version", subject: "Stored versions" };
 
 pub fn obstacles(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Vec<Obstacle> {
     let needs = [
@@ -42,7 +42,7 @@ fn webhooks(cluster: &Cluster) -> Vec<Obstacle> {
             let Some((level, fault, advice)) = webhook_fault(cluster, hook) else { continue };
             let message = format!("Webhook {} of {} {fault}.", text(&hook["name"]), title(&key));
             let show = Command::on("get", &key, &["-o", "yaml"]);
-            let obstacle = Obstacle::new(level, WEBHOOKS.0, message, advice);
+            let obstacle = Obstacle::new(level, WEBHOOKS.name, message, advice);
             found.push(obstacle.shown_by(Some(&cluster.name), &show));
         }
     }
@@ -102,7 +102,7 @@ fn stored_versions(cluster: &Cluster) -> Vec<Obstacle> {
         let advice = "Migrate the objects before you upgrade their operator.";
         let show = Command::on("get", &key, &["-o", "jsonpath={.status.storedVersions}"]);
         Some(
-            Obstacle::new(Level::Warning, STORED.0, message, advice)
+            Obstacle::new(Level::Warning, STORED.name, message, advice)
                 .shown_by(Some(&cluster.name), &show),
         )
     };

@@ -24,17 +24,21 @@ pub fn obstacles(cluster: &Cluster, runs_elsewhere: &dyn Fn(&ObjectKey) -> bool)
 }
 
 /// The name of a check, and its subject in a sentence.
-pub type Check = (&'static str, &'static str);
+#[derive(Clone, Copy)]
+pub struct Check {
+    pub name: &'static str,
+    pub subject: &'static str,
+}
 
-const BUDGETS: Check = ("disruption-budget", "Disruption budgets");
-const HEADROOM: Check = ("drain-headroom", "Capacity for drained pods");
-const UNMANAGED: Check = ("unmanaged-pod", "Pods without a controller");
-const REPLICAS: Check = ("single-replica", "Single replicas");
+const BUDGETS: Check = Check { name: "disruption-budget", subject: "Disruption budgets" };
+const HEADROOM: Check = Check { name: "drain-headroom", subject: "Capacity for drained pods" };
+const UNMANAGED: Check = Check { name: "unmanaged-pod", subject: "Pods without a controller" };
+const REPLICAS: Check = Check { name: "single-replica", subject: "Single replicas" };
 
 /// Runs a check if all of its kinds were read.
 pub fn assess(
     cluster: &Cluster,
-    (name, subject): Check,
+    Check { name, subject }: Check,
     needs: &[Kind],
     check: impl FnOnce() -> Vec<Obstacle>,
 ) -> Vec<Obstacle> {
@@ -53,7 +57,12 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
         let has_pods = count("expectedPods") > 0 || count("currentHealthy") > 0;
         let obstacle = if status["observedGeneration"].is_null() && !has_pods {
             let message = format!("{} has no status.", title(&key));
-            Obstacle::new(Level::NotAssessable, BUDGETS.0, message, "Check the controller manager.")
+            Obstacle::new(
+                Level::NotAssessable,
+                BUDGETS.name,
+                message,
+                "Check the controller manager.",
+            )
         } else if has_pods && count("disruptionsAllowed") == 0 {
             let healthy = count("currentHealthy");
             let needed = count("desiredHealthy");
@@ -66,7 +75,7 @@ fn budgets(cluster: &Cluster) -> Vec<Obstacle> {
                 0 => "Set minAvailable to a number, since no controller counts these pods.",
                 _ => "Add a replica, or relax the budget.",
             };
-            Obstacle::new(Level::Blocker, BUDGETS.0, message, advice)
+            Obstacle::new(Level::Blocker, BUDGETS.name, message, advice)
         } else {
             return None;
         };
@@ -106,7 +115,7 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
             names.join(", ")
         );
         let advice = "Delete a budget, or narrow its selector.";
-        let obstacle = Obstacle::new(Level::Blocker, BUDGETS.0, message, advice);
+        let obstacle = Obstacle::new(Level::Blocker, BUDGETS.name, message, advice);
         obstacle.shown_by(Some(&cluster.name), &Command::on("describe", budgets[0], &[]))
     };
     pods.into_iter().filter(|it| it.0.len() > 1).map(to_obstacle).collect()
@@ -165,7 +174,7 @@ fn headroom(cluster: &Cluster) -> Vec<Obstacle> {
             others.quantity(&lacking),
         );
         let advice = "Add a node before the drain, unless your provider or autoscaler does.";
-        let obstacle = Obstacle::new(Level::Warning, HEADROOM.0, message, advice);
+        let obstacle = Obstacle::new(Level::Warning, HEADROOM.name, message, advice);
         Some(obstacle.shown_by(Some(&cluster.name), &Command::kubectl(["describe", "nodes"])))
     };
     nodes.iter().filter_map(check).collect()
@@ -178,7 +187,7 @@ fn unmanaged_pods(cluster: &Cluster) -> Vec<Obstacle> {
         let message =
             format!("{} has no controller, so a drain refuses to evict it.", title(&pod.key()));
         let advice = "Delete the pod, or drain with --force. Nothing creates it again.";
-        Obstacle::new(Level::Warning, UNMANAGED.0, message, advice)
+        Obstacle::new(Level::Warning, UNMANAGED.name, message, advice)
     };
     pods.filter(|it| Pod::from_value(it).is_ok_and(is_evicted)).map(to_obstacle).collect()
 }
@@ -191,7 +200,7 @@ fn single_replicas(
     let singles = workloads.filter(|it| it["spec"]["replicas"] == 1).map(Object::key);
     let to_obstacle = |key: ObjectKey| {
         let message = format!("{} has one replica, so a drain interrupts it.", title(&key));
-        Obstacle::new(Level::Warning, REPLICAS.0, message, "Add a replica, or accept the pause.")
+        Obstacle::new(Level::Warning, REPLICAS.name, message, "Add a replica, or accept the pause.")
     };
     singles.filter(|it| !runs_elsewhere(it)).map(to_obstacle).collect()
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{
     fields::{Fields, flatten, is_set, put},
     helm,
-    input::{IN_CLUSTER, Input},
+    input::{IN_CLUSTER_NAME, Input},
     manifests, project,
     source::{INTERVAL, Origin, Source},
     sync::SyncPolicy,
@@ -156,7 +156,7 @@ pub fn fleet_name(
         return Err(spec.about("destination.server", &hint));
     }
     let new = sanitized(name).replace('.', "-");
-    if new != *name || name == IN_CLUSTER.1 {
+    if new != *name || name == IN_CLUSTER_NAME {
         spec.note("destination", &format!("is the cluster {new}; see --cluster {name}=NAME"));
     }
     Ok(new)

@@ -17,7 +17,8 @@ const API_VERSION: &str = "argoproj.io/v1alpha1";
 const SECRET_TYPE: &str = "argocd.argoproj.io/secret-type";
 
 /// The server and the name of the cluster that runs Argo CD.
-pub const IN_CLUSTER: (&str, &str) = ("https://kubernetes.default.svc", "in-cluster");
+pub const IN_CLUSTER_SERVER: &str = "https://kubernetes.default.svc";
+pub const IN_CLUSTER_NAME: &str = "in-cluster";
 
 /// The files of a repository by their path. Only YAML and JSON files have their content.
 pub type Checkout = BTreeMap<String, String>;
@@ -51,7 +52,7 @@ impl Input {
     /// The server and the name of each cluster that Argo CD has.
     pub fn known_clusters(&self) -> impl Iterator<Item = (String, String)> {
         let stored = self.secrets("cluster").map(|it| (data(it, "server"), data(it, "name")));
-        stored.chain([(IN_CLUSTER.0.to_owned(), IN_CLUSTER.1.to_owned())])
+        stored.chain([(IN_CLUSTER_SERVER.to_owned(), IN_CLUSTER_NAME.to_owned())])
     }
 }
 

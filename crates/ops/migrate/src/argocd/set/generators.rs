@@ -10,7 +10,7 @@ use super::{git, template::Style};
 use crate::argocd::{
     app::sanitized,
     fields::{Fields, flatten, is_set, merge, scalar},
-    input::{IN_CLUSTER, Input, data},
+    input::{IN_CLUSTER_NAME, IN_CLUSTER_SERVER, Input, data},
 };
 
 /// Replaces the name and the server of a cluster if the generator stays a label selector.
@@ -98,8 +98,8 @@ impl Generators<'_> {
                 all.push(cluster(&data(it, "server"), &data(it, "name"), it));
             }
         }
-        if !has_selector && all.iter().all(|it| it["server"] != IN_CLUSTER.0) {
-            all.push(cluster(IN_CLUSTER.0, IN_CLUSTER.1, &Value::Null));
+        if !has_selector && all.iter().all(|it| it["server"] != IN_CLUSTER_SERVER) {
+            all.push(cluster(IN_CLUSTER_SERVER, IN_CLUSTER_NAME, &Value::Null));
         }
         generator.note("", "is expanded once, so later clusters get nothing");
         self.with_values(all, generator)

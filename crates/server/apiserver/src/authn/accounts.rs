@@ -78,7 +78,7 @@ impl AccountTokens {
         let signer = authority.trusted().position(|it| {
             hmac::verify(&it.token_key(), jwt.signed.as_bytes(), &jwt.signature).is_ok()
         })?;
-        Some(OwnToken(jwt, signer > 0))
+        Some(OwnToken { jwt, is_replaced: signer > 0 })
     }
 }
 
@@ -88,28 +88,31 @@ pub(crate) fn names_secret(token: &str, secret: &Value) -> bool {
 }
 
 /// A token with a valid signature of this server, and whether the previous authority has signed it.
-pub(crate) struct OwnToken<'a>(Jwt<'a>, bool);
+pub(crate) struct OwnToken<'a> {
+    jwt: Jwt<'a>,
+    is_replaced: bool,
+}
 
 impl OwnToken<'_> {
     pub fn audiences(&self) -> Vec<String> {
-        self.0.audiences()
+        self.jwt.audiences()
     }
 
     /// Whether the previous authority has signed it.
     pub fn is_replaced(&self) -> bool {
-        self.1
+        self.is_replaced
     }
 
     /// The id of a token that the previous authority has signed.
     pub fn replaced_id(&self) -> Option<&str> {
-        self.0.claims["jti"].as_str().filter(|_| self.1)
+        self.jwt.claims["jti"].as_str().filter(|_| self.is_replaced)
     }
 
     fn is_in(&self, secret: &Value) -> bool {
         let token = &secret["data"]["token"];
         let annotations = &secret["metadata"]["annotations"];
         let is_replaced = self.replaced_id().is_some_and(|it| annotations[REPLACED_TOKEN] == it);
-        *token == STANDARD.encode(self.0.text) || (is_replaced && !text(token).is_empty())
+        *token == STANDARD.encode(self.jwt.text) || (is_replaced && !text(token).is_empty())
     }
 
     /// Whether the token was issued for this very object, and not for an earlier one of its name.
@@ -119,11 +122,11 @@ impl OwnToken<'_> {
 
     /// Returns the user, or the reason why the token is no longer valid.
     pub fn user(&self, store: &dyn Store, now: Timestamp) -> Result<User, String> {
-        self.0.check_times(now)?;
+        self.jwt.check_times(now)?;
         let account = self.object(store, ACCOUNT, now)?;
         let all = "system:serviceaccounts";
         let groups = vec![all.to_owned(), format!("{all}:{}", meta(&account, "namespace"))];
-        let mut user = self.0.user(text(&self.0.claims["sub"]).to_owned(), groups);
+        let mut user = self.jwt.user(text(&self.jwt.claims["sub"]).to_owned(), groups);
         meta(&account, "uid").clone_into(&mut user.uid);
         for kind in BOUND_KINDS.into_iter().filter(|it| !self.reference(it).is_null()) {
             let bound = self.object(store, kind, now)?;
@@ -132,7 +135,7 @@ impl OwnToken<'_> {
                     let key = format!("authentication.kubernetes.io/{kind}-{field}").to_lowercase();
                     user.extra.insert(key, vec![meta(&bound, field).to_owned()]);
                 }
-            } else if !self.0.expires() && !self.is_in(&bound) {
+            } else if !self.jwt.expires() && !self.is_in(&bound) {
                 return Err("the token was removed from its Secret".into());
             }
         }
@@ -140,7 +143,7 @@ impl OwnToken<'_> {
     }
 
     fn reference(&self, kind: &str) -> &Value {
-        &self.0.claims[OBJECTS][kind.to_lowercase()]
+        &self.jwt.claims[OBJECTS][kind.to_lowercase()]
     }
 
     /// The object of a kind that the token names. A finalizer does not keep the token valid.
@@ -148,7 +151,7 @@ impl OwnToken<'_> {
         let name = text(&self.reference(kind)["name"]);
         let is_deleted =
             |it: &Value| meta(it, "deletionTimestamp").parse().is_ok_and(|at: Timestamp| at <= now);
-        stored(store, kind, text(&self.0.claims[OBJECTS]["namespace"]), name)
+        stored(store, kind, text(&self.jwt.claims[OBJECTS]["namespace"]), name)
             .filter(|it| self.belongs_to(it) && !is_deleted(it))
             .ok_or_else(|| format!("the token's {kind} {name} was deleted"))
     }

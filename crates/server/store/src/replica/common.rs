@@ -44,7 +44,10 @@ pub struct Standing {
 /// A moment on two clocks. The monotonic one stops while the machine is suspended, and the other
 /// one can be set back.
 #[derive(Clone, Copy)]
-pub(super) struct Moment(pub Instant, Timestamp);
+pub(super) struct Moment {
+    pub instant: Instant,
+    time: Timestamp,
+}
 
 pub(super) struct Common {
     pub id: Uuid,
@@ -72,13 +75,13 @@ pub(super) struct Common {
 
 impl Moment {
     pub fn now(now: fn() -> Timestamp) -> Self {
-        Self(Instant::now(), now())
+        Self { instant: Instant::now(), time: now() }
     }
 }
 
 impl Common {
     pub fn lag(&self) -> Duration {
-        let Moment(instant, time) = *locks::lock(&self.current_at);
+        let Moment { instant, time } = *locks::lock(&self.current_at);
         instant.elapsed().max((self.now)().duration_since(time).try_into().unwrap_or_default())
     }
 

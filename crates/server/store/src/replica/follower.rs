@@ -214,7 +214,7 @@ impl Follower<'_> {
         self.check_awaited();
         self.unchanged.take_if(|it| it.0 != head.counter);
         let (_, since) = *self.unchanged.get_or_insert((head.counter, Instant::now()));
-        Ok(is_last && (head.leader.is_none() || since + head.takeover() <= begun.0))
+        Ok(is_last && (head.leader.is_none() || since + head.takeover() <= begun.instant))
     }
 
     /// Replaces the whole state, and ends all watches.
@@ -254,7 +254,7 @@ impl Follower<'_> {
         let sent = Moment::now(*now);
         let keys = Some(head::fingerprint(keys)).filter(|it| *it == next.keys).unwrap_or_default();
         let head = Head { term: next.term + 1, leader: Some(me.clone()), keys, ..next };
-        match self.tip.commit(&**journal, head.into(), sent.0 + CUT_OFF).await {
+        match self.tip.commit(&**journal, head.into(), sent.instant + CUT_OFF).await {
             Ok(()) => {
                 self.common.set_current(sent);
                 self.common.advance(&self.tip.head, Role::Leader);

@@ -136,10 +136,13 @@ impl Leader<'_> {
         let sent = Moment::now(self.common.now);
         let patience = self.tip.head.permit() + CUT_OFF;
         let deadline = self.renewed + patience;
-        self.sent = sent.0;
+        self.sent = sent.instant;
         let cut_off = |reason| ReplicaError::CutOff { seconds: patience.as_secs(), reason };
         // A process that was stopped learns from one attempt whether it still leads.
-        match self.tip.commit(&*self.common.journal, draft, deadline.max(sent.0 + HEARTBEAT)).await
+        match self
+            .tip
+            .commit(&*self.common.journal, draft, deadline.max(sent.instant + HEARTBEAT))
+            .await
         {
             Ok(()) => {
                 if remaining == 0 && !self.outdated.is_empty() {
@@ -147,8 +150,8 @@ impl Leader<'_> {
                 }
                 self.outdated.truncate(remaining);
                 self.common.outdated.store(remaining, Ordering::Relaxed);
-                self.renewed = sent.0;
-                self.durations = [self.durations[1], sent.0.elapsed()];
+                self.renewed = sent.instant;
+                self.durations = [self.durations[1], sent.instant.elapsed()];
                 self.common.set_current(sent);
                 if !events.is_empty() {
                     self.common.shared.publish(events);

@@ -12,7 +12,10 @@ use crate::authn::jwt::Jwt;
 
 /// A signing algorithm. It is parsed from its name, such as `RS256`.
 #[derive(Clone, Copy, Debug)]
-pub struct Algorithm(&'static str, Scheme);
+pub struct Algorithm {
+    name: &'static str,
+    scheme: Scheme,
+}
 
 #[derive(Clone, Copy, Debug)]
 enum Scheme {
@@ -22,19 +25,19 @@ enum Scheme {
 
 /// ES512 is missing, since ring lacks its curve.
 static ALGORITHMS: [Algorithm; 8] = [
-    Algorithm("RS256", Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256)),
-    Algorithm("RS384", Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384)),
-    Algorithm("RS512", Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512)),
-    Algorithm("PS256", Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA256)),
-    Algorithm("PS384", Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA384)),
-    Algorithm("PS512", Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA512)),
-    Algorithm("ES256", Scheme::Ecdsa(&signature::ECDSA_P256_SHA256_FIXED)),
-    Algorithm("ES384", Scheme::Ecdsa(&signature::ECDSA_P384_SHA384_FIXED)),
+    Algorithm { name: "RS256", scheme: Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256) },
+    Algorithm { name: "RS384", scheme: Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384) },
+    Algorithm { name: "RS512", scheme: Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512) },
+    Algorithm { name: "PS256", scheme: Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA256) },
+    Algorithm { name: "PS384", scheme: Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA384) },
+    Algorithm { name: "PS512", scheme: Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA512) },
+    Algorithm { name: "ES256", scheme: Scheme::Ecdsa(&signature::ECDSA_P256_SHA256_FIXED) },
+    Algorithm { name: "ES384", scheme: Scheme::Ecdsa(&signature::ECDSA_P384_SHA384_FIXED) },
 ];
 
 impl Algorithm {
     pub(super) fn name(self) -> &'static str {
-        self.0
+        self.name
     }
 }
 
@@ -79,7 +82,7 @@ impl Key {
         }
         let signed = jwt.signed.as_bytes();
         let signature = &jwt.signature;
-        match (&self.public, algorithm.1) {
+        match (&self.public, algorithm.scheme) {
             (Public::Rsa(key), Scheme::Rsa(it)) => key.verify(it, signed, signature).is_ok(),
             (Public::Point(point), Scheme::Ecdsa(it)) => {
                 UnparsedPublicKey::new(it, point).verify(signed, signature).is_ok()

@@ -56,7 +56,8 @@ pub struct Args {
 
 /// Seed of the property tests. It is fixed, so that a failure in CI can be repeated elsewhere. Set
 /// another seed, or more `PROPTEST_CASES`, to search for new failures.
-const SEED: (&str, &str) = ("PROPTEST_RNG_SEED", "20261128");
+const SEED: &str = "20261128";
+const SEED_VARIABLE: &str = "PROPTEST_RNG_SEED";
 
 impl Args {
     /// Whether the run has only some tests of its tiers.
@@ -148,7 +149,7 @@ fn times_path() -> PathBuf {
 
 /// Sets the variables that every test gets, unless the user has set them.
 fn set_variables(command: &mut Command) {
-    for (name, value) in [(KOGGE, binary().into_os_string()), (SEED.0, SEED.1.into())] {
+    for (name, value) in [(KOGGE, binary().into_os_string()), (SEED_VARIABLE, SEED.into())] {
         if std::env::var_os(name).is_none() {
             command.env(name, value);
         }

@@ -146,17 +146,18 @@ impl BackupSpec {
     /// Returns the names of the fields that narrow the backup. A whole backup has none.
     pub fn filters(&self) -> Vec<&'static str> {
         let narrows = |included: &[String]| !included.is_empty() && included != ["*"];
-        let [cluster, namespaced] = self.scoped_lists();
+        let [(cluster_included, cluster_excluded), (namespaced_included, namespaced_excluded)] =
+            self.scoped_lists();
         let fields = [
             ("includedNamespaces", narrows(&self.included_namespaces)),
             ("excludedNamespaces", !self.excluded_namespaces.is_empty()),
             ("includedResources", narrows(&self.included_resources)),
             ("excludedResources", !self.excluded_resources.is_empty()),
             ("includeClusterResources", self.include_cluster_resources == Some(false)),
-            ("includedClusterScopedResources", narrows(cluster.0)),
-            ("excludedClusterScopedResources", !cluster.1.is_empty()),
-            ("includedNamespaceScopedResources", narrows(namespaced.0)),
-            ("excludedNamespaceScopedResources", !namespaced.1.is_empty()),
+            ("includedClusterScopedResources", narrows(cluster_included)),
+            ("excludedClusterScopedResources", !cluster_excluded.is_empty()),
+            ("includedNamespaceScopedResources", narrows(namespaced_included)),
+            ("excludedNamespaceScopedResources", !namespaced_excluded.is_empty()),
             ("labelSelector", self.label_selector.is_some()),
             ("orLabelSelectors", !self.or_label_selectors.is_empty()),
         ];

@@ -59,7 +59,7 @@ impl ReadBack<'_> {
         let plan = self.plan;
         let resource = &self.version(preferred, open)?;
         let place = |position: usize| {
-            let entry = plan.entry(position).1;
+            let (_, entry) = plan.entry(position);
             (plan.rules.target_namespace(entry.namespace()), entry.name())
         };
         let expected: Expected = open.iter().map(|it| (place(*it), *it)).collect();

@@ -70,7 +70,7 @@ pub(crate) fn charge_operand<'b, 'v>(
     let largest_other = BUDGET.with_borrow_mut(|budget| {
         budget.operands.insert((call, position), own);
         let all = budget.operands.range((call, 0)..=(call, u64::MAX));
-        all.filter(|it| it.0.1 != position).map(|it| *it.1).max()
+        all.filter(|((_, other), _)| *other != position).map(|(_, size)| *size).max()
     });
     spend(own.saturating_mul(largest_other.unwrap_or(0)));
     Ok(value)

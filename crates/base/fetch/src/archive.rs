@@ -100,10 +100,11 @@ impl<R: Read> Read for Gunzip<R> {
                 break;
             }
             let member = self.member.get_or_insert_with(|| Inflate::new(true, GZIP));
-            let before = (member.total_in(), member.total_out());
+            let in_before = member.total_in();
+            let out_before = member.total_out();
             let status = member.decompress(input, output, InflateFlush::NoFlush);
             let status = status.map_err(|_| invalid("it is not valid gzip".to_owned()))?;
-            let [read, written] = [member.total_in() - before.0, member.total_out() - before.1]
+            let [read, written] = [member.total_in() - in_before, member.total_out() - out_before]
                 .map(|it| usize::try_from(it).expect("at most the length of a slice"));
             self.input.consume(read);
             if status == Status::StreamEnd {

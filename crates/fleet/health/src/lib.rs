@@ -92,6 +92,14 @@ pub fn config_map() -> ObjectKey {
     ObjectKey::new("", "ConfigMap", SYSTEM_NAMESPACE, CONFIG_MAP)
 }
 
+/// The CEL expressions of one entry.
+#[derive(Clone, Copy)]
+struct Expressions<'a> {
+    current: &'a str,
+    in_progress: Option<&'a str>,
+    failed: Option<&'a str>,
+}
+
 /// Whether the rules for custom resources apply. The hub writes the status of the others itself.
 pub fn is_custom(key: &ObjectKey) -> bool {
     ownership::is_custom(&key.group)
@@ -105,21 +113,25 @@ impl KindChecks {
         }
         let mut all = Self::default();
         for (at, it) in rules.iter().enumerate() {
-            let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
+            let sources = Expressions {
+                current: it.current.as_str(),
+                in_progress: it.in_progress.as_deref(),
+                failed: it.failed.as_deref(),
+            };
             all.add(&format!("spec.healthCheckExprs[{at}]"), &it.api_version, &it.kind, sources)?;
         }
         Ok(all)
     }
 
-    /// Adds the entry at `field`. `sources` are its `current`, `inProgress` and `failed`.
+    /// Adds the entry at `field`.
     fn add(
         &mut self,
         field: &str,
         api_version: &str,
         kind: &str,
-        sources: (&str, Option<&str>, Option<&str>),
+        sources: Expressions<'_>,
     ) -> Result<&Checks, String> {
-        let checks = Checks::compile(sources.0, sources.1, sources.2);
+        let checks = Checks::compile(sources.current, sources.in_progress, sources.failed);
         let checks = checks.map_err(|error| format!("{field}: {error}"))?;
         match self.0.entry((group_of(api_version).to_owned(), kind.to_owned())) {
             btree_map::Entry::Vacant(it) => Ok(it.insert(checks)),
@@ -178,7 +190,11 @@ impl FleetRules {
             if !ownership::is_custom(group_of(&it.api_version)) {
                 return Err(format!("{field}.apiVersion: expected GROUP/VERSION of a custom kind"));
             }
-            let sources = (it.current.as_str(), it.in_progress.as_deref(), it.failed.as_deref());
+            let sources = Expressions {
+                current: it.current.as_str(),
+                in_progress: it.in_progress.as_deref(),
+                failed: it.failed.as_deref(),
+            };
             let checks = all.add(&field, &it.api_version, &it.kind, sources)?;
             if checks_names {
                 checks.check_names(&VARIABLES).map_err(|error| format!("{field}: {error}"))?;

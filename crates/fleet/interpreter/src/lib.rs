@@ -188,7 +188,7 @@ impl Interpreter {
         arguments: &[&Value],
         read: impl Fn([Value; 2]) -> Result<T, String>,
     ) -> impl Iterator<Item = Result<T, String>> {
-        let function = operation.names().1;
+        let (_, function) = operation.names();
         self.scripts.iter().filter(move |it| it.0 == operation).map(move |(_, name, script)| {
             let result = sandbox::call(script, function, arguments, (self.now)()).and_then(&read);
             result.map_err(|why| format!("{function} of customization {name} failed: {why}"))

@@ -39,8 +39,8 @@ impl Capacity {
         let counted = workloads.iter().filter(|_| !self.claims.is_empty());
         let pods: BTreeMap<&ObjectKey, u32> = counted.map(|it| (&it.key, it.pods)).collect();
         self.claims.retain(|claimant, claim| {
-            claim.present =
-                pods.get(&claimant.0).map_or(claim.present, |it| claim.present.max(*it));
+            let (key, _) = &**claimant;
+            claim.present = pods.get(key).map_or(claim.present, |it| claim.present.max(*it));
             claim.present < claim.wanted
         });
         self.reported = free;
@@ -60,7 +60,8 @@ impl Capacity {
             self.claims.insert(claimant.clone(), Claim { present, wanted, end });
             self.next_end.get_or_insert(end);
             if let Some(free) = &mut self.free {
-                FreeCapacity::occupy(Arc::make_mut(free), &claimant.1.requests, wanted - present);
+                let (_, demand) = &**claimant;
+                FreeCapacity::occupy(Arc::make_mut(free), &demand.requests, wanted - present);
             }
         }
     }
@@ -72,7 +73,8 @@ impl Capacity {
             let mut free = self.reported.clone()?;
             let mut claimed: BTreeMap<&Resources, u32> = BTreeMap::new();
             for (claimant, claim) in &self.claims {
-                let pods = claimed.entry(&claimant.1.requests).or_default();
+                let (_, demand) = &**claimant;
+                let pods = claimed.entry(&demand.requests).or_default();
                 *pods = pods.saturating_add(claim.wanted - claim.present);
             }
             for (requests, pods) in claimed.into_iter().rev() {
@@ -85,8 +87,9 @@ impl Capacity {
 
     /// The pods that are on their way into a namespace, each with its number.
     pub fn claimed_in(&self, namespace: &str, now: Timestamp) -> Vec<(&Demand, u32)> {
-        let all = self.claims.iter().filter(|it| it.0.0.namespace == namespace && now < it.1.end);
-        all.map(|(claimant, claim)| (&claimant.1, claim.wanted - claim.present)).collect()
+        let all = self.claims.iter().map(|(claimant, claim)| (&**claimant, claim));
+        let open = all.filter(|((key, _), claim)| key.namespace == namespace && now < claim.end);
+        open.map(|((_, demand), claim)| (demand, claim.wanted - claim.present)).collect()
     }
 
     pub fn has_claims(&self) -> bool {

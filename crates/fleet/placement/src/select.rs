@@ -252,7 +252,8 @@ impl PolicyIndex {
         // priority, so the search goes on until the priority falls.
         let mut best = lists.filter_map(first).min();
         for (rank, i) in others {
-            if best.as_ref().is_some_and(|it| it.0.0 < rank.0) {
+            let (priority, ..) = rank;
+            if best.as_ref().is_some_and(|((best_priority, ..), _)| *best_priority < priority) {
                 break;
             }
             best = Some(best.map_or((rank, i), |it| it.min((rank, i))));

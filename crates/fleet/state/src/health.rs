@@ -13,14 +13,15 @@ impl StoredRules {
     pub fn get(&self, cache: &Cache) -> FleetRules {
         let Some(stored) = cache.get(&config_map()) else { return FleetRules::default() };
         let mut compiled = locks::lock(&self.0);
-        if compiled.0 != stored.revision {
+        let (revision, rules) = &mut *compiled;
+        if *revision != stored.revision {
             // Admission refuses such a ConfigMap, but an older release may have stored it.
-            let rules = FleetRules::read(&stored.value(), false).unwrap_or_else(|error| {
+            *rules = FleetRules::read(&stored.value(), false).unwrap_or_else(|error| {
                 tracing::warn!(target: "kogge_hub::state::health", object = %config_map(), error, "could not read the health rules");
                 FleetRules::default()
             });
-            *compiled = (stored.revision, rules);
+            *revision = stored.revision;
         }
-        compiled.1.clone()
+        rules.clone()
     }
 }

@@ -142,16 +142,17 @@ impl Watches {
 
 impl Feed {
     async fn follow(self, id: Watched) {
+        let (api_version, kind, label) = &id;
         let mut backoff = RETRY;
         let resource = loop {
-            match self.client.resource(&id.0, &id.1).await {
+            match self.client.resource(api_version, kind).await {
                 Ok(found) => break found,
                 Err(error) => self.record(&id, WatchEvent::Broken(error)),
             }
             sleep(backoff.next_wait()).await;
         };
         let scope = Scope {
-            label_selector: id.2.into(),
+            label_selector: (*label).into(),
             metadata_only: !is_reported(&resource.group, &resource.kind),
             without_spec: resource.group == DEFINITION_GROUP,
             ..Scope::default()

@@ -25,15 +25,16 @@ impl State {
         self.rewound
     }
 
-    fn record_version(&mut self, kind: (&str, &str), version: u64) {
-        let newest = self.newest.entry((kind.0.to_owned(), kind.1.to_owned())).or_default();
+    fn record_version(&mut self, group: &str, kind: &str, version: u64) {
+        let newest = self.newest.entry((group.to_owned(), kind.to_owned())).or_default();
         *newest = (*newest).max(version);
     }
 
     pub fn on_list(&mut self, kind: &GroupKind, items: &[Value], listed_at: u64) {
         let newest = self.newest.get(kind).copied().unwrap_or(0);
         self.rewound |= listed_at != 0 && listed_at < newest;
-        self.record_version((&kind.0, &kind.1), listed_at);
+        let (group, name) = kind;
+        self.record_version(group, name, listed_at);
         self.listed.insert(kind.clone());
         self.denied.remove(kind);
         let mut there = BTreeSet::new();
@@ -44,7 +45,7 @@ impl State {
         let gone: Vec<ObjectKey> = self
             .objects
             .keys()
-            .filter(|key| key.group == kind.0 && key.kind == kind.1 && !there.contains(*key))
+            .filter(|key| is_of_kind(key, kind) && !there.contains(*key))
             .cloned()
             .collect();
         for key in gone {
@@ -72,7 +73,7 @@ impl State {
             tracked.has_finished = kogge_sync::pod::has_finished(object);
         }
         tracked.observe(Live::Present(meta), version);
-        self.record_version((&key.group, &key.kind), version);
+        self.record_version(&key.group, &key.kind, version);
         let Some(tracked) = self.objects.get_mut(&key) else { return };
         if tracked.desired.is_some() {
             report_status(&*self.link, &key, tracked, generation, replicas, object.get("status"));
@@ -83,7 +84,7 @@ impl State {
 
     pub fn on_deleted(&mut self, last: &Value) {
         let key = ObjectKey::of(last);
-        self.record_version((&key.group, &key.kind), version(last));
+        self.record_version(&key.group, &key.kind, version(last));
         let change = self.describe_deletion(&key);
         let Some(tracked) = self.objects.get_mut(&key) else { return };
         tracked.observe(Live::Absent, version(last));
@@ -107,7 +108,7 @@ impl State {
             self.denied.insert(kind.clone());
             // The hub may wait for the removals that it has sent until now.
             for (key, tracked) in &self.objects {
-                if key.group == kind.0 && key.kind == kind.1 && tracked.desired.is_none() {
+                if is_of_kind(key, kind) && tracked.desired.is_none() {
                     self.link.report(Report::Removed { key: key.clone() });
                 }
             }
@@ -121,11 +122,10 @@ impl State {
     pub fn on_no_watch(&mut self, kind: &GroupKind, message: &str, is_unknown: bool) {
         if is_unknown {
             if self.awaited.contains(kind) {
-                let of_kind = self
-                    .objects
-                    .iter_mut()
-                    .filter(|it| (&it.0.group, &it.0.kind) == (&kind.0, &kind.1));
-                of_kind.filter(|it| it.1.desired.is_none()).for_each(|it| it.1.live = Live::Absent);
+                let of_kind = self.objects.iter_mut().filter(|(key, _)| is_of_kind(key, kind));
+                of_kind
+                    .filter(|(_, tracked)| tracked.desired.is_none())
+                    .for_each(|(_, tracked)| tracked.live = Live::Absent);
             }
             self.no_longer_awaited(kind);
         }
@@ -137,7 +137,7 @@ impl State {
         for (key, tracked) in &mut self.objects {
             let work = tracked.desired.as_ref().filter(|it| !it.handling.suspended);
             let Some(work) = work else { continue };
-            if key.group == kind.0 && key.kind == kind.1 && tracked.failures == 0 {
+            if is_of_kind(key, kind) && tracked.failures == 0 {
                 tracked.failures = 1;
                 let outcome = Outcome::Failed(message.to_owned());
                 let key = key.clone();
@@ -179,4 +179,9 @@ pub(super) fn report_status(
         let status = status.clone();
         link.report(Report::Status { key, generation, replicas, status });
     }
+}
+
+fn is_of_kind(key: &ObjectKey, id: &GroupKind) -> bool {
+    let (group, kind) = id;
+    key.group == *group && key.kind == *kind
 }

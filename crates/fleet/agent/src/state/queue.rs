@@ -24,7 +24,7 @@ impl State {
     /// Starts the most urgent step. Returns `None` if there is nothing to do.
     pub fn next_step(&mut self, now: Instant) -> Option<Step> {
         while let Some(entry) = self.queue.pop_first() {
-            let key = entry.2.clone();
+            let (_, _, key) = entry.clone();
             let Some(tracked) = self.objects.get(&key) else { continue };
             match decide(tracked, self.may_delete(), now) {
                 Action::None | Action::Wait => {
@@ -170,7 +170,7 @@ impl State {
 
     pub(super) fn reset_guard(&mut self) {
         if self.guard.is_holding() {
-            let owned = self.tally.unrequested_of_owned().1;
+            let (_, owned) = self.tally.unrequested_of_owned();
             self.link.report(Report::DeletionsHeld { count: 0, of: owned });
         }
         self.guard.reset();

@@ -110,8 +110,8 @@ fn progress(
     } else if !stopping.is_empty() {
         (reason::DRAIN_STOPPING, format!("stopping the old copies of {}", named(stopping)))
     } else {
-        let own = planned.report.iter().filter(|it| it.0.1 == name);
-        let moved = own.filter(|it| *it.1 == MoveStatus::Moved).count();
+        let own = planned.report.iter().filter(|((_, cluster), _)| *cluster == name);
+        let moved = own.filter(|(_, status)| **status == MoveStatus::Moved).count();
         let list = command!("kogge drain {} --dry-run", name);
         (
             reason::DRAINED,

@@ -39,7 +39,8 @@ impl Slice {
     pub fn read(slice: &Value) -> Option<(ObjectKey, Self)> {
         let key = |name| ObjectKey::new(GROUP, IMPORT, object::namespace(slice), name);
         let service = object::label(slice, SERVICE_NAME_LABEL)?;
-        let manager = object::label(slice, IMPORTED_SLICE_LABEL.0);
+        let (managed_by, _) = IMPORTED_SLICE_LABEL;
+        let manager = object::label(slice, managed_by);
         if manager.is_some_and(|it| it.ends_with(".karmada.io")) {
             let import = service.strip_prefix(DERIVED)?;
             // A copy that was adopted from Karmada has its source only in its name.

@@ -64,8 +64,10 @@ impl Grown {
                 Some((running(name)?, u64::from(share.filter(|it| *it > 0)?)))
             });
             let largest = ratios
-                .max_by(|a, b| a.0.saturating_mul(b.1).cmp(&b.0.saturating_mul(a.1)))
-                .filter(|it| it.1 < it.0);
+                .max_by(|(running, share), (other_running, other_share)| {
+                    running.saturating_mul(*other_share).cmp(&other_running.saturating_mul(*share))
+                })
+                .filter(|(running, share)| share < running);
             return Self {
                 binding: largest.map(|(running, share)| scaled(binding, running, share)),
                 ..Self::default()

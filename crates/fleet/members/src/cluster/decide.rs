@@ -324,11 +324,13 @@ fn fill(status: &mut ClusterStatus, state: &ClusterState) {
 
 fn lists_same_kinds(status: &ClusterStatus, state: &ClusterState) -> bool {
     status.api_enablements.len() == state.api_enablements.len()
-        && status.api_enablements.iter().zip(&*state.api_enablements).all(|(stored, reported)| {
-            let kinds = stored.resources.iter().map(|it| (&it.name, &it.kind));
-            stored.group_version == *reported.0
-                && kinds.eq(reported.1.iter().map(|it| (&it.0, &it.1)))
-        })
+        && status.api_enablements.iter().zip(&*state.api_enablements).all(
+            |(stored, (version, reported))| {
+                let kinds = stored.resources.iter().map(|it| (&it.name, &it.kind));
+                stored.group_version == *version
+                    && kinds.eq(reported.iter().map(|it| (&it.0, &it.1)))
+            },
+        )
 }
 
 fn api_enablements(state: &ClusterState) -> Vec<ApiEnablement> {

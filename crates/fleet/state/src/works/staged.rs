@@ -118,12 +118,14 @@ pub fn outlasts_undo(key: &ObjectKey) -> bool {
 
 /// Moves the part of one cluster.
 fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
-    to.0.by_cluster.extend(from.0.by_cluster.remove_entry(cluster));
-    to.0.evicted.extend(from.0.evicted.remove_entry(cluster));
-    to.0.outdated.remove(cluster);
-    to.0.outdated.extend(from.0.outdated.take(cluster));
-    to.1.remove(cluster);
-    to.1.extend(from.1.remove_entry(cluster));
+    let (from, from_overridden) = from;
+    let (to, to_overridden) = to;
+    to.by_cluster.extend(from.by_cluster.remove_entry(cluster));
+    to.evicted.extend(from.evicted.remove_entry(cluster));
+    to.outdated.remove(cluster);
+    to.outdated.extend(from.outdated.take(cluster));
+    to_overridden.remove(cluster);
+    to_overridden.extend(from_overridden.remove_entry(cluster));
 }
 
 /// Keeps the template off a new cluster. Its old copies on other clusters stay meanwhile.

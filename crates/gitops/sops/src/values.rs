@@ -112,7 +112,7 @@ impl Cipher {
             let bound_to = path.join(":") + ":";
             let buffer = data.as_mut_slice().into();
             self.key.decrypt_inout_detached(&nonce, bound_to.as_bytes(), buffer, &tag).ok()?;
-            let kind = rest.split_once(']')?.0;
+            let (kind, _) = rest.split_once(']')?;
             Some((if self.masks && !is_name(path) { placeholder(kind, &tag) } else { data }, kind))
         };
         open().ok_or_else(|| Error::Changed(path.join(".")))

@@ -212,8 +212,9 @@ impl Destination {
     ) -> Vec<Result<(Resource, Value), Error>> {
         let mut all = Vec::new();
         for mut it in manifests {
-            let kind = (object::text(&it, "/apiVersion"), object::text(&it, "/kind"));
-            all.push(self.resource(kind.0, kind.1).await.map(|resource| {
+            let api_version = object::text(&it, "/apiVersion");
+            let kind = object::text(&it, "/kind");
+            all.push(self.resource(api_version, kind).await.map(|resource| {
                 if !resource.namespaced {
                     it["metadata"].as_object_mut().map(|it| it.remove("namespace"));
                 } else if object::namespace(&it).is_empty() {

@@ -39,7 +39,7 @@ pub(super) fn run(
     let mut artifact = Listing::new();
     for (index, operation) in operations.iter().enumerate() {
         let field = |name: &'static str| move |why: String| format!("copy[{index}].{name}: {why}");
-        let alias = split_alias(&operation.from).0;
+        let (alias, _) = split_alias(&operation.from);
         let unknown = || field("from")(format!("spec.sources has no alias {alias}"));
         let mut copier = Copier {
             source: sources.get(alias).ok_or_else(unknown)?,
@@ -131,7 +131,7 @@ impl Copier<'_> {
 
     /// The directory keeps its own name, as with `cp -r`.
     fn copy_directory(&mut self, directory: &str) -> Result<(), String> {
-        let parent = split(directory).0;
+        let (parent, _) = split(directory);
         for (path, file) in below(self.source, directory) {
             self.spend(path, 0)?;
             if !self.excludes.matches_below(path, directory, directory) {

@@ -84,7 +84,7 @@ impl Excludes {
     /// Patterns apply to the path from the source's root, and to that from the directory `base`.
     pub fn matches(&self, path: &str, base: &str) -> bool {
         let below = path.strip_prefix(base).and_then(|it| it.strip_prefix('/'));
-        let name = kogge_git::path::split(path).1;
+        let (_, name) = kogge_git::path::split(path);
         self.0.iter().any(|(glob, is_name)| {
             glob.matches(path)
                 || below.is_some_and(|it| glob.matches(it))

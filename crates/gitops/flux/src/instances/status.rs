@@ -61,7 +61,7 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
     let state = |cluster: &String, instance| {
         let own = fault(instance);
         let behind = plan.behind.get(cluster);
-        let has_failed = own.as_ref().is_some_and(|it| it.0);
+        let has_failed = own.as_ref().is_some_and(|(has_failed, _)| *has_failed);
         behind.filter(|_| !has_failed).map(|wait| (false, wait.message.clone())).or(own)
     };
     let mut unready: Vec<_> =
@@ -74,9 +74,9 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
         return failed(reason::NOT_ACTED_ON, message);
     }
     if let Some(message) = &plan.held {
-        let failure = unready.first().filter(|it| it.1.0);
-        let start =
-            failure.map(|(cluster, it)| format!("{cluster}: {}; ", cut(&it.1, MAX_QUOTED, "...")));
+        let failure = unready.first().filter(|(_, (has_failed, _))| *has_failed);
+        let start = failure
+            .map(|(cluster, (_, why))| format!("{cluster}: {}; ", cut(why, MAX_QUOTED, "...")));
         return failed(condition::PRUNE_HELD, &(start.unwrap_or_default() + message));
     }
     let Some(((cluster, (has_failed, message)), others)) = unready.split_first() else {

@@ -97,12 +97,13 @@ impl KustomizationController {
         if since.0 != begun().0 {
             *since = begun();
         }
-        let remaining = timeout(&kustomization.spec).saturating_sub(since.1.elapsed());
+        let (_, start) = *since;
+        let remaining = timeout(&kustomization.spec).saturating_sub(start.elapsed());
         if has_failed || remaining.is_zero() {
             return Ok(Attempt::failed(revision, reason::HEALTH_CHECK_FAILED, message));
         }
         let pause =
-            if to.is_remote() { (since.1.elapsed() / 8).clamp(POLL, RECHECK) } else { RECHECK };
+            if to.is_remote() { (start.elapsed() / 8).clamp(POLL, RECHECK) } else { RECHECK };
         let recheck = Some(remaining.min(pause));
         Ok(Attempt { recheck, ..Attempt::of(revision, Outcome::Waiting(message)) })
     }

@@ -131,8 +131,9 @@ impl<'a> Renderer<'a> {
             helm::template(program, template).await.map_err(|it| helm::shortened(&it))?;
         let mut objects = Objects::new();
         for mut it in rendered {
-            let kind = (object::text(&it, "/apiVersion"), object::text(&it, "/kind"));
-            let resource = self.sides[0].hub.resource(kind.0, kind.1).await;
+            let api_version = object::text(&it, "/apiVersion");
+            let kind = object::text(&it, "/kind");
+            let resource = self.sides[0].hub.resource(api_version, kind).await;
             if object::namespace(&it).is_empty() && resource.is_ok_and(|found| found.namespaced) {
                 it["metadata"]["namespace"] = namespace.as_str().into();
             }

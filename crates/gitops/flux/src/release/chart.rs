@@ -273,9 +273,9 @@ impl ReleaseController {
     /// The names `a/b-c` and `a-b/c` give the same HelmChart. Neither may choose the other's chart.
     fn check_owner(&self, release: &HelmRelease, key: &ObjectKey) -> Result<(), Obstacle> {
         let live = self.hub.cache.value(key).unwrap_or_default();
-        let is_other = |owner: &(&str, &str)| {
-            *owner != label_names(release)
-                && self.hub.cache.get(&key_of(owner.0, owner.1)).is_some()
+        let is_other = |&(namespace, name): &(&str, &str)| {
+            (namespace, name) != label_names(release)
+                && self.hub.cache.get(&key_of(namespace, name)).is_some()
         };
         let Some((namespace, name)) = origin(&live).filter(is_other) else { return Ok(()) };
         Err(failed(format!(

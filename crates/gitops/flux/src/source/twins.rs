@@ -145,8 +145,9 @@ impl Twins {
         let now = Instant::now();
         all.retain(|_, (slot, until)| now < *until || Arc::strong_count(slot) > 1);
         let until = now + twin.wait(None).max(twin.wait(Some(Retry::Late)));
-        let entry = all.entry(twin.id.clone()).or_insert_with(|| (Slot::default(), until));
-        entry.1 = until;
-        entry.0.clone()
+        let (slot, kept_until) =
+            all.entry(twin.id.clone()).or_insert_with(|| (Slot::default(), until));
+        *kept_until = until;
+        slot.clone()
     }
 }

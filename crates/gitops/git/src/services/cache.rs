@@ -24,7 +24,8 @@ impl<T: Clone, Time: Copy + Ord> Cache<T, Time> {
         let mut entries = locks::lock(&self.entries);
         entries.insert(id, (until, value));
         if entries.len() > self.capacity
-            && let Some(first) = entries.iter().min_by_key(|it| it.1.0).map(|it| it.0.clone())
+            && let Some(first) =
+                entries.iter().min_by_key(|(_, (until, _))| *until).map(|(id, _)| id.clone())
         {
             entries.remove(&first);
         }

@@ -65,7 +65,7 @@ impl GitHost {
         let state = self.state(event).ok_or("the event sets no commit status")?;
         let description = words(&event.reason);
         let token = to.token.clone().unwrap_or_default();
-        let (list, header) = match self {
+        let (list, (header, credential)) = match self {
             Self::Gitea => (
                 format!("commits/{commit}/statuses?limit=50"),
                 ("authorization", format!("token {token}")),
@@ -79,7 +79,7 @@ impl GitHost {
                 ("private-token", token),
             ),
         };
-        let headers = vec![(header.0.to_owned(), header.1)];
+        let headers = vec![(header.to_owned(), credential)];
         let name_field = if self == Self::GitLab { "name" } else { "context" };
         let body = json!({name_field: name, "state": state, "description": description});
         let create =

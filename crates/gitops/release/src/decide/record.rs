@@ -276,7 +276,7 @@ fn taken_over(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool
 
 /// A short wait follows a correction too, since another program may undo it at once.
 fn corrected(draft: &mut Draft<'_>, done: &Finished) -> bool {
-    let release = done.names().0;
+    let (release, _) = done.names();
     match &done.result {
         Ok(objects) => {
             let start = format!("Cluster state of release {release} has been corrected");

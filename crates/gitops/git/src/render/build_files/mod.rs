@@ -83,7 +83,7 @@ impl BuildFiles {
     /// Fetches the remote bases of a tenant.
     pub(super) fn of(source: Source, top: Top, options: &Options) -> Result<Self, BuildError> {
         let Top { file, shown, kustomization, keeps_origins, reach } = top;
-        let directory = split(&file).0;
+        let (directory, _) = split(&file);
         let empty = Self::empty(source, directory, options.access, options.remote_bases);
         let mut build = Self { shown, keeps_origins, reach, ..empty };
         let mut bases = Bases::new(options);
@@ -180,7 +180,7 @@ impl BuildFiles {
         item: &mut Value,
         bases: &mut Bases,
     ) -> Result<(), BuildError> {
-        let directory = split(file).0;
+        let (directory, _) = split(file);
         let given = item.as_str().unwrap_or_default();
         let path = resolve(directory, given).unwrap_or_default();
         let original = original_path(&path);
@@ -232,7 +232,7 @@ impl BuildFiles {
             Place::Network => return self.add_remote(file, mention, bases),
             Place::Refused(reason) => return refuse(reason),
         }
-        let directory = split(file).0;
+        let (directory, _) = split(file);
         let Some(at) = resolve(directory, path) else {
             return refuse(OUTSIDE);
         };

@@ -135,48 +135,49 @@ impl HubAdmission {
         id: &GroupKind,
         server: Option<&ApiServer>,
     ) -> Result<Vec<String>, Failure> {
-        if id.0 == CLUSTER.group && id.1 == CLUSTER.name {
+        let (group, kind) = id;
+        if group == CLUSTER.group && kind == CLUSTER.name {
             return cluster::review(request);
         }
         if request.operation == Operation::Create
-            && id.0 == well_known::CERTIFICATES_GROUP
-            && id.1 == signing::KIND
+            && group == well_known::CERTIFICATES_GROUP
+            && kind == signing::KIND
         {
             return signing::users::review(&request.object).map(Vec::from_iter);
         }
-        if id.0 == policies::GROUP && id.1 == "FederatedResourceQuota" {
+        if group == policies::GROUP && kind == "FederatedResourceQuota" {
             return quota::review(request, &self.policies);
         }
         if let Some(hub) =
-            self.hub.get().filter(|_| id.0 == INTERPRETER.group && id.1 == INTERPRETER.name)
+            self.hub.get().filter(|_| group == INTERPRETER.group && kind == INTERPRETER.name)
         {
             return interpreter::review(request, &self.cache, (hub.now)());
         }
-        if id.0 == kogge_api::tenant::KIND.group && id.1 == kogge_api::tenant::KIND.name {
+        if group == kogge_api::tenant::KIND.group && kind == kogge_api::tenant::KIND.name {
             return tenant::review_policy(request, &self.policies, server);
         }
         if is_propagation(id) {
             policy::set_id(&mut request.object, &request.old);
             return policy::review(request, &self.policies, &self.cache, server);
         }
-        if id.0 == policies::GROUP && id.1.ends_with("OverridePolicy") {
+        if group == policies::GROUP && kind.ends_with("OverridePolicy") {
             return overrides::review(request, &self.policies, &self.cache, server);
         }
-        if id.0 == kogge_api::scaling::GROUP && id.1.ends_with("FederatedHPA") {
+        if group == kogge_api::scaling::GROUP && kind.ends_with("FederatedHPA") {
             return scaling::review(request, server);
         }
-        if id.0 == kogge_release::GROUP {
+        if group == kogge_release::GROUP {
             let mut warnings = release::review(request)?;
             warnings.extend(self.hub.get().and_then(|it| release::advise_timeouts(request, &it)));
             return Ok(warnings);
         }
-        if [SOURCE_GROUP, KUSTOMIZATION_GROUP, ARTIFACT_GENERATOR.group].contains(&id.0.as_str()) {
-            return Ok(Unsupported::of(&id.1, &request.object["spec"]).messages());
+        if [SOURCE_GROUP, KUSTOMIZATION_GROUP, ARTIFACT_GENERATOR.group].contains(&group.as_str()) {
+            return Ok(Unsupported::of(kind, &request.object["spec"]).messages());
         }
-        if id.0 == kogge_api::flux::NOTIFICATION_GROUP {
-            return Ok(kogge_notify::unsupported(&id.1, &request.object["spec"]));
+        if group == kogge_api::flux::NOTIFICATION_GROUP {
+            return Ok(kogge_notify::unsupported(kind, &request.object["spec"]));
         }
-        if id.0 == AUTOSCALER.group && id.1 == AUTOSCALER.name {
+        if group == AUTOSCALER.group && kind == AUTOSCALER.name {
             return autoscaler::review(request);
         }
         self.review_template(request, id, server)
@@ -189,7 +190,8 @@ impl HubAdmission {
         id: &GroupKind,
         server: Option<&ApiServer>,
     ) -> Result<Vec<String>, Failure> {
-        match (id.0.as_str(), id.1.as_str()) {
+        let (group, kind) = id;
+        match (group.as_str(), kind.as_str()) {
             ("batch", "Job") => job::set_selector(&mut request.object, &request.old),
             ("", "Service") => node_ports::assign(request, &self.cache),
             _ => {}
@@ -224,7 +226,8 @@ impl HubAdmission {
         }
         let hub = self.hub.get();
         let server = hub.as_ref().map(|it| &it.server);
-        if is_rollout(&id.0, &id.1) {
+        let (group, kind) = &id;
+        if is_rollout(group, kind) {
             return rollout::review(request, &self.policies, &self.cache, server);
         }
         hub.as_ref().map_or(Ok(()), |it| namespace::review(request, it))?;
@@ -251,7 +254,7 @@ impl HubAdmission {
             template::may_be_deleted(request, &self.cache)?;
             cluster::announce_removal(request, hub.as_deref())?;
         }
-        if id.0 == policies::GROUP && id.1 == "ClusterTaintPolicy" {
+        if group == policies::GROUP && kind == "ClusterTaintPolicy" {
             return taint_policy::review(request);
         }
         if let Some(warning) = about_kind(request.operation, &id) {
@@ -261,7 +264,7 @@ impl HubAdmission {
             return Ok(Vec::new());
         }
         flux::review_definition(request, &self.cache)?;
-        if kinds::is_left_to_clusters(&self.cache, &ObjectKey::new(&id.0, &id.1, "", "")) {
+        if kinds::is_left_to_clusters(&self.cache, &ObjectKey::new(group, kind, "", "")) {
             let mut warnings = template::advise(request, &self.policies, &self.cache);
             warnings.extend(flux::advise_source(request));
             return Ok(warnings);
@@ -321,8 +324,8 @@ impl Admission for HubAdmission {
     }
 }
 
-fn is_propagation(id: &GroupKind) -> bool {
-    id.0 == policies::GROUP && id.1.ends_with("PropagationPolicy")
+fn is_propagation((group, kind): &GroupKind) -> bool {
+    group == policies::GROUP && kind.ends_with("PropagationPolicy")
 }
 
 /// The warning for every such write to a kind.

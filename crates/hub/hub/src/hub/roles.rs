@@ -17,10 +17,14 @@ use serde_json::{Value, json};
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
 /// A built-in role, and the verbs that it gains.
-type Access = (&'static str, &'static [&'static str]);
+struct Access {
+    role: &'static str,
+    verbs: &'static [&'static str],
+}
 
-const VIEW: Access = ("view", &["get", "list", "watch"]);
-const EDIT: Access = ("edit", &["create", "delete", "deletecollection", "patch", "update"]);
+const VIEW: Access = Access { role: "view", verbs: &["get", "list", "watch"] };
+const EDIT: Access =
+    Access { role: "edit", verbs: &["create", "delete", "deletecollection", "patch", "update"] };
 
 const AUTOSCALERS: &[&str] = &["cronfederatedhpas", "federatedhpas"];
 
@@ -62,7 +66,7 @@ const TO_TENANT: &str = "rbac.kogge.dev/aggregate-to-tenant";
 /// Creates missing ClusterRoles. Existing ones stay, since an administrator may have changed them.
 pub(super) async fn create(client: &Client) -> Result<(), Error> {
     let roles = client.resource(API_VERSION, "ClusterRole").await?;
-    let parts = ROLES.map(|(topic, (role, verbs), groups, resources)| {
+    let parts = ROLES.map(|(topic, Access { role, verbs }, groups, resources)| {
         let rules = [rule(verbs, groups, resources)];
         part(&format!("system:kogge:{topic}-{role}"), &label_of(role), &rules)
     });
@@ -76,12 +80,12 @@ pub(super) async fn create(client: &Client) -> Result<(), Error> {
 }
 
 fn for_tenants() -> [Value; 3] {
-    let verbs = [VIEW.1, EDIT.1].concat();
+    let verbs = [VIEW.verbs, EDIT.verbs].concat();
     let rules = [
         rule(&verbs, &[policies::GROUP], &["overridepolicies", "propagationpolicies"]),
         rule(&verbs, FLUX, &[FLUX_RESOURCES, &["providers", "receivers"]].concat()),
         rule(&verbs, &[services::GROUP], &["serviceexports", "serviceimports"]),
-        rule(VIEW.1, &[bindings::GROUP], &["resourcebindings"]),
+        rule(VIEW.verbs, &[bindings::GROUP], &["resourcebindings"]),
     ];
     let selectors =
         [label_of("admin").as_str(), TO_TENANT].map(|it| json!({"matchLabels": {it: "true"}}));
@@ -99,12 +103,16 @@ fn for_tenants() -> [Value; 3] {
 
 fn for_on_call() -> [Value; 2] {
     const TO_ON_CALL: &str = "rbac.kogge.dev/aggregate-to-on-call";
-    let verbs = [VIEW.1, &[on_call::VERB]].concat();
+    let verbs = [VIEW.verbs, &[on_call::VERB]].concat();
     let mut rules: Vec<_> =
         on_call::KINDS.iter().map(|it| rule(&verbs, &[it.group], &[it.plural])).collect();
-    rules.push(rule(VIEW.1, &[bindings::GROUP], &["clusterresourcebindings", "resourcebindings"]));
     rules.push(rule(
-        VIEW.1,
+        VIEW.verbs,
+        &[bindings::GROUP],
+        &["clusterresourcebindings", "resourcebindings"],
+    ));
+    rules.push(rule(
+        VIEW.verbs,
         &[policies::GROUP],
         &["clusterpropagationpolicies", "propagationpolicies"],
     ));

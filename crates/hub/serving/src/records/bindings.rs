@@ -80,8 +80,9 @@ impl Records {
             let all = || dependents.iter().map(|it| has(&it.0.spec));
             (all().any(|it| it), all().any(|it| it) && !all().all(|it| it))
         };
-        let overwrites = share(|it| it.conflict_resolution == "Overwrite");
-        let preserves = share(|it| it.preserve_resources_on_deletion == Some(true));
+        let (overwrites, is_overwrite_disputed) = share(|it| it.conflict_resolution == "Overwrite");
+        let (preserves, is_preserve_disputed) =
+            share(|it| it.preserve_resources_on_deletion == Some(true));
         let required_by = |(binding, clusters): &(ResourceBinding, Vec<TargetCluster>)| Dependent {
             namespace: binding.metadata.namespace.clone(),
             name: binding.metadata.name.clone(),
@@ -103,8 +104,8 @@ impl Records {
                 .map(|it| TargetCluster { name: it.clone(), replicas: None })
                 .collect(),
             required_by: dependents.iter().map(required_by).collect(),
-            conflict_resolution: if overwrites.0 { "Overwrite" } else { "Abort" }.to_owned(),
-            preserve_resources_on_deletion: Some(preserves.0),
+            conflict_resolution: if overwrites { "Overwrite" } else { "Abort" }.to_owned(),
+            preserve_resources_on_deletion: Some(preserves),
             ..BindingSpec::default()
         };
         let items: Vec<_> = clusters.iter().map(|it| self.item(it, key)).collect();
@@ -115,8 +116,9 @@ impl Records {
             object["metadata"]["namespace"] = key.namespace.as_str().into();
         }
         let conflicts = [
-            overwrites.1.then_some("ConflictResolution conflicted (Overwrite vs Abort)"),
-            preserves.1.then_some("PreserveResourcesOnDeletion conflicted (true vs false)"),
+            is_overwrite_disputed.then_some("ConflictResolution conflicted (Overwrite vs Abort)"),
+            is_preserve_disputed
+                .then_some("PreserveResourcesOnDeletion conflicted (true vs false)"),
         ];
         (!clusters.is_empty()).then(|| (object, conflicts.into_iter().flatten().collect()))
     }

@@ -197,10 +197,12 @@ impl KeyIds {
     fn of(&self, authority: &pki::Authority) -> Option<String> {
         let mut known = locks::lock(&self.0);
         let pem = authority.certificate_pem();
-        if known.0 != pem {
-            *known = (pem.to_owned(), pki::key_id(pem).ok());
+        let (known_pem, id) = &mut *known;
+        if *known_pem != pem {
+            pem.clone_into(known_pem);
+            *id = pki::key_id(pem).ok();
         }
-        known.1.clone()
+        id.clone()
     }
 }
 

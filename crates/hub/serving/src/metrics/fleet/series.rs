@@ -88,7 +88,7 @@ impl Series {
     #[cfg(test)]
     pub fn text(&self, prefix: &str) -> String {
         let mut text = String::new();
-        for ((name, _), series) in self.0.iter().filter(|it| it.0.0.starts_with(prefix)) {
+        for ((name, _), series) in self.0.iter().filter(|((name, _), _)| name.starts_with(prefix)) {
             for (labels, value) in series {
                 let labels: Vec<_> = labels.iter().map(|it| format!("{}={}", it.0, it.1)).collect();
                 text.push_str(&format!("{name}{{{}}} {value}\n", labels.join(",")));

@@ -230,7 +230,11 @@ impl Snapshot {
 
 fn ports_clash(a: &PodSpec, b: &PodSpec) -> bool {
     let clash = |x: &(i64, String, String), y: &(i64, String, String)| {
-        x.0 == y.0 && x.1 == y.1 && (x.2 == y.2 || x.2.is_empty() || y.2.is_empty())
+        let (port, protocol, address) = x;
+        let (other_port, other_protocol, other_address) = y;
+        port == other_port
+            && protocol == other_protocol
+            && (address == other_address || address.is_empty() || other_address.is_empty())
     };
     a.host_ports.iter().any(|x| b.host_ports.iter().any(|y| clash(x, y)))
 }

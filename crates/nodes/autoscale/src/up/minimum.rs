@@ -58,7 +58,7 @@ pub(super) fn reach(round: &mut Round<'_>, owner: usize) {
     let (supplies, offers) = offers(round, owner, &average);
     let each: Vec<usize> =
         offers.iter().map(|it| pod_capacity(it.pattern.node(), &average)).collect();
-    let added = choose(&offers, &each, (nodes_lacking, pods_lacking), round.allowance(owner));
+    let added = choose(&offers, &each, nodes_lacking, pods_lacking, round.allowance(owner));
     if grow(round, owner, supplies.into_iter().zip(added), &purpose) < nodes_lacking {
         let message =
             format!("minAvailable {} is not reached: {}", spec.min_available, limit(round, owner));
@@ -80,7 +80,7 @@ pub(super) fn keep_headroom(round: &mut Round<'_>, owner: usize) {
         if takes_any_pod(offer.pattern.node()) { pods } else { 0 }
     };
     let each: Vec<usize> = offers.iter().map(holds).collect();
-    let added = choose(&offers, &each, (0, lacking), round.allowance(owner));
+    let added = choose(&offers, &each, 0, lacking, round.allowance(owner));
     grow(round, owner, supplies.into_iter().zip(added), "for the fleetHeadroom");
 }
 
@@ -106,13 +106,19 @@ fn grow(
 
 /// Returns the number of nodes of each offer that give the lacking nodes and pods. `each` has the
 /// pods that one node of an offer holds.
-fn choose(offers: &[Offer], each: &[usize], lacking: (usize, usize), limit: usize) -> Vec<usize> {
+fn choose(
+    offers: &[Offer],
+    each: &[usize],
+    needed_nodes: usize,
+    needed_pods: usize,
+    limit: usize,
+) -> Vec<usize> {
     let mut added = vec![0; offers.len()];
     let mut nodes = 0;
     let mut pods = 0_usize;
     while nodes < limit {
-        let nodes_lacking = lacking.0.saturating_sub(nodes);
-        let pods_lacking = lacking.1.saturating_sub(pods);
+        let nodes_lacking = needed_nodes.saturating_sub(nodes);
+        let pods_lacking = needed_pods.saturating_sub(pods);
         let helps = |at: &usize| nodes_lacking > 0 || (pods_lacking > 0 && each[*at] > 0);
         let able = (0..offers.len()).filter(|at| added[*at] < offers[*at].limit).filter(helps);
         // Each offer is measured as if it had to supply all that is lacking.
@@ -128,7 +134,7 @@ fn choose(offers: &[Offer], each: &[usize], lacking: (usize, usize), limit: usiz
     }
     // A large node at the end can make smaller ones needless.
     for (count, each) in added.iter_mut().zip(each) {
-        while *count > 0 && lacking.0 < nodes && lacking.1 <= pods.saturating_sub(*each) {
+        while *count > 0 && needed_nodes < nodes && needed_pods <= pods.saturating_sub(*each) {
             *count -= 1;
             nodes -= 1;
             pods = pods.saturating_sub(*each);

@@ -100,7 +100,7 @@ fn advice(instances: &[Instance], is_partial: bool) -> Option<Advice> {
             let (cost, amount) = it.rates[resource];
             let freed = (request - suggested)
                 .min(it.pod.requests[resource].saturating_sub(it.pod.init_requests[resource]));
-            let saved = fraction(cost, freed.into(), amount).0;
+            let (saved, _) = fraction(cost, freed.into(), amount);
             *rates.entry(it.cluster.to_owned()).or_default() += saved;
         }
         let peak = if resource == 0 { peak } else { peak.next_multiple_of(MIB) };

@@ -55,8 +55,9 @@ impl Ports {
     #[must_use]
     pub fn intersection(&self, other: &Self) -> Self {
         let pairs = self.0.iter().flat_map(|a| other.0.iter().map(move |b| (a, b)));
-        let common =
-            pairs.filter(|(a, b)| a.0 == b.0).map(|(a, b)| (a.0, a.1.max(b.1), a.2.min(b.2)));
+        let common = pairs.filter(|((own, ..), (other, ..))| own == other).map(
+            |(&(protocol, first, last), &(_, from, to))| (protocol, first.max(from), last.min(to)),
+        );
         Self::from_ranges(common.collect())
     }
 
@@ -64,7 +65,7 @@ impl Ports {
     pub fn without(&self, other: &Self) -> Self {
         other.0.iter().fold(self.clone(), |rest, &(protocol, first, last)| {
             let mut outside = Self::all().0;
-            outside.retain(|it| it.0 != protocol);
+            outside.retain(|(other, ..)| *other != protocol);
             outside.push((protocol, 1, first.saturating_sub(1)));
             outside.extend(last.checked_add(1).map(|next| (protocol, next, u16::MAX)));
             rest.intersection(&Self::from_ranges(outside))
@@ -74,10 +75,10 @@ impl Ports {
     fn from_ranges(mut ranges: Vec<Range>) -> Self {
         ranges.retain(|(_, first, last)| first <= last);
         ranges.sort_unstable();
-        ranges.dedup_by(|next, kept| {
-            let touches = next.0 == kept.0 && next.1 <= kept.2.saturating_add(1);
+        ranges.dedup_by(|(protocol, first, last), (kept_protocol, _, kept_last)| {
+            let touches = protocol == kept_protocol && *first <= kept_last.saturating_add(1);
             if touches {
-                kept.2 = kept.2.max(next.2);
+                *kept_last = u16::max(*kept_last, *last);
             }
             touches
         });

@@ -223,8 +223,9 @@ impl<'a> Binding<'a> {
 
     /// `Role reader` or `ClusterRole view`.
     pub fn role_title(&self) -> String {
-        let kind = if self.role.0.is_empty() { "ClusterRole" } else { "Role" };
-        format!("{kind} {}", self.role.1)
+        let (namespace, name) = self.role;
+        let kind = if namespace.is_empty() { "ClusterRole" } else { "Role" };
+        format!("{kind} {name}")
     }
 
     /// Whether Kubernetes or kogge binds this subject on its own. A subject that somebody adds to

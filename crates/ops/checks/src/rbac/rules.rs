@@ -182,9 +182,10 @@ fn risky_binding(binding: &Binding<'_>, subjects: &[&Subject], rights: &str) -> 
     let place = if binding.namespace.is_empty() { "the whole cluster" } else { binding.namespace };
     let message =
         format!("{} lets {} {rights} in {place}.", binding.role_title(), subjects.join(", "));
-    let kind = if binding.role.0.is_empty() { kinds::CLUSTER_ROLE } else { kinds::ROLE };
+    let (role_namespace, role_name) = binding.role;
+    let kind = if role_namespace.is_empty() { kinds::CLUSTER_ROLE } else { kinds::ROLE };
     Finding::new(binding.object, message)
-        .show(Command::on("describe", &kind.key(binding.role.0, binding.role.1), &[]))
+        .show(Command::on("describe", &kind.key(role_namespace, role_name), &[]))
         .advice("Remove the subjects that do not need these rights, or bind a narrower role in their own namespaces.")
 }
 

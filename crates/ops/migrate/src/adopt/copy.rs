@@ -131,8 +131,8 @@ pub async fn write_to_sandbox(
 ) -> Result<BTreeMap<ObjectKey, String>> {
     let client = sandbox.client();
     let mut refused = BTreeMap::new();
-    let parts: (Vec<_>, _) = items.into_iter().partition(|it| it.stage().0 < LAST_PHASE);
-    for part in [parts.0, parts.1] {
+    let (earlier, last): (Vec<_>, _) = items.into_iter().partition(|it| it.stage().0 < LAST_PHASE);
+    for part in [earlier, last] {
         refused.extend(sandbox.run(write(&client, &part, true)).await?);
         sandbox.settle().await?;
     }

@@ -37,7 +37,8 @@ impl Pod {
 
     /// Whether the pod is part of a workload.
     pub fn belongs_to(&self, workload: &ObjectKey) -> bool {
-        let (kind, name) = match (self.owner.0.as_str(), self.owner.1.as_str()) {
+        let (kind, name) = &self.owner;
+        let (kind, name) = match (kind.as_str(), name.as_str()) {
             ("", _) => ("Pod", self.name()),
             owner => owner,
         };

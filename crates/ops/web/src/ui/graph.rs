@@ -93,10 +93,10 @@ fn lines(
     let mut paths = BTreeMap::<Tone, String>::new();
     let bend = if is_dense { 0.25 } else { 0.5 };
     for ((from, to), tone) in pairs {
-        if let (Some(a), Some(b)) = (points.get(from), points.get(to)) {
-            let x = (a.0 + b.0) * bend;
-            let y = (a.1 + b.1) * bend;
-            let curve = format!("M{} {}Q{x:.0} {y:.0} {} {}", a.0, a.1, b.0, b.1);
+        if let (Some(&(from_x, from_y)), Some(&(to_x, to_y))) = (points.get(from), points.get(to)) {
+            let x = (from_x + to_x) * bend;
+            let y = (from_y + to_y) * bend;
+            let curve = format!("M{from_x} {from_y}Q{x:.0} {y:.0} {to_x} {to_y}");
             paths.entry(tone).or_default().push_str(&curve);
         }
     }
@@ -107,7 +107,7 @@ fn lines(
 fn member(member: &MemberReport, (x, y): Point, size: f64, has_label: bool) -> Markup {
     let tone = status(member).tone;
     let size = if tone.is_problem() { size.max(6.0) } else { size };
-    let (anchor, label) = match x {
+    let (anchor, (label_x, label_y)) = match x {
         20.0.. => ("start", (x + size + 6.0, y + 4.0)),
         ..-20.0 => ("end", (x - size - 6.0, y + 4.0)),
         _ => ("middle", (x, if y < 0.0 { y - size - 8.0 } else { y + size + 16.0 })),
@@ -117,7 +117,7 @@ fn member(member: &MemberReport, (x, y): Point, size: f64, has_label: bool) -> M
             title { (member.name) }
             circle cx=(x) cy=(y) r=(size) {}
             @if has_label || tone.is_problem() {
-                text x=(label.0) y=(label.1) text-anchor=(anchor) {
+                text x=(label_x) y=(label_y) text-anchor=(anchor) {
                     @if member.hub { "hub" } @else { (shorten(&member.name, 15)) }
                 }
             }

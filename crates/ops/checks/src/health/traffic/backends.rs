@@ -124,9 +124,10 @@ impl<'a> Backends<'a> {
 
     /// A policy may place a Service on more clusters than its workload.
     fn is_served_elsewhere(&self, service: (&str, &str)) -> bool {
-        let prefix = service.1.get(..MAX_PREFIX).unwrap_or(service.1);
+        let (namespace, name) = service;
+        let prefix = name.get(..MAX_PREFIX).unwrap_or(name);
         self.snapshot.clusters.iter().any(|cluster| {
-            let slices = cluster.within(ENDPOINT_SLICE, service.0);
+            let slices = cluster.within(ENDPOINT_SLICE, namespace);
             let rest = slices[slices.partition_point(|it| it.name() < prefix)..].iter();
             rest.take_while(|it| it.name().starts_with(prefix))
                 .any(|it| served(it) == Some(service))

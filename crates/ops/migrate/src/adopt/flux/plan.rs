@@ -98,7 +98,8 @@ async fn with_instances(
     found: Installations,
 ) -> Result<(Plan, Start)> {
     let mut combined = instances::combine(&found);
-    for (key, (_, item)) in combined.items.iter().filter(|it| is_for_all_clusters(&it.1.1)) {
+    for (key, (_, item)) in combined.items.iter().filter(|(_, (_, item))| is_for_all_clusters(item))
+    {
         let stored = find(&request.hub, &item.object).await?;
         let is_other = |stored: &Value| {
             !has_all(&stored["spec"], &item.object["spec"])

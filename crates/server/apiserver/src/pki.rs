@@ -79,11 +79,12 @@ impl Authority {
     /// Reads the authority in `dir`, if there is one.
     pub fn load(dir: &Path) -> Result<Option<Self>, PkiError> {
         // In this order, since a rotation writes its own file first.
-        let files = (read(&dir.join(CERTIFICATE))?, read(&dir.join(KEY))?);
+        let certificate = read(&dir.join(CERTIFICATE))?;
+        let key = read(&dir.join(KEY))?;
         if let Some(rotated) = Self::load_rotated(dir)? {
             return Ok(Some(rotated));
         }
-        Ok(files.0.zip(files.1).map(|(certificate, key)| Self::first(certificate, key)))
+        Ok(certificate.zip(key).map(|(certificate, key)| Self::first(certificate, key)))
     }
 
     /// Loads the authority from `dir`. Creates it if it is missing. Only the owner can read its

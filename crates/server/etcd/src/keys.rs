@@ -100,7 +100,7 @@ impl Members {
             if position.is_none_or(|it| head.mod_revision <= it) {
                 continue;
             }
-            let record = self.get(self.record_key(key)).await?.0;
+            let (record, _) = self.get(self.record_key(key)).await?;
             if record.is_none_or(|it| value::chunk_id(&it.value) != Some(id)) {
                 self.write(Op::delete(chunk.key.clone())).await?;
             }

@@ -86,13 +86,15 @@ pub(crate) fn decode(place: Place, record: &[u8], keys: &Keys) -> Result<Entry, 
         ENCRYPTED => keys.decrypt(key, value)?.into(),
         _ => return Err("this version does not support the record's encoding".into()),
     };
-    Ok(Entry { key: key.into(), value, created, modified: place.0 })
+    let (modified, _) = place;
+    Ok(Entry { key: key.into(), value, created, modified })
 }
 
 fn checksum(place: Place, record: &[u8]) -> u32 {
     let mut sum = crc32fast::Hasher::new();
-    sum.update(&place.0.to_le_bytes());
-    sum.update(&place.1.to_le_bytes());
+    let (revision, index) = place;
+    sum.update(&revision.to_le_bytes());
+    sum.update(&index.to_le_bytes());
     sum.update(&record[..CHECKSUM.start]);
     sum.update(&record[CHECKSUM.end..]);
     sum.finalize()

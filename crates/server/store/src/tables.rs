@@ -159,11 +159,12 @@ pub(crate) fn load(
     for record in records.iter()? {
         let (place, record) = record?;
         let place = place.value();
-        if revision < place.0 {
-            return Err(LoadError::Damaged(place.0, "the record is newer than the store"));
+        let (written, _) = place;
+        if revision < written {
+            return Err(LoadError::Damaged(written, "the record is newer than the store"));
         }
         let entry = record::decode(place, record.value(), keys).map_err(|fault| match fault {
-            Fault::Damaged(reason) => LoadError::Damaged(place.0, reason),
+            Fault::Damaged(reason) => LoadError::Damaged(written, reason),
             Fault::Key(error) => LoadError::Key(error),
         })?;
         entries.push((entry, place));

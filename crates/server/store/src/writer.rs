@@ -175,8 +175,9 @@ fn undo(
 pub(crate) fn with_places(events: &[Event]) -> impl Iterator<Item = (Place, &Event)> {
     let mut place = (0, 0);
     events.iter().map(move |event| {
-        let same = place.0 == event.revision;
-        place = (event.revision, if same { place.1 + 1 } else { 0 });
+        let (revision, index) = place;
+        let same = revision == event.revision;
+        place = (event.revision, if same { index + 1 } else { 0 });
         (place, event)
     })
 }

@@ -31,6 +31,6 @@ impl Configured {
 
     /// In the order of their names.
     pub fn of_kind<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Configuration> {
-        self.0.iter().filter(move |it| it.0.0 == kind).map(|it| &**it.1)
+        self.0.iter().filter(move |((own, _), _)| *own == kind).map(|(_, it)| &**it)
     }
 }

@@ -224,19 +224,21 @@ impl Index {
     }
 
     fn bind(&mut self, key: Key, binding: Binding) {
+        let (namespace, name) = &key;
         for subject in &binding.subjects {
-            let names = self.by_subject.entry((key.0.clone(), subject.clone())).or_default();
-            names.insert(key.1.clone());
+            let names = self.by_subject.entry((namespace.clone(), subject.clone())).or_default();
+            names.insert(name.clone());
         }
         self.bindings.insert(key, binding);
     }
 
     fn unbind(&mut self, key: &Key) {
         let Some(binding) = self.bindings.remove(key) else { return };
+        let (namespace, name) = key;
         for subject in binding.subjects {
-            let at = (key.0.clone(), subject);
+            let at = (namespace.clone(), subject);
             if let Some(names) = self.by_subject.get_mut(&at) {
-                names.remove(&key.1);
+                names.remove(name);
                 if names.is_empty() {
                     self.by_subject.remove(&at);
                 }

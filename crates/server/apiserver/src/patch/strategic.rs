@@ -48,7 +48,7 @@ fn merge_map(
         } else if value.is_null() {
             out.remove(key);
         } else {
-            let inner = child(ty, key).0;
+            let (inner, _) = child(ty, key);
             let merged = match (out.get(key), value) {
                 (Some(Value::Object(live)), Value::Object(patch)) => {
                     Value::Object(merge_map(inner, live, patch)?)

@@ -85,12 +85,13 @@ impl Resource {
     fn new(row: &KindRow, version: &VersionRow, storage: &str, custom: bool) -> Self {
         let conversion = convert::of(&row.group, &version.name, &row.kind).filter(|_| !custom);
         let stored_in = conversion.and_then(|it| it.stored_in).unwrap_or((&row.group, storage));
-        let stored_as = api_version(stored_in.0, stored_in.1);
+        let (stored_group, stored_version) = stored_in;
+        let stored_as = api_version(stored_group, stored_version);
         let api_version = api_version(&row.group, &version.name);
         let singular =
             if row.singular.is_empty() { row.kind.to_lowercase() } else { row.singular.clone() };
         Self {
-            prefix: storage_prefix(stored_in.0, &row.plural),
+            prefix: storage_prefix(stored_group, &row.plural),
             head: object::head(&api_version, &row.kind),
             name_rule: NameRule::of(&row.group, &row.plural),
             api_version,

@@ -228,7 +228,11 @@ fn is_outside(inner: &str, outer: &str) -> Option<bool> {
         };
         Some((number, bits.parse::<u32>().ok()?, is_old))
     };
-    let inner = read(inner)?;
-    let outer = read(outer)?;
-    Some(inner.2 != outer.2 || inner.1 <= outer.1 || (inner.0 ^ outer.0).leading_zeros() < outer.1)
+    let (inner_address, inner_bits, inner_is_v4) = read(inner)?;
+    let (outer_address, outer_bits, outer_is_v4) = read(outer)?;
+    Some(
+        inner_is_v4 != outer_is_v4
+            || inner_bits <= outer_bits
+            || (inner_address ^ outer_address).leading_zeros() < outer_bits,
+    )
 }

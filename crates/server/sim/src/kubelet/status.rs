@@ -81,7 +81,7 @@ pub(super) fn conditions(
         }
         it
     };
-    let initialized = match reason {
+    let (initialized, initialized_reason) = match reason {
         _ if !is_initialized => ("False", "ContainersNotInitialized"),
         "PodCompleted" => ("True", reason),
         _ => ("True", ""),
@@ -89,7 +89,7 @@ pub(super) fn conditions(
     let has_sandbox = if reason == "ContainersNotReady" { "True" } else { ready };
     let own = [
         condition("PodReadyToStartContainers", has_sandbox, ""),
-        condition("Initialized", initialized.0, initialized.1),
+        condition("Initialized", initialized, initialized_reason),
         condition("Ready", ready, reason),
         condition("ContainersReady", ready, reason),
         condition("PodScheduled", "True", ""),

@@ -144,8 +144,10 @@ impl Follower<'_> {
         changes.extend(
             tip.head.deleted.iter().map(|(place, key)| (*place, key.as_str().into(), None)),
         );
-        changes.sort_unstable_by_key(|it| it.0);
-        if changes.last().map_or(before.revision, |it| it.0.0) != tip.head.revision {
+        changes.sort_unstable_by_key(|(place, ..)| *place);
+        if changes.last().map_or(before.revision, |((revision, _), ..)| *revision)
+            != tip.head.revision
+        {
             return Ok(false);
         }
         let events: Vec<Event> = {

@@ -216,11 +216,12 @@ impl Leader<'_> {
         draft.head.longer_permit =
             Some(COMMITS_IN_PERMIT * usual).filter(|it| *it > PERMIT && is_obeyed);
         for (place, event) in writer::with_places(events) {
-            draft.head.revision = place.0;
+            let (revision, index) = place;
+            draft.head.revision = revision;
             if let Some(entry) = event.entry() {
                 draft
                     .puts
-                    .push((entry.key.clone(), head::encode(&entry, place.1, &self.common.keys)));
+                    .push((entry.key.clone(), head::encode(&entry, index, &self.common.keys)));
             } else {
                 draft.head.deleted.push((place, event.key.to_string()));
                 draft.deletes.push(event.key.clone());

@@ -76,14 +76,15 @@ impl ByName {
     fn other(&self) -> Arc<CertifiedKey> {
         let modified = self.files.modified();
         let mut other = locks::lock(&self.other);
-        if other.0 != modified {
-            other.0 = modified;
+        let (known, certificate) = &mut *other;
+        if *known != modified {
+            *known = modified;
             match self.files.read() {
-                Ok(renewed) => other.1 = renewed,
+                Ok(renewed) => *certificate = renewed,
                 Err(error) => tracing::warn!(%error, "the server keeps its last certificate"),
             }
         }
-        other.1.clone()
+        certificate.clone()
     }
 }
 

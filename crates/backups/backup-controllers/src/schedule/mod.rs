@@ -32,7 +32,8 @@ impl Controller for ScheduleController {
             return Vec::new();
         }
         // The label has only the start of a long name.
-        let keys = self.0.hub.cache.keys(|it| it.0 == change.key.group && it.1 == SCHEDULE);
+        let keys =
+            self.0.hub.cache.keys(|(group, kind)| *group == change.key.group && kind == SCHEDULE);
         let is_author =
             |it: &ObjectKey| objects::is_own(it, SCHEDULE) && change.key.name.starts_with(&it.name);
         keys.into_iter().filter(is_author).collect()

@@ -161,7 +161,7 @@ impl BackupSpec {
             ("labelSelector", self.label_selector.is_some()),
             ("orLabelSelectors", !self.or_label_selectors.is_empty()),
         ];
-        fields.into_iter().filter(|it| it.1).map(|it| it.0).collect()
+        fields.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| field).collect()
     }
 
     /// Returns the included and the excluded resources: of the cluster's scope, and of namespaces.

@@ -358,5 +358,5 @@ fn missing_field(object: &Value) -> Option<&'static str> {
         ("kind", text(&object["kind"])),
         ("metadata.name", name(object)),
     ];
-    fields.into_iter().find(|it| it.1.is_empty()).map(|it| it.0)
+    fields.into_iter().find(|(_, value)| value.is_empty()).map(|(field, _)| field)
 }

@@ -44,7 +44,7 @@ pub(crate) fn environment() -> Arc<Env> {
 }
 
 pub(crate) fn is_in_namespace(namespace: &str, function: &str) -> bool {
-    NAMESPACES.iter().any(|it| it.0 == namespace && it.1.contains(&function))
+    NAMESPACES.iter().any(|(own, functions)| *own == namespace && functions.contains(&function))
 }
 
 /// Whether a name is that of a type, or the start of one such as `google.protobuf.Duration`.

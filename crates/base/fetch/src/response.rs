@@ -39,7 +39,11 @@ pub struct Saved {
 impl Response {
     /// `sent` has the headers of the request.
     pub(crate) fn new(url: &str, sent: &[(&str, &str)], inner: http::Response<Body>) -> Self {
-        let sent = |name| sent.iter().find(|it| it.0.eq_ignore_ascii_case(name)).map(|it| it.1);
+        let sent = |name| {
+            sent.iter()
+                .find(|(header, _)| header.eq_ignore_ascii_case(name))
+                .map(|(_, value)| *value)
+        };
         Self {
             status: inner.status().as_u16(),
             url: url.to_owned(),

@@ -192,7 +192,9 @@ impl Resources {
 
     /// Whether `self` has at least the amount of each resource that `ask` requests.
     pub fn covers(&self, ask: &Self) -> bool {
-        let has = |name: &Arc<str>| self.other.iter().find(|it| it.0 == *name).map_or(0, |it| it.1);
+        let has = |name: &Arc<str>| {
+            self.other.iter().find(|(other, _)| *other == *name).map_or(0, |(_, amount)| *amount)
+        };
         self.fixed.iter().zip(ask.fixed).all(|(have, ask)| ask <= 0 || ask <= *have)
             && ask.other.iter().all(|(name, ask)| *ask <= has(name))
     }

@@ -331,7 +331,7 @@ fn urls<'v>(name: &str, args: &[Arg<'_, 'v>]) -> Option<Boxed<'v>> {
             }
             Box::new(CelMap::from(
                 all.into_iter()
-                    .map(|it| (CelMapKey::from(it.0), list(it.1)))
+                    .map(|(name, values)| (CelMapKey::from(name), list(values)))
                     .collect::<HashMap<_, _>>(),
             ))
         }

@@ -119,7 +119,8 @@ impl Registry {
     /// Reads the manifest of a tag or a digest. For an index, that is the manifest for linux/amd64
     /// or the first one. In `TAG@DIGEST` the digest decides, as for an image.
     pub fn manifest(&self, reference: &str) -> Result<Manifest> {
-        let pinned = reference.split_once('@').filter(|it| is_tag(it.0) && is_digest(it.1));
+        let pinned =
+            reference.split_once('@').filter(|(tag, digest)| is_tag(tag) && is_digest(digest));
         let reference = pinned.map_or(reference, |it| it.1);
         let (digest, mut document) = self.document(reference)?;
         if let Some(entries) = document["manifests"].as_array() {

@@ -87,7 +87,7 @@ pub fn hide(object: &mut Value, text: &str) {
 /// Like [`hide`], for a patch of an object of this group. A patch need not name its kind, and its
 /// annotation of kubectl has all fields of the object.
 pub fn hide_in_patch(group: &str, patch: &mut Value, text: &str) {
-    if !FIELDS.iter().any(|it| it.0 == group && it.2 != Content::Doubtful) {
+    if !FIELDS.iter().any(|(own, _, content)| *own == group && *content != Content::Doubtful) {
         return;
     }
     if let Value::Array(operations) = patch {
@@ -106,7 +106,7 @@ pub fn hide_in_patch(group: &str, patch: &mut Value, text: &str) {
 fn hide_of_group(group: &str, object: &mut Value, text: &str) {
     let has_only_secrets = holds_secrets(object);
     let mut has_any = has_only_secrets;
-    for (_, field, content) in FIELDS.iter().filter(|it| it.0 == group) {
+    for (_, field, content) in FIELDS.iter().filter(|(own, ..)| *own == group) {
         let Some(Value::String(value)) = object.pointer_mut(&format!("/spec/{field}")) else {
             continue;
         };

@@ -325,7 +325,7 @@ impl Node {
     /// although there are some. Then the fault is its own.
     fn is_isolated(&self, subject: usize, since: Micros) -> bool {
         let others = self.table.living().filter(|it| *it != self.me && *it != subject).take(1);
-        let seen = self.recent_peers.iter().any(|it| it.0 != subject && since <= it.1);
+        let seen = self.recent_peers.iter().any(|(peer, time)| *peer != subject && since <= *time);
         others.count() > 0 && !seen
     }
 

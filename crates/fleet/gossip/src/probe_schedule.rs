@@ -12,15 +12,15 @@ impl ProbeSchedule {
 
     /// Returns the delay until the observer's next probe, and reserves the first free turn for it.
     pub fn reserve(&mut self, observer: u64, now: Micros) -> Micros {
-        self.0.retain(|it| now < it.1);
+        self.0.retain(|(_, time)| now < *time);
         // An observer that probes before its turn keeps that turn.
-        if let Some(turn) = self.0.iter().find(|it| it.0 == observer) {
-            return turn.1 - now;
+        if let Some(&(_, turn)) = self.0.iter().find(|(peer, _)| *peer == observer) {
+            return turn - now;
         }
         let first = now + Self::INTERVAL;
-        let after = self.0.iter().map(|it| it.1 + Self::INTERVAL);
+        let after = self.0.iter().map(|(_, time)| *time + Self::INTERVAL);
         let free = |turn: &Micros| {
-            first <= *turn && self.0.iter().all(|it| it.1.abs_diff(*turn) >= Self::INTERVAL)
+            first <= *turn && self.0.iter().all(|(_, time)| time.abs_diff(*turn) >= Self::INTERVAL)
         };
         let turn = after.chain([first]).filter(free).min().unwrap_or(first);
         self.0.push((observer, turn));
@@ -29,7 +29,7 @@ impl ProbeSchedule {
 
     /// Drops the turns of all other members: they no longer probe and would leave gaps.
     pub fn retain(&mut self, observers: &[u64]) {
-        self.0.retain(|it| observers.contains(&it.0));
+        self.0.retain(|(peer, _)| observers.contains(peer));
     }
 }
 

@@ -89,17 +89,17 @@ impl Part {
 impl Table {
     /// Iterates backwards over the ring from `hash`, without the member at `hash`.
     fn before(&self, hash: u64) -> impl Iterator<Item = usize> {
-        let at = self.ring.partition_point(|it| it.0 < hash);
+        let at = self.ring.partition_point(|(position, _)| *position < hash);
         let (low, high) = self.ring.split_at(at);
-        let others = high.iter().filter(move |it| it.0 != hash).rev();
-        low.iter().rev().chain(others).map(|it| it.1)
+        let others = high.iter().filter(move |(position, _)| *position != hash).rev();
+        low.iter().rev().chain(others).map(|(_, member)| *member)
     }
 
     pub(crate) fn after(&self, hash: u64) -> impl Iterator<Item = usize> {
-        let at = self.ring.partition_point(|it| it.0 <= hash);
+        let at = self.ring.partition_point(|(position, _)| *position <= hash);
         let (low, high) = self.ring.split_at(at);
-        let others = low.iter().filter(move |it| it.0 != hash);
-        high.iter().chain(others).map(|it| it.1)
+        let others = low.iter().filter(move |(position, _)| *position != hash);
+        high.iter().chain(others).map(|(_, member)| *member)
     }
 
     /// Whether one of the two can dial the other.
@@ -166,9 +166,9 @@ impl Table {
     /// The members in a part, in the order of the ring.
     pub fn within(&self, part: Part) -> impl Iterator<Item = usize> {
         let (least, greatest) = part.bounds();
-        let start = self.ring.partition_point(|it| it.0 < least);
-        let end = self.ring.partition_point(|it| it.0 <= greatest);
-        self.ring[start..end].iter().map(|it| it.1)
+        let start = self.ring.partition_point(|(position, _)| *position < least);
+        let end = self.ring.partition_point(|(position, _)| *position <= greatest);
+        self.ring[start..end].iter().map(|(_, member)| *member)
     }
 
     /// The member that forwards the updates of `sender` within a part: the living and dialable one

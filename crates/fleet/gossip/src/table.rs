@@ -189,7 +189,7 @@ impl Table {
     }
 
     pub fn find(&self, hash: u64) -> Option<usize> {
-        let at = self.ring.binary_search_by_key(&hash, |it| it.0).ok()?;
+        let at = self.ring.binary_search_by_key(&hash, |(position, _)| *position).ok()?;
         Some(self.ring[at].1)
     }
 
@@ -208,7 +208,7 @@ impl Table {
             return None;
         }
         let at = self.members.len();
-        let place = self.ring.partition_point(|it| it.0 < hash);
+        let place = self.ring.partition_point(|(position, _)| *position < hash);
         self.ring.insert(place, (hash, at));
         self.members.push(Member {
             name: name.clone(),

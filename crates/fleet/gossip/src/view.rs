@@ -69,14 +69,14 @@ impl MemberView {
     pub fn confirmed_by(&self) -> impl Iterator<Item = &Name> {
         self.observers
             .iter()
-            .filter(|it| it.1.is_none_or(|vote| vote == Vote::Reached))
-            .map(|it| &it.0)
+            .filter(|(_, vote)| vote.is_none_or(|it| it == Vote::Reached))
+            .map(|(name, _)| name)
     }
 
     /// The observers that do not reach it although it is alive, and their votes.
     pub fn broken_links(&self) -> impl Iterator<Item = (&Name, Vote)> {
         let broken = |it: &&(Name, Option<Vote>)| matches!(it.1, Some(Vote::Cut | Vote::OneWay));
-        self.observers.iter().filter(broken).filter_map(|it| Some((&it.0, it.1?)))
+        self.observers.iter().filter(broken).filter_map(|(name, vote)| Some((name, (*vote)?)))
     }
 }
 

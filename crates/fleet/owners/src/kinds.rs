@@ -59,18 +59,19 @@ pub fn runs_on_hub(cache: &Cache, key: &ObjectKey) -> bool {
 
 /// The names of the definitions that can replace a built-in kind.
 pub fn definitions() -> impl Iterator<Item = &'static str> {
-    OPTIONAL.iter().map(|it| it.1)
+    OPTIONAL.iter().map(|(_, definition)| *definition)
 }
 
 /// The name of the definition that can replace this kind.
 pub fn definition_of(group: &str, kind: &str) -> Option<&'static str> {
-    let (_, name) = OPTIONAL.iter().find(|it| it.0 == kind)?;
+    let (_, name) = OPTIONAL.iter().find(|(own, _)| *own == kind)?;
     (name.split_once('.')?.1 == group).then_some(name)
 }
 
 /// The group and the kind that this object can replace, if it is such a definition.
 pub fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)> {
-    let (kind, name) = OPTIONAL.iter().find(|it| key.is_definition() && it.1 == key.name)?;
+    let (kind, name) =
+        OPTIONAL.iter().find(|(_, definition)| key.is_definition() && *definition == key.name)?;
     Some((name.split_once('.')?.1, kind))
 }
 

@@ -44,7 +44,7 @@ pub fn unsupported(spec: &PolicySpec) -> Vec<&'static str> {
         ("spec.suspension", spec.suspension.is_some()),
         ("spec.activationPreference", spec.activation_preference.is_some()),
     ];
-    fields.into_iter().filter(|it| it.1).map(|it| it.0).collect()
+    fields.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| field).collect()
 }
 
 #[cfg(test)]

@@ -41,7 +41,11 @@ pub(crate) fn changes(plan: &Plan) -> Vec<Section> {
     let mut all = Vec::from_iter(section("Revisions", plan.revisions.iter().flat_map(remark)));
     all.extend(plan.commits.iter().filter_map(commits));
     all.extend(section("Only on the hub", hub_only.flat_map(change)));
-    all.extend(by_cluster(plan).into_iter().filter_map(|it| section(&list(&it.0), it.1)));
+    all.extend(
+        by_cluster(plan)
+            .into_iter()
+            .filter_map(|(clusters, lines)| section(&list(&clusters), lines)),
+    );
     all.extend(section("Moves", plan.moves.iter().map(moved)));
     all.extend(plan.losses.iter().flat_map(of_loss));
     all
@@ -128,8 +132,11 @@ pub(crate) fn summary(plan: &Plan) -> String {
         (due(Action::Release), "to release"),
         (number(&|it| it.suspended), "suspended"),
     ];
-    let counts: Vec<_> =
-        counts.iter().filter(|it| it.0 > 0).map(|it| format!("{} {}", it.0, it.1)).collect();
+    let counts: Vec<_> = counts
+        .iter()
+        .filter(|(number, _)| *number > 0)
+        .map(|(number, word)| format!("{number} {word}"))
+        .collect();
     let mut text = match plan.clusters.iter().map(|it| it.names.len()).sum() {
         _ if !plan.losses.is_empty() => loss_summary(&plan.losses[0]),
         0 if plan.incomplete => "No visible changes on clusters.".to_owned(),
@@ -217,7 +224,7 @@ fn field(field: &Field) -> Vec<String> {
     let old = shown(&field.old);
     let new = shown(&field.new);
     // Long values start shortly before their first difference.
-    let equal = old.chars().zip(new.chars()).take_while(|it| it.0 == it.1).count();
+    let equal = old.chars().zip(new.chars()).take_while(|(a, b)| a == b).count();
     let start = if old.len().max(new.len()) > VALUE_CHARS { equal.saturating_sub(40) } else { 0 };
     vec![format!("{path}: {} -> {}", excerpt(&old, start), excerpt(&new, start))]
 }

@@ -36,8 +36,9 @@ pub fn is_withdrawn(cluster: &Cluster) -> bool {
 pub fn is_usage_only(change: &Changed) -> bool {
     let [now, before] = [&change.object, &change.previous]
         .map(|it| it.as_ref().and_then(Object::shared::<Cluster>));
-    let is_same =
-        now.zip(before).is_some_and(|it| differs_only_in_usage(&it.0.status, &it.1.status));
+    let is_same = now
+        .zip(before)
+        .is_some_and(|(now, before)| differs_only_in_usage(&now.status, &before.status));
     is_same && change.is_status_only()
 }
 

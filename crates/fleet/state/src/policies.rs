@@ -107,7 +107,7 @@ impl Policies {
 
     /// Reads all policies and clusters from the cache.
     pub fn read(&self, cache: &Cache) {
-        for namespace in cache.keys(|it| it.0.is_empty() && it.1 == "Namespace") {
+        for namespace in cache.keys(|(group, kind)| group.is_empty() && kind == "Namespace") {
             self.read_namespace(cache, &namespace);
         }
         self.read_overrides(cache);
@@ -217,7 +217,7 @@ impl Policies {
         }
         // Most clusters serve the same kinds, and share one list of them.
         if let Some((now, first)) =
-            now.as_mut().zip(clusters.first()).filter(|it| it.0.apis == it.1.apis)
+            now.as_mut().zip(clusters.first()).filter(|(now, first)| now.apis == first.apis)
         {
             now.apis.clone_from(&first.apis);
         }

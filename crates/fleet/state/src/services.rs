@@ -18,7 +18,7 @@ pub fn is_export_or_import(key: &ObjectKey) -> bool {
 }
 
 pub fn exports_and_imports(cache: &Cache) -> Vec<ObjectKey> {
-    cache.keys(|it| it.0 == GROUP).into_iter().filter(is_export_or_import).collect()
+    cache.keys(|(group, _)| group == GROUP).into_iter().filter(is_export_or_import).collect()
 }
 
 /// The ServiceImport with the namespace and name of another object.

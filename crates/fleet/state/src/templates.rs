@@ -19,7 +19,7 @@ pub fn is_template(cache: &Cache, key: &ObjectKey) -> bool {
 /// The keys of all templates.
 pub fn all(cache: &Cache) -> Vec<ObjectKey> {
     let mut kinds = cache.kinds();
-    kinds.retain(|id| is_template(cache, &ObjectKey::new(&id.0, &id.1, "any", "any")));
+    kinds.retain(|(group, kind)| is_template(cache, &ObjectKey::new(group, kind, "any", "any")));
     cache.keys(|id| kinds.contains(id)).into_iter().filter(bindings::may_be_placed).collect()
 }
 

@@ -163,7 +163,10 @@ fn is_leaf(fields: &Value, keys: &[String]) -> bool {
 fn known(work: &Value) -> impl Iterator<Item = (&'static str, Sign)> + use<> {
     let group = group(work).to_owned();
     let kind = text(work, "/kind").to_owned();
-    KNOWN.into_iter().filter(move |it| it.0 == group && it.1 == kind).map(|it| (it.2, it.3))
+    KNOWN
+        .into_iter()
+        .filter(move |(own_group, own_kind, ..)| *own_group == group && *own_kind == kind)
+        .map(|(_, _, path, sign)| (path, sign))
 }
 
 fn others(live: &Value) -> impl Iterator<Item = Entry<'_>> {

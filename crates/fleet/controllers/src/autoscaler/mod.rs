@@ -137,7 +137,10 @@ impl Controller for AutoscalerController {
             return vec![key.clone()];
         }
         if is_cluster(key) && !is_usage_only(change) {
-            return self.hub.cache.keys(|it| it.0 == AUTOSCALER.group && it.1 == AUTOSCALER.name);
+            return self
+                .hub
+                .cache
+                .keys(|(group, kind)| group == AUTOSCALER.group && kind == AUTOSCALER.name);
         }
         Vec::new()
     }

@@ -354,7 +354,11 @@ impl Controller for FailoverController {
         }
         let at = (self.hub.now)();
         let (fleet, written) = self.assess_clusters(at).await;
-        let evicting = fleet.clusters.iter().filter(|it| it.1.evicts()).map(|it| it.0.clone());
+        let evicting = fleet
+            .clusters
+            .iter()
+            .filter(|(_, cluster)| cluster.evicts())
+            .map(|(name, _)| name.clone());
         let evicting: BTreeSet<String> = evicting.collect();
         locks::lock(&self.memory).evicting.clone_from(&evicting);
         let rests_until = locks::lock(&self.memory).rests_until;

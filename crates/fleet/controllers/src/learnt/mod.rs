@@ -155,7 +155,7 @@ impl LearntController {
         let mut all: Vec<_> =
             self.hub.cache.shared_all(CLUSTER).into_iter().filter_map(versions).collect();
         all.sort();
-        all.into_iter().map(|it| it.2).collect()
+        all.into_iter().map(|(_, _, name)| name).collect()
     }
 
     async fn find(&self, name: &str, known: Option<&Value>, sources: Vec<String>) -> Found {

@@ -55,7 +55,11 @@ fn not_placed(object: &Value) -> Condition {
 }
 
 fn serving(seen: &Observed) -> Vec<&str> {
-    seen.exporters.iter().filter(|it| !it.1.slices().is_empty()).map(|it| it.0.as_str()).collect()
+    seen.exporters
+        .iter()
+        .filter(|(_, exporter)| !exporter.slices().is_empty())
+        .map(|(name, _)| name.as_str())
+        .collect()
 }
 
 /// The condition is true if any exporter has the Service. Its message explains the others.

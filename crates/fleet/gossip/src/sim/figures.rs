@@ -78,7 +78,7 @@ pub fn heal(members: usize, loss: u64, seed: u64) -> (Option<Micros>, Option<Mic
     let mut world = fleet(members, loss, seed, &mut |_| ());
     let alive = split_network(&mut world, &mut |_| ());
     let equal = converge(&mut world, &mut |_| ());
-    (alive, alive.zip(equal).map(|it| it.0 + it.1))
+    (alive, alive.zip(equal).map(|(first, rest)| first + rest))
 }
 
 /// An idle fleet with loss as the only fault.

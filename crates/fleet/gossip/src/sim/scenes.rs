@@ -154,7 +154,7 @@ pub(super) fn kill_member(world: &mut World, tick: Tick<'_>) -> Death {
         is_new && others().any(|it| has_detected(world, it))
     });
     let rest = until(world, 60 * SECOND, tick, all(members, has_detected));
-    Death { first, all: first.zip(rest).map(|it| it.0 + it.1) }
+    Death { first, all: first.zip(rest).map(|(first, rest)| first + rest) }
 }
 
 /// All members start at once with the same seed.

@@ -328,7 +328,7 @@ fn lists_same_kinds(status: &ClusterStatus, state: &ClusterState) -> bool {
             |(stored, (version, reported))| {
                 let kinds = stored.resources.iter().map(|it| (&it.name, &it.kind));
                 stored.group_version == *version
-                    && kinds.eq(reported.iter().map(|it| (&it.0, &it.1)))
+                    && kinds.eq(reported.iter().map(|(name, kind)| (name, kind)))
             },
         )
 }

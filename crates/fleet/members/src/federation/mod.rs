@@ -289,8 +289,10 @@ impl Controller for FederationController {
                 return Vec::new();
             }
             // A member belongs to one Federation only, so a change may affect all.
-            let mut all =
-                self.hub.cache.keys(|it| it.0 == FEDERATION.group && it.1 == FEDERATION.name);
+            let mut all = self
+                .hub
+                .cache
+                .keys(|(group, kind)| group == FEDERATION.group && kind == FEDERATION.name);
             all.push(id.clone());
             return all;
         }

@@ -133,7 +133,7 @@ impl HealthTracker {
 
 /// The observers that voted a member down.
 fn voted_down(member: &MemberView) -> impl Iterator<Item = &Name> {
-    member.observers.iter().filter(|it| it.1 == Some(Vote::Down)).map(|it| &it.0)
+    member.observers.iter().filter(|(_, vote)| *vote == Some(Vote::Down)).map(|(name, _)| name)
 }
 
 /// A cluster is alive if another living cluster reaches its agent. `None` if the agent reports that

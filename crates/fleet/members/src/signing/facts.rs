@@ -34,7 +34,8 @@ pub(super) fn warning(token: &Bootstrap, agent: &Introduction) -> Option<String>
         ("--zone", differs(&agent.zone, &fixed.zone)),
         ("--provider", differs(&agent.provider, &fixed.provider)),
     ];
-    let flags: Vec<_> = flags.into_iter().filter(|it| it.1).map(|it| it.0).collect();
+    let flags: Vec<_> =
+        flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag).collect();
     let flags = Some(flags.join(", ")).filter(|it| !it.is_empty())?;
     let id = &token.id;
     Some(if token.facts.is_some() {

@@ -154,7 +154,7 @@ impl ClusterConnectors {
     pub fn unreachable_from(&self) -> BTreeMap<String, BTreeSet<Name>> {
         locks::lock(&self.clusters)
             .iter()
-            .map(|it| (it.0.clone(), it.1.unreachable_from()))
+            .map(|(name, connector)| (name.clone(), connector.unreachable_from()))
             .collect()
     }
 }

@@ -197,7 +197,7 @@ pub struct Rollouts(RwLock<BTreeMap<ObjectKey, Arc<Rollout>>>);
 impl Rollouts {
     /// Reads all rollouts from the cache.
     pub fn read(&self, cache: &Cache) {
-        for key in cache.keys(|it| is_rollout(&it.0, &it.1)) {
+        for key in cache.keys(|(group, kind)| is_rollout(group, kind)) {
             self.refresh(cache, &key);
         }
     }

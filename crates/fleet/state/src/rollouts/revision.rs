@@ -103,7 +103,7 @@ impl Revision {
     /// Whether both revisions have an object in one version, and with the same override policies.
     pub fn has_same(&self, other: &Self, key: &ObjectKey) -> bool {
         let versions = self.objects.get(key).zip(other.objects.get(key));
-        versions.is_some_and(|it| !it.0.differs_from(it.1))
+        versions.is_some_and(|(one, other)| !one.differs_from(other))
             && self.overrides.candidates(key) == other.overrides.candidates(key)
     }
 
@@ -114,7 +114,7 @@ impl Revision {
     }
 
     fn templates(&self) -> impl Iterator<Item = &ObjectKey> {
-        self.objects.iter().filter(|it| !it.1.is_dependency).map(|it| it.0)
+        self.objects.iter().filter(|(_, object)| !object.is_dependency).map(|(key, _)| key)
     }
 
     /// Returns the objects and policies that differ: `added`, `changed` or `removed`.

@@ -76,7 +76,8 @@ pub fn add_pod_failure(
         }
     }
     let named = groups.iter().take(MAX_FAULTS);
-    let mut parts: Vec<_> = named.map(|it| format!("on {}: {}", listed(&it.1), it.0)).collect();
+    let mut parts: Vec<_> =
+        named.map(|(message, clusters)| format!("on {}: {message}", listed(clusters))).collect();
     let others: Vec<&str> = groups.iter().skip(MAX_FAULTS).flat_map(|it| it.1.clone()).collect();
     if !others.is_empty() {
         parts.push(format!("other faults on {}", listed(&others)));

@@ -10,7 +10,8 @@ use super::{Report, Template, conditions};
 fn count(report: &Report<'_>, field: &str) -> u64 {
     let Some(status) = report.status else { return 0 };
     let count = status[field].as_u64().unwrap_or(0);
-    let other = report.replicas.zip(report.actual_replicas).filter(|it| it.0 != it.1);
+    let other =
+        report.replicas.zip(report.actual_replicas).filter(|(wanted, actual)| wanted != actual);
     let Some((assigned, actual)) = other else { return count };
     let assigned = u64::from(assigned);
     let actual = u64::from(actual);

@@ -61,7 +61,10 @@ pub fn is_built_in(group: &str) -> bool {
 }
 
 pub(super) fn rule(group: &str, kind: &str) -> Option<Rule> {
-    RULES.iter().find(|it| (it.0, it.1) == (group, kind)).map(|it| it.2)
+    RULES
+        .iter()
+        .find(|(own_group, own_kind, _)| (*own_group, *own_kind) == (group, kind))
+        .map(|(_, _, rule)| *rule)
 }
 
 /// Whether the hub computes a status for templates of this built-in kind.

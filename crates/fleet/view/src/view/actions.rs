@@ -92,7 +92,7 @@ impl FleetView {
         let namespace = info.namespace.as_deref()?;
         let owners =
             instances::owners(&self.cache, &ObjectKey::new(&info.group, kind, namespace, &at.name));
-        owners.into_iter().find(|it| it.0 == at.api.name).map(|it| it.1)
+        owners.into_iter().find(|(cluster, _)| *cluster == at.api.name).map(|(_, owner)| owner)
     }
 
     /// Finds the pod of a Pod template. If several clusters run it, a warning names the choice.

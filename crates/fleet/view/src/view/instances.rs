@@ -32,12 +32,14 @@ const KINDS: [(&str, &str, &str); 8] = [
 
 /// The kind of a user's request, if objects of instances may answer it.
 pub(super) fn kind_of(info: &RequestInfo) -> Option<&'static str> {
-    let found = KINDS.iter().find(|it| (it.0, it.1) == (&info.group, &info.resource));
-    found.filter(|_| !info.is_local).map(|it| it.2)
+    let found = KINDS
+        .iter()
+        .find(|(group, resource, _)| (*group, *resource) == (&info.group, &info.resource));
+    found.filter(|_| !info.is_local).map(|(_, _, kind)| *kind)
 }
 
 pub(super) fn is_read_through(group: &str, kind: &str) -> bool {
-    KINDS.iter().any(|it| (it.0, it.2) == (group, kind))
+    KINDS.iter().any(|(own_group, _, own_kind)| (*own_group, *own_kind) == (group, kind))
 }
 
 /// The instances whose status has a text, each with its cluster. An id is in the inventory, or in

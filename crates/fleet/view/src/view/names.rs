@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// Splits a name into the name on the cluster and the cluster. Clusters have no dot in their name.
 pub(super) fn split(name: &str) -> Option<(&str, &str)> {
-    name.rsplit_once('.').filter(|it| is_segment(it.0) && is_segment(it.1))
+    name.rsplit_once('.').filter(|(plain, cluster)| is_segment(plain) && is_segment(cluster))
 }
 
 /// Whether a name is one segment of a URL path, so that it cannot lead to another resource.

@@ -61,7 +61,9 @@ impl<T> Parts<'_, '_, T> {
 fn labelled<'a, T>(parts: &[(Option<&'a str>, &'a T)], series: fn(&T) -> Series<'_>) -> Series<'a> {
     let mut all = Series::new();
     for (cluster, part) in parts {
-        all.extend(series(part).into_iter().map(|it| (with_cluster(*cluster, it.0), it.1)));
+        all.extend(
+            series(part).into_iter().map(|(labels, value)| (with_cluster(*cluster, labels), value)),
+        );
     }
     all
 }

@@ -28,13 +28,15 @@ impl History {
     }
 
     pub fn record_change(&mut self, from: u32, to: u32, now: Timestamp) {
-        self.changes.retain(|it| is_within(it.0, KEPT_SECONDS, now));
+        self.changes.retain(|(time, _)| is_within(*time, KEPT_SECONDS, now));
         self.changes.push((now, f64::from(to) - f64::from(from)));
     }
 
     pub fn recommend(&mut self, replicas: u32, now: Timestamp) {
         // Only the newest of equal recommendations matters.
-        self.recommendations.retain(|it| it.1 != replicas && is_within(it.0, KEPT_SECONDS, now));
+        self.recommendations.retain(|(time, recommended)| {
+            *recommended != replicas && is_within(*time, KEPT_SECONDS, now)
+        });
         self.recommendations.push((now, replicas));
     }
 
@@ -52,7 +54,8 @@ impl History {
         self.recommend(wanted, now);
         let recent = |seconds: u32| {
             let all = self.recommendations.iter();
-            all.filter(move |it| is_within(it.0, seconds, now)).map(|it| it.1)
+            all.filter(move |(time, _)| is_within(*time, seconds, now))
+                .map(|(_, replicas)| *replicas)
         };
         let down = behavior.and_then(|it| it.scale_down.stabilization_window_seconds);
         let highest = recent(down.unwrap_or(DEFAULT_DOWN_WINDOW_SECONDS)).fold(wanted, u32::max);
@@ -88,7 +91,12 @@ impl History {
         if self.earlier_change.is_some_and(is_recent) {
             return 0;
         }
-        let added: f64 = self.changes.iter().filter(|it| is_recent(it.0)).map(|it| it.1).sum();
+        let added: f64 = self
+            .changes
+            .iter()
+            .filter(|(time, _)| is_recent(*time))
+            .map(|(_, change)| *change)
+            .sum();
         let current = f64::from(current);
         let value = f64::from(policy.value);
         let start = current - added;

@@ -127,7 +127,8 @@ impl HpaController {
                     .is_some_and(|it| pods().any(|pod| it.matches(&pod.labels)))
         };
         let all = locks::lock(&self.memories);
-        let mut others = all.iter().filter(|it| it.0.namespace == key.namespace && it.0 != key);
+        let mut others =
+            all.iter().filter(|(other, _)| other.namespace == key.namespace && *other != key);
         others.find(|it| competes(it.1)).map(|it| it.0.name.clone())
     }
 

@@ -42,5 +42,5 @@ pub(crate) fn affected_keys(cache: &Cache, kind: Kind, change: &Changed) -> Vec<
         && !change.is_status_only()
         && change.templates().iter().any(is_system);
     let all = if places { cache.all(kind.group, kind.name) } else { Vec::new() };
-    all.into_iter().filter(|it| it.1.mentions(PLACEABLE)).map(|it| it.0).collect()
+    all.into_iter().filter(|(_, object)| object.mentions(PLACEABLE)).map(|(key, _)| key).collect()
 }

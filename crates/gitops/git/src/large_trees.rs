@@ -23,7 +23,9 @@ static KEPT: Mutex<VecDeque<(ObjectId, PathBuf, Children)>> = Mutex::new(VecDequ
 
 /// Returns an entry of a tree.
 pub(crate) fn child(store: &gix::Repository, id: ObjectId, name: &str) -> Option<Child> {
-    let is_wanted = |it: &&(ObjectId, PathBuf, Children)| it.0 == id && it.1 == store.git_dir();
+    let is_wanted = |(tree, directory, _): &&(ObjectId, PathBuf, Children)| {
+        *tree == id && *directory == store.git_dir()
+    };
     if let Some((_, _, children)) = locks::lock(&KEPT).iter().find(is_wanted) {
         return children.get(name.as_bytes()).copied();
     }

@@ -115,7 +115,7 @@ impl Request<'_> {
 
     fn form_payload(&self) -> Option<Cow<'_, str>> {
         let mut fields = form_urlencoded::parse(self.body).filter(|_| self.has_type(FORM));
-        fields.find(|it| it.0 == "payload").map(|it| it.1)
+        fields.find(|(name, _)| name == "payload").map(|(_, value)| value)
     }
 
     fn check_proof(&self, proof: Proof, token: &[u8]) -> Result<(), Refusal> {

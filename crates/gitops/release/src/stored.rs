@@ -202,7 +202,10 @@ impl Stored {
 
     /// The HelmRelease for which this revision was made, as `NAMESPACE/NAME`.
     pub fn maker(&self) -> Option<String> {
-        self.objects().first().and_then(origin).map(|it| format!("{}/{}", it.0, it.1))
+        self.objects()
+            .first()
+            .and_then(origin)
+            .map(|(namespace, name)| format!("{namespace}/{name}"))
     }
 
     pub(crate) fn is_pending(&self) -> bool {

@@ -70,7 +70,7 @@ impl Charts {
     /// The HelmRepositories whose credentials or rights this object decides.
     pub(super) fn repositories_that_use(&self, key: &ObjectKey) -> Vec<ObjectKey> {
         if tenancy::is_trust_list(key) {
-            return self.hub.cache.keys(|id| id.0 == GROUP && id.1 == REPOSITORY);
+            return self.hub.cache.keys(|(group, kind)| group == GROUP && kind == REPOSITORY);
         }
         credentials::readers(&self.hub.cache, GROUP, REPOSITORY, key)
     }

@@ -47,7 +47,7 @@ impl DepartedController {
             Err(error) if error.is_forbidden() => return Ok(None),
             listed => listed?,
         };
-        let mut owners = hub.cache.keys(|it| kinds::is_served(&it.0, &it.1));
+        let mut owners = hub.cache.keys(|(group, kind)| kinds::is_served(group, kind));
         owners.retain(|it| it.name.ends_with(cluster));
         owners.retain(|key| hub.cache.value(key).is_some_and(|it| it["spec"]["suspend"] != true));
         let active: Vec<String> = owners.iter().map(applied::secret_name).collect();
@@ -88,7 +88,7 @@ impl Controller for DepartedController {
         if cache.get(cluster).is_some() {
             return self.sweep(&cluster.name).await;
         }
-        let mut keys = cache.keys(|it| kinds::is_served(&it.0, &it.1));
+        let mut keys = cache.keys(|(group, kind)| kinds::is_served(group, kind));
         keys.retain(|it| it.name.ends_with(&cluster.name));
         for key in keys {
             let stored =

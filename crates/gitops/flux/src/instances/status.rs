@@ -64,8 +64,10 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
         let has_failed = own.as_ref().is_some_and(|(has_failed, _)| *has_failed);
         behind.filter(|_| !has_failed).map(|wait| (false, wait.message.clone())).or(own)
     };
-    let mut unready: Vec<_> =
-        instances.iter().filter_map(|it| Some((it.0, state(it.0, it.1)?))).collect();
+    let mut unready: Vec<_> = instances
+        .iter()
+        .filter_map(|(cluster, instance)| Some((cluster, state(cluster, instance)?)))
+        .collect();
     unready.sort_by_key(|(cluster, (has_failed, _))| (!has_failed, instances[*cluster].is_ok()));
     let sum =
         format!("{} of {}", instances.len() - unready.len(), count(instances.len(), "cluster"));

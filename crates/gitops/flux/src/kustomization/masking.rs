@@ -227,7 +227,7 @@ fn placeholder(name: &str, text: &str, is_changed: bool) -> String {
 
 /// `masked` and `real` are two builds of one revision, so their objects have the same order.
 fn restore_all(planned: &mut [RenderedObject], masked: &[RenderedObject], real: &[RenderedObject]) {
-    let pairs = masked.iter().zip(real).map(|it| (&it.0.value, &it.1.value));
+    let pairs = masked.iter().zip(real).map(|(masked, real)| (&masked.value, &real.value));
     let pairs = pairs.filter(|it| masked.len() == real.len() && it.0["kind"] == it.1["kind"]);
     let pairs: BTreeMap<_, _> = pairs.map(|it| (ObjectKey::of(it.0), it)).collect();
     for RenderedObject { value, .. } in planned {

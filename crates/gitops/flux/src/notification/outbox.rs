@@ -33,7 +33,8 @@ impl Delivery {
     fn bytes(&self) -> usize {
         let Event { labels, annotations, metadata, message, .. } = &*self.event;
         let entries = labels.iter().chain(annotations).chain(metadata);
-        let entry = |it: (&String, &String)| size_of::<[String; 2]>() + it.0.len() + it.1.len();
+        let entry =
+            |(key, value): (&String, &String)| size_of::<[String; 2]>() + key.len() + value.len();
         size_of::<Event>() + message.len() + entries.map(entry).sum::<usize>()
     }
 }

@@ -229,7 +229,7 @@ impl Connection {
     fn request(&self, request: &Request) -> Result<Vec<u8>, Failure> {
         let method = if request.body.is_some() { "POST" } else { "GET" };
         let headers: Vec<(&str, &str)> =
-            request.headers.iter().map(|it| (&*it.0, &*it.1)).collect();
+            request.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         let response =
             self.client.send_to_server(method, &request.url, &headers, request.body.as_deref());
         let response = response.map_err(|error| Failure {

@@ -217,7 +217,7 @@ impl Preview {
     ) {
         let owners = both.iter().flat_map(|it| &it.owners);
         let owners: BTreeMap<ObjectKey, Origin> =
-            owners.map(|it| (it.0.clone(), it.1.origin.clone())).collect();
+            owners.map(|(key, owner)| (key.clone(), owner.origin.clone())).collect();
         let mut unknown = BTreeSet::new();
         for (key, origin) in &owners {
             let [old, new] = both.each_ref().map(|it| it.owners.get(key));

@@ -126,10 +126,14 @@ fn check(to: &Destination, me: &ObjectKey, manifests: &Manifests) -> Result<(), 
 
 /// The ids of the objects that other owners have or wait for.
 pub(super) fn objects_of_others(to: &Destination, me: &ObjectKey) -> BTreeSet<String> {
-    let releases =
-        to.owners(HELM_RELEASE).into_iter().filter(|it| it.0 != *me && !precedes(to, &it.0, me));
-    let ids = releases.flat_map(|it| released::ids(to, &it.0));
+    let releases = to
+        .owners(HELM_RELEASE)
+        .into_iter()
+        .filter(|(key, _)| *key != *me && !precedes(to, key, me));
+    let ids = releases.flat_map(|(key, _)| released::ids(to, &key));
     let ids = ids.chain(sharers::awaited_by_others(to, me, |_| true));
-    ids.chain(to.owners(KUSTOMIZATION).iter().flat_map(|it| inventory_of(&it.1.unmanaged())))
-        .collect()
+    ids.chain(
+        to.owners(KUSTOMIZATION).iter().flat_map(|(_, owner)| inventory_of(&owner.unmanaged())),
+    )
+    .collect()
 }

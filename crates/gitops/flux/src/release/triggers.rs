@@ -124,7 +124,8 @@ fn drifted(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
     if change.is_status_only() {
         return Vec::new();
     }
-    let owner = origin(&before.unmanaged()).and_then(|it| cache.get(&key_of(it.0, it.1)));
+    let owner = origin(&before.unmanaged())
+        .and_then(|(namespace, name)| cache.get(&key_of(namespace, name)));
     let detects = |it: &HelmRelease| it.spec.drift_detection.mode != DriftMode::Disabled;
     find(owner.into_iter().collect(), "driftDetection", detects)
 }

@@ -101,8 +101,8 @@ impl ReleaseController {
             };
             ["Complete", "Succeeded", "Failed"].into_iter().any(is)
         };
-        let kinds =
-            [("batch", "Job"), ("", "Pod")].map(|it| ObjectKey::new(it.0, it.1, namespace, ""));
+        let kinds = [("batch", "Job"), ("", "Pod")]
+            .map(|(group, kind)| ObjectKey::new(group, kind, namespace, ""));
         let all = kinds.iter().flat_map(|it| self.hub.cache.with_prefix(it, |_| true));
         let mut hooks = all.filter(|it| it.mentions(HELM_HOOK)).map(|it| it.value());
         hooks.any(|it| self.is_placed(&it) && !has_ended(&it))

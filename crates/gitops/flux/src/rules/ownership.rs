@@ -108,7 +108,9 @@ fn as_stored(manifest: &Value) -> Value {
     let plain = manifest["stringData"].as_object().into_iter().flatten();
     let mut data = manifest["data"].as_object().cloned().unwrap_or_default();
     data.extend(
-        plain.filter_map(|it| Some((it.0.clone(), STANDARD.encode(it.1.as_str()?).into()))),
+        plain.filter_map(|(key, value)| {
+            Some((key.clone(), STANDARD.encode(value.as_str()?).into()))
+        }),
     );
     if !data.is_empty() {
         content["data"] = data.into();

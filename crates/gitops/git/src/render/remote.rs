@@ -80,7 +80,7 @@ pub(super) fn base_of(given: &str) -> Option<Base> {
     let end = marked.or_else(|| Some(segment_end(rest.find('/')? + 1)))?;
     let parameter = |name: &str| {
         let mut pairs = query.split('&').filter_map(|it| it.split_once('='));
-        let (_, value) = pairs.find(|it| it.0 == name && !it.1.is_empty())?;
+        let (_, value) = pairs.find(|(key, value)| *key == name && !value.is_empty())?;
         Some(percent_decode_str(value).decode_utf8_lossy().into_owned())
     };
     let is_false = |it: String| ["0", "f", "false"].contains(&it.to_lowercase().as_str());

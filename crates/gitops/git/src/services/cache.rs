@@ -16,7 +16,10 @@ impl<T: Clone, Time: Copy + Ord> Cache<T, Time> {
     }
 
     pub fn get(&self, id: &str, now: Time) -> Option<T> {
-        locks::lock(&self.entries).get(id).filter(|it| now < it.0).map(|it| it.1.clone())
+        locks::lock(&self.entries)
+            .get(id)
+            .filter(|(until, _)| now < *until)
+            .map(|(_, value)| value.clone())
     }
 
     /// A full cache drops the entry that ends first.

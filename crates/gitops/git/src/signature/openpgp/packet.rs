@@ -206,7 +206,7 @@ impl<'a> Signature<'a> {
 }
 
 fn field<'a>(subpackets: &[(u8, &'a [u8])], kind: u8) -> Option<&'a [u8]> {
-    subpackets.iter().rev().find(|it| it.0 & !CRITICAL == kind).map(|it| it.1)
+    subpackets.iter().rev().find(|(tag, _)| *tag & !CRITICAL == kind).map(|(_, body)| *body)
 }
 
 fn subpackets(bytes: &[u8]) -> Option<Vec<(u8, &[u8])>> {

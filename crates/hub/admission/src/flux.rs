@@ -34,7 +34,7 @@ pub(super) fn review_definition(
     if before && object::annotation(&request.object, ON_CLUSTERS).is_none() {
         kinds::leave_to_clusters(&mut request.object);
     }
-    let objects = cache.keys(|id| id.0 == group && id.1 == kind);
+    let objects = cache.keys(|(own_group, own_kind)| *own_group == group && *own_kind == kind);
     let value = object::annotation(&request.object, ON_CLUSTERS).unwrap_or("false");
     let fault = match value {
         "true" if !before && request.user.name != HUB_USER => {

@@ -56,8 +56,9 @@ pub(super) fn review(
     }
     warnings.extend(policy.warnings(&policies.clusters()));
     let is_visible = |it: &ObjectKey| server.is_some_and(|server| may_get(server, request, it));
-    let workloads =
-        cache.keys(|it| matches!((&*it.0, &*it.1), ("", "Pod") | ("apps" | "batch", _)));
+    let workloads = cache.keys(|(group, kind)| {
+        matches!((group.as_str(), kind.as_str()), ("", "Pod") | ("apps" | "batch", _))
+    });
     let workloads = workloads.iter().filter(|it| overrides::may_affect(&policy, it));
     // Few objects have the field, and only they are parsed.
     let workloads = workloads.filter_map(|key| {

@@ -244,7 +244,7 @@ fn selection(
     let kinds: BTreeSet<String> = selectors.iter().map(|it| it.kind.clone()).collect();
     let alone = Reach::of(policy);
     let all = policies.index_with(policy);
-    let keys = cache.keys(|id| kinds.contains("*") || kinds.contains(&id.1));
+    let keys = cache.keys(|(_, kind)| kinds.contains("*") || kinds.contains(kind));
     let mut selects_something = false;
     for (i, key) in keys.iter().filter(|it| templates::is_template(cache, it)).enumerate() {
         if selects_something && i >= MAX_CHECKED {

@@ -133,8 +133,9 @@ pub(super) fn ignored_marks(object: &Value) -> Vec<String> {
 }
 
 fn runs_nowhere(key: &ObjectKey) -> Option<String> {
-    let (_, kind, instead) =
-        RUN_NOWHERE.iter().find(|it| (it.0, it.1) == (key.group.as_str(), key.kind.as_str()))?;
+    let (_, kind, instead) = RUN_NOWHERE
+        .iter()
+        .find(|(group, kind, _)| (*group, *kind) == (key.group.as_str(), key.kind.as_str()))?;
     // A kind may have become a template since this was written.
     (!bindings::may_be_template(key)).then(|| {
         format!(

@@ -21,7 +21,8 @@ impl Clusters for BackupSources {
             },
             None => fleet::Cluster::named(&key.name),
         };
-        let keys = self.hub.cache.keys(|it| it.0 == CLUSTER.group && it.1 == CLUSTER.name);
+        let keys =
+            self.hub.cache.keys(|(group, kind)| group == CLUSTER.group && kind == CLUSTER.name);
         keys.into_iter().map(read).collect()
     }
 

@@ -263,7 +263,7 @@ fn exceptions(
             (RESERVED, "false", reserved.iter().any(|it| it == namespace)),
             (ALLOW_OVERWRITE, "true", policies::overwrites(policy)),
         ];
-        for (annotation, value, _) in of_before.into_iter().filter(|it| it.2) {
+        for (annotation, value, _) in of_before.into_iter().filter(|(_, _, applies)| *applies) {
             found.entry(namespace.to_owned()).or_default().insert(annotation, value);
         }
     }

@@ -74,8 +74,9 @@ impl Records {
             |it: Value| interpreters::dependencies(&hub, &it).map_or(true, |all| all.contains(key));
         let dependents =
             by_template.into_iter().filter(|it| self.cache.value(&it.0).is_some_and(needs));
-        let dependents: Vec<_> =
-            dependents.filter_map(|it| Some((self.cache.binding(&it.0)?, it.1))).collect();
+        let dependents: Vec<_> = dependents
+            .filter_map(|(key, clusters)| Some((self.cache.binding(&key)?, clusters)))
+            .collect();
         let share = |has: fn(&BindingSpec) -> bool| {
             let all = || dependents.iter().map(|it| has(&it.0.spec));
             (all().any(|it| it), all().any(|it| it) && !all().all(|it| it))

@@ -70,7 +70,7 @@ impl RolloutController {
     /// The Kustomizations and HelmReleases of a rollout that have instances.
     fn parents(&self, rollout: &Rollout) -> Vec<(ObjectKey, Value)> {
         let cache = &self.hub.cache;
-        let keys = cache.keys(|it| policies::is_parent_kind(&it.0, &it.1)).into_iter();
+        let keys = cache.keys(|(group, kind)| policies::is_parent_kind(group, kind)).into_iter();
         let stored = keys.filter(|it| rollout.covers(it)).filter_map(|it| cache.value(&it));
         let is_own = |(key, parent): &(ObjectKey, Value)| {
             self.hub.rollouts.of(key, Some(parent)).is_some_and(|it| it.key == rollout.key)

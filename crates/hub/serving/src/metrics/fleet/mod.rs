@@ -111,7 +111,7 @@ impl Summaries {
         let backups: Vec<_> = kinds.backups.iter().map(|it| it.1).collect();
         backups::add(&mut series, &backups, &names, self.limit);
         for (group, kind) in WORKLOADS {
-            let keys = cache.keys(|it| it.0 == group && it.1 == kind);
+            let keys = cache.keys(|(own_group, own_kind)| *own_group == group && *own_kind == kind);
             let templates = keys.iter().filter(|it| bindings::may_be_template(it));
             let count = templates.filter(|it| !kinds.bindings.has(&cache.binding_key(it))).count();
             series.add(UNSELECTED, &[("kind", kind)], u32::try_from(count).unwrap_or(u32::MAX));

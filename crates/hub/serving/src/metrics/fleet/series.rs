@@ -90,7 +90,8 @@ impl Series {
         let mut text = String::new();
         for ((name, _), series) in self.0.iter().filter(|((name, _), _)| name.starts_with(prefix)) {
             for (labels, value) in series {
-                let labels: Vec<_> = labels.iter().map(|it| format!("{}={}", it.0, it.1)).collect();
+                let labels: Vec<_> =
+                    labels.iter().map(|(label, value)| format!("{label}={value}")).collect();
                 text.push_str(&format!("{name}{{{}}} {value}\n", labels.join(",")));
             }
         }

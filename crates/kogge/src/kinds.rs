@@ -71,7 +71,7 @@ pub fn split<'a>(object: &'a str, name: Option<&'a str>) -> anyhow::Result<(&'a 
         (parts, None) => parts,
         (Some(_), Some(_)) => anyhow::bail!("give KIND/NAME or KIND NAME, not both"),
     };
-    let parts = parts.filter(|it| !it.0.is_empty() && !it.1.is_empty());
+    let parts = parts.filter(|(kind, name)| !kind.is_empty() && !name.is_empty());
     parts.ok_or_else(|| {
         anyhow::anyhow!("{object} is not an object; write KIND/NAME, such as deploy/web")
     })

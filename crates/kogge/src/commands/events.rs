@@ -191,15 +191,17 @@ fn table(items: &[Item], namespaces: bool, wide: bool, now: Timestamp) -> String
         (wide, "SOURCE", &|it| it.source.clone()),
         (true, "MESSAGE", &|it| it.message.trim().to_owned()),
     ];
-    let shown = || columns.iter().filter(|it| it.0);
-    let mut rows: Vec<Vec<String>> = vec![shown().map(|it| it.1.to_owned()).collect()];
-    rows.extend(items.iter().map(|item| shown().map(|it| printable(&(it.2)(item))).collect()));
+    let shown = || columns.iter().filter(|(is_shown, ..)| *is_shown);
+    let mut rows: Vec<Vec<String>> = vec![shown().map(|&(_, title, _)| title.to_owned()).collect()];
+    rows.extend(
+        items.iter().map(|item| shown().map(|(_, _, cell)| printable(&cell(item))).collect()),
+    );
     Table::KUBECTL.format(&rows)
 }
 
 fn object(text: &str) -> Result<(String, String), &'static str> {
-    let parts = text.split_once('/').filter(|it| !it.0.is_empty() && !it.1.is_empty());
-    parts.map(|it| (it.0.to_owned(), it.1.to_owned())).ok_or("it must be KIND/NAME")
+    let parts = text.split_once('/').filter(|(kind, name)| !kind.is_empty() && !name.is_empty());
+    parts.map(|(kind, name)| (kind.to_owned(), name.to_owned())).ok_or("it must be KIND/NAME")
 }
 
 fn time(text: &str) -> Result<Timestamp, &'static str> {

@@ -63,10 +63,13 @@ pub fn rotated(dir: &Path, find: impl Fn(&str) -> Option<Bytes>) -> anyhow::Resu
     let text = |bytes: Option<Bytes>| String::from_utf8(bytes?.into()).ok();
     let stored = match rotated {
         Some(json) => serde_json::from_slice(&json).ok(),
-        None => text(certificate).zip(text(ca_key)).map(|it| Authority::first(it.0, it.1)),
+        None => text(certificate)
+            .zip(text(ca_key))
+            .map(|(certificate, key)| Authority::first(certificate, key)),
     };
-    let has_ca =
-        Authority::load(&dir.join("hub/pki"))?.zip(stored).is_some_and(|it| it.0.succeeds(&it.1));
+    let has_ca = Authority::load(&dir.join("hub/pki"))?
+        .zip(stored)
+        .is_some_and(|(own, stored)| own.succeeds(&stored));
     let is_newer = |entry: &Entry| {
         let order = || kogge_net::compare_keys(&entry.value, fleet_keys.as_ref()?);
         (has_ca && entry.key.starts_with(&key("hub/pki/")))

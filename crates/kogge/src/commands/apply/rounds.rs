@@ -232,7 +232,8 @@ impl New {
         let all = || manifests.iter().map(|it| &it.value);
         let is_namespace = |it: &&Value| ObjectKey::of(it).is_namespace();
         let name = |it: &Value| object::name(it).to_owned();
-        let policies = all().map(kind_of).filter(|it| order::is_policy(&it.0, &it.1)).count();
+        let policies =
+            all().map(kind_of).filter(|(group, kind)| order::is_policy(group, kind)).count();
         Self {
             has_both: (1..manifests.len()).contains(&policies),
             kinds: all().filter(|it| is_definition(it)).map(defined_by).collect(),
@@ -249,7 +250,7 @@ impl New {
     /// Returns the missing kind or namespace, if the files define it. A dry run cannot create it,
     /// so the server cannot check the object.
     fn missing(&self, key: &ObjectKey, error: &Error) -> Option<String> {
-        let is_kind = |it: &Kind| (&it.0, &it.1) == (&key.group, &key.kind);
+        let is_kind = |(group, kind): &Kind| (group, kind) == (&key.group, &key.kind);
         match error.fault {
             Fault::NoSuchKind { .. } if self.kinds.iter().any(is_kind) => {
                 Some(format!("kind {}", key.kind))

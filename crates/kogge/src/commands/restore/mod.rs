@@ -302,7 +302,8 @@ fn announcement(backup: &Backup, destination: &Destination, dry_run: bool) -> St
 }
 
 fn mapping(text: &str) -> Result<(String, String), &'static str> {
-    let names = text.split_once(':').filter(|it| dns_label(it.0).and(dns_label(it.1)).is_ok());
+    let names =
+        text.split_once(':').filter(|(from, to)| dns_label(from).and(dns_label(to)).is_ok());
     let names = names.map(|(from, to)| (from.to_owned(), to.to_owned()));
     names.ok_or("it must be two names of namespaces, such as shop:shop-copy")
 }

@@ -144,7 +144,9 @@ fn growth(round: &Round<'_>, owner: usize) -> Vec<FreeCapacity> {
         add(free, nodes, true, supply.group.price);
         add(free, supply.coming as u64, false, None);
     }
-    for (_, machine) in round.machines_of(owner).filter(|it| it.1.stage == Stage::Starting) {
+    for (_, machine) in
+        round.machines_of(owner).filter(|(_, machine)| machine.stage == Stage::Starting)
+    {
         let is_counted = machine.node.ready && takes_any_pod(machine.node);
         if let Some(free) = machine.supply.and_then(open).filter(|_| !is_counted) {
             add(free, 1, false, None);

@@ -117,16 +117,16 @@ impl<'a> Round<'a> {
     }
 
     pub fn machines_of(&self, owner: usize) -> impl Iterator<Item = (usize, &Machine<'a>)> {
-        self.machines.iter().enumerate().filter(move |it| it.1.owner == Some(owner))
+        self.machines.iter().enumerate().filter(move |(_, machine)| machine.owner == Some(owner))
     }
 
     pub fn supplies_of(&self, owner: usize) -> impl Iterator<Item = (usize, &Supply<'a>)> {
-        self.supplies.iter().enumerate().filter(move |it| it.1.owner == Some(owner))
+        self.supplies.iter().enumerate().filter(move |(_, supply)| supply.owner == Some(owner))
     }
 
     /// Returns the number of an autoscaler's nodes in one stage.
     pub fn count(&self, owner: usize, stage: Stage) -> usize {
-        self.machines_of(owner).filter(|it| it.1.stage == stage).count()
+        self.machines_of(owner).filter(|(_, machine)| machine.stage == stage).count()
     }
 
     /// Returns the number of nodes that `maxAvailable` still allows. Each machine counts that costs

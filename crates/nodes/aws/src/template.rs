@@ -76,11 +76,16 @@ fn of_machine(Sources { region, zones, machine, .. }: &Sources<'_>) -> NodeTempl
         ("pods", PODS, ""),
         ("nvidia.com/gpu", machine.gpus, ""),
     ];
-    let amounts = amounts.iter().filter(|it| it.1 > 0);
+    let amounts = amounts.iter().filter(|(_, amount, _)| *amount > 0);
     NodeTemplate {
-        labels: labels.iter().filter_map(|it| Some((it.0.to_owned(), it.1?.to_owned()))).collect(),
+        labels: labels
+            .iter()
+            .filter_map(|&(label, value)| Some((label.to_owned(), value?.to_owned())))
+            .collect(),
         taints: Vec::new(),
-        capacity: amounts.map(|it| (it.0.to_owned(), format!("{}{}", it.1, it.2))).collect(),
+        capacity: amounts
+            .map(|&(name, amount, unit)| (name.to_owned(), format!("{amount}{unit}")))
+            .collect(),
     }
 }
 

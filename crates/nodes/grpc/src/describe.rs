@@ -126,7 +126,8 @@ pub(crate) fn unsupported(options: &wire::Options) -> Option<String> {
         ("zeroOrMaxNodeScaling", options.zero_or_max),
         ("ignoreDaemonSetsUtilization", options.ignores_daemon_sets),
     ];
-    let names: Vec<&str> = all.iter().filter(|it| it.1).map(|it| it.0).collect();
+    let names: Vec<&str> =
+        all.iter().filter(|(_, is_set)| *is_set).map(|(name, _)| *name).collect();
     let fix = "the settings of the ClusterAutoscaler apply instead";
     (!names.is_empty())
         .then(|| format!("the gRPC server sets unsupported options: {}; {fix}", names.join(", ")))

@@ -109,7 +109,10 @@ impl Volume {
             let values = object::label(volume, key)?.split("__").map(str::to_owned).collect();
             Some(one_of(key, values))
         };
-        let migrated = MIGRATED.iter().find(|it| spec[it.0].is_object()).map(|it| it.2);
+        let migrated = MIGRATED
+            .iter()
+            .find(|(field, ..)| spec[*field].is_object())
+            .map(|(_, _, driver)| *driver);
         let terms = spec["nodeAffinity"]["required"]["nodeSelectorTerms"].as_array();
         // A term that cannot be read matches no node.
         let term = |term: &Value| NodeSelectorTerm::from_value(term).unwrap_or_default();
@@ -142,7 +145,10 @@ impl StorageClass {
         let terms: Vec<_> = json::items(&class["allowedTopologies"]).iter().map(term).collect();
         let driver = match json::text(&class["provisioner"]) {
             "kubernetes.io/no-provisioner" => "",
-            name => MIGRATED.iter().find(|it| it.1 == name).map_or(name, |it| it.2),
+            name => MIGRATED
+                .iter()
+                .find(|(_, provisioner, _)| *provisioner == name)
+                .map_or(name, |(_, _, driver)| *driver),
         };
         let default = object::annotation(class, DEFAULT_STORAGE_CLASS);
         Self {

@@ -87,10 +87,11 @@ fn find_candidates<'a>(
     owner: usize,
     budgets: &Budgets<'a>,
 ) -> Vec<Candidate> {
-    let is_rolling =
-        round.machines_of(owner).any(|it| it.1.is_draining && it.1.stage == Stage::Ready);
+    let is_rolling = round
+        .machines_of(owner)
+        .any(|(_, machine)| machine.is_draining && machine.stage == Stage::Ready);
     let mut candidates = Vec::new();
-    for at in round.machines_of(owner).map(|it| it.0).collect::<Vec<_>>() {
+    for at in round.machines_of(owner).map(|(at, _)| at).collect::<Vec<_>>() {
         let machine = &mut round.machines[at];
         if machine.stage == Stage::Leaving {
             machine.decision = (reason::LEAVING, "goes: its provider is removing it".to_owned());
@@ -167,7 +168,7 @@ fn wait(round: &mut Round<'_>, owner: usize, mut unneeded: Vec<Candidate>) -> Ve
 fn begin(round: &mut Round<'_>, owner: usize, due: &[Candidate], mut is_rolling: bool) {
     let mut cordoned = round
         .machines_of(owner)
-        .filter(|it| it.1.is_draining && it.1.stage == Stage::Ready)
+        .filter(|(_, machine)| machine.is_draining && machine.stage == Stage::Ready)
         .count();
     let is_growing = round.autoscalers[owner].outcome.status.up > 0;
     let mut empty = Vec::new();
@@ -198,8 +199,9 @@ fn begin(round: &mut Round<'_>, owner: usize, due: &[Candidate], mut is_rolling:
         );
     }
     let mut taints = Vec::new();
-    for (at, machine) in
-        round.machines_of(owner).filter(|it| !it.1.is_draining && it.1.stage != Stage::Leaving)
+    for (at, machine) in round
+        .machines_of(owner)
+        .filter(|(_, machine)| !machine.is_draining && machine.stage != Stage::Leaving)
     {
         let is_tainted = has_unneeded_taint(machine.node);
         if is_tainted != (follows[at] && (is_rolling || is_tainted)) {
@@ -216,8 +218,11 @@ fn remove_lost(round: &mut Round<'_>, owner: usize) {
     let is_lost = |machine: &Machine<'_>| {
         machine.memory.unready_since.is_some_and(|it| round.now.duration_since(it) >= UNREADY_TIME)
     };
-    let lost: Vec<usize> =
-        round.machines_of(owner).filter(|it| is_lost(it.1)).map(|it| it.0).collect();
+    let lost: Vec<usize> = round
+        .machines_of(owner)
+        .filter(|(_, machine)| is_lost(machine))
+        .map(|(at, _)| at)
+        .collect();
     for at in lost
         .into_iter()
         .filter(|_| round.autoscalers[owner].outcome.status.up == 0)

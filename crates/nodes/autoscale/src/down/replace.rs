@@ -32,7 +32,7 @@ pub(super) fn replace(
     let spec = round.autoscalers[owner].spec;
     let now = round.now;
     let is_coming = round.count(owner, Stage::Starting) > 0
-        || round.supplies_of(owner).any(|it| it.1.coming > 0);
+        || round.supplies_of(owner).any(|(_, supply)| supply.coming > 0);
     follow(round, owner, is_coming);
     let autoscaler = &round.autoscalers[owner];
     let is_removing =
@@ -118,18 +118,19 @@ fn cheaper(
     let (supplies, offers) = offers(round, owner, &average_pod(round, owner));
     let priced = (0..offers.len())
         .filter_map(|at| Some((offers[at].tier, round.supplies[supplies[at]].group.price?, at)));
-    let mut cheaper: Vec<_> =
-        priced.filter(|it| it.1 < price && it.1 * 100 <= price * MAX_PRICE_PERCENT).collect();
+    let mut cheaper: Vec<_> = priced
+        .filter(|(_, offered, _)| *offered < price && *offered * 100 <= price * MAX_PRICE_PERCENT)
+        .collect();
     cheaper.sort_unstable();
     let left = if is_requested { Amounts::UNLIMITED } else { round.left(owner) };
-    cheaper.retain(|it| left.covers(round.supplies[supplies[it.2]].cost()));
+    cheaper.retain(|(_, _, offer)| left.covers(round.supplies[supplies[*offer]].cost()));
     // A pod that gets no node of its own, for example past maxPods, would fill the new one.
     let refused = || round.verdicts.iter().filter(|it| it.target.is_none());
     let is_wanted = |offer: usize| {
         refused()
             .any(|it| round.snapshot.may_take(round.classes[it.pods[0]], &offers[offer].pattern))
     };
-    cheaper.retain(|it| !is_wanted(it.2));
+    cheaper.retain(|(_, _, offer)| !is_wanted(*offer));
     for (_, new_price, at) in cheaper {
         let pattern = &offers[at].pattern;
         let mark = round.snapshot.mark();

@@ -53,7 +53,8 @@ impl Simulation {
         let mut destinations: Vec<usize> = (0..round.machines.len()).filter(takes_pods).collect();
         destinations.sort_by_key(|at| ranks[*at]);
         let average = average_pod(round, owner);
-        let ready = || round.machines_of(owner).filter(|it| it.1.stage == Stage::Ready);
+        let ready =
+            || round.machines_of(owner).filter(|(_, machine)| machine.stage == Stage::Ready);
         // Requests that may still fail do not count towards the minimum of a group.
         let spare =
             |it: &Supply<'_>| it.target.saturating_sub(it.group.min + it.coming + it.stalled);
@@ -66,7 +67,7 @@ impl Simulation {
             spare: round.supplies.iter().map(spare).collect(),
             nodes: ready().count(),
             capacity: ready()
-                .map(|it| pod_capacity(it.1.node, &average))
+                .map(|(_, machine)| pod_capacity(machine.node, &average))
                 .fold(0, usize::saturating_add),
             average,
             headroom: (0..round.machines.len())

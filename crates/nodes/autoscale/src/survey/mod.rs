@@ -65,7 +65,8 @@ pub(crate) fn survey<'a>(
         requests::follow(&mut round, at, members);
     }
     for owner in 0..specs.len() {
-        let present = round.machines_of(owner).filter(|it| it.1.stage != Stage::Leaving).count();
+        let present =
+            round.machines_of(owner).filter(|(_, machine)| machine.stage != Stage::Leaving).count();
         let requested: usize = round.supplies_of(owner).map(|(_, it)| it.coming + it.stalled).sum();
         round.autoscalers[owner].outcome.status.current = present + requested;
     }

@@ -93,10 +93,11 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let since = supply.memory.revision.map(|it| it.1).unwrap_or_default();
     let live = members.iter().map(|number| (Some(*number), &round.machines[*number]));
     let live = live.filter(|(_, it)| it.stage == Stage::Ready && since <= it.node.created);
-    let mut samples: Vec<(Option<usize>, &Node)> = live.map(|it| (it.0, &**it.1.node)).collect();
+    let mut samples: Vec<(Option<usize>, &Node)> =
+        live.map(|(at, machine)| (at, &**machine.node)).collect();
     let last = supply.memory.sample.as_ref().map(|sample| recall(round, sample, declared));
     samples.splice(..0, last.iter().map(|node| (None, node)));
-    let youngest = samples.iter().max_by_key(|it| it.1.created).copied();
+    let youngest = samples.iter().max_by_key(|(_, node)| node.created).copied();
     let birth =
         youngest.and_then(|it| birth_of(round, it.0?, declared)).or(supply.memory.birth.clone());
     let mut template = match youngest {
@@ -122,7 +123,7 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
             && !STATUS_TAINTS.iter().any(|it| taint.key.starts_with(it))
     });
     // A new node has no limits until its drivers have registered.
-    let reported = samples.iter().filter_map(|it| surroundings.volume_limits(&it.1.name));
+    let reported = samples.iter().filter_map(|(_, node)| surroundings.volume_limits(&node.name));
     let remembered = || supply.memory.sample.as_ref()?.limits.clone().map(Arc::new);
     let limits = reported.max_by_key(|it| it.len()).or_else(remembered);
     let sample = youngest.and_then(|it| it.0).or(samples.last().and_then(|it| it.0));

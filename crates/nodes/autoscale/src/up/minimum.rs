@@ -145,8 +145,9 @@ fn choose(
 
 /// Returns the number of nodes that are ready or coming, and their capacity for average pods.
 fn usable(round: &Round<'_>, owner: usize, average: &Resources) -> (usize, usize) {
-    let present =
-        round.machines_of(owner).filter(|it| matches!(it.1.stage, Stage::Ready | Stage::Starting));
+    let present = round
+        .machines_of(owner)
+        .filter(|(_, machine)| matches!(machine.stage, Stage::Ready | Stage::Starting));
     let present = present.map(|(at, _)| (1, round.snapshot.node(at).node()));
     let coming = round.supplies_of(owner).map(|(_, it)| (it.coming, &it.template));
     present.chain(coming).fold((0, 0), |(nodes, pods), (count, node)| {
@@ -166,7 +167,8 @@ fn limit(round: &Round<'_>, owner: usize) -> String {
     }
     let obstacle =
         |it: &Supply<'_>| Some(format!("node group {} {}", it.group.name, it.obstacle(round.now)?));
-    let groups: Vec<String> = round.supplies_of(owner).filter_map(|it| obstacle(it.1)).collect();
+    let groups: Vec<String> =
+        round.supplies_of(owner).filter_map(|(_, supply)| obstacle(supply)).collect();
     if groups.is_empty() { without_groups(round).to_owned() } else { text::list(groups, 5) }
 }
 

@@ -38,7 +38,7 @@ pub(crate) fn offers(
         (Reverse(priority), is_on_demand, price(supply).is_none())
     };
     let able: Vec<_> =
-        round.supplies_of(owner).filter(|it| it.1.available(round.now) > 0).collect();
+        round.supplies_of(owner).filter(|(_, supply)| supply.available(round.now) > 0).collect();
     let ranks: BTreeSet<_> = able.iter().map(|it| rank(it.1)).collect();
     let offer = |(at, supply): (usize, &Supply<'_>)| {
         let offer = Offer {

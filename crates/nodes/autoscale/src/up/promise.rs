@@ -58,8 +58,8 @@ pub(super) fn complete(
     }
     let grown = round.supplies_of(owner).filter(|(_, it)| it.group.target < it.target);
     promise.sizes = grown.map(|(_, it)| (it.group.name.clone(), it.target)).collect();
-    let growing = round.supplies_of(owner).filter(|it| it.1.coming > 0);
-    promise.groups = growing.map(|it| it.1.group.name.clone()).collect();
+    let growing = round.supplies_of(owner).filter(|(_, supply)| supply.coming > 0);
+    promise.groups = growing.map(|(_, supply)| supply.group.name.clone()).collect();
     promise.limits = limits(round, owner);
 }
 
@@ -107,7 +107,8 @@ pub(super) fn is_supplied(round: &Round<'_>, promise: &Promise) -> bool {
 pub(super) fn finish_requests(round: &mut Round<'_>, owner: usize, promise: &Promise) -> bool {
     let mut lacking = Vec::new();
     for (name, size) in &promise.sizes {
-        let Some((at, supply)) = round.supplies_of(owner).find(|it| it.1.group.name == *name)
+        let Some((at, supply)) =
+            round.supplies_of(owner).find(|(_, supply)| supply.group.name == *name)
         else {
             return false;
         };

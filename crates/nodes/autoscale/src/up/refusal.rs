@@ -38,7 +38,8 @@ pub(super) fn explain(round: &mut Round<'_>, owner: usize, queues: &mut [Queue])
         if queue.refusal.as_ref().is_some_and(|it| it.is_close) {
             continue;
         }
-        let mut patterns = round.supplies_of(owner).filter_map(|it| it.1.pattern.as_ref());
+        let mut patterns =
+            round.supplies_of(owner).filter_map(|(_, supply)| supply.pattern.as_ref());
         let is_close = patterns.any(|it| round.snapshot.may_take(queue.class, it));
         drop(patterns);
         if !is_close && queue.refusal.is_some() {

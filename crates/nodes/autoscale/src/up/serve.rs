@@ -139,15 +139,15 @@ fn is_new(round: &Round<'_>, at: usize) -> bool {
 /// Returns the demand of each queue within `maxPods`. System pods use none of that limit, and neither
 /// do pods for which no group of this autoscaler has a node.
 fn allowed(round: &Round<'_>, owner: usize, queues: &mut [Queue]) -> Vec<Demand> {
-    let starting = round.machines_of(owner).filter(|it| it.1.stage == Stage::Starting);
-    let starting: Vec<usize> = starting.filter_map(|it| it.1.supply).collect();
+    let starting = round.machines_of(owner).filter(|(_, machine)| machine.stage == Stage::Starting);
+    let starting: Vec<usize> = starting.filter_map(|(_, machine)| machine.supply).collect();
     let delivering = round
         .supplies_of(owner)
         .filter(|(at, it)| it.coming + it.available(round.now) > 0 || starting.contains(at));
     let patterns: Vec<_> = delivering.filter_map(|it| it.1.pattern.as_ref()).collect();
     let counts = |pod: &Pod| has_to_move(pod) && !pod.deleting() && pod.namespace != KUBE_SYSTEM;
     let running = || {
-        let pods = round.machines_of(owner).flat_map(|it| &it.1.pods);
+        let pods = round.machines_of(owner).flat_map(|(_, machine)| &machine.pods);
         pods.filter(|number| counts(round.pod(**number))).count()
     };
     let most = round.autoscalers[owner].spec.max_pods;

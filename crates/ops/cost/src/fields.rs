@@ -28,7 +28,7 @@ pub(crate) fn amounts(list: &Value) -> Amounts {
 pub(crate) fn amounts_of(resources: &Resources) -> Amounts {
     let positive = |it: i64| u64::try_from(it).unwrap_or(0);
     let count = |it: i64| positive(it).min(MAX_COUNT);
-    let gpus = resources.iter().filter(|it| it.0.is_gpu()).map(|it| it.1);
+    let gpus = resources.iter().filter(|(name, _)| name.is_gpu()).map(|(_, amount)| amount);
     let gpus = gpus.fold(0, i64::saturating_add);
     [count(resources.milli_cpu()), positive(resources.memory()), count(gpus)]
 }

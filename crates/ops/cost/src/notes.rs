@@ -38,15 +38,18 @@ pub(crate) fn on_savings(bill: &Bill) -> Vec<String> {
 }
 
 pub(crate) fn is_complete(bill: &Bill, view: &View) -> bool {
-    let mut gaps = bill.gaps.iter().filter(|it| view.has(&it.0));
-    bill.clusters.iter().all(|it| it.1.is_ok() || !view.has(it.0))
-        && !gaps.any(|it| matches!(it.1, Gap::Volumes | Gap::LoadBalancers))
+    let mut gaps = bill.gaps.iter().filter(|(cluster, ..)| view.has(cluster));
+    bill.clusters.iter().all(|(name, result)| result.is_ok() || !view.has(name))
+        && !gaps.any(|(_, gap, _)| matches!(*gap, Gap::Volumes | Gap::LoadBalancers))
 }
 
 /// Clusters with the same gap and the same reason share a warning.
 pub(crate) fn warnings(bill: &Bill, view: &View) -> Vec<String> {
-    let unread = bill.clusters.iter().filter_map(|it| Some((it.0, None, it.1.as_ref().err()?)));
-    let gaps = bill.gaps.iter().map(|it| (&it.0, Some(it.1), &it.2));
+    let unread = bill
+        .clusters
+        .iter()
+        .filter_map(|(name, result)| Some((name, None, result.as_ref().err()?)));
+    let gaps = bill.gaps.iter().map(|(cluster, gap, reason)| (cluster, Some(*gap), reason));
     let mut folded: BTreeMap<_, Vec<&String>> = BTreeMap::new();
     for (cluster, gap, reason) in unread.chain(gaps).filter(|it| view.has(it.0)) {
         folded.entry((gap, reason.as_str())).or_default().push(cluster);
@@ -83,7 +86,8 @@ fn empty_selection(bill: &Bill, view: &View) -> Option<String> {
 }
 
 fn over_allocation(bill: &Bill, view: &View) -> Option<String> {
-    let read = bill.clusters.iter().filter_map(|it| Some((it.0, it.1.as_ref().ok()?)));
+    let read =
+        bill.clusters.iter().filter_map(|(name, result)| Some((name, result.as_ref().ok()?)));
     let excess = read.map(|(name, it)| (name, view.per.cents(it.over_allocated).0));
     let (names, cents): (Vec<_>, Vec<_>) = excess.filter(|it| it.1 > 0 && view.has(it.0)).unzip();
     (!names.is_empty()).then(|| {

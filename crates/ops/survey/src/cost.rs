@@ -77,7 +77,7 @@ pub async fn fleet(
     sample: Duration,
     now: Timestamp,
 ) -> Result<Fleet, Error> {
-    let kinds = REQUIRED.into_iter().chain(OPTIONAL.map(|it| it.0)).collect();
+    let kinds = REQUIRED.into_iter().chain(OPTIONAL.map(|(kind, _)| kind)).collect();
     let mut request = Request { kinds, clusters: clusters.to_vec(), ..Request::default() };
     let mut fleet = match read(hub, &request, now).await {
         Ok(snapshot) if snapshot.unlisted.is_none() => fleet_of(snapshot),
@@ -120,7 +120,7 @@ fn cluster_of(read: &kogge_checks::Cluster) -> Result<Cluster, String> {
     for object in read.objects() {
         cluster.record(object.kind(), object);
     }
-    cluster.gaps.extend(OPTIONAL.iter().filter_map(|it| Some((it.1, reason(&it.0)?))));
+    cluster.gaps.extend(OPTIONAL.iter().filter_map(|(kind, gap)| Some((*gap, reason(kind)?))));
     Ok(cluster)
 }
 

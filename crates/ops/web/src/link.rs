@@ -18,16 +18,17 @@ pub struct Params(Vec<(String, String)>);
 
 impl Params {
     pub fn parse(text: &[u8]) -> Self {
-        let pairs = form_urlencoded::parse(text).map(|it| (it.0.into(), it.1.trim().to_owned()));
-        Self(pairs.filter(|it| !it.1.is_empty()).collect())
+        let pairs = form_urlencoded::parse(text)
+            .map(|(name, value)| (name.into(), value.trim().to_owned()));
+        Self(pairs.filter(|(_, value)| !value.is_empty()).collect())
     }
 
     pub fn get(&self, name: &str) -> &str {
-        self.0.iter().find(|it| it.0 == name).map_or("", |it| &it.1)
+        self.0.iter().find(|(key, _)| *key == name).map_or("", |(_, value)| value)
     }
 
     pub fn all(&self, name: &str) -> Vec<&str> {
-        self.0.iter().filter(|it| it.0 == name).map(|it| it.1.as_str()).collect()
+        self.0.iter().filter(|(key, _)| *key == name).map(|(_, value)| value.as_str()).collect()
     }
 
     /// Returns a link to the same page with some parameters replaced.

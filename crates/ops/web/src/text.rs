@@ -38,7 +38,8 @@ pub fn scope(namespace: &str) -> Command {
 
 /// Removes the user and the password from an HTTP URL.
 pub fn without_credentials(url: &str) -> String {
-    let parts = url.split_once("://").and_then(|it| Some((it.0, it.1.rsplit_once('@')?)));
+    let parts =
+        url.split_once("://").and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?)));
     match parts {
         Some((scheme, (user, rest))) if scheme.starts_with("http") || user.contains(':') => {
             format!("{scheme}://{rest}")

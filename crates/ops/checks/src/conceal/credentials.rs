@@ -84,7 +84,7 @@ fn by_format(text: &str) -> Option<&'static str> {
     words.find_map(|word| {
         let fits =
             |prefix, least| word.strip_prefix(prefix).is_some_and(|rest: &str| rest.len() >= least);
-        TOKENS.iter().find(|(prefix, least, _)| fits(*prefix, *least)).map(|it| it.2)
+        TOKENS.iter().find(|(prefix, least, _)| fits(*prefix, *least)).map(|(_, _, name)| *name)
     })
 }
 

@@ -193,8 +193,10 @@ pub fn resolve(ports: &[Port], destination: &Pods) -> Ports {
     let numbers = |port: &Port| match port {
         Port::Range(protocol, first, last) => Ports::range(*protocol, *first, *last),
         Port::Named(protocol, name) => {
-            let named = destination.ports.iter().filter(|it| (&it.0, it.1) == (name, *protocol));
-            named.map(|it| Ports::range(it.1, it.2, it.2)).collect()
+            let named = destination.ports.iter().filter(|(own_name, own_protocol, _)| {
+                (own_name, *own_protocol) == (name, *protocol)
+            });
+            named.map(|(_, protocol, number)| Ports::range(*protocol, *number, *number)).collect()
         }
     };
     ports.iter().map(numbers).collect()

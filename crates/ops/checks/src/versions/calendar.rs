@@ -81,7 +81,11 @@ impl Calendar {
 
     /// The released versions, newest first.
     pub fn released(&self, today: Date) -> impl Iterator<Item = Minor> {
-        self.0.iter().rev().filter(move |it| it.1.date <= today).map(|it| *it.0)
+        self.0
+            .iter()
+            .rev()
+            .filter(move |(_, release)| release.date <= today)
+            .map(|(minor, _)| *minor)
     }
 
     /// Refuses a target that cannot be released within a year. Kubernetes has three releases in one.

@@ -87,7 +87,7 @@ impl Sheet {
     }
 
     fn is_spot(&self, node: &Node) -> bool {
-        let own = self.spot_label.iter().map(|it| (it.0.as_str(), it.1.as_str()));
+        let own = self.spot_label.iter().map(|(label, value)| (label.as_str(), value.as_str()));
         own.chain(SPOT_LABELS)
             .any(|(key, value)| node.labels.get(key).is_some_and(|it| it == value))
     }

@@ -139,7 +139,9 @@ fn destination(spec: &mut Fields, input: &Input) -> Result<(String, String), Str
     if server.is_empty() && name.is_empty() {
         return Err(spec.about("destination", "it has neither a server nor a name"));
     }
-    let is_it = |it: &(String, String)| if name.is_empty() { it.0 == server } else { it.1 == name };
+    let is_it = |(own_server, own_name): &(String, String)| {
+        if name.is_empty() { *own_server == server } else { *own_name == name }
+    };
     Ok(input.known_clusters().find(is_it).unwrap_or((server, name)))
 }
 

@@ -73,7 +73,9 @@ fn clusters(rules: &[Value], spec: &mut Fields, input: &Input) -> Option<Value> 
     let literal = |rule: &Value| {
         let [server, name] = ["/server", "/name"].map(|it| text(rule, it).trim_start_matches('!'));
         let [server, name] = [server, name].map(|it| if it.contains(WILDCARDS) { "" } else { it });
-        let is_known = input.known_clusters().any(|it| it.0 == server || it.1 == name);
+        let is_known = input
+            .known_clusters()
+            .any(|(own_server, own_name)| own_server == server || own_name == name);
         (!is_known && [server, name] != ["", ""]).then(|| (server.to_owned(), name.to_owned()))
     };
     // A pattern that is open to an unknown cluster is open to those that join later.

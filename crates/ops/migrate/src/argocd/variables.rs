@@ -94,7 +94,8 @@ fn with_words(template: &str) -> String {
     let mut pieces = template.split("{{");
     let mut text = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        match piece.split_once("}}").and_then(|it| Some((variable(it.0.trim())?, it.1))) {
+        match piece.split_once("}}").and_then(|(inner, rest)| Some((variable(inner.trim())?, rest)))
+        {
             Some((variable, rest)) => {
                 text += START;
                 for byte in variable.bytes() {
@@ -132,7 +133,7 @@ fn replace_words(text: &str, with: impl Fn(&str) -> String) -> String {
     let mut pieces = text.split(START);
     let mut text = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        match piece.split_once(END).and_then(|it| Some((decoded(it.0)?, it.1))) {
+        match piece.split_once(END).and_then(|(inner, rest)| Some((decoded(inner)?, rest))) {
             Some((variable, rest)) => text.extend([with(&variable).as_str(), rest]),
             None => text.extend([START, piece]),
         }

@@ -67,7 +67,11 @@ fn patch(key: &ObjectKey, draft: &Draft, live: &Value) -> Result<Option<Value>, 
     };
     let original = read(&draft.original)?;
     let patch = changes(&original, &read(&draft.text)?);
-    match patch.as_ref().zip(changes(&original, live)).and_then(|it| overlap(it.0, &it.1)) {
+    match patch
+        .as_ref()
+        .zip(changes(&original, live))
+        .and_then(|(own, others)| overlap(own, &others))
+    {
         Some(field) => Err(format!(
             "somebody has changed {field} meanwhile; copy your changes, and open the page again"
         )),

@@ -64,7 +64,8 @@ impl Cache {
         let mut entries = locks::lock(&self.entries);
         if entries.len() >= MAX_ENTRIES
             && !entries.contains_key(&key)
-            && let Some(oldest) = entries.iter().min_by_key(|it| it.1.read).map(|it| it.0.clone())
+            && let Some(oldest) =
+                entries.iter().min_by_key(|(_, entry)| entry.read).map(|(key, _)| key.clone())
         {
             entries.remove(&oldest);
         }

@@ -66,7 +66,11 @@ pub async fn page(visit: &Visit, name: &str) -> Result<Page> {
         (Action::Drain, !Step::is_draining(taints)),
         (Action::Uncordon, taints.iter().any(|it| it.key == CORDON_TAINT)),
     ];
-    let offered: Vec<_> = offered.into_iter().filter(|it| it.1).map(|it| it.0).collect();
+    let offered: Vec<_> = offered
+        .into_iter()
+        .filter(|(_, is_offered)| *is_offered)
+        .map(|(action, _)| action)
+        .collect();
     let actions = actions::buttons(visit, &key, &offered).await?;
     let buttons = html! {
         (actions)

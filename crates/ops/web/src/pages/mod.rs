@@ -94,7 +94,7 @@ pub async fn sections(visit: &Visit) -> Result<Vec<Section>> {
         (Section::COST, may_list(kind::CLUSTER.resource())),
         (Section::UPGRADE, may_list(kind::CLUSTER.resource())),
     ];
-    Ok(sections.into_iter().filter(|it| it.1).map(|it| it.0).collect())
+    Ok(sections.into_iter().filter(|(_, is_shown)| *is_shown).map(|(section, _)| section).collect())
 }
 
 async fn sees(visit: &Visit, kind: Kind) -> Result<bool> {

@@ -242,7 +242,7 @@ fn hints() -> Markup {
         ("cm/dns", "One kind, with a name that kubectl accepts"),
         ("web @eu-*", "Only in these clusters"),
     ];
-    parts::details(&hints.map(|it| (it.0, it.1.to_owned())))
+    parts::details(&hints.map(|(label, hint)| (label, hint.to_owned())))
 }
 
 #[cfg(test)]

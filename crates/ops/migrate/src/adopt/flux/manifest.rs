@@ -71,7 +71,7 @@ fn extract_item(item: &Value, fields: &Map<String, Value>) -> Option<Value> {
         let (form, id) = name.split_once(':')?;
         match (form, id.parse().ok()?) {
             ("v", value) => (*item == value).then_some(value),
-            ("k", Value::Object(keys)) if keys.iter().all(|it| item[it.0] == *it.1) => {
+            ("k", Value::Object(keys)) if keys.iter().all(|(key, value)| item[key] == *value) => {
                 let mut part = extract(item, inner);
                 part.as_object_mut()?.extend(keys);
                 Some(part)

@@ -142,7 +142,8 @@ fn has_all(stored: &Value, wanted: &Value) -> bool {
     match (stored, wanted) {
         (_, Value::Object(fields)) => fields.iter().all(|(name, it)| has_all(&stored[name], it)),
         (Value::Array(stored), Value::Array(wanted)) => {
-            stored.len() == wanted.len() && stored.iter().zip(wanted).all(|it| has_all(it.0, it.1))
+            stored.len() == wanted.len()
+                && stored.iter().zip(wanted).all(|(stored, wanted)| has_all(stored, wanted))
         }
         _ => stored == wanted,
     }

@@ -63,7 +63,8 @@ async fn reach_all(
     }
     all(clusters.iter().map(|cluster| async move {
         let name = object::name(cluster);
-        let file = files.iter().find(|it| it.0 == name).map(|it| it.1.as_path());
+        let file =
+            files.iter().find(|(cluster, _)| *cluster == name).map(|(_, path)| path.as_path());
         Access::reach(karmada, hub, cluster, file).await.with_context(|| match file {
             Some(file) => format!("could not use {} for cluster {name}", file.display()),
             None => {

@@ -180,7 +180,10 @@ fn call(function: &str, arguments: &[Value]) -> Option<Value> {
             let format = format.replace("%v", "%s").replace("%d", "%s");
             let parts: Vec<&str> = format.split("%s").collect();
             let fits = parts.len() == values.len() + 1 && !parts.concat().contains('%');
-            let pieces = parts.iter().zip(values.iter().chain(&[""])).flat_map(|it| [*it.0, *it.1]);
+            let pieces = parts
+                .iter()
+                .zip(values.iter().chain(&[""]))
+                .flat_map(|(part, value)| [*part, *value]);
             fits.then(|| pieces.collect::<String>())?.into()
         }
         _ => return None,

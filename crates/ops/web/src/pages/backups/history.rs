@@ -72,7 +72,8 @@ fn backup(backup: &Backup, may_restore: bool, now: Timestamp) -> Markup {
 /// Shows an annotation such as `Passed at 2026-01-31T12:00:00Z`.
 fn last_test(annotation: Option<&str>, now: Timestamp) -> Markup {
     let parts = annotation.and_then(|it| it.split_once(" at "));
-    let Some((result, Ok(time))) = parts.map(|it| (it.0, it.1.parse::<Timestamp>())) else {
+    let Some((result, Ok(time))) = parts.map(|(result, time)| (result, time.parse::<Timestamp>()))
+    else {
         return html! { span.muted { "never" } };
     };
     let tone = match result {

@@ -73,7 +73,7 @@ impl Subject {
             (Section::NODES, self.is(&Resource::nodes()) || kind::AUTOSCALER.matches(&self.key)),
             (Section::FLEET, kind::CLUSTER.matches(&self.key)),
         ];
-        sections.into_iter().find(|it| it.1).map(|it| it.0)
+        sections.into_iter().find(|(_, applies)| *applies).map(|(section, _)| section)
     }
 
     /// Returns the tabs that the kind has and the user may see.
@@ -99,7 +99,7 @@ impl Subject {
             ),
             ("YAML", true),
         ];
-        tabs.into_iter().filter(|it| it.1).map(|it| it.0).collect()
+        tabs.into_iter().filter(|(_, is_shown)| *is_shown).map(|(tab, _)| tab).collect()
     }
 
     pub fn status(&self) -> Option<Status> {

@@ -63,10 +63,12 @@ pub(super) fn of_value(
 
 /// Rules see only the name of an object, and none of its other metadata.
 fn visible(object: &Value) -> Value {
-    let names = entries(&object["metadata"]).filter(|it| it.0 == "name" || it.0 == "generateName");
-    let fields =
-        entries(object).filter(|it| it.0 != "metadata").map(|it| (it.0.clone(), it.1.clone()));
-    let metadata = Value::Object(names.map(|it| (it.0.clone(), it.1.clone())).collect());
+    let names =
+        entries(&object["metadata"]).filter(|(key, _)| *key == "name" || *key == "generateName");
+    let fields = entries(object)
+        .filter(|(key, _)| *key != "metadata")
+        .map(|(key, value)| (key.clone(), value.clone()));
+    let metadata = Value::Object(names.map(|(key, value)| (key.clone(), value.clone())).collect());
     Value::Object(fields.chain([("metadata".to_owned(), metadata)]).collect())
 }
 

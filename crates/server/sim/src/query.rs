@@ -14,12 +14,12 @@ impl Query {
     }
 
     pub fn all(&self, name: &str) -> Vec<String> {
-        self.0.iter().filter(|it| it.0 == name).map(|it| it.1.clone()).collect()
+        self.0.iter().filter(|(key, _)| *key == name).map(|(_, value)| value.clone()).collect()
     }
 
     /// Returns an empty text if the parameter is missing.
     pub fn text(&self, name: &str) -> &str {
-        self.0.iter().find(|it| it.0 == name).map_or("", |it| &it.1)
+        self.0.iter().find(|(key, _)| *key == name).map_or("", |(_, value)| value)
     }
 
     pub fn flag(&self, name: &str) -> Result<bool, Failure> {

@@ -92,7 +92,11 @@ impl Controller {
         if changed.starts_with(SECRETS) {
             return vec![changed.to_owned()];
         }
-        self.accounts.iter().filter(|it| it.1 == changed).map(|it| it.0.clone()).collect()
+        self.accounts
+            .iter()
+            .filter(|(_, account)| *account == changed)
+            .map(|(secret, _)| secret.clone())
+            .collect()
     }
 
     /// Returns `None` if the Secret needs another attempt.

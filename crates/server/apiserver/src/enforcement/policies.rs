@@ -100,7 +100,7 @@ pub(crate) fn validate(attempt: &Attempt<'_>, object: &Value) -> Result<(), Fail
 
 fn refusal(resource: &Resource, name: &str, message: String, reason: &'static str) -> Failure {
     let codes = [("Forbidden", 403), ("Unauthorized", 401), ("RequestEntityTooLarge", 413)];
-    let code = codes.into_iter().find(|it| it.0 == reason).map_or(422, |it| it.1);
+    let code = codes.into_iter().find(|(known, _)| *known == reason).map_or(422, |(_, code)| code);
     Failure { code, reason, ..resource.forbidden(name, &message) }
         .causes(vec![Cause::new("", "", message)])
 }

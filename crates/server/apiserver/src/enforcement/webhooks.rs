@@ -243,7 +243,10 @@ fn read_answer(
                 "response.patchType must be JSONPatch if there is a patch, and absent otherwise",
             ),
         ];
-        faults.into_iter().find(|it| it.0).map_or(Ok(()), |it| Err(it.1))?;
+        faults
+            .into_iter()
+            .find(|(is_fault, _)| *is_fault)
+            .map_or(Ok(()), |(_, message)| Err(message))?;
     }
     if encoded.is_empty() || !is_mutating {
         return Ok((response.clone(), None));

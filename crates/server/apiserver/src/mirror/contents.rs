@@ -84,7 +84,8 @@ impl Contents {
 
     pub fn remove_stale(&mut self, origin: &str) {
         let objects = self.origins.get(origin).into_iter().flat_map(|it| &it.objects);
-        let stale: Vec<Key> = objects.filter(|it| it.1.is_stale).map(|it| it.0.clone()).collect();
+        let stale: Vec<Key> =
+            objects.filter(|(_, object)| object.is_stale).map(|(key, _)| key.clone()).collect();
         for key in stale {
             self.remove(origin, &key);
         }

@@ -36,8 +36,10 @@ fn definition(newer: &Value) -> Value {
 }
 
 fn schema(newer: &Value) -> Value {
-    let kept = entries(newer).filter(|it| is_extension(it.0) || COPIED.contains(&it.0.as_str()));
-    let mut older: Map<String, Value> = kept.map(|it| (it.0.clone(), it.1.clone())).collect();
+    let kept =
+        entries(newer).filter(|(key, _)| is_extension(key) || COPIED.contains(&key.as_str()));
+    let mut older: Map<String, Value> =
+        kept.map(|(key, value)| (key.clone(), value.clone())).collect();
     if let Some(target) = newer["$ref"].as_str().or(newer["allOf"][0]["$ref"].as_str()) {
         older.insert(
             "$ref".into(),
@@ -56,7 +58,10 @@ fn schema(newer: &Value) -> Value {
     if let Some(all) = newer["properties"].as_object() {
         older.insert(
             "properties".into(),
-            all.iter().map(|it| (it.0.clone(), schema(it.1))).collect::<Map<_, _>>().into(),
+            all.iter()
+                .map(|(key, value)| (key.clone(), schema(value)))
+                .collect::<Map<_, _>>()
+                .into(),
         );
     }
     let is_needed = |name: &&Value| {
@@ -83,8 +88,8 @@ fn parameters(newer: &Value) -> Value {
 fn operation(newer: &Value) -> Value {
     let mut older = Value::Object(
         entries(newer)
-            .filter(|it| is_extension(it.0))
-            .map(|it| (it.0.clone(), it.1.clone()))
+            .filter(|(key, _)| is_extension(key))
+            .map(|(key, value)| (key.clone(), value.clone()))
             .collect(),
     );
     let result = schema(&newer["responses"]["200"]["content"]["application/json"]["schema"]);
@@ -136,7 +141,7 @@ impl Message {
     }
 
     fn extensions(self, field: usize, holder: &Value) -> Self {
-        let all = entries(holder).filter(|it| is_extension(it.0));
+        let all = entries(holder).filter(|(key, _)| is_extension(key));
         self.nested(field, all.map(|(name, it)| Self::any(it).named(name)))
     }
 

@@ -186,7 +186,8 @@ fn stored_read(replication: &Replication, request: &Request<Incoming>) -> Option
 }
 
 fn has_option(request: &Request<Incoming>, name: &str, value: &str) -> bool {
-    pairs(request.uri().query().unwrap_or_default()).any(|it| it.0 == name && it.1 == value)
+    pairs(request.uri().query().unwrap_or_default())
+        .any(|(key, given)| key == name && given == value)
 }
 
 fn needs_barrier(replication: &Replication, request: &Request<Incoming>) -> bool {

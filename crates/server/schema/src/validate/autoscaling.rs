@@ -46,8 +46,9 @@ fn autoscaler(spec: &Value, path: &Path, causes: &mut Causes) {
         }
     }
     let version = text(target, "apiVersion");
-    let has_group =
-        version.split_once('/').is_some_and(|it| !it.0.is_empty() && !it.1.contains('/'));
+    let has_group = version
+        .split_once('/')
+        .is_some_and(|(group, version)| !group.is_empty() && !version.contains('/'));
     if !has_group && target["kind"] != "ReplicationController" {
         let why = "apiVersion must specify API group";
         causes.invalid(&at.field("apiVersion"), &version.into(), why);
@@ -91,8 +92,8 @@ fn metrics(spec: &Value, path: &Path, causes: &mut Causes) {
         if kind.is_empty() {
             causes.required(&path.field("type"), "must specify a metric source type");
         }
-        let Some((_, source)) = SOURCES.into_iter().find(|it| it.0 == kind) else {
-            causes.unsupported(&path.field("type"), &kind.into(), &SOURCES.map(|it| it.0));
+        let Some((_, source)) = SOURCES.into_iter().find(|(name, _)| *name == kind) else {
+            causes.unsupported(&path.field("type"), &kind.into(), &SOURCES.map(|(name, _)| name));
             continue;
         };
         if !has(metric, source) {

@@ -88,7 +88,7 @@ pub fn of_container(container: &Value, pod: &Value, path: &Path, causes: &mut Ca
         causes.refuse(is_admin, container, path, CONTEXT, why);
     }
     let [own, all] = [container, pod].map(host_process);
-    if own.zip(all).is_some_and(|it| it.0 != it.1) {
+    if own.zip(all).is_some_and(|(own, all)| own != all) {
         let why = "pod hostProcess value must be identical if both are specified";
         causes.refuse(
             true,

@@ -105,7 +105,10 @@ pub fn sources(volume: &Value, path: &Path, causes: &mut Causes) -> usize {
 }
 
 fn source(kind: &str, source: &Value, path: &Path, causes: &mut Causes) {
-    let needed = REQUIRED_FIELDS.into_iter().find(|it| it.0 == kind).map_or(&[][..], |it| it.1);
+    let needed = REQUIRED_FIELDS
+        .into_iter()
+        .find(|(source, _)| *source == kind)
+        .map_or(&[][..], |(_, fields)| fields);
     for field in needed {
         if text(source, field).is_empty() && items(source, field).is_empty() {
             causes.required(&path.field(field), "");

@@ -126,7 +126,9 @@ fn service(object: &Value, found: &mut Vec<String>) {
             "spec.trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\"",
         ),
     ];
-    found.extend(rows.into_iter().filter(|it| it.0).map(|it| it.1.to_owned()));
+    found.extend(
+        rows.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned()),
+    );
 }
 
 fn deprecated_annotation(

@@ -49,7 +49,7 @@ const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 fn deprecated_label(key: &str) -> Option<&'static str> {
-    DEPRECATED_LABELS.into_iter().find(|it| it.0 == key).map(|it| it.1)
+    DEPRECATED_LABELS.into_iter().find(|(label, _)| *label == key).map(|(_, advice)| advice)
 }
 
 /// Warnings about the pod or pod template at `path`.

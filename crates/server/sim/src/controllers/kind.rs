@@ -63,7 +63,7 @@ impl Kind {
     pub const COUNT: usize = SERVED.len();
 
     pub fn all() -> impl Iterator<Item = Self> {
-        SERVED.into_iter().map(|it| it.0)
+        SERVED.into_iter().map(|(kind, ..)| kind)
     }
 
     pub fn resource(self) -> Resource {
@@ -76,7 +76,7 @@ impl Kind {
     }
 
     pub fn named(kind: &str) -> Option<Self> {
-        SERVED.into_iter().find(|it| it.3 == kind).map(|it| it.0)
+        SERVED.into_iter().find(|(_, _, _, name, _)| *name == kind).map(|(served, ..)| served)
     }
 }
 

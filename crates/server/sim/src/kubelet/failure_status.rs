@@ -60,7 +60,7 @@ fn advance(container: &mut Value, pod: &Value, failure: &Failure, stage: Stage, 
             if before["state"]["terminated"].is_object() {
                 container["lastState"] = before["state"].clone();
             }
-            let message = event(pod, failure, stage).map(|it| it.2);
+            let message = event(pod, failure, stage).map(|(_, _, message)| message);
             container["state"] =
                 json!({"waiting": {"reason": format!("{stage:?}"), "message": message}});
         }

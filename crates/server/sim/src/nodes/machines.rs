@@ -152,7 +152,8 @@ impl Machines {
 
     /// Returns the instances as the cloud lists them, which may be late.
     pub fn answer(&self) -> (Vec<Instance>, Option<Shortage>) {
-        let ids: BTreeMap<u64, &String> = self.registered.iter().map(|it| (*it.1, it.0)).collect();
+        let ids: BTreeMap<u64, &String> =
+            self.registered.iter().map(|(name, id)| (*id, name)).collect();
         let instance = |(number, state): (u64, State)| Instance {
             id: ids.get(&number).map_or_else(|| self.new_id(number), |it| (*it).clone()),
             state: match state {

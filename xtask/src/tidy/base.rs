@@ -77,7 +77,8 @@ fn copy(line: &str) -> Option<&'static str> {
 fn is_accessor(line: &str) -> Option<bool> {
     let (name, rest) = line.split_once("fn ")?.1.split_once(['(', '<'])?;
     let (parameters, result) = rest.strip_suffix(" {")?.split_once(") -> ")?;
-    let is_known = ACCESSORS.iter().any(|it| it.0.contains(&name) && it.1.contains(&result));
+    let is_known =
+        ACCESSORS.iter().any(|(names, results)| names.contains(&name) && results.contains(&result));
     let first = parameters.split(',').next()?;
     Some(
         is_known

@@ -20,7 +20,7 @@ pub fn check(files: &Files, findings: &mut Vec<Finding>) {
     for name in crates {
         let circles = circles(&graph(files, name));
         let found: usize = circles.iter().map(BTreeSet::len).sum();
-        let known = KNOWN.iter().find(|it| it.0 == name).map_or(0, |it| it.1);
+        let known = KNOWN.iter().find(|(known, _)| *known == name).map_or(0, |(_, count)| *count);
         if known < found {
             let list: Vec<String> = circles.iter().map(join).collect();
             findings.push(Finding::Fault(format!(

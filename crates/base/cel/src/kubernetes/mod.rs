@@ -50,7 +50,14 @@ pub enum Fault {
 
 /// A parsed expression. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Program(Arc<(Parsed, BTreeSet<Vec<String>>)>);
+pub struct Program(Arc<Compiled>);
+
+#[derive(Debug)]
+struct Compiled {
+    parsed: Parsed,
+    /// Each path starts with the name of a variable.
+    paths: BTreeSet<Vec<String>>,
+}
 
 impl Program {
     fn compile(source: &str) -> Result<Self, Fault> {
@@ -61,7 +68,7 @@ impl Program {
             let mut tree = crate::syntax_tree(&library::environment(), source)?;
             let mut paths = BTreeSet::new();
             rewrite::rewrite(&mut tree, &mut paths)?;
-            Ok((Parsed::of(tree)?, paths))
+            Ok(Compiled { parsed: Parsed::of(tree)?, paths })
         });
         let program = Self(Arc::new(parsed.map_err(|error| {
             match (error == instrument::too_deep(), error) {
@@ -71,7 +78,13 @@ impl Program {
                 (_, Error::Invalid(why) | Error::Failed(why)) => Fault::Limit(why),
             }
         })?));
-        match program.0.0.calls.iter().find(|it| !functions::exists(library::environment(), it)) {
+        match program
+            .0
+            .parsed
+            .calls
+            .iter()
+            .find(|it| !functions::exists(library::environment(), it))
+        {
             Some((name, _)) => Err(undeclared(name)),
             None => Ok(program),
         }
@@ -81,16 +94,16 @@ impl Program {
     pub fn check_variables(&self, variables: &[&str]) -> Result<(), Fault> {
         let is_known =
             |name: &&String| variables.contains(&name.as_str()) || functions::is_built_in(name);
-        self.0.0.names.iter().find(|it| !is_known(it)).map_or(Ok(()), |it| Err(undeclared(it)))
+        self.0.parsed.names.iter().find(|it| !is_known(it)).map_or(Ok(()), |it| Err(undeclared(it)))
     }
 
     pub fn uses(&self, variable: &str) -> bool {
-        self.0.0.names.contains(variable)
+        self.0.parsed.names.contains(variable)
     }
 
     /// The fields that the expression selects from a variable: `a`, `b` for `variable.a.b`.
     pub fn paths_in<'a>(&'a self, variable: &'a str) -> impl Iterator<Item = &'a [String]> {
-        self.0.1.iter().filter(move |it| it[0] == variable).map(|it| &it[1..])
+        self.0.paths.iter().filter(move |it| it[0] == variable).map(|it| &it[1..])
     }
 }
 
@@ -202,8 +215,9 @@ impl<'v> Scope<'v> {
             return Err(too_costly());
         }
         budget::reset();
-        let resolve =
-            || cel::Value::resolve_val(&program.0.0.tree, &self.context).map(CowVal::into_owned);
+        let resolve = || {
+            cel::Value::resolve_val(&program.0.parsed.tree, &self.context).map(CowVal::into_owned)
+        };
         let result = catch_unwind(AssertUnwindSafe(resolve));
         self.cost = self.cost.saturating_add(budget::reset());
         match result {

@@ -72,8 +72,11 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
         connect(&args.cluster_kubeconfig, args.cluster_context.as_deref()).await?;
     let join = Join { name: name.clone(), cluster, address, take_over: false };
     let successor = join.check_replacement(&hub.client, &stored).await?;
-    let attempt = data::attempts(&lost).into_values().max_by_key(|it| it.name.clone());
-    let is_new = lost.spec.id != text(&successor, "/spec/id");
+    let id = text(&successor, "/spec/id");
+    // Any other attempt is another restore, maybe of an old backup.
+    let own = data::attempts(&lost).into_values().filter(|it| it.successor.as_deref() == Some(id));
+    let attempt = own.max_by_key(|it| it.name.clone());
+    let is_new = lost.spec.id != id;
     if is_new {
         ensure!(
             args.dry_run || !is_ready(&lost),
@@ -92,10 +95,10 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             "that cluster is {name} already; to restore its data, use: kogge restore"
         );
     }
-    // An attempt on the lost cluster was another restore, maybe of an old backup.
     let named = args.backup.clone().or(attempt.filter(|_| !is_new).map(|it| it.backup));
     let mut job = Job::new(&hub, source::choose(&hub, name, named).await?, name, args.data).await?;
     job.select(&[], &args.exclude_namespaces)?;
+    job.successor = Some(id.to_owned());
     job.cluster = join.cluster.clone();
     job.check_gaps(source::unsaved(&job, &args.exclude_namespaces).await?).await?;
     if args.dry_run {

@@ -48,6 +48,8 @@ pub struct Job {
     pub flags: Flags,
     /// Velero changes existing objects to match the backup.
     pub updates: bool,
+    /// For `kogge replace`: the id of the new cluster.
+    pub successor: Option<String>,
     /// The objects of the backup as `NAMESPACE/NAME`, by `GROUP/VERSION/KIND`.
     objects: BTreeMap<String, BTreeSet<String>>,
 }
@@ -64,6 +66,7 @@ impl Job {
             claims: stored.claims().await?,
             flags,
             updates: false,
+            successor: None,
             objects: json_of(&stored, File::ResourceList).await?,
         })
     }

@@ -26,6 +26,9 @@ pub struct Attempt {
     pub backup: String,
     /// The name of Velero's Restore, which may not exist yet.
     pub name: String,
+    /// See [`Job::successor`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub successor: Option<String>,
 }
 
 /// The attempts by namespace. One whose pause a user has ended must not pass for a later restore.
@@ -59,7 +62,11 @@ async fn record(job: &Job, restore: Option<&str>) -> anyhow::Result<()> {
                 paused.insert(namespace.clone());
                 all.insert(
                     namespace,
-                    Attempt { backup: job.backup.name().to_owned(), name: name.to_owned() },
+                    Attempt {
+                        backup: job.backup.name().to_owned(),
+                        name: name.to_owned(),
+                        successor: job.successor.clone(),
+                    },
                 );
             } else {
                 paused.remove(&namespace);

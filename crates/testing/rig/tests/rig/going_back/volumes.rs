@@ -175,4 +175,12 @@ fn replace_refuses_a_ready_cluster_and_pauses_before_the_new_one_joins() {
             .fails("the new agent has not connected");
     }
     hub.shows("get cluster member1 -o json", "RepairPaused");
+
+    // Only an unrelated restore is left, whose backup must not be taken for all namespaces.
+    let other = json!({"default": {"backup": "volumes-1.member1", "name": "other"}});
+    hub.patch(
+        "cluster member1",
+        json!({"metadata": {"annotations": {"kogge.dev/data-restore": other.to_string()}}}),
+    );
+    hub.kogge(format!("{replace} --accept-empty-volumes")).fails("is member1 already");
 }

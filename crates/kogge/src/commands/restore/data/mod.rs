@@ -63,16 +63,21 @@ pub async fn run(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Resu
             match velero::failure(job, &restore) {
                 Some(failure) if was_repeated(job, part, &restore) => {
                     eprintln!("warning: in the earlier attempt, {failure}");
+                    let again =
+                        interruptible(INTERRUPTED, velero::restore_objects(part, name)).await;
+                    let again = again.with_context(|| pause::stays(job))?;
+                    rest.extend(velero::failure(job, &again));
+                    restores.push(again);
                 }
                 failure => rest.extend(failure),
             }
             restores.push(restore);
         }
     }
-    let placed = interruptible(INTERRUPTED, clean_up(job, &parts)).await;
+    let placed = interruptible(INTERRUPTED, clean_up(job, &parts, &mut rest)).await;
     let placed = placed.with_context(|| pause::stays(job))?;
     let waiting = takeover::waiting_instances(job).await?;
-    pause::end(job).await?;
+    pause::end(job, |name| parts.contains_key(name)).await?;
     if let Err(error) =
         interruptible("the command was interrupted", takeover::run(job, &placed, &waiting)).await
     {
@@ -100,8 +105,12 @@ fn was_repeated(job: &Job, part: &Job, restore: &Value) -> bool {
 }
 
 /// The last steps of the pause, so that a second run repeats them. Returns the restored templates that stay.
-async fn clean_up(job: &Job, parts: &BTreeMap<String, Job>) -> anyhow::Result<Vec<ObjectKey>> {
-    let placed = takeover::sort_copies(job).await?;
+async fn clean_up(
+    job: &Job,
+    parts: &BTreeMap<String, Job>,
+    errors: &mut Vec<String>,
+) -> anyhow::Result<Vec<ObjectKey>> {
+    let placed = takeover::sort_copies(job, errors).await?;
     let own = job.namespaces();
     let all = attempts(&job.stored_cluster().await?);
     for (namespace, attempt) in all.iter().filter(|(namespace, _)| own.contains(*namespace)) {
@@ -155,6 +164,8 @@ async fn prepare(job: &Job) -> anyhow::Result<BTreeMap<String, Job>> {
 
 /// Returns Velero's Restores. Fails unless each PVC has its data.
 async fn restore(job: &Job, name: &str) -> anyhow::Result<[Value; 2]> {
+    // The end of an earlier run, or of another restore, may have removed a borrowed location.
+    velero::await_backup(job).await?;
     if velero::find(job, name).await?.is_none() {
         pause::await_agent(job).await?;
         clear::run(job).await?;

@@ -44,33 +44,34 @@ pub fn attempts(cluster: &Cluster) -> BTreeMap<String, Attempt> {
 /// Pauses the namespaces for a new Restore, and returns its name.
 pub async fn begin(job: &Job) -> anyhow::Result<String> {
     let name = format!("{}-{:.4}", stamped("kogge", clock::now()), Uuid::new_v4().to_string());
-    record(job, Some(&name)).await?;
+    let attempt = Attempt {
+        backup: job.backup.name().to_owned(),
+        name: name.clone(),
+        successor: job.successor.clone(),
+    };
+    record(job, |_| Some(attempt.clone())).await?;
     Ok(name)
 }
 
-pub async fn end(job: &Job) -> anyhow::Result<()> {
-    record(job, None).await
+/// Ends the pause, except where another command has begun a Restore meanwhile.
+pub async fn end(job: &Job, is_own: impl Fn(&str) -> bool) -> anyhow::Result<()> {
+    record(job, |stored| stored.filter(|it| !is_own(&it.name))).await
 }
 
-/// The namespaces of other restores stay as they are.
-async fn record(job: &Job, restore: Option<&str>) -> anyhow::Result<()> {
+/// Changes the attempt in each namespace of the job. The namespaces of other restores stay as they are.
+async fn record(
+    job: &Job,
+    change: impl Fn(Option<Attempt>) -> Option<Attempt>,
+) -> anyhow::Result<()> {
     let patch = |cluster: Cluster| {
         let mut paused = paused_namespaces(&cluster.metadata);
         let mut all = attempts(&cluster);
         for namespace in job.namespaces() {
-            if let Some(name) = restore {
+            if let Some(attempt) = change(all.remove(&namespace)) {
                 paused.insert(namespace.clone());
-                all.insert(
-                    namespace,
-                    Attempt {
-                        backup: job.backup.name().to_owned(),
-                        name: name.to_owned(),
-                        successor: job.successor.clone(),
-                    },
-                );
+                all.insert(namespace, attempt);
             } else {
                 paused.remove(&namespace);
-                all.remove(&namespace);
             }
         }
         let paused = (!paused.is_empty()).then(|| Vec::from_iter(paused).join(","));

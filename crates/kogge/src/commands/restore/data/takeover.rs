@@ -65,10 +65,21 @@ pub async fn waiting_instances(job: &Job) -> anyhow::Result<BTreeSet<ObjectKey>>
 
 /// Returns the restored templates that the hub places on the cluster. The agent would leave the others as
 /// they are for ever, so this removes or names them.
-pub async fn sort_copies(job: &Job) -> anyhow::Result<Vec<ObjectKey>> {
-    let restored = job
-        .list(&job.saved_kinds().await?, &format!("{MANAGED_LABEL},{RESTORE_NAME_LABEL}"))
-        .await?;
+///
+/// A kind that cannot be listed only adds to `errors`, since its webhook may wait for the end of the pause.
+pub async fn sort_copies(job: &Job, errors: &mut Vec<String>) -> anyhow::Result<Vec<ObjectKey>> {
+    let selector = format!("{MANAGED_LABEL},{RESTORE_NAME_LABEL}");
+    let mut restored = Vec::new();
+    for kind in job.saved_kinds().await? {
+        match job.list(std::slice::from_ref(&kind), &selector).await {
+            Ok(objects) => restored.extend(objects),
+            // A workload that has moved must be removed first.
+            Err(error) if kind.group == "apps" => return Err(error),
+            Err(error) => {
+                errors.push(format!("the restored {} are not checked: {error:#}", kind.plural));
+            }
+        }
+    }
     let mut placed = Vec::new();
     for object in restored.iter().filter(|it| own_entry(it).is_some()) {
         let key = ObjectKey::of(object);

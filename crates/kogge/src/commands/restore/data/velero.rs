@@ -150,6 +150,14 @@ pub async fn restore_data(job: &Job, name: &str) -> anyhow::Result<Value> {
     restore(job, name, json!({"excludedResources": ["jobs.batch", "cronjobs.batch"]})).await
 }
 
+/// Restores the objects that a failed Restore may have left out. Without pods, Velero writes to no volume.
+pub async fn restore_objects(job: &Job, name: &str) -> anyhow::Result<Value> {
+    let excluded =
+        ["jobs.batch", "cronjobs.batch", "pods", "persistentvolumeclaims", "persistentvolumes"];
+    let name = format!("{name}-objects-{:.4}", uuid::Uuid::new_v4().to_string());
+    restore(job, &name, json!({"excludedResources": excluded})).await
+}
+
 /// The hub places its own CronJobs. A restored copy would run beside one that has failed over.
 pub async fn restore_cron_jobs(job: &Job, name: &str) -> anyhow::Result<Value> {
     let spec = json!({"includedResources": ["cronjobs.batch"],

@@ -4,7 +4,7 @@
 use std::{fs, io::Write as _};
 
 use flate2::{Compression, write::GzEncoder};
-use kogge_model::ObjectKey;
+use kogge_model::{ObjectKey, well_known::PAUSED_NAMESPACES};
 use kogge_rig::{
     Rig,
     instances::{claim, definition, freeze, namespace},
@@ -39,6 +39,10 @@ fn install_velero(cluster: &Api) {
 
 /// Gives the hub a backup of `member1` with the data of this volume, taken so many hours ago.
 fn add_backup(rig: &Rig, volume: &str, hours: i64) -> TempDir {
+    add_backup_of(rig, &["default"], volume, hours)
+}
+
+fn add_backup_of(rig: &Rig, namespaces: &[&str], volume: &str, hours: i64) -> TempDir {
     let vault = tempfile::tempdir().unwrap();
     let folder = vault.path().join("member1/backups/member1-volumes-1");
     fs::create_dir_all(&folder).unwrap();
@@ -47,8 +51,11 @@ fn add_backup(rig: &Rig, volume: &str, hours: i64) -> TempDir {
         json!({"kogge.dev/cluster": "member2", "kogge.dev/schedule": "@every 72h"});
     marker["status"] = json!({"phase": "Completed", "startTimestamp": rig.now() - jiff::SignedDuration::from_hours(hours)});
     fs::write(folder.join("velero-backup.json"), marker.to_string()).unwrap();
-    let volumes = json!([{"pvcNamespace": "default", "pvcName": "data", "pvName": volume,
-        "result": "succeeded", "pvbInfo": {"snapshotHandle": "k1"}}]);
+    let saved = |namespace| {
+        json!({"pvcNamespace": namespace, "pvcName": "data", "pvName": volume,
+        "result": "succeeded", "pvbInfo": {"snapshotHandle": "k1"}})
+    };
+    let volumes: Value = namespaces.iter().map(saved).collect();
     let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
     write!(packed, "{volumes}").unwrap();
     fs::write(folder.join("member1-volumes-1-volumeinfo.json.gz"), packed.finish().unwrap())
@@ -142,9 +149,45 @@ fn restore_fails_until_the_data_is_back_and_deletes_no_volume() {
     // With another policy, it would be a new restore.
     hub.kogge(format!("{RESTORE} --existing-resource-policy update"))
         .fails("add --replace-volumes");
+    cluster.delete("daemonset node-agent -n velero");
+    hub.kogge(&replace).fails("no Velero runs on member1");
+    install_velero(&cluster);
+    rig.pass_seconds(10);
     assert!(hub.kogge(&replace).ok().contains("The data of 1 PVC is back"));
     assert_eq!(cluster.get("pvc data -o jsonpath={.metadata.uid}"), data["metadata"]["uid"]);
     hub.kogge(RESTORE).fails("add --replace-volumes");
+}
+
+/// The first Restore had both namespaces and failed. Only `b` lacked its data, and got a second one.
+#[test]
+fn retry_also_restores_the_objects_of_a_namespace_that_has_its_data() {
+    let Some(rig) = Rig::up_or_skip(1) else { return };
+    let hub = rig.hub();
+    let cluster = rig.cluster("member1");
+    let _vault = add_backup_of(&rig, &["a", "b"], "old", 1);
+    install_velero(&cluster);
+    let mut first = of_velero("Restore", "a", &json!({"includedNamespaces": ["a", "b"]}));
+    first["status"] = json!({"phase": "PartiallyFailed"});
+    cluster.apply(first);
+    cluster.apply(of_velero("Restore", "b", &json!({"includedNamespaces": ["b"]})));
+    let mut attempts = json!({});
+    for name in ["a", "b"] {
+        cluster.apply(namespace(name) + &claim(name, "data"));
+        cluster.label(format!("pvc data -n {name}"), format!("velero.io/restore-name={name}"));
+        let uid = cluster.get(format!("pvc data -n {name} -o jsonpath={{.metadata.uid}}"));
+        let mut copy = of_velero("PodVolumeRestore", name, &json!({}));
+        copy["metadata"]["labels"] =
+            json!({"velero.io/restore-name": name, "velero.io/pvc-uid": uid});
+        cluster.apply(copy);
+        attempts[name] = json!({"backup": "volumes-1.member1", "name": name});
+    }
+    let annotations =
+        json!({PAUSED_NAMESPACES: "a,b", "kogge.dev/data-restore": attempts.to_string()});
+    hub.patch("cluster member1", json!({"metadata": {"annotations": annotations}}));
+    rig.pass_seconds(10);
+    hub.kogge(RESTORE).warns("in the earlier attempt");
+    let restores = cluster.get("restores -n velero -o jsonpath={.items[*].metadata.name}");
+    assert!(restores.contains("a-objects-") && !restores.contains("b-objects-"), "{restores}");
 }
 
 #[test]

@@ -35,7 +35,7 @@ pub(super) fn warning(token: &Bootstrap, agent: &Introduction) -> Option<String>
         ("--provider", differs(&agent.provider, &fixed.provider)),
     ];
     let flags: Vec<_> =
-        flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag).collect();
+        flags.into_iter().filter(|(_, differs)| *differs).map(|(flag, _)| flag).collect();
     let flags = Some(flags.join(", ")).filter(|it| !it.is_empty())?;
     let id = &token.id;
     Some(if token.facts.is_some() {

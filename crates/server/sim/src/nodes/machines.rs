@@ -153,7 +153,7 @@ impl Machines {
     /// Returns the instances as the cloud lists them, which may be late.
     pub fn answer(&self) -> (Vec<Instance>, Option<Shortage>) {
         let ids: BTreeMap<u64, &String> =
-            self.registered.iter().map(|(name, id)| (*id, name)).collect();
+            self.registered.iter().map(|(id, number)| (*number, id)).collect();
         let instance = |(number, state): (u64, State)| Instance {
             id: ids.get(&number).map_or_else(|| self.new_id(number), |it| (*it).clone()),
             state: match state {

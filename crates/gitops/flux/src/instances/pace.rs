@@ -2,6 +2,7 @@
 //!
 //! Without a limit, the work for each instance would grow with the number of clusters. So parents
 //! with many instances take turns. Any other cause, such as an edit or a new cluster, needs no turn.
+//! Neither does the first instance that makes a ready parent unready.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -24,6 +25,9 @@ pub(super) struct Pace {
 struct Parent {
     instances: u32,
     is_urgent: bool,
+    is_ready: bool,
+    /// An instance has been unready since the last run began.
+    has_bad_news: bool,
     turn: Option<Instant>,
 }
 
@@ -47,10 +51,24 @@ impl Pace {
         }
     }
 
+    /// Records an unready instance. The parent may be in a run that still ends with `Ready`.
+    pub fn hurry_if_ready(&mut self, key: &ObjectKey) {
+        if let Some(parent) = self.parents.get_mut(key) {
+            parent.has_bad_news = true;
+        }
+    }
+
+    pub fn set_ready(&mut self, key: &ObjectKey, is_ready: bool) {
+        if let Some(parent) = self.parents.get_mut(key) {
+            parent.is_ready = is_ready;
+        }
+    }
+
     /// Returns the time until a parent's turn. `None` starts a run.
     pub fn wait(&mut self, key: &ObjectKey, now: Instant) -> Option<Duration> {
         let parent = self.parents.get_mut(key)?;
-        if std::mem::take(&mut parent.is_urgent) {
+        let is_too_green = std::mem::take(&mut parent.has_bad_news) && parent.is_ready;
+        if std::mem::take(&mut parent.is_urgent) || is_too_green {
             return None;
         }
         let turn = *parent.turn.get_or_insert_with(|| {
@@ -101,6 +119,18 @@ mod tests {
         pace.hurry(&b);
         assert_eq!(pace.wait(&b, now), None);
         assert_eq!(pace.wait(&b, now), Some(SECOND));
+    }
+
+    #[test]
+    fn only_a_ready_parent_takes_bad_news_at_once() {
+        let now = Instant::now();
+        let (mut pace, [a, b]) = parents(1_000, now);
+        assert_eq!(pace.wait(&a, now), None);
+        for (is_ready, wait) in [(true, None), (false, Some(SECOND))] {
+            pace.hurry_if_ready(&b);
+            pace.set_ready(&b, is_ready);
+            assert_eq!(pace.wait(&b, now), wait);
+        }
     }
 
     #[test]

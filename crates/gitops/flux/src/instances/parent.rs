@@ -87,7 +87,12 @@ impl Parents {
         for key in keys.iter().chain(is_edited.then_some(&change.key)) {
             locks::lock(&self.pace).hurry(key);
         }
-        keys.extend(triggers::affected_parent(self.kind, change));
+        if let Some(parent) = triggers::affected_parent(self.kind, change) {
+            if !change.value().is_some_and(status::counts_as_ready) {
+                locks::lock(&self.pace).hurry_if_ready(&parent);
+            }
+            keys.push(parent);
+        }
         keys
     }
 
@@ -96,6 +101,11 @@ impl Parents {
         if let Some(wait) = locks::lock(&self.pace).wait(key, Instant::now()) {
             return Ok(Some(Some(wait)));
         }
+        // A wait for a turn counts as a success, and would reset the back-off of the retries.
+        self.run(key).await.inspect_err(|_| locks::lock(&self.pace).hurry(key))
+    }
+
+    async fn run(&self, key: &ObjectKey) -> Result<Option<Requeue>, Error> {
         let Some(object) = self.hub.cache.unmanaged(key) else {
             locks::lock(&self.pace).count(key, 0);
             locks::lock(&self.settling).remove(key);
@@ -283,6 +293,8 @@ impl Parents {
         instances: &status::Instances,
     ) -> Result<(), Error> {
         let status = status::of(parent, plan, instances, (self.hub.now)());
+        let ready = object::condition_in(&status, condition::READY);
+        locks::lock(&self.pace).set_ready(key, ready.is_some_and(|it| it["status"] == "True"));
         let Some(written) = live::write_status(&self.hub, key, status).await? else {
             return Ok(());
         };

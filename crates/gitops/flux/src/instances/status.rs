@@ -112,10 +112,14 @@ fn reason_at_gate(instance: &Value) -> Option<&str> {
 
 /// Returns whether an instance that is not ready has failed, and its message.
 fn fault(instance: &Result<Value, String>) -> Option<(bool, String)> {
-    let instance = match instance {
-        Ok(it) => it,
-        Err(why) => return Some((true, why.clone())),
-    };
+    instance.as_ref().map_or_else(|why| Some((true, why.clone())), fault_of_stored)
+}
+
+pub(super) fn counts_as_ready(instance: &Value) -> bool {
+    fault_of_stored(instance).is_none()
+}
+
+fn fault_of_stored(instance: &Value) -> Option<(bool, String)> {
     let status = &instance["status"];
     let is_current = instance["metadata"]["generation"] == status["observedGeneration"]
         && object::annotation(instance, REQUESTED_AT)

@@ -2,13 +2,13 @@
 //!
 //! Right after a change of a template, its old works and their reports still agree with each other.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{collections::HashMap, sync::Mutex};
 
 use kogge_model::{ObjectKey, locks, object};
 use serde_json::Value;
 
 #[derive(Default)]
-pub struct Rendered(Mutex<BTreeMap<ObjectKey, i64>>);
+pub struct Rendered(Mutex<HashMap<ObjectKey, i64>>);
 
 impl Rendered {
     /// Call this after the works are set. `None` stands for a deleted template.

@@ -69,10 +69,13 @@ pub trait Controller: Send + Sync + 'static {
 
 /// The queue of a running controller.
 #[derive(Clone)]
-pub struct Handle(mpsc::UnboundedSender<Message>, Inbox);
+pub struct Handle {
+    messages: mpsc::UnboundedSender<Message>,
+    inbox: Inbox,
+}
 
 /// The causes of the keys in the channel. A key is in the channel at most once.
-type Inbox = Arc<Mutex<BTreeMap<ObjectKey, Causes>>>;
+type Inbox = Arc<Mutex<HashMap<ObjectKey, Causes>>>;
 
 enum Message {
     Enqueue(ObjectKey),
@@ -89,10 +92,10 @@ struct Waiter {
 impl Handle {
     pub fn enqueue(&self, key: ObjectKey) {
         let causes = Causes::current().unwrap_or_else(Causes::other);
-        let mut inbox = locks::lock(&self.1);
+        let mut inbox = locks::lock(&self.inbox);
         if let Some(earlier) = inbox.get_mut(&key) {
             earlier.extend(causes);
-        } else if self.0.send(Message::Enqueue(key.clone())).is_ok() {
+        } else if self.messages.send(Message::Enqueue(key.clone())).is_ok() {
             inbox.insert(key, causes);
         }
     }
@@ -110,7 +113,11 @@ impl Handle {
 
     async fn wait(&self, needs_success: bool) {
         let (done, answer) = oneshot::channel();
-        let _ = self.0.send(Message::Wait(Waiter { keys: BTreeSet::new(), needs_success, done }));
+        let _ = self.messages.send(Message::Wait(Waiter {
+            keys: BTreeSet::new(),
+            needs_success,
+            done,
+        }));
         // The runner is gone only when the hub stops.
         let _ = answer.await;
     }
@@ -164,17 +171,17 @@ fn start_queue(
         receive,
         inbox: inbox.clone(),
         recovering,
-        due: BTreeMap::new(),
+        due: HashMap::new(),
         order: BTreeSet::new(),
-        busy: BTreeMap::new(),
+        busy: HashMap::new(),
         tasks: HashMap::new(),
-        failures: BTreeMap::new(),
-        causes: BTreeMap::new(),
-        busy_causes: BTreeMap::new(),
+        failures: HashMap::new(),
+        causes: HashMap::new(),
+        busy_causes: HashMap::new(),
         waiting: Vec::new(),
     };
     tasks.spawn(queue.run());
-    Handle(send, inbox)
+    Handle { messages: send, inbox }
 }
 
 struct Queue {
@@ -183,16 +190,16 @@ struct Queue {
     inbox: Inbox,
     recovering: watch::Receiver<Option<Recovering>>,
     /// The time at which each waiting key is due, and the same in the order of time.
-    due: BTreeMap<ObjectKey, Instant>,
+    due: HashMap<ObjectKey, Instant>,
     order: BTreeSet<(Instant, ObjectKey)>,
     /// The keys that are being reconciled. True if they were enqueued again meanwhile.
-    busy: BTreeMap<ObjectKey, bool>,
+    busy: HashMap<ObjectKey, bool>,
     /// The key of each task, since a task that panics does not return it.
     tasks: HashMap<Id, (ObjectKey, Reconcile)>,
-    failures: BTreeMap<ObjectKey, u32>,
+    failures: HashMap<ObjectKey, u32>,
     /// The causes of each key's next reconcile, and of its running one.
-    causes: BTreeMap<ObjectKey, Causes>,
-    busy_causes: BTreeMap<ObjectKey, Causes>,
+    causes: HashMap<ObjectKey, Causes>,
+    busy_causes: HashMap<ObjectKey, Causes>,
     waiting: Vec<Waiter>,
     metrics: Arc<ControllerMetrics>,
 }
@@ -381,7 +388,7 @@ mod tests {
 
     /// Panics at the first run of each key, while it holds the lock.
     #[derive(Default)]
-    struct Panicking(Mutex<BTreeMap<ObjectKey, u32>>);
+    struct Panicking(Mutex<HashMap<ObjectKey, u32>>);
 
     impl Controller for Panicking {
         const NAME: &'static str = "panicking";
@@ -442,7 +449,7 @@ mod tests {
         for _ in 0..3 {
             handle.enqueue(key.clone());
         }
-        assert_eq!(locks::lock(&handle.1).len(), 1, "equal keys wait once");
+        assert_eq!(locks::lock(&handle.inbox).len(), 1, "equal keys wait once");
         handle.caught_up().await;
         assert_eq!(locks::lock(&controller.0)[&key], 1);
         handle.succeeded().await;

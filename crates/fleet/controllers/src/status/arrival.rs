@@ -4,7 +4,7 @@
 //! double the writes. A cluster that hangs reports nothing, so each template is checked again after
 //! that time.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::HashMap, time::Duration};
 
 use kogge_model::ObjectKey;
 use tokio::time::Instant;
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 const ARRIVAL_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
-pub(super) struct Arrivals(BTreeMap<ObjectKey, Instant>);
+pub(super) struct Arrivals(HashMap<ObjectKey, Instant>);
 
 impl Arrivals {
     /// Records a change of the template.

@@ -5,7 +5,7 @@
 //! the next ones.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{HashMap, HashSet},
     time::Duration,
 };
 
@@ -25,9 +25,9 @@ const FOR_EACH_CLUSTER: Duration = Duration::from_millis(2);
 
 #[derive(Default)]
 pub(super) struct Pace {
-    written: BTreeMap<ObjectKey, Instant>,
+    written: HashMap<ObjectKey, Instant>,
     /// Templates that changed since `since`.
-    changed: BTreeSet<ObjectKey>,
+    changed: HashSet<ObjectKey>,
     /// The number of templates that changed in the second before `since`.
     before: usize,
     since: Option<Instant>,

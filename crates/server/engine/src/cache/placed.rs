@@ -1,7 +1,7 @@
 //! The indexes of bindings: the template of each, and the templates on each cluster.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
 };
 
@@ -45,7 +45,7 @@ impl Placement {
 
 #[derive(Default)]
 pub(super) struct Placed {
-    by_binding: BTreeMap<Arc<ObjectKey>, Arc<Placement>>,
+    by_binding: HashMap<Arc<ObjectKey>, Arc<Placement>>,
     /// The keys of bindings.
     by_cluster: BTreeMap<String, BTreeSet<Arc<ObjectKey>>>,
 }

@@ -85,21 +85,22 @@ impl Place {
 
     /// Whether this is the place of a stored owner.
     pub fn is_of(&self, key: &ObjectKey, owner: &Object) -> bool {
-        self.may_have(key) && Outline::of(owner).place == *self
+        self.may_have(&key.namespace, &key.name) && Outline::of(owner).place == *self
     }
 
     /// The Kustomizations or the HelmReleases that write to this place.
     pub fn owners(&self, cache: &Cache, kind: Kind) -> Vec<(ObjectKey, Object)> {
-        let mut all = cache.select(kind, |key| self.may_have(key));
+        let mut all =
+            cache.select(kind.group, kind.name, |namespace, name| self.may_have(namespace, name));
         all.retain(|(key, owner)| self.is_of(key, owner));
         all
     }
 
-    fn may_have(&self, owner: &ObjectKey) -> bool {
+    fn may_have(&self, namespace: &str, name: &str) -> bool {
         match self {
             Self::Hub => true,
-            Self::Cluster(name) => owner.name.ends_with(name),
-            Self::KubeConfig { namespace, .. } => owner.namespace == *namespace,
+            Self::Cluster(cluster) => name.ends_with(cluster),
+            Self::KubeConfig { namespace: own, .. } => namespace == own,
         }
     }
 }

@@ -118,7 +118,7 @@ fn of_cluster(
         if change.previous.is_some() {
             keys = hub
                 .cache
-                .select(kind, |it| it.name.ends_with(&suffix))
+                .select(kind.group, kind.name, |_, name| name.ends_with(&suffix))
                 .into_iter()
                 .map(|(key, _)| key)
                 .collect();

@@ -29,8 +29,9 @@ pub struct LiveController(pub Shared);
 
 impl LiveController {
     fn instances(&self, suffix: &str) -> Vec<ObjectKey> {
-        let is_instance = |it: &ObjectKey| it.name.ends_with(suffix) && it.name.contains('.');
-        let all = [KUSTOMIZATION, HELM_RELEASE].map(|kind| self.0.cache.select(kind, is_instance));
+        let is_instance = |_: &str, name: &str| name.ends_with(suffix) && name.contains('.');
+        let all = [KUSTOMIZATION, HELM_RELEASE]
+            .map(|kind| self.0.cache.select(kind.group, kind.name, is_instance));
         all.into_iter().flatten().map(|(key, _)| key).collect()
     }
 }

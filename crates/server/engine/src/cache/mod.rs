@@ -6,11 +6,9 @@
 mod object;
 mod placed;
 mod relevant_fields;
+mod shelves;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, OnceLock, RwLock, RwLockReadGuard},
-};
+use std::sync::{Arc, OnceLock, RwLock, RwLockReadGuard};
 
 use kogge_api::{Kind, work::ResourceBinding};
 use kogge_apiserver::ObjectChange;
@@ -19,7 +17,10 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 pub use self::object::{Object, parsed_bytes};
-use self::placed::{Placed, Placement};
+use self::{
+    placed::{Placed, Placement},
+    shelves::Shelves,
+};
 use crate::bindings::{choose, is_binding};
 
 /// Kinds that no controller reads, and that change too often to be cached.
@@ -36,7 +37,6 @@ pub fn cached(change: ObjectChange) -> Option<(ObjectKey, Option<Object>)> {
 
 /// Group and kind.
 pub type GroupKind = (String, String);
-type Objects = BTreeMap<ObjectKey, Object>;
 
 /// A change of an object, with its previous state: the new one may lack references that the change
 /// affects.
@@ -142,7 +142,7 @@ pub fn without_status(mut object: Value) -> Value {
 
 #[derive(Clone, Default)]
 pub struct Cache {
-    kinds: Arc<RwLock<BTreeMap<GroupKind, Objects>>>,
+    objects: Arc<RwLock<Shelves>>,
     placed: Arc<RwLock<Placed>>,
 }
 
@@ -156,16 +156,15 @@ impl Cache {
             placed.update(key, now);
             placed
         });
-        let mut kinds = locks::write(&self.kinds);
-        let id = (key.group.clone(), key.kind.clone());
+        let mut objects = locks::write(&self.objects);
         match object {
-            Some(object) => kinds.entry(id).or_default().insert(key.clone(), object),
-            None => kinds.get_mut(&id)?.remove(key),
+            Some(object) => objects.insert(key.clone(), object),
+            None => objects.remove(key),
         }
     }
 
     pub fn get(&self, key: &ObjectKey) -> Option<Object> {
-        self.lock().get(&(key.group.clone(), key.kind.clone()))?.get(key).cloned()
+        self.lock().get(key).cloned()
     }
 
     pub fn value(&self, key: &ObjectKey) -> Option<Value> {
@@ -200,9 +199,8 @@ impl Cache {
         &self,
         kind: Kind,
     ) -> Vec<Arc<T>> {
-        let id = (kind.group.to_owned(), kind.name.to_owned());
         let all: Vec<Object> =
-            self.lock().get(&id).into_iter().flat_map(Objects::values).cloned().collect();
+            self.lock().of_kind(kind.group, kind.name).map(|(_, _, it)| it.clone()).collect();
         all.iter().filter_map(Object::shared).collect()
     }
 
@@ -230,45 +228,40 @@ impl Cache {
 
     /// All objects of a kind, sorted by key.
     pub fn all(&self, group: &str, kind: &str) -> Vec<(ObjectKey, Object)> {
-        let kinds = self.lock();
-        let Some(objects) = kinds.get(&(group.to_owned(), kind.to_owned())) else {
-            return Vec::new();
-        };
-        objects.iter().map(|(key, object)| (key.clone(), object.clone())).collect()
+        self.select(group, kind, |_, _| true)
     }
 
-    /// The objects of a kind with a `wanted` key, sorted by key.
+    /// The objects of a kind with a `wanted` namespace and name, sorted by key.
     pub fn select(
         &self,
-        kind: Kind,
-        wanted: impl Fn(&ObjectKey) -> bool,
+        group: &str,
+        kind: &str,
+        wanted: impl Fn(&str, &str) -> bool,
     ) -> Vec<(ObjectKey, Object)> {
-        let kinds = self.lock();
-        let all = kinds.get(&(kind.group.to_owned(), kind.name.to_owned())).into_iter().flatten();
-        all.filter(|(key, _)| wanted(key)).map(|(key, it)| (key.clone(), it.clone())).collect()
+        self.lock()
+            .of_kind(group, kind)
+            .filter(|(namespace, name, _)| wanted(namespace, name))
+            .map(|(namespace, name, it)| (ObjectKey::new(group, kind, namespace, name), it.clone()))
+            .collect()
     }
 
     /// The objects of `prefix`'s kind and namespace with a `wanted` name that starts with its name.
     pub fn with_prefix(&self, prefix: &ObjectKey, wanted: impl Fn(&str) -> bool) -> Vec<Object> {
-        let kinds = self.lock();
-        let objects = kinds.get(&(prefix.group.clone(), prefix.kind.clone()));
-        let later = objects.into_iter().flat_map(|it| it.range(prefix..));
-        later
-            .take_while(|it| {
-                it.0.namespace == prefix.namespace && it.0.name.starts_with(&prefix.name)
-            })
-            .filter(|it| wanted(&it.0.name))
-            .map(|it| it.1.clone())
+        self.lock()
+            .with_prefix(prefix)
+            .filter(|(name, _)| wanted(name))
+            .map(|(_, it)| it.clone())
             .collect()
     }
 
     pub fn in_namespace(&self, namespace: &str) -> Vec<(ObjectKey, Object)> {
-        let kinds = self.lock();
-        let all = kinds.iter().flat_map(|((group, kind), objects)| {
-            let later = objects.range(ObjectKey::new(group, kind, namespace, "")..);
-            later.take_while(|(key, _)| key.namespace == namespace)
-        });
-        all.map(|(key, object)| (key.clone(), object.clone())).collect()
+        let objects = self.lock();
+        let mut all = Vec::new();
+        for (group, kind) in objects.kinds() {
+            let key = |name: &str| ObjectKey::new(group, kind, namespace, name);
+            all.extend(objects.with_prefix(&key("")).map(|(name, it)| (key(name), it.clone())));
+        }
+        all
     }
 
     pub fn values(&self, group: &str, kind: &str) -> Vec<Value> {
@@ -277,20 +270,22 @@ impl Cache {
 
     /// The keys of all objects of the `wanted` kinds.
     pub fn keys(&self, wanted: impl Fn(&GroupKind) -> bool) -> Vec<ObjectKey> {
-        let kinds = self.lock();
-        kinds
-            .iter()
-            .filter(|(id, _)| wanted(id))
-            .flat_map(|(_, objects)| objects.keys().cloned())
-            .collect()
+        let objects = self.lock();
+        let kinds = objects.kinds().filter(|&(group, kind)| wanted(&(group.clone(), kind.clone())));
+        let keys = kinds.flat_map(|(group, kind)| {
+            objects
+                .of_kind(group, kind)
+                .map(|(namespace, name, _)| ObjectKey::new(group, kind, namespace, name))
+        });
+        keys.collect()
     }
 
     /// The kinds that have had objects.
     pub fn kinds(&self) -> Vec<GroupKind> {
-        self.lock().keys().cloned().collect()
+        self.lock().kinds().map(|(group, kind)| (group.clone(), kind.clone())).collect()
     }
 
-    fn lock(&self) -> RwLockReadGuard<'_, BTreeMap<GroupKind, Objects>> {
-        locks::read(&self.kinds)
+    fn lock(&self) -> RwLockReadGuard<'_, Shelves> {
+        locks::read(&self.objects)
     }
 }

@@ -15,7 +15,7 @@ use kogge_engine::{
     cache::{Cache, Changed, Object},
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, object, well_known::DEPLOYMENT_REVISION};
+use kogge_model::{ObjectKey, well_known::DEPLOYMENT_REVISION};
 use kogge_state::{context::Shared, policies::Policies, quotas::usage};
 use kogge_sync::strip::INTERNAL_MANAGER;
 use serde_json::{Value, json};
@@ -35,11 +35,11 @@ impl HistoryController {
     /// `None` if the workload is gone, or its namespace accepts no new objects.
     fn observe(&self, key: &ObjectKey) -> Option<Observed> {
         let cache = &self.hub.cache;
-        let namespace = cache.value(&ObjectKey::new("", "Namespace", "", &key.namespace))?;
+        let namespace = cache.get(&ObjectKey::new("", "Namespace", "", &key.namespace))?;
         let candidates = candidates(cache, key);
         // The workload is read last. So revisions that its deletion has orphaned are never seen
         // together with a workload that could adopt them again.
-        let workload = cache.value(key).filter(|_| !object::is_deleting(&namespace))?;
+        let workload = cache.value(key).filter(|_| !namespace.is_deleting())?;
         let is_limited = self.policies.quotas().is_limited(&key.namespace);
         let binding = if is_limited { cache.binding(key) } else { None };
         let admitted = binding.map(|it| usage::of_pod(&it.spec));

@@ -1,3 +1,4 @@
+use kogge_model::object;
 use kogge_model::well_known::DEPLOYMENT_REVISION;
 use proptest::prelude::*;
 use serde_json::Value;

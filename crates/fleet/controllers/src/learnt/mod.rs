@@ -128,9 +128,14 @@ impl LearntController {
     }
 
     /// The name `PLURAL.GROUP` of each custom kind that a cluster offers, once for each version.
-    fn offered(&self, cluster: &Cluster) -> Vec<String> {
+    /// Reads only the groups that start with `prefix`.
+    fn offered(&self, cluster: &Cluster, prefix: &str) -> Vec<String> {
         let is_asked = cluster.metadata.annotations.get(LEARN_KINDS).is_none_or(|it| it != "false");
-        let apis = cluster.status.api_enablements.iter().filter(|_| is_asked);
+        let apis = cluster
+            .status
+            .api_enablements
+            .iter()
+            .filter(|it| is_asked && it.group_version.starts_with(prefix));
         let groups =
             apis.map(|it| (group_of(&it.group_version), &it.resources)).filter(|(group, _)| {
                 let is_own = self.own_groups.contains(group)
@@ -147,8 +152,9 @@ impl LearntController {
 
     /// The clusters that serve a kind. The last source stays the first, unless another has more versions.
     fn sources(&self, name: &str, last: &str) -> Vec<String> {
+        let group = name.split_once('.').map_or("", |(_, group)| group);
         let versions = |cluster: Arc<Cluster>| {
-            let count = self.offered(&cluster).iter().filter(|it| *it == name).count();
+            let count = self.offered(&cluster, group).iter().filter(|it| *it == name).count();
             let own = cluster.metadata.name.clone();
             (count > 0).then_some((std::cmp::Reverse(count), own != last, own))
         };
@@ -289,8 +295,8 @@ impl Controller for LearntController {
         let has_condition = now
             .as_ref()
             .is_some_and(|it| find_condition(&it.status.conditions, KINDS_LEARNT).is_some());
-        let [before, now] =
-            [before, now].map(|cluster| cluster.map(|it| self.offered(&it)).unwrap_or_default());
+        let [before, now] = [before, now]
+            .map(|cluster| cluster.map(|it| self.offered(&it, "")).unwrap_or_default());
         let names = before.iter().chain(&now).filter(|_| before != now);
         names.map(|it| KIND.key("", it)).chain(has_condition.then(|| key.clone())).collect()
     }

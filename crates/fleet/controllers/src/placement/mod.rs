@@ -256,7 +256,7 @@ impl PlacementController {
         let binding_key = self.hub.cache.binding_key(key);
         let resource = self.hub.resource(&BINDING.api_version(), &binding_key.kind).await?;
         let log = log::PlacementLog::of(key, seen.binding.as_ref(), &effect);
-        let client = self.hub.client.for_request(Some(&log.request));
+        let client = self.hub.client.for_request(Some(&log.request)).with_receipts();
         match effect {
             Effect::CreateBinding { annotations, spec }
             | Effect::UpdateBinding { annotations, spec } => {

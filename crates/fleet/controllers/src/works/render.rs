@@ -50,7 +50,7 @@ impl WorksController {
             let namespace = ObjectKey::new("", "Namespace", "", object::namespace(template));
             policy.is_some_and(|it| it.namespace.is_none())
                 || self.policies.all_overwrite()
-                || allows_overwrite(self.hub.cache.value(&namespace).as_ref())
+                || allows_overwrite(self.hub.cache.unmanaged(&namespace).as_ref())
         });
         Terms { takes_over, marks: marks::of_copies(&binding.metadata) }
     }

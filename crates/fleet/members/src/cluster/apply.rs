@@ -104,7 +104,8 @@ impl ClusterController {
                 patch["status"][list] = json!(null);
             }
         }
-        match self.hub.client.merge(&clusters, "", &metadata.name, Some("status"), &patch).await {
+        let client = self.hub.client.with_receipts();
+        match client.merge(&clusters, "", &metadata.name, Some("status"), &patch).await {
             // The change that caused the conflict triggers the next run.
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(()),
             written => written.map(drop),

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
+use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// The fields of a map that a reader needs.
+/// The fields of a map that a reader needs. For a list, a part applies to each item.
 #[derive(Clone, Copy, Debug)]
 pub enum Part {
     Whole,
@@ -23,7 +23,7 @@ impl Part {
 
     pub const STATUS: Self = Self::Only(&[("status", Self::Whole)]);
 
-    /// Fails if the JSON is invalid, or has another type where this part expects a map.
+    /// Fails if the JSON is invalid, or has a number, a text or a boolean where this part expects a map.
     pub fn parse(self, json: &[u8]) -> serde_json::Result<Value> {
         // One check of the whole text is quicker than a check of each string.
         let text = str::from_utf8(json).map_err(<serde_json::Error as serde::de::Error>::custom)?;
@@ -48,7 +48,7 @@ impl<'de> DeserializeSeed<'de> for Part {
     fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<Value, D::Error> {
         match self {
             Self::Whole => serde::Deserialize::deserialize(input),
-            Self::Nothing | Self::Only(_) | Self::Except(_) => input.deserialize_map(self),
+            Self::Nothing | Self::Only(_) | Self::Except(_) => input.deserialize_any(self),
         }
     }
 }
@@ -58,6 +58,14 @@ impl<'de> Visitor<'de> for Part {
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a map")
+    }
+
+    fn visit_unit<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut input: A) -> Result<Value, A::Error> {
+        std::iter::from_fn(|| input.next_element_seed(self).transpose()).collect()
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut input: A) -> Result<Value, A::Error> {
@@ -97,8 +105,14 @@ mod tests {
     }
 
     #[test]
+    fn part_applies_to_each_item_of_a_list() {
+        let list = Part::STATUS.parse(br#"[{"spec": 1, "status": 2}, null]"#).unwrap();
+        assert_eq!(list, json!([{"status": 2}, null]));
+    }
+
+    #[test]
     fn invalid_json_fails_also_in_a_skipped_field() {
-        for json in [&b"{\"spec\": [}"[..], b"{} {}", b"[]", b"{\"spec\": \"\xff\"}"] {
+        for json in [&b"{\"spec\": [}"[..], b"{} {}", b"1", b"{\"spec\": \"\xff\"}"] {
             assert!(Part::STATUS.parse(json).is_err(), "{json:?}");
         }
     }

@@ -26,6 +26,10 @@ pub struct Packed {
 impl Packed {
     /// Packs trimmed objects that were parsed from JSON.
     pub fn of(objects: &[Value]) -> Self {
+        // Many lists are empty, and the compressor's start costs more than their transfer.
+        if objects.is_empty() {
+            return Self { bytes: Arc::default(), json_bytes: 0 };
+        }
         let mut json = Vec::new();
         let mut last_calm = None;
         for object in objects {
@@ -42,6 +46,9 @@ impl Packed {
     }
 
     fn unpack(&self) -> Vec<Object> {
+        if self.json_bytes == 0 {
+            return Vec::new();
+        }
         let mut json = vec![0; self.json_bytes];
         zlib_rs::decompress_slice(&mut json, &self.bytes, InflateConfig::default());
         let page = Arc::new(String::from_utf8(json).expect("`of` has written JSON"));

@@ -2,10 +2,15 @@
 
 use kogge_api::Kind;
 use kogge_checks::{Packed, kinds, trim};
-use kogge_model::json::text;
+use kogge_model::{Part, json::text};
 use serde_json::Value;
 
 use crate::view;
+
+/// A list without the fields of each manager, which [`trim`] would remove.
+const LIST: Part = Part::Except(&[("items", Part::Except(&[("metadata", METADATA)]))]);
+const METADATA: Part =
+    Part::Except(&[("managedFields", Part::Except(&[("fieldsV1", Part::Nothing)]))]);
 
 pub struct Page {
     pub kind: Kind,
@@ -18,7 +23,7 @@ pub struct Page {
 impl Page {
     /// Returns the objects and the token of the next page, or `None` if the body is no list.
     pub fn pack(&self, body: &[u8]) -> Option<(Packed, String)> {
-        let mut page: Value = serde_json::from_slice(body).ok()?;
+        let mut page = LIST.parse(body).ok()?;
         let next = text(&page["metadata"]["continue"]).to_owned();
         let items = match page.get_mut("items").map(Value::take) {
             Some(Value::Array(items)) => items,

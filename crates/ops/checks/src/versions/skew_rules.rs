@@ -1,5 +1,7 @@
 //! Rules for the versions of control planes and kubelets.
 
+use std::collections::BTreeSet;
+
 use kogge_api::kind;
 use kogge_model::{ObjectKey, json::text};
 
@@ -47,8 +49,12 @@ pub fn kubelet_of(node: &Object) -> Option<Minor> {
 
 /// The version of each cluster of the hub, also of those that the snapshot leaves out.
 pub fn fleet_versions(snapshot: &Snapshot) -> impl Iterator<Item = Minor> {
+    reported_versions(snapshot).filter_map(Minor::of)
+}
+
+fn reported_versions(snapshot: &Snapshot) -> impl Iterator<Item = &str> {
     let clusters = snapshot.hub.iter().flat_map(|it| it.typed().clusters.values());
-    clusters.filter_map(|it| Minor::of(&it.status.kubernetes_version))
+    clusters.map(|it| it.status.kubernetes_version.as_str())
 }
 
 fn with_plan(cluster: &Cluster, object: ObjectKey, message: String) -> Finding {
@@ -78,8 +84,10 @@ fn end_of_life(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
 
 fn fleet(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let Some(minor) = minor_of(cluster) else { return vec![not_assessable(&unknown_version())] };
-    let selected = snapshot.clusters.iter().filter_map(minor_of);
-    let newest = selected.chain(fleet_versions(snapshot)).max().unwrap_or(minor);
+    let selected = snapshot.clusters.iter().filter_map(|it| it.version.as_deref());
+    // A fleet has few versions, and this rule runs for each cluster.
+    let distinct: BTreeSet<&str> = selected.chain(reported_versions(snapshot)).collect();
+    let newest = distinct.into_iter().filter_map(Minor::of).max().unwrap_or(minor);
     if newest.0.saturating_sub(minor.0) <= FLEET_SKEW {
         return Vec::new();
     }

@@ -21,7 +21,7 @@ use self::{
     placed::{Placed, Placement},
     shelves::Shelves,
 };
-use crate::bindings::{choose, is_binding};
+use crate::bindings::is_binding;
 
 /// Kinds that no controller reads, and that change too often to be cached.
 const NOT_CACHED: [&str; 2] = ["Event", "Lease"];
@@ -217,13 +217,12 @@ impl Cache {
     /// Like [`Cache::binding`], but unparsed.
     pub fn stored_binding(&self, template: &ObjectKey) -> Option<Object> {
         let placed = locks::read(&self.placed);
-        self.get(&choose(template, |it| placed.template(it)))
+        self.get(&placed.binding(template))
     }
 
     /// The key of a template's binding, or the key for a new one.
     pub fn binding_key(&self, template: &ObjectKey) -> ObjectKey {
-        let placed = locks::read(&self.placed);
-        choose(template, |it| placed.template(it))
+        locks::read(&self.placed).binding(template)
     }
 
     /// All objects of a kind, sorted by key.

@@ -10,6 +10,7 @@ use kogge_model::ObjectKey;
 use serde::Deserialize;
 
 use super::Object;
+use crate::bindings::{choose, key_for};
 
 /// The indexed part of a binding.
 #[derive(PartialEq)]
@@ -46,6 +47,8 @@ impl Placement {
 #[derive(Default)]
 pub(super) struct Placed {
     by_binding: HashMap<Arc<ObjectKey>, Arc<Placement>>,
+    /// The bindings that do not have the first choice of a name. Most hubs have none.
+    renamed: BTreeSet<Arc<ObjectKey>>,
     /// The keys of bindings.
     by_cluster: BTreeMap<String, BTreeSet<Arc<ObjectKey>>>,
 }
@@ -63,15 +66,26 @@ impl Placed {
                 self.by_cluster.remove(cluster);
             }
         }
+        self.renamed.remove(binding);
         let Some(now) = now else { return };
         let binding = Arc::new(binding.clone());
+        if key_for(&now.template) != *binding {
+            self.renamed.insert(binding.clone());
+        }
         for cluster in &now.clusters {
             self.by_cluster.entry(cluster.clone()).or_default().insert(binding.clone());
         }
         self.by_binding.insert(binding, now);
     }
 
-    pub fn template(&self, binding: &ObjectKey) -> Option<&ObjectKey> {
+    /// The key of a template's binding, or the key for a new one.
+    pub fn binding(&self, template: &ObjectKey) -> ObjectKey {
+        let first = key_for(template);
+        let is_certain = self.template(&first).map_or(self.renamed.is_empty(), |it| it == template);
+        if is_certain { first } else { choose(template, |it| self.template(it)) }
+    }
+
+    fn template(&self, binding: &ObjectKey) -> Option<&ObjectKey> {
         Some(&self.by_binding.get(binding)?.template)
     }
 

@@ -28,6 +28,10 @@ use crate::{audit, body::BoxError, metrics::Limit};
 /// HTTP/1.1 connection.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The limit for an idle HTTP/1.1 connection with a client certificate, and for its headers. Clients
+/// reuse a connection for 90 s, and a request fails if it meets the server's close.
+const IDLE_WITH_CERTIFICATE: Duration = Duration::from_secs(100);
+
 /// The time that requests have to finish when their connection shuts down.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -109,6 +113,7 @@ async fn connection(
         .peer_certificates()
         .and_then(|chain| acceptor.peer(chain.first()?))
         .map(Arc::new);
+    let idle_time = if peer.is_some() { IDLE_WITH_CERTIFICATE } else { HANDSHAKE_TIMEOUT };
     let authenticated = Arc::new(Notify::new());
     if peer.is_some() {
         authenticated.notify_one();
@@ -132,7 +137,7 @@ async fn connection(
         }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(HANDSHAKE_TIMEOUT);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(idle_time);
     let streams = limits.http2_max_streams_per_connection;
     let mut http2 = builder.http2();
     http2.timer(TokioTimer::new()).max_concurrent_streams((streams > 0).then_some(streams));

@@ -288,3 +288,17 @@ async fn stopping_server_finishes_requests() {
     assert!(answer.contains("HTTP/1.1 201"), "{answer}");
     stopped.await.unwrap();
 }
+
+#[tokio::test]
+async fn idle_connection_with_a_certificate_outlasts_an_anonymous_one() {
+    let server = Server::start(Limits::default()).await;
+    let mut known = server.connect(Some("system:masters")).await;
+    let mut anonymous = server.connect(None).await;
+    for stream in [&mut known, &mut anonymous] {
+        stream.write_all(b"GET /healthz HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
+        stream.read_u8().await.unwrap();
+    }
+    rest(&mut anonymous).await;
+    known.write_all(b"GET /echo HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await.unwrap();
+    assert!(rest(&mut known).await.ends_with("ann"));
+}

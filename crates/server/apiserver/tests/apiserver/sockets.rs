@@ -302,3 +302,21 @@ async fn idle_connection_with_a_certificate_outlasts_an_anonymous_one() {
     known.write_all(b"GET /echo HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await.unwrap();
     assert!(rest(&mut known).await.ends_with("ann"));
 }
+
+#[tokio::test]
+async fn only_the_tables_that_kubectl_prints_lack_field_managers() {
+    let server = Server::start(Limits::default()).await;
+    let path = "/api/v1/namespaces/default/configmaps";
+    let map = json!({"metadata": {"name": "a"}, "data": {"a": "b"}});
+    assert_eq!(server.api.post(path, &map).await.code, 201);
+    for (agent, query, has_managers) in
+        [("kubectl", "", false), ("kubectl", "?includeObject=Object", true), ("k9s", "", true)]
+    {
+        let headers = format!(
+            "user-agent: {agent}/v1\r\naccept: application/json;as=Table;v=v1;g=meta.k8s.io\r\n"
+        );
+        let table = server.get(Some("system:masters"), &format!("{path}{query}"), &headers).await;
+        assert!(table.contains(r#""name":"a""#), "{table}");
+        assert_eq!(table.contains("managedFields"), has_managers, "{table}");
+    }
+}

@@ -15,17 +15,13 @@ use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use http::{Request, Response};
 use http_body::{Body, Frame};
 use http_body_util::{BodyExt as _, combinators::UnsyncBoxBody};
-use kogge_model::locks;
+use kogge_model::{Footprint, locks};
 use tokio::time::Instant;
 use tower::{BoxError, Service};
 
 use crate::error::{Fault, TooLarge};
 
 const MIB: u64 = 1 << 20;
-
-/// The memory of a parsed JSON object with fields, and of any other value.
-const MAP_BYTES: u64 = 640;
-const VALUE_BYTES: u64 = 64;
 
 /// The limits for a server that the user has named are so many times higher.
 const OWN_SERVER: u64 = 16;
@@ -79,8 +75,7 @@ struct Meter {
     is_by_line: bool,
     used: Size,
     is_exceeded: bool,
-    is_in_text: bool,
-    last: u8,
+    footprint: Footprint,
 }
 
 impl Allowance {
@@ -117,43 +112,25 @@ impl Allowance {
         locks::lock(&self.0).limit.bytes
     }
 
-    fn spend(&self, data: &[u8]) -> Result<(), TooLarge> {
+    fn spend(&self, mut data: &[u8]) -> Result<(), TooLarge> {
         let mut meter = locks::lock(&self.0);
-        for part in data.split_inclusive(|it| *it == b'\n') {
-            meter.count(part);
-            let checked = meter.used.check(meter.limit, "the answer");
-            meter.is_exceeded |= checked.is_err();
-            checked?;
-            if meter.is_by_line && part.ends_with(b"\n") {
-                meter.used = Size::default();
-                meter.is_in_text = false;
-            }
+        while meter.is_by_line
+            && let Some(end) = memchr::memchr(b'\n', data)
+        {
+            meter.count(&data[..=end])?;
+            meter.used = Size::default();
+            meter.footprint = Footprint::default();
+            data = &data[end + 1..];
         }
-        Ok(())
+        meter.count(data)
     }
 }
 
 impl Meter {
-    fn count(&mut self, data: &[u8]) {
-        let mut memory = data.len() as u64;
-        for &byte in data {
-            let is_escaped = self.is_in_text && self.last == b'\\';
-            match byte {
-                b'"' if !is_escaped => {
-                    memory += if !self.is_in_text && self.last == b'{' { MAP_BYTES } else { 0 };
-                    self.is_in_text = !self.is_in_text;
-                }
-                _ if self.is_in_text => {}
-                b' ' | b'\t' | b'\r' | b'\n' => continue,
-                b',' => memory += VALUE_BYTES,
-                // A list begins with space for four values.
-                b'[' => memory += 2 * VALUE_BYTES,
-                _ => {}
-            }
-            self.last = if is_escaped { 0 } else { byte };
-        }
+    fn count(&mut self, data: &[u8]) -> Result<(), TooLarge> {
         self.used.bytes += data.len() as u64;
-        self.used.memory += memory;
+        self.used.memory += self.footprint.add(data);
+        self.used.check(self.limit, "the answer").inspect_err(|_| self.is_exceeded = true)
     }
 }
 
@@ -280,20 +257,6 @@ mod tests {
         Client, from_service,
         watch::{Scope, WatchEvent, watch},
     };
-
-    #[track_caller]
-    fn check(json: &str, maps: u64, values: u64) {
-        let mut meter = Meter::default();
-        json.as_bytes().chunks(1).for_each(|it| meter.count(it));
-        let structure = maps * MAP_BYTES + values * VALUE_BYTES;
-        assert_eq!(meter.used.memory, json.len() as u64 + structure, "{json}");
-    }
-
-    #[test]
-    fn only_values_outside_texts_need_memory() {
-        check(r#"{ "a": {}, "b": {"c": 1}}"#, 2, 1);
-        check(r#"["{\",", "\\", "{"]"#, 0, 4);
-    }
 
     /// `answer` gets the query, and returns a text and whether it is repeated for ever.
     fn server(answer: fn(&str) -> (String, bool)) -> Client {

@@ -26,12 +26,11 @@ impl Changes {
 
     /// The changes that are neither in `ignored` nor below one of its members.
     #[must_use]
-    pub fn without(&self, ignored: &Set) -> Self {
-        Self {
-            removed: self.removed.recursive_difference(ignored),
-            modified: self.modified.recursive_difference(ignored),
-            added: self.added.recursive_difference(ignored),
+    pub fn without(mut self, ignored: &Set) -> Self {
+        for set in [&mut self.removed, &mut self.modified, &mut self.added] {
+            set.remove_recursively(ignored);
         }
+        self
     }
 }
 

@@ -116,35 +116,48 @@ impl Set {
         })
     }
 
+    /// Adds the members of `other`. An empty set takes them without a copy.
+    pub fn extend(&mut self, other: Self) {
+        if self.is_empty() {
+            *self = other;
+        } else if !other.is_empty() {
+            *self = self.union(&other);
+        }
+    }
+
     /// The members of `self` that are not members of `other`.
     #[must_use]
     pub fn difference(&self, other: &Self) -> Self {
-        if other.is_empty() || self.is_empty() {
-            return self.clone();
-        }
-        self.join(other, |a, b| match (a, b) {
-            (Some(a), Some(b)) => {
-                Node { member: a.member && !b.member, below: a.below.difference(&b.below) }
-            }
-            (Some(a), None) => a.clone(),
-            _ => Node::default(),
-        })
+        let mut rest = self.clone();
+        rest.remove(other);
+        rest
     }
 
     /// Like [`Set::difference`], but also removes everything below a member of `other`.
     #[must_use]
     pub fn recursive_difference(&self, other: &Self) -> Self {
-        if other.is_empty() || self.is_empty() {
-            return self.clone();
-        }
-        self.join(other, |a, b| match (a, b) {
-            (Some(_), Some(b)) if b.member => Node::default(),
-            (Some(a), Some(b)) => {
-                Node { member: a.member, below: a.below.recursive_difference(&b.below) }
-            }
-            (Some(a), None) => a.clone(),
-            _ => Node::default(),
-        })
+        let mut rest = self.clone();
+        rest.remove_recursively(other);
+        rest
+    }
+
+    /// Removes the members of `other`.
+    pub fn remove(&mut self, other: &Self) {
+        self.entries.retain_mut(|(step, node)| {
+            let Some(gone) = other.get(step) else { return true };
+            node.member &= !gone.member;
+            node.below.remove(&gone.below);
+            !node.is_empty()
+        });
+    }
+
+    /// Removes the members of `other`, and everything below them.
+    pub fn remove_recursively(&mut self, other: &Self) {
+        self.entries.retain_mut(|(step, node)| {
+            let Some(gone) = other.get(step) else { return true };
+            node.below.remove_recursively(&gone.below);
+            !gone.member && !node.is_empty()
+        });
     }
 
     /// The members without other members below them.

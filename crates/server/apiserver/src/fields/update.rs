@@ -51,9 +51,9 @@ fn update_affected(live: &Value, new: &mut Value, ty: Type, write: &Write) -> Op
             || changed.iter().any(|set| set.may_overlap(fields))
     };
     let mut owners = Owners::read_some(stored.iter().filter(|it| is_affected(it)))?;
-    record(&mut owners, &changes, write);
     let mut others = std::mem::take(new["metadata"]["managedFields"].as_array_mut()?);
     others.retain(|it| !is_affected(it));
+    record(&mut owners, changes, write);
     owners.write_beside(others, new);
     Some(())
 }
@@ -66,20 +66,22 @@ fn on_write(live: &Value, new: &mut Value, ty: Type, write: &Write, create: bool
     }
     let zero = create.then(|| zero(Some(ty), new));
     let changes = compare(Some(ty), zero.as_ref().unwrap_or(live), new);
-    record(&mut owners, &changes, write);
+    record(&mut owners, changes, write);
     owners.cap_updates(MAX_UPDATE_OWNERS);
     owners.write_to(new);
 }
 
 /// Records `changes` of a write that is not an apply.
-pub(crate) fn record(owners: &mut Owners, changes: &Changes, write: &Write) {
+pub(crate) fn record(owners: &mut Owners, changes: Changes, write: &Write) {
     let changes = changes.without(write.read_only());
     if !changes.is_empty() {
         for owned in owners.0.values_mut() {
             disown(owned, &changes);
         }
     }
-    let owned_fields = changes.added.union(&changes.modified).difference(never_owned());
+    let mut owned_fields = changes.added;
+    owned_fields.extend(changes.modified);
+    owned_fields.remove(never_owned());
     if !owned_fields.is_empty() {
         let owner: Owner = write.owner(Operation::Update);
         let owned = owners.0.entry(owner).or_insert_with(|| Owned {
@@ -87,7 +89,7 @@ pub(crate) fn record(owners: &mut Owners, changes: &Changes, write: &Write) {
             time: None,
             set: super::set::Set::default(),
         });
-        owned.set = owned.set.union(&owned_fields);
+        owned.set.extend(owned_fields);
         owned.time = Some(write.time());
     }
     owners.drop_empty();
@@ -95,9 +97,7 @@ pub(crate) fn record(owners: &mut Owners, changes: &Changes, write: &Write) {
 
 fn disown(owned: &mut Owned, changes: &Changes) {
     for gone in [&changes.removed, &changes.modified, &changes.added] {
-        if !gone.is_empty() {
-            owned.set = owned.set.difference(gone);
-        }
+        owned.set.remove(gone);
     }
 }
 

@@ -88,13 +88,13 @@ fn force_apply(live: &Value, config: &Value, ty: Type, write: &Write, before: Ow
     for (owner, owned) in owners.0.iter_mut().filter(|(owner, _)| **owner != manager) {
         let conflict = owned.set.intersection(&touched);
         if !conflict.is_empty() {
-            owned.set = owned.set.difference(&conflict);
+            owned.set.remove(&conflict);
             conflicts.push((owner.clone(), conflict));
         }
-        owned.set = owned.set.difference(&changes.removed);
+        owned.set.remove(&changes.removed);
     }
     if let Some(own) = owners.0.get_mut(&manager) {
-        own.set = own.set.difference(never_owned());
+        own.set.remove(never_owned());
     }
     owners.drop_empty();
     Attempt { object, owners, before, changes, conflicts }
@@ -147,7 +147,7 @@ fn owners_before(live: &Value, ty: Type, write: &Write) -> Owners {
     let mut owners = Owners::of(live);
     if owners.0.is_empty() && live.get("metadata").is_some() {
         let first = Write { manager: "before-first-apply", subresource: "", ..*write };
-        record(&mut owners, &compare(Some(ty), &zero(Some(ty), live), live), &first);
+        record(&mut owners, compare(Some(ty), &zero(Some(ty), live), live), &first);
     }
     owners
 }

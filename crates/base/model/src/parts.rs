@@ -32,6 +32,21 @@ impl Part {
         input.end().map(|()| value)
     }
 
+    /// Copies this part of a parsed object.
+    pub fn copy(self, value: &Value) -> Value {
+        match (self, value) {
+            (Self::Only(_) | Self::Except(_), Value::Object(fields)) => {
+                let kept = fields.iter().filter_map(|(field, value)| match self.of_field(field) {
+                    Self::Nothing => None,
+                    part => Some((field.clone(), part.copy(value))),
+                });
+                kept.collect()
+            }
+            (_, Value::Array(items)) => items.iter().map(|it| self.copy(it)).collect(),
+            _ => value.clone(),
+        }
+    }
+
     fn of_field(self, field: &str) -> Self {
         let (listed, otherwise) = match self {
             Self::Whole | Self::Nothing => return self,
@@ -97,6 +112,9 @@ mod tests {
             json!({"metadata": {"name": "a", "managedFields": [1]}, "spec": inner, "status": 1});
         let parse = |part: Part| part.parse(whole.to_string().as_bytes()).unwrap();
         assert_eq!(parse(Part::Whole), whole);
+        for part in [Part::Whole, Part::STATUS, Part::UNMANAGED] {
+            assert_eq!(part.copy(&whole), parse(part));
+        }
         assert_eq!(parse(Part::STATUS), json!({"status": 1}));
         assert_eq!(
             parse(Part::UNMANAGED),

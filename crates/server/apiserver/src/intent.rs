@@ -1,11 +1,11 @@
 //! Removes the values that the API server itself has set in a stored object.
 //!
 //! A value is removed only if the defaults of the kind restore exactly this value. So
-//! [`strip_defaults`] loses nothing: its result with defaults equals the stored object.
+//! [`strip_defaults`] loses nothing: its result with defaults has the stored content.
 
 use std::collections::BTreeSet;
 
-use kogge_model::well_known::LAST_APPLIED;
+use kogge_model::{Part, well_known::LAST_APPLIED};
 use serde_json::Value;
 
 use crate::{
@@ -27,32 +27,30 @@ use crate::{
     status::Failure,
 };
 
-/// Removes defaults that no client requested, and fields that only the manager `internal` has
-/// updated.
+const CONTENT: Part = Part::Except(&[
+    ("metadata", Part::Except(&[("managedFields", Part::Nothing)])),
+    ("status", Part::Nothing),
+]);
+
+/// Removes the status, the field managers, defaults that no client requested, and fields that only
+/// the manager `internal` has updated.
 ///
 /// A default in an applied configuration, from server-side apply or kubectl, was requested and
 /// stays. If several list items have equal keys, only the last one stays, since server-side apply
 /// rejects duplicates.
 pub fn strip_defaults(resource: &Resource, stored: &Value, internal: &str) -> Value {
-    let Some(ty) = resource.ty() else { return stored.clone() };
+    // No default depends on the status or the field managers, which are most of an object.
+    let mut object = CONTENT.copy(stored);
+    let Some(ty) = resource.ty() else { return object };
     let owners = Owners::of(stored);
-    let rest = combine::remove(Some(ty), stored, &only_of(internal, &owners), Value::clone);
-    let mut object = without_emptied(rest, stored);
-    remove_duplicates(ty, &mut object);
-    let requested_fields = requested(resource, ty, stored, &owners);
-    // No default depends on these parts. They are most of an object, which is copied many times.
-    let aside = ["/metadata/managedFields", "/status"].map(|path| {
-        let (parent, field) = path.rsplit_once('/')?;
-        Some((parent, field, object.pointer_mut(parent)?.as_object_mut()?.remove(field)?))
-    });
-    let found = removable(&extract(Some(ty), &object)).difference(&requested_fields);
-    let mut object = without_defaults(resource.kind_named(), ty, &object, found);
-    for (parent, field, value) in aside.into_iter().flatten() {
-        if let Some(parent) = object.pointer_mut(parent) {
-            parent[field] = value;
-        }
+    let own = only_of(internal, &owners);
+    if !own.is_empty() {
+        object = without_emptied(combine::remove(Some(ty), &object, &own, Value::clone), stored);
     }
-    object
+    remove_duplicates(ty, &mut object);
+    let mut found = removable(&extract(Some(ty), &object));
+    found.remove(&requested(resource, ty, stored, &owners));
+    without_defaults(resource.kind_named(), ty, &object, found)
 }
 
 /// Returns an object as the API server would store it. Fails for unknown fields and wrong types.
@@ -104,12 +102,13 @@ fn completed(kind: Kind, ty: Type, object: &Value) -> Value {
 /// The fields that `internal` has updated and no other manager owns.
 fn only_of(internal: &str, owners: &Owners) -> Set {
     let is_internal = |it: &Owner| it.name == internal && it.operation == Operation::Update;
-    let union = |wanted: bool| {
-        let some = owners.0.iter().filter(|(owner, _)| is_internal(owner) == wanted);
-        some.fold(Set::default(), |all, (_, owned)| all.union(&owned.set))
-    };
-    let own = union(true);
-    if own.is_empty() { own } else { own.difference(&union(false)).leaves() }
+    let (own, others): (Vec<_>, Vec<_>) =
+        owners.0.iter().partition(|(owner, _)| is_internal(owner));
+    let mut fields = own.iter().fold(Set::default(), |all, (_, owned)| all.union(&owned.set));
+    for (_, owned) in others {
+        fields.remove(&owned.set);
+    }
+    fields.leaves()
 }
 
 /// The fields in an applied configuration or in a write of the scale subresource.

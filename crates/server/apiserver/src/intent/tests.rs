@@ -46,6 +46,7 @@ fn stripped_object_with_defaults_equals_the_stored_one() {
         remove_nulls(&mut made);
         let resource = resource(&made);
         let mut rest = strip_defaults(&resource, &made, INTERNAL);
+        made.as_object_mut().unwrap().remove("status");
         rest = completed(resource.kind_named(), resource.ty().unwrap(), &rest);
         let lost = compare(resource.ty(), &rest, &made);
         assert!(lost.added.is_empty() && lost.modified.is_empty(), "{lost:?} of {made}");

@@ -4,7 +4,7 @@
 //! The limit leaves space for the levels that a list or a watch event adds. The deepest public
 //! CustomResourceDefinitions (Argo Workflows) have 37 levels.
 
-use kogge_model::json::levels;
+use kogge_model::{Part, json::levels};
 use serde_json::{Map, Value, value::RawValue};
 
 use crate::status::Cause;
@@ -118,7 +118,12 @@ impl Growth {
 /// Parses a stored object. Fields that are too deep to parse become null. Only older versions have
 /// stored such fields.
 pub fn read(stored: &[u8]) -> Value {
-    kogge_model::Part::Whole.parse(stored).unwrap_or_else(|error| {
+    read_part(stored, Part::Whole)
+}
+
+/// Like [`read`], for at least this part of the object.
+pub fn read_part(stored: &[u8], part: Part) -> Value {
+    part.parse(stored).or_else(|_| Part::Whole.parse(stored)).unwrap_or_else(|error| {
         let text = std::str::from_utf8(stored).unwrap_or_default();
         let object = shallow(text, SEARCH_LEVELS);
         let kind = &object["kind"];

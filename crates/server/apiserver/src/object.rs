@@ -92,7 +92,7 @@ pub(crate) fn parse(stored: &[u8], revision: u64, api_version: &str) -> Value {
 
 /// Like [`parse`], for at least this part of the object.
 pub(crate) fn parse_part(stored: &[u8], part: Part, revision: u64, api_version: &str) -> Value {
-    let mut object = part.parse(stored).unwrap_or_else(|_| depth::read(stored));
+    let mut object = depth::read_part(stored, part);
     object["apiVersion"] = api_version.into();
     object["metadata"]["resourceVersion"] = revision.to_string().into();
     object

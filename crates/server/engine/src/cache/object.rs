@@ -34,14 +34,13 @@ impl Object {
     /// Parses the object. Fields that are nested too deeply, which only older versions stored, are
     /// null.
     pub fn value(&self) -> Value {
-        PARSED.set(PARSED.get() + self.bytes.len());
-        kogge_apiserver::depth::read(&self.bytes)
+        self.part(Part::Whole)
     }
 
     /// Parses at least this part of the object.
     pub fn part(&self, part: Part) -> Value {
         PARSED.set(PARSED.get() + self.bytes.len());
-        part.parse(&self.bytes).unwrap_or_else(|_| self.value())
+        kogge_apiserver::depth::read_part(&self.bytes, part)
     }
 
     /// Parses the object without its field managers, in about half the time of [`Object::value`].

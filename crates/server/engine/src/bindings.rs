@@ -147,13 +147,16 @@ pub fn keys_for(template: &ObjectKey) -> [ObjectKey; 2] {
 /// Selects the key of a template's binding. `owner` returns the template of a stored binding.
 ///
 /// A stored binding keeps its name, also after the template that took the first choice is gone.
+/// `has_renamed` is false if every binding has its first choice, which saves the hash.
 pub(crate) fn choose<'a>(
     template: &ObjectKey,
+    has_renamed: bool,
     owner: impl Fn(&ObjectKey) -> Option<&'a ObjectKey>,
 ) -> ObjectKey {
     let first = key_for(template);
     let is_taken = match owner(&first) {
         Some(it) if it == template => return first,
+        None if !has_renamed => return first,
         other => other.is_some_and(|it| key_for(it) == first),
     };
     let hashed = hashed_key_for(template);

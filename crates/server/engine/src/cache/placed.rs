@@ -80,9 +80,7 @@ impl Placed {
 
     /// The key of a template's binding, or the key for a new one.
     pub fn binding(&self, template: &ObjectKey) -> ObjectKey {
-        let first = key_for(template);
-        let is_certain = self.template(&first).map_or(self.renamed.is_empty(), |it| it == template);
-        if is_certain { first } else { choose(template, |it| self.template(it)) }
+        choose(template, !self.renamed.is_empty(), |it| self.template(it))
     }
 
     fn template(&self, binding: &ObjectKey) -> Option<&ObjectKey> {

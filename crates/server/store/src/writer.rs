@@ -4,7 +4,10 @@
 //! and acknowledges its transactions. In this order, no client ever sees a change that could still
 //! be lost.
 
-use std::{collections::BTreeMap, sync::mpsc};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::mpsc,
+};
 
 use tokio::sync::oneshot;
 
@@ -42,7 +45,7 @@ impl Request {
 }
 
 /// The place of each key's live record.
-pub(crate) type Places = BTreeMap<Key, Place>;
+pub(crate) type Places = HashMap<Key, Place>;
 
 /// Commits transactions until all senders are gone.
 pub(crate) fn run(

@@ -1,6 +1,9 @@
 //! Stores the newest report about each object, cluster and autoscaler.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use jiff::Timestamp;
 use kogge_agent::link::{ClusterState, Outcome, Report};
@@ -47,7 +50,7 @@ impl StoredReport {
 
 #[derive(Default)]
 pub(super) struct Newest {
-    pub objects: BTreeMap<ObjectKey, BTreeMap<String, StoredReport>>,
+    pub objects: HashMap<ObjectKey, BTreeMap<String, StoredReport>>,
     /// No agent reports to a fork.
     pub is_fork: bool,
     /// The states of clusters, without their workloads and the faults of pods.

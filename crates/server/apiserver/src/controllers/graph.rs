@@ -1,7 +1,7 @@
 //! A graph of all objects. It stores only their identity, owners and finalizers.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
 };
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 /// The key of an object.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StorageKey {
     /// The storage prefix of the kind, such as `/apps/deployments/`.
     pub kind: Arc<str>,
@@ -78,8 +78,8 @@ impl Item {
 /// All items, indexed by key, uid, owner and namespace.
 #[derive(Debug, Default)]
 pub struct Graph {
-    items: BTreeMap<StorageKey, Item>,
-    keys: BTreeMap<String, StorageKey>,
+    items: HashMap<StorageKey, Box<Item>>,
+    keys: HashMap<String, StorageKey>,
     dependents: BTreeMap<String, BTreeSet<StorageKey>>,
     by_namespace: BTreeMap<Arc<str>, BTreeSet<StorageKey>>,
 }
@@ -93,7 +93,7 @@ impl Graph {
         for owner in &item.owners {
             self.dependents.entry(owner.uid.clone()).or_default().insert(key.clone());
         }
-        self.items.insert(item.key.clone(), item);
+        self.items.insert(item.key.clone(), Box::new(item));
     }
 
     pub fn remove(&mut self, key: &StorageKey) -> Option<Item> {
@@ -103,29 +103,29 @@ impl Graph {
         for owner in &item.owners {
             remove_from(&mut self.dependents, &owner.uid, key);
         }
-        Some(item)
+        Some(*item)
     }
 
     pub fn get(&self, key: &StorageKey) -> Option<&Item> {
-        self.items.get(key)
+        self.items.get(key).map(Box::as_ref)
     }
 
     pub fn by_uid(&self, uid: &str) -> Option<&Item> {
-        self.items.get(self.keys.get(uid)?)
+        self.get(self.keys.get(uid)?)
     }
 
     pub fn dependents(&self, uid: &str) -> impl Iterator<Item = &Item> {
-        self.dependents.get(uid).into_iter().flatten().filter_map(|it| self.items.get(it))
+        self.dependents.get(uid).into_iter().flatten().filter_map(|it| self.get(it))
     }
 
     #[cfg(test)]
     pub fn iter(&self) -> impl Iterator<Item = &Item> {
-        self.items.values()
+        self.by_namespace.keys().flat_map(|it| self.in_namespace(it))
     }
 
     /// The items in one namespace, sorted by kind.
     pub fn in_namespace(&self, namespace: &str) -> impl Iterator<Item = &Item> {
-        self.by_namespace.get(namespace).into_iter().flatten().filter_map(|it| self.items.get(it))
+        self.by_namespace.get(namespace).into_iter().flatten().filter_map(|it| self.get(it))
     }
 }
 

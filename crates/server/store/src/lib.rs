@@ -14,6 +14,7 @@ pub mod encryption;
 #[cfg(test)]
 mod faults;
 mod file;
+mod gathering;
 mod history;
 mod import;
 mod log;

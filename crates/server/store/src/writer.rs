@@ -5,14 +5,17 @@
 //! be lost.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, VecDeque},
     sync::mpsc,
+    thread,
+    time::Duration,
 };
 
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
     encryption::Keys,
+    gathering::Gathering,
     log::Log,
     record::{self, Place},
     state::Pending,
@@ -26,6 +29,10 @@ use crate::{
 pub(crate) const GROUP: usize = 1024;
 /// The number of bytes after which a group is full, for the same reason.
 const GROUP_BYTES: usize = 4 << 20;
+/// The longest wait of a group for further transactions.
+const LONGEST_GATHERING: Duration = Duration::from_millis(4);
+/// Fewer writers do not wait for each other. One `kubectl apply` causes up to three writes at once.
+const FEWEST_GATHERED: usize = 4;
 
 pub(crate) struct Request {
     pub ops: Vec<Op>,
@@ -55,8 +62,10 @@ pub(crate) fn run(
     receive: &mpsc::Receiver<Request>,
 ) {
     let keys = log.keys();
-    while let Ok(first) = receive.recv() {
-        let (answers, events) = plan(shared, group(first, receive));
+    let mut queue = Queue { receive, waiting: VecDeque::new(), gathering: Gathering::default() };
+    while let Some(group) = queue.next_group() {
+        let started = Instant::now();
+        let (answers, events) = plan(shared, group);
         let stored = if events.is_empty() {
             Ok(())
         } else {
@@ -75,6 +84,7 @@ pub(crate) fn run(
             };
         }
         if !events.is_empty() {
+            queue.expect(answers.len(), started.elapsed());
             shared.publish(events);
         }
         answer(answers);
@@ -88,18 +98,47 @@ pub(crate) fn answer(answers: Vec<Answer>) {
     }
 }
 
-/// Collects the waiting transactions, up to the limits of a group.
-fn group(first: Request, receive: &mpsc::Receiver<Request>) -> Vec<Request> {
-    let mut bytes = first.bytes();
-    let mut group = vec![first];
-    while group.len() < GROUP
-        && bytes < GROUP_BYTES
-        && let Ok(next) = receive.try_recv()
-    {
-        bytes += next.bytes();
-        group.push(next);
+struct Queue<'a> {
+    receive: &'a mpsc::Receiver<Request>,
+    waiting: VecDeque<Request>,
+    gathering: Gathering,
+}
+
+impl Queue<'_> {
+    /// Collects transactions, up to the limits of a group. `None` when all senders are gone.
+    fn next_group(&mut self) -> Option<Vec<Request>> {
+        if self.waiting.is_empty() {
+            self.waiting.push_back(self.receive.recv().ok()?);
+        }
+        let gathering = std::mem::take(&mut self.gathering);
+        while let Some(pause) = gathering.pause(self.count()) {
+            thread::sleep(pause);
+        }
+        let mut bytes = 0;
+        let mut group = Vec::new();
+        while group.len() < GROUP
+            && bytes < GROUP_BYTES
+            && let Some(next) = self.waiting.pop_front()
+        {
+            bytes += next.bytes();
+            group.push(next);
+        }
+        Some(group)
     }
-    group
+
+    /// Counts the writers of a commit, before they get their answers and write again.
+    fn expect(&mut self, committed: usize, took: Duration) {
+        let was_full = !self.waiting.is_empty();
+        let writers = committed + self.count();
+        if writers >= FEWEST_GATHERED && !was_full {
+            self.gathering = Gathering::after_commit(writers, took, LONGEST_GATHERING);
+        }
+    }
+
+    fn count(&mut self) -> usize {
+        self.waiting.extend(self.receive.try_iter());
+        self.waiting.len()
+    }
 }
 
 pub(crate) type Answer = (oneshot::Sender<Result<Revision, TxnError>>, Result<Revision, TxnError>);

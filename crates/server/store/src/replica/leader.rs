@@ -18,16 +18,14 @@ use super::{
     tip::{Draft, Failed, Tip},
 };
 use crate::{
+    gathering::Gathering,
     types::{Event, Key, RangeQuery, TxnError},
     writer::{self, Request},
 };
 
 /// The time limit for the last commit of a leader that stops.
 const RESIGNATION: Duration = Duration::from_secs(2);
-/// A group waits for at most this many transactions.
-const GATHERED: usize = 64;
-/// It waits at most this many times as long as the last commit took, and for `LONGEST_GATHERING`.
-const GATHERING_FACTOR: u32 = 3;
+/// The longest wait of a group for further transactions.
 const LONGEST_GATHERING: Duration = Duration::from_millis(20);
 /// A permit has to outlast its own commit and the next one. The third is a reserve.
 const COMMITS_IN_PERMIT: u32 = 3;
@@ -43,8 +41,7 @@ struct Leader<'a> {
     /// The sending of the last commit that succeeded, and of the last one.
     renewed: Instant,
     sent: Instant,
-    /// The number of transactions that the next group waits for, and until when.
-    expected: (usize, Instant),
+    gathering: Gathering,
     /// The durations of the last two commits.
     durations: [Duration; 2],
 }
@@ -72,7 +69,7 @@ pub(super) async fn lead(
         outdated,
         renewed: now,
         sent: now,
-        expected: (0, now),
+        gathering: Gathering::default(),
         durations: [Duration::ZERO; 2],
     };
     while it.wait().await {
@@ -110,17 +107,17 @@ impl Leader<'_> {
     }
 
     async fn gather(&self) {
-        let (count, until) = self.expected;
-        while self.carried.is_some() && self.requests.len() + 1 < count && Instant::now() < until {
-            sleep(Duration::from_millis(1)).await;
+        while self.carried.is_some()
+            && let Some(pause) = self.gathering.pause(self.requests.len() + 1)
+        {
+            sleep(pause).await;
         }
     }
 
     /// Counts the writers of a commit that has just ended. A group that was full makes none wait.
     fn expect(&mut self, answered: usize) {
         let writers = if self.carried.is_some() { 0 } else { answered + self.requests.len() };
-        let time = (GATHERING_FACTOR * self.sent.elapsed()).min(LONGEST_GATHERING);
-        self.expected = (writers.min(GATHERED), Instant::now() + time);
+        self.gathering = Gathering::after_commit(writers, self.sent.elapsed(), LONGEST_GATHERING);
     }
 
     async fn commit_next(&mut self) -> Result<(), ReplicaError> {

@@ -28,6 +28,11 @@ const RETRY: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_m
 /// The longest sleep while no key is due.
 const IDLE: Duration = Duration::from_mins(1);
 
+/// With more waiting keys, a queue starts delayed keys only once in each [`TICK`]. They then share
+/// one wake-up, and their writes share one commit.
+const CROWDED: usize = 100;
+const TICK: Duration = Duration::from_millis(100);
+
 /// The time after which a key is reconciled again without an event.
 pub type Requeue = Option<Duration>;
 
@@ -171,6 +176,7 @@ fn start_queue(
         receive,
         inbox: inbox.clone(),
         recovering,
+        started: Instant::now(),
         due: HashMap::new(),
         order: BTreeSet::new(),
         busy: HashMap::new(),
@@ -189,6 +195,7 @@ struct Queue {
     receive: mpsc::UnboundedReceiver<Message>,
     inbox: Inbox,
     recovering: watch::Receiver<Option<Recovering>>,
+    started: Instant,
     /// The time at which each waiting key is due, and the same in the order of time.
     due: HashMap<ObjectKey, Instant>,
     order: BTreeSet<(Instant, ObjectKey)>,
@@ -299,8 +306,18 @@ impl Queue {
         if let Some(again) = self.busy.get_mut(&key) {
             *again = true;
         } else {
-            self.schedule(key, Instant::now() + self.controller.debounce);
+            self.schedule(key, self.after(self.controller.debounce));
         }
+    }
+
+    /// The time at which a key with this delay is due.
+    fn after(&self, delay: Duration) -> Instant {
+        let at = Instant::now() + delay;
+        if delay < TICK || self.due.len() <= CROWDED {
+            return at;
+        }
+        let ticks = (at - self.started).as_nanos().div_ceil(TICK.as_nanos());
+        u32::try_from(ticks).map_or(at, |ticks| self.started + TICK * ticks)
     }
 
     /// Schedules a key. The earlier time counts if it is scheduled already.
@@ -344,7 +361,7 @@ impl Queue {
             Ok(after) => {
                 self.failures.remove(key);
                 if let Some(after) = after {
-                    self.schedule(key.clone(), now + after);
+                    self.schedule(key.clone(), self.after(after));
                 }
             }
             Err(error) => {
@@ -422,6 +439,43 @@ mod tests {
             *locks::lock(&self.0) += 1;
             Ok(Some(Duration::from_hours(1)))
         }
+    }
+
+    /// Records the time of each run.
+    #[derive(Default)]
+    struct Debounced(Mutex<Vec<Instant>>);
+
+    impl Controller for Debounced {
+        const NAME: &'static str = "debounced";
+        const DEBOUNCE: Duration = Duration::from_secs(1);
+
+        fn affected_keys(&self, _: &Changed) -> Vec<ObjectKey> {
+            Vec::new()
+        }
+
+        async fn reconcile(&self, _: &ObjectKey) -> Result<Requeue, kogge_client::Error> {
+            locks::lock(&self.0).push(Instant::now());
+            Ok(None)
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn crowded_queue_starts_keys_together_and_never_early() {
+        let mut tasks = JoinSet::new();
+        let controller = Arc::new(Debounced::default());
+        let (_, recovering) = watch::channel(None);
+        let handle = start(controller.clone(), recovering, &Registry::default(), &mut tasks);
+        let mut due = Vec::new();
+        for name in 0..3 * CROWDED {
+            handle.enqueue(ObjectKey::new("", "ConfigMap", "shop", &name.to_string()));
+            due.push(Instant::now() + Debounced::DEBOUNCE);
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        handle.caught_up().await;
+        let runs = locks::lock(&controller.0);
+        assert_eq!(runs[..CROWDED], due[..CROWDED]);
+        assert!(runs.iter().zip(due).all(|(run, due)| (due..due + TICK).contains(run)));
+        assert_eq!(runs[CROWDED..].iter().collect::<BTreeSet<_>>().len(), 3);
     }
 
     #[tokio::test]

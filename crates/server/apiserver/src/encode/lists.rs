@@ -83,6 +83,13 @@ fn joined(
     out.into()
 }
 
+/// Whether the client is kubectl, and only prints the rows.
+pub(crate) fn is_printed_table(call: &Call) -> bool {
+    matches!(call.accept.form, Form::Table(_))
+        && call.user_agent.starts_with("kubectl/")
+        && Include::parse(&call.options.include_object) != Include::Object
+}
+
 /// Objects as a Table. `meta` is `None` for a single object.
 pub(super) fn table(
     call: &Call,
@@ -92,8 +99,7 @@ pub(super) fn table(
 ) -> Bytes {
     let include = Include::parse(&call.options.include_object);
     // kubectl prints no field managers in a table, and would need most of its time to decode them.
-    let is_for_printing = call.user_agent.starts_with("kubectl/")
-        && include != Include::Object
+    let is_for_printing = is_printed_table(call)
         && !call.resource.columns.iter().any(|it| it.json_path.contains("managedFields"));
     let part = if is_for_printing { Part::UNMANAGED } else { Part::Whole };
     let objects = items.iter().map(|it| call.resource.read_part(&it.bytes, part, it.revision));

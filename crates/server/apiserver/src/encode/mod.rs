@@ -10,7 +10,7 @@ use http::Response;
 
 pub(crate) use self::{
     events::Events,
-    lists::{ListMeta, list},
+    lists::{ListMeta, is_printed_table, list},
     partial::partial,
 };
 use crate::{

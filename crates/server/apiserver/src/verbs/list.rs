@@ -20,6 +20,10 @@ use crate::{
 /// The number of entries to read at once when a selector filters them.
 const MIN_PAGE: usize = 1000;
 
+/// The default of `kubectl get --chunk-size`, and the rows that its later pages get instead.
+const KUBECTL_PAGE: usize = 500;
+const LONG_PAGE: usize = 2_000;
+
 /// The position of the next page. Opaque to clients.
 #[derive(Serialize, Deserialize)]
 struct Token {
@@ -104,13 +108,24 @@ pub(super) fn revision(text: &str) -> Result<Option<Revision>, Failure> {
     })
 }
 
+/// kubectl limits itself to five requests a second after the first ten. With its default length, it
+/// would spend most of a long table waiting for itself.
+fn page_length(call: &Call, continues: bool) -> usize {
+    let is_default = call.options.limit == KUBECTL_PAGE;
+    if continues && is_default && encode::is_printed_table(call) {
+        LONG_PAGE
+    } else {
+        call.options.limit
+    }
+}
+
 fn gather(
     call: &Call,
     selector: &Selector,
     mut query: RangeQuery,
     continues: bool,
 ) -> Result<(Vec<Entry>, ListMeta), Failure> {
-    let limit = call.options.limit;
+    let limit = page_length(call, continues);
     query.prefix = prefix(call, selector);
     query.limit = match (limit, selector.is_empty()) {
         (0, _) => 0,

@@ -320,3 +320,23 @@ async fn only_the_tables_that_kubectl_prints_lack_field_managers() {
         assert_eq!(table.contains("managedFields"), has_managers, "{table}");
     }
 }
+
+#[tokio::test]
+async fn only_the_default_pages_of_kubectl_grow() {
+    let server = Server::start(Limits::default()).await;
+    let path = "/api/v1/namespaces/default/secrets";
+    for number in 0..502 {
+        server.api.post(path, &json!({"metadata": {"name": format!("a{number}")}})).await;
+    }
+    let first = server.get(Some("system:masters"), &format!("{path}?limit=1"), "").await;
+    let (_, token) = first.split_once(r#""continue":""#).unwrap();
+    let (token, _) = token.split_once('"').unwrap();
+    for (agent, limit, rows) in [("kubectl", 500, 501), ("kubectl", 499, 499), ("k9s", 500, 500)] {
+        let headers = format!(
+            "user-agent: {agent}/v1\r\naccept: application/json;as=Table;v=v1;g=meta.k8s.io\r\n"
+        );
+        let next = format!("{path}?limit={limit}&continue={token}");
+        let table = server.get(Some("system:masters"), &next, &headers).await;
+        assert_eq!(table.matches("cells").count(), rows, "{agent} {limit}");
+    }
+}

@@ -117,8 +117,11 @@ impl FleetView {
         }
         let name = request.selected_name().map(str::to_owned);
         let single = self.locate(&RequestInfo { name, ..request.info.clone() });
-        let mut clusters =
-            single.as_ref().map_or_else(|| self.apis.all(), |it| vec![it.api.clone()]);
+        let mut clusters = match (&single, request.label_values(CLUSTER_LABEL)) {
+            (Some(located), _) => vec![located.api.clone()],
+            (None, [only]) => Vec::from_iter(self.apis.get(only)),
+            (None, _) => self.apis.all(),
+        };
         clusters.retain(|it| request.allows_label(CLUSTER_LABEL, &it.name));
         let withheld = self.withheld(&request);
         let is_withheld =

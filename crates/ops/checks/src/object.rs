@@ -4,12 +4,12 @@ use std::fmt;
 use std::ops::{Deref, Range};
 use std::sync::{Arc, OnceLock};
 
-use kogge_api::Kind;
+use kogge_api::{Kind, Unreadable};
 use kogge_model::{
     ObjectKey,
     object::{self, pod_template_path},
 };
-use serde::Serialize;
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::head::{self, Head};
@@ -116,6 +116,12 @@ impl Object {
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         let both = self.text.as_ref().zip(other.text.as_ref());
         both.is_some_and(|(a, b)| Arc::ptr_eq(&a.page, &b.page) && a.first_alike == b.first_alike)
+    }
+
+    /// Reads the object through its type, without a [`Value`] in between if that succeeds.
+    pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<T, Unreadable> {
+        let direct = self.text.as_ref().and_then(|it| serde_json::from_str(it.json()).ok());
+        direct.map_or_else(|| kogge_api::read(self), Ok)
     }
 
     /// Returns false only if no key or string contains the name of an object. It parses nothing.

@@ -13,6 +13,9 @@ use crate::head::Head;
 use crate::object::{Object, Text};
 use crate::replicas::are_alike;
 
+/// Pages up to this size stay uncompressed. The compressor's start costs more than their transfer.
+const PLAIN_BYTES: usize = 4 << 10;
+
 /// One page of a list, compressed. Clones share the bytes.
 ///
 /// An object has two lines of JSON. The first has its [`Head`], and whether it is like the last calm
@@ -26,10 +29,6 @@ pub struct Packed {
 impl Packed {
     /// Packs trimmed objects that were parsed from JSON.
     pub fn of(objects: &[Value]) -> Self {
-        // Many lists are empty, and the compressor's start costs more than their transfer.
-        if objects.is_empty() {
-            return Self { bytes: Arc::default(), json_bytes: 0 };
-        }
         let mut json = Vec::new();
         let mut last_calm = None;
         for object in objects {
@@ -37,6 +36,9 @@ impl Packed {
             let earlier = head.is_calm.then(|| last_calm.replace(object)).flatten();
             push_line(&mut json, &(head, earlier.is_some_and(|it| are_alike(it, object))));
             push_line(&mut json, object);
+        }
+        if json.len() <= PLAIN_BYTES {
+            return Self { json_bytes: json.len(), bytes: json.into() };
         }
         let mut buffer = vec![0; zlib_rs::compress_bound(json.len())];
         let (bytes, code) =
@@ -46,11 +48,12 @@ impl Packed {
     }
 
     fn unpack(&self) -> Vec<Object> {
-        if self.json_bytes == 0 {
-            return Vec::new();
-        }
         let mut json = vec![0; self.json_bytes];
-        zlib_rs::decompress_slice(&mut json, &self.bytes, InflateConfig::default());
+        if self.json_bytes <= PLAIN_BYTES {
+            json.copy_from_slice(&self.bytes);
+        } else {
+            zlib_rs::decompress_slice(&mut json, &self.bytes, InflateConfig::default());
+        }
         let page = Arc::new(String::from_utf8(json).expect("`of` has written JSON"));
         let mut objects = Vec::new();
         let mut lines = page.split('\n');
@@ -99,9 +102,9 @@ impl List {
     }
 
     /// Visits the objects in any order. Packed ones stay packed.
-    pub fn visit(&self, visit: &mut dyn FnMut(&Value)) {
+    pub fn visit(&self, visit: &mut dyn FnMut(&Object)) {
         match self.sorted.get() {
-            Some(objects) => objects.iter().for_each(|it| visit(it)),
+            Some(objects) => objects.iter().for_each(visit),
             None => self.pages.iter().flat_map(Packed::unpack).for_each(|it| visit(&it)),
         }
     }

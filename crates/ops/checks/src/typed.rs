@@ -10,7 +10,7 @@ use kogge_api::{
         ArtifactGenerator, ExternalArtifact, GitRepository, HelmRelease, HelmRepository,
         Kustomization, OciRepository,
     },
-    kind, read,
+    kind,
     rollout::StagedRollout,
     work::ResourceBinding,
 };
@@ -75,8 +75,8 @@ fn objects<T: DeserializeOwned>(
 ) -> Objects<T> {
     let mut objects = Objects::new();
     let Some(list) = list else { return objects };
-    list.visit(&mut |object| match read(object) {
-        Ok(typed) => drop(objects.insert(ObjectKey::of(object), typed)),
+    list.visit(&mut |object| match object.read() {
+        Ok(typed) => drop(objects.insert(object.key(), typed)),
         Err(error) => unreadable.push(error),
     });
     objects

@@ -193,9 +193,10 @@ impl<'a> Grants<'a> {
         while has_grown {
             has_grown = false;
             for (key, part) in &selected {
-                let rules = self.roles[part].rules.clone();
+                let lacking = self.roles[part].rules.difference(&self.roles[key].rules);
+                let rules: Vec<Rule> = lacking.cloned().collect();
                 let own = &mut self.roles.get_mut(key).expect("the key is from this map").rules;
-                has_grown |= !rules.is_subset(own);
+                has_grown |= !rules.is_empty();
                 own.extend(rules);
             }
         }

@@ -79,6 +79,9 @@ pub(super) fn origin(snapshot: &Snapshot, cluster: &Cluster, key: &ObjectKey) ->
 }
 
 fn flux_owner(object: &Object, kind: Kind) -> Option<ObjectKey> {
+    if !object.may_mention(kind.group) {
+        return None;
+    }
     let label = |field| object.label(&format!("{}/{field}", kind.group));
     Some(kind.key(label("namespace")?, label("name")?))
 }

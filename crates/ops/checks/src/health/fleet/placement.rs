@@ -167,8 +167,9 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     });
     let workloads = WORKLOADS.into_iter().flat_map(|it| hub.all(it));
     let unselected = workloads.filter(|workload| {
-        condition_is(workload, condition::SCHEDULED, "False")
-            .is_some_and(|it| it["reason"] == reason::NO_POLICY)
+        workload.may_mention(reason::NO_POLICY)
+            && condition_is(workload, condition::SCHEDULED, "False")
+                .is_some_and(|it| it["reason"] == reason::NO_POLICY)
             && is_settled(workload, SETTLE, snapshot.now)
     });
     let unselected = unselected.map(|workload| {

@@ -52,7 +52,7 @@ pub(crate) enum Unavailable {
 impl SourceFiles {
     pub fn of(cache: &Cache, key: &ObjectKey) -> Result<Self, Unavailable> {
         let missing = || format!("{} {}/{} does not exist", key.kind, key.namespace, key.name);
-        let source = cache.value(key).filter(|_| !kinds::is_left_to_clusters(cache, key));
+        let source = cache.unmanaged(key).filter(|_| !kinds::is_left_to_clusters(cache, key));
         Self::read(key, &source.ok_or_else(|| Unavailable::NoSource(missing()))?)
     }
 

@@ -100,7 +100,7 @@ impl Destination {
             Ok(clients) => (clients, None),
             Err(why) => ([why.client(), why.client()], Some(why)),
         };
-        let owner = hub.cache.value(&writer.key()).unwrap_or_default();
+        let owner = hub.cache.unmanaged(&writer.key()).unwrap_or_default();
         let limits = hub.tenants.limits_of(&owner);
         let outside =
             hub.tenants.breaches(&limits, &owner, &hub.fleet.clusters()).into_iter().next();

@@ -19,13 +19,14 @@ use crate::context::Context;
 /// Whether an owner is deleted, or will be: its parent is deleted or has given up its cluster, or
 /// the same holds for the instance that has written it.
 pub(crate) fn is_leaving(hub: &Context, owner: &Value) -> bool {
-    let writers = std::iter::successors(Some(owner.clone()), |it| hub.cache.value(&writer(it)?));
+    let writers =
+        std::iter::successors(Some(owner.clone()), |it| hub.cache.unmanaged(&writer(it)?));
     writers.take(MAX_DEPTH).any(|it| object::is_deleting(&it) || is_dropped(hub, &it))
 }
 
 /// Whether `me` may take the objects of `other`. Two leaving owners would take them in turns.
 pub(crate) fn yields(hub: &Context, other: &ObjectKey, me: &ObjectKey) -> bool {
-    let leaves = |key| hub.cache.value(key).is_none_or(|it| is_leaving(hub, &it));
+    let leaves = |key| hub.cache.unmanaged(key).is_none_or(|it| is_leaving(hub, &it));
     leaves(other) && !leaves(me)
 }
 
@@ -54,7 +55,7 @@ pub(super) fn root(hub: &Context, instance: &Value) -> Option<ObjectKey> {
 
 /// Whether the parent of an instance is deleted, or has given up its cluster.
 pub(crate) fn is_dropped(hub: &Context, instance: &Value) -> bool {
-    let parent = parent_of(instance).and_then(|it| hub.cache.value(&it));
+    let parent = parent_of(instance).and_then(|it| hub.cache.unmanaged(&it));
     let Some((own, parent)) = Instance::of(instance).zip(parent) else { return false };
     object::is_deleting(&parent)
         || parent["spec"]["suspend"] != true

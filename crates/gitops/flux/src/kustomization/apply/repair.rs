@@ -35,7 +35,8 @@ impl Applier<'_> {
     pub(super) fn applied_set(&self, items: &[Item]) -> Option<AppliedSet> {
         let mut set = self.to.applied_set(self.me, MANAGER, marks::exemptions())?;
         // The repair for a leaving instance must not revert the changes of the next owner.
-        let is_leaving = self.hub.cache.value(self.me).is_some_and(|it| is_leaving(self.hub, &it));
+        let is_leaving =
+            self.hub.cache.unmanaged(self.me).is_some_and(|it| is_leaving(self.hub, &it));
         let is_taken = |item: &Item| {
             let other = self.to.value(&item.key).and_then(|live| owner(&live));
             other.is_some_and(|it| it != *self.me) && !matches!(self.need(item), Need::Apply(_))

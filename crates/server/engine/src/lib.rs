@@ -17,6 +17,7 @@ pub mod long_tasks;
 pub mod recovery;
 pub mod revisions;
 pub mod runner;
+mod timetable;
 pub mod upgrades;
 
 use jiff::Timestamp;

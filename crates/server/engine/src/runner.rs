@@ -4,7 +4,7 @@
 //! the pause during a recovery, metrics and logging are in this file only.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeSet, HashMap},
     future::Future,
     sync::{Arc, Mutex},
     time::Duration,
@@ -20,7 +20,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{cache::Changed, causes::Causes, recovery::Recovering};
+use crate::{cache::Changed, causes::Causes, recovery::Recovering, timetable::Timetable};
 
 /// The waits after failures.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_mins(1));
@@ -177,8 +177,7 @@ fn start_queue(
         inbox: inbox.clone(),
         recovering,
         started: Instant::now(),
-        due: HashMap::new(),
-        order: BTreeSet::new(),
+        due: Timetable::default(),
         busy: HashMap::new(),
         tasks: HashMap::new(),
         failures: HashMap::new(),
@@ -196,9 +195,7 @@ struct Queue {
     inbox: Inbox,
     recovering: watch::Receiver<Option<Recovering>>,
     started: Instant,
-    /// The time at which each waiting key is due, and the same in the order of time.
-    due: HashMap<ObjectKey, Instant>,
-    order: BTreeSet<(Instant, ObjectKey)>,
+    due: Timetable,
     /// The keys that are being reconciled. True if they were enqueued again meanwhile.
     busy: HashMap<ObjectKey, bool>,
     /// The key of each task, since a task that panics does not return it.
@@ -240,8 +237,8 @@ impl Queue {
             }
             let has_capacity = running.len() < self.controller.places() && !is_paused;
             // A key that is still due waits for the end of a running one.
-            let mut times = self.order.iter().take_while(|_| has_capacity).map(|it| it.0);
-            let next = times.find(|at| now < *at).unwrap_or(now + IDLE);
+            let next =
+                has_capacity.then(|| self.due.next_after(now)).flatten().unwrap_or(now + IDLE);
             tokio::select! {
                 message = self.receive.recv() => match message {
                     Some(Message::Enqueue(key)) => self.enqueue(key),
@@ -252,14 +249,7 @@ impl Queue {
                     }
                     None => return,
                 },
-                Some(finished) = running.join_next_with_id() => {
-                    let id = finished.as_ref().map_or_else(JoinError::id, |it| it.0);
-                    if let Some((key, reconcile)) = self.tasks.remove(&id) {
-                        reconcile.finish(finished.as_ref().map_or(Outcome::Panic, |it| self.outcome(&key, &it.1)));
-                        let result = finished.unwrap_or_else(|it| (id, Err(panicked(&key, &it)))).1;
-                        self.finish(&key, result);
-                    }
-                }
+                Some(joined) = running.join_next_with_id() => self.on_joined(joined),
                 Ok(()) = self.recovering.changed() => {}
                 () = tokio::time::sleep_until(next), if has_capacity => {}
             }
@@ -268,26 +258,31 @@ impl Queue {
 
     fn start_due(&mut self, running: &mut JoinSet<Finished>, now: Instant) {
         while running.len() < self.controller.places() {
-            let mut due = self.order.iter().take_while(|(at, _)| *at <= now);
-            let next = if self.controller.takes_turns {
-                let mut loads: BTreeMap<&str, usize> = BTreeMap::new();
-                for key in self.busy.keys() {
-                    *loads.entry(&key.namespace).or_default() += 1;
+            let load = |namespace: &str| {
+                if !self.controller.takes_turns {
+                    return Some(0);
                 }
-                let load = |key: &ObjectKey| loads.get(&*key.namespace).copied().unwrap_or(0);
-                due.min_by_key(|it| load(&it.1))
-                    .filter(|it| load(&it.1) < self.controller.concurrency)
-            } else {
-                due.next()
+                let load = self.busy.keys().filter(|it| it.namespace == namespace).count();
+                (load < self.controller.concurrency).then_some(load)
             };
-            let Some((at, key)) = next.cloned().and_then(|it| self.order.take(&it)) else { break };
-            self.due.remove(&key);
+            let Some((at, key)) = self.due.take(now, load) else { break };
             self.busy.insert(key.clone(), false);
             let causes = self.causes.remove(&key).unwrap_or_default();
             self.busy_causes.insert(key.clone(), causes.clone());
             let task = running.spawn(causes.scope((self.controller.reconcile)(key.clone())));
             self.tasks.insert(task.id(), (key, self.metrics.start(at)));
         }
+    }
+
+    fn on_joined(&mut self, joined: Result<(Id, Finished), JoinError>) {
+        let id = joined.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
+        let Some((key, reconcile)) = self.tasks.remove(&id) else { return };
+        let (outcome, result) = match joined {
+            Ok((_, result)) => (self.outcome(&key, &result), result),
+            Err(error) => (Outcome::Panic, Err(panicked(&key, &error))),
+        };
+        reconcile.finish(outcome);
+        self.finish(&key, result);
     }
 
     /// Answers the callers that wait for no more keys.
@@ -313,7 +308,7 @@ impl Queue {
     /// The time at which a key with this delay is due.
     fn after(&self, delay: Duration) -> Instant {
         let at = Instant::now() + delay;
-        if delay < TICK || self.due.len() <= CROWDED {
+        if delay < TICK || self.due.keys().len() <= CROWDED {
             return at;
         }
         let ticks = (at - self.started).as_nanos().div_ceil(TICK.as_nanos());
@@ -322,14 +317,11 @@ impl Queue {
 
     /// Schedules a key. The earlier time counts if it is scheduled already.
     fn schedule(&mut self, key: ObjectKey, at: Instant) {
-        if let Some(known) = self.due.get(&key) {
-            if *known <= at {
-                return;
-            }
-            self.order.remove(&(*known, key.clone()));
+        let before = self.due.due_at(&key);
+        if before.is_none_or(|before| at < before) {
+            self.metrics.schedule(before, at);
+            self.due.set(key, at);
         }
-        self.metrics.schedule(self.due.insert(key.clone(), at), at);
-        self.order.insert((at, key));
     }
 
     fn outcome(&self, key: &ObjectKey, result: &Finished) -> Outcome {

@@ -9,6 +9,7 @@ use std::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use futures::future::join_all;
@@ -18,7 +19,7 @@ use kogge_client::Client;
 use kogge_model::{ObjectKey, Resource, object};
 use prometheus_client::metrics::counter::Counter;
 use serde_json::{Value, json};
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, time::Instant};
 
 /// The number of events that wait to be written. Further events are dropped, or their sender waits.
 const QUEUE_LENGTH: usize = 1_000;
@@ -32,6 +33,11 @@ const SHOWN_ANNOTATIONS: &str = "event.toolkit.fluxcd.io/";
 
 /// The number of events that are written at a time, so that they share one write to disk.
 const CONCURRENCY: usize = 64;
+
+/// After so many batches in a row without a [`PAUSE`] between them, the writer makes that pause
+/// before each batch that is not full. A steady trickle would otherwise need a commit for each event.
+const STEADY: u32 = 20;
+const PAUSE: Duration = Duration::from_millis(50);
 
 /// The number of written events that are remembered to count their repetitions.
 const REMEMBERED: usize = 2_000;
@@ -75,6 +81,7 @@ type Dropped = Arc<AtomicU64>;
 pub struct Queue {
     receive: mpsc::Receiver<Event>,
     dropped: Dropped,
+    in_a_row: u32,
 }
 
 impl Event {
@@ -153,7 +160,7 @@ impl Recorder {
                 dropped: dropped.clone(),
                 all_dropped: Counter::default(),
             },
-            Queue { receive, dropped },
+            Queue { receive, dropped, in_a_row: 0 },
         )
     }
 
@@ -205,10 +212,21 @@ impl Queue {
     /// recorder is gone.
     async fn batch(&mut self) -> Option<BTreeMap<Id, (Event, u32)>> {
         let mut batch: BTreeMap<Id, (Event, u32)> = BTreeMap::new();
+        let idle_since = Instant::now();
         let mut next = Some(self.next().await?);
+        self.in_a_row =
+            if idle_since.elapsed() < PAUSE { STEADY.min(self.in_a_row + 1) } else { 0 };
+        if self.in_a_row == STEADY && self.receive.len() < CONCURRENCY {
+            tokio::time::sleep(PAUSE).await;
+            // The events are too far apart for a pause to help.
+            if self.receive.is_empty() {
+                self.in_a_row = 0;
+            }
+        }
         while let Some(event) = next {
             let id = (event.about.clone(), event.message.clone());
-            batch.entry(id).or_insert((event, 0)).1 += 1;
+            let (_, count) = batch.entry(id).or_insert((event, 0));
+            *count += 1;
             next = if batch.len() < CONCURRENCY { self.receive.try_recv().ok() } else { None };
         }
         Some(batch)
@@ -345,6 +363,25 @@ mod tests {
         assert_eq!(received, all);
         assert!(queue.next().now_or_never().is_none());
         assert_eq!(queue.dropped.load(Ordering::Relaxed), 0, "logged and reset");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_steady_trickle_is_gathered() {
+        for (interval, batches) in [(PAUSE * 2, 100..=100), (PAUSE / 10, 20..=30)] {
+            let (recorder, mut queue) = Recorder::new();
+            tokio::spawn(async move {
+                for number in 0..100 {
+                    recorder.record(event(number));
+                    tokio::time::sleep(interval).await;
+                }
+            });
+            let mut sizes = Vec::new();
+            while let Some(batch) = queue.batch().await {
+                sizes.push(batch.len());
+            }
+            assert_eq!(sizes.iter().sum::<usize>(), 100);
+            assert!(batches.contains(&sizes.len()), "{sizes:?}");
+        }
     }
 
     #[tokio::test]

@@ -5,7 +5,9 @@
 //! crate has no rules. Planners take plain data, and their callers convert these types.
 //! Reading order: `row`, `schema`, `meta`, `condition`, `kind`, then a folder for each area.
 
+mod lenient;
 mod meta;
+mod quantity;
 mod row;
 mod schedule;
 mod schema;
@@ -35,6 +37,7 @@ pub use kind::{Kind, Unreadable, read};
 pub use meta::{
     LabelSelector, LabelSelectorRequirement, LocalReference, Object, ObjectMeta, OwnerReference,
 };
+pub use quantity::RawQuantity;
 pub use row::{Column, ColumnType, Row};
 pub use schedule::{Schedule, ScheduleError};
 

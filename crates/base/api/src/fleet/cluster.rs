@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::{agent::AgentSummary, changes::ChangeTimes};
 use crate::{
-    Condition, kind,
+    Condition, RawQuantity, kind,
+    lenient::or_default,
     meta::{LabelSelector, LabelSelectorRequirement, LocalReference, Object},
     row::{Column, Row},
     schema::{HasSchema, Schema, integer, list, object, one_of, quantities, quantity, text},
@@ -126,10 +126,12 @@ pub struct ResourceModelRange {
     pub name: String,
     /// Smallest capacity, included.
     #[schema(with(quantity))]
-    pub min: Value,
+    #[serde(deserialize_with = "or_default")]
+    pub min: Option<RawQuantity>,
     /// Largest capacity, excluded.
     #[schema(with(quantity))]
-    pub max: Value,
+    #[serde(deserialize_with = "or_default")]
+    pub max: Option<RawQuantity>,
 }
 
 /// Last report of the cluster.

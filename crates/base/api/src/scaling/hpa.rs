@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::{ScaleTarget, positive, segment, target};
 use crate::{
-    Condition,
+    Condition, RawQuantity,
+    lenient::or_default,
     meta::{Object, label_selector},
     schema::{HasSchema, Schema, list, object, one_of, quantity, root, text},
 };
@@ -58,7 +59,8 @@ pub struct ScalingRules {
     pub policies: Vec<ScalingPolicy>,
     /// Ignored deviation from the target. By default "0.1".
     #[schema(with(quantity))]
-    pub tolerance: Value,
+    #[serde(deserialize_with = "or_default")]
+    pub tolerance: Option<RawQuantity>,
 }
 
 /// A rate limit.

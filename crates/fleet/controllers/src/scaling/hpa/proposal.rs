@@ -10,7 +10,7 @@ use kogge_api::scaling::Behavior;
 use serde_json::{Value, json};
 
 use super::{
-    metric::{Metric, TargetKind, milli, quantity},
+    metric::{Metric, TargetKind, quantity},
     pods::{Pod, Reading, Sample, Samples},
 };
 
@@ -178,7 +178,7 @@ impl Formula<'_> {
     /// The replicas for a number of pods, unless `ratio` is within the tolerance.
     fn replicas(&self, ratio: f64, pods: f64) -> u32 {
         let rules = self.behavior.map(|it| if ratio > 1.0 { &it.scale_up } else { &it.scale_down });
-        let tolerance = rules.and_then(|it| milli(&it.tolerance));
+        let tolerance = rules.and_then(|it| it.tolerance.as_ref()?.milli()).map(i128::from);
         if (1.0 - ratio).abs() <= tolerance.map_or(DEFAULT_TOLERANCE, |it| float(it) / 1000.0) {
             return self.current;
         }

@@ -13,13 +13,13 @@ use kogge_apiserver::{
 };
 use kogge_controllers::scaling::hpa::{
     NO_EXTERNAL,
-    metric::{Metric, milli},
+    metric::{milli, source_field},
     set_defaults,
 };
 use kogge_engine::HUB_USER;
 use kogge_model::{
     Selector,
-    object::{annotation, items},
+    object::{annotation, items, text},
     well_known::INACTIVE,
 };
 use serde::Deserialize as _;
@@ -56,7 +56,7 @@ pub(super) fn review(
         check_rights(request, server)?;
     }
     let metrics = items(&request.object, "/spec/metrics");
-    let has_external = metrics.iter().any(|it| Metric::of(it).is_external());
+    let has_external = metrics.iter().any(|it| source_field(text(it, "/type")) == "external");
     let mut warnings = unused_targets(&request.object);
     warnings.extend(has_external.then(|| NO_EXTERNAL.to_owned()));
     Ok(warnings)
@@ -124,10 +124,11 @@ fn hpa_faults(hpa: &Value, earlier: Option<&Value>) -> Vec<Cause> {
     let mut causes = of_kubernetes(hpa);
     let known = earlier.map(of_kubernetes).unwrap_or_default();
     causes.retain(|it| !known.contains(it));
-    for (index, metric) in items(hpa, "/spec/metrics").iter().map(Metric::of).enumerate() {
-        let at = format!("spec.metrics[{index}].{}", metric.field);
-        let target = &metric.source["target"];
-        let selector = &metric.source["metric"]["selector"];
+    for (index, metric) in items(hpa, "/spec/metrics").iter().enumerate() {
+        let source = source_field(text(metric, "/type"));
+        let at = format!("spec.metrics[{index}].{source}");
+        let target = &metric[source]["target"];
+        let selector = &metric[source]["metric"]["selector"];
         for field in ["value", "averageValue"] {
             let Some(value) = target.get(field) else { continue };
             let path = format!("{at}.target.{field}");

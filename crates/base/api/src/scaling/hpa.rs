@@ -2,14 +2,17 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use super::{ScaleTarget, positive, segment, target};
+use super::{
+    ScaleTarget,
+    metric::{HpaMetric, read_metrics},
+    positive, segment, target,
+};
 use crate::{
     Condition, RawQuantity,
     lenient::or_default,
     meta::{Object, label_selector},
-    schema::{HasSchema, Schema, list, object, one_of, quantity, root, text},
+    schema::{HasSchema, Schema, anything, list, object, one_of, quantity, root, text},
 };
 
 pub type FederatedHpa = Object<HpaSpec, HpaStatus>;
@@ -31,7 +34,8 @@ pub struct HpaSpec {
     pub max_replicas: u32,
     /// Metrics. The highest result wins. By default 80 % of CPU.
     #[schema(with(|about| list(about, metric())))]
-    pub metrics: Vec<Value>,
+    #[serde(deserialize_with = "read_metrics")]
+    pub metrics: Vec<HpaMetric>,
     /// Speed of scaling.
     pub behavior: Option<Behavior>,
 }
@@ -94,14 +98,19 @@ pub struct HpaStatus {
     /// Replicas of the template after the last decision.
     pub desired_replicas: u32,
     /// Last values, in the order of the spec.
-    #[schema(each("A metric as in the spec, with `current` instead of `target`."))]
-    pub current_metrics: Vec<Value>,
+    #[schema(with(|about| list(about, current_metric())))]
+    #[serde(deserialize_with = "read_metrics")]
+    pub current_metrics: Vec<HpaMetric>,
     pub conditions: Vec<Condition>,
 }
 
 pub(super) fn schema() -> Schema {
     let about = "Scales a template by the metrics of its pods on all clusters.";
     root(about, [("spec", HpaSpec::schema()), ("status", HpaStatus::schema())]).required(&["spec"])
+}
+
+fn current_metric() -> Schema {
+    anything("A metric as in the spec, with `current` instead of `target`.")
 }
 
 fn metric() -> Schema {

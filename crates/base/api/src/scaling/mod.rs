@@ -2,6 +2,7 @@
 
 mod cron;
 mod hpa;
+mod metric;
 
 use kogge_model::object::group_of;
 use serde::Deserialize;
@@ -9,6 +10,7 @@ use serde::Deserialize;
 pub use self::{
     cron::{CronFederatedHpa, CronRule, CronSpec, CronStatus, Execution, ExecutionHistory},
     hpa::{Behavior, FederatedHpa, HpaSpec, HpaStatus, ScalingPolicy, ScalingRules},
+    metric::{DescribedObject, HpaMetric, MetricIdentifier, MetricSource, MetricValue},
 };
 use crate::{
     Kind,

@@ -9,7 +9,6 @@ use kogge_api::{
     scaling::{FederatedHpa, HpaStatus},
     set_condition, whole_seconds,
 };
-use serde_json::json;
 
 use super::{
     history::History,
@@ -121,8 +120,7 @@ impl Plan<'_> {
         let mut failure = None;
         for (index, metric) in spec.metrics.iter().map(Metric::of).enumerate() {
             let result = propose(index, metric, workload, spec.behavior.as_ref(), self.now);
-            let status =
-                result.as_ref().map_or_else(|_| json!({"type": ""}), |it| it.status.clone());
+            let status = result.as_ref().map(|it| it.status.clone()).unwrap_or_default();
             self.status.current_metrics.push(status);
             match result {
                 Ok(proposal) => proposals.push(proposal),

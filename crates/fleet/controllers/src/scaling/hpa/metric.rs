@@ -2,16 +2,15 @@
 //!
 //! All values of metrics are in thousandths.
 
-use kogge_model::{Quantity, object::text};
-use serde_json::{Value, json};
+use kogge_api::scaling::{DescribedObject, HpaMetric, MetricSource, MetricValue};
+use kogge_model::Quantity;
+use serde_json::Value;
 
 #[derive(Clone, Copy)]
 pub struct Metric<'a> {
     /// `Resource`, `ContainerResource`, `Pods`, `Object` or `External`.
     pub kind: &'a str,
-    /// The field that has the source.
-    pub field: &'static str,
-    pub source: &'a Value,
+    source: Option<&'a MetricSource>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,16 +21,15 @@ pub(super) enum TargetKind {
 }
 
 impl<'a> Metric<'a> {
-    pub fn of(spec: &'a Value) -> Self {
-        let kind = text(spec, "/type");
-        let field = match kind {
-            "Resource" => "resource",
-            "ContainerResource" => "containerResource",
-            "Pods" => "pods",
-            "Object" => "object",
-            _ => "external",
+    pub fn of(spec: &'a HpaMetric) -> Self {
+        let source = match spec.kind.as_str() {
+            "Resource" => &spec.resource,
+            "ContainerResource" => &spec.container_resource,
+            "Pods" => &spec.pods,
+            "Object" => &spec.object,
+            _ => &spec.external,
         };
-        Self { kind, field, source: &spec[field] }
+        Self { kind: &spec.kind, source: source.as_ref() }
     }
 
     /// Whether `metrics.k8s.io` serves the metric.
@@ -44,36 +42,57 @@ impl<'a> Metric<'a> {
     }
 
     pub fn is_external(self) -> bool {
-        self.field == "external"
+        source_field(self.kind) == "external"
     }
 
     pub fn name(self) -> &'a str {
-        text(self.source, if self.is_resource() { "/name" } else { "/metric/name" })
+        let name = if self.is_resource() {
+            self.source.and_then(|it| it.name.as_deref())
+        } else {
+            self.source.and_then(|it| it.metric.as_ref()?.name.as_deref())
+        };
+        name.unwrap_or_default()
+    }
+
+    /// The label selector for the series of a custom metric.
+    pub(super) fn selector(self) -> Option<&'a Value> {
+        Some(&self.source?.metric.as_ref()?.selector)
+    }
+
+    pub(super) fn described_object(self) -> Option<&'a DescribedObject> {
+        self.source?.described_object.as_ref()
     }
 
     pub fn covers(self, container: &str) -> bool {
-        self.source["container"].as_str().is_none_or(|it| it == container)
+        self.source.and_then(|it| it.container.as_deref()).is_none_or(|it| it == container)
     }
 
     /// The target, in percent for a utilization. `None` unless it is positive.
     pub(super) fn target(self) -> Option<(TargetKind, i128)> {
-        let target = &self.source["target"];
-        let found = match target["averageUtilization"].as_i64() {
-            Some(percent) if self.is_resource() => (TargetKind::Utilization, percent.into()),
-            _ if self.is_object() && target["type"] == "Value" => {
-                (TargetKind::Value, milli(&target["value"])?)
+        let target = self.source?.target.as_ref()?;
+        let (kind, value) = match target.average_utilization {
+            Some(percent) if self.is_resource() => (TargetKind::Utilization, percent),
+            _ if self.is_object() && target.kind.as_deref() == Some("Value") => {
+                (TargetKind::Value, target.value.as_ref()?.milli()?)
             }
-            _ => (TargetKind::AverageValue, milli(&target["averageValue"])?),
+            _ => (TargetKind::AverageValue, target.average_value.as_ref()?.milli()?),
         };
-        (found.1 > 0).then_some(found)
+        (value > 0).then_some((kind, i128::from(value)))
     }
 
     /// The entry of `status.currentMetrics`.
-    pub(super) fn status(self, current: Value) -> Value {
-        let mut source = self.source.as_object().cloned().unwrap_or_default();
-        source.remove("target");
-        source.insert("current".to_owned(), current);
-        json!({"type": self.kind, self.field: source})
+    pub(super) fn status(self, current: MetricValue) -> HpaMetric {
+        let source = self.source.cloned().unwrap_or_default();
+        let mut status = HpaMetric { kind: self.kind.to_owned(), ..HpaMetric::default() };
+        let field = match self.kind {
+            "Resource" => &mut status.resource,
+            "ContainerResource" => &mut status.container_resource,
+            "Pods" => &mut status.pods,
+            "Object" => &mut status.object,
+            _ => &mut status.external,
+        };
+        *field = Some(MetricSource { target: None, current: Some(current), ..source });
+        status
     }
 
     /// `cpu is 120% of requests (target 60%)`
@@ -92,6 +111,17 @@ impl<'a> Metric<'a> {
             TargetKind::Value => "",
         };
         format!("{name} is {}{unit} (target {})", show(value), show(target))
+    }
+}
+
+/// The name of the field that has the source of a metric of this type.
+pub fn source_field(kind: &str) -> &'static str {
+    match kind {
+        "Resource" => "resource",
+        "ContainerResource" => "containerResource",
+        "Pods" => "pods",
+        "Object" => "object",
+        _ => "external",
     }
 }
 

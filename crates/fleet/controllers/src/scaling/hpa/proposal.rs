@@ -6,8 +6,10 @@
 //! rounds as Karmada does.
 
 use jiff::Timestamp;
-use kogge_api::scaling::Behavior;
-use serde_json::{Value, json};
+use kogge_api::{
+    RawQuantity,
+    scaling::{Behavior, HpaMetric, MetricValue},
+};
 
 use super::{
     metric::{Metric, TargetKind, quantity},
@@ -36,7 +38,7 @@ pub(super) struct Workload {
 
 pub(super) struct Proposal {
     pub replicas: u32,
-    pub status: Value,
+    pub status: HpaMetric,
     pub description: String,
 }
 
@@ -105,11 +107,13 @@ impl Formula<'_> {
                 return Err("no pod is ready".to_owned());
             }
             let replicas = self.replicas(ratio, ratio * float(ready));
-            return Ok(self.proposal(replicas, sum, json!({"value": quantity(sum)})));
+            let value = Some(RawQuantity::Text(quantity(sum)));
+            let current = MetricValue { value, ..MetricValue::default() };
+            return Ok(self.proposal(replicas, sum, current));
         }
         let average = (sum + all - 1) / all.max(1);
         let replicas = self.replicas(ratio / float(all), ratio);
-        Ok(self.proposal(replicas, average, json!({"averageValue": quantity(average)})))
+        Ok(self.proposal(replicas, average, average_value(average)))
     }
 
     fn usage(&self, pod: &Pod, sample: Option<Sample>, now: Timestamp) -> Result<Usage, String> {
@@ -143,9 +147,9 @@ impl Formula<'_> {
             replicas = self.current;
         }
         let sum: i128 = usages.iter().filter_map(|it| it.value).sum();
-        let mut current = json!({"averageValue": quantity(sum / pods)});
+        let mut current = average_value(sum / pods);
         if self.kind == TargetKind::Utilization {
-            current["averageUtilization"] = i32::try_from(value).unwrap_or(i32::MAX).into();
+            current.average_utilization = Some(i32::try_from(value).unwrap_or(i32::MAX).into());
         }
         Ok(self.proposal(replicas, value, current))
     }
@@ -185,9 +189,16 @@ impl Formula<'_> {
         whole((pods / self.pods_per_replica).ceil())
     }
 
-    fn proposal(&self, replicas: u32, value: i128, current: Value) -> Proposal {
+    fn proposal(&self, replicas: u32, value: i128, current: MetricValue) -> Proposal {
         let description = self.metric.describe(self.kind, value, self.target);
         Proposal { replicas, status: self.metric.status(current), description }
+    }
+}
+
+fn average_value(milli: i128) -> MetricValue {
+    MetricValue {
+        average_value: Some(RawQuantity::Text(quantity(milli))),
+        ..MetricValue::default()
     }
 }
 

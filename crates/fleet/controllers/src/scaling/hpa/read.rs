@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use kogge_api::scaling::{DescribedObject, HpaMetric};
 use kogge_apiserver::{selector_text, status::Failure};
 use kogge_client::encode;
-use kogge_model::{Resource, object::text};
+use kogge_model::Resource;
 use kogge_view::{
     access::ClusterApi,
     view::responses::{self, MAX_PAGE, Page},
@@ -24,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 pub(super) struct Query<'a> {
     pub namespace: &'a str,
     pub selector: &'a str,
-    pub metrics: &'a [Value],
+    pub metrics: &'a [HpaMetric],
     /// Finds the resource of an API version and a kind.
     pub resource: &'a (dyn Fn(&str, &str) -> Result<Resource, String> + Sync),
 }
@@ -72,12 +73,12 @@ impl Query<'_> {
         }
         let name = segment(metric.name())?;
         let path = if metric.is_object() {
-            let object = self.object(&metric.source["describedObject"])?;
+            let object = self.object(metric.described_object())?;
             format!("namespaces/{}/{object}/{name}?", self.namespace)
         } else {
             self.pods(&format!("/*/{name}")) + "&"
         };
-        let series = encode(&selector_text(&metric.source["metric"]["selector"]));
+        let series = encode(&metric.selector().map(selector_text).unwrap_or_default());
         let of_version =
             |it| format!("/apis/custom.metrics.k8s.io/{it}/{path}metricLabelSelector={series}");
         Ok(["v1beta2", "v1beta1"].map(of_version).into())
@@ -92,10 +93,11 @@ impl Query<'_> {
     }
 
     /// The path of an object below its namespace. A Namespace is always the autoscaler's own.
-    fn object(&self, described: &Value) -> Result<String, String> {
-        let version = described["apiVersion"].as_str().unwrap_or("v1").trim_start_matches('/');
-        let Resource { group, plural, .. } = (self.resource)(version, text(described, "/kind"))?;
-        let name = segment(text(described, "/name"))?;
+    fn object(&self, described: Option<&DescribedObject>) -> Result<String, String> {
+        let DescribedObject { api_version, kind, name } = described.cloned().unwrap_or_default();
+        let version = api_version.as_deref().unwrap_or("v1").trim_start_matches('/');
+        let Resource { group, plural, .. } = (self.resource)(version, &kind.unwrap_or_default())?;
+        let name = segment(&name.unwrap_or_default())?;
         Ok(match (group.as_str(), plural.as_str()) {
             ("", "namespaces") => "metrics".to_owned(),
             ("", _) => format!("{plural}/{name}"),
@@ -164,7 +166,7 @@ mod tests {
         let resource = |_: &str, kind: &str| {
             Ok(if kind == "Ingress" { ingresses.clone() } else { Resource::namespaces() })
         };
-        let metrics = &[metric];
+        let metrics = &[serde_json::from_value::<HpaMetric>(metric).unwrap()];
         let query = Query { namespace: "shop", selector: "app=web", metrics, resource: &resource };
         let samples = query.read(&api).await.unwrap().metrics.remove(0);
         assert_eq!(samples.map(|it| it["a"].value), want.map_err(str::to_owned));

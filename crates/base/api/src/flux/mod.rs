@@ -31,7 +31,7 @@ pub use helm_chart::{ChartSourceRef, HelmChart, HelmChartSpec, HelmChartStatus};
 pub use helm_release::{
     Action, ChartTemplate, ChartTemplateSpec, DriftDetection, DriftMode, HelmRelease,
     HelmReleaseSpec, HelmReleaseStatus, Kustomize, Metadata, PostRenderer, ReleaseSnapshot,
-    Remediation, RetryStrategy, Test, TestFilter, TestHook, ValuesReference,
+    Remediation, RetryStrategy, ServerSideApply, Test, TestFilter, TestHook, ValuesReference,
 };
 pub use helm_repository::{HelmRepository, HelmRepositorySpec};
 pub use instance::{

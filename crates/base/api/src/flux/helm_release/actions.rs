@@ -27,8 +27,7 @@ pub struct Action {
     /// `Skip`, `Create` or `CreateReplace`.
     pub crds: String,
     pub create_namespace: bool,
-    /// A boolean for `install`, and `enabled`, `disabled` or `auto` for the others.
-    pub server_side_apply: Value,
+    pub server_side_apply: ServerSideApply,
     pub force: bool,
     pub preserve_values: bool,
     pub cleanup_on_fail: bool,
@@ -37,6 +36,26 @@ pub struct Action {
     pub keep_history: bool,
     /// `background`, `foreground` or `orphan`.
     pub deletion_propagation: String,
+}
+
+/// Written as a boolean for `install`, and as `enabled`, `disabled` or `auto` for other actions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(from = "Value")]
+pub enum ServerSideApply {
+    Enabled,
+    Disabled,
+    #[default]
+    Auto,
+}
+
+impl From<Value> for ServerSideApply {
+    fn from(value: Value) -> Self {
+        match (value.as_bool(), value.as_str()) {
+            (Some(true), _) | (_, Some("enabled")) => Self::Enabled,
+            (Some(false), _) | (_, Some("disabled")) => Self::Disabled,
+            _ => Self::Auto,
+        }
+    }
 }
 
 /// The response to a failure.
@@ -93,10 +112,10 @@ pub struct TestFilter {
 impl Action {
     /// Whether objects are applied on the server. `None`: as in the release before.
     pub fn applies_on_server(&self) -> Option<bool> {
-        match self.server_side_apply.as_str() {
-            Some("enabled") => Some(true),
-            Some("disabled") => Some(false),
-            _ => self.server_side_apply.as_bool(),
+        match self.server_side_apply {
+            ServerSideApply::Enabled => Some(true),
+            ServerSideApply::Disabled => Some(false),
+            ServerSideApply::Auto => None,
         }
     }
 }

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 
 pub(super) use self::schema::row;
 pub use self::{
-    actions::{Action, Remediation, RetryStrategy, Test, TestFilter},
+    actions::{Action, Remediation, RetryStrategy, ServerSideApply, Test, TestFilter},
     status::{HelmReleaseStatus, ReleaseSnapshot, TestHook},
 };
 use super::{Dependency, HealthCheckExpr, IgnoreRule, SourceRef};

@@ -45,6 +45,7 @@ pub struct HelmChartSpec {
     pub suspend: bool,
     /// Signature to verify.
     #[serde(skip_serializing_if = "Option::is_none")]
+    // Untyped, because the schema keeps any field, and takes a `secretRef` of any shape.
     pub verify: Option<Value>,
 }
 

@@ -65,6 +65,7 @@ pub struct OciRepositorySpec {
     /// Signature to verify.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(with(|_| verify()))]
+    // Untyped, because the schema keeps any field, and takes a `secretRef` of any shape.
     pub verify: Option<Value>,
 }
 

@@ -58,6 +58,7 @@ pub struct ReceiverSpec {
     /// Issuers for the type generic-oidc.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(each("An issuer."))]
+    // Untyped, because the field is not supported and its schema takes any objects.
     pub oidc_providers: Vec<Value>,
     /// Refuse requests for now.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -151,7 +151,8 @@ pub struct Placement {
     pub cluster_tolerations: Vec<Toleration>,
     pub spread_constraints: Vec<SpreadConstraint>,
     pub replica_scheduling: Option<ReplicaScheduling>,
-    /// Untyped, since earlier releases stored any value.
+    // Untyped, since earlier releases stored any value, and a binding must keep it unchanged.
+    // Readers parse it as `WorkloadAffinity`.
     pub workload_affinity: Option<Value>,
     /// Karmada has no such field.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -19,6 +19,7 @@ pub struct ReplicaRequirements {
     pub resource_request: BTreeMap<String, String>,
     /// Node selector, affinity and tolerations of a replica.
     #[serde(skip_serializing_if = "Option::is_none")]
+    // Untyped, because kogge does not read the claim, and a stored binding must keep it unchanged.
     pub node_claim: Option<Value>,
     /// Namespace of the quota that applies.
     #[serde(skip_serializing_if = "String::is_empty")]

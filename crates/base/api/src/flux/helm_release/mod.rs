@@ -38,6 +38,8 @@ pub struct HelmReleaseSpec {
     pub depends_on: Vec<Dependency>,
     pub max_history: Option<i64>,
     pub service_account_name: Option<String>,
+    // Untyped, because the schema takes any object. Even a malformed one must keep the release
+    // away from the hub.
     pub kube_config: Value,
     pub drift_detection: DriftDetection,
     pub install: Action,
@@ -46,6 +48,7 @@ pub struct HelmReleaseSpec {
     pub uninstall: Action,
     pub test: Test,
     pub values_from: Vec<ValuesReference>,
+    // Each chart defines its own values.
     pub values: Map<String, Value>,
     pub common_metadata: Option<Metadata>,
     pub post_renderers: Vec<PostRenderer>,
@@ -112,6 +115,7 @@ pub struct PostRenderer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Kustomize {
+    // Both lists are passed on to kustomize unchanged.
     pub patches: Vec<Value>,
     pub images: Vec<Value>,
 }

@@ -74,7 +74,7 @@ impl BackupSpec {
         let is_true = |it: Option<bool>| it == Some(true);
         let group_key = self.volume_group_snapshot_label_key.as_str();
         let mut errors = Errors::default();
-        errors.add_if(is_set(&self.hooks), "hooks", NO_HOOKS);
+        errors.add_if(is_nonzero(&self.hooks), "hooks", NO_HOOKS);
         errors.add_if(self.resource_policy.is_some(), "resourcePolicy", NO_POLICIES);
         for (field, is_used) in [
             ("snapshotVolumes", is_true(self.snapshot_volumes)),
@@ -86,7 +86,7 @@ impl BackupSpec {
             ("itemOperationTimeout", is_changed(self.item_operation_timeout, OPERATION_TIMEOUT)),
             ("snapshotMoveData", is_true(self.snapshot_move_data)),
             ("datamover", !self.datamover.is_empty()),
-            ("uploaderConfig", is_set(&self.uploader_config)),
+            ("uploaderConfig", is_nonzero(&self.uploader_config)),
         ] {
             errors.add_if(is_used, field, NO_VOLUME_DATA);
         }
@@ -141,10 +141,10 @@ impl Restore {
         let spec = &self.spec;
         let has_timeout = is_changed(spec.item_operation_timeout, OPERATION_TIMEOUT);
         let mut errors = Errors::default();
-        errors.add_if(is_set(&spec.hooks), "spec.hooks", NO_HOOKS);
+        errors.add_if(is_nonzero(&spec.hooks), "spec.hooks", NO_HOOKS);
         errors.add_if(spec.resource_policy.is_some(), "spec.resourcePolicy", NO_POLICIES);
         errors.add_if(has_timeout, "spec.itemOperationTimeout", NO_VOLUME_DATA);
-        errors.add_if(is_set(&spec.uploader_config), "spec.uploaderConfig", NO_VOLUME_DATA);
+        errors.add_if(is_nonzero(&spec.uploader_config), "spec.uploaderConfig", NO_VOLUME_DATA);
         errors.0
     }
 }
@@ -275,9 +275,9 @@ fn is_pattern(text: &str) -> bool {
 }
 
 /// Whether a value differs from Go's zero values.
-fn is_set(value: &Value) -> bool {
+fn is_nonzero(value: &Value) -> bool {
     match value {
-        Value::Object(fields) => fields.values().any(is_set),
+        Value::Object(fields) => fields.values().any(is_nonzero),
         Value::Array(items) => !items.is_empty(),
         other => !(other.is_null() || *other == false || *other == 0 || *other == ""),
     }

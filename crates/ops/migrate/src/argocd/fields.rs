@@ -76,6 +76,8 @@ impl Fields {
     }
 }
 
+/// Whether a field is in use. The number 0 counts. Unlike in `kogge_model::json::is_set`, a list
+/// of empty items counts too.
 pub fn is_set(value: &Value) -> bool {
     match value {
         Value::Null | Value::Bool(false) => false,

@@ -193,3 +193,8 @@ impl Job {
 pub fn apps(kind: &str) -> Resource {
     Resource::new("apps", "v1", kind, &format!("{}s", kind.to_lowercase()), true)
 }
+
+/// Adds four random characters, so that the name of a Restore differs from those of earlier runs.
+pub fn with_random_suffix(name: &str) -> String {
+    format!("{name}-{:.4}", uuid::Uuid::new_v4().to_string())
+}

@@ -7,9 +7,8 @@ use kogge_backup::names::stamped;
 use kogge_model::{command, well_known::PAUSED_NAMESPACES};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use uuid::Uuid;
 
-use super::Job;
+use super::{Job, job::with_random_suffix};
 use crate::{
     clock,
     commands::{follow::await_end, maintenance::change_cluster},
@@ -43,7 +42,7 @@ pub fn attempts(cluster: &Cluster) -> BTreeMap<String, Attempt> {
 
 /// Pauses the namespaces for a new Restore, and returns its name.
 pub async fn begin(job: &Job) -> anyhow::Result<String> {
-    let name = format!("{}-{:.4}", stamped("kogge", clock::now()), Uuid::new_v4().to_string());
+    let name = with_random_suffix(&stamped("kogge", clock::now()));
     let attempt = Attempt {
         backup: job.backup.name().to_owned(),
         name: name.clone(),

@@ -19,7 +19,10 @@ use kogge_model::{
 };
 use serde_json::{Value, json};
 
-use super::{Job, clear, job::apps};
+use super::{
+    Job, clear,
+    job::{apps, with_random_suffix},
+};
 use crate::{
     commands::{
         backup::{
@@ -154,7 +157,7 @@ pub async fn restore_data(job: &Job, name: &str) -> anyhow::Result<Value> {
 pub async fn restore_objects(job: &Job, name: &str) -> anyhow::Result<Value> {
     let excluded =
         ["jobs.batch", "cronjobs.batch", "pods", "persistentvolumeclaims", "persistentvolumes"];
-    let name = format!("{name}-objects-{:.4}", uuid::Uuid::new_v4().to_string());
+    let name = with_random_suffix(&format!("{name}-objects"));
     restore(job, &name, json!({"excludedResources": excluded})).await
 }
 
@@ -163,7 +166,7 @@ pub async fn restore_cron_jobs(job: &Job, name: &str) -> anyhow::Result<Value> {
     let spec = json!({"includedResources": ["cronjobs.batch"],
         "labelSelector": {"matchExpressions": [{"key": MANAGED_LABEL, "operator": "DoesNotExist"}]}});
     // An earlier run may have had other namespaces, and a repetition does no harm.
-    let name = format!("{name}-cronjobs-{:.4}", uuid::Uuid::new_v4().to_string());
+    let name = with_random_suffix(&format!("{name}-cronjobs"));
     restore(job, &name, spec).await
 }
 

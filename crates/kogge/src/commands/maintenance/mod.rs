@@ -87,7 +87,7 @@ impl Selected {
 pub async fn change_cluster(
     hub: &Client,
     name: &str,
-    patch: impl Fn(Cluster) -> Value,
+    mut patch: impl FnMut(Cluster) -> Value,
 ) -> anyhow::Result<()> {
     loop {
         let cluster: Cluster = read(&hub.get(&CLUSTER.resource(), "", name).await?)?;

@@ -77,18 +77,15 @@ pub async fn run(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Resu
     let placed = interruptible(INTERRUPTED, clean_up(job, &parts, &mut rest)).await;
     let placed = placed.with_context(|| pause::stays(job))?;
     let waiting = takeover::waiting_instances(job).await?;
-    pause::end(job, |name| parts.contains_key(name)).await?;
+    let still_paused = pause::end(job, |name| parts.contains_key(name)).await?;
     if let Err(error) =
         interruptible("the command was interrupted", takeover::run(job, &placed, &waiting)).await
     {
         rest.push(format!("kogge has not taken all objects over yet, and keeps trying: {error:#}"));
     }
     let filled = count(job.claims.iter().filter(|it| it.has_data).count(), "PVC");
-    let text = format!(
-        "The data of {filled} is back on {}, and kogge repairs {} again.\n",
-        job.name,
-        job.named_namespaces()
-    );
+    let resumed: BTreeSet<String> = job.namespaces().difference(&still_paused).cloned().collect();
+    let text = summary(&filled, &job.name, &job.only(&resumed).named_namespaces());
     output.write(
         &json!({"restores": restores, "claims": job.claims, "errors": rest}),
         &text,
@@ -96,6 +93,15 @@ pub async fn run(job: &Job, output: Output, out: &mut dyn Write) -> anyhow::Resu
     )?;
     ensure!(rest.is_empty(), "that data needs no second restore, but:\n  {}", rest.join("\n  "));
     Ok(())
+}
+
+/// The last line of a restore. `resumed` names the namespaces whose pause has ended, if any.
+fn summary(filled: &str, cluster: &str, resumed: &str) -> String {
+    if resumed.is_empty() {
+        format!("The data of {filled} is back on {cluster}.\n")
+    } else {
+        format!("The data of {filled} is back on {cluster}, and kogge repairs {resumed} again.\n")
+    }
 }
 
 /// Whether a Restore also had a namespace that a later one has restored again.
@@ -183,4 +189,18 @@ async fn restore(job: &Job, name: &str) -> anyhow::Result<[Value; 2]> {
         );
     }
     Ok([restore, velero::restore_cron_jobs(job, name).await?])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::summary;
+
+    #[test]
+    fn repair_is_announced_only_if_a_pause_has_ended() {
+        assert_eq!(summary("1 PVC", "eu", ""), "The data of 1 PVC is back on eu.\n");
+        assert_eq!(
+            summary("1 PVC", "eu", "shop"),
+            "The data of 1 PVC is back on eu, and kogge repairs shop again.\n"
+        );
+    }
 }

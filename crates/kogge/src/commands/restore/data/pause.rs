@@ -1,6 +1,9 @@
 //! Pauses kogge's changes in the namespaces of a restore, and records the attempt on the Cluster.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kogge_api::fleet::{Cluster, paused_namespaces};
 use kogge_backup::names::stamped;
@@ -52,16 +55,19 @@ pub async fn begin(job: &Job) -> anyhow::Result<String> {
     Ok(name)
 }
 
-/// Ends the pause, except where another command has begun a Restore meanwhile.
-pub async fn end(job: &Job, is_own: impl Fn(&str) -> bool) -> anyhow::Result<()> {
+/// Ends the pause, except where another command has begun a Restore meanwhile. Returns the
+/// namespaces of the job that stay paused.
+pub async fn end(job: &Job, is_own: impl Fn(&str) -> bool) -> anyhow::Result<BTreeSet<String>> {
     record(job, |stored| stored.filter(|it| !is_own(&it.name))).await
 }
 
 /// Changes the attempt in each namespace of the job. The namespaces of other restores stay as they are.
+/// Returns the namespaces of the job that are paused afterwards.
 async fn record(
     job: &Job,
     change: impl Fn(Option<Attempt>) -> Option<Attempt>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<BTreeSet<String>> {
+    let mut still_paused = BTreeSet::new();
     let patch = |cluster: Cluster| {
         let mut paused = paused_namespaces(&cluster.metadata);
         let mut all = attempts(&cluster);
@@ -73,11 +79,13 @@ async fn record(
                 paused.remove(&namespace);
             }
         }
+        still_paused = job.namespaces().into_iter().filter(|it| paused.contains(it)).collect();
         let paused = (!paused.is_empty()).then(|| Vec::from_iter(paused).join(","));
         let all = (!all.is_empty()).then(|| json!(all).to_string());
         json!({"metadata": {"annotations": {PAUSED_NAMESPACES: paused, ATTEMPTS: all}}})
     };
-    change_cluster(&job.hub, &job.name, patch).await
+    change_cluster(&job.hub, &job.name, patch).await?;
+    Ok(still_paused)
 }
 
 /// The message about a namespace that is still paused after a restore.

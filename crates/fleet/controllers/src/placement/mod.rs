@@ -2,12 +2,13 @@
 //!
 //! Reading order: `place` calls the planner (`kogge-placement`), and [`decide`] turns its answer
 //! into writes. `unselected` does so for templates that no policy selects any more. `binding`
-//! builds the record, and `explain` its messages. This file reads and writes around them.
+//! builds the record, and `explain` its messages. `apply` writes, and this file runs the steps.
 //! `rebalance` handles requests to place a template again. `preview` and `replay` decide without
 //! writing. `quota` holds back growth beyond a FederatedResourceQuota, and `spill` has the rules
 //! for full clusters. `size` has the replicas and requests, and `observe` reads the input.
 //! `follow`, `surplus`, `running_job`, `unproven` and `crowded` have the rules that all moves share.
 
+mod apply;
 mod binding;
 mod closed;
 mod crowded;
@@ -47,12 +48,11 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_api::{kind::BINDING, work::ResourceBinding};
+use kogge_api::work::ResourceBinding;
 use kogge_client::Error;
 use kogge_engine::{
     bindings,
     cache::{Changed, Object},
-    events::Event,
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, locks, object, quota::Demand};
@@ -60,22 +60,20 @@ use kogge_placement::Reason;
 use kogge_state::{
     context::Shared,
     interpreters,
-    kinds::cluster_key,
     policies::{self, Policies},
     quotas::{QUOTA_EXCEEDED, Reservation, usage},
     reports::{ReportEvent, Reports, placement_status::PlacementStatuses},
     signals::{Signal, Wakes},
     stateless, templates, units,
     wide::WideTurn,
-    writes::ignore_not_found,
 };
 use kogge_sync::{
     fields::entries,
     ownership::{is_custom, may_hold_data},
 };
-use serde_json::json;
 
 use self::{
+    apply::apply,
     decide::decide,
     plan::{Effect, Plan},
 };
@@ -250,62 +248,6 @@ impl PlacementController {
         let unscheduled = self.placement_statuses.unscheduled().into_iter();
         unscheduled.filter(|it| it.namespace == *namespace).collect()
     }
-
-    /// Returns after the hub's caches have received the write, so that the next step finds it.
-    async fn apply(&self, key: &ObjectKey, seen: &Observed, effect: Effect) -> Result<(), Error> {
-        let binding_key = self.hub.cache.binding_key(key);
-        let resource = self.hub.resource(&BINDING.api_version(), &binding_key.kind).await?;
-        let log = log::PlacementLog::of(key, seen.binding.as_ref(), &effect);
-        let client = self.hub.client.for_request(Some(&log.request)).with_receipts();
-        match effect {
-            Effect::CreateBinding { annotations, spec }
-            | Effect::UpdateBinding { annotations, spec } => {
-                let stored = seen.binding.as_ref();
-                let mut binding = ResourceBinding { spec, ..stored.cloned().unwrap_or_default() };
-                binding.metadata.annotations =
-                    annotations.into_iter().map(|(key, it)| (key.to_owned(), it)).collect();
-                binding.metadata.labels = labels::of(&binding, stored);
-                let written = if stored.is_some() {
-                    client.update(&resource, &json!(binding)).await?
-                } else {
-                    let ResourceBinding { mut metadata, spec, .. } = binding;
-                    metadata.namespace = binding_key.namespace;
-                    metadata.name = binding_key.name;
-                    let object = json!({"apiVersion": BINDING.api_version(), "kind": binding_key.kind,
-                        "metadata": metadata, "spec": spec});
-                    client.create(&resource, &object).await?
-                };
-                log.write(key);
-                self.hub.revisions.reached(&written).await;
-            }
-            Effect::DeleteBinding => {
-                let namespace = &binding_key.namespace;
-                let name = &binding_key.name;
-                let options = kogge_client::DeleteOptions::default();
-                ignore_not_found(client.delete(&resource, namespace, name, &options).await)?;
-                log.write(key);
-            }
-            Effect::RecordEvent { warning, reason, message } => {
-                if let Some(template) = &seen.template {
-                    self.hub.events.record(Event::about(template, warning, reason, message));
-                }
-            }
-            Effect::RecordMove { from, message, is_drain } => {
-                let reason = if is_drain { "MovedForDrain" } else { "FailedOver" };
-                let cluster = cluster_key(&from);
-                let about = format!("{key}: {message}");
-                let events =
-                    [(seen.template.clone(), message), (self.hub.cache.value(&cluster), about)];
-                for (object, message) in events {
-                    if let Some(object) = object {
-                        let event = Event::about(&object, !is_drain, reason, message);
-                        self.hub.events.record_reliably(event).await;
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
 }
 
 /// The time before a policy for `*` places a new template. kubectl writes in the order of its
@@ -397,7 +339,7 @@ impl Controller for PlacementController {
         for effect in plan.effects.iter().cloned() {
             // An unchanged decision causes no new event.
             if has_changed || !matches!(effect, Effect::RecordEvent { .. }) {
-                let applied = self.apply(key, &seen, effect).await;
+                let applied = apply(&self.hub, key, &seen, effect).await;
                 applied.inspect_err(|_| self.claim(key, &seen, &plan, true))?;
             }
         }

@@ -52,12 +52,13 @@ pub enum SchedulePhase {
 impl Schedule {
     /// Returns the cron expression without its time zone.
     pub fn cron(&self) -> &str {
-        self.zone_and_cron().1
+        let (_, cron) = self.zone_and_cron();
+        cron
     }
 
     /// Returns the time zone of the cron expression, or UTC.
     pub fn time_zone(&self) -> Result<TimeZone, FieldError> {
-        let Some(name) = self.zone_and_cron().0 else { return Ok(TimeZone::UTC) };
+        let (Some(name), _) = self.zone_and_cron() else { return Ok(TimeZone::UTC) };
         TimeZone::get(name).map_err(|_| {
             let reason = format!("{name:?} is not a time zone such as Europe/Berlin");
             FieldError::new("spec.schedule", reason)
@@ -127,7 +128,8 @@ impl fmt::Display for Keep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { last, daily, weekly, monthly } = *self;
         let terms = [("last", last), ("daily", daily), ("weekly", weekly), ("monthly", monthly)];
-        let terms = terms.iter().filter(|it| it.1 > 0).map(|(name, n)| format!("{name}={n}"));
+        let terms =
+            terms.iter().filter(|(_, count)| *count > 0).map(|(name, n)| format!("{name}={n}"));
         f.write_str(&terms.collect::<Vec<_>>().join(","))
     }
 }

@@ -47,8 +47,10 @@ impl Report {
             (counts.skipped, "skipped"),
             (counts.failed, "failed"),
         ];
-        let parts =
-            parts.iter().filter(|it| it.0 > 0).map(|(number, word)| format!("{number} {word}"));
+        let parts = parts
+            .iter()
+            .filter(|(number, _)| *number > 0)
+            .map(|(number, word)| format!("{number} {word}"));
         match counts.total() {
             0 => "No object was selected.".to_owned(),
             total => {

@@ -74,7 +74,8 @@ impl fmt::Display for Difference {
 /// If the same restore has created `live`, its further fields are the target's defaults, and do not
 /// count either.
 pub fn compare(prepared: &Value, live: &Value) -> Vec<Difference> {
-    differences_and_patch(prepared, live).0
+    let (differences, _) = differences_and_patch(prepared, live);
+    differences
 }
 
 /// Returns the differences, and the merge patch that removes them from `live`.

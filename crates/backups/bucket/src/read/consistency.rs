@@ -89,7 +89,7 @@ impl Findings {
     pub fn of(objects: &Objects, mut list: Option<ResourceList>) -> Result<Self> {
         let mut findings = Self::default();
         for resource in objects.resources() {
-            let others = objects.other_versions(resource).flat_map(|it| it.1);
+            let others = objects.other_versions(resource).flat_map(|(_, entries)| entries);
             for entry in objects.entries(resource).iter().chain(others) {
                 findings.check(resource, entry, &objects.read(entry)?, list.as_mut());
             }
@@ -120,7 +120,7 @@ impl Findings {
         let Ok(Object { api_version, kind, metadata }) = serde_json::from_slice(json) else {
             return self.unparsable.add(&title);
         };
-        let group = resource.split_once('.').map_or("", |it| it.1);
+        let group = resource.split_once('.').map_or("", |(_, group)| group);
         let own_namespace = metadata.namespace.unwrap_or_default();
         let own = (group_and_version(&api_version).0, &*own_namespace, &*metadata.name);
         if own != (group, namespace, name) {

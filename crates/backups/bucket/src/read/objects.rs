@@ -61,7 +61,9 @@ impl Objects {
     /// The copies in other versions, which Velero saves with `EnableAPIGroupVersions`.
     pub fn other_versions(&self, resource: &str) -> impl Iterator<Item = (&str, &[Entry])> {
         let versions = self.index.get(resource).into_iter().flatten();
-        versions.filter(|it| !it.0.is_empty()).map(|(name, it)| (name.as_str(), it.as_slice()))
+        versions
+            .filter(|(name, _)| !name.is_empty())
+            .map(|(name, it)| (name.as_str(), it.as_slice()))
     }
 
     pub fn find(&self, resource: &str, namespace: &str, name: &str) -> Option<&Entry> {
@@ -96,7 +98,8 @@ impl Spool {
         let versions = self.index.entry(path.resource.to_owned()).or_default();
         let entries = versions.entry(path.other_version.to_owned()).or_default();
         // The second copy of an object usually follows the first.
-        let first_copy = self.last.as_ref().filter(|it| it.1 == content).map(|it| it.0);
+        let first_copy =
+            self.last.as_ref().filter(|(_, last)| *last == content).map(|(first, _)| *first);
         match entries.last() {
             Some(it) if it.key == key && Some(it.piece) == first_copy => return Ok(()),
             Some(_) => {}

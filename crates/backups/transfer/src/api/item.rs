@@ -50,7 +50,7 @@ impl<'a> Item<'a> {
 }
 
 fn parse_fields(fields: RawFields, is_needed: impl Fn(&str) -> bool) -> Option<Value> {
-    let needed = fields.into_iter().filter(|it| is_needed(&it.0));
+    let needed = fields.into_iter().filter(|(name, _)| is_needed(name));
     needed.map(|(key, raw)| Some((key, serde_json::from_str::<Value>(raw.get()).ok()?))).collect()
 }
 

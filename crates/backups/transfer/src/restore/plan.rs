@@ -188,8 +188,10 @@ impl Plan {
         }
         let key = (entry.namespace(), entry.name());
         let other = served.iter().find_map(|resource| {
-            let (_, entries) =
-                self.objects.other_versions(id).find(|it| it.0 == resource.version)?;
+            let (_, entries) = self
+                .objects
+                .other_versions(id)
+                .find(|(version, _)| *version == resource.version)?;
             let index = entries.binary_search_by(|it| (it.namespace(), it.name()).cmp(&key));
             entries.get(index.ok()?)
         });

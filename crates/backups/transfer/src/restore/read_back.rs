@@ -63,7 +63,8 @@ impl ReadBack<'_> {
             (plan.rules.target_namespace(entry.namespace()), entry.name())
         };
         let expected: Expected = open.iter().map(|it| (place(*it), *it)).collect();
-        let mut namespaces: BTreeSet<&str> = expected.keys().map(|it| it.0).collect();
+        let mut namespaces: BTreeSet<&str> =
+            expected.keys().map(|(namespace, _)| *namespace).collect();
         if namespaces.len() > MAX_NAMESPACE_LISTS {
             namespaces = BTreeSet::from([""]);
         }

@@ -71,7 +71,8 @@ impl Round<'_> {
             return Ok(Ok(()));
         }
         let template = || {
-            let source = self.plan.entry(position).1.namespace();
+            let (_, entry) = self.plan.entry(position);
+            let source = entry.namespace();
             let name = &at.namespace;
             let bare = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
             Ok(self.plan.namespace(source, &self.discovery)?.unwrap_or(bare))

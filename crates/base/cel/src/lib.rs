@@ -109,7 +109,7 @@ impl Expression {
 
     fn evaluate(&self, variables: &[(&str, &Value)]) -> Result<cel::Value, Error> {
         let mut context = Context::with_env(functions::environment());
-        for (name, value) in variables.iter().filter(|it| self.0.names.contains(it.0)) {
+        for (name, value) in variables.iter().filter(|(name, _)| self.0.names.contains(*name)) {
             context.add_variable_as_val(*name, values::from_json(value));
         }
         budget::reset();

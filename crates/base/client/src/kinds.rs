@@ -16,14 +16,14 @@ pub(crate) struct Kinds {
 impl Kinds {
     pub fn find(&self, api_version: &str, kind: &str) -> Option<Resource> {
         let known = self.known.read().ok()?;
-        known.get(&(api_version.to_owned(), kind.to_owned())).map(|it| it.1.clone())
+        known.get(&(api_version.to_owned(), kind.to_owned())).map(|(_, resource)| resource.clone())
     }
 
     /// Returns the resource in the preferred version, which the server lists first.
     pub fn find_in_group(&self, group: &str, kind: &str) -> Option<Resource> {
         let known = self.known.read().ok()?;
         let versions = known.values().filter(|(_, it)| it.group == group && it.kind == kind);
-        versions.min_by_key(|(place, _)| *place).map(|it| it.1.clone())
+        versions.min_by_key(|(place, _)| *place).map(|(_, resource)| resource.clone())
     }
 
     pub fn replace(&self, resources: Vec<Resource>) {

@@ -113,7 +113,7 @@ fn normalize(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, value| !value.is_null() && value != "");
-            for (name, value) in fields.iter_mut().filter(|it| it.0 != "extension") {
+            for (name, value) in fields.iter_mut().filter(|(name, _)| *name != "extension") {
                 match value {
                     Value::String(data) if name.ends_with("-data") => {
                         data.retain(|it| !it.is_ascii_whitespace());

@@ -130,7 +130,8 @@ fn refresh(config: &Value) -> Result<Value, String> {
         let mut form = form_urlencoded::Serializer::new(String::new());
         form.append_pair("grant_type", "refresh_token");
         form.append_pair("refresh_token", text(config, "/refresh-token"));
-        let form = form.extend_pairs(credentials.iter().filter(|it| !it.1.is_empty())).finish();
+        let form =
+            form.extend_pairs(credentials.iter().filter(|(_, value)| !value.is_empty())).finish();
         let mut headers = vec![("content-type", "application/x-www-form-urlencoded")];
         headers.extend(login.map(|it| ("authorization", it)));
         let url = text(&discovery, "/token_endpoint");

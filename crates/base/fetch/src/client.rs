@@ -149,7 +149,8 @@ impl Client {
         headers: Headers<'_>,
         body: Option<&[u8]>,
     ) -> Result<Response> {
-        let is_authorized = headers.iter().any(|it| it.0.eq_ignore_ascii_case("authorization"));
+        let is_authorized =
+            headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("authorization"));
         // ureq would send the credentials of the URL with their escapes.
         let login = Login::of_url(url).filter(|_| !is_authorized).map(|it| it.header());
         let login = login.as_deref().map(|it| ("authorization", it));
@@ -268,6 +269,6 @@ fn is_untrusted(error: &ureq::Error) -> bool {
 /// Whether the server refused the client's certificate, or its absence.
 fn refuses_client(error: &ureq::Error) -> bool {
     let text = error.to_string();
-    let alert = text.split_once("received fatal alert: ").map_or("", |it| it.1);
+    let alert = text.split_once("received fatal alert: ").map_or("", |(_, alert)| alert);
     alert.contains("Certificate") || alert == "UnknownCA"
 }

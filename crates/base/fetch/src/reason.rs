@@ -21,8 +21,8 @@ pub(crate) fn secrets(url: &str, authorization: Option<&str>) -> Vec<String> {
                 .extend((user.len() >= SHORTEST_TOKEN || password.is_empty()).then(|| user.into()));
         }
     }
-    for pair in url.split_once('?').into_iter().flat_map(|it| it.1.split('&')) {
-        let value = pair.split_once('=').map_or(pair, |it| it.1);
+    for pair in url.split_once('?').into_iter().flat_map(|(_, query)| query.split('&')) {
+        let value = pair.split_once('=').map_or(pair, |(_, value)| value);
         let decoded = |it| percent_decode_str(it).decode_utf8_lossy().into_owned();
         found.extend([pair.to_owned(), decoded(pair)]);
         if value.len() >= SHORTEST_TOKEN {

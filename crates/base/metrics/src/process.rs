@@ -46,7 +46,8 @@ impl Collector for Process {
 /// The CPU time and the start of the process, in seconds. The numbers of fields are from proc(5).
 fn times(process: &str, system: &str) -> Option<(f64, f64)> {
     // Field 2 is the program's name, which can contain spaces and parentheses.
-    let fields: Vec<&str> = process.rsplit_once(')')?.1.split_whitespace().collect();
+    let (_, after_name) = process.rsplit_once(')')?;
+    let fields: Vec<&str> = after_name.split_whitespace().collect();
     let seconds =
         |field: usize| Some(fields.get(field - 3)?.parse::<f64>().ok()? / TICKS_PER_SECOND);
     let boot: f64 = number_after(system, "btime")?;

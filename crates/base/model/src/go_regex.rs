@@ -64,7 +64,9 @@ fn atom<'a>(text: &'a str, out: &mut String) -> (&'a str, bool) {
         }
         _ => {
             let rest = match escaped {
-                Some('p' | 'P' | 'x') if is_braced => rest.split_once('}').map_or("", |it| it.1),
+                Some('p' | 'P' | 'x') if is_braced => {
+                    rest.split_once('}').map_or("", |(_, after)| after)
+                }
                 Some('p' | 'P') => chars.as_str(),
                 _ => rest,
             };

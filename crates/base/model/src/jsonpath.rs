@@ -88,7 +88,7 @@ fn word(text: &str) -> (String, &str) {
     let mut letters = text.char_indices();
     while let Some((at, letter)) = letters.next() {
         match letter {
-            '\\' => name.extend(letters.next().map(|it| it.1)),
+            '\\' => name.extend(letters.next().map(|(_, escaped)| escaped)),
             '.' | '[' => return (name, &text[at..]),
             letter => name.push(letter),
         }

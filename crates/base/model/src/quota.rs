@@ -128,7 +128,7 @@ impl Quota {
     /// number. `None` if it does not limit them.
     pub fn admits(&self, pod: &Demand, coming: &[(&Demand, u32)]) -> Option<u32> {
         let mut all = Demand::default();
-        for (other, pods) in coming.iter().filter(|it| self.counts(it.0)) {
+        for (other, pods) in coming.iter().filter(|(other, _)| self.counts(other)) {
             all.requests.add(&other.requests.times((*pods).into()));
             all.limits.add(&other.limits.times((*pods).into()));
         }

@@ -24,7 +24,7 @@ pub struct Attributes<'a> {
 /// same one, since its users can create any number of them.
 pub fn share_of(user: &str) -> &str {
     let namespace = user.rsplit_once(':').filter(|_| user.starts_with("system:serviceaccount:"));
-    namespace.map_or(user, |it| it.0)
+    namespace.map_or(user, |(prefix, _)| prefix)
 }
 
 /// The hub's ClusterRole for tenants. No policy selects a role with this prefix.

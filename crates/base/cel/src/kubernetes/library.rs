@@ -161,7 +161,7 @@ fn collections<'v>(name: &str, args: &[Arg<'_, 'v>]) -> Option<Boxed<'v>> {
                 all.iter()
                     .enumerate()
                     .filter(|(at, it)| !all[..*at].contains(it))
-                    .map(|it| it.1.clone()),
+                    .map(|(_, item)| item.clone()),
             )
         }
         ("optional.unwrap" | "unwrapOpt", [List(all)]) => list(

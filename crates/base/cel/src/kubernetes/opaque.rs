@@ -179,7 +179,7 @@ impl Url {
     }
 
     pub fn name_and_port(&self) -> (&str, &str) {
-        let split = self.host.rsplit_once(':').filter(|it| !it.1.contains(']'));
+        let split = self.host.rsplit_once(':').filter(|(_, port)| !port.contains(']'));
         let (name, port) = split.unwrap_or((&self.host, ""));
         (name.trim_matches(['[', ']']), port)
     }

@@ -44,8 +44,9 @@ impl Access {
         let hub = CLUSTERS.find(config, object::text(context, "/cluster"));
         let hub = hub.filter(|it| it["server"].is_string());
         let hub = hub.with_context(|| format!("context {name:?} has no server"))?;
-        let server = document::proxied(hub).map_or(object::text(hub, "/server"), |it| it.0);
-        let cluster = document::proxied(hub).map(|it| it.1.to_owned());
+        let server =
+            document::proxied(hub).map_or(object::text(hub, "/server"), |(server, _)| server);
+        let cluster = document::proxied(hub).map(|(_, cluster)| cluster.to_owned());
         let user = USERS.find(config, object::text(context, "/user"));
         let user = user.map_or_else(|| json!({}), document::without_mark);
         let mut hub = document::without_mark(hub);

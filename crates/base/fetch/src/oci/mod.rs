@@ -121,7 +121,7 @@ impl Registry {
     pub fn manifest(&self, reference: &str) -> Result<Manifest> {
         let pinned =
             reference.split_once('@').filter(|(tag, digest)| is_tag(tag) && is_digest(digest));
-        let reference = pinned.map_or(reference, |it| it.1);
+        let reference = pinned.map_or(reference, |(_, digest)| digest);
         let (digest, mut document) = self.document(reference)?;
         if let Some(entries) = document["manifests"].as_array() {
             let is_default = |it: &&Value| {

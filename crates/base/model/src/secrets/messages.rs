@@ -81,7 +81,7 @@ fn reason(cause: &str) -> String {
         ("immutable", "it is immutable"),
     ];
     let found = known.iter().find(|(words, _)| cause.contains(words));
-    found.map_or("the API server refused it", |it| it.1).to_owned()
+    found.map_or("the API server refused it", |(_, summary)| *summary).to_owned()
 }
 
 /// Returns the path if the word is one, such as `data[tls.crt]:`.

@@ -98,7 +98,7 @@ impl Faults {
         let key = pod_key(pod);
         let neighbours = [self.pods.range(..&key).next_back(), self.pods.range(&key..).next()];
         for sign in &mut all {
-            let mut known = neighbours.iter().flatten().flat_map(|it| &it.1.all);
+            let mut known = neighbours.iter().flatten().flat_map(|(_, signs)| &signs.all);
             if let Some(same) = known.find(|it| it.cause == sign.cause) {
                 sign.cause = same.cause.clone();
             }

@@ -198,7 +198,8 @@ fn capacity(state: &ClusterState) -> Capacity {
     let other = |name: &String| {
         let resource = ResourceName::of(name);
         let fits = matches!(resource, ResourceName::Other(_)) && name.len() <= MAX_RESOURCE;
-        fits.then(|| (name.clone(), amount(&resource, 1))).filter(|it| it.1.total > 0)
+        fits.then(|| (name.clone(), amount(&resource, 1)))
+            .filter(|(_, capacity)| capacity.total > 0)
     };
     let extended = state.allocatable.keys().filter_map(other);
     Capacity {

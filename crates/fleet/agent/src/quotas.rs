@@ -34,7 +34,7 @@ impl Quotas {
                 }
                 WatchEvent::Applied(it) => {
                     let (key, known) = entry(&it);
-                    all.insert(key, known).is_none_or(|before| before.0 != it["spec"])
+                    all.insert(key, known).is_none_or(|(spec, _)| spec != it["spec"])
                 }
                 WatchEvent::Deleted(it) => all.remove(&ObjectKey::of(&it)).is_some(),
                 WatchEvent::Broken(_) => false,
@@ -51,7 +51,7 @@ impl Quotas {
     pub fn report(&self) -> Vec<Quota> {
         let all = self.0.borrow();
         all.values()
-            .map(|it| &it.1)
+            .map(|(_, quota)| quota)
             .filter(|it| !it.left.is_empty())
             .take(MAX_QUOTAS)
             .cloned()

@@ -237,7 +237,7 @@ impl Archive {
             let (cluster, oldest) = {
                 let segments = lock(&self.segments);
                 let total: u64 = segments.values().map(|it| size(it)).sum();
-                match segments.iter().max_by_key(|it| size(it.1)) {
+                match segments.iter().max_by_key(|(_, all)| size(all)) {
                     Some((name, all)) if self.bounds.max_bytes < total => (name.clone(), all[0]),
                     _ => return Ok(()),
                 }

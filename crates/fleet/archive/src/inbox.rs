@@ -70,7 +70,7 @@ impl Inbox {
     /// The clusters that have something to write.
     pub fn waiting(&self) -> Vec<String> {
         let waiting = self.queues.iter().filter(|(_, it)| it.is_mark_new || !it.events.is_empty());
-        waiting.map(|it| it.0.clone()).collect()
+        waiting.map(|(cluster, _)| cluster.clone()).collect()
     }
 
     /// Removes Events of a cluster until they have `limit` bytes.

@@ -171,7 +171,7 @@ impl Query {
             ("limit", self.limit.map(|it| it.to_string()).unwrap_or_default()),
         ];
         let mut query = form_urlencoded::Serializer::new(String::new());
-        query.extend_pairs(parameters.iter().filter(|it| !it.1.is_empty()));
+        query.extend_pairs(parameters.iter().filter(|(_, value)| !value.is_empty()));
         format!("{}?{}", crate::PATH, query.finish())
     }
 

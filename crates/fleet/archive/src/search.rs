@@ -93,11 +93,13 @@ impl Archive {
     /// Returns the segments that may have matches, the newest first.
     fn overlapping(&self, query: &Query, since: i64, until: i64) -> Vec<(String, Segment)> {
         let mut found = Vec::new();
-        for (cluster, all) in lock(&self.segments).iter().filter(|it| query.has_cluster(it.0)) {
+        for (cluster, all) in
+            lock(&self.segments).iter().filter(|(cluster, _)| query.has_cluster(cluster))
+        {
             let all = all.iter().filter(|it| since <= it.span.newest && it.span.first <= until);
             found.extend(all.map(|it| (cluster.clone(), *it)));
         }
-        found.sort_by_key(|it| Reverse(it.1.span.newest));
+        found.sort_by_key(|(_, segment)| Reverse(segment.span.newest));
         found
     }
 

@@ -88,7 +88,7 @@ pub fn is_stored(hub: &Context, key: &ObjectKey) -> bool {
 
 fn stored(hub: &Context, key: &ObjectKey) -> Option<Deletions> {
     let record = hub.cache.value(&deletions::record_key(key))?;
-    Some(deletions::read(&record).map(|it| it.1).unwrap_or_default())
+    Some(deletions::read(&record).map(|(_, stored)| stored).unwrap_or_default())
 }
 
 impl Wakes for DeletionsController {
@@ -117,7 +117,7 @@ impl Controller for DeletionsController {
             return Vec::new();
         };
         if deletions::is_record(key) {
-            return Vec::from_iter(deletions::read::<Value>(&last.value()).map(|it| it.0));
+            return Vec::from_iter(deletions::read::<Value>(&last.value()).map(|(owner, _)| owner));
         }
         // Without its previous state, a listed object may have replaced another one.
         let may_be_deleted =

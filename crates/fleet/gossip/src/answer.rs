@@ -71,7 +71,7 @@ impl Node {
                 None => return,
             };
         let requesters = &mut self.subjects[subject_index].requesters;
-        requesters.retain(|it| it.0 != peer);
+        requesters.retain(|(requester, _)| *requester != peer);
         if requesters.len() < MAX_REQUESTERS {
             requesters.push((peer, seq));
         }

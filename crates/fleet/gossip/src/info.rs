@@ -120,8 +120,8 @@ impl Capacity {
         new.memory = self.memory.rounded(old.memory);
         new.pods = self.pods.rounded(old.pods);
         for (at, (name, amount)) in new.extended.iter_mut().enumerate() {
-            let before = old.extended.get(at).filter(|it| it.0 == *name);
-            *amount = amount.rounded(before.map(|it| it.1).unwrap_or_default());
+            let before = old.extended.get(at).filter(|(known, _)| known == name);
+            *amount = amount.rounded(before.map(|(_, earlier)| *earlier).unwrap_or_default());
         }
         let still = (&new.cpu, &new.memory, &new.pods, &new.extended, new.nodes, new.ready);
         if still == (&old.cpu, &old.memory, &old.pods, &old.extended, old.nodes, old.ready) {

@@ -248,7 +248,7 @@ impl Node {
             return;
         }
         // A repeated request replaces the earlier one.
-        self.join.queued.retain(|it| it.0 != *from);
+        self.join.queued.retain(|(queued, _)| queued != from);
         if self.join.queued.len() < MAX_MEMBERS {
             self.join.queued.push((from.clone(), bytes.to_vec()));
         }

@@ -145,7 +145,7 @@ impl Node {
         self.local.links.set(subject, now);
         // Votes that decide whether a member is alive are sent soon. Others are informational and
         // may be batched.
-        let delay = match (before.map(|it| it.1), vote) {
+        let delay = match (before.map(|(_, earlier)| earlier), vote) {
             (_, Some(Vote::Down | Vote::Reached)) => 20 * MS,
             (Some(Vote::Down), _) => 50 * MS,
             _ => SECOND,

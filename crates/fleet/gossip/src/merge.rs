@@ -106,7 +106,7 @@ impl Node {
         member.quorum_since = decision.quorum_since;
         member.state = decision.state;
         if let Some(check_at) = decision.check_at {
-            self.state_timers.retain(|it| it.1 != at);
+            self.state_timers.retain(|(_, index)| *index != at);
             self.state_timers.insert((check_at, at));
         }
         if decision.state == State::Dead && before != State::Dead {

@@ -202,7 +202,7 @@ impl Node {
             return self.join.redial_due();
         }
         let subjects = self.subjects.iter().map(|it| it.due);
-        let state_timers = self.state_timers.first().map(|it| it.0);
+        let state_timers = self.state_timers.first().map(|(due, _)| *due);
         let queues = [
             self.outbox.due(),
             self.unacknowledged.due(),

@@ -126,7 +126,7 @@ impl Unacknowledged {
     }
 
     pub fn due(&self) -> Option<Micros> {
-        self.dues.first().map(|it| it.0)
+        self.dues.first().map(|(due, _)| *due)
     }
 
     pub fn take(&mut self, to: usize, record: u64) -> Option<SentPush> {
@@ -158,7 +158,7 @@ impl Unacknowledged {
         };
         let range = (to, 0)..=(to, u64::MAX);
         let outdated: Vec<_> =
-            self.sent.range(range).filter(|it| older(it.1)).map(|it| *it.0).collect();
+            self.sent.range(range).filter(|(_, sent)| older(sent)).map(|(key, _)| *key).collect();
         for (to, record) in outdated {
             self.take(to, record);
         }
@@ -166,8 +166,8 @@ impl Unacknowledged {
             let least = self
                 .sent
                 .iter()
-                .max_by_key(|it| (urgency(it.1.push.record.kind), it.1.tries, it.1.at));
-            let least = least.map(|it| *it.0);
+                .max_by_key(|(_, sent)| (urgency(sent.push.record.kind), sent.tries, sent.at));
+            let least = least.map(|(key, _)| *key);
             least.and_then(|(to, record)| self.take(to, record));
         }
         let record = sent.push.record.short();

@@ -95,7 +95,7 @@ impl Node {
     fn dead_peer(&mut self) -> Option<usize> {
         let members = self.table.members.iter().enumerate();
         let dead = members.filter(|(_, it)| it.state == State::Dead && it.dialable);
-        let dead: Vec<usize> = dead.map(|it| it.0).collect();
+        let dead: Vec<usize> = dead.map(|(index, _)| index).collect();
         let now = !dead.is_empty() && self.rng.chance(DEAD_PEER_CHANCE);
         if now { self.rng.choose(&dead).copied() } else { None }
     }

@@ -190,7 +190,8 @@ impl Table {
 
     pub fn find(&self, hash: u64) -> Option<usize> {
         let at = self.ring.binary_search_by_key(&hash, |(position, _)| *position).ok()?;
-        Some(self.ring[at].1)
+        let (_, index) = self.ring[at];
+        Some(index)
     }
 
     pub fn named(&self, name: &str) -> Option<usize> {

@@ -75,7 +75,8 @@ impl MemberView {
 
     /// The observers that do not reach it although it is alive, and their votes.
     pub fn broken_links(&self) -> impl Iterator<Item = (&Name, Vote)> {
-        let broken = |it: &&(Name, Option<Vote>)| matches!(it.1, Some(Vote::Cut | Vote::OneWay));
+        let broken =
+            |(_, vote): &&(Name, Option<Vote>)| matches!(vote, Some(Vote::Cut | Vote::OneWay));
         self.observers.iter().filter(broken).filter_map(|(name, vote)| Some((name, (*vote)?)))
     }
 }

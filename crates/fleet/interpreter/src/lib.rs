@@ -74,7 +74,8 @@ impl Operation {
 
     /// Checks that a script runs within the limits, and defines the function.
     pub fn check(self, script: &str, now: Timestamp) -> Result<(), String> {
-        sandbox::check(script, self.names().1, now)
+        let (_, function) = self.names();
+        sandbox::check(script, function, now)
     }
 }
 
@@ -111,7 +112,7 @@ impl Interpreter {
     }
 
     pub fn has(&self, operation: Operation) -> bool {
-        self.scripts.iter().any(|it| it.0 == operation)
+        self.scripts.iter().any(|(defined, ..)| *defined == operation)
     }
 
     pub fn replicas(&self, object: &Value) -> Answer<(u32, Option<ReplicaRequirements>)> {
@@ -189,10 +190,13 @@ impl Interpreter {
         read: impl Fn([Value; 2]) -> Result<T, String>,
     ) -> impl Iterator<Item = Result<T, String>> {
         let (_, function) = operation.names();
-        self.scripts.iter().filter(move |it| it.0 == operation).map(move |(_, name, script)| {
-            let result = sandbox::call(script, function, arguments, (self.now)()).and_then(&read);
-            result.map_err(|why| format!("{function} of customization {name} failed: {why}"))
-        })
+        self.scripts.iter().filter(move |(defined, ..)| *defined == operation).map(
+            move |(_, name, script)| {
+                let result =
+                    sandbox::call(script, function, arguments, (self.now)()).and_then(&read);
+                result.map_err(|why| format!("{function} of customization {name} failed: {why}"))
+            },
+        )
     }
 }
 

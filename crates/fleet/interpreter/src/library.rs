@@ -82,7 +82,7 @@ fn as_number(amount: Quantity) -> mlua::Result<f64> {
 fn requirements(lua: &Lua, template: Table) -> mlua::Result<Value> {
     let spec = &Converter::default().decode(&Value::Table(template))?["spec"];
     let requests = PodSpec::from_value(spec).map_err(Error::runtime)?.requests;
-    let names = requests.iter().map(|it| it.0).filter(|it| *it != ResourceName::Pods);
+    let names = requests.iter().map(|(name, _)| name).filter(|it| *it != ResourceName::Pods);
     let amount = |it: ResourceName| (it.as_str().to_owned(), requests.quantity(&it).to_string());
     let amounts: BTreeMap<String, String> = names.map(amount).collect();
     let mut found = json!({"priorityClassName": spec["priorityClassName"]});

@@ -34,7 +34,7 @@ fn with_port(host: &str, port: u16) -> String {
     if host.parse::<Ipv6Addr>().is_ok() {
         return format!("[{host}]:{port}");
     }
-    let has_port = host.rsplit_once(':').is_some_and(|it| it.1.parse::<u16>().is_ok());
+    let has_port = host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
     if has_port { host.to_owned() } else { format!("{host}:{port}") }
 }
 

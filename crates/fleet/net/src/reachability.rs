@@ -80,7 +80,10 @@ pub(crate) fn is_refuted(view: &View) -> bool {
     };
     let cannot_reach = |vote: Option<Vote>| matches!(vote, Some(Vote::Down | Vote::Cut));
     let votes = find(&view.from).into_iter().flat_map(|it| &it.observers);
-    votes.filter(|it| cannot_reach(it.1)).filter_map(|it| find(&it.0)).any(never_connected)
+    votes
+        .filter(|(_, vote)| cannot_reach(*vote))
+        .filter_map(|(observer, _)| find(observer))
+        .any(never_connected)
 }
 
 #[cfg(test)]

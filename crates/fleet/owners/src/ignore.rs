@@ -51,8 +51,9 @@ impl IgnoreRules {
 
     /// The ignored paths of an object. Items of a list are in ascending order.
     pub fn paths(&self, manifest: &Value) -> Vec<String> {
-        let matching = self.0.iter().filter(|it| it.0.matches(manifest));
-        let mut paths: Vec<String> = matching.flat_map(|it| it.1.iter().cloned()).collect();
+        let matching = self.0.iter().filter(|(target, _)| target.matches(manifest));
+        let mut paths: Vec<String> =
+            matching.flat_map(|(_, paths)| paths.iter().cloned()).collect();
         paths.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
         paths.dedup();
         paths

@@ -49,7 +49,7 @@ pub fn group_and_version(kind: &str) -> Option<(&'static str, &'static str)> {
 
 /// Whether this is one of Flux's kinds that the hub serves.
 pub fn is_served(group: &str, kind: &str) -> bool {
-    group_and_version(kind).is_some_and(|it| it.0 == group)
+    group_and_version(kind).is_some_and(|(served, _)| served == group)
 }
 
 /// Whether the hub itself acts on the objects of this kind.
@@ -65,7 +65,8 @@ pub fn definitions() -> impl Iterator<Item = &'static str> {
 /// The name of the definition that can replace this kind.
 pub fn definition_of(group: &str, kind: &str) -> Option<&'static str> {
     let (_, name) = OPTIONAL.iter().find(|(own, _)| *own == kind)?;
-    (name.split_once('.')?.1 == group).then_some(name)
+    let (_, suffix) = name.split_once('.')?;
+    (suffix == group).then_some(name)
 }
 
 /// The group and the kind that this object can replace, if it is such a definition.

@@ -32,8 +32,9 @@ pub fn is_affected_by_labels(placement: &Placement, before: &Cluster, now: &Clus
     let now = &now.labels;
     let has_other_value =
         |it: &SpreadConstraint| before.get(&it.spread_by_label) != now.get(&it.spread_by_label);
-    let mut selectors =
-        affinities(placement).into_iter().filter_map(|it| it.1.label_selector.as_ref());
+    let mut selectors = affinities(placement)
+        .into_iter()
+        .filter_map(|(_, affinity)| affinity.label_selector.as_ref());
     selectors.any(|it| it.matches(before) != it.matches(now))
         || placement.spread_constraints.iter().any(has_other_value)
 }

@@ -60,7 +60,8 @@ pub(crate) fn pin_forbidden<'a>(
         return (Assignment::new(), forbidden);
     }
     let share = |held: &Candidate<'_>| Some((held.name.to_owned(), held.previous_replicas?));
-    let mut pinned: Assignment = forbidden.iter().filter_map(share).filter(|it| it.1 > 0).collect();
+    let mut pinned: Assignment =
+        forbidden.iter().filter_map(share).filter(|(_, replicas)| *replicas > 0).collect();
     if pinned.values().sum::<u64>() >= wanted {
         pinned.clear();
     }
@@ -92,7 +93,7 @@ pub(crate) fn by_weight_without_growth(
             shares.append(&mut kept);
             return shares;
         };
-        weights.retain(|it| it.0 != full.name);
+        weights.retain(|(name, _)| *name != full.name);
         replicas -= had(full);
         kept.extend((had(full) > 0).then(|| (full.name.to_owned(), had(full))));
     }

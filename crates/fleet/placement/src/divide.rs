@@ -30,10 +30,10 @@ pub(crate) type Assignment = BTreeMap<String, u64>;
 /// Divides by fixed weights and ignores free capacity. Clusters without a weight get no replicas.
 /// If no cluster has one, all count alike.
 pub(crate) fn by_weight(replicas: u64, weights: &[(&str, u64)], tie: Tie) -> Assignment {
-    let is_unweighted = weights.iter().all(|it| it.1 == 0);
+    let is_unweighted = weights.iter().all(|(_, weight)| *weight == 0);
     let parties: Vec<Party<'_>> = weights
         .iter()
-        .filter(|it| is_unweighted || it.1 > 0)
+        .filter(|(_, weight)| is_unweighted || *weight > 0)
         .map(|(name, weight)| Party { name, votes: if is_unweighted { 1 } else { *weight } })
         .collect();
     seats(replicas, &parties, tie)
@@ -96,12 +96,12 @@ fn by_capacity(
         _ if replicas < assigned => {
             let mut parties = votes_by(|it| it.previous_replicas.unwrap_or(0));
             // Among equal shares, Karmada keeps the first in the binding. Ours is sorted by name.
-            parties.sort_by_key(|it| it.0.name);
+            parties.sort_by_key(|(party, _)| party.name);
             (replicas, parties, Assignment::new())
         }
         _ => (replicas - assigned, votes_by(|it| it.free), kept),
     };
-    let free: u64 = parties.iter().map(|it| it.0.votes).sum();
+    let free: u64 = parties.iter().map(|(party, _)| party.votes).sum();
     if free < target {
         return Err(TooLittleCapacity { wanted: target, free });
     }
@@ -123,9 +123,9 @@ pub(crate) fn by_votes<'a>(
 ) -> Assignment {
     let parties: Vec<_> =
         clusters.map(|(name, votes, runs)| (Party { name, votes }, runs)).collect();
-    let replicas = replicas.min(parties.iter().map(|it| it.0.votes).sum());
+    let replicas = replicas.min(parties.iter().map(|(party, _)| party.votes).sum());
     let parties = if on_fewest { fewest(replicas, parties) } else { parties };
-    seats(replicas, &parties.into_iter().map(|it| it.0).collect::<Vec<_>>(), tie)
+    seats(replicas, &parties.into_iter().map(|(party, _)| party).collect::<Vec<_>>(), tie)
 }
 
 /// Returns the fewest clusters with enough capacity. Clusters that already have replicas come
@@ -133,8 +133,8 @@ pub(crate) fn by_votes<'a>(
 fn fewest(target: u64, mut parties: Vec<(Party<'_>, bool)>) -> Vec<(Party<'_>, bool)> {
     parties.sort_by_key(|(party, is_running)| (!is_running, std::cmp::Reverse(party.votes)));
     let mut sum = 0;
-    let enough = parties.iter().position(|party| {
-        sum += party.0.votes;
+    let enough = parties.iter().position(|(party, _)| {
+        sum += party.votes;
         target <= sum
     });
     parties.truncate(enough.map_or(parties.len(), |it| it + 1));
@@ -143,7 +143,7 @@ fn fewest(target: u64, mut parties: Vec<(Party<'_>, bool)>) -> Vec<(Party<'_>, b
 
 fn seats(replicas: u64, parties: &[Party<'_>], tie: Tie) -> Assignment {
     let given = webster(replicas, parties, tie);
-    let named = parties.iter().zip(given).filter(|it| it.1 > 0);
+    let named = parties.iter().zip(given).filter(|(_, count)| *count > 0);
     named.map(|(party, n)| (party.name.to_owned(), n)).collect()
 }
 

@@ -49,7 +49,7 @@ fn whole(path: &str, old: &Value, new: &Value) -> Field {
 
 fn maps(path: &str, old: &Value, new: &Value) -> Vec<Field> {
     let entries = [old, new].into_iter().filter_map(Value::as_object).flatten();
-    let keys: BTreeSet<&str> = entries.map(|it| it.0.as_str()).collect();
+    let keys: BTreeSet<&str> = entries.map(|(key, _)| key.as_str()).collect();
     let below = |key: &str| match path {
         "" => key.to_owned(),
         _ if key.contains(['.', '/', ' ']) => format!("{path}[{key}]"),

@@ -189,7 +189,7 @@ fn by_cluster(plan: &Plan) -> Vec<(Vec<String>, Vec<String>)> {
         shared.entry(names.into_iter().cloned().collect()).or_default().extend(lines);
     }
     let mut shared = Vec::from_iter(shared);
-    shared.sort_by_key(|it| std::cmp::Reverse(it.0.len()));
+    shared.sort_by_key(|(clusters, _)| std::cmp::Reverse(clusters.len()));
     shared
 }
 

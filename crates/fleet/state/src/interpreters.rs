@@ -49,7 +49,7 @@ pub fn affected_keys(cache: &Cache, change: &Changed) -> Vec<ObjectKey> {
         change.object.iter().chain(&change.previous).filter(|_| KIND.matches(&change.key));
     let targets = versions.filter_map(|it| Some(it.shared::<Customization>()?.spec.target.clone()));
     let objects = targets.flat_map(|it| cache.all(group_of(&it.api_version), &it.kind));
-    objects.map(|it| it.0).filter(|it| templates::is_template(cache, it)).collect()
+    objects.map(|(key, _)| key).filter(|it| templates::is_template(cache, it)).collect()
 }
 
 /// The scale subresource of a custom resource.

@@ -53,7 +53,7 @@ impl NodeHistories {
         let all = locks::lock(&self.0);
         let Some(history) = all.get(uid) else { return empty(now) };
         let recent = |samples: &[Sample]| samples[expired(samples, now.as_second())..].to_vec();
-        let clusters = history.clusters.iter().filter(|it| wanted(it.0));
+        let clusters = history.clusters.iter().filter(|(name, _)| wanted(name));
         let clusters = clusters.map(|(name, samples)| (name.clone(), recent(samples))).collect();
         NodeHistory { since: history.since, clusters }
     }
@@ -71,7 +71,7 @@ fn add(samples: &mut Vec<Sample>, counts: &ClusterNodeCounts, now: i64) {
         return;
     }
     // The samples stay sorted if the clock is set back.
-    samples.push(at(samples.last().map_or(now, |last| last.0.max(now))));
+    samples.push(at(samples.last().map_or(now, |&(time, ..)| time.max(now))));
     samples.drain(..expired(samples, now));
     if samples.len() > MAX_SAMPLES {
         // The sample with the closest neighbours matters least. The first and the last one stay.
@@ -84,7 +84,7 @@ fn add(samples: &mut Vec<Sample>, counts: &ClusterNodeCounts, now: i64) {
 
 /// The number of samples before the window, except the last one: it has the counts at the start.
 fn expired(samples: &[Sample], now: i64) -> usize {
-    samples.partition_point(|it| it.0 <= now - WINDOW_SECONDS).saturating_sub(1)
+    samples.partition_point(|(time, ..)| *time <= now - WINDOW_SECONDS).saturating_sub(1)
 }
 
 #[cfg(test)]

@@ -31,7 +31,11 @@ impl PeerIndex {
         }
         let is_affected = |peer: &Peer| changed.iter().any(|it| it.groups.overlaps(&peer.groups));
         let peers = self.of(&key.namespace);
-        peers.values().filter(|it| is_affected(&it.1)).map(|it| it.0.clone()).collect()
+        peers
+            .values()
+            .filter(|(_, peer)| is_affected(peer))
+            .map(|(binding, _)| binding.clone())
+            .collect()
     }
 
     /// Returns the old and the new entry of a binding, if they differ.
@@ -49,7 +53,7 @@ impl PeerIndex {
         if peers.is_empty() {
             all.remove(&key.namespace);
         }
-        before.into_iter().chain(now).map(|it| it.1).collect()
+        before.into_iter().chain(now).map(|(_, peer)| peer).collect()
     }
 }
 

@@ -159,7 +159,7 @@ impl Policies {
         let all = overrides::KINDS.iter().flat_map(|kind| cache.all(GROUP, kind));
         let open =
             all.filter(|(key, _)| key.namespace.is_empty() || !self.is_reserved(&key.namespace));
-        let read = Arc::new(Overrides::new(open.map(|it| it.1.value())));
+        let read = Arc::new(Overrides::new(open.map(|(_, stored)| stored.value())));
         *locks::write(&self.overrides) = read;
     }
 

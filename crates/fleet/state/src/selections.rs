@@ -46,7 +46,9 @@ impl Selections {
             *known = Known { fleet: Arc::downgrade(fleet), positions: BTreeMap::new() };
         }
         let key = key_of(Some(policy));
-        if let Some((_, positions)) = known.positions.get(&key).filter(|it| it.0 == *placement) {
+        if let Some((_, positions)) =
+            known.positions.get(&key).filter(|(cached, _)| cached == placement)
+        {
             return positions.clone();
         }
         let positions: Vec<_> =

@@ -153,7 +153,8 @@ impl Units {
         self.with(hub, &follower.namespace, |namespace| {
             let policy = namespace.members.get(follower).map(|it| &it.policy);
             let mut all = Anchors::default();
-            for (key, member) in namespace.members.iter().filter(|it| Some(&it.1.policy) == policy)
+            for (key, member) in
+                namespace.members.iter().filter(|(_, member)| Some(&member.policy) == policy)
             {
                 if let Some(now) = &member.anchors {
                     all.add(moved.get(key).unwrap_or(now));

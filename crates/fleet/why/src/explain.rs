@@ -84,7 +84,11 @@ pub fn explain(observed: &Observed, now: Timestamp) -> Explanation {
         placed: placement(observed, &typed),
         failover: moves.map(|it| it.message.clone()),
         routes: relays.map(|it| it.message.clone()).collect(),
-        waits_for: typed.volume_claims.iter().filter_map(|it| unbound(&it.0, &it.1)).collect(),
+        waits_for: typed
+            .volume_claims
+            .iter()
+            .filter_map(|(name, binding)| unbound(name, binding))
+            .collect(),
         waiting_pods: waiting_pods(&observed.key, &observed.decisions),
         wrong: problems(observed, &typed, state),
         events: events(&observed.events),

@@ -109,7 +109,7 @@ impl Typed {
         Self {
             volume_claims: mounted
                 .filter_map(|it| Some((it.name.clone(), read(&it.binding, &mut unreadable)?)))
-                .filter(|it| Companion::of(&it.1).is_none())
+                .filter(|(_, binding)| Companion::of(binding).is_none())
                 .collect(),
             source: read(&observed.source, &mut unreadable),
             is_unknown: lacks_binding

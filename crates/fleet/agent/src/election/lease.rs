@@ -65,8 +65,8 @@ impl Observation {
     /// Records a read. Returns whether `identity` may take the Lease.
     pub fn is_free(&mut self, lease: &Value, identity: &str, now: Instant) -> bool {
         let version = object::resource_version(lease);
-        let known = self.unchanged.take().filter(|it| it.0 == version);
-        let since = self.unchanged.insert(known.unwrap_or_else(|| (version.to_owned(), now))).1;
+        let known = self.unchanged.take().filter(|(seen, _)| *seen == version);
+        let (_, since) = *self.unchanged.insert(known.unwrap_or_else(|| (version.to_owned(), now)));
         self.has_seen_holder |= !holder(lease).is_empty();
         // The holder of a deleted Lease goes on writing.
         let is_vacant = holder(lease).is_empty() && (exists(lease) || !self.has_seen_holder);

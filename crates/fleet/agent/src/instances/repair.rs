@@ -131,7 +131,7 @@ impl Sets {
     fn on_secret(&mut self, event: WatchEvent<Listed>) {
         match event {
             WatchEvent::Reset { items, .. } => {
-                self.0.retain(|name, _| items.iter().any(|it| it.0 == *name));
+                self.0.retain(|name, _| items.iter().any(|(listed, _)| listed == name));
                 for it in items {
                     self.upsert(it);
                 }
@@ -165,7 +165,7 @@ impl Sets {
             WatchEvent::Reset { items, .. } => {
                 let listed: BTreeMap<_, _> = items.into_iter().collect();
                 for (key, tracked) in
-                    self.0.values_mut().flatten().filter(|it| it.1.watched == *watched)
+                    self.0.values_mut().flatten().filter(|(_, tracked)| tracked.watched == *watched)
                 {
                     tracked.observe(listed.get(key).map_or("", String::as_str));
                 }
@@ -223,7 +223,7 @@ impl Sets {
                 continue;
             }
             let stored = restore::read(&config.client, secret).await;
-            for (key, tracked) in objects.iter_mut().filter(|it| is_due(it.1)) {
+            for (key, tracked) in objects.iter_mut().filter(|(_, tracked)| is_due(tracked)) {
                 match &stored {
                     Ok(Some(set)) => match set.restore(&config.client, key).await {
                         Ok(repaired) => {

@@ -129,7 +129,7 @@ pub(super) fn summary(cluster: &str, outcome: Outcome) -> Summary {
     let Outcome { status, reasons, decisions, unneeded, savings, usage, .. } = outcome;
     let mut events = Vec::new();
     for (reason, warning) in REPORTED {
-        for (_, message) in reasons.iter().filter(|it| it.0 == reason) {
+        for (_, message) in reasons.iter().filter(|(given, _)| *given == reason) {
             events.push(AgentEvent { warning, reason: reason.into(), message: message.clone() });
         }
     }

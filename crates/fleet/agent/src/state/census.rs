@@ -13,7 +13,8 @@ impl State {
     pub fn census(&self, now: Instant) -> Objects {
         let mut objects = Objects { queued: self.queue.len() as u64, ..Objects::default() };
         if self.guard.is_holding() {
-            objects.held_deletions = self.tally.unrequested_of_owned().0 as u64;
+            let (unrequested, _) = self.tally.unrequested_of_owned();
+            objects.held_deletions = unrequested as u64;
         }
         for tracked in self.objects.values() {
             count(&mut objects, tracked, self.complete, now);

@@ -17,7 +17,9 @@ const DEBOUNCE: Duration = Duration::from_secs(1);
 impl State {
     pub fn on_desired(&mut self, desired: Desired) {
         let cause = self.cause.take();
-        let request = |key: &ObjectKey| cause.filter(|it| it.0 == *key).map(|it| it.1);
+        let request = |key: &ObjectKey| {
+            cause.filter(|(subject, _)| subject == key).map(|(_, request)| request)
+        };
         match desired {
             Desired::Cause { key, request } => self.cause = Some((key, request)),
             Desired::Begin { .. } => {
@@ -137,8 +139,8 @@ impl State {
         tracked.pending_repair = None;
         tracked.removal_requested = asked;
         let of_work = last.map(|it| Removal::of_missing(it.handling.is_preserved()));
-        tracked.removal = removal.map(|it| it.0).or(of_work);
-        tracked.data = removal.map(|it| it.1);
+        tracked.removal = removal.map(|(removal, _)| removal).or(of_work);
+        tracked.data = removal.map(|(_, data)| data);
         tracked.succeeded();
         if !asked {
             self.retry_in(key, DEBOUNCE);

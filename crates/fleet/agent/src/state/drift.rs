@@ -91,8 +91,8 @@ impl State {
         if !key.group.is_empty() || key.kind != "Namespace" {
             return 0;
         }
-        let inside = |it: &(&ObjectKey, &TrackedObject)| {
-            it.0.namespace == key.name && it.1.desired.is_some()
+        let inside = |(other, tracked): &(&ObjectKey, &TrackedObject)| {
+            other.namespace == key.name && tracked.desired.is_some()
         };
         self.objects.iter().filter(inside).count()
     }

@@ -103,7 +103,7 @@ impl AutoscalerController {
         let all = autoscalers.iter().filter_map(|it| Some((Coverage::of(&it.spec).ok()?, it)));
         let all: Vec<_> = all.collect();
         for cluster in self.policies.clusters().iter() {
-            let covering = all.iter().filter(|it| it.0.has(cluster));
+            let covering = all.iter().filter(|(coverage, _)| coverage.has(cluster));
             let message = |(_, autoscaler): &(_, &ClusterAutoscaler)| {
                 let shares = &autoscaler.status.shares;
                 let share = shares.binary_search_by_key(&&cluster.name, |it| &it.name);

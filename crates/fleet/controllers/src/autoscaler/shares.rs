@@ -106,7 +106,7 @@ fn describe(used: Amounts, budget: Amounts) -> String {
         (budget.price, format!("{} of {} an hour", decimal(used.price), decimal(budget.price))),
     ];
     let limited: Vec<String> =
-        parts.into_iter().filter(|it| it.0 != u64::MAX).map(|it| it.1).collect();
+        parts.into_iter().filter(|(limit, _)| *limit != u64::MAX).map(|(_, text)| text).collect();
     if limited.is_empty() { text::count(used.nodes, "node") } else { limited.join(", ") }
 }
 

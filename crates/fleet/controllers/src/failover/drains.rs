@@ -31,8 +31,11 @@ impl FailoverController {
     ) -> BTreeMap<String, Drain> {
         let memory = locks::lock(&self.memory);
         // A hub that has just started knows only the conditions.
-        let stored =
-            memory.clusters.iter().filter(|it| is_withdrawn(it.1)).map(|it| (it.0.clone(), now));
+        let stored = memory
+            .clusters
+            .iter()
+            .filter(|(_, cluster)| is_withdrawn(cluster))
+            .map(|(name, _)| (name.clone(), now));
         let withdrawn = stored.chain(memory.withdrawn.clone()).collect();
         drop(memory);
         let by_id: BTreeMap<&str, &Subject> =

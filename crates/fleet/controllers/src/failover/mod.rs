@@ -162,8 +162,11 @@ impl FailoverController {
         };
         let memory = locks::lock(&self.memory);
         let is_unhealthy = |it: &ObjectKey| memory.unhealthy.contains_key(it);
-        let keys = memory.bindings.iter().filter(|it| is_affected(it.1) || is_unhealthy(it.0));
-        let keys = keys.map(|it| it.0.clone());
+        let keys = memory
+            .bindings
+            .iter()
+            .filter(|(key, binding)| is_affected(binding) || is_unhealthy(key));
+        let keys = keys.map(|(key, _)| key.clone());
         let keys: Vec<ObjectKey> = keys.collect();
         drop(memory);
         let mut before = std::mem::take(&mut locks::lock(&self.memory).read);
@@ -172,7 +175,7 @@ impl FailoverController {
             Some((key.clone(), self.subject(key, known)?))
         };
         let now: BTreeMap<_, _> = keys.into_iter().filter_map(read).collect();
-        let subjects = now.values().map(|it| it.1.clone()).collect();
+        let subjects = now.values().map(|(_, subject)| subject.clone()).collect();
         locks::lock(&self.memory).read = now;
         subjects
     }
@@ -186,8 +189,8 @@ impl FailoverController {
         let binding = self.hub.cache.stored_binding(&key)?;
         let revisions = (template.revision, binding.revision);
         let unhealthy = locks::lock(&self.memory).unhealthy.get(&key).cloned().unwrap_or_default();
-        let is_unchanged = |it: &((u64, u64), Arc<Subject>)| {
-            it.0 == revisions && it.1.placed.unhealthy == unhealthy
+        let is_unchanged = |(seen, subject): &((u64, u64), Arc<Subject>)| {
+            *seen == revisions && subject.placed.unhealthy == unhealthy
         };
         if let Some(known) = known.filter(is_unchanged) {
             return Some(known);

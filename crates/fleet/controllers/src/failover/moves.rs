@@ -195,7 +195,7 @@ pub(super) fn describe(statuses: &[(&str, &MoveStatus)], spec: &BindingSpec) -> 
     };
     FailoverStatus {
         done: waiting.is_none(),
-        reason: waiting.map_or("Moved", |it| it.1.reason()).to_owned(),
+        reason: waiting.map_or("Moved", |(_, status)| status.reason()).to_owned(),
         message: statuses.iter().map(line).collect::<Vec<_>>().join("\n"),
     }
 }

@@ -53,7 +53,7 @@ impl TaintPolicies {
             is_active.then(|| (policy, target.unwrap_or_default()))
         };
         let mut all: Vec<_> = stored.into_iter().filter_map(read).collect();
-        all.sort_by_key(|it| it.0.metadata.creation_timestamp);
+        all.sort_by_key(|(policy, _)| policy.metadata.creation_timestamp);
         Self(all)
     }
 
@@ -70,7 +70,9 @@ impl TaintPolicies {
             return;
         }
         let mut decided = Vec::new();
-        for (policy, _) in self.0.iter().rev().filter(|it| filter::matches(&it.1, cluster)) {
+        for (policy, _) in
+            self.0.iter().rev().filter(|(_, affinity)| filter::matches(affinity, cluster))
+        {
             let removes = all_hold(&policy.spec.remove_on_conditions, conditions);
             if !removes && !all_hold(&policy.spec.add_on_conditions, conditions) {
                 continue;

@@ -79,8 +79,8 @@ fn about_size(
 ) -> Vec<String> {
     let mut lines = Vec::new();
     let quotas = seen.replicas.admitted.iter().filter(|_| decided.reason == Reason::Unschedulable);
-    let tightest = quotas.filter(|(name, it)| {
-        seen.available_replicas.get(*name) == Some(&it.0) && !decided.omitted.contains_key(*name)
+    let tightest = quotas.filter(|(name, (replicas, _))| {
+        seen.available_replicas.get(*name) == Some(replicas) && !decided.omitted.contains_key(*name)
     });
     lines.extend(tightest.take(SMALL_FLEET).map(|(cluster, (replicas, quota))| {
         format!("ResourceQuota {quota} on {cluster} admits {}", count(replicas, "more replica"))

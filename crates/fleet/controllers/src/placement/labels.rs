@@ -25,7 +25,7 @@ pub(super) fn of(
         templates::is_divided(&new.spec) && !is_lazy && (is_asked || had(FOLLOWS_AUTOSCALERS));
     let labels = [
         policy_key(&new.metadata).as_ref().map(marks::of_policy),
-        Some(marks::of_binding(&new.spec.resource.key())).filter(|it| had(it.0)),
+        Some(marks::of_binding(&new.spec.resource.key())).filter(|(label, _)| had(label)),
         follows.then(|| (FOLLOWS_AUTOSCALERS, "true".to_owned())),
     ];
     labels.into_iter().flatten().map(|(key, value)| (key.to_owned(), value)).collect()

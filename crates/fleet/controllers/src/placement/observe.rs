@@ -180,7 +180,7 @@ pub fn count_capacity_in(
             [] => [FreeCapacity::count(free.iter(), one), FreeCapacity::count_paid(&free, one)],
             components => [count_sets(&free, components); 2],
         };
-        let admitted = seen.replicas.admitted.get(name).map_or(u32::MAX, |it| it.0);
+        let admitted = seen.replicas.admitted.get(name).map_or(u32::MAX, |(count, _)| *count);
         seen.available_replicas.insert(name.clone(), all.min(admitted));
         seen.replicas.paid.insert(name.clone(), paid.min(admitted));
     }
@@ -192,7 +192,7 @@ fn count_sets(free: &[FreeCapacity], components: &[Component]) -> u32 {
     pods.sort();
     let mut left = free.to_vec();
     let mut sets = u32::MAX;
-    for (one, replicas) in pods.iter().rev().filter(|it| it.1 > 0) {
+    for (one, replicas) in pods.iter().rev().filter(|(_, replicas)| *replicas > 0) {
         sets = sets.min(FreeCapacity::count(&left, one) / replicas);
         FreeCapacity::occupy(&mut left, one, *replicas);
     }
@@ -210,7 +210,10 @@ fn count_pods(reports: &Reports, key: &ObjectKey, seen: &mut Observed) {
     let has_rules = seen.policy.as_ref().is_some_and(|it| it.spec.placement.capacity.is_some());
     let names = spec.clusters.iter().filter(|it| it.replicas.is_some()).map(|it| &it.name);
     let all: Vec<_> = names.map(|name| (name, reports.waiting_pods(key, name))).collect();
-    if !has_rules && spec.capacity_move.is_none() && all.iter().all(|it| it.1.is_none()) {
+    if !has_rules
+        && spec.capacity_move.is_none()
+        && all.iter().all(|(_, waiting)| waiting.is_none())
+    {
         return;
     }
     let mut is_rolling = false;

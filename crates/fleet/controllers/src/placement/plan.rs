@@ -49,7 +49,7 @@ impl Plan {
     }
 
     pub fn spec(&self) -> Option<&BindingSpec> {
-        self.binding().map(|it| it.1)
+        self.binding().map(|(_, spec)| spec)
     }
 }
 

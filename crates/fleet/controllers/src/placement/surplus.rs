@@ -99,7 +99,9 @@ pub(super) fn decide(seen: &Observed, template: &Value, spec: &BindingSpec) -> V
         is_divided: templates::is_divided(spec),
         max_unavailable: max_unavailable(template, spec.replicas.unwrap_or(0)),
     });
-    kept.extend(shares(&stored.surplus).into_iter().filter(|it| seen.closed.contains_key(&it.0)));
+    kept.extend(
+        shares(&stored.surplus).into_iter().filter(|(name, _)| seen.closed.contains_key(name)),
+    );
     let target =
         |(name, replicas)| TargetCluster { name, replicas: spec.replicas.and(Some(replicas)) };
     kept.into_iter().map(target).collect()

@@ -59,7 +59,7 @@ pub(super) fn avoid(unproven: &BTreeSet<String>, request: &Request<'_>) -> Optio
         cluster.taints.push(cordon);
     }
     let mut decided = decide(&Request { clusters: &clusters, ..*request });
-    for (_, why) in decided.omitted.iter_mut().filter(|it| unproven.contains(it.0)) {
+    for (_, why) in decided.omitted.iter_mut().filter(|(name, _)| unproven.contains(*name)) {
         if matches!(why, Omitted::Tainted(_)) {
             *why = Omitted::UnprovenRevision;
         }

@@ -112,7 +112,9 @@ pub(super) fn decide(seen: &Observed) -> Plan {
             kept.extend(importer.listed.clone().unwrap_or_default());
         }
         kept.retain(|_, it| keeps_all || seen.exporters.get(it).is_some_and(Exporter::is_unknown));
-        let kept = kept.into_iter().map(|it| (render::held(&it.0, slices::API_VERSION), it.1));
+        let kept = kept
+            .into_iter()
+            .map(|(key, exporter)| (render::held(&key, slices::API_VERSION), exporter));
         let sent = current.iter().filter(|_| !keeps_all).map(|(work, source)| {
             (Arc::new(Work { mode: importer.mode, ..Work::clone(work) }), source.clone())
         });
@@ -127,11 +129,11 @@ pub(super) fn decide(seen: &Observed) -> Plan {
 fn current_slices(seen: &Observed) -> Vec<(Arc<Work>, String)> {
     let Some(import) = &seen.import else { return Vec::new() };
     let mut works = Vec::new();
-    let mut others = seen.exporters.iter().filter(|it| !seen.drained.contains(it.0));
+    let mut others = seen.exporters.iter().filter(|(name, _)| !seen.drained.contains(*name));
     // The members of a headless Service need each other, also on a drained cluster.
-    let can_withdraw = !is_headless(import) && others.any(|it| it.1.serves());
+    let can_withdraw = !is_headless(import) && others.any(|(_, exporter)| exporter.serves());
     for (name, exporter) in
-        seen.exporters.iter().filter(|it| !can_withdraw || !seen.drained.contains(it.0))
+        seen.exporters.iter().filter(|(name, _)| !can_withdraw || !seen.drained.contains(*name))
     {
         for slice in exporter.slices() {
             let copy = slices::imported(import, name, slice);

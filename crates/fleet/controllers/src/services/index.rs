@@ -97,7 +97,7 @@ impl Inner {
         self.stale.remove(key);
         let before = self.take(key);
         if before != now && self.interrupted.is_none() {
-            before.iter().chain(&now).for_each(|it| self.notify(&it.0));
+            before.iter().chain(&now).for_each(|(service, _)| self.notify(service));
         }
         if let Some((service, slice)) = now {
             self.bytes += key.name.len() + slice.bytes();

@@ -45,7 +45,7 @@ impl Slice {
             let import = service.strip_prefix(DERIVED)?;
             // A copy that was adopted from Karmada has its source only in its name.
             let name = object::name(slice).strip_prefix("imported-")?;
-            let in_name = name.rsplit_once(&format!("-{import}-")).map(|it| it.0);
+            let in_name = name.rsplit_once(&format!("-{import}-")).map(|(prefix, _)| prefix);
             let source = object::label(slice, SOURCE_CLUSTER).or(in_name)?.to_owned();
             return Some((key(import), Self::Imported(source)));
         }

@@ -21,7 +21,8 @@ pub(super) fn of_export(seen: &Observed, export: &Value) -> Value {
 }
 
 pub(super) fn of_import(seen: &Observed, import: &Value) -> Value {
-    let outdated = seen.importers.iter().find(|it| it.1.accepts_slices == Some(false));
+    let outdated =
+        seen.importers.iter().find(|(_, importer)| importer.accepts_slices == Some(false));
     let ready = if seen.importers.is_empty() {
         not_placed(import)
     } else if let Some((name, _)) = outdated {

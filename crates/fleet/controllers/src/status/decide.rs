@@ -159,7 +159,7 @@ fn lasting_faults(targets: &[Target]) -> Vec<(&str, &Fault)> {
     let alive =
         targets.iter().filter(|it| matches!(it.contact, Contact::Ready | Contact::Silent(_)));
     let faults = alive.filter_map(|it| Some((it.cluster.as_str(), it.report.fault.as_ref()?)));
-    faults.filter(|it| it.1.is_lasting).collect()
+    faults.filter(|(_, fault)| fault.is_lasting).collect()
 }
 
 /// The status of a template that no cluster runs. `None` leaves it as it is.

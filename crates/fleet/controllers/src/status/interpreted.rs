@@ -104,9 +104,10 @@ pub(super) fn sum_replicas(status: &mut Value, targets: &[Target], scale_path: O
         .filter_map(|it| it.report.status.as_ref())
         .collect();
     let statuses = reported.iter().copied().chain([&*status]).flat_map(kogge_model::json::entries);
-    let counts =
-        statuses.filter(|it| it.1.is_u64() && (it.0 == "replicas" || it.0.ends_with("Replicas")));
-    let mut paths: Vec<String> = counts.map(|it| format!(".{}", it.0)).collect();
+    let counts = statuses.filter(|(field, value)| {
+        value.is_u64() && (*field == "replicas" || field.ends_with("Replicas"))
+    });
+    let mut paths: Vec<String> = counts.map(|(field, _)| format!(".{field}")).collect();
     paths.extend(scale_path.and_then(|it| it.strip_prefix(".status")).map(str::to_owned));
     paths.sort();
     paths.dedup();

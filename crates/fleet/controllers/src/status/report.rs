@@ -47,7 +47,8 @@ pub(super) fn items(
     targets: &[Target],
     judged: &[Judged],
 ) -> Vec<AggregatedStatusItem> {
-    let mut items: Vec<_> = targets.iter().zip(judged).map(|it| item(key, it.0, it.1)).collect();
+    let mut items: Vec<_> =
+        targets.iter().zip(judged).map(|(target, verdict)| item(key, target, verdict)).collect();
     let with_message = items.iter().filter(|it| !it.applied_message.is_empty()).count();
     let status_bytes = MAX_STATUS_BYTES.min(ALL_STATUS_BYTES / items.len().max(1));
     for it in &mut items {

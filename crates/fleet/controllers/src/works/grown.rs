@@ -73,7 +73,7 @@ impl Grown {
                 ..Self::default()
             };
         }
-        let replicas = shares.filter_map(|it| running(it.0)).max();
+        let replicas = shares.filter_map(|(cluster, _)| running(cluster)).max();
         let larger = replicas.filter(|it| template["spec"]["replicas"].as_u64().unwrap_or(1) < *it);
         let template = larger.map(|replicas| {
             let mut grown = template.clone();

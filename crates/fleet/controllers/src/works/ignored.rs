@@ -34,7 +34,7 @@ pub(super) fn paths(cache: &Cache, object: &Value) -> Vec<String> {
 
 /// Whether a change gives a Kustomization or a HelmRelease other rules.
 pub(super) fn have_changed(change: &Changed) -> bool {
-    let is_it = |it: &&Owner| it.0 == change.key.group && it.1 == change.key.kind;
+    let is_it = |(group, kind, ..): &&Owner| *group == change.key.group && *kind == change.key.kind;
     let Some((.., place)) = [KUSTOMIZATION, RELEASE].iter().find(is_it) else { return false };
     let now = change.object.as_ref().and_then(|it| rules(it, place));
     change.previous.as_ref().is_some_and(|it| rules(it, place) != now)

@@ -42,7 +42,7 @@ pub(super) fn play(seed: u64, ignores_fences: bool) -> Outcome {
     // The calm phase: the network is whole, and all members run that were not removed.
     faults.push((FAULTS, Fault::Heal));
     faults.push((FAULTS, Fault::Noise { loss: 10_000, duplicates: 0, late: 0 }));
-    faults.sort_by_key(|it| it.0);
+    faults.sort_by_key(|(time, _)| *time);
     let mut serial = 0;
     let mut departed = vec![false; hosts];
     for (at, fault) in faults {

@@ -230,8 +230,8 @@ impl Checker {
 
     /// All healthy members must have the same records after the calm phase.
     pub fn check_equal(&mut self, roots: &[(Name, u128)], now: Micros) {
-        if let Some(first) = roots.first().map(|it| it.1)
-            && let Some((name, _)) = roots.iter().find(|it| it.1 != first)
+        if let Some(first) = roots.first().map(|(_, root)| *root)
+            && let Some((name, _)) = roots.iter().find(|(_, root)| *root != first)
         {
             self.violation(format!("{name} and {} have different records at {now}", roots[0].0));
         }

@@ -196,7 +196,7 @@ impl FaultCounts {
             (self.died, "deaths"),
             (self.alive, "recoveries"),
         ];
-        all.into_iter().find(|it| it.0 == 0).map(|it| it.1)
+        all.into_iter().find(|(count, _)| *count == 0).map(|(_, name)| name)
     }
 }
 
@@ -213,7 +213,7 @@ pub(super) fn script(rng: &mut Rng, hosts: usize, end: Micros) -> Vec<(Micros, F
     for _ in 0..hosts {
         script.push((rng.within(SECOND..end), Fault::Publish(index(rng, hosts))));
     }
-    script.sort_by_key(|it| it.0);
+    script.sort_by_key(|(time, _)| *time);
     script
 }
 

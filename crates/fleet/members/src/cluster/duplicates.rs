@@ -30,14 +30,14 @@ impl Duplicates {
         if let Some((id, made)) = self.by_name.remove(name) {
             let same_id = self.by_id.entry(id.clone()).or_default();
             same_id.remove(&(made, name.to_owned()));
-            affected.extend(same_id.iter().map(|it| it.1.clone()));
+            affected.extend(same_id.iter().map(|(_, other)| other.clone()));
             if same_id.is_empty() {
                 self.by_id.remove(&id);
             }
         }
         if let Some((id, made)) = now {
             let same_id = self.by_id.entry(id.clone()).or_default();
-            affected.extend(same_id.iter().map(|it| it.1.clone()));
+            affected.extend(same_id.iter().map(|(_, other)| other.clone()));
             same_id.insert((made, name.to_owned()));
             self.by_name.insert(name.to_owned(), (id, made));
         }

@@ -153,7 +153,7 @@ impl Observed {
 
     /// The leaving clusters, whose remaining objects must be counted.
     pub fn draining(&self) -> Vec<String> {
-        self.unlisted().filter(|(_, it)| is_leaving(it)).map(|it| it.0.clone()).collect()
+        self.unlisted().filter(|(_, it)| is_leaving(it)).map(|(name, _)| name.clone()).collect()
     }
 
     /// The clusters that are no longer listed, and the progress of each.

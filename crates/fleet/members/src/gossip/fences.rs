@@ -61,7 +61,11 @@ impl Fences {
 
     async fn current(&self, name: &Name) -> Option<Fence> {
         let records = self.gossip.fences().await;
-        records.iter().filter_map(|it| read(it)).find(|it| it.0 == *name).map(|it| it.1)
+        records
+            .iter()
+            .filter_map(|it| read(it))
+            .find(|(fenced, _)| fenced == name)
+            .map(|(_, fence)| fence)
     }
 
     /// Signs the fences of earlier keys with the current key, and publishes them.

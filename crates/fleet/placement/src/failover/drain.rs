@@ -166,7 +166,7 @@ fn undo_all(seen: &Observed<'_>, moves: &mut Moves) -> bool {
         seen.placed.iter().flat_map(|it| left(it).filter(is_over).map(move |task| (*it, task)));
     let (staying, returning): (Vec<_>, Vec<_>) = all.partition(|(it, task)| stays_away(it, task));
     let starting = namespaces(returning.iter().filter(|(it, task)| is_starting(seen, it, task)));
-    let in_use = namespaces(staying.iter().filter(|it| it.0.is_workload));
+    let in_use = namespaces(staying.iter().filter(|(placed, _)| placed.is_workload));
     let mut is_active = false;
     for (placed, task) in returning {
         let place = (task.from.as_str(), placed.namespace.as_str());
@@ -247,8 +247,8 @@ pub fn give_back(shares: &mut BTreeMap<String, u32>, task: &EvictionTask, is_div
     if is_divided && replicas > 0 {
         replicas = replicas.min(shares.values().sum());
         for _ in 0..replicas {
-            let givers = shares.iter_mut().filter(|it| *it.1 > 0);
-            if let Some((_, share)) = givers.max_by_key(|it| (is_new(it.0), *it.1)) {
+            let givers = shares.iter_mut().filter(|(_, share)| **share > 0);
+            if let Some((_, share)) = givers.max_by_key(|(name, share)| (is_new(name), **share)) {
                 *share -= 1;
             }
         }

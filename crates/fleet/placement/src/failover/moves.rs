@@ -258,7 +258,7 @@ impl Planner<'_> {
             return Some(Err(MoveStatus::KeepsData));
         }
         let due = deadlines.iter().filter_map(|(at, it)| Some(((*at)?, *it)));
-        let Some((until, taint)) = due.min_by_key(|it| it.0) else {
+        let Some((until, taint)) = due.min_by_key(|(deadline, _)| *deadline) else {
             return Some(Err(MoveStatus::ToleratedForever(show(&any.taint))));
         };
         // The guard does not apply to taints that users set.

@@ -25,7 +25,7 @@ impl OverridePolicy {
         let containers = containers_path(workload["kind"].as_str()?)?;
         let path = containers.replace("/containers", "/initContainers");
         let first = workload.pointer(&path)?.get(0)?["name"].as_str()?;
-        let mut images = self.spec.rules().flat_map(|it| &it.1.image_overrider);
+        let mut images = self.spec.rules().flat_map(|(_, overriders)| &overriders.image_overrider);
         let is_covered = self.spec.rules().any(|(_, all)| {
             let predicates = all.image_overrider.iter().filter_map(|it| it.predicate.as_ref());
             let mut paths =

@@ -33,7 +33,8 @@ pub(super) fn change(image: &str, overrider: &ImageOverrider) -> Option<String> 
 fn split(image: &str) -> Option<[&str; 3]> {
     let (name, digest) = image.split_once('@').unwrap_or((image, ""));
     let is_host = |it: &str| it == "localhost" || it.contains(['.', ':']);
-    let (registry, rest) = name.split_once('/').filter(|it| is_host(it.0)).unwrap_or(("", name));
+    let (registry, rest) =
+        name.split_once('/').filter(|(first, _)| is_host(first)).unwrap_or(("", name));
     let (repository, version) = rest.split_once(':').unwrap_or((rest, digest));
     let is_valid = image.len() <= MAX_BYTES && repository.split('/').all(is_word);
     is_valid.then_some([registry, repository, version])

@@ -57,7 +57,7 @@ impl OverridePolicy {
         }
         let rules = self.spec.rules().enumerate();
         let rules = rules.filter(|(_, (target, _))| target.is_none_or(|it| matches(it, cluster)));
-        rules.map(|it| it.0).collect()
+        rules.map(|(index, _)| index).collect()
     }
 
     /// Whether clusters with the same rules may get different values.
@@ -110,7 +110,7 @@ pub fn apply<'a>(
         for policy in select(of_scope, &draft.defaulted) {
             let indexes = policy.rules_for(cluster);
             let rules = policy.spec.rules().enumerate();
-            for (i, (_, all)) in rules.filter(|it| indexes.binary_search(&it.0).is_ok()) {
+            for (i, (_, all)) in rules.filter(|(index, _)| indexes.binary_search(index).is_ok()) {
                 let at = || format!("{policy}: {}.overriders", policy.spec.rule_path(i));
                 let mut all = all.clone();
                 for text in all.values_mut() {
@@ -146,7 +146,7 @@ fn select<'a>(
     let mut found: Vec<_> =
         policies.filter_map(|it| Some((it.best_match(&template)?, it))).collect();
     found.sort_by_key(|&(matched_by, it)| (Reverse(matched_by), &it.name));
-    found.into_iter().map(|it| it.1).collect()
+    found.into_iter().map(|(_, policy)| policy).collect()
 }
 
 #[cfg(test)]

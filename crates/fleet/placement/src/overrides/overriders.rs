@@ -54,7 +54,7 @@ fn containers(object: &Value) -> Vec<(String, &Value)> {
 fn images(draft: &mut Draft, overrider: &ImageOverrider) -> Result<(), String> {
     let paths = match &overrider.predicate {
         Some(predicate) => vec![predicate.path.clone()],
-        None => containers(&draft.defaulted).into_iter().map(|it| it.0 + "/image").collect(),
+        None => containers(&draft.defaulted).into_iter().map(|(path, _)| path + "/image").collect(),
     };
     for path in paths {
         let changed = image::change(draft.text(&path)?, overrider);
@@ -67,7 +67,7 @@ fn images(draft: &mut Draft, overrider: &ImageOverrider) -> Result<(), String> {
 fn list(draft: &mut Draft, field: &str, overrider: &ListOverrider) -> Result<(), String> {
     let named = containers(&draft.defaulted)
         .into_iter()
-        .find(|it| it.1["name"] == overrider.container_name);
+        .find(|(_, container)| container["name"] == overrider.container_name);
     let Some((path, container)) = named else { return Ok(()) };
     let mut items = container[field].as_array().cloned().unwrap_or_default();
     if overrider.operator == Remove {

@@ -152,7 +152,8 @@ fn start_return(
     slots.add_up_to(u64::MAX, |it| places(it).min(it.below_ideal()));
     let added =
         |it: &Slot<'_>| Some((it.name().to_owned(), u32::try_from(it.share - it.had).ok()?));
-    let returning: BTreeMap<_, _> = slots.iter().filter_map(added).filter(|it| it.1 > 0).collect();
+    let returning: BTreeMap<_, _> =
+        slots.iter().filter_map(added).filter(|(_, replicas)| *replicas > 0).collect();
     let homes = slots.list(|it| it.share - it.had);
     let message = format!("replicas return to {homes}; the others stop when these are ready");
     (!returning.is_empty()).then(|| CapacityMove { returning, ..new_record(spill, message, []) })

@@ -170,7 +170,7 @@ impl<'a> Slots<'a> {
 
     fn parts(&self, count: u64, most: impl Fn(&Slot<'a>) -> u64, on_fewest: bool) -> Vec<u64> {
         let votes = self.iter().map(|it| (it.name(), most(it), it.share > 0));
-        let parts = by_votes(count, votes.filter(|it| it.1 > 0), on_fewest, self.tie);
+        let parts = by_votes(count, votes.filter(|(_, count, _)| *count > 0), on_fewest, self.tie);
         self.iter().map(|it| parts.get(it.name()).copied().unwrap_or(0)).collect()
     }
 
@@ -210,9 +210,9 @@ fn allowed<'a>(request: &Request<'a>, spill: &Spill<'_>, decided: &Decision) -> 
     let ordinary = shares(&decided.targets);
     if let Strategy::Static(rules) = request.placement.strategy() {
         let weights = weights_of(rules, &candidates);
-        let has_weights = weights.iter().any(|it| it.1 > 0);
+        let has_weights = weights.iter().any(|(_, weight)| *weight > 0);
         let mut weights = weights.into_iter();
-        candidates.retain(|_| weights.next().is_some_and(|it| it.1 > 0 || !has_weights));
+        candidates.retain(|_| weights.next().is_some_and(|(_, weight)| weight > 0 || !has_weights));
     }
     // A cluster keeps its share of an unchanged division even if it no longer matches.
     let matching: BTreeSet<&str> = candidates.iter().map(|it| it.name).collect();

@@ -104,7 +104,7 @@ impl<'s, 'a> Search<'s, 'a> {
     /// Returns the clusters that run the template, and others as far as the maximums allow.
     pub fn keep_running(mut self) -> Vec<Candidate<'a>> {
         let all = self.sorted.iter().enumerate();
-        for (index, _) in all.filter(|it| it.1.previous_replicas.is_some()) {
+        for (index, _) in all.filter(|(_, candidate)| candidate.previous_replicas.is_some()) {
             self.add(index);
         }
         self.fill()

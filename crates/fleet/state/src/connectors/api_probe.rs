@@ -82,7 +82,7 @@ impl ApiProbe {
             locks::lock(&self.observations).end_outage();
             if survey_at <= Instant::now() {
                 let attempts = self.try_all(round).await;
-                let is_reached = attempts.iter().any(|it| it.1 == Attempt::Answered);
+                let is_reached = attempts.iter().any(|(_, attempt)| *attempt == Attempt::Answered);
                 locks::lock(&self.observations).record_survey(attempts);
                 survey_at =
                     Instant::now() + if is_reached { SURVEY_INTERVAL } else { pauses.next_wait() };

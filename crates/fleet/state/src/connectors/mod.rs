@@ -129,7 +129,7 @@ impl ClusterConnectors {
             AgentSummary { takeover_seconds: 0, has_ephemeral_state: false, ..summary.clone() };
         let is_usable =
             !summary.api_servers.is_empty() && !summary.certificate_authority.is_empty();
-        let running = running.filter(|it| it.0.summary == summary);
+        let running = running.filter(|(probe, _)| probe.summary == summary);
         let start = || {
             let cluster = cluster.to_owned();
             let candidates = self.candidates.subscribe();

@@ -102,8 +102,8 @@ impl Witnesses {
 
     /// The witnesses that recently failed to reach the cluster.
     pub fn unreachable_from(&self, now: Instant) -> BTreeSet<Name> {
-        let is_recent = |it: &(&Name, &Instant)| now.duration_since(*it.1) < RECENT;
-        let failed = self.unreachable.iter().filter(is_recent).map(|it| it.0);
+        let is_recent = |(_, since): &(&Name, &Instant)| now.duration_since(**since) < RECENT;
+        let failed = self.unreachable.iter().filter(is_recent).map(|(name, _)| name);
         failed.filter(|it| self.reached.contains(*it)).cloned().collect()
     }
 

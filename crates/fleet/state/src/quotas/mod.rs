@@ -60,8 +60,8 @@ impl Ledger {
 
     fn capacity(&self, binding: &str) -> Capacity {
         let mut used = Resources::default();
-        let settled = self.used.iter().filter(|it| !self.reserved.contains_key(it.0));
-        for (_, amounts) in settled.chain(&self.reserved).filter(|it| it.0 != binding) {
+        let settled = self.used.iter().filter(|(name, _)| !self.reserved.contains_key(*name));
+        for (_, amounts) in settled.chain(&self.reserved).filter(|(name, _)| *name != binding) {
             used.add(amounts);
         }
         Capacity { limits: self.limits.clone(), used }

@@ -32,7 +32,7 @@ impl FailoverStatuses {
         let mut known = locks::lock(&self.0);
         let gone = known.keys().filter(|it| !all.contains_key(*it));
         let new = all.iter().filter(|(key, it)| known.get(*key) != Some(*it));
-        let changed = gone.chain(new.map(|it| it.0)).cloned().collect();
+        let changed = gone.chain(new.map(|(key, _)| key)).cloned().collect();
         *known = all;
         changed
     }

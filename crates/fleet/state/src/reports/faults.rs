@@ -23,7 +23,10 @@ impl ClusterFaults {
         let after: BTreeMap<_, _> = faults.into_iter().map(|it| (it.key, it.fault)).collect();
         let before = self.0.remove(cluster).unwrap_or_default();
         let ended = before.keys().filter(|it| !after.contains_key(*it));
-        let new = after.iter().filter(|it| before.get(it.0) != Some(it.1)).map(|it| it.0);
+        let new = after
+            .iter()
+            .filter(|(key, fault)| before.get(*key) != Some(*fault))
+            .map(|(key, _)| key);
         let changed = ended.chain(new).cloned().collect();
         self.0.insert(cluster.to_owned(), after);
         changed

@@ -272,7 +272,11 @@ impl Reports {
         }
         // A reported removal is remembered for as long as callers ask for it.
         awaited.retain(|cluster, done| !*done || clusters.contains(&cluster.as_str()));
-        let open = awaited.iter().filter(|it| !it.1).map(|it| it.0.clone()).collect();
+        let open = awaited
+            .iter()
+            .filter(|(_, done)| !**done)
+            .map(|(cluster, _)| cluster.clone())
+            .collect();
         if !awaited.is_empty() {
             inner.removals.insert(key.clone(), awaited);
         }

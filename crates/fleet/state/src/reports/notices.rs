@@ -78,7 +78,8 @@ const MAX_CLUSTERS: usize = 10;
 /// Sets the conditions of a binding from the notices about its template.
 pub fn update_binding(conditions: &mut Vec<Condition>, all: &[(String, Notice)], now: Timestamp) {
     for (kind, reason, kinds) in CONDITIONS {
-        let notices = all.iter().filter(|it| kinds.contains(&it.1.kind)).take(MAX_CLUSTERS);
+        let notices =
+            all.iter().filter(|(_, notice)| kinds.contains(&notice.kind)).take(MAX_CLUSTERS);
         let lines: Vec<_> =
             notices.map(|(name, it)| format!("{name}: {}", describe(name, it))).collect();
         if lines.is_empty() {

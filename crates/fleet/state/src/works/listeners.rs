@@ -25,7 +25,7 @@ impl Listeners {
     pub fn open(&mut self) -> BoxStream<'static, Desired> {
         let (send, receive) = mpsc::unbounded_channel();
         let backlog = Arc::<AtomicUsize>::default();
-        self.0.retain(|it| !it.0.is_closed());
+        self.0.retain(|(sender, _)| !sender.is_closed());
         self.0.push((send, backlog.clone()));
         let next = |(mut receive, backlog): (mpsc::UnboundedReceiver<_>, Arc<AtomicUsize>)| async {
             let desired = receive.recv().await?;
@@ -43,7 +43,7 @@ impl Listeners {
     }
 
     pub fn is_open(&self) -> bool {
-        self.0.iter().any(|it| !it.0.is_closed())
+        self.0.iter().any(|(sender, _)| !sender.is_closed())
     }
 
     pub fn close(&mut self) {

@@ -73,7 +73,7 @@ pub fn excerpt(message: &str) -> String {
 
 /// Cuts the random name of the pod off the API server's reason for refusing it.
 pub fn refusal(message: &str) -> &str {
-    message.split_once(" is forbidden: ").map_or(message, |it| it.1)
+    message.split_once(" is forbidden: ").map_or(message, |(_, reason)| reason)
 }
 
 /// Cuts off the scheduler's attempts to make space, which repeat the reasons.

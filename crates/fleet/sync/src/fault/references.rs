@@ -23,7 +23,7 @@ pub fn required<'a>(pod: &'a Value, kind: &str) -> impl Iterator<Item = &'a str>
     });
     let references = mounted.chain(projected.chain(variables).map(|it| (it, "name")));
     let names = references
-        .filter(|it| it.0["optional"] != true)
+        .filter(|(reference, _)| reference["optional"] != true)
         .filter_map(|(it, field)| it[field].as_str());
     names.filter(|it| *it != ROOT_CA)
 }

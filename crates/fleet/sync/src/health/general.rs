@@ -177,7 +177,7 @@ fn by_condition(found: &Value, generation: i64) -> Option<Health> {
 fn by_phase(status: &Value, field: &str) -> Option<Health> {
     let phase = status[field].as_str()?;
     let is_named = |words: &str| words.split(' ').any(|it| it.eq_ignore_ascii_case(phase));
-    let (state, _) = PHASES.iter().find(|it| is_named(it.1))?;
+    let (state, _) = PHASES.iter().find(|(_, words)| is_named(words))?;
     Some(match state {
         State::Current => Health::current(),
         _ => Health::new(*state, cause(status)),

@@ -70,7 +70,7 @@ pub fn add_pod_failure(
     let (Some((_, first)), Some(status)) = (faults.first(), status.as_object_mut()) else { return };
     let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
     for &(cluster, fault) in faults {
-        match groups.iter_mut().find(|it| it.0 == fault.message) {
+        match groups.iter_mut().find(|(message, _)| *message == fault.message) {
             Some((_, clusters)) => clusters.push(cluster),
             None => groups.push((&fault.message, vec![cluster])),
         }
@@ -78,7 +78,8 @@ pub fn add_pod_failure(
     let named = groups.iter().take(MAX_FAULTS);
     let mut parts: Vec<_> =
         named.map(|(message, clusters)| format!("on {}: {message}", listed(clusters))).collect();
-    let others: Vec<&str> = groups.iter().skip(MAX_FAULTS).flat_map(|it| it.1.clone()).collect();
+    let others: Vec<&str> =
+        groups.iter().skip(MAX_FAULTS).flat_map(|(_, clusters)| clusters.clone()).collect();
     if !others.is_empty() {
         parts.push(format!("other faults on {}", listed(&others)));
     }
@@ -100,8 +101,8 @@ fn by_cluster(template: &Template<'_>, reports: &[Report<'_>], field: &str) -> S
         (reports.len() > MAX_CLUSTERS && want <= have, format!("{} {have}/{want}", report.cluster))
     });
     let mut texts: Vec<_> = texts.collect();
-    texts.sort_by_key(|it| it.0);
-    listed(&texts.into_iter().map(|it| it.1).collect::<Vec<_>>())
+    texts.sort_by_key(|(goes_last, _)| *goes_last);
+    listed(&texts.into_iter().map(|(_, text)| text).collect::<Vec<_>>())
 }
 
 fn desired_replicas(template: &Template<'_>, report: &Report<'_>) -> u64 {

@@ -82,7 +82,8 @@ fn group_on_cluster<'a>(group: &'a str, user: &str) -> Option<&'a str> {
 
 /// The namespace of a ServiceAccount. `None` for other users.
 fn account_namespace(user: &str) -> Option<&str> {
-    Some(user.strip_prefix("system:serviceaccount:")?.split_once(':')?.0)
+    let (namespace, _) = user.strip_prefix("system:serviceaccount:")?.split_once(':')?;
+    Some(namespace)
 }
 
 fn end_to_end(
@@ -91,7 +92,7 @@ fn end_to_end(
     is_dropped: impl Fn(&str) -> bool,
 ) -> HeaderMap {
     let is_kept = |name: &str| !HOP_BY_HOP.contains(&name) && !is_dropped(name);
-    let kept = given.iter().filter(|it| is_kept(it.0.as_str()));
+    let kept = given.iter().filter(|(name, _)| is_kept(name.as_str()));
     let mut headers: HeaderMap = kept.map(|(name, value)| (name.clone(), value.clone())).collect();
     if let Some(protocol) = given.get(header::UPGRADE).filter(|_| may_upgrade) {
         headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));

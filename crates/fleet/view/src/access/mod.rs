@@ -86,7 +86,7 @@ impl ClusterApis {
             let has_left = |api: &Arc<ClusterApi>| {
                 current.get(&api.name).is_none_or(|it| !Arc::ptr_eq(it, api))
             };
-            let left: Vec<_> = tasks.extract_if(.., |_, it| has_left(&it.0)).collect();
+            let left: Vec<_> = tasks.extract_if(.., |_, (api, _)| has_left(api)).collect();
             for (name, (_, mut task)) in left {
                 task.shutdown().await;
                 on_left(&name);

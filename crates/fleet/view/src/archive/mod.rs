@@ -186,8 +186,8 @@ impl EventArchive {
 
     fn warnings(&self, query: &Query) -> Vec<String> {
         let faults = lock(&self.faults);
-        let asked = faults.iter().filter(|it| query.has_cluster(it.0));
-        let mut reasons = asked.filter_map(|it| it.1.as_ref());
+        let asked = faults.iter().filter(|(cluster, _)| query.has_cluster(cluster));
+        let mut reasons = asked.filter_map(|(_, fault)| fault.as_ref());
         let named = reasons.by_ref().take(MAX_NAMED);
         let mut all: Vec<_> =
             named.map(|it| format!("recent Events may be missing: {it}")).collect();

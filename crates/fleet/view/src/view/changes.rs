@@ -52,7 +52,8 @@ fn leaves(pointer: &str, patch: &Value) -> Vec<String> {
     let Value::Object(fields) = patch else { return vec![pointer.to_owned()] };
     let below = |(key, value): (&String, &Value)| {
         // A directive of a strategic merge patch names its field: `$setElementOrder/finalizers`.
-        let field = key.split_once('/').filter(|_| key.starts_with('$')).map_or(&**key, |it| it.1);
+        let field =
+            key.split_once('/').filter(|_| key.starts_with('$')).map_or(&**key, |(_, field)| field);
         leaves(&format!("{pointer}/{}", field.replace('/', "~1")), value)
     };
     fields.iter().flat_map(below).collect()

@@ -64,7 +64,8 @@ impl FleetView {
         let info = request.info;
         let resource = request.resource;
         let name = info.name.as_deref().or(request.selected_name());
-        let named = name.and_then(names::split).filter(|it| self.apis.get(it.1).is_some());
+        let named =
+            name.and_then(names::split).filter(|(_, cluster)| self.apis.get(cluster).is_some());
         let is_wanted = match (name, named) {
             (_, Some(_)) => instances::kind_of(info).is_some() && info.subresource.is_empty(),
             (Some(_), None) => info.name.is_some() && may_include(info),
@@ -80,15 +81,15 @@ impl FleetView {
         if is_namespace(info) {
             return instances::clusters_with_namespace(&self.cache, name);
         }
-        let plain = named.map_or(name, |it| it.0);
+        let plain = named.map_or(name, |(plain, _)| plain);
         let key = ObjectKey::new(
             &resource.group,
             &resource.kind,
             request.namespace().unwrap_or(""),
             plain,
         );
-        let clusters = instances::owners(&self.cache, &key).into_iter().map(|it| it.0);
-        clusters.filter(|cluster| named.is_none_or(|it| it.1 == cluster)).collect()
+        let clusters = instances::owners(&self.cache, &key).into_iter().map(|(cluster, _)| cluster);
+        clusters.filter(|cluster| named.is_none_or(|(_, wanted)| wanted == cluster)).collect()
     }
 
     /// `None` if the request is for no object of an instance after all.
@@ -113,7 +114,9 @@ impl FleetView {
         if is_namespace(info) {
             return only_on_clusters(info, name, &clusters).map(Some);
         }
-        if let Some((plain, cluster)) = names::split(name).filter(|it| clusters.contains(it.1)) {
+        if let Some((plain, cluster)) =
+            names::split(name).filter(|(_, cluster)| clusters.contains(*cluster))
+        {
             return self.get_of_instance(request, plain, cluster).await;
         }
         let mut failure = Failure::not_found(&info.group, &info.resource, name);

@@ -55,12 +55,18 @@ fn mentioning(cache: &Cache, text: &str) -> Vec<(String, ObjectKey)> {
 
 /// The clusters on which instances have objects of a kind.
 pub(super) fn clusters_with_kind(cache: &Cache, group: &str, kind: &str) -> BTreeSet<String> {
-    mentioning(cache, &format!("_{group}_{kind}\"")).into_iter().map(|it| it.0).collect()
+    mentioning(cache, &format!("_{group}_{kind}\""))
+        .into_iter()
+        .map(|(cluster, _)| cluster)
+        .collect()
 }
 
 /// The clusters on which instances have objects in a namespace.
 pub(super) fn clusters_with_namespace(cache: &Cache, namespace: &str) -> BTreeSet<String> {
-    mentioning(cache, &format!("\"id\":\"{namespace}_")).into_iter().map(|it| it.0).collect()
+    mentioning(cache, &format!("\"id\":\"{namespace}_"))
+        .into_iter()
+        .map(|(cluster, _)| cluster)
+        .collect()
 }
 
 /// The instances that have an object, each with its cluster.

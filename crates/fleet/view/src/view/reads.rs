@@ -183,9 +183,10 @@ async fn fetch(at: &Located, user: &User, impersonates: bool) -> Result<Bytes, F
 /// Shortens the warnings of many clusters. Each comes with the name of its cluster.
 pub(super) fn summarize(mut warnings: Vec<(String, String)>) -> Vec<String> {
     let rest = warnings.split_off(warnings.len().min(EXPLAINED));
-    let mut texts: Vec<String> = warnings.into_iter().map(|it| it.1).collect();
+    let mut texts: Vec<String> = warnings.into_iter().map(|(_, text)| text).collect();
     if !rest.is_empty() {
-        let names: Vec<&str> = rest.iter().take(LISTED).map(|it| it.0.as_str()).collect();
+        let names: Vec<&str> =
+            rest.iter().take(LISTED).map(|(cluster, _)| cluster.as_str()).collect();
         let more = if rest.len() > LISTED { ", ..." } else { "" };
         texts.push(format!("also missing or outdated: {}{more}", names.join(", ")));
     }

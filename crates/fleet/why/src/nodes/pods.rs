@@ -32,7 +32,9 @@ impl WaitingPods {
 /// Controllers name a ReplicaSet or a Job after its owner, with one suffix.
 pub fn is_part_of(kind: &str, name: &str, workload: &ObjectKey) -> bool {
     let name = match (workload.kind.as_str(), kind) {
-        ("Deployment", "ReplicaSet") | ("CronJob", "Job") => name.rsplit_once('-').map(|it| it.0),
+        ("Deployment", "ReplicaSet") | ("CronJob", "Job") => {
+            name.rsplit_once('-').map(|(owner, _)| owner)
+        }
         (wanted, kind) => (wanted == kind).then_some(name),
     };
     name == Some(workload.name.as_str())

@@ -103,7 +103,8 @@ impl Request {
         } else {
             format!("{}+{}", version::complete(given)?, parts.join("."))
         };
-        let is_known = self.known.as_ref().is_some_and(|it| it.0 == name && it.1 == version);
+        let is_known =
+            self.known.as_ref().is_some_and(|(chart, built)| *chart == name && *built == version);
         Ok((!is_known).then_some(version))
     }
 

@@ -259,7 +259,8 @@ fn resolve(repository: &str, url: &str) -> String {
     let mut base = base.trim_end_matches('/');
     let mut rest = url.trim_start_matches("./");
     while let Some(below) = rest.strip_prefix("../") {
-        let parent = base.rsplit_once('/').map(|it| it.0).filter(|it| !it.ends_with('/'));
+        let parent =
+            base.rsplit_once('/').map(|(parent, _)| parent).filter(|it| !it.ends_with('/'));
         base = parent.unwrap_or(base);
         rest = below;
     }

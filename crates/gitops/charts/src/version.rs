@@ -21,15 +21,22 @@ pub(crate) fn select<'a, T>(
     let range = range(wanted)?;
     let mut all: Vec<_> =
         candidates.iter().filter_map(|it| Some((version_of(version(it))?, it))).collect();
-    all.sort_by(|a, b| a.0.cmp_precedence(&b.0));
-    all.iter().rev().find(|it| range.matches(&it.0)).map(|it| it.1).ok_or_else(|| {
-        let newest: Vec<&str> = all.iter().rev().take(LISTED).map(|it| version(it.1)).collect();
-        let hint = match newest.join(", ") {
-            none if none.is_empty() => none,
-            some => format!("; the newest versions are {some}"),
-        };
-        Error::Reference(format!("no '{chart}' chart with version matching '{wanted}' found{hint}"))
-    })
+    all.sort_by(|(a, _), (b, _)| a.cmp_precedence(b));
+    all.iter()
+        .rev()
+        .find(|(parsed, _)| range.matches(parsed))
+        .map(|(_, candidate)| *candidate)
+        .ok_or_else(|| {
+            let newest: Vec<&str> =
+                all.iter().rev().take(LISTED).map(|&(_, candidate)| version(candidate)).collect();
+            let hint = match newest.join(", ") {
+                none if none.is_empty() => none,
+                some => format!("; the newest versions are {some}"),
+            };
+            Error::Reference(format!(
+                "no '{chart}' chart with version matching '{wanted}' found{hint}"
+            ))
+        })
 }
 
 pub(crate) fn range(text: &str) -> Result<Range> {

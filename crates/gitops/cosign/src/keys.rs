@@ -38,8 +38,9 @@ pub struct Proof {
 impl PublicKeys {
     /// Reads the entries `*.pub`. The error is a sentence about the Secret.
     pub fn from_secret(data: &SecretData) -> Result<Self, String> {
-        let is_key = |name: &str| name.rsplit_once('.').is_some_and(|it| it.1 == "pub");
-        let entries: Vec<_> = data.iter().filter(|it| is_key(it.0)).collect();
+        let is_key =
+            |name: &str| name.rsplit_once('.').is_some_and(|(_, extension)| extension == "pub");
+        let entries: Vec<_> = data.iter().filter(|(name, _)| is_key(name)).collect();
         if entries.is_empty() {
             return Err("it has no entry whose name ends with .pub".to_owned());
         } else if entries.len() > MAX_KEYS {

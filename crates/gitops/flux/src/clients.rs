@@ -61,7 +61,7 @@ impl Clients {
 
     pub fn keep(&self, id: Id, client: Reader) -> Reader {
         let mut all = locks::lock(&self.all);
-        all.retain(|_, it| it.1.elapsed() < KEPT);
+        all.retain(|_, (_, since)| since.elapsed() < KEPT);
         all.insert(id, (client.clone(), Instant::now()));
         client
     }

@@ -65,7 +65,8 @@ impl Creations {
     /// The ids of the objects that the selected owners wait to write.
     pub fn awaited_ids(&self, counts: impl Fn(&ObjectKey) -> bool) -> Vec<String> {
         let all = locks::lock(&self.held);
-        let manifests = all.iter().filter(|it| counts(it.0)).flat_map(|it| it.1.values());
+        let manifests =
+            all.iter().filter(|(owner, _)| counts(owner)).flat_map(|(_, held)| held.values());
         manifests.map(|it| Id::of(it).to_string()).collect()
     }
 

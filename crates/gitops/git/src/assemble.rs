@@ -84,7 +84,7 @@ fn missing_bytes(store: &gix::Repository, files: &Listing) -> Result<u64, Cause>
     let mut directories = BTreeSet::from([""]);
     let mut bytes = 0;
     for (path, File(content)) in files {
-        directories.extend(path.match_indices('/').map(|it| &path[..it.0]));
+        directories.extend(path.match_indices('/').map(|(at, _)| &path[..at]));
         bytes += on_disk(match content {
             Content::Stored(_, id) if !seen.insert(*id) || store.has_object(id) => 0,
             Content::Stored(tree, id) => stores.of(tree)?.find_header(*id)?.size(),
@@ -97,7 +97,7 @@ fn missing_bytes(store: &gix::Repository, files: &Listing) -> Result<u64, Cause>
 fn write(store: &gix::Repository, files: &Listing) -> Result<ObjectId, Cause> {
     let mut stores = Stores::default();
     let mut entries = Vec::new();
-    for (path, File(content)) in files.iter().filter(|it| is_storable(it.0)) {
+    for (path, File(content)) in files.iter().filter(|(path, _)| is_storable(path)) {
         let id = match content {
             Content::Stored(tree, id) => copy(stores.of(tree)?, store, *id, None).map(|()| *id)?,
             Content::Memory(content) => store.write_blob(content.as_slice())?.detach(),

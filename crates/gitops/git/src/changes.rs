@@ -24,7 +24,8 @@ impl Tree {
                 continue;
             }
             let before = before.map(|it| older_files.list(it, &path)).transpose()?;
-            let before = before.into_iter().flatten().filter(|it| it.1 == EntryKind::Tree);
+            let before =
+                before.into_iter().flatten().filter(|(_, kind, _)| *kind == EntryKind::Tree);
             let before: BTreeMap<_, _> = before.map(|(name, _, id)| (name, id)).collect();
             for (name, kind, id) in files.list(id, &path)? {
                 let before = before.get(&name).copied();

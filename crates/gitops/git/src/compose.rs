@@ -146,7 +146,7 @@ impl Draft<'_> {
     fn is_free(&self, path: &str) -> Result<bool, Cause> {
         let store = self.store.repository.to_thread_local();
         let root = store.find_tree(self.root)?;
-        let ends = path.match_indices('/').map(|it| it.0).chain([path.len()]);
+        let ends = path.match_indices('/').map(|(at, _)| at).chain([path.len()]);
         for end in ends.filter(|it| *it > 0) {
             match root.lookup_entry(path[..end].split('/'))?.map(|it| it.mode().kind()) {
                 None | Some(EntryKind::Commit) => return Ok(true),

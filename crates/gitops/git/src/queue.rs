@@ -58,7 +58,7 @@ impl Queue {
     /// The channel gets a message when the build may start.
     fn join(&mut self, owner: &str) -> Receiver<()> {
         let (start, turn) = channel();
-        match self.waiting.iter_mut().find(|it| it.0 == owner) {
+        match self.waiting.iter_mut().find(|(name, _)| *name == owner) {
             Some((_, builds)) => builds.push_back(start),
             None => self.waiting.push_back((owner.to_owned(), [start].into())),
         }

@@ -287,7 +287,7 @@ impl Files {
         let mut directories = Vec::new();
         let mut at = path;
         while !at.is_empty() {
-            at = split(at).0;
+            (at, _) = split(at);
             directories.push(at);
         }
         directories.into_iter().rev().filter_map(|it| self.ignore_file(it)).collect()

@@ -69,7 +69,7 @@ impl Filter {
             && namespace_of(source, &self.alert.metadata.namespace) == event.namespace
             && (source.name == ALL
                 || source.name == event.name
-                || event.instance().is_some_and(|it| it.0 == source.name))
+                || event.instance().is_some_and(|(parent, _)| parent == source.name))
             && has_labels(source, |key| event.labels.get(key).map(String::as_str))
     }
 }

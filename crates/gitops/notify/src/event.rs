@@ -45,7 +45,7 @@ impl Event {
         if !alert.summary.is_empty() {
             metadata.insert("summary".to_owned(), alert.summary.clone());
         }
-        let facts = self.metadata.iter().filter(|it| !INTERNAL.contains(&it.0.as_str()));
+        let facts = self.metadata.iter().filter(|(name, _)| !INTERNAL.contains(&name.as_str()));
         metadata.extend(facts.map(|(key, value)| (key.clone(), value.clone())));
         if self.is_status_update() {
             metadata.insert("commit_status".to_owned(), "update".to_owned());

@@ -125,7 +125,7 @@ impl Search {
 }
 
 fn extension(path: &str) -> String {
-    path.rsplit_once('.').map(|it| it.1.to_lowercase()).unwrap_or_default()
+    path.rsplit_once('.').map(|(_, extension)| extension.to_lowercase()).unwrap_or_default()
 }
 
 /// A missing or invalid file is empty. Helm reports the latter.

@@ -42,7 +42,7 @@ impl ChartVersion {
         if is_version && tagged != version {
             return Err(format!("artifact revision {tag} does not match chart version {version}"));
         }
-        let digits = digest.split_once(':').and_then(|it| it.1.get(..VERSION_DIGITS));
+        let digits = digest.split_once(':').and_then(|(_, hex)| hex.get(..VERSION_DIGITS));
         let digits = digits.ok_or_else(|| format!("invalid artifact revision {revision}"))?;
         let version = format!("{version}+{digits}");
         Ok(Self { name: name.to_owned(), version, oci_digest: digest.to_owned() })

@@ -58,7 +58,7 @@ impl Usage {
     }
 
     fn set(&mut self, key: &ObjectKey, bytes: u64, copy: Weak<Repository>) {
-        let before = self.sources.remove(key).map_or(0, |it| it.0);
+        let before = self.sources.remove(key).map_or(0, |(size, _)| size);
         self.replace(&key.namespace, before, bytes);
         self.sources.extend((bytes > 0).then(|| (key.clone(), (bytes, copy))));
     }
@@ -79,7 +79,9 @@ impl Disk {
         let mut all = Vec::from_iter(&usage.sources);
         all.retain(|(key, _)| namespace.is_none_or(|it| it == key.namespace));
         all.sort_by_key(|(_, (bytes, _))| Reverse(*bytes));
-        all.into_iter().filter_map(|(key, it)| Some((key.clone(), it.1.upgrade()?))).collect()
+        all.into_iter()
+            .filter_map(|(key, (_, copy))| Some((key.clone(), copy.upgrade()?)))
+            .collect()
     }
 
     /// Drops the old revisions of a copy. Blocks.
@@ -89,7 +91,7 @@ impl Disk {
         let copy = Arc::downgrade(copy);
         let mut usage = locks::lock(&self.0);
         // The source may have been deleted meanwhile, or have another URL.
-        if usage.sources.get(key).is_some_and(|it| it.1.ptr_eq(&copy)) {
+        if usage.sources.get(key).is_some_and(|(_, known)| known.ptr_eq(&copy)) {
             usage.set(key, bytes, copy);
         }
     }

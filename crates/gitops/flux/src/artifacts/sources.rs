@@ -157,7 +157,7 @@ impl SourceFiles {
     }
 
     fn commit_id(&self) -> Option<&str> {
-        self.artifact.revision.rsplit_once("sha1:").map(|it| it.1)
+        self.artifact.revision.rsplit_once("sha1:").map(|(_, commit)| commit)
     }
 }
 

@@ -125,7 +125,7 @@ impl Charts {
                 charts.build(&it, &secrets, keys(&it, &secrets.own)?, None)
             };
             let built = charts.stored(&key).map(build).transpose()?;
-            let archive = built.and_then(|it| it.0).map(|it| it.archive);
+            let archive = built.and_then(|(chart, _)| chart).map(|it| it.archive);
             let lost =
                 format!("the hub has no copy of version {} of {}", artifact.revision, named(&key));
             archive
@@ -145,7 +145,9 @@ impl Charts {
                 Stored { key: ObjectKey::of(&chart), value: chart, typed, unsupported };
             it.value["spec"]["verify"].take();
             let Some(repository) = public else {
-                return charts.build(&it, &charts.secrets(&it)?, None, None).map(|it| it.0);
+                return charts
+                    .build(&it, &charts.secrets(&it)?, None, None)
+                    .map(|(chart, _)| chart);
             };
             let settings = Settings {
                 is_insecure: repository["spec"]["insecure"] == true,

@@ -138,7 +138,7 @@ pub(crate) fn readers(cache: &Cache, group: &str, kind: &str, key: &ObjectKey) -
     let is_secret = key.group.is_empty() && key.kind == SECRET;
     let mut all = if is_secret { cache.all(group, kind) } else { Vec::new() };
     all.retain(|(_, it)| it.mentions(&key.name) && on_hub(&it.value()).contains(key));
-    all.into_iter().map(|it| it.0).collect()
+    all.into_iter().map(|(user, _)| user).collect()
 }
 
 fn metadata(object: &Value) -> ObjectMeta {
@@ -147,9 +147,10 @@ fn metadata(object: &Value) -> ObjectMeta {
 
 /// Only an OCIRepository has its login from a ServiceAccount.
 fn named(object: &Value) -> Vec<ObjectKey> {
-    let fields = FIELDS.iter().filter(|it| it.0 == SECRET || object["kind"] == "OCIRepository");
+    let fields =
+        FIELDS.iter().filter(|(kind, _)| *kind == SECRET || object["kind"] == "OCIRepository");
     let names = fields.map(|(kind, path)| (kind, object::text(object, path)));
-    let names = names.filter(|it| !it.1.is_empty());
+    let names = names.filter(|(_, name)| !name.is_empty());
     names.map(|(kind, name)| ObjectKey::new("", kind, object::namespace(object), name)).collect()
 }
 

@@ -85,7 +85,7 @@ fn entries(text: &str, access: Access) -> Result<[Value; 2], String> {
 fn allowed(entry: &Value, access: Access) -> Result<Value, String> {
     let is_set = |it: &Value| !it.is_null() && it != "" && it != false;
     let mut kept = Map::new();
-    for (name, value) in kogge_model::json::entries(entry).filter(|it| is_set(it.1)) {
+    for (name, value) in kogge_model::json::entries(entry).filter(|(_, value)| is_set(value)) {
         let why = match name.as_str() {
             "exec" | "auth-provider" => "the hub runs no plugin; use a token or a certificate",
             "certificate-authority" | "client-certificate" | "client-key" | "tokenFile" => {

@@ -71,12 +71,12 @@ pub(super) fn below<'a>(
     directory: &str,
 ) -> impl Iterator<Item = (&'a String, &'a File)> + use<'a> {
     let start = if directory.is_empty() { String::new() } else { format!("{directory}/") };
-    files.range(start.clone()..).take_while(move |it| it.0.starts_with(&start))
+    files.range(start.clone()..).take_while(move |(path, _)| path.starts_with(&start))
 }
 
 /// The first names of a path. `None` if it has fewer.
 pub(super) fn first_levels(path: &str, levels: usize) -> Option<&str> {
-    let mut ends = path.match_indices('/').map(|it| it.0).chain([path.len()]);
+    let mut ends = path.match_indices('/').map(|(at, _)| at).chain([path.len()]);
     Some(&path[..ends.nth(levels.checked_sub(1)?)?])
 }
 
@@ -209,7 +209,7 @@ impl Copier<'_> {
         if path.split('/').count() > MAX_LEVELS {
             return Err(format!("a path would have more than {MAX_LEVELS} levels"));
         }
-        let mut parents = path.match_indices('/').map(|it| &path[..it.0]);
+        let mut parents = path.match_indices('/').map(|(at, _)| &path[..at]);
         let clash = parents.find(|it| self.artifact.contains_key(*it));
         if let Some(it) = clash.or(below(self.artifact, &path).next().map(|_| path.as_str())) {
             return Err(format!("{it} would be both a file and a directory"));

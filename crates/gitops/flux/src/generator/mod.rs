@@ -176,7 +176,7 @@ impl Controller for GeneratorController {
 
     fn affected_keys(&self, change: &Changed) -> Vec<ObjectKey> {
         let key = &change.key;
-        let defines = |it: (&str, &str)| it.1 == EXTERNAL_ARTIFACT.name;
+        let defines = |(_, kind): (&str, &str)| kind == EXTERNAL_ARTIFACT.name;
         if tenancy::is_trust_list(key) || kinds::defined_by(key).is_some_and(defines) {
             return self.generators();
         }
@@ -196,6 +196,6 @@ impl Controller for GeneratorController {
         if EXTERNAL_ARTIFACT.matches(key) {
             return self.review_artifact(key).await.map(|()| None);
         }
-        Ok(self.run(key).await?.and_then(|it| it.1))
+        Ok(self.run(key).await?.and_then(|(_, requeue)| requeue))
     }
 }

@@ -94,11 +94,11 @@ impl Excludes {
 
     /// Whether a file is excluded, or one of its directories below `top`.
     pub fn matches_below(&self, file: &str, top: &str, base: &str) -> bool {
-        let ends = file.match_indices('/').map(|it| it.0).chain([file.len()]);
+        let ends = file.match_indices('/').map(|(at, _)| at).chain([file.len()]);
         ends.filter(|end| *end > top.len()).any(|end| self.matches(&file[..end], base))
     }
 
     pub fn steps(&self) -> usize {
-        self.0.iter().map(|it| it.0.steps()).sum()
+        self.0.iter().map(|(glob, _)| glob.steps()).sum()
     }
 }

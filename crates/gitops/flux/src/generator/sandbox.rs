@@ -28,7 +28,7 @@ impl GeneratorController {
 
     pub fn generators(&self) -> Vec<ObjectKey> {
         let all = self.hub.cache.all(ARTIFACT_GENERATOR.group, ARTIFACT_GENERATOR.name);
-        all.into_iter().map(|it| it.0).collect()
+        all.into_iter().map(|(key, _)| key).collect()
     }
 
     /// The GitRepositories that an ExternalArtifact is made from. A source without any stands for

@@ -40,7 +40,7 @@ pub fn for_cluster(
 ) {
     keep_defaults(object);
     let ObjectKey { kind, namespace, .. } = ObjectKey::of(object);
-    for (_, path, within, default) in REFERENCES.iter().filter(|it| it.0 == kind) {
+    for (_, path, within, default) in REFERENCES.iter().filter(|(referrer, ..)| *referrer == kind) {
         for reference in each(object, path).filter_map(|it| it.pointer_mut(within)) {
             let Some(target) = target(reference, default, &namespace) else { continue };
             if target.name == "*" {
@@ -76,7 +76,7 @@ pub(super) fn overridden(
     if object["kind"] == "HelmRelease" && object["spec"]["values"].is_null() {
         defaulted["spec"]["values"] = json!({});
     }
-    overrides::apply(&policies, cluster, object, defaulted).map(|it| it.0)
+    overrides::apply(&policies, cluster, object, defaulted).map(|(overridden, _)| overridden)
 }
 
 /// Sets the fields whose default is a name that is about to change.

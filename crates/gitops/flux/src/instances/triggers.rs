@@ -136,7 +136,10 @@ fn of_policy(
 ) -> Vec<ObjectKey> {
     let select = |wanted: &dyn Fn(&Object) -> bool| {
         let all = hub.cache.all(kind.group, kind.name).into_iter();
-        all.filter(|it| wanted(&it.1)).map(|it| it.0).chain(known.iter().cloned()).collect()
+        all.filter(|(_, object)| wanted(object))
+            .map(|(key, _)| key)
+            .chain(known.iter().cloned())
+            .collect()
     };
     let names_kind =
         || change.object.iter().chain(&change.previous).any(|it| it.mentions(kind.name));

@@ -105,7 +105,7 @@ fn digest(kustomization: &Kustomization, revision: &str) -> String {
 fn add_changes(metadata: &mut Metadata, changes: &Changes) {
     let known = metadata.remove("changes").unwrap_or_default();
     let is_listed = |id: &str| known.lines().any(|it| it.split(' ').nth(1) == Some(id));
-    let new = changes.iter().map(|(id, it)| (escaped(id), it)).filter(|it| !is_listed(&it.0));
+    let new = changes.iter().map(|(id, it)| (escaped(id), it)).filter(|(id, _)| !is_listed(id));
     let new = new.map(|(id, change)| line(&id, change));
     let mut lines: Vec<String> = known.lines().map(str::to_owned).chain(new).collect();
     if lines.len() > MAX_CHANGES {

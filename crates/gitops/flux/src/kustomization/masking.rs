@@ -54,7 +54,9 @@ impl KustomizationController {
                 None => Rendered::default(),
             };
             let all = Arc::make_mut(&mut planned).iter_mut().enumerate();
-            for (index, kustomization) in all.filter(|it| it.1.value["kind"] == "Secret") {
+            for (index, kustomization) in
+                all.filter(|(_, rendered)| rendered.value["kind"] == "Secret")
+            {
                 let mut key = ObjectKey::of(&kustomization.value);
                 if key.namespace.is_empty() {
                     "default".clone_into(&mut key.namespace);
@@ -170,7 +172,7 @@ fn is_among(secret: &Value, all: &[RenderedObject], field: &str, name: &str) -> 
 fn spoil_guesses(secret: &mut Value, real: &Value, is_unchanged: impl Fn(&str, &str) -> bool) {
     for field in ["data", "stringData"] {
         let entries = secret.get_mut(field).and_then(Value::as_object_mut).into_iter().flatten();
-        for (name, value) in entries.filter(|it| !is_unchanged(field, it.0)) {
+        for (name, value) in entries.filter(|(name, _)| !is_unchanged(field, name)) {
             let (Some(text), Some(mut real)) = (value.as_str(), secret_data(real, name)) else {
                 continue;
             };
@@ -192,7 +194,7 @@ pub(super) fn mask(mut object: Value, stored: &Value) -> Value {
     }
     let entries = object["data"].as_object().into_iter().flatten();
     // An age key has a name that no variable can have.
-    let masked = entries.filter(|it| !it.0.contains('.')).map(|(name, value)| {
+    let masked = entries.filter(|(name, _)| !name.contains('.')).map(|(name, value)| {
         let decoded = secret_data(&object, name).filter(|_| is_secret);
         let decoded = decoded.and_then(|it| String::from_utf8(it).ok());
         let text = decoded.as_deref().or(value.as_str()).unwrap_or_default();
@@ -228,8 +230,10 @@ fn placeholder(name: &str, text: &str, is_changed: bool) -> String {
 /// `masked` and `real` are two builds of one revision, so their objects have the same order.
 fn restore_all(planned: &mut [RenderedObject], masked: &[RenderedObject], real: &[RenderedObject]) {
     let pairs = masked.iter().zip(real).map(|(masked, real)| (&masked.value, &real.value));
-    let pairs = pairs.filter(|it| masked.len() == real.len() && it.0["kind"] == it.1["kind"]);
-    let pairs: BTreeMap<_, _> = pairs.map(|it| (ObjectKey::of(it.0), it)).collect();
+    let pairs =
+        pairs.filter(|(one, other)| masked.len() == real.len() && one["kind"] == other["kind"]);
+    let pairs: BTreeMap<_, _> =
+        pairs.map(|(masked, real)| (ObjectKey::of(masked), (masked, real))).collect();
     for RenderedObject { value, .. } in planned {
         let Some((masked, real)) = pairs.get(&ObjectKey::of(value)) else { continue };
         restore(value, masked, real);

@@ -159,7 +159,7 @@ pub(super) fn approval_of(ids: &[String]) -> String {
 
 /// Keeps everything, since the ServiceAccount lacks a right.
 pub(super) fn forbid(mut plan: Pruned, missing: String) -> Pruned {
-    let handed_over = plan.hand_over.drain(..).map(|it| it.0);
+    let handed_over = plan.hand_over.drain(..).map(|(entry, _)| entry);
     plan.keep.extend(plan.delete.drain(..).chain(handed_over));
     plan.keep.sort();
     Pruned { forbidden: Some(missing), used_approval: false, ..plan }

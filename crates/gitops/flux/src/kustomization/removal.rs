@@ -250,7 +250,7 @@ impl Applier<'_> {
         let api_version = object::text(&live, "/apiVersion");
         let resource = self.to.resource(api_version, &key.kind).await?;
         let name = match &self.to.place {
-            Place::Cluster(_) => other.name.rsplit_once('.').map_or("", |it| it.0),
+            Place::Cluster(_) => other.name.rsplit_once('.').map_or("", |(parent, _)| parent),
             _ => &other.name,
         };
         let labels = BTreeMap::from([

@@ -70,7 +70,10 @@ impl Applier<'_> {
             let mut resource =
                 found.map_err(|why| Refused::NotYet(format!("{}: {why}", place(it))))?;
             let version = object::text(&it.value, "/apiVersion");
-            version.rsplit_once('/').map_or(version, |it| it.1).clone_into(&mut resource.version);
+            version
+                .rsplit_once('/')
+                .map_or(version, |(_, plain)| plain)
+                .clone_into(&mut resource.version);
             items.push(Item::new(it, resource, &self.ignore));
         }
         items.sort_by(|a, b| order::compare(&a.value, &b.value));

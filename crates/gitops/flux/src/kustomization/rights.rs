@@ -201,7 +201,7 @@ impl Applier<'_> {
             return Ok(None);
         }
         let deleted = on_hub(self.hub, plan.delete.iter().collect()).await;
-        let handed_over = plan.hand_over.iter().map(|it| &it.0).collect();
+        let handed_over = plan.hand_over.iter().map(|(entry, _)| entry).collect();
         let handed_over = on_hub(self.hub, handed_over).await;
         let deletions = deleted.iter().map(|it| it.action("delete"));
         let changes = handed_over.iter().map(|it| it.action("patch"));

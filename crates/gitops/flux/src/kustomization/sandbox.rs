@@ -45,7 +45,7 @@ impl KustomizationController {
             Some((key, source))
         };
         let all = self.hub.cache.all(GROUP, "Kustomization");
-        all.into_iter().filter_map(|it| with_source(it.0)).collect()
+        all.into_iter().filter_map(|(key, _)| with_source(key)).collect()
     }
 
     /// The Kustomizations that read variables or keys from one of these objects.
@@ -57,7 +57,7 @@ impl KustomizationController {
             })
         };
         let all = self.hub.cache.all(GROUP, "Kustomization");
-        all.into_iter().map(|it| it.0).filter(reads).collect()
+        all.into_iter().map(|(key, _)| key).filter(reads).collect()
     }
 
     /// Renders an instance without its cluster and without secrets. `find` returns its ConfigMaps and
@@ -91,7 +91,7 @@ impl KustomizationController {
         let options = spec::render_options(&instance, &inputs).map_err(|it| refuse(chain(&it)))?;
         let decryption = if decrypts { Decryption::Keep } else { Decryption::Refuse };
         let built = self.build_with(&instance, source, Options { decryption, ..options }).await;
-        let mut objects = Arc::unwrap_or_clone(built.map_err(|it| refuse(it.1))?);
+        let mut objects = Arc::unwrap_or_clone(built.map_err(|(_, message, _)| refuse(message))?);
         children::adapt(&self.hub, &instance, &source_of(&instance), &mut objects)
             .map_err(refuse)?;
         Ok(objects.into_iter().map(|it| it.value).collect())

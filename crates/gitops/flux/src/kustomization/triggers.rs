@@ -173,7 +173,7 @@ impl State {
     }
 
     fn candidates(&self, update: &Arc<Update>) -> BTreeMap<ObjectKey, Candidate> {
-        let turns = self.backlog.iter().filter(|it| Arc::ptr_eq(&it.1.update, update));
+        let turns = self.backlog.iter().filter(|(_, turn)| Arc::ptr_eq(&turn.update, update));
         let candidate = |(key, turn): (&ObjectKey, &Turn)| {
             let references = self.references.targets(key).iter();
             let dependencies = references.filter(|it| KUSTOMIZATION.matches(it)).cloned().collect();

@@ -35,10 +35,11 @@ pub(super) fn delays(
     changed: &BTreeSet<String>,
 ) -> BTreeMap<ObjectKey, Duration> {
     let ranked = candidates.iter().map(|(key, it)| (closeness(&it.path, changed), it.since, key));
-    let (touched, mut others): (Vec<_>, Vec<_>) = ranked.partition(|it| it.0 == usize::MAX);
-    others.sort_by_key(|it| (Reverse(it.0), it.1));
+    let (touched, mut others): (Vec<_>, Vec<_>) =
+        ranked.partition(|(rank, ..)| *rank == usize::MAX);
+    others.sort_by_key(|(rank, since, _)| (Reverse(*rank), *since));
     if let Some(distant) = others.get_mut(NEAREST..) {
-        distant.sort_by_key(|it| it.1);
+        distant.sort_by_key(|(_, since, _)| *since);
     }
     let mut delays = BTreeMap::new();
     let mut delay = Duration::ZERO;

@@ -85,7 +85,7 @@ fn denied<'a>(
 /// beside a changed Provider, and all of them if the trust in namespaces changed.
 fn affected(hub: &Context, kind: &str, change: &Changed) -> Vec<ObjectKey> {
     let key = &change.key;
-    let all = || hub.cache.all(GROUP, kind).into_iter().map(|it| it.0);
+    let all = || hub.cache.all(GROUP, kind).into_iter().map(|(key, _)| key);
     match (key.group.as_str(), key.kind.as_str(), kind) {
         (GROUP, changed, _) if changed == kind => vec![key.clone()],
         ("", "Secret", _) => credentials::readers(&hub.cache, GROUP, kind, key),

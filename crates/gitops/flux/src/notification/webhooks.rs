@@ -137,7 +137,7 @@ impl Webhooks {
         if let Some(name) = trigger.name() {
             return vec![ObjectKey::new(trigger.group, kind, namespace, name)];
         }
-        let all = self.hub.cache.all(trigger.group, kind).into_iter().map(|it| it.0);
+        let all = self.hub.cache.all(trigger.group, kind).into_iter().map(|(key, _)| key);
         all.filter(|it| it.namespace == namespace).collect()
     }
 

@@ -149,7 +149,7 @@ impl Preview {
     async fn add_releases(&mut self, sides: &[Side; 2], renderer: &mut Renderer<'_>) {
         let all =
             sides.iter().flat_map(|it| it.hub.cache.all(HELM_RELEASE.group, HELM_RELEASE.name));
-        let keys: BTreeSet<ObjectKey> = all.map(|it| it.0).collect();
+        let keys: BTreeSet<ObjectKey> = all.map(|(key, _)| key).collect();
         for key in keys.into_iter().filter(|it| !sides[1].hub.is_left_to_clusters(it)) {
             let versions = sides.each_ref().map(|side| {
                 let runs = |it: &Value| Place::of(it) == Place::Hub && !is_parent(&side.hub, it);
@@ -239,7 +239,9 @@ impl Preview {
                 };
                 match rendered {
                     Ok(rendered) => {
-                        both.iter_mut().zip(rendered).for_each(|it| it.0.add(origin, it.1));
+                        both.iter_mut()
+                            .zip(rendered)
+                            .for_each(|(side, objects)| side.add(origin, objects));
                     }
                     Err(obstacle) => self.obstacles.push((origin.clone(), obstacle)),
                 }
@@ -249,7 +251,8 @@ impl Preview {
         given_up.retain(|Origin { root, .. }| {
             let own: Vec<_> =
                 old.objects.iter().filter(|(_, (origin, _))| origin.root == *root).collect();
-            let left = own.iter().map(|it| it.0.clone()).filter(|it| !new.objects.contains_key(it));
+            let left =
+                own.iter().map(|&(key, _)| key.clone()).filter(|it| !new.objects.contains_key(it));
             !is_taken_over(&left.collect::<Vec<_>>(), own.len())
         });
         let stays = |it: &Origin| (it.clone(), Obstacle::Waits(STAYS.to_owned()));
@@ -259,10 +262,10 @@ impl Preview {
         for key in keys {
             let before = old.objects.remove(&key);
             let after = new.objects.remove(&key);
-            let origins = || before.iter().chain(&after).map(|it| &it.0);
+            let origins = || before.iter().chain(&after).map(|(origin, _)| origin);
             let Some(origin) = origins().next_back().cloned() else { continue };
             let is_unknown = origins().any(|it| unknown.contains(&it.owner));
-            let versions = [before, after].map(|it| it.map(|found| found.1));
+            let versions = [before, after].map(|it| it.map(|(_, manifest)| manifest));
             let stays = matches!(&versions, [Some(it), None] if given_up.iter().any(|it| it.root == origin.root) || is_kept(it, &origin, [&new, &old]));
             if !is_unknown && !stays && versions[0] != versions[1] {
                 self.differences.push(Difference { origin, key, versions });
@@ -318,9 +321,9 @@ pub async fn apply(
     let account = release.spec.service_account_name.as_deref();
     let client = hub.tenants.client(&hub.tenants.identity_in(&release.metadata.namespace, account));
     let mut all: Vec<_> =
-        new.iter().chain(old.iter().filter(|it| !new.contains_key(it.0))).collect();
-    all.sort_by_key(|it| kogge_sync::order::phase(it.1));
-    for (key, manifest) in all.into_iter().filter(|it| old.get(it.0) != new.get(it.0)) {
+        new.iter().chain(old.iter().filter(|(key, _)| !new.contains_key(*key))).collect();
+    all.sort_by_key(|(_, manifest)| kogge_sync::order::phase(manifest));
+    for (key, manifest) in all.into_iter().filter(|(key, _)| old.get(*key) != new.get(*key)) {
         let resource = hub.resource(object::text(manifest, "/apiVersion"), &key.kind).await?;
         let mut planned = manifest.clone();
         let live = hub.cache.value(key);

@@ -63,7 +63,7 @@ impl Expanded {
     }
 
     pub fn get(&self, key: &ObjectKey) -> Option<&Value> {
-        self.objects.get(key).map(|it| &it.1)
+        self.objects.get(key).map(|(_, manifest)| manifest)
     }
 }
 
@@ -114,7 +114,9 @@ impl Side {
 
     pub fn parents(&self, kind: Kind) -> Vec<(Kind, Value)> {
         let all = self.hub.cache.all(kind.group, kind.name).into_iter();
-        let all = all.filter(|it| !self.hub.is_left_to_clusters(&it.0)).map(|it| it.1.value());
+        let all = all
+            .filter(|(key, _)| !self.hub.is_left_to_clusters(key))
+            .map(|(_, stored)| stored.value());
         all.filter(|it| is_parent(&self.hub, it) && !object::is_deleting(it))
             .map(|it| (kind, it))
             .collect()

@@ -132,7 +132,9 @@ pub(super) fn of(subject: &Subject) -> Vec<InventoryEntry> {
 /// A takeover from Flux has left the plain name in the label.
 fn is_own(subject: &Subject, live: &Value) -> bool {
     let names = [subject.key.name.as_str(), Instance::plain_name(&subject.it.metadata)];
-    origin(live).is_some_and(|it| it.0 == subject.key.namespace && names.contains(&it.1))
+    origin(live).is_some_and(|(namespace, name)| {
+        namespace == subject.key.namespace && names.contains(&name)
+    })
 }
 
 async fn delete(subject: &Subject, entry: &InventoryEntry) -> Result<(), Error> {

@@ -132,7 +132,7 @@ impl Renders {
             }
             Action::Upgrade => {
                 let held = locks::lock(&self.0).get(&subject.key)?.held.clone();
-                hold_upgrade(subject, held.filter(|it| it.0 == *wanted)?.1).await
+                hold_upgrade(subject, held.filter(|(earlier, _)| earlier == wanted)?.1).await
             }
             _ => None,
         }

@@ -45,7 +45,8 @@ const MOST_NAMED: usize = 10;
 
 impl ReleaseController {
     pub(super) async fn inventory(&self, subject: &Subject, stored: &Stored) -> Inventory {
-        let objects = resolve(subject, stored).await.into_iter().flatten().map(|it| it.1);
+        let objects =
+            resolve(subject, stored).await.into_iter().flatten().map(|(_, object)| object);
         let definitions = self.definitions(subject).await;
         let entries = objects.chain(definitions).map(|it| entry(&it));
         let mut entries: Vec<InventoryEntry> = entries.chain(children::of(subject)).collect();

@@ -35,8 +35,10 @@ impl HealthRules {
         let checks = self.0.get(&ObjectKey::of(&seen.template))?;
         // Helm's template may be newer than the one that the copies belong to.
         if !seen.copies.is_empty() && is_behind(&seen.template) {
-            let mut reasons =
-                seen.copies.iter().filter_map(|it| Some((&it.0, it.1.as_ref().err()?)));
+            let mut reasons = seen
+                .copies
+                .iter()
+                .filter_map(|(cluster, copy)| Some((cluster, copy.as_ref().err()?)));
             let why = reasons.next().map(|(cluster, why)| format!("on {cluster}: {why}"));
             return Some(Health::new(State::InProgress, why.as_deref().unwrap_or(NOT_OBSERVED)));
         }

@@ -250,10 +250,13 @@ pub(crate) fn reserve<'a>(
         let mut owners = release_of(&live).into_iter().chain(kustomization_of(&live));
         owners.any(|it| to.hub.cache.get(&it).is_some())
     };
-    let free = all.filter(|it| !to.value(&it.0).is_some_and(has_owner));
+    let free = all.filter(|(key, _)| !to.value(key).is_some_and(has_owner));
     let own = free.map(|(key, it)| (key, fingerprint(it, to.fleet())));
     let reserved = to.hub.creations.reserve(me, own, |it| to.has_owner(it));
-    reserved.map_err(|it| conflict(to, &it.0, [me, &it.1]))
+    reserved.map_err(|clash| {
+        let (key, other) = &*clash;
+        conflict(to, key, [me, other])
+    })
 }
 
 #[cfg(test)]

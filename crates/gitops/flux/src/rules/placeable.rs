@@ -51,13 +51,13 @@ pub(crate) fn check(
     allow: Option<&String>,
 ) -> Option<Condition> {
     let all = inventory.iter().filter_map(|it| Some((it.id.clone(), key_of(it)?)));
-    let lost: Vec<_> = all.filter(|it| is_lost(&it.1) && !placed.contains(&it.1)).collect();
+    let lost: Vec<_> = all.filter(|(_, key)| is_lost(key) && !placed.contains(key)).collect();
     if lost.is_empty() {
         return None;
     }
     let is_new = lost.iter().any(|(id, _)| before.inventory.iter().all(|it| it.id != *id))
         || find_condition(before.conditions, PLACEABLE).is_some_and(|it| it.reason == NEVER_PLACED);
-    let names = first_lines(lost.iter().map(|it| it.1.to_string()), MOST_NAMED);
+    let names = first_lines(lost.iter().map(|(_, key)| key.to_string()), MOST_NAMED);
     let message = format!(
         "no cluster can get {}. Objects in kube-*, APIServices and roles named system:* need a \
          ClusterPropagationPolicy that names them. The hub keeps its own objects, those in \

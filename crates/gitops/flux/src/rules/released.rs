@@ -34,7 +34,7 @@ pub(crate) fn ids(to: &Destination, key: &ObjectKey) -> BTreeSet<String> {
 pub(crate) fn listing_any(to: &Destination, ids: &BTreeSet<String>) -> Vec<ObjectKey> {
     let all = to.owners(HELM_RELEASE).into_iter();
     let lists_any = |it: &Object| inventory_of(&it.unmanaged()).iter().any(|id| ids.contains(id));
-    all.filter(|it| lists_any(&it.1)).map(|it| it.0).collect()
+    all.filter(|(_, release)| lists_any(release)).map(|(key, _)| key).collect()
 }
 
 /// The manifests in the latest revision. `None` if the HelmRelease is deleted.

@@ -49,7 +49,7 @@ pub(crate) fn check(
                 || !(contradicts(manifest, theirs) || contradicts(theirs, manifest))
         };
         let differs = |it: &&(_, BTreeMap<_, _>)| it.1.get(&key).is_some_and(|x| !agrees(&it.0, x));
-        let rivals = releases.iter().filter(differs).map(|it| it.0.clone());
+        let rivals = releases.iter().filter(differs).map(|(release, _)| release.clone());
         let rivals = rivals.chain(changed_kustomizations(to, me, change));
         let follows =
             |it: &ObjectKey| to.hub.creations.held(it, &key).is_some_and(|x| agrees(it, &x));
@@ -91,7 +91,7 @@ fn changed_kustomizations(to: &Destination, me: &ObjectKey, change: &Change<'_>)
     let has_it = |owner: &Value| inventory_of(owner).contains(&id);
     let labelled = kustomization_of(live).and_then(|it| to.hub.cache.value(&it)).filter(has_it);
     // The labels may name a Kustomization that has dropped the object.
-    let all = || to.owners(KUSTOMIZATION).iter().map(|it| it.1.value()).collect();
+    let all = || to.owners(KUSTOMIZATION).iter().map(|(_, stored)| stored.value()).collect();
     let owners = labelled.map_or_else(all, |it| vec![it]);
     owners.iter().filter(|it| has_it(it)).map(ObjectKey::of).collect()
 }

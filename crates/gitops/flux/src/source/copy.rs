@@ -22,7 +22,7 @@ impl LocalCopy<'_> {
         let to = self.git.repository(self.key, self.url).ok()?;
         let was_lost = to.root(self.in_use, "").is_none();
         to.keep(self.in_use);
-        let commit = fetched.artifact.revision.rsplit_once("sha1:").map(|it| it.1);
+        let commit = fetched.artifact.revision.rsplit_once("sha1:").map(|(_, commit)| commit);
         to.copy_from(&from, &fetched.artifact.digest, commit, Some(self.account)).ok()?;
         Some(Fetched { was_lost, ..fetched })
     }

@@ -115,11 +115,11 @@ fn succeed<S: Clone>(
     let last_update_time = since.or(Some(now));
     status.artifact = Some(Artifact { last_update_time, ..fetched.artifact.clone() });
     status.observed = fetched.settings.clone();
-    status.source_verification_mode = fetched.verified.as_ref().and_then(|it| it.0);
+    status.source_verification_mode = fetched.verified.as_ref().and_then(|(mode, _)| *mode);
     let holds = |kind, message: &str| Condition::new(kind, true, SUCCEEDED, message);
     let mut conditions =
         vec![holds(condition::READY, &message), holds(condition::ARTIFACT_IN_STORAGE, &message)];
-    conditions.extend(fetched.verified.iter().map(|it| holds(SOURCE_VERIFIED, &it.1)));
+    conditions.extend(fetched.verified.iter().map(|(_, text)| holds(SOURCE_VERIFIED, text)));
     (conditions, event)
 }
 

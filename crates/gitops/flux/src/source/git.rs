@@ -173,7 +173,7 @@ impl Check {
                 let message = "spec.verify.mode needs a tag, but the reference selects none";
                 return Err(unverified(INVALID_MODE, message.to_owned()));
             }
-            let tag = revision.label.rsplit_once('@').map_or("", |it| it.0);
+            let tag = revision.label.rsplit_once('@').map_or("", |(tag, _)| tag);
             let key = repository.verify_tag(revision, &self.keys, self.now).map_err(|error| {
                 let is_unsigned = error == SignatureError::Unsigned;
                 let reason = if is_unsigned { "InvalidGitObject" } else { "InvalidTagSignature" };

@@ -233,7 +233,7 @@ fn highest<'a>(tags: &'a [String], reference: &OciRef, is_chart: bool) -> Result
         if reference.semver_filter.is_empty() { "" } else { " that semverFilter allows" };
     let none =
         || format!("the repository has no tag in the range {:?}{filtered}", reference.semver);
-    tags.iter().filter_map(version).max().map(|it| it.1).ok_or_else(none)
+    tags.iter().filter_map(version).max().map(|(_, tag)| tag).ok_or_else(none)
 }
 
 fn registry(inputs: &Inputs<'_>, spec: &OciRepositorySpec) -> Result<Registry, Failure> {

@@ -42,7 +42,7 @@ impl SourceController {
         let fetched = tokio::task::spawn_blocking(move || first(&git, &key, fetch, references));
         let fetched = fetched.await.map_err(|it| it.to_string())?.map_err(|it| it.message)?;
         Ok(fetched.map(|Fetched { artifact, verified, .. }| {
-            let mode = verified.and_then(|it| it.0);
+            let mode = verified.and_then(|(mode, _)| mode);
             let status = json!({"artifact": artifact, "sourceVerificationMode": mode});
             (artifact.revision, status)
         }))

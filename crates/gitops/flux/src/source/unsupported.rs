@@ -41,8 +41,10 @@ impl Unsupported {
         }
         if kind == "ArtifactGenerator" {
             let sources = spec["sources"].as_array().into_iter().flatten().enumerate();
-            let buckets = sources.filter(|it| it.1["kind"] == "Bucket");
-            blocking.extend(buckets.map(|it| format!("spec.sources[{}].kind: \"Bucket\"", it.0)));
+            let buckets = sources.filter(|(_, source)| source["kind"] == "Bucket");
+            blocking.extend(
+                buckets.map(|(index, _)| format!("spec.sources[{index}].kind: \"Bucket\"")),
+            );
             return Self { done: "built", blocking, ignored };
         }
         if kind == "HelmRelease" {

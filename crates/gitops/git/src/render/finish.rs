@@ -66,7 +66,9 @@ fn check_identity(value: &Value) -> Result<(), String> {
         ("kind", &value["kind"]),
         ("metadata.name", &metadata["name"]),
     ];
-    if let Some((field, _)) = required.iter().find(|it| it.1.as_str().is_none_or(str::is_empty)) {
+    if let Some((field, _)) =
+        required.iter().find(|(_, value)| value.as_str().is_none_or(str::is_empty))
+    {
         return Err(format!("{field} is empty or not text"));
     }
     match metadata["namespace"] {

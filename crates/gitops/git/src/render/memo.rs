@@ -158,7 +158,7 @@ impl Renderer {
 impl Cache {
     /// Removes the oldest of the selected builds until they fit, or only the newest is left.
     fn shrink(&mut self, limit: usize, is_selected: impl Fn(&Entry) -> bool) {
-        let selected = self.entries.values().filter(|it| is_selected(&it.1));
+        let selected = self.entries.values().filter(|(_, entry)| is_selected(entry));
         let mut sizes: Vec<_> = selected.map(|(used, entry)| (*used, entry.bytes)).collect();
         sizes.sort_unstable();
         let mut total = 0;

@@ -58,7 +58,7 @@ fn base_url(text: &str) -> Option<String> {
     let (scheme, rest) = text.trim().trim_end_matches('/').split_once("://")?;
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let authority = authority.to_ascii_lowercase();
-    let with_port = authority.rsplit_once(':').filter(|it| !it.1.ends_with(']'));
+    let with_port = authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']'));
     let (host, port) = with_port.unwrap_or((&authority, "0"));
     let is_address = match host.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
         Some(inside) => inside.parse().is_ok_and(|it: IpAddr| it.is_ipv6()),

@@ -122,7 +122,7 @@ fn message_card(event: &Event) -> Value {
 /// The escaped metadata, with the summary first.
 fn facts(event: &Event, escape: fn(&str) -> String) -> impl Iterator<Item = (String, String)> {
     let mut all: Vec<_> = event.metadata.iter().collect();
-    all.sort_by_key(|it| it.0 != "summary");
+    all.sort_by_key(|(name, _)| *name != "summary");
     all.into_iter().map(move |(key, value)| (escape(key), escape(value)))
 }
 

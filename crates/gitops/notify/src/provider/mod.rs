@@ -183,7 +183,7 @@ impl Destination {
     pub fn redact_response(&self, text: &str) -> String {
         let url = web_address(&self.address).filter(|_| !self.service.sets_status());
         let path = url.as_ref().and_then(Uri::path_and_query).map_or("", |it| it.as_str());
-        let headers = self.headers.iter().flat_map(|it| it.1.split(' '));
+        let headers = self.headers.iter().flat_map(|(_, value)| value.split(' '));
         let parts = headers.chain(path.split(['/', '?', '&', '=']));
         let secrets =
             self.token.as_deref().into_iter().chain(parts.filter(|it| it.len() >= SHORTEST_SECRET));
@@ -203,7 +203,7 @@ impl Destination {
 
 /// Adds a header, unless the user has set it.
 fn add_default(headers: &mut Headers, name: &str, value: &str) {
-    if !headers.iter().any(|it| it.0.eq_ignore_ascii_case(name)) {
+    if !headers.iter().any(|(given, _)| given.eq_ignore_ascii_case(name)) {
         headers.push((name.to_owned(), value.to_owned()));
     }
 }

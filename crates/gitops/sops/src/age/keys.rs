@@ -95,7 +95,8 @@ impl Recipients {
 }
 
 fn public_key(recipient: &str) -> Option<PublicKey> {
-    let (_, bytes) = bech32::decode(recipient).ok().filter(|it| it.0.as_str() == "age")?;
+    let (_, bytes) =
+        bech32::decode(recipient).ok().filter(|(prefix, _)| prefix.as_str() == "age")?;
     // `dh` refuses a point of low order, which would make the file key public.
     PublicKey::from_slice(&bytes).ok().filter(|it| it.dh(&SecretKey::new([1; 32])).is_ok())
 }
@@ -106,7 +107,8 @@ pub(crate) fn is_supported(recipient: &str) -> bool {
 }
 
 fn key_pair(line: &str) -> Option<(String, (SecretKey, PublicKey))> {
-    let (_, bytes) = bech32::decode(line).ok().filter(|it| it.0.as_str() == SECRET_PREFIX)?;
+    let (_, bytes) =
+        bech32::decode(line).ok().filter(|(prefix, _)| prefix.as_str() == SECRET_PREFIX)?;
     let secret = SecretKey::from_slice(&bytes).ok()?;
     let public = secret.recover_public_key().ok()?;
     let recipient = bech32::encode::<Bech32>(Hrp::parse("age").ok()?, &public[..]).ok()?;

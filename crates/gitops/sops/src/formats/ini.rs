@@ -26,10 +26,11 @@ pub(super) fn read(text: &str) -> Result<Vec<Item>, usize> {
         }
         if let Some(header) = line.strip_prefix('[') {
             sections.push(Item::Entry(name.to_owned(), Node::Map(std::mem::take(&mut items))));
-            name = header.rsplit_once(']').ok_or(number)?.0;
+            (name, _) = header.rsplit_once(']').ok_or(number)?;
         } else {
             let (key, rest) = split_key(line).ok_or(number)?;
-            let value = value(rest.trim_start(), lines.by_ref().map(|it| it.0)).ok_or(number)?;
+            let value =
+                value(rest.trim_start(), lines.by_ref().map(|(next, _)| next)).ok_or(number)?;
             items.push(Item::Entry(key.to_owned(), Node::Text(value)));
         }
         if !comments.is_empty() {

@@ -82,7 +82,7 @@ impl BuildFiles {
 fn name_of(url: &str) -> String {
     let plain = |it: char| if it.is_ascii_alphanumeric() || ".-".contains(it) { it } else { '_' };
     let shown = redacted(url);
-    let shown = shown.split_once("://").map_or(shown.as_str(), |it| it.1);
+    let shown = shown.split_once("://").map_or(shown.as_str(), |(_, rest)| rest);
     let name = shown.chars().take(100).map(plain);
     let hash = digest(url.as_bytes());
     format!("{}-{}", name.collect::<String>(), &hash[hash.len() - 12..])

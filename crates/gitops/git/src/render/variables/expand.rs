@@ -138,7 +138,10 @@ impl<'t> Input<'t> {
             ("/%", Operator::ReplaceAt(Side::End)),
             ("/", Operator::Replace(Extent::First)),
         ];
-        operators.into_iter().find(|(text, _)| self.eat(text)).map_or(Operator::Value, |it| it.1)
+        operators
+            .into_iter()
+            .find(|(text, _)| self.eat(text))
+            .map_or(Operator::Value, |(_, operator)| operator)
     }
 
     fn arguments(&mut self, operator: Operator, depth: usize) -> Option<Vec<Argument<'t>>> {

@@ -153,7 +153,7 @@ impl Walk<'_, '_> {
     fn key(&mut self, key: &str) -> Outcome<String> {
         match self.as_yaml(&json!({key: KEY}))? {
             Some(Value::Object(map)) if map.values().eq([KEY]) => {
-                Ok(map.into_iter().map(|it| it.0).collect())
+                Ok(map.into_iter().map(|(name, _)| name).collect())
             }
             _ => self.expand(key),
         }

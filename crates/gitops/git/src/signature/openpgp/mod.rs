@@ -83,7 +83,7 @@ fn read_signature(bytes: &[u8]) -> Option<(Signature<'_>, &[u8])> {
 /// An error is the rest of a sentence about the key.
 fn check(signature: &Signature<'_>, key: &Key<'_>, data: &[u8], now: i64) -> Result<(), String> {
     let only = key.public.and_then(|it| it.only_hash());
-    if let Some((_, name)) = only.filter(|it| signature.hash != Some(it.0)) {
+    if let Some((_, name)) = only.filter(|(hash, _)| signature.hash != Some(*hash)) {
         return Err(format!(
             "signed it with a hash that kogge does not support for its curve; set `digest-algo \
              {name}` in gpg.conf, and sign again"

@@ -42,7 +42,7 @@ fn invalid_startup_taints(spec: &Value) -> Vec<Cause> {
         ),
         field: format!("spec.startupTaints[{index}]"),
     };
-    keys.filter(|it| kogge_model::names::qualified_name(&it.1).is_err()).map(cause).collect()
+    keys.filter(|(_, key)| kogge_model::names::qualified_name(key).is_err()).map(cause).collect()
 }
 
 #[cfg(test)]

@@ -108,7 +108,7 @@ fn is_whole(request: &AdmissionRequest) -> bool {
             && manifest["kind"] == request.resource.kind
             && annotation(&manifest, WRITTEN_AS).is_none_or(|it| it == version)
             && (before != now || object::resource_version(&manifest).is_empty())
-            && content(&manifest).any(|it| it.0 != "kind")
+            && content(&manifest).any(|(field, _)| field != "kind")
     })
 }
 
@@ -133,7 +133,7 @@ fn new_storage_version(new: &Value, old: &Value, cache: &Cache) -> Option<String
     }
     let group = object::text(new, "/spec/group");
     let kind = object::text(new, "/spec/names/kind");
-    cache.all(group, kind).iter().any(|it| !it.1.mentions(WRITTEN_AS)).then(|| {
+    cache.all(group, kind).iter().any(|(_, stored)| !stored.mentions(WRITTEN_AS)).then(|| {
         format!(
             "the hub cannot call the conversion webhook: clusters now get each {kind} without the \
              annotation {WRITTEN_AS} as {now} with its fields of {before}; write these objects again \

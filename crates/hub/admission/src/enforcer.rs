@@ -69,8 +69,9 @@ impl HubEnforcer {
     }
 
     async fn connect(&self, key: (String, String)) -> Result<Client, String> {
-        let ca = STANDARD.decode(&key.1).ok().filter(|it| !it.is_empty());
-        let credentials = Credentials { server: key.0.clone(), ca, ..Credentials::default() };
+        let (server, bundle) = &key;
+        let ca = STANDARD.decode(bundle).ok().filter(|it| !it.is_empty());
+        let credentials = Credentials { server: server.clone(), ca, ..Credentials::default() };
         let client = kogge_client::from_token(&credentials, None).await.map_err(|it| chain(&it))?;
         let mut all = locks::lock(&self.clients);
         if all.len() >= MAX_CLIENTS {

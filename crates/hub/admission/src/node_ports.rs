@@ -74,5 +74,5 @@ fn used_by_others(cache: &Cache, own: &ObjectKey) -> BTreeSet<u64> {
     let all = cache.all("", "Service").into_iter();
     let others = all.filter(|(key, it)| key != own && it.mentions("\"nodePort\""));
     let ports = |service: Value| node_ports::all(&service).map(|it| it.port).collect::<Vec<_>>();
-    others.flat_map(|it| ports(it.1.value())).collect()
+    others.flat_map(|(_, service)| ports(service.value())).collect()
 }

@@ -68,7 +68,7 @@ pub(super) fn review(
 fn inputs(workload: &Value) -> (&Value, Vec<(&String, &Value)>) {
     let pod = object::pod_template(workload);
     let annotations = kogge_model::json::entries(&pod["metadata"]["annotations"]);
-    (&pod["spec"], annotations.filter(|it| it.0.contains(".security.")).collect())
+    (&pod["spec"], annotations.filter(|(name, _)| name.contains(".security.")).collect())
 }
 
 /// Reads the store, since the cache may lack a namespace that the same `kubectl apply` has labelled.
@@ -87,8 +87,9 @@ fn is_enforced(own: &Value, server: &ApiServer) -> bool {
 
 fn check_labels(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
     let labels = kogge_model::json::entries(&request.object["metadata"]["labels"]);
-    let faults = labels.filter(|it| request.old["metadata"]["labels"][it.0] != *it.1).filter_map(
-        |(key, value)| {
+    let faults = labels
+        .filter(|(name, value)| request.old["metadata"]["labels"][*name] != **value)
+        .filter_map(|(key, value)| {
             let value = kogge_model::json::text(value);
             let why = match key.strip_prefix(PREFIX)? {
                 "enforce" | "warn" | "audit" => value.parse::<Level>().err()?,
@@ -98,8 +99,7 @@ fn check_labels(request: &AdmissionRequest) -> Result<Vec<String>, Failure> {
                 _ => return None,
             };
             Some(invalid_value(format!("metadata.labels[{key}]"), value, why))
-        },
-    );
+        });
     let faults: Vec<_> = faults.collect();
     if faults.is_empty() { Ok(Vec::new()) } else { Err(invalid(request, faults)) }
 }

@@ -190,7 +190,12 @@ impl Fleet for FluxFleet {
 
     fn running_on(&self, key: &ObjectKey) -> Vec<String> {
         let runs = |it: &ObjectReport| it.status.is_some() || it.outcome == Some(Outcome::Applied);
-        let clusters = self.reports.object(key).into_iter().filter(|it| runs(&it.1)).map(|it| it.0);
+        let clusters = self
+            .reports
+            .object(key)
+            .into_iter()
+            .filter(|(_, report)| runs(report))
+            .map(|(cluster, _)| cluster);
         clusters.filter(|it| self.reports.ready(it).is_some_and(|ready| ready.is_ok())).collect()
     }
 }

@@ -118,14 +118,14 @@ async fn follow(hub: Shared, queues: Queues) {
         while let Some(change) = changes.next().await {
             let updates = match change {
                 Change::Object(it) => {
-                    Vec::from_iter(cached(it).inspect(|it| _ = gone.remove(&it.0)))
+                    Vec::from_iter(cached(it).inspect(|(key, _)| _ = gone.remove(key)))
                 }
                 Change::Synced(_) => {
                     is_listed = true;
                     std::mem::take(&mut gone).into_iter().map(|it| (it, None)).collect()
                 }
             };
-            for (key, object) in updates.into_iter().filter(|it| !bindings::is_binding(&it.0)) {
+            for (key, object) in updates.into_iter().filter(|(key, _)| !bindings::is_binding(key)) {
                 let previous = hub.cache.update(&key, object.clone());
                 waiting.push(Changed::new(key, object, previous));
             }

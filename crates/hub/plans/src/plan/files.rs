@@ -34,11 +34,11 @@ pub(super) async fn apply(
 ) -> Result<(), Error> {
     let manifests = std::mem::take(&mut files.manifests).into_iter();
     let mut staged: Vec<_> = manifests.map(|it| (stage(&parse(&it)), it)).collect();
-    staged.sort_by_key(|it| it.0);
+    staged.sort_by_key(|(order, _)| *order);
     let server = sandbox.state.hub.server.clone();
     let caller = Caller { server, user: Arc::new(user.clone()), files: &files };
     let mut results = Vec::new();
-    for manifests in staged.chunk_by(|a, b| a.0 == b.0) {
+    for manifests in staged.chunk_by(|(a, _), (b, _)| a == b) {
         for (_, it) in manifests {
             results.push(caller.apply(sandbox, parse(it)).await);
         }

@@ -198,7 +198,7 @@ impl<'a> GitSync<'a> {
             users.retain(|(key, source)| {
                 changed.contains(source) && (self.changes_generator || self.selected.contains(key))
             });
-            self.queue.extend(users.into_iter().map(|it| it.0));
+            self.queue.extend(users.into_iter().map(|(key, _)| key));
         }
     }
 

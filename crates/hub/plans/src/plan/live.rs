@@ -108,8 +108,8 @@ fn compare(
     live.retain(|_, it| !object::is_deleting(it));
     let is_preserved = |it: &Value| object::annotation(it, PRESERVE_ON_DELETION) == Some("true");
     let is_left = |it: &Value| may_hold_data(it) && !is_preserved(it);
-    let left = live.iter().filter(|it| is_left(it.1));
-    let kept: BTreeSet<&String> = left.map(|it| &it.0.namespace).collect();
+    let left = live.iter().filter(|(_, object)| is_left(object));
+    let kept: BTreeSet<&String> = left.map(|(key, _)| &key.namespace).collect();
     for (key, object) in &live {
         let mut warn = |message: String| {
             plan.warnings.extend(reader.sees_placement(key).then(|| Remark::new(key, message)));

@@ -141,7 +141,7 @@ fn definitions(plan: &Plan) -> Vec<Remark> {
 /// Names the exports and imports whose clusters change. The copy reads no EndpointSlices.
 fn endpoints(reader: &Reader, sandbox: &Sandbox) -> Vec<Remark> {
     let clusters = |binding: Option<ResourceBinding>| binding.map(|it| it.spec.clusters);
-    let changed = sandbox.originals.iter().filter(|it| bindings::is_binding(it.0));
+    let changed = sandbox.originals.iter().filter(|(key, _)| bindings::is_binding(key));
     let remarks = changed.filter_map(|(key, old)| {
         let old: Option<ResourceBinding> = old.as_ref().and_then(Object::read);
         let new: Option<ResourceBinding> = reader.copy.hub.cache.read(key);
@@ -193,7 +193,10 @@ fn delays(reader: &Reader, plan: &Plan) -> Vec<Remark> {
         (unready, "not ready, so the changes may wait"),
         (guarded, "most objects would be deleted at once, which may wait for approval"),
     ];
-    all.iter().filter(|it| !it.0.is_empty()).map(|it| Remark::new(&list(&it.0), it.1)).collect()
+    all.iter()
+        .filter(|(names, _)| !names.is_empty())
+        .map(|(names, text)| Remark::new(&list(names), *text))
+        .collect()
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ pub(crate) async fn render(sandbox: &mut Sandbox) -> Result<Rendered, Error> {
     let after = hub.works.snapshot();
     let failures = hub.works.override_failures();
     for key in hub.works.suspended_templates().intersection(&templates) {
-        if !failures.keys().any(|it| it.0 == *key) {
+        if !failures.keys().any(|(template, _)| template == key) {
             hub.works.set(key, DesiredObjects::default(), None);
             sandbox.run(controller.reconcile(key)).await?;
         }

@@ -48,7 +48,7 @@ impl Sandbox {
                     failed.insert(key, why);
                 }
             }
-            for (key, _) in controller.sources().into_iter().filter(|it| is_active(&it.0)) {
+            for (key, _) in controller.sources().into_iter().filter(|(key, _)| is_active(key)) {
                 if let Some(Obstacle::Waits(why) | Obstacle::Fails(why)) =
                     self.run(Box::pin(controller.apply_once(&key))).await
                 {
@@ -70,12 +70,13 @@ impl Sandbox {
         let kinds = ["GitRepository", "OCIRepository"];
         let all = kinds.into_iter().flat_map(|it| self.state.hub.cache.all(SOURCE_GROUP, it));
         let all = all.map(|(key, it)| (key, it.value()));
-        let unfetched =
-            all.filter(|it| it.1["status"]["artifact"].is_null()).map(|(key, source)| {
+        let unfetched = all.filter(|(_, source)| source["status"]["artifact"].is_null()).map(
+            |(key, source)| {
                 let why = object::condition(&source, condition::READY)
                     .and_then(|it| it["message"].as_str());
                 (key, why.unwrap_or("it is suspended or new, so it was not fetched").to_owned())
-            });
+            },
+        );
         unfetched.collect()
     }
 }

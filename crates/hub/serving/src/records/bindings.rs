@@ -67,18 +67,22 @@ impl Records {
                 clusters.insert(cluster.clone());
             }
         }
-        let left =
-            self.reports.notices_about(key).into_iter().filter(|it| it.1.kind == NoticeKind::Left);
-        clusters.extend(left.map(|it| it.0));
+        let left = self
+            .reports
+            .notices_about(key)
+            .into_iter()
+            .filter(|(_, notice)| notice.kind == NoticeKind::Left);
+        clusters.extend(left.map(|(cluster, _)| cluster));
         let needs =
             |it: Value| interpreters::dependencies(&hub, &it).map_or(true, |all| all.contains(key));
-        let dependents =
-            by_template.into_iter().filter(|it| self.cache.value(&it.0).is_some_and(needs));
+        let dependents = by_template
+            .into_iter()
+            .filter(|(template, _)| self.cache.value(template).is_some_and(needs));
         let dependents: Vec<_> = dependents
             .filter_map(|(key, clusters)| Some((self.cache.binding(&key)?, clusters)))
             .collect();
         let share = |has: fn(&BindingSpec) -> bool| {
-            let all = || dependents.iter().map(|it| has(&it.0.spec));
+            let all = || dependents.iter().map(|(binding, _)| has(&binding.spec));
             (all().any(|it| it), all().any(|it| it) && !all().all(|it| it))
         };
         let (overwrites, is_overwrite_disputed) = share(|it| it.conflict_resolution == "Overwrite");

@@ -83,7 +83,9 @@ impl Records {
             .upgrade()
             .zip(self.cache.value(template))
             .filter(|_| binding.spec.propagate_deps);
-        if let Some(needed) = found.and_then(|it| interpreters::dependencies(&it.0, &it.1).ok()) {
+        if let Some(needed) =
+            found.and_then(|(hub, object)| interpreters::dependencies(&hub, &object).ok())
+        {
             let named = needed.iter().filter(|it| self.cache.get(it).is_some()).count();
             let is_binding = bindings::is_binding(&ObjectKey::of(about));
             let reason = if is_binding {

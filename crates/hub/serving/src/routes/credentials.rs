@@ -34,7 +34,7 @@ impl Routes {
     /// The cluster whose agent is this user.
     fn dialling_cluster(&self, user: &str) -> Option<String> {
         let mut all = self.hub.cache.all(CLUSTER.group, CLUSTER.name).into_iter();
-        let (key, cluster) = all.find(|it| user_of(&it.0.name) == user)?;
+        let (key, cluster) = all.find(|(key, _)| user_of(&key.name) == user)?;
         (cluster.read::<Cluster>()?.spec.sync_mode == SyncMode::Pull).then_some(key.name)
     }
 

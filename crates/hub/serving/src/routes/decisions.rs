@@ -156,7 +156,8 @@ fn missing(status: Option<&Value>, decisions: Option<&Decisions>) -> Option<Stri
 
 /// Ends a message before its first `NAMESPACE/NAME`. The key of an annotation has dots, and stays.
 fn without_pods(message: &str) -> String {
-    let is_object = |word: &str| word.split_once('/').is_some_and(|it| dns_label(it.0).is_ok());
+    let is_object =
+        |word: &str| word.split_once('/').is_some_and(|(kind, _)| dns_label(kind).is_ok());
     let open: Vec<&str> = message.split(' ').take_while(|it| !is_object(it)).collect();
     let open = open.join(" ");
     if open == message { open } else { format!("{open} (hidden: you may not list all pods)") }

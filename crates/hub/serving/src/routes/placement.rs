@@ -102,7 +102,7 @@ impl Routes {
     fn identify(&self, template: &Value) -> Result<(ObjectKey, Arc<Resource>), Refusal> {
         let key = key_of("template", template)?;
         let api_version = object::text(template, "/apiVersion");
-        let version = api_version.split_once('/').map_or(api_version, |it| it.1);
+        let version = api_version.split_once('/').map_or(api_version, |(_, version)| version);
         let registry = self.positions.server.registry();
         let Some(resource) = registry.find_kind(&key.group, version, &key.kind) else {
             let why = format!("the hub serves no kind {} of {api_version}", key.kind);

@@ -28,7 +28,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
     let stages = spec.stages.iter().zip(&seen.clusters).map(|(Stage { name, .. }, clusters)| {
         let revision = before.revision_of(name);
         let own = clusters.iter().map(|it| (it.clone(), before.revision_on(name, it)));
-        let waiting = own.filter(|it| it.1 != revision).collect();
+        let waiting = own.filter(|(_, current)| *current != revision).collect();
         StageStatus { name: name.clone(), revision, clusters: clusters.len(), waiting }
     });
     let mut status = RolloutStatus { stages: stages.collect(), ..before.clone() };
@@ -115,8 +115,10 @@ pub(super) fn awaits_cause(status: &RolloutStatus, now: Timestamp) -> bool {
 fn late_cause(seen: &Observed<'_>) -> Option<Step> {
     let message = &find_condition(&seen.rollout.status.conditions, condition::STALLED)?.message;
     let extended = |gate: &Gate| {
-        let mut causes = gate.reason.match_indices(": ").map(|it| gate.reason.split_at(it.0));
-        causes.find(|it| message.ends_with(it.0)).map(|(_, cause)| format!("{message}{cause}"))
+        let mut causes = gate.reason.match_indices(": ").map(|(at, _)| gate.reason.split_at(at));
+        causes
+            .find(|(start, _)| message.ends_with(*start))
+            .map(|(_, cause)| format!("{message}{cause}"))
     };
     Some((Phase::Stopped, seen.gates.iter().find_map(extended)?))
 }

@@ -268,8 +268,9 @@ impl Workload {
         let own = after
             .get(&self.key)
             .filter(|_| !self.placed.is_workload && !self.key.namespace.is_empty())?;
-        let is_parted = moved.iter().all(|it| it.1.keys().any(|name| !own.contains_key(name)));
-        moved.first().filter(|_| is_parted).map(|it| (self.key.clone(), it.0.clone()))
+        let is_parted =
+            moved.iter().all(|(_, targets)| targets.keys().any(|name| !own.contains_key(name)));
+        moved.first().filter(|_| is_parted).map(|&(key, _)| (self.key.clone(), key.clone()))
     }
 
     fn describe(
@@ -287,11 +288,10 @@ impl Workload {
                 .get(name)
                 .is_some_and(|it| matches!(it.health, ClusterHealth::Dead { .. }))
         };
-        let running = after
-            .unwrap_or(&self.before)
-            .iter()
-            .filter(|it| !lost.contains(it.0) && !is_dead(it.0) && !self.broken.contains(it.0));
-        let running: u32 = running.map(|it| it.1.unwrap_or(1)).sum();
+        let running = after.unwrap_or(&self.before).iter().filter(|(name, _)| {
+            !lost.contains(*name) && !is_dead(name) && !self.broken.contains(*name)
+        });
+        let running: u32 = running.map(|(_, replicas)| replicas.unwrap_or(1)).sum();
         let is_custom = kogge_sync::ownership::is_custom(&self.key.group);
         if self.placed.keeps_data && (!is_custom || running == 0 || after.is_some()) {
             let names: Vec<String> = self.placed.clusters.intersection(lost).cloned().collect();

@@ -103,7 +103,7 @@ fn without_credentials(url: &str) -> String {
     if query.contains('@') {
         return String::new();
     }
-    format!("{scheme}://{}", rest.rsplit_once('@').map_or(rest, |it| it.1))
+    format!("{scheme}://{}", rest.rsplit_once('@').map_or(rest, |(_, host)| host))
 }
 
 #[cfg(test)]

@@ -98,17 +98,17 @@ impl Summaries {
         kinds.refresh(cache, desired);
         let mut series = Series::default();
         kinds.clusters.iter().for_each(|(_, it)| series.merge(&it.series));
-        let bindings: Vec<_> = kinds.bindings.iter().map(|it| it.1).collect();
+        let bindings: Vec<_> = kinds.bindings.iter().map(|(_, summary)| summary).collect();
         let clusters = kinds.clusters.iter().map(|(key, it)| (key.name.as_str(), it.is_dead));
         placement::add_conditions(&mut series, &bindings, self.limit);
         placement::add_shares(&mut series, &bindings, clusters, self.limit);
-        let objects: Vec<_> = kinds.objects.iter().map(|it| it.1).collect();
+        let objects: Vec<_> = kinds.objects.iter().map(|(_, summary)| summary).collect();
         for object in &objects {
             series.merge(&object.sums);
         }
         series.add_limited("objects", objects, self.limit);
-        let names: Vec<&str> = kinds.clusters.iter().map(|it| it.0.name.as_str()).collect();
-        let backups: Vec<_> = kinds.backups.iter().map(|it| it.1).collect();
+        let names: Vec<&str> = kinds.clusters.iter().map(|(key, _)| key.name.as_str()).collect();
+        let backups: Vec<_> = kinds.backups.iter().map(|(_, summary)| summary).collect();
         backups::add(&mut series, &backups, &names, self.limit);
         for (group, kind) in WORKLOADS {
             let keys = cache.keys(|(own_group, own_kind)| *own_group == group && *own_kind == kind);
@@ -141,7 +141,7 @@ impl Kinds {
         let all = run_here.flat_map(|it| cache.all(&it.group, &it.kind));
         self.objects.refresh(all, |key, it| Some(ObjectSummary::of(key, &it.value())));
         let all = backups::KINDS.into_iter().flat_map(|kind| cache.all(velero::GROUP, kind));
-        let own = all.filter(|it| it.0.namespace == well_known::SYSTEM_NAMESPACE);
+        let own = all.filter(|(key, _)| key.namespace == well_known::SYSTEM_NAMESPACE);
         self.backups.refresh(own, |key, it| Some(BackupSummary::of(key, &it.value())));
     }
 }
@@ -164,15 +164,15 @@ impl<T> Parsed<T> {
     ) {
         let mut before = std::mem::take(&mut self.0);
         let summarize = |(key, object): (ObjectKey, Object)| {
-            let known = before.remove(&key).filter(|it| it.0 == object.revision);
-            let summary = known.map(|it| it.1).or_else(|| parse(&key, &object))?;
+            let known = before.remove(&key).filter(|(revision, _)| *revision == object.revision);
+            let summary = known.map(|(_, summary)| summary).or_else(|| parse(&key, &object))?;
             Some((key, (object.revision, summary)))
         };
         self.0 = objects.into_iter().filter_map(summarize).collect();
     }
 
     fn iter(&self) -> impl Iterator<Item = (&ObjectKey, &T)> {
-        self.0.iter().map(|(key, it)| (key, &it.1))
+        self.0.iter().map(|(key, (_, summary))| (key, summary))
     }
 
     fn has(&self, key: &ObjectKey) -> bool {

@@ -25,7 +25,7 @@ pub(super) struct Series(BTreeMap<Family, BTreeMap<Labels, f64>>);
 impl Series {
     /// Adds a value to its series. Labels with an empty value are left out, as in Prometheus.
     pub fn add(&mut self, family: Family, labels: &[(&'static str, &str)], value: impl Into<f64>) {
-        let labels = labels.iter().filter(|it| !it.1.is_empty());
+        let labels = labels.iter().filter(|(_, text)| !text.is_empty());
         let labels = labels.map(|(name, it)| (*name, it.chars().take(LONGEST_VALUE).collect()));
         *self.0.entry(family).or_default().entry(labels.collect()).or_default() += value.into();
     }

@@ -158,7 +158,9 @@ impl Route<'_> {
 
     fn labels(&self, own: &[(&str, &str)]) -> Labels {
         let all = own.iter().copied().chain([("cluster", self.cluster)]);
-        all.filter(|it| !it.1.is_empty()).map(|it| (it.0.to_owned(), it.1.to_owned())).collect()
+        all.filter(|(_, value)| !value.is_empty())
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect()
     }
 }
 

@@ -230,7 +230,7 @@ impl Cli {
 pub fn with_target_last(mut words: Vec<std::ffi::OsString>) -> Vec<std::ffi::OsString> {
     let mut moved = Vec::new();
     while let Some(word) = words.get(1).and_then(|it| it.to_str()) {
-        let (name, length) = word.split_once('=').map_or((word, 2), |it| (it.0, 1));
+        let (name, length) = word.split_once('=').map_or((word, 2), |(name, _)| (name, 1));
         if !["--context", "--kubeconfig", "--namespace", "-n"].contains(&name)
             || words.len() <= length + 1
         {

@@ -22,7 +22,7 @@ pub async fn after(error: &str) -> Option<String> {
     let server = kubeconfig.server(Some(context)).ok()?;
     let client = kubeconfig.client(Some(context)).await.ok()?;
     // The user's part of the address may be a password.
-    let server = server.rsplit_once('@').map_or(&*server, |it| it.1);
+    let server = server.rsplit_once('@').map_or(&*server, |(_, host)| host);
     let used = format!(
         "The kubeconfig is {kubeconfig}, its context is {context}, and its server is {server}."
     );

@@ -202,9 +202,9 @@ fn are_neighbours(one: &str, other: &str) -> bool {
         let mut numbers = version.split('.').map(|it| it.parse::<u32>().ok());
         Some((numbers.next()??, numbers.next()??))
     };
-    minor(one)
-        .zip(minor(other))
-        .is_some_and(|(one, other)| one.0 == other.0 && one.1.abs_diff(other.1) <= 1)
+    minor(one).zip(minor(other)).is_some_and(|((major, minor), (other_major, other_minor))| {
+        major == other_major && minor.abs_diff(other_minor) <= 1
+    })
 }
 
 #[cfg(test)]

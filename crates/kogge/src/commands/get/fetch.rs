@@ -108,7 +108,7 @@ impl Listing {
             ("fieldSelector=metadata.name%3D", query.name),
             ("continue=", next),
         ];
-        for (start, value) in parameters.into_iter().filter(|it| !it.1.is_empty()) {
+        for (start, value) in parameters.into_iter().filter(|(_, value)| !value.is_empty()) {
             path.push_str(&format!("&{start}{}", encode(value)));
         }
         path

@@ -108,13 +108,13 @@ impl Args {
         ensure!(!self.kind.contains(','), "{} has several kinds; give one at a time", self.kind);
         let parts = self.kind.split_once('/');
         ensure!(parts.is_none() || self.name.is_none(), "give KIND/NAME or KIND NAME, not both");
-        let name = parts.map(|it| it.1).or(self.name.as_deref());
+        let name = parts.map(|(_, name)| name).or(self.name.as_deref());
         if let Some(name) = name {
             let is_valid = !["", ".", ".."].contains(&name) && !name.contains(['/', '%']);
             ensure!(is_valid, "{name:?} is not the name of an object");
             ensure!(self.selector.is_none(), "give a name or --selector, not both");
         }
-        let kind = parts.map_or(self.kind.as_str(), |it| it.0);
+        let kind = parts.map_or(self.kind.as_str(), |(kind, _)| kind);
         ensure!(kind.starts_with(char::is_alphabetic), "{kind:?} is not a kind");
         ensure!(kind != "all", "all stands for several kinds; give one at a time");
         let namespace = self.namespace.as_deref().unwrap_or(default_namespace);

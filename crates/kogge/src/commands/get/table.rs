@@ -39,7 +39,7 @@ fn rows(listings: &[&Listing], layout: Layout) -> Vec<Vec<String>> {
     let has_namespaces = layout.namespaces && listings.iter().any(|it| it.resource.namespaced);
     let mut titles = vec!["CLUSTER".to_owned()];
     titles.extend(has_namespaces.then(|| "NAMESPACE".to_owned()));
-    titles.extend(all.iter().map(|it| it.0.clone()));
+    titles.extend(all.iter().map(|(title, _)| title.clone()));
     let mut rows = vec![titles];
     for listing in listings {
         let own = columns(listing);
@@ -71,7 +71,7 @@ fn columns(listing: &Listing) -> Vec<Column> {
     let mut columns: Vec<Column> = Vec::new();
     for definition in &listing.columns {
         let title = printable(&text(definition, "/name").to_uppercase());
-        let earlier = columns.iter().filter(|it| it.0 == title).count();
+        let earlier = columns.iter().filter(|(other, _)| *other == title).count();
         columns.push((title, earlier));
     }
     columns

@@ -147,6 +147,6 @@ fn prefix(text: &str) -> Result<String, &'static str> {
 
 fn claim(text: &str) -> Result<(String, String), &'static str> {
     let pair = text.split_once('=').map(|(name, value)| (name.trim(), value.trim()));
-    let (name, value) = pair.filter(|it| !it.0.is_empty()).ok_or("write CLAIM=VALUE")?;
+    let (name, value) = pair.filter(|(name, _)| !name.is_empty()).ok_or("write CLAIM=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }

@@ -254,8 +254,9 @@ impl Running<'_> {
         let me = replica.me();
         self.hub.send_replace(Some(hub.clone()));
         let mut names = args.exposure.gossip_names(&args.names);
-        names
-            .extend(me.address.rsplit_once(':').map(|it| it.0.trim_matches(['[', ']']).to_owned()));
+        names.extend(
+            me.address.rsplit_once(':').map(|(host, _)| host.trim_matches(['[', ']']).to_owned()),
+        );
         let _gossip =
             super::gossip(&hub, &front.dir, endpoint.address, Some(me.gossip_port), &names).await?;
         let _webhooks = args.webhooks.listen_at(&hub, me.webhook_port).await?;

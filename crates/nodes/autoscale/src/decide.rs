@@ -22,7 +22,7 @@ use crate::{
 /// Returns the plan for one cluster. Equal input gives an equal plan.
 pub fn decide(observed: &Observed) -> Plan {
     let (reporting, scaling): (Vec<_>, Vec<_>) =
-        observed.autoscalers.iter().partition(|it| it.1.only_reports);
+        observed.autoscalers.iter().partition(|(_, spec)| spec.only_reports);
     let groups: Vec<&Group> = observed.objects.groups.values().flatten().collect();
     let mut round = run(observed, &scaling, &groups, observed.memory.timers.clone());
     let mut plan = Plan::default();

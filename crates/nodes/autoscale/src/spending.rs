@@ -6,8 +6,8 @@ use kogge_model::Node;
 use crate::round::{Round, Supply};
 
 fn gpus(node: &Node) -> u64 {
-    let devices = node.allocatable.iter().filter(|it| it.0.is_gpu());
-    devices.map(|it| it.1.max(0).unsigned_abs()).fold(0, u64::saturating_add)
+    let devices = node.allocatable.iter().filter(|(name, _)| name.is_gpu());
+    devices.map(|(_, count)| count.max(0).unsigned_abs()).fold(0, u64::saturating_add)
 }
 
 impl Supply<'_> {

@@ -138,12 +138,12 @@ impl<'a> Catalog<'a> {
         read: impl Future<Output = Result<V, Error>>,
     ) -> Result<V, Error> {
         let known = lock(cache).get(&key).cloned();
-        if let Some((value, _)) = known.as_ref().filter(|it| Instant::now() < it.1) {
+        if let Some((value, _)) = known.as_ref().filter(|(_, expiry)| Instant::now() < *expiry) {
             return value.clone();
         }
         let value = self.limited(service, read).await;
         if value.as_ref().is_err_and(Error::is_passing) {
-            return known.map_or(value, |it| it.0);
+            return known.map_or(value, |(stale, _)| stale);
         }
         let mut cache = lock(cache);
         let now = Instant::now();

@@ -43,11 +43,11 @@ pub(crate) async fn find(
         }
     }
     let Some(smallest) = machines.iter().cloned().reduce(Machine::smaller) else {
-        let causes = text::list(unknown.iter().map(|it| &it.1), 1);
+        let causes = text::list(unknown.iter().map(|(_, cause)| cause), 1);
         return Err(invalid(&format!("{causes}; correct the group's instance types")));
     };
     if !unknown.is_empty() {
-        let names = text::list(unknown.iter().map(|it| &it.0.instance_type), 5);
+        let names = text::list(unknown.iter().map(|(launch, _)| &launch.instance_type), 5);
         warnings.push(format!("AWS does not describe the instance types {names}; remove them"));
     }
     if machines.iter().any(|it| !smallest.is_like(it)) {

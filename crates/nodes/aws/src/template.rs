@@ -138,8 +138,8 @@ fn add_managed(template: &mut NodeTemplate, managed: &ManagedGroup) {
     }
     template.labels.extend(managed.labels.clone().unwrap_or_default());
     for taint in managed.taints.iter().flatten().cloned() {
-        let known = EFFECTS.iter().find(|it| it.1 == taint.effect);
-        let effect = known.map_or(taint.effect, |it| it.0.to_owned());
+        let known = EFFECTS.iter().find(|(_, in_aws)| *in_aws == taint.effect);
+        let effect = known.map_or(taint.effect, |&(effect, _)| effect.to_owned());
         let value = taint.value.unwrap_or_default();
         taints::set(
             &mut template.taints,

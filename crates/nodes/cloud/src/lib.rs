@@ -117,10 +117,10 @@ impl Cloud {
         self.instances.retain(|instance| !is_gone(instance));
         let shortage = self.start(now, behaviour);
         let answer = Answer { instances: self.instances().collect(), shortage };
-        if self.answers.back().is_none_or(|last| last.1 != answer) {
+        if self.answers.back().is_none_or(|(_, last)| *last != answer) {
             self.answers.push_back((now, answer));
         }
-        while self.answers.get(1).is_some_and(|next| next.0 + behaviour.answer_time <= now) {
+        while self.answers.get(1).is_some_and(|(time, _)| *time + behaviour.answer_time <= now) {
             self.answers.pop_front();
         }
     }
@@ -151,7 +151,8 @@ impl Cloud {
             counts.zip(self.instances.iter_mut().filter(|it| it.started.is_none()))
         {
             let limits = [(behaviour.quota, Shortage::Quota), (behaviour.stock, Shortage::Stock)];
-            let reached = limits.into_iter().find(|it| it.0.is_some_and(|most| most <= machines));
+            let reached =
+                limits.into_iter().find(|(limit, _)| limit.is_some_and(|most| most <= machines));
             if let Some((_, shortage)) = reached {
                 return Some(shortage);
             }
@@ -173,7 +174,7 @@ impl Cloud {
 
     /// Returns the group as it was `answer_time` before the last step, or at the first step.
     pub fn answer(&self) -> Answer {
-        self.answers.front().map(|it| it.1.clone()).unwrap_or_default()
+        self.answers.front().map(|(_, answer)| answer.clone()).unwrap_or_default()
     }
 
     /// Returns the number of machines that cost money.
@@ -202,7 +203,7 @@ impl Cloud {
             let gone = instance.removed.map(|time| time + behaviour.stop_time);
             [since, after(behaviour.taint_time), after(behaviour.device_time), gone]
         };
-        let answer = self.answers.get(1).map(|it| it.0 + behaviour.answer_time);
+        let answer = self.answers.get(1).map(|(time, _)| *time + behaviour.answer_time);
         let times = self.instances.iter().flat_map(of_instance).chain([answer]).flatten();
         times.filter(|time| now < *time).min()
     }

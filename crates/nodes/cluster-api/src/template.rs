@@ -38,8 +38,9 @@ pub(crate) fn read(group: &Value, infrastructure: &Value) -> Result<NodeTemplate
 
 /// Returns a warning for each annotation of cluster-autoscaler that has no effect.
 pub(crate) fn warnings(group: &Value) -> Vec<String> {
-    let is_known =
-        |name: &str| OTHER_ANNOTATIONS.contains(&name) || RESOURCES.iter().any(|it| it.0 == name);
+    let is_known = |name: &str| {
+        OTHER_ANNOTATIONS.contains(&name) || RESOURCES.iter().any(|(known, _)| *known == name)
+    };
     let is_unsupported = |key: &String| {
         key.starts_with(OPTIONS_PREFIX) || key.strip_prefix(PREFIX).is_some_and(|it| !is_known(it))
     };
@@ -104,7 +105,7 @@ fn labels(group: &Value, infrastructure: &Value) -> Result<Labels, String> {
 
 /// Whether Cluster API copies a label from a Machine to its Node.
 fn reaches_node(key: &str) -> bool {
-    let domain = key.split_once('/').map_or(key, |it| it.0);
+    let domain = key.split_once('/').map_or(key, |(domain, _)| domain);
     let is_within = |parent: &str| {
         domain.strip_suffix(parent).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
     };

@@ -76,7 +76,7 @@ pub(crate) fn failure(config: &Config, method: &str, status: &Status) -> Failure
 }
 
 fn kind(method: &str, code: Code, message: &str) -> ErrorKind {
-    let named = classify(message).map(|it| it.0);
+    let named = classify(message).map(|(kind, _)| kind);
     let named = named.filter(|kind| method == INCREASE || *kind == ErrorKind::Throttled);
     match (code, named) {
         (Code::PermissionDenied | Code::Unauthenticated, _) => ErrorKind::RightsMissing,

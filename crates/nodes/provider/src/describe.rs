@@ -184,8 +184,8 @@ impl Update {
         spec.price = group.price.clone().or(spec.price.take());
         update.list_instances(&group, bounded(&group, size), now);
         let is_ready = |id: &&String| nodes.of(id).any(|node| node.is_ready);
-        let running = group.instances.iter().filter(|it| *it.1 == InstanceState::Running);
-        let ready = running.map(|it| it.0).filter(is_ready).count();
+        let running = group.instances.iter().filter(|(_, state)| **state == InstanceState::Running);
+        let ready = running.map(|(id, _)| id).filter(is_ready).count();
         update.status.ready_nodes = u32::try_from(ready).unwrap_or(u32::MAX);
         update.status.coming_nodes = size.saturating_sub(update.status.ready_nodes);
         update.report(&group, now);

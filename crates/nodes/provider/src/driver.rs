@@ -106,7 +106,9 @@ impl Driver {
         let mut round = Round { has_failed: listed.groups.is_err(), ..Round::default() };
         let groups = self.complete(listed.groups, &own);
         let is_obsolete = |id: &str| id == NO_GROUP && !groups.contains_key(id);
-        round.deletions.extend(own.iter().filter(|it| is_obsolete(it.0)).map(|it| (*it.1).clone()));
+        round.deletions.extend(
+            own.iter().filter(|(id, _)| is_obsolete(id)).map(|(_, group)| (*group).clone()),
+        );
         self.trackers.retain(|id, _| groups.contains_key(id));
         self.misses.retain(|id, _| groups.get(id).is_some_and(Result::is_err));
         let mut taken: BTreeSet<String> =

@@ -109,10 +109,12 @@ impl Tracker {
             group.size = size;
             group.shortage = None;
         }
-        for (_, state) in group.instances.iter_mut().filter(|it| self.removed.contains_key(it.0)) {
+        for (_, state) in
+            group.instances.iter_mut().filter(|(id, _)| self.removed.contains_key(*id))
+        {
             *state = InstanceState::Deleting;
         }
-        if let Some((error, _)) = self.failure.as_ref().filter(|it| it.0.is_shortage()) {
+        if let Some((error, _)) = self.failure.as_ref().filter(|(error, _)| error.is_shortage()) {
             group.shortage = Some(error.clone());
         }
         if let Some((error, _)) = &self.fault {
@@ -195,7 +197,7 @@ impl Tracker {
 
     /// Returns the next time after `time` at which a wait ends.
     pub fn next_change(&self, time: Timestamp) -> Option<Timestamp> {
-        let retry = self.failure.as_ref().map_or(self.certain_from, |it| it.1);
+        let retry = self.failure.as_ref().map_or(self.certain_from, |(_, retry)| *retry);
         Some(retry.max(self.certain_from)).filter(|next| time < *next)
     }
 }

@@ -57,7 +57,7 @@ pub(crate) fn classify(pods: &[Arc<Pod>]) -> (Vec<Arc<Pod>>, Vec<ClassId>) {
             labels: if read.is_empty() {
                 Vec::new()
             } else {
-                pod.labels.iter().filter(|it| read.contains(it.0.as_str())).collect()
+                pod.labels.iter().filter(|(key, _)| read.contains(key.as_str())).collect()
             },
         };
         let own = key();
@@ -82,14 +82,14 @@ fn number_specs(pods: &[Arc<Pod>]) -> (Vec<&PodSpec>, Vec<usize>) {
     let mut before: Option<(&Arc<PodSpec>, usize)> = None;
     for pod in pods {
         // The comparison of two `Arc`s starts with their addresses.
-        let id = before.filter(|it| *it.0 == pod.spec).map_or_else(
+        let id = before.filter(|(spec, _)| **spec == pod.spec).map_or_else(
             || {
                 *known.entry(&pod.spec).or_insert_with(|| {
                     specs.push(&pod.spec);
                     specs.len() - 1
                 })
             },
-            |it| it.1,
+            |(_, id)| id,
         );
         ids.push(id);
         before = Some((&pod.spec, id));

@@ -89,7 +89,8 @@ impl Counts {
             let Some(domain) = position.domains[key].filter(|_| counts) else { continue };
             let now = self.pods[counter].add(&domain, more);
             if filter.is_some() {
-                for (level, sign) in [(now - more, -1), (now, 1)].into_iter().filter(|it| it.0 > 0)
+                for (level, sign) in
+                    [(now - more, -1), (now, 1)].into_iter().filter(|(level, _)| *level > 0)
                 {
                     self.levels[counter].add(&level, sign);
                 }

@@ -84,7 +84,7 @@ impl Snapshot {
         let mut volumes: BTreeSet<&(String, String)> = attached.collect();
         let new: Vec<_> = class.needs.attachments.iter().filter(|it| volumes.insert(it)).collect();
         new.iter().all(|(driver, _)| {
-            let count = volumes.iter().filter(|it| it.0 == *driver).count();
+            let count = volumes.iter().filter(|(other, _)| other == driver).count();
             limits.get(driver).is_none_or(|limit| count <= *limit)
         })
     }
@@ -215,7 +215,8 @@ impl Snapshot {
                 first_untolerated(&node.taints, &pod.spec.tolerations, &soft).is_some();
             let is_kin =
                 |other: &ClassId| pod.owner.is_some() && self.pod(*other).owner == pod.owner;
-            let kin: i64 = pods.iter().filter(|it| is_kin(it.0)).map(|it| it.1).sum();
+            let kin: i64 =
+                pods.iter().filter(|(other, _)| is_kin(other)).map(|(_, count)| count).sum();
             let share = |free: i64, all: i64, ask: i64| {
                 i128::from(free - ask) * 1000 / i128::from(all.max(1))
             };

@@ -84,8 +84,8 @@ impl<T: Ord> Numbers<T> {
 
     fn into_list(self) -> Vec<T> {
         let mut all: Vec<(T, usize)> = self.0.into_iter().collect();
-        all.sort_by_key(|it| it.1);
-        all.into_iter().map(|it| it.0).collect()
+        all.sort_by_key(|(_, number)| *number);
+        all.into_iter().map(|(item, _)| item).collect()
     }
 }
 
@@ -169,8 +169,9 @@ impl Builder<'_> {
                 return Term { selector: rule.selector.clone(), namespaces: None };
             }
             Some(selector) => {
-                let selected = self.namespaces.iter().filter(|it| selector.matches(it.1));
-                names.extend(selected.map(|it| it.0.clone()));
+                let selected =
+                    self.namespaces.iter().filter(|(_, labels)| selector.matches(labels));
+                names.extend(selected.map(|(name, _)| name.clone()));
             }
             None if names.is_empty() => names.extend([owner.namespace.clone()]),
             None => {}

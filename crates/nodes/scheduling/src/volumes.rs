@@ -215,9 +215,9 @@ impl Storage {
         }
         let class = match &claim.class {
             Some(name) => self.classes.get_key_value(name),
-            None => self.classes.iter().find(|it| it.1.is_default),
+            None => self.classes.iter().find(|(_, class)| class.is_default),
         };
-        let late = class.filter(|it| it.1.binds_late && claim.volume.is_empty());
+        let late = class.filter(|(_, class)| class.binds_late && claim.volume.is_empty());
         let (name, class) = late.ok_or("pod has unbound immediate PersistentVolumeClaims")?;
         needs.has_unbound = true;
         needs.terms.extend(self.terms_of_unbound(claim, name, class));

@@ -68,7 +68,7 @@ pub(super) fn examine<'a>(
     let has_nominee = machine.pods.iter().any(|it| round.pod(*it).node.is_none());
     require(!machine.is_awaited && !has_nominee, "Needed", || "waiting pods fit on it".to_owned())?;
     let pods = || machine.pods.iter().map(|number| (*number, round.pod(*number)));
-    let utilization = utilization(&machine.node.allocatable, pods().map(|it| &**it.1));
+    let utilization = utilization(&machine.node.allocatable, pods().map(|(_, pod)| &**pod));
     require(machine.is_draining || utilization <= MAX_UTILIZATION, "Needed", || {
         format!("pods request more than {MAX_UTILIZATION} % of it")
     })?;
@@ -232,7 +232,7 @@ fn utilization<'a>(allocatable: &Resources, pods: impl Iterator<Item = &'a Pod>)
         }
     }
     // The GPUs are most of the price of their node.
-    let gpus = size.iter().find(|it| it.0.as_str().ends_with("gpu"));
+    let gpus = size.iter().find(|(name, _)| name.as_str().ends_with("gpu"));
     gpus.map_or_else(|| utilization_of(&size, &used), |(name, all)| percent(used.get(&name), all))
 }
 

@@ -72,7 +72,7 @@ pub(super) fn replace(
         }
     }
     for (machine, since) in
-        round.machines.iter_mut().zip(timers).filter(|it| it.0.owner == Some(owner))
+        round.machines.iter_mut().zip(timers).filter(|(machine, _)| machine.owner == Some(owner))
     {
         machine.memory.replaceable_since = since;
     }

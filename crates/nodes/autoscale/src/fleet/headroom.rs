@@ -54,7 +54,7 @@ fn spread(mut total: u64, bounds: &[u64]) -> Vec<u64> {
 fn as_much_as_helps(hosts: &[Host]) -> Vec<u64> {
     let all: u64 = hosts.iter().map(|it| it.most).sum();
     let part = |(at, host): (usize, &Host)| {
-        let others = hosts.iter().enumerate().filter(|it| it.0 != at);
+        let others = hosts.iter().enumerate().filter(|(index, _)| *index != at);
         let needs = others.map(|(_, lost)| lost.load.saturating_sub(all - host.most - lost.most));
         needs.max().unwrap_or(0).min(host.most)
     };

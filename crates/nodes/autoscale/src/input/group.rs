@@ -86,7 +86,7 @@ impl Group {
             return Err(format!("spec.desiredSize: may not be more than {LARGEST}"));
         }
         let template = template(&name, &spec)?;
-        if let Some((resource, _)) = template.allocatable.iter().find(|it| it.1 < 0) {
+        if let Some((resource, _)) = template.allocatable.iter().find(|(_, amount)| *amount < 0) {
             return Err(format!(
                 "spec.template.capacity.{}: may not be negative",
                 resource.as_str()
@@ -107,7 +107,10 @@ impl Group {
             target,
             price: spec.price.as_deref().map(millionths),
             priority: spec.priority.unwrap_or(0),
-            shortage: shortages.into_iter().find(|it| holds(it.0)).map(|it| it.1),
+            shortage: shortages
+                .into_iter()
+                .find(|(condition, _)| holds(condition))
+                .map(|(_, text)| text),
             fault: find_condition(&status.conditions, READY)
                 .filter(|it| !it.is_true())
                 .map(|it| it.message.clone()),

@@ -71,7 +71,7 @@ impl NodePool {
         Some(Self {
             rest,
             taints: taints.map(Taint::from_value).collect::<Result<_, _>>().ok()?,
-            can_grow: amounts.iter().all(|it| it.1 > 0),
+            can_grow: amounts.iter().all(|(_, amount)| *amount > 0),
             coming: u32::try_from(used.get(&count) - ready).unwrap_or(0),
         })
     }

@@ -100,8 +100,9 @@ impl<'a> Search<'a> {
         nodes.sort_by_key(|offer| (self.problem.offers[*offer].cost, *offer));
         let pairs = (0..nodes.len()).flat_map(|one| (0..=one).map(move |other| (one, other)));
         let without = |(one, other): (usize, usize)| {
-            let kept = nodes.iter().enumerate().filter(|it| it.0 != one && it.0 != other);
-            kept.map(|it| *it.1).collect::<Vec<usize>>()
+            let kept =
+                nodes.iter().enumerate().filter(|(index, _)| *index != one && *index != other);
+            kept.map(|(_, offer)| *offer).collect::<Vec<usize>>()
         };
         let rests: BTreeSet<Vec<usize>> = pairs.map(without).collect();
         for kept in &rests {

@@ -112,7 +112,9 @@ impl<'a> Problem<'a> {
     /// Returns the priorities that have pods without a place, the highest first, with their numbers.
     pub fn unplaced(&self, packing: &Packing) -> Vec<(i64, i64)> {
         let mut left: BTreeMap<i64, i64> = BTreeMap::new();
-        for (priority, pods) in self.priorities.iter().zip(&packing.left).filter(|it| *it.1 > 0) {
+        for (priority, pods) in
+            self.priorities.iter().zip(&packing.left).filter(|(_, pods)| **pods > 0)
+        {
             *left.entry(*priority).or_default() += pods;
         }
         left.into_iter().rev().collect()
@@ -172,7 +174,8 @@ fn orders(snapshot: &Snapshot, demand: &[Demand], total: &Resources) -> Vec<Vec<
             let class = demand[*at].class;
             let pod = snapshot.pod(demand[*at].class);
             let requests = &pod.spec.requests;
-            let has_devices = requests.iter().any(|it| matches!(it.0, ResourceName::Other(_)));
+            let has_devices =
+                requests.iter().any(|(name, _)| matches!(name, ResourceName::Other(_)));
             let is_picky = has_devices
                 || !snapshot.is_plain(class)
                 || !pod.claims.is_empty()

@@ -95,7 +95,7 @@ fn autoscaler<'a>(name: &'a str, spec: &'a Spec, timers: &mut Timers) -> Autosca
 fn supply<'a>(observed: &Observed, group: &'a Group, timers: &mut Timers) -> Supply<'a> {
     let mut memory = timers.groups.remove(&group.name).unwrap_or_default();
     Pause::forget(&mut memory.pause, observed.now);
-    if memory.revision.is_some_and(|it| it.0 != group.revision) {
+    if memory.revision.is_some_and(|(revision, _)| revision != group.revision) {
         memory.revision = Some((group.revision, observed.now));
         memory.sample = None;
     } else if memory.revision.is_none() && group.target > 0 {
@@ -130,7 +130,7 @@ fn machines<'a>(
     let by_name: HashMap<&str, usize> = groups.iter().map(|it| it.name.as_str()).zip(0..).collect();
     let mut by_id: HashMap<&str, usize> = HashMap::new();
     for (at, group) in groups.iter().enumerate() {
-        let listed = group.instances.iter().flatten().map(|it| it.0);
+        let listed = group.instances.iter().flatten().map(|(id, _)| id);
         by_id.extend(listed.chain(&group.removing).map(|id| (id.as_str(), at)));
     }
     by_id.remove("");

@@ -82,7 +82,7 @@ pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
 }
 
 fn missing(group: &Group, registered: &BTreeSet<&str>, present: usize) -> Vec<Missing> {
-    let listed = group.instances.iter().flatten().map(|it| it.0);
+    let listed = group.instances.iter().flatten().map(|(id, _)| id);
     let listed = listed.filter(|id| !registered.contains(id.as_str()));
     let mut missing: Vec<Missing> = listed
         .map(|id| Missing { id: id.clone(), state: group.state_of(id) })

@@ -171,8 +171,9 @@ fn record_arrival(round: &mut Round<'_>, at: usize) {
         .memory
         .purpose
         .as_ref()
-        .filter(|it| window.contains(&node.created.duration_since(it.0)));
-    let purpose = recent.filter(|_| !autoscaler.spec.only_reports).map(|it| it.1.as_str());
+        .filter(|(since, _)| window.contains(&node.created.duration_since(*since)));
+    let purpose =
+        recent.filter(|_| !autoscaler.spec.only_reports).map(|(_, purpose)| purpose.as_str());
     autoscaler.memory.record(NodeChange {
         node: node.name.clone(),
         group: supply.group.name.clone(),

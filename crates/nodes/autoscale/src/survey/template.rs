@@ -51,7 +51,7 @@ pub(super) fn is_startup_taint(key: &str, further: &[String]) -> bool {
 
 /// Returns the extended resources of a node, such as GPUs.
 fn devices(node: &Node) -> impl Iterator<Item = (ResourceName, i64)> {
-    node.allocatable.iter().filter(|it| matches!(it.0, ResourceName::Other(_)))
+    node.allocatable.iter().filter(|(name, _)| matches!(name, ResourceName::Other(_)))
 }
 
 pub(super) fn lacks_devices(node: &Node, template: &Node) -> bool {
@@ -90,7 +90,7 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let surroundings = &round.observed.objects.surroundings;
     let declared = &supply.group.template;
     // Nodes from before a change of the template predict nothing.
-    let since = supply.memory.revision.map(|it| it.1).unwrap_or_default();
+    let since = supply.memory.revision.map(|(_, since)| since).unwrap_or_default();
     let live = members.iter().map(|number| (Some(*number), &round.machines[*number]));
     let live = live.filter(|(_, it)| it.stage == Stage::Ready && since <= it.node.created);
     let mut samples: Vec<(Option<usize>, &Node)> =
@@ -98,8 +98,9 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let last = supply.memory.sample.as_ref().map(|sample| recall(round, sample, declared));
     samples.splice(..0, last.iter().map(|node| (None, node)));
     let youngest = samples.iter().max_by_key(|(_, node)| node.created).copied();
-    let birth =
-        youngest.and_then(|it| birth_of(round, it.0?, declared)).or(supply.memory.birth.clone());
+    let birth = youngest
+        .and_then(|(machine, _)| birth_of(round, machine?, declared))
+        .or(supply.memory.birth.clone());
     let mut template = match youngest {
         Some((_, node)) => {
             like(node, birth.as_ref().filter(|it| it.created == node.created), &samples, declared)
@@ -126,7 +127,9 @@ pub(super) fn correct(round: &mut Round<'_>, at: usize, members: &[usize]) {
     let reported = samples.iter().filter_map(|(_, node)| surroundings.volume_limits(&node.name));
     let remembered = || supply.memory.sample.as_ref()?.limits.clone().map(Arc::new);
     let limits = reported.max_by_key(|it| it.len()).or_else(remembered);
-    let sample = youngest.and_then(|it| it.0).or(samples.last().and_then(|it| it.0));
+    let sample = youngest
+        .and_then(|(machine, _)| machine)
+        .or(samples.last().and_then(|(machine, _)| *machine));
     let supply = &mut round.supplies[at];
     supply.memory.birth = birth;
     supply.template = Arc::new(template);
@@ -143,7 +146,7 @@ fn birth_of(round: &Round<'_>, at: usize, declared: &Node) -> Option<Birth> {
     (is_fresh(node, round.now) || has_started == Some(false)).then(|| Birth {
         created: node.created,
         taints: node.taints.iter().map(|it| it.key.clone()).collect(),
-        differing: differing.map(|it| it.0.clone()).collect(),
+        differing: differing.map(|(key, _)| key.clone()).collect(),
     })
 }
 
@@ -155,7 +158,8 @@ fn like(
     samples: &[(Option<usize>, &Node)],
     declared: &Node,
 ) -> Node {
-    let twice = |has: &dyn Fn(&Node) -> bool| 2 * samples.iter().filter(|it| has(it.1)).count();
+    let twice =
+        |has: &dyn Fn(&Node) -> bool| 2 * samples.iter().filter(|(_, node)| has(node)).count();
     let mut template = Node {
         labels: youngest.labels.clone(),
         taints: youngest.taints.clone(),
@@ -219,7 +223,8 @@ pub(crate) fn remember(round: &mut Round<'_>, at: usize) {
     let Some(supply) = machine.supply.filter(|_| machine.stage == Stage::Ready) else { return };
     let node = machine.node;
     let memory = &mut round.supplies[supply].memory;
-    let earlier = memory.sample.as_ref().map(|it| it.created).max(memory.revision.map(|it| it.1));
+    let earlier =
+        memory.sample.as_ref().map(|it| it.created).max(memory.revision.map(|(_, since)| since));
     if Some(node.created) < earlier {
         return;
     }

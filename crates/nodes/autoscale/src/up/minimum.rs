@@ -22,7 +22,7 @@ pub(crate) fn average_pod(round: &Round<'_>, owner: usize) -> Resources {
     if round.autoscalers[owner].spec.min_pods > 0 {
         let all = round
             .machines_of(owner)
-            .flat_map(|it| &it.1.pods)
+            .flat_map(|(_, machine)| &machine.pods)
             .chain(&round.autoscalers[owner].served);
         for pod in all.map(|it| round.pod(*it)).filter(|it| has_to_move(it) && !it.deleting()) {
             pods += 1;
@@ -72,7 +72,8 @@ pub(super) fn keep_headroom(round: &mut Round<'_>, owner: usize) {
         return;
     }
     let is_up = |at: &usize| matches!(round.machines[*at].stage, Stage::Ready | Stage::Starting);
-    let nodes = (0..round.machines.len()).filter(is_up).chain(round.future.iter().map(|it| it.0));
+    let nodes =
+        (0..round.machines.len()).filter(is_up).chain(round.future.iter().map(|(node, _)| *node));
     let lacking = nodes.fold(*pods, |rest, at| rest.saturating_sub(round.headroom_on(owner, at)));
     let (supplies, offers) = offers(round, owner, one);
     let holds = |offer: &Offer| {

@@ -39,7 +39,7 @@ pub(crate) fn offers(
     };
     let able: Vec<_> =
         round.supplies_of(owner).filter(|(_, supply)| supply.available(round.now) > 0).collect();
-    let ranks: BTreeSet<_> = able.iter().map(|it| rank(it.1)).collect();
+    let ranks: BTreeSet<_> = able.iter().map(|(_, supply)| rank(supply)).collect();
     let offer = |(at, supply): (usize, &Supply<'_>)| {
         let offer = Offer {
             pattern: supply.pattern.clone()?,
@@ -74,6 +74,6 @@ fn size(node: &Resources, requests: &Resources) -> u64 {
         };
         i128::from(amount) * UNIT / i128::from(requests.get(&name).max(least))
     };
-    u64::try_from(node.iter().filter(|it| is_paid(&it.0)).map(part).sum::<i128>())
+    u64::try_from(node.iter().filter(|(name, _)| is_paid(name)).map(part).sum::<i128>())
         .unwrap_or(u64::MAX)
 }

@@ -34,8 +34,9 @@ pub(super) fn limits(round: &Round<'_>, owner: usize) -> u64 {
 
 /// Starts the record of a plan for `demand`, before its pods leave the queues.
 pub(super) fn begin(round: &Round<'_>, queues: &[Queue], demand: &[Demand]) -> Promise {
-    let asking = queues.iter().zip(demand).filter(|it| it.1.pods > 0);
-    let youngest = asking.filter_map(|it| it.0.pods.first()).map(|it| round.pod(*it).created).max();
+    let asking = queues.iter().zip(demand).filter(|(_, asked)| asked.pods > 0);
+    let youngest =
+        asking.filter_map(|(queue, _)| queue.pods.first()).map(|it| round.pod(*it).created).max();
     Promise { youngest: youngest.unwrap_or_default(), ..Promise::default() }
 }
 
@@ -46,7 +47,7 @@ pub(super) fn complete(
     owner: usize,
     result: impl Iterator<Item = (Demand, i64)>,
 ) {
-    for (demand, served) in result.filter(|it| it.0.pods > 0) {
+    for (demand, served) in result.filter(|(demand, _)| demand.pods > 0) {
         let key = fingerprint(round, demand.class);
         for (counts, pods) in
             [(&mut promise.served, served), (&mut promise.refused, demand.pods - served)]
@@ -98,7 +99,7 @@ pub(super) fn is_supplied(round: &Round<'_>, promise: &Promise) -> bool {
     let arrived: BTreeSet<usize> = new.filter_map(|it| it.supply).collect();
     let bringing =
         round.supplies.iter().enumerate().filter(|(at, it)| it.coming > 0 || arrived.contains(at));
-    let bringing: BTreeSet<&String> = bringing.map(|it| &it.1.group.name).collect();
+    let bringing: BTreeSet<&String> = bringing.map(|(_, supply)| &supply.group.name).collect();
     promise.groups.iter().all(|name| bringing.contains(name))
 }
 
@@ -118,7 +119,7 @@ pub(super) fn finish_requests(round: &mut Round<'_>, owner: usize, promise: &Pro
         }
         lacking.extend((by > 0).then_some((at, by)));
     }
-    let all: usize = lacking.iter().map(|it| it.1).sum();
+    let all: usize = lacking.iter().map(|(_, count)| *count).sum();
     let nodes = lacking.iter().flat_map(|(at, by)| std::iter::repeat_n(*at, *by));
     let cost = nodes.map(|at| round.supplies[at].cost()).sum();
     let is_allowed = || all <= round.allowance(owner) && round.left(owner).covers(cost);
@@ -126,7 +127,7 @@ pub(super) fn finish_requests(round: &mut Round<'_>, owner: usize, promise: &Pro
         return false;
     }
     for (at, by) in lacking {
-        let purpose = round.supplies[at].memory.purpose.clone().unwrap_or_default().1;
+        let (_, purpose) = round.supplies[at].memory.purpose.clone().unwrap_or_default();
         round.grow(at, by, &purpose);
         for _ in 0..by {
             round.add_future(at);

@@ -29,7 +29,7 @@ pub(super) fn open_nodes(round: &Round<'_>) -> Vec<usize> {
         matches!(machine.stage, Stage::Ready | Stage::Starting) && !machine.is_draining
     };
     let mut open: Vec<usize> = (0..round.machines.len()).filter(is_open).collect();
-    open.extend(round.future.iter().map(|it| it.0));
+    open.extend(round.future.iter().map(|(node, _)| *node));
     open.sort_by_key(|at| {
         round.machines.get(*at).is_some_and(|it| it.memory.unneeded_since.is_some())
     });
@@ -106,7 +106,7 @@ fn limit_to_budget(
     let cost = |offer: usize| round.supplies[supplies[offer]].cost();
     let mut limits = vec![0; offers.len()];
     let mut left = round.left(owner);
-    for (offer, _) in packing.nodes.iter().zip(allowed).filter(|it| it.1) {
+    for (offer, _) in packing.nodes.iter().zip(allowed).filter(|(_, is_allowed)| *is_allowed) {
         limits[*offer] += 1;
         left = left.minus(cost(*offer));
     }
@@ -144,7 +144,7 @@ fn allowed(round: &Round<'_>, owner: usize, queues: &mut [Queue]) -> Vec<Demand>
     let delivering = round
         .supplies_of(owner)
         .filter(|(at, it)| it.coming + it.available(round.now) > 0 || starting.contains(at));
-    let patterns: Vec<_> = delivering.filter_map(|it| it.1.pattern.as_ref()).collect();
+    let patterns: Vec<_> = delivering.filter_map(|(_, supply)| supply.pattern.as_ref()).collect();
     let counts = |pod: &Pod| has_to_move(pod) && !pod.deleting() && pod.namespace != KUBE_SYSTEM;
     let running = || {
         let pods = round.machines_of(owner).flat_map(|(_, machine)| &machine.pods);
@@ -215,7 +215,8 @@ fn request(round: &mut Round<'_>, packing: &Packing, demand: &[Demand], supplies
         let mut workloads: BTreeMap<_, (&Pod, i64)> = BTreeMap::new();
         for (at, count) in pods {
             let pod = round.snapshot.pod(demand[at].class);
-            workloads.entry((&pod.namespace, &pod.owner)).or_insert((pod, 0)).1 += count;
+            let (_, total) = workloads.entry((&pod.namespace, &pod.owner)).or_insert((pod, 0));
+            *total += count;
         }
         let names = workloads.into_values().map(|(pod, count)| describe(pod, Some(count)));
         let purpose = format!("for {}", text::list(names, 2));
@@ -234,19 +235,20 @@ fn commit(round: &mut Round<'_>, packing: &Packing, queues: &mut [Queue]) {
         let queue = &mut queues[step.demand];
         round.snapshot.bind(step.node, queue.class, step.pods);
         let pods = take(queue, step.pods);
-        let verdict = if let Ok(at) = round.future.binary_search_by_key(&step.node, |it| it.0) {
-            let supply = round.future[at].1;
-            let name = round.supplies[supply].group.name.as_str();
-            let new_texts =
-                || (name.into(), format!("waiting for a new node of node group {name}").into());
-            let (group, message) = texts.entry(supply).or_insert_with(new_texts).clone();
-            let target = Some(Target::New { group, number: step.node });
-            Verdict { pods, target, event: Some((reason::TRIGGERED_SCALE_UP, message)) }
-        } else {
-            round.machines[step.node].is_awaited = true;
-            let event = on_present_node(round, step.node, round.pod(pods[0]));
-            Verdict { pods, target: Some(Target::Node(step.node)), event }
-        };
+        let verdict =
+            if let Ok(at) = round.future.binary_search_by_key(&step.node, |(node, _)| *node) {
+                let (_, supply) = round.future[at];
+                let name = round.supplies[supply].group.name.as_str();
+                let new_texts =
+                    || (name.into(), format!("waiting for a new node of node group {name}").into());
+                let (group, message) = texts.entry(supply).or_insert_with(new_texts).clone();
+                let target = Some(Target::New { group, number: step.node });
+                Verdict { pods, target, event: Some((reason::TRIGGERED_SCALE_UP, message)) }
+            } else {
+                round.machines[step.node].is_awaited = true;
+                let event = on_present_node(round, step.node, round.pod(pods[0]));
+                Verdict { pods, target: Some(Target::Node(step.node)), event }
+            };
         round.verdicts.push(verdict);
     }
 }

@@ -27,7 +27,9 @@ pub(crate) fn are_alike(a: &Value, b: &Value) -> bool {
 fn have_same_fields(a: &Value, b: &Value, skips: impl Fn(&str) -> bool) -> bool {
     let fields = |map| entries(map).filter(|(key, _)| !skips(key));
     fields(a).count() == fields(b).count()
-        && fields(a).zip(fields(b)).all(|(a, b)| a.0 == b.0 && is_same(a.0, a.1, b.1))
+        && fields(a)
+            .zip(fields(b))
+            .all(|((field, a), (other, b))| field == other && is_same(field, a, b))
 }
 
 fn is_same(field: &str, a: &Value, b: &Value) -> bool {

@@ -95,13 +95,14 @@ impl Allocation {
         capacity: u64,
         pods: &[(&Workload, Amounts)],
     ) -> (Rate, u128) {
-        let mut weights: Vec<u128> = pods.iter().map(|it| it.1[resource].into()).collect();
+        let mut weights: Vec<u128> =
+            pods.iter().map(|(_, amounts)| amounts[resource].into()).collect();
         let wanted = weights.iter().sum::<u128>();
         let capacity = u128::from(capacity.max(1));
         weights.push(capacity.saturating_sub(wanted));
         let shares = divide(cost, &weights);
-        for (pod, share) in pods.iter().zip(&shares) {
-            self.charge(pod.0, resource, *share);
+        for (&(workload, _), share) in pods.iter().zip(&shares) {
+            self.charge(workload, resource, *share);
         }
         self.idle[resource] += shares[pods.len()];
         let excess = wanted.saturating_sub(capacity);

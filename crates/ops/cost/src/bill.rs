@@ -45,7 +45,7 @@ impl Bill {
                 Some((&**name, it.as_ref().ok()?, cost.as_ref().ok()?))
             })
             .collect();
-        let lacks_controllers = gaps.iter().any(|it| it.1 == Gap::Controllers);
+        let lacks_controllers = gaps.iter().any(|(_, gap, _)| *gap == Gap::Controllers);
         let is_partial = fleet.is_selection || read.len() < clusters.len() || lacks_controllers;
         Ok(Self {
             advice: advise(&read, is_partial),

@@ -102,7 +102,7 @@ impl Cluster {
 
     /// Replaces the objects with those of a later reading. The samples of use stay.
     pub fn update(&mut self, mut later: Self) {
-        let of_use = self.gaps.iter().filter(|it| matches!(it.0, Gap::Metrics | Gap::Samples));
+        let of_use = self.gaps.iter().filter(|(gap, _)| matches!(gap, Gap::Metrics | Gap::Samples));
         later.gaps.extend(of_use.map(|(gap, reason)| (*gap, reason.clone())));
         *self = Self { usage: std::mem::take(&mut self.usage), ..later };
     }

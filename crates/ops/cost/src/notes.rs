@@ -51,7 +51,7 @@ pub(crate) fn warnings(bill: &Bill, view: &View) -> Vec<String> {
         .filter_map(|(name, result)| Some((name, None, result.as_ref().err()?)));
     let gaps = bill.gaps.iter().map(|(cluster, gap, reason)| (cluster, Some(*gap), reason));
     let mut folded: BTreeMap<_, Vec<&String>> = BTreeMap::new();
-    for (cluster, gap, reason) in unread.chain(gaps).filter(|it| view.has(it.0)) {
+    for (cluster, gap, reason) in unread.chain(gaps).filter(|(cluster, ..)| view.has(cluster)) {
         folded.entry((gap, reason.as_str())).or_default().push(cluster);
     }
     let sentence = |((gap, reason), names): ((Option<Gap>, &str), Vec<&String>)| {
@@ -73,13 +73,14 @@ pub(crate) fn warnings(bill: &Bill, view: &View) -> Vec<String> {
 }
 
 fn empty_selection(bill: &Bill, view: &View) -> Option<String> {
-    let selected = || bill.clusters.iter().filter(|it| view.has(it.0));
+    let selected = || bill.clusters.iter().filter(|(name, _)| view.has(name));
     if selected().next().is_none() {
         let reason = if view.clusters.is_some() { "matches the filter" } else { "has joined" };
         return Some(format!("No cluster {reason}."));
     }
     let namespace = view.namespace.as_ref()?;
-    let mut workloads = selected().flat_map(|it| it.1).flat_map(|it| it.workloads.keys());
+    let mut workloads =
+        selected().flat_map(|(_, allocation)| allocation).flat_map(|it| it.workloads.keys());
     (!workloads.any(|it| it.namespace == *namespace)).then(|| {
         format!("No pod, volume or load balancer was found in namespace {}.", printable(namespace))
     })
@@ -89,7 +90,8 @@ fn over_allocation(bill: &Bill, view: &View) -> Option<String> {
     let read =
         bill.clusters.iter().filter_map(|(name, result)| Some((name, result.as_ref().ok()?)));
     let excess = read.map(|(name, it)| (name, view.per.cents(it.over_allocated).0));
-    let (names, cents): (Vec<_>, Vec<_>) = excess.filter(|it| it.1 > 0 && view.has(it.0)).unzip();
+    let (names, cents): (Vec<_>, Vec<_>) =
+        excess.filter(|(name, cents)| *cents > 0 && view.has(name)).unzip();
     (!names.is_empty()).then(|| {
         format!(
             "Requests and use exceed the capacity of nodes on {}, by resources worth {} {}. The \

@@ -100,7 +100,7 @@ impl Report {
     /// Returns the rows without the total, so that each column adds up to it.
     pub fn csv(&self) -> String {
         let names = if self.by == By::Workload { "namespace,workload" } else { self.by.name() };
-        let parts = PARTS.map(|it| it.0).join(",");
+        let parts = PARTS.map(|(name, _)| name).join(",");
         let mut text = format!("{names},{parts},total,currency,per\n");
         for Row { subject, cost } in &self.rows {
             let names = match subject {

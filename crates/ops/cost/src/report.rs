@@ -54,7 +54,7 @@ impl Cost {
 
 impl Serialize for Cost {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let parts = PARTS.iter().map(|it| it.0).zip(self.0);
+        let parts = PARTS.iter().map(|(name, _)| *name).zip(self.0);
         serializer.collect_map(parts.chain([("total", self.total())]))
     }
 }
@@ -125,7 +125,7 @@ impl Bill {
         let mut unread = Vec::new();
         let mut total = Cost::default();
         let mut over_allocated = 0;
-        for (name, allocation) in self.clusters.iter().filter(|it| view.has(it.0)) {
+        for (name, allocation) in self.clusters.iter().filter(|(name, _)| view.has(name)) {
             let Ok(allocation) = allocation else {
                 unread.push(Row { subject: Subject::Unread { cluster: name.clone() }, cost: None });
                 continue;
@@ -137,9 +137,9 @@ impl Bill {
             }
         }
         let (rest, mut own): (Vec<_>, Vec<_>) =
-            costs.into_iter().partition(|it| it.0 >= Subject::OtherNamespaces);
-        own.sort_by_key(|it| Reverse(it.1.total()));
-        let rows = own.into_iter().chain(rest.into_iter().filter(|it| it.1.total().0 > 0));
+            costs.into_iter().partition(|(subject, _)| *subject >= Subject::OtherNamespaces);
+        own.sort_by_key(|(_, cost)| Reverse(cost.total()));
+        let rows = own.into_iter().chain(rest.into_iter().filter(|(_, cost)| cost.total().0 > 0));
         let rows = rows.map(|(subject, cost)| Row { subject, cost: Some(cost) }).chain(unread);
         let mut savings: Vec<_> = self.advice.iter().filter_map(|it| saving(it, view)).collect();
         savings.sort_by_key(|it| Reverse(it.cents));
@@ -163,8 +163,9 @@ impl Bill {
 /// Returns the costs of one cluster. A subject may occur several times.
 fn rows(cluster: &str, allocation: &Allocation, view: &View) -> Vec<(Subject, Cost)> {
     let workloads: Vec<_> = allocation.workloads.iter().collect();
-    let namespaces: Vec<_> = workloads.chunk_by(|a, b| a.0.namespace == b.0.namespace).collect();
-    let sum = |it: &(&Workload, &Rates)| it.1.iter().sum::<Rate>();
+    let namespaces: Vec<_> =
+        workloads.chunk_by(|(a, _), (b, _)| a.namespace == b.namespace).collect();
+    let sum = |(_, rates): &(&Workload, &Rates)| rates.iter().sum::<Rate>();
     let mut weights = vec![allocation.idle.iter().sum(), allocation.control_plane];
     weights.extend(namespaces.iter().map(|it| it.iter().map(sum).sum::<Rate>()));
     let shares = divide(view.per.cents(weights.iter().sum()).0, &weights);
@@ -201,13 +202,13 @@ fn is_selected(workload: &Workload, view: &View) -> bool {
 }
 
 fn saving(advice: &Advice, view: &View) -> Option<Saving> {
-    let selected = || advice.rates.iter().filter(|it| view.has(it.0));
-    let cents = view.per.cents(selected().map(|it| it.1).sum());
+    let selected = || advice.rates.iter().filter(|(cluster, _)| view.has(cluster));
+    let cents = view.per.cents(selected().map(|(_, rate)| rate).sum());
     (cents.0 > 0 && is_selected(&advice.workload, view)).then(|| Saving {
         namespace: advice.workload.namespace.clone(),
         workload: advice.workload.to_string(),
         container: advice.container.clone(),
-        clusters: selected().map(|it| it.0.clone()).collect(),
+        clusters: selected().map(|(cluster, _)| cluster.clone()).collect(),
         cents,
         changes: advice.changes.clone(),
         instruction: advice.instruction.clone(),

@@ -154,7 +154,7 @@ fn peak_of_departed_pods(instances: &[Instance], resource: usize) -> u64 {
             instance.inventory.usage.named_after(&instance.pod.workload, &instance.container.name);
         all.filter(|(pod, _)| !instance.inventory.pods.contains_key(pod))
     });
-    samples.map(|it| it.1.peak[resource]).max().unwrap_or(0)
+    samples.map(|(_, usage)| usage.peak[resource]).max().unwrap_or(0)
 }
 
 fn shown(resource: usize, amount: u64) -> String {

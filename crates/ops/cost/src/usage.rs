@@ -61,10 +61,10 @@ impl Usage {
         // The API server shortens the prefix of a generated name.
         let prefix: String = workload.name.chars().chain(['-']).take(58).collect();
         let pods = self.0.range((workload.namespace.clone(), prefix.clone())..);
-        pods.take_while(move |(pod, _)| pod.0 == workload.namespace && pod.1.starts_with(&prefix))
-            .filter_map(move |(pod, all)| {
-                Some((pod, all.iter().find(|it| it.container == container)?))
-            })
+        pods.take_while(move |((namespace, name), _)| {
+            *namespace == workload.namespace && name.starts_with(&prefix)
+        })
+        .filter_map(move |(pod, all)| Some((pod, all.iter().find(|it| it.container == container)?)))
     }
 
     pub fn of(&self, pod: &(String, String), container: &str) -> Option<&Samples> {

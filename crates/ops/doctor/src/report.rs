@@ -98,7 +98,7 @@ fn merged(findings: &[Finding]) -> Vec<(&Finding, Vec<&str>)> {
     for finding in findings {
         let cluster = finding.cluster.as_deref();
         let is_same = |it: &Finding| it.check == finding.check && it.outcome == finding.outcome;
-        match lines.iter_mut().find(|it| is_same(it.0)) {
+        match lines.iter_mut().find(|(first, _)| is_same(first)) {
             Some((_, clusters)) => clusters.extend(cluster),
             None => lines.push((finding, cluster.into_iter().collect())),
         }

@@ -43,10 +43,10 @@ pub fn set_spec(parent: &mut Value, name: &str, specs: &Specs) -> Option<Value> 
     let base = specs.values().next()?;
     parent["spec"] = base.clone();
     let mut groups: Vec<(Vec<Value>, Vec<&String>)> = Vec::new();
-    for (cluster, spec) in specs.iter().filter(|it| it.1 != base) {
+    for (cluster, spec) in specs.iter().filter(|(_, spec)| *spec != base) {
         let changes = changes("/spec", base, spec);
-        match groups.iter_mut().find(|it| it.0 == changes) {
-            Some(group) => group.1.push(cluster),
+        match groups.iter_mut().find(|(known, _)| *known == changes) {
+            Some((_, clusters)) => clusters.push(cluster),
             None => groups.push((changes, vec![cluster])),
         }
     }

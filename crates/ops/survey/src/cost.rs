@@ -59,7 +59,8 @@ pub async fn sheet(hub: &Client) -> Result<Sheet, Error> {
 }
 
 fn sheet_of(config_map: &Value) -> Result<Sheet, kogge_model::Error> {
-    let values = |field: &str| config_map[field].as_object().into_iter().flatten().map(|it| it.1);
+    let values =
+        |field: &str| config_map[field].as_object().into_iter().flatten().map(|(_, value)| value);
     let plain = values("data").map(|it| text(it).as_bytes().to_vec());
     // kubectl puts a file in UTF-16 into binaryData.
     let binary = values("binaryData").filter_map(|it| BASE64_STANDARD.decode(text(it)).ok());

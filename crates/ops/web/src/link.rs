@@ -34,14 +34,14 @@ impl Params {
     /// Returns a link to the same page with some parameters replaced.
     pub fn with(&self, changes: &[(&str, &str)]) -> String {
         let pairs = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let kept = pairs.filter(|it| changes.iter().all(|change| change.0 != it.0));
+        let kept = pairs.filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
         query(&kept.chain(changes.iter().copied()).collect::<Vec<_>>())
     }
 }
 
 /// Returns `?` and the parameters that have a value.
 pub fn query(pairs: &[(&str, &str)]) -> String {
-    let given = pairs.iter().filter(|it| !it.1.is_empty());
+    let given = pairs.iter().filter(|(_, value)| !value.is_empty());
     format!("?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish())
 }
 

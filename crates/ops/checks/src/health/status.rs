@@ -63,7 +63,8 @@ pub fn explanation(condition: &Value) -> String {
 
 /// Returns the text between the first `start` and the next `end`.
 pub fn between<'a>(message: &'a str, start: &str, end: char) -> Option<&'a str> {
-    message.split_once(start)?.1.split(end).next()
+    let (_, rest) = message.split_once(start)?;
+    rest.split(end).next()
 }
 
 /// Returns a finding that `kubectl describe` shows.

@@ -236,7 +236,7 @@ fn exceeded_quotas(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
     let quotas: BTreeMap<_, _> =
         refusals.filter_map(|(it, refusal)| Some((quota(it, refusal)?, refusal))).collect();
     let finding = |(quota, refusal): (ObjectKey, &str)| {
-        let amounts = excerpt(refusal.split_once(", ").map_or("", |it| it.1));
+        let amounts = excerpt(refusal.split_once(", ").map_or("", |(_, amounts)| amounts));
         let show = Command::on("describe", &quota, &[]);
         Finding::about(
             quota,

@@ -27,7 +27,7 @@ pub fn obstacle(hub: &Cluster, cluster: &Cluster, now: Timestamp) -> Option<Obst
     let is_own = |it: &&Object| is_source(it) || it.annotation(FLEET).is_none();
     let all = cluster.all(BACKUP).iter().filter(is_own).chain(by_hub.iter().copied());
     let newest = all.filter_map(|it| Some((completion(it)?, it.key()))).max();
-    if newest.as_ref().is_some_and(|it| now.duration_since(it.0) <= MAX_AGE) {
+    if newest.as_ref().is_some_and(|(completed, _)| now.duration_since(*completed) <= MAX_AGE) {
         return None;
     }
     let has_velero = !cluster.all(BACKUP).is_empty()

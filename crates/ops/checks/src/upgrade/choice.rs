@@ -42,8 +42,8 @@ fn recommend(observed: &Observed, cluster: &State, is_canary: bool) -> (Minor, V
         let reason = format!("The cluster is ahead of the recommended version, {best}.");
         return (current, vec![reason]);
     }
-    let blockers = cluster.removals.iter().filter(|it| it.1.level == Level::Blocker);
-    let blocked = blockers.map(|it| it.0).filter(|it| current < *it && *it <= best).min();
+    let blockers = cluster.removals.iter().filter(|(_, obstacle)| obstacle.level == Level::Blocker);
+    let blocked = blockers.map(|(minor, _)| *minor).filter(|it| current < *it && *it <= best).min();
     match blocked.filter(|it| support(observed, it.previous()).lasts()) {
         Some(it) => {
             let cause = format!("{it} removes an API that is in use. --to {it} lists the uses.");

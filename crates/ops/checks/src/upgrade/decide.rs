@@ -19,7 +19,8 @@ pub fn decide(observed: &Observed, options: &Options) -> Plan {
     };
     let clusters: Vec<ClusterPlan> = observed.clusters.iter().map(plan).collect();
     let rings = observed.clusters.iter().map(|it| options.ring(it));
-    let mut upgraded: Vec<_> = rings.zip(&clusters).filter(|it| !it.1.steps.is_empty()).collect();
+    let mut upgraded: Vec<_> =
+        rings.zip(&clusters).filter(|(_, cluster)| !cluster.steps.is_empty()).collect();
     upgraded.sort_by_key(|(ring, _)| {
         // Ring 2 goes before ring 10.
         let number = ring.and_then(|it| it.parse::<u32>().ok());

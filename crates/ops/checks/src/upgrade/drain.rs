@@ -104,8 +104,8 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
         let is_guarded = |it: &Pod| it.node.is_some() && !it.mirror && !it.daemon();
         let pod = Pod::from_value(object).ok().filter(is_guarded);
         let Some(pod) = pod.filter(|_| object["status"]["phase"] == "Running") else { continue };
-        let selecting = budgets.iter().filter(|it| it.1.matches(&pod.labels));
-        pods.entry(selecting.map(|it| &it.0).collect()).or_insert_with(|| object.key());
+        let selecting = budgets.iter().filter(|(_, selector)| selector.matches(&pod.labels));
+        pods.entry(selecting.map(|(key, _)| key).collect()).or_insert_with(|| object.key());
     }
     let to_obstacle = |(budgets, pod): (Vec<&ObjectKey>, ObjectKey)| {
         let names: Vec<&str> = budgets.iter().map(|it| it.name.as_str()).collect();
@@ -118,7 +118,7 @@ fn overlapping_budgets(cluster: &Cluster) -> Vec<Obstacle> {
         let obstacle = Obstacle::new(Level::Blocker, BUDGETS.name, message, advice);
         obstacle.shown_by(Some(&cluster.name), &Command::on("describe", budgets[0], &[]))
     };
-    pods.into_iter().filter(|it| it.0.len() > 1).map(to_obstacle).collect()
+    pods.into_iter().filter(|(selecting, _)| selecting.len() > 1).map(to_obstacle).collect()
 }
 
 #[derive(Default)]

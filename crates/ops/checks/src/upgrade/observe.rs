@@ -121,14 +121,14 @@ fn groups(hub: &Cluster) -> Groups {
         }
     }
     let ready: BTreeSet<String> = regions.values().flatten().cloned().collect();
-    let regions = regions.into_iter().filter(|it| !it.0.is_empty());
+    let regions = regions.into_iter().filter(|(name, _)| !name.is_empty());
     let regions = regions.map(|(name, clusters)| (clusters, format!("region {name}")));
     let is_workload = |it: &&ResourceBinding| {
         it.spec.replicas > Some(0) || it.spec.resource.kind == kinds::DAEMON_SET.name
     };
     let workloads = hub.typed().bindings.values().filter(is_workload).map(placement);
     let workloads = workloads.map(|(key, clusters)| (&clusters & &ready, title(&key)));
-    regions.chain(workloads).filter(|it| it.0.len() > 1).collect()
+    regions.chain(workloads).filter(|(clusters, _)| clusters.len() > 1).collect()
 }
 
 fn state(
@@ -199,6 +199,6 @@ fn removal(snapshot: &Snapshot, used: &ApiUse, cluster: Option<&str>) -> Obstacl
 
 fn unread(usage: &Usage, place: &str) -> Vec<Obstacle> {
     let subject = format!("Removed APIs {place}");
-    let all = usage.unread.iter().map(|it| Obstacle::unread(REMOVED, &subject, &it.1));
+    let all = usage.unread.iter().map(|(_, reason)| Obstacle::unread(REMOVED, &subject, reason));
     all.collect::<BTreeSet<_>>().into_iter().collect()
 }

@@ -43,8 +43,8 @@ pub fn steps(cluster: &State, to: Minor, options: &Options) -> Vec<Step> {
         if part == Part::Nodes {
             obstacles.extend(drain.take().into_iter().flatten().cloned());
         } else {
-            let removals = cluster.removals.iter().filter(|it| it.0 == version);
-            obstacles.extend(removals.map(|it| it.1.clone()));
+            let removals = cluster.removals.iter().filter(|(minor, _)| *minor == version);
+            obstacles.extend(removals.map(|(_, obstacle)| obstacle.clone()));
         }
         options.accept(&mut obstacles);
         obstacles.sort();

@@ -24,12 +24,13 @@ pub fn waves(
     options: &Options,
 ) -> Vec<Wave> {
     let size = if groups.is_some() { options.wave_size } else { 1 };
-    let small: Vec<_> = groups.into_iter().flatten().filter(|it| it.0.len() <= size).collect();
+    let small: Vec<_> =
+        groups.into_iter().flatten().filter(|(group, _)| group.len() <= size).collect();
     let mut waves: Vec<Wave> = Vec::new();
     for (ring, cluster) in clusters {
         let ring = ring.map(str::to_owned);
         let name = &cluster.name;
-        let own: Vec<_> = small.iter().filter(|it| it.0.contains(name)).collect();
+        let own: Vec<_> = small.iter().filter(|(group, _)| group.contains(name)).collect();
         let completed = |wave: &Wave| {
             let is_full = |group: &BTreeSet<String>| {
                 group.iter().all(|it| it == name || wave.clusters.contains(it))
@@ -50,7 +51,7 @@ pub fn waves(
         waves[at].clusters.push(name.clone());
         waves[at].reasons.extend(reason);
     }
-    let plans = clusters.iter().map(|it| (it.1.name.as_str(), it.1)).collect();
+    let plans = clusters.iter().map(|(_, plan)| (plan.name.as_str(), *plan)).collect();
     for wave in &mut waves {
         add_gates(wave, &plans, &options.flags);
     }

@@ -117,7 +117,11 @@ fn uses(snapshot: &Snapshot, cluster: &Cluster, source: Source) -> Vec<Finding> 
         let most = if source == Source::Request { Severity::Warning } else { Severity::Error };
         Some(finding(snapshot, cluster, used).severity(severity.min(most)))
     });
-    let unread = usage.unread.iter().filter(|it| it.0 == source).map(|it| not_assessable(&it.1));
+    let unread = usage
+        .unread
+        .iter()
+        .filter(|(from, _)| *from == source)
+        .map(|(_, reason)| not_assessable(reason));
     found.chain(unread).chain(table_too_old(input, version)).collect()
 }
 

@@ -31,7 +31,8 @@ impl Api {
         let filled = |column| Some(row.text(column)).filter(|it| !it.is_empty());
         let version = row.required("version", filled("version"))?;
         let replacement = filled("replacement").map(|cell| {
-            let parts = cell.rsplit_once('/').map(|it| it.0.trim_start_matches('/').to_owned());
+            let parts =
+                cell.rsplit_once('/').map(|(group, _)| group.trim_start_matches('/').to_owned());
             parts.ok_or_else(|| row.error("replacement", "write it as GROUP/VERSION/KIND"))
         });
         let api = Self {

@@ -62,7 +62,7 @@ impl Calendar {
     pub fn support(&self, minor: Minor, today: Date) -> Support {
         let Some(release) = self.0.get(&minor) else {
             // No version outlives a later one.
-            let later = self.0.range(minor..).filter_map(|it| it.1.end_of_life).min();
+            let later = self.0.range(minor..).filter_map(|(_, release)| release.end_of_life).min();
             let is_older = self.0.keys().all(|it| minor < *it);
             return later
                 .filter(|it| is_older && *it < today)

@@ -136,8 +136,9 @@ pub fn in_release(apis: &Apis, secret: &ObjectKey, rendered: &Object) -> Option<
 /// lacks counts if the server names its removal.
 pub fn in_metrics(apis: &Apis, metrics: &str) -> Vec<ApiUse> {
     let series = metrics.lines().filter_map(|it| it.strip_prefix(METRIC)?.split_once("} "));
-    let requested = series.filter(|it| it.1.trim() != "0");
-    let mut found: Vec<Api> = requested.filter_map(|it| requested_api(apis, it.0)).collect();
+    let requested = series.filter(|(_, value)| value.trim() != "0");
+    let mut found: Vec<Api> =
+        requested.filter_map(|(labels, _)| requested_api(apis, labels)).collect();
     found.sort();
     found.dedup();
     let to_use = |api: Api| {
@@ -150,8 +151,9 @@ pub fn in_metrics(apis: &Apis, metrics: &str) -> Vec<ApiUse> {
 
 fn requested_api(apis: &Apis, labels: &str) -> Option<Api> {
     let label = |name: &str| {
-        let pair = labels.split(',').filter_map(|it| it.split_once('=')).find(|it| it.0 == name);
-        pair.map_or("", |it| it.1.trim_matches('"'))
+        let pair =
+            labels.split(',').filter_map(|it| it.split_once('=')).find(|(key, _)| *key == name);
+        pair.map_or("", |(_, value)| value.trim_matches('"'))
     };
     let api_version = format!("{}/{}", label("group"), label("version"));
     let api_version = api_version.trim_start_matches('/');
@@ -174,7 +176,7 @@ impl ApiUse {
     /// The name of the Helm release. Its Secret is named `sh.helm.release.v1.NAME.v3`.
     fn release(secret: &ObjectKey) -> &str {
         let name = secret.name.trim_start_matches(HELM_REVISION_PREFIX);
-        name.rsplit_once(".v").map_or(name, |it| it.0)
+        name.rsplit_once(".v").map_or(name, |(release, _)| release)
     }
 
     /// A sentence on the use. `revision` is the one that the Kustomization has applied.

@@ -38,7 +38,7 @@ fn replicas(Replicas { leader, followers, cut_off, .. }: &Replicas) -> Outcome {
     }
     let lagging: Vec<_> = followers
         .iter()
-        .filter(|it| it.1 > LAG_SECONDS)
+        .filter(|(_, lag)| *lag > LAG_SECONDS)
         .map(|(name, lag)| format!("{name} by {lag:.0} s"))
         .collect();
     if !lagging.is_empty() {

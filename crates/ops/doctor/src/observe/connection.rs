@@ -125,7 +125,8 @@ async fn reach(dial: &str) -> Result<SocketAddr, Progress> {
     }
     let connections = select_ok(addresses.iter().map(|it| Box::pin(TcpStream::connect(*it))));
     let connected =
-        limited(connections.map(|result| Ok(result.and_then(|it| it.0.peer_addr())))).await;
+        limited(connections.map(|result| Ok(result.and_then(|(stream, _)| stream.peer_addr()))))
+            .await;
     connected.map_err(Progress::NoTcp)?.map_err(|error| match error.kind() {
         io::ErrorKind::ConnectionRefused => Progress::Refused,
         _ => Progress::NoTcp(error.to_string()),

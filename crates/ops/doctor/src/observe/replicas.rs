@@ -19,24 +19,24 @@ pub struct Replicas {
 impl Replicas {
     /// `None` for a hub with the embedded store.
     pub fn of(metrics: &str) -> Option<Self> {
-        let single = |name| series(metrics, name).next().map(|it| it.1);
+        let single = |name| series(metrics, name).next().map(|(_, value)| value);
         let (leader, _) = series(metrics, "kogge_replica_leader").next()?;
         Some(Self {
             followers: series(metrics, "kogge_replica_lag_seconds")
-                .filter(|it| it.0 != leader)
+                .filter(|(name, _)| *name != leader)
                 .collect(),
             leader,
             cut_off: series(metrics, "kogge_replica_reaches_leader")
-                .filter(|it| it.1 < 1.0)
-                .map(|it| it.0)
+                .filter(|(_, reaches)| *reaches < 1.0)
+                .map(|(name, _)| name)
                 .collect(),
             etcd_uses_tls: single("kogge_etcd_tls").map(|it| it > 0.0),
             compaction_fails: single("kogge_etcd_compaction_failing").is_some_and(|it| it > 0.0),
             etcd_bytes: single("kogge_etcd_size_bytes"),
             etcd_quota_bytes: single("kogge_etcd_quota_bytes"),
             alarms: series(metrics, "kogge_etcd_alarm")
-                .filter(|it| it.1 > 0.0)
-                .map(|it| it.0)
+                .filter(|(_, raised)| *raised > 0.0)
+                .map(|(name, _)| name)
                 .collect(),
         })
     }

@@ -55,7 +55,7 @@ pub fn patch(tool: &Tool, live: &Value, action: &Action) -> Value {
     let mut metadata = json!({"resourceVersion": object::resource_version(live), "labels": {ADOPTED: tool.name.to_lowercase()}});
     for map in MAPS {
         let entries = live["metadata"][map].as_object().into_iter().flatten();
-        for (key, _) in entries.filter(|it| (tool.is_removed)(it.0)) {
+        for (key, _) in entries.filter(|(key, _)| (tool.is_removed)(key)) {
             metadata[map][key] = Value::Null;
         }
     }

@@ -18,7 +18,7 @@ pub fn text(plan: &Plan) -> String {
         ("Risks", plan.risks.iter().cloned().collect()),
     ];
     let mut text = String::new();
-    for (title, lines) in sections.iter().filter(|it| !it.1.is_empty()) {
+    for (title, lines) in sections.iter().filter(|(_, lines)| !lines.is_empty()) {
         text += &format!("{title}:\n  {}\n\n", lines.join("\n  "));
     }
     if plan.risks.is_empty() {

@@ -175,7 +175,7 @@ impl Converted {
 
     pub fn report(&self) -> String {
         let mut text = String::new();
-        for (subject, notes) in self.notes.iter().filter(|it| !it.1.is_empty()) {
+        for (subject, notes) in self.notes.iter().filter(|(_, notes)| !notes.is_empty()) {
             text += &format!("{subject}:\n");
             text.extend(notes.iter().map(|it| format!("  {it}\n")));
         }

@@ -69,7 +69,7 @@ impl Fields {
     /// Returns the notes, and a line for each field that is set and was not taken.
     pub fn finish(mut self) -> BTreeSet<String> {
         let rest = flatten(&self.rest.take(), false);
-        for (field, _) in rest.iter().filter(|it| is_set(it.1)) {
+        for (field, _) in rest.iter().filter(|(_, value)| is_set(value)) {
             self.note(field, "not carried over");
         }
         self.notes

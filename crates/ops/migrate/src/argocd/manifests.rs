@@ -59,7 +59,8 @@ fn kustomize(source: &mut Fields, part: &mut Part) {
 fn image(text: &str) -> Value {
     let (name, new) = text.split_once('=').unwrap_or(("", text));
     let (new, digest) = new.split_once('@').unwrap_or((new, ""));
-    let (new, tag) = new.rsplit_once(':').filter(|it| !it.1.contains('/')).unwrap_or((new, ""));
+    let (new, tag) =
+        new.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((new, ""));
     let mut image = json!({"name": if name.is_empty() { new } else { name }});
     put(&mut image, "newName", if name.is_empty() { "" } else { new });
     put(&mut image, "newTag", tag);
@@ -105,13 +106,13 @@ fn directory(source: &mut Fields, origin: &Origin<'_>, part: &mut Part) {
         rules.extend(included.iter().map(|it| format!("!{it}")));
     }
     rules.extend(patterns(source, "directory.exclude"));
-    let is_flat = origin.checkout.is_some() && origin.files().all(|it| !it.0.contains('/'));
+    let is_flat = origin.checkout.is_some() && origin.files().all(|(path, _)| !path.contains('/'));
     if !source.flag("directory.recurse") && !is_flat {
         rules.push(format!("{root}*/"));
     }
     put(&mut part.source.spec, "ignore", rules.join("\n"));
     let is_unread = |name: &str| [".json", ".jsonnet"].iter().any(|it| name.ends_with(it));
-    if is_set(source.get("directory.jsonnet")) || origin.files().any(|it| is_unread(it.0)) {
+    if is_set(source.get("directory.jsonnet")) || origin.files().any(|(path, _)| is_unread(path)) {
         part.obstacles.insert("kogge reads neither JSON nor Jsonnet files");
     }
 }

@@ -135,10 +135,11 @@ impl<'a> Output<'a> {
     /// For a label selector the object goes to all clusters. Otherwise a changed label would remove
     /// it while the instance still runs.
     fn need(&mut self, selector: Value, clusters: &Clusters) {
-        let at = self.needed.iter().position(|it| it.0 == selector).unwrap_or_else(|| {
-            self.needed.push((selector, Clusters::Named(BTreeSet::new())));
-            self.needed.len() - 1
-        });
+        let at =
+            self.needed.iter().position(|(known, _)| *known == selector).unwrap_or_else(|| {
+                self.needed.push((selector, Clusters::Named(BTreeSet::new())));
+                self.needed.len() - 1
+            });
         match (&mut self.needed[at].1, clusters) {
             (Clusters::Named(all), Clusters::Named(more)) => all.extend(more.iter().cloned()),
             (all, _) => *all = Clusters::Selected(Value::Null),
@@ -146,7 +147,8 @@ impl<'a> Output<'a> {
     }
 
     fn with_source(&mut self, Part { kind, spec, source, .. }: &Part) -> Value {
-        let known = self.sources.iter().find(|it| it.0 == *source).map(|it| it.1.clone());
+        let known =
+            self.sources.iter().find(|(known, _)| known == source).map(|(_, name)| name.clone());
         let name = known.unwrap_or_else(|| {
             let url = text(&source.spec, "/url").trim_end_matches('/').trim_end_matches(".git");
             let name = self.unique(source.kind, url.rsplit(['/', '@']).next().unwrap_or(url));
@@ -191,8 +193,10 @@ impl<'a> Output<'a> {
     pub fn finish(mut self) -> Vec<Value> {
         let mut needed = std::mem::take(&mut self.needed);
         while let Some((_, clusters)) = needed.first().cloned() {
-            let selectors: Vec<Value> =
-                needed.extract_if(.., |it| it.1 == clusters).map(|it| it.0).collect();
+            let selectors: Vec<Value> = needed
+                .extract_if(.., |(_, needing)| *needing == clusters)
+                .map(|(selector, _)| selector)
+                .collect();
             self.add_policy("prerequisites", &selectors, &clusters);
         }
         let namespaces = self.namespaces.into_iter().map(|(name, mut metadata)| {

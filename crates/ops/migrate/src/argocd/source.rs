@@ -155,7 +155,7 @@ fn is_range(revision: &str) -> bool {
 
 fn is_version(revision: &str) -> bool {
     let major = revision.trim_start_matches('v').split_once('.');
-    major.is_some_and(|it| it.0.parse::<u64>().is_ok())
+    major.is_some_and(|(number, _)| number.parse::<u64>().is_ok())
 }
 
 /// Resolves `file` from a directory of a repository. A leading slash is the repository's root.

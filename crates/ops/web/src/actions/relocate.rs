@@ -59,7 +59,8 @@ pub(super) async fn plan(request: &Request<'_>) -> Result<Plan> {
         ("The present policy leaves out", reasons(&binding)),
         ("It will not run on", decision.message.as_str()),
     ] {
-        let omitted = lines.lines().filter_map(omission).filter(|it| chosen.contains(it.0));
+        let omitted =
+            lines.lines().filter_map(omission).filter(|(cluster, _)| chosen.contains(*cluster));
         warnings.extend(omitted.take(3).map(|(cluster, why)| format!("{start} {cluster}: {why}.")));
     }
     Ok(Plan { fields, warnings, effects: effects(&binding, &decision), ..write(policy) })
@@ -73,8 +74,11 @@ async fn choices(
     chosen: &BTreeSet<&str>,
 ) -> Result<Markup> {
     let clusters = Cluster::all(request.visit).await.optional()?.unwrap_or_default();
-    let omitted =
-        reasons(binding).lines().filter_map(omission).map(|it| it.0).filter(|it| !it.contains(' '));
+    let omitted = reasons(binding)
+        .lines()
+        .filter_map(omission)
+        .map(|(cluster, _)| cluster)
+        .filter(|it| !it.contains(' '));
     let names =
         clusters.iter().map(|it| it.name.as_str()).chain(omitted).chain(present.iter().copied());
     Ok(html! {

@@ -145,7 +145,8 @@ fn searched(mut resources: Vec<Resource>) -> Vec<Resource> {
 
 /// Fails only if all lists fail: a cluster often has one broken aggregated API.
 async fn list_all(client: Client, lists: Vec<(Resource, String)>) -> Result<Vec<Names>> {
-    let lists = stream::iter(lists).map(|it| list(client.clone(), it.0, it.1));
+    let lists =
+        stream::iter(lists).map(|(resource, namespace)| list(client.clone(), resource, namespace));
     let results: Vec<Result<Names>> = lists.buffered(KINDS_AT_ONCE).collect().await;
     if results.iter().all(Result::is_err) {
         return results.into_iter().collect();

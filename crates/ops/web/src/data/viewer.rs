@@ -47,7 +47,8 @@ impl Viewer {
         })?;
         let name = object::text(&status, "/userInfo/username").to_owned();
         let account = name.strip_prefix("system:serviceaccount:").and_then(|it| it.split_once(':'));
-        let namespaces = Mutex::new(vec![account.map_or("default", |it| it.0).to_owned()]);
+        let namespaces =
+            Mutex::new(vec![account.map_or("default", |(namespace, _)| namespace).to_owned()]);
         Ok(Self { name, client, cache: Cache::new(), reviews: Mutex::default(), namespaces })
     }
 
@@ -56,7 +57,7 @@ impl Viewer {
         let namespace = if namespace.is_empty() { NO_NAMESPACE } else { namespace };
         let cell = {
             let mut reviews = locks::lock(&self.reviews);
-            reviews.retain(|_, it| it.0.elapsed() < RIGHTS_LIFE);
+            reviews.retain(|_, (since, _)| since.elapsed() < RIGHTS_LIFE);
             let new = || (Instant::now(), Review::default());
             reviews.entry(namespace.to_owned()).or_insert_with(new).1.clone()
         };

@@ -40,7 +40,7 @@ pub async fn page(visit: &Visit) -> Result<Page> {
     let places = clusters.iter().map(|it| (it.name.as_str(), it.name.as_str()));
     let places: Vec<_> = [("", "The hub")].into_iter().chain(places).collect();
     let mut names: Vec<_> =
-        kinds.iter().flatten().map(|it| (it.0.as_str(), it.0.as_str())).collect();
+        kinds.iter().flatten().map(|(name, _)| (name.as_str(), name.as_str())).collect();
     if !names.contains(&(wanted, wanted)) {
         names.push((wanted, wanted));
     }

@@ -32,7 +32,7 @@ const MAX_CLUSTERS: usize = 5;
 
 pub async fn page(visit: &Visit) -> Result<Page> {
     let wanted = visit.param("tab");
-    let tab = TABS.iter().find(|it| wanted.is_empty() || it.0.name() == wanted);
+    let tab = TABS.iter().find(|(group, _)| wanted.is_empty() || group.name() == wanted);
     let (group, _) = *tab.ok_or_else(|| {
         Problem::invalid("tab: it must be health, performance, security or versions")
     })?;

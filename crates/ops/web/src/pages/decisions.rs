@@ -129,7 +129,7 @@ fn changes(visit: &Visit, all: &[ClusterDecisions]) -> Markup {
         .iter()
         .flat_map(|from| from.decisions.changes.iter().map(move |it| (from, it)))
         .collect();
-    changes.sort_by_key(|it| Reverse(it.1.time));
+    changes.sort_by_key(|(_, change)| Reverse(change.time));
     let page = Paged::of(&visit.params, "changes", &changes, 10);
     let rows = html! {
         @for (from, it) in page.items {

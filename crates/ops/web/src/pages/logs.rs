@@ -91,10 +91,10 @@ fn lines(visit: &Visit, pods: &[&Pod], logs: &[Log]) -> Markup {
         .enumerate()
         .flat_map(|(index, log)| log.lines.iter().map(move |it| (index, it)));
     let mut lines: Vec<_> =
-        all.filter(|it| contains_all(visit.param("q"), &[&it.1.text])).collect();
-    lines.sort_by_key(|it| it.1.time);
-    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |space, line| {
-        *space = space.checked_sub(line.1.text.len())?;
+        all.filter(|(_, line)| contains_all(visit.param("q"), &[&line.text])).collect();
+    lines.sort_by_key(|(_, line)| line.time);
+    let fitting = lines.iter().rev().take(MAX_LINES).scan(MAX_BYTES, |space, (_, line)| {
+        *space = space.checked_sub(line.text.len())?;
         Some(())
     });
     let shown = &lines[lines.len() - fitting.count()..];

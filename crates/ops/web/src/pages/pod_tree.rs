@@ -29,8 +29,11 @@ pub fn owners(workload: &ObjectKey, pods: &[&Pod]) -> Markup {
     }
     let mut owners = Vec::from_iter(owners);
     owners.sort_by(|a, b| b.1[0].created.cmp(&a.1[0].created));
-    let rest: Vec<&Pod> =
-        owners.split_off(owners.len().min(MAX_OWNERS)).into_iter().flat_map(|it| it.1).collect();
+    let rest: Vec<&Pod> = owners
+        .split_off(owners.len().min(MAX_OWNERS))
+        .into_iter()
+        .flat_map(|(_, owned)| owned)
+        .collect();
     html! {
         @for ((kind, name), pods) in owners {
             @let key = ObjectKey {

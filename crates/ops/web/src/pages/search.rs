@@ -77,7 +77,8 @@ impl<'a> Terms<'a> {
     /// Returns the order of an object in the results, if it matches. `place` is empty for the hub.
     fn rank(&self, resource: &Resource, found: &Name, place: &str) -> Option<u8> {
         let is_viewed = index::is_in_fleet_view(resource);
-        let cluster = found.name.rsplit_once('.').filter(|_| is_viewed).map_or(place, |it| it.1);
+        let cluster =
+            found.name.rsplit_once('.').filter(|_| is_viewed).map_or(place, |(_, cluster)| cluster);
         if !matches(self.clusters, cluster)
             || !contains_all(&self.words, &[&found.name, &found.namespace, &resource.kind])
         {
@@ -145,7 +146,7 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
             }
         }
         @if let Some((_, problem)) = failed.first() {
-            @let names: Vec<&str> = failed.iter().map(|it| it.0).collect();
+            @let names: Vec<&str> = failed.iter().map(|(name, _)| *name).collect();
             (parts::notice(
                 Tone::Warn,
                 format!(

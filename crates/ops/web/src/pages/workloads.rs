@@ -27,7 +27,7 @@ const HEALTHS: [(&str, &str); 4] =
 pub async fn page(visit: &Visit) -> Result<Page> {
     // An invalid name matches no workload.
     let namespace = link::checked_name("namespace", visit.param("namespace")).unwrap_or_default();
-    if !HEALTHS.iter().any(|it| it.0 == visit.param("health")) {
+    if !HEALTHS.iter().any(|(health, _)| *health == visit.param("health")) {
         return Err(Problem::invalid("health: it must be bad, busy or good"));
     }
     // Each letter that a user types into the filter would otherwise start new lists.
@@ -197,7 +197,7 @@ fn distinction(image: &str, desired: &[String]) -> String {
     if desired.iter().all(|it| it != image) && desired.iter().any(|it| short_image(it) == short) {
         return image.split('/').next().unwrap_or(image).to_owned();
     }
-    short.split_once(':').map_or(short.as_str(), |it| it.1).to_owned()
+    short.split_once(':').map_or(short.as_str(), |(_, tag)| tag).to_owned()
 }
 
 fn cell(workload: &Workload, column: &Column, pods: &[&Pod]) -> Markup {
@@ -241,9 +241,13 @@ fn images<'a>(workload: &Workload, share: &'a Share, pods: &[&'a Pod]) -> Vec<(b
         for (index, (container, wanted)) in
             desired.containers.iter().zip(&desired.images).enumerate()
         {
-            let running = pod.containers.iter().zip(&pod.images).find(|it| it.0 == container);
-            images
-                .extend(running.map(|it| (it.1 == wanted, it.1)).filter(|it| index == 0 || !it.0));
+            let running =
+                pod.containers.iter().zip(&pod.images).find(|(name, _)| *name == container);
+            images.extend(
+                running
+                    .map(|(_, image)| (image == wanted, image))
+                    .filter(|(is_wanted, _)| index == 0 || !*is_wanted),
+            );
         }
     }
     images

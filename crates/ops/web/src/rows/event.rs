@@ -50,7 +50,7 @@ impl Event {
     /// Whether the subject is an object, an owner of its pods, or a pod of [`Self::pod_names`].
     pub fn concerns(&self, key: &ObjectKey, pods: &HashSet<String>) -> bool {
         let name = self.subject_name();
-        let parent = name.rsplit_once('-').map_or("", |it| it.0);
+        let parent = name.rsplit_once('-').map_or("", |(parent, _)| parent);
         match (self.subject.kind.as_str(), key.kind.as_str()) {
             (kind, own) if kind == own => [name, &self.subject.name].contains(&key.name.as_str()),
             // A ReplicaSet reports why it has no pod.

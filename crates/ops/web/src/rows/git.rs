@@ -155,7 +155,7 @@ impl GitObject {
             }
             _ if is_suspended => Status::new(Tone::Idle, "suspended"),
             _ if !holds.is_empty() => Status::new(Tone::Warn, "held"),
-            Some((ConditionStatus::True, _)) => match live.map(|it| it.0) {
+            Some((ConditionStatus::True, _)) => match live.map(|(health, _)| health) {
                 Some(LiveHealth::Progressing | LiveHealth::NotReady) => {
                     Status::new(Tone::Busy, "rolling out")
                 }

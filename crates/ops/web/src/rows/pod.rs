@@ -48,7 +48,7 @@ impl Pod {
 }
 
 pub(super) fn without_cluster(name: &str) -> &str {
-    name.rsplit_once('.').map_or(name, |it| it.0)
+    name.rsplit_once('.').map_or(name, |(plain, _)| plain)
 }
 
 impl Row for Pod {

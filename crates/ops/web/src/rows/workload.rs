@@ -174,7 +174,7 @@ fn most_common<T: Ord>(all: impl Iterator<Item = T>) -> Option<T> {
     for it in all {
         *counts.entry(it).or_default() += 1;
     }
-    counts.into_iter().rev().max_by_key(|it| it.1).map(|it| it.0)
+    counts.into_iter().rev().max_by_key(|(_, count)| *count).map(|(value, _)| value)
 }
 
 pub fn images(workload: &Value) -> Vec<String> {

@@ -76,7 +76,9 @@ impl Oidc {
     ) -> problem::Result<(String, String)> {
         let state = params.get("state");
         let started = guard::cookie(head, &cookie_name(state)).and_then(|it| it.split_once('.'));
-        let Some((verifier, next)) = started.filter(|it| derive("state", it.0) == state) else {
+        let Some((verifier, next)) =
+            started.filter(|(verifier, _)| derive("state", verifier) == state)
+        else {
             return Err(Problem::invalid(
                 "this sign-in has expired, or another browser started it",
             ));

@@ -23,15 +23,15 @@ pub fn nodes(samples: &[Sample], seconds: &Range<i64>, top: i64, label: &str) ->
     let columns = columns(samples, seconds);
     let steps = |value: fn(&Sample) -> i64| {
         let mut steps: Vec<(i64, i64)> =
-            columns.iter().map(|it| (it.0, top - value(&it.1))).collect();
-        steps.dedup_by_key(|it| it.1);
+            columns.iter().map(|(x, sample)| (*x, top - value(sample))).collect();
+        steps.dedup_by_key(|(_, y)| *y);
         let step =
             |(index, (x, y))| if index == 0 { format!("M{x} {y}") } else { format!("H{x}V{y}") };
         steps.into_iter().enumerate().map(step).collect::<String>() + &format!("H{COLUMNS}")
     };
     let bars = |height: fn(&Sample) -> i64| {
         let bar = |(x, it): &(i64, Sample)| format!("M{x} {}h1v{}h-1z", top - it.new, height(it));
-        columns.iter().filter(|it| height(&it.1) != 0).map(bar).collect::<String>()
+        columns.iter().filter(|(_, sample)| height(sample) != 0).map(bar).collect::<String>()
     };
     html! {
         svg .chart

@@ -48,7 +48,8 @@ pub fn draw(centre: &MemberReport, around: &[&MemberReport], observed: &[&Member
     let step = around.len().div_ceil(MAX_MEMBERS).max(1);
     let is_drawn =
         |(index, it): &(usize, &&MemberReport)| index % step == 0 || status(it).tone.is_problem();
-    let around: Vec<_> = around.iter().enumerate().filter(is_drawn).map(|it| *it.1).collect();
+    let around: Vec<_> =
+        around.iter().enumerate().filter(is_drawn).map(|(_, member)| *member).collect();
     let count = f64::from(u32::try_from(around.len()).unwrap_or(u32::MAX));
     let radius = (count * 14.0).clamp(110.0, 250.0);
     let mut points = BTreeMap::from([(centre.name.as_str(), (0.0, 0.0))]);

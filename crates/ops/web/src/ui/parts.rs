@@ -130,7 +130,7 @@ pub fn figure(label: impl Render, value: impl Render, unit: &str, below: impl Re
 pub fn details(facts: &[(&str, String)]) -> Markup {
     html! {
         dl.details {
-            @for (label, value) in facts.iter().filter(|it| !it.1.is_empty()) {
+            @for (label, value) in facts.iter().filter(|(_, value)| !value.is_empty()) {
                 dt { (label) }
                 dd { (value) }
             }

@@ -46,7 +46,7 @@ fn failed_pull<'a>(pod: &'a Object, container: Container, warnings: &Warnings<'a
 }
 
 fn registry(image: &str) -> &str {
-    let first = image.split_once('/').map(|it| it.0);
+    let first = image.split_once('/').map(|(first, _)| first);
     first.filter(|it| it.contains(['.', ':']) || *it == "localhost").unwrap_or("docker.io")
 }
 

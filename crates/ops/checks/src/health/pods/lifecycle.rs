@@ -82,7 +82,7 @@ fn stuck_starting<'a>(snapshot: &Snapshot, cluster: &'a Cluster) -> Vec<Finding>
         }
     };
     let faults = fault::all(cluster, snapshot.now);
-    faults.filter(|it| matches!(it.1, Fault::StuckStarting)).map(finding).collect()
+    faults.filter(|(_, fault)| matches!(fault, Fault::StuckStarting)).map(finding).collect()
 }
 
 /// Whether an Event is about a step of a pod's start. Pods start despite the other warnings.
@@ -117,7 +117,7 @@ fn stuck_terminating(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
             .fix(Fix::Run(Command::on("delete", &pod.key(), &["--force"])))
     };
     let faults = fault::all(cluster, snapshot.now);
-    faults.filter(|it| matches!(it.1, Fault::StuckTerminating)).map(finding).collect()
+    faults.filter(|(_, fault)| matches!(fault, Fault::StuckTerminating)).map(finding).collect()
 }
 
 fn on_failed_nodes(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {

@@ -115,7 +115,7 @@ fn unready_pods<'a>(snapshot: &Snapshot, cluster: &'a Cluster) -> Vec<Finding> {
         }
     };
     let faults = fault::all(cluster, snapshot.now);
-    faults.filter(|it| matches!(it.1, Fault::NotReady)).map(finding).collect()
+    faults.filter(|(_, fault)| matches!(fault, Fault::NotReady)).map(finding).collect()
 }
 
 #[cfg(test)]

@@ -63,7 +63,7 @@ fn unschedulable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {
         };
         let message = filter_results(text(&condition["message"]));
         let lower = message.to_lowercase();
-        let reason = REASONS.iter().find(|it| lower.contains(it.0));
+        let reason = REASONS.iter().find(|(words, ..)| lower.contains(*words));
         let (sign, advice, is_editable) =
             reason.copied().unwrap_or(("", "Read the pod's Events.", false));
         let request = request(pod, message).filter(|_| sign == INSUFFICIENT);

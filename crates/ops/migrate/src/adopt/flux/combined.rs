@@ -70,7 +70,7 @@ impl Combined {
 
     /// Describes how an item differs from that of an earlier cluster, without values.
     pub fn difference(&self, cluster: &str, item: &Item) -> Option<String> {
-        let (first, known) = self.items.get(&item.key).filter(|it| it.0 != cluster)?;
+        let (first, known) = self.items.get(&item.key).filter(|(first, _)| *first != cluster)?;
         let content = |item: &Item| {
             let is_configuration = marks::is_fluxs_group(&item.key.group);
             strip(without(item.object.clone(), |it| is_configuration || marks::is_owner_label(it)))
@@ -121,7 +121,7 @@ impl Combined {
 
     fn add_flux(&mut self, edits: &Edits<'_>) {
         let cluster = edits.cluster;
-        for (key, it) in edits.found.flux.iter().filter(|it| edits.is_omitted(it.0)) {
+        for (key, it) in edits.found.flux.iter().filter(|(key, _)| edits.is_omitted(key)) {
             let text = format!("{key} stays on {cluster}, since the hub does not run it");
             if marks::owner(it).is_some() && key.kind != RELEASE {
                 self.risks.insert(format!("{text}; it gets no more changes from Git"));
@@ -130,7 +130,7 @@ impl Combined {
             }
         }
         for (key, original) in edits.kept() {
-            let mut object = edits.edited(original, 0).0;
+            let (mut object, _) = edits.edited(original, 0);
             let new = edits.key(key);
             if new != *key {
                 self.notes

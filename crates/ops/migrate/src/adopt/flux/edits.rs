@@ -57,7 +57,7 @@ pub fn renamed(clusters: &BTreeMap<String, Installation>) -> BTreeSet<ObjectKey>
                 object["kind"] == RELEASE
                     || marks::owner(object).is_some_and(|it| it.kind == RELEASE)
             };
-            for (key, it) in edits.kept().filter(|it| !is_fixed(it.1)) {
+            for (key, it) in edits.kept().filter(|(_, object)| !is_fixed(object)) {
                 let spec = edits.edited(it, 0).0["spec"].take();
                 if *specs.entry(key).or_insert_with(|| spec.clone()) != spec {
                     next.insert(key.clone());
@@ -77,7 +77,7 @@ pub fn renamed(clusters: &BTreeMap<String, Installation>) -> BTreeSet<ObjectKey>
 impl<'a> Edits<'a> {
     /// The objects of Flux's kinds that the hub gets.
     pub fn kept(&self) -> impl Iterator<Item = (&'a ObjectKey, &'a Value)> {
-        self.found.flux.iter().filter(|it| !self.is_omitted(it.0))
+        self.found.flux.iter().filter(|(key, _)| !self.is_omitted(key))
     }
 
     pub fn is_omitted(&self, key: &ObjectKey) -> bool {
@@ -117,7 +117,7 @@ impl<'a> Edits<'a> {
         let mut operations = Vec::new();
         let names =
             references(original).into_iter().chain([("/metadata/name".into(), key.clone())]);
-        for (path, old) in names.filter(|it| self.renamed.contains(&it.1)) {
+        for (path, old) in names.filter(|(_, old)| self.renamed.contains(old)) {
             let new = self.key(&old).name;
             // The test fails the build if a commit reorders a list.
             operations.push(json!({"op": "test", "path": path, "value": old.name}));
@@ -148,7 +148,8 @@ impl<'a> Edits<'a> {
         if self.found.installers.contains(parent) {
             patches.push(json!({"target": {"labelSelector": COMPONENTS}, "patch": delete}));
         }
-        let is_child = |it: &(&ObjectKey, &Value)| marks::owner(it.1).as_ref() == Some(parent);
+        let is_child =
+            |(_, object): &(&ObjectKey, &Value)| marks::owner(object).as_ref() == Some(parent);
         let children: Vec<_> = self.found.flux.iter().filter(is_child).collect();
         for (key, child) in &children {
             let mut target = json!({"group": key.group, "kind": key.kind, "name": key.name});

@@ -111,9 +111,10 @@ impl Installation {
                 "metadata": {"name": format!("{}.{}", kind.plural, kind.group)}});
             names.extend(user.map(|it| (it.clone(), name)));
         }
-        let found = all(names.iter().map(|it| find(cluster, &it.1))).await?;
-        self.needed
-            .extend(names.into_iter().zip(found).filter_map(|(it, found)| Some((it.0, found?))));
+        let found = all(names.iter().map(|(_, key)| find(cluster, key))).await?;
+        self.needed.extend(
+            names.into_iter().zip(found).filter_map(|((user, _), found)| Some((user, found?))),
+        );
         Ok(())
     }
 

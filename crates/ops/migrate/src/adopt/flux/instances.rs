@@ -98,8 +98,8 @@ pub fn writer(found: &Installation, key: &ObjectKey) -> Option<ObjectKey> {
 fn shared_sources(clusters: &BTreeMap<String, Installation>) -> BTreeSet<ObjectKey> {
     let mut specs: BTreeMap<&ObjectKey, Vec<&Value>> = BTreeMap::new();
     for found in clusters.values() {
-        let sources = found.flux.iter().filter(|it| SHAREABLE.contains(&it.0.kind.as_str()));
-        for (key, it) in sources.filter(|it| writer(found, it.0).is_none()) {
+        let sources = found.flux.iter().filter(|(key, _)| SHAREABLE.contains(&key.kind.as_str()));
+        for (key, it) in sources.filter(|(key, _)| writer(found, key).is_none()) {
             specs.entry(key).or_default().push(&it["spec"]);
         }
     }
@@ -135,9 +135,9 @@ impl OnCluster<'_> {
         if is_root {
             let mut spec = object["spec"].clone();
             spec.as_object_mut().map(|it| it.remove("suspend"));
-            let root =
+            let (_, specs) =
                 roots.entry(key.clone()).or_insert_with(|| (new_parent(&object), Specs::new()));
-            root.1.insert(self.cluster.to_owned(), spec);
+            specs.insert(self.cluster.to_owned(), spec);
         }
         // The writer of an instance sets its real home.
         kogge_flux::for_cluster(&mut object, self.cluster, &key.namespace, |it| {
@@ -197,8 +197,10 @@ impl OnCluster<'_> {
     /// Copies the Secrets of sources and notifications. A shared source reads only the hub's copy.
     /// An instance reads that copy if it lacks the right to the Secret on its cluster.
     fn add_credentials(&self, combined: &mut Combined) {
-        let secrets = self.found.needed.iter().filter(|it| it.1["kind"] == "Secret");
-        for (user, secret) in secrets.filter(|it| runs_on_hub(&it.0) && !marks::is_owner(&it.0)) {
+        let secrets = self.found.needed.iter().filter(|(_, object)| object["kind"] == "Secret");
+        for (user, secret) in
+            secrets.filter(|(user, _)| runs_on_hub(user) && !marks::is_owner(user))
+        {
             let item = Item::new(&without(secret.clone(), marks::is_owner_label), None);
             let key = item.key.clone();
             if self.shared.contains(user) {

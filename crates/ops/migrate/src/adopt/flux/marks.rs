@@ -95,7 +95,7 @@ pub fn key(kind: &str, namespace: &str, name: &str) -> Option<ObjectKey> {
     if kind == ARTIFACT_GENERATOR.name {
         return Some(ARTIFACT_GENERATOR.key(namespace, name));
     }
-    let (_, group) = KINDS.iter().find(|it| it.0 == kind)?;
+    let (_, group) = KINDS.iter().find(|(name, _)| *name == kind)?;
     Some(ObjectKey::new(&format!("{group}.toolkit.fluxcd.io"), kind, namespace, name))
 }
 

@@ -64,10 +64,10 @@ pub async fn new(request: &Request) -> Result<(Plan, Start)> {
 
 fn begin(combined: Combined, clusters: Vec<Cluster>, found: &Installations) -> (Plan, Start) {
     let Combined { items, start, notes, risks, .. } = combined;
-    let mut plan = Plan::new(&FLUX, clusters, items.into_values().map(|it| it.1).collect());
+    let mut plan = Plan::new(&FLUX, clusters, items.into_values().map(|(_, item)| item).collect());
     plan.notes = notes;
     plan.risks = risks;
-    for (name, _) in found.iter().filter(|it| it.1.controllers.is_empty()) {
+    for (name, _) in found.iter().filter(|(_, installation)| installation.controllers.is_empty()) {
         plan.risks.insert(format!(
             "{name} has no controller of Flux with its usual labels; stop it yourself"
         ));

@@ -30,9 +30,9 @@ impl Placements {
     pub fn add_object(&mut self, cluster: &str, manifest: &Value, owner: ObjectKey) {
         let key = ObjectKey::of(manifest);
         self.add_parent(&key, owner);
-        let entry =
+        let (_, clusters) =
             self.objects.entry(key).or_insert((manifest["apiVersion"].clone(), Clusters::new()));
-        entry.1.insert(cluster.to_owned());
+        clusters.insert(cluster.to_owned());
     }
 
     pub fn add_parent(&mut self, key: &ObjectKey, parent: ObjectKey) {
@@ -69,14 +69,15 @@ impl Placements {
     }
 
     pub fn notes(&self) -> Vec<String> {
-        let shared = self.parents.iter().filter(|it| it.1.len() > 1).map(|(key, owners)| {
-            let names: Vec<&str> = owners.iter().map(|it| it.name.as_str()).collect();
-            format!(
-                "{key} belongs to {}; a change by one reaches all its clusters, unless you add \
+        let shared =
+            self.parents.iter().filter(|(_, owners)| owners.len() > 1).map(|(key, owners)| {
+                let names: Vec<&str> = owners.iter().map(|it| it.name.as_str()).collect();
+                format!(
+                    "{key} belongs to {}; a change by one reaches all its clusters, unless you add \
                  --instances",
-                names.join(" and ")
-            )
-        });
+                    names.join(" and ")
+                )
+            });
         let later = "the clusters run different objects, so a new Kustomization or HelmRelease \
                      needs a policy";
         shared.chain(self.common_clusters().is_none().then(|| later.to_owned())).collect()

@@ -36,7 +36,7 @@ pub fn add_for_instances(combined: &mut Combined, edits: &Edits<'_>) {
 
 /// The objects that let each Kustomization run in a sandbox. Its real rights are on its cluster.
 pub fn for_trial(found: &Installation) -> Vec<Value> {
-    let owners = found.flux.iter().filter(|it| marks::is_owner(it.0));
+    let owners = found.flux.iter().filter(|(key, _)| marks::is_owner(key));
     let accounts = owners.flat_map(|(key, it)| {
         let named = it["spec"]["serviceAccountName"].as_str().filter(|it| !it.is_empty());
         administrator(&key.namespace, named.unwrap_or("default"))
@@ -47,7 +47,7 @@ pub fn for_trial(found: &Installation) -> Vec<Value> {
 /// Adds the rights that Flux's own controllers have. Returns the ServiceAccount of each other owner.
 fn add_known(combined: &mut Combined, edits: &Edits<'_>) -> BTreeMap<ObjectKey, ObjectKey> {
     let mut others = BTreeMap::new();
-    for (key, it) in edits.kept().filter(|it| marks::is_owner(it.0)) {
+    for (key, it) in edits.kept().filter(|(key, _)| marks::is_owner(key)) {
         let namespace = key.namespace.as_str();
         let named = it["spec"]["serviceAccountName"].as_str().filter(|it| !it.is_empty());
         let default = edits.found.flag(&key.kind, "--default-service-account").pop();

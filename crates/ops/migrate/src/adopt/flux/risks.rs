@@ -39,9 +39,9 @@ pub fn chart_source(release: &Value) -> &Value {
 
 /// The hub creates each object of a stored release that it lacks.
 fn missing_objects(release: &ObjectKey, found: &Installation) -> Vec<String> {
-    let needed = found.needed.iter().filter(|it| it.0 == *release);
+    let needed = found.needed.iter().filter(|(user, _)| user == release);
     let secrets: Vec<Value> =
-        needed.map(|it| it.1.clone()).filter(marks::is_stored_release).collect();
+        needed.map(|(_, object)| object.clone()).filter(marks::is_stored_release).collect();
     let Some(stored) = Storage::of(&secrets).ok().and_then(|it| it.latest) else {
         return vec!["its stored release is missing, so the hub would install it".to_owned()];
     };

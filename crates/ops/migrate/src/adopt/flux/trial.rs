@@ -56,7 +56,7 @@ async fn render(
     }
     let sandbox = Hub::empty_sandbox(request.now).await;
     let mut sandbox = sandbox.map_err(|it| CommandError::refused(chain(&it)))?;
-    let items = combined.items.into_values().map(|it| it.1).filter(|it| !it.is_policy());
+    let items = combined.items.into_values().map(|(_, item)| item).filter(|it| !it.is_policy());
     let refused = copy::write_to_sandbox(&mut sandbox, items.collect()).await?;
     let client = sandbox.client();
     sandbox.run(combined.start.apply(&client)).await?;

@@ -43,13 +43,15 @@ impl Access {
         let spec = spec(original)?;
         let joined = joined(stored.as_ref())?;
         let (client, address) = match (file, joined.zip(stored.as_ref())) {
-            (Some(file), _) => {
-                kogge_join::connect(file, None).await.map(|it| (it.0, Some(it.1)))?
-            }
+            (Some(file), _) => kogge_join::connect(file, None)
+                .await
+                .map(|(client, address)| (client, Some(address)))?,
             (None, Some((SyncMode::Push, stored))) => {
                 (kogge_hub::member_client(hub, stored).await.map_err(CommandError::refused)?, None)
             }
-            (None, _) => connect(karmada, &spec).await.map(|it| (it.0, Some(it.1)))?,
+            (None, _) => {
+                connect(karmada, &spec).await.map(|(client, address)| (client, Some(address)))?
+            }
         };
         let uid = kogge_join::check(&client).await?;
         let is_same =

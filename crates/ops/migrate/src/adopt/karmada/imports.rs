@@ -18,9 +18,9 @@ const RISK: &str = "no policy places a ServiceExport on its source cluster, so i
 
 /// Returns a risk for each such slice that Karmada has `sent` to a cluster.
 pub fn risks(cluster: &str, sent: &Objects, items: &[Item]) -> Vec<String> {
-    let slices = sent.iter().filter(|it| marks::is_imported_slice(it.1));
-    let frozen = slices.filter(|it| !is_exported(it.1, items));
-    frozen.map(|it| format!("{} on {cluster}: {RISK}", it.0)).collect()
+    let slices = sent.iter().filter(|(_, object)| marks::is_imported_slice(object));
+    let frozen = slices.filter(|(_, slice)| !is_exported(slice, items));
+    frozen.map(|(key, _)| format!("{key} on {cluster}: {RISK}")).collect()
 }
 
 fn is_exported(slice: &Value, items: &[Item]) -> bool {

@@ -79,7 +79,7 @@ impl Installation {
         let specs = installation.clusters.iter().map(spec).collect::<Result<Vec<_>>>()?;
         let credentials: BTreeSet<_> = specs.into_iter().flat_map(credentials).collect();
         others.retain(|key, _| !credentials.contains(key) || bindings.contains_key(key));
-        for (key, it) in others.iter().filter(|it| !is_derived(it.0, &others)) {
+        for (key, it) in others.iter().filter(|(key, _)| !is_derived(key, &others)) {
             match select(it, bindings.contains_key(key)) {
                 Selection::Copy => installation.add_item(it, bindings.get(key))?,
                 Selection::Report(why) => {

@@ -26,7 +26,7 @@ pub async fn new(karmada: &Client, request: &Request) -> Result<(Plan, Vec<Acces
     check_clusters(&mut plan, &access)?;
     let sandbox = plan.start_sandbox(request).await?;
     plan.observe(&sandbox, &sent).await?;
-    for (name, sent) in sent.iter().filter(|it| plan.steps.contains_key(it.0)) {
+    for (name, sent) in sent.iter().filter(|(name, _)| plan.steps.contains_key(*name)) {
         plan.risks.extend(imports::risks(name, sent, &plan.items));
     }
     Ok((plan, access))

@@ -32,8 +32,9 @@ pub fn params(generator: &mut Fields, input: &Input, style: Style) -> Result<Vec
         }
     }
     // By default Argo CD passes the pattern to `git ls-files`, where a star also matches slashes.
-    for (path, text) in
-        checkout.iter().filter(|it| is_selected(&for_files, |p| Syntax::Argo.matches(p, it.0)))
+    for (path, text) in checkout
+        .iter()
+        .filter(|(path, _)| is_selected(&for_files, |p| Syntax::Argo.matches(p, path)))
     {
         let (directory, name) = path.rsplit_once('/').unwrap_or((".", path));
         let failed = || generator.about("files", &format!("{path} has no YAML or JSON map"));
@@ -47,13 +48,15 @@ pub fn params(generator: &mut Fields, input: &Input, style: Style) -> Result<Vec
 
 /// Argo CD skips hidden directories.
 fn directories(checkout: &Checkout) -> BTreeSet<&str> {
-    let all = checkout.keys().flat_map(|path| path.match_indices('/').map(|it| &path[..it.0]));
+    let all = checkout.keys().flat_map(|path| path.match_indices('/').map(|(at, _)| &path[..at]));
     all.filter(|it| !it.split('/').any(|name| name.starts_with('.'))).collect()
 }
 
 /// Each rule has a pattern, and whether it excludes. An exclusion wins in any order.
 fn is_selected(rules: &[(String, bool)], is_match: impl Fn(&str) -> bool) -> bool {
-    let has = |excludes| rules.iter().any(|it| it.1 == excludes && is_match(&it.0));
+    let has = |excludes| {
+        rules.iter().any(|(pattern, is_exclusion)| *is_exclusion == excludes && is_match(pattern))
+    };
     has(false) && !has(true)
 }
 

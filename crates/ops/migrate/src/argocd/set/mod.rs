@@ -75,7 +75,7 @@ fn with_own_template(generator: &mut Fields, shared: &Value) -> Value {
 
 fn without_empty(value: Value) -> Value {
     let Value::Object(fields) = value else { return json!({}) };
-    let fields = fields.into_iter().filter(|it| is_set(&it.1));
+    let fields = fields.into_iter().filter(|(_, field)| is_set(field));
     fields.map(|(name, it)| (name, if it.is_object() { without_empty(it) } else { it })).collect()
 }
 

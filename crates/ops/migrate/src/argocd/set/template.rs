@@ -70,7 +70,8 @@ fn next_action(text: &str) -> Option<(&str, &str, &str)> {
 /// Returns the first segment of each word in the actions of a text. These include all parameters
 /// that the text uses.
 pub fn roots(text: &str) -> impl Iterator<Item = &str> {
-    let actions = text.split("{{").skip(1).filter_map(|it| Some(it.split_once("}}")?.0));
+    let actions =
+        text.split("{{").skip(1).filter_map(|it| it.split_once("}}")).map(|(action, _)| action);
     let words = actions.flat_map(|it| it.split([' ', '(', ')', '|', '"']));
     words.filter_map(|it| it.trim_start_matches(['-', '.', '$']).split('.').next())
 }
@@ -112,7 +113,8 @@ impl<'a> Action<'a> {
         }
         for quote in ['"', '`'] {
             if self.skip(quote) {
-                let parts = self.rest.split_once(quote).filter(|it| !it.0.contains('\\'));
+                let parts =
+                    self.rest.split_once(quote).filter(|(literal, _)| !literal.contains('\\'));
                 let (text, rest) = parts.ok_or("kogge does not evaluate this string")?;
                 self.rest = rest;
                 return Ok(text.into());

@@ -89,8 +89,8 @@ fn last_test(annotation: Option<&str>, now: Timestamp) -> Markup {
 
 pub fn restores(visit: &Visit, all: &[Restore]) -> Markup {
     let mut all: Vec<_> = all.iter().map(|it| (it, restore_cells(it, visit.now))).collect();
-    all.retain(|it| matches(visit, &it.1));
-    all.sort_by_key(|it| Reverse(it.0.metadata.creation_timestamp));
+    all.retain(|(_, cells)| matches(visit, cells));
+    all.sort_by_key(|(restore, _)| Reverse(restore.metadata.creation_timestamp));
     let page = Paged::of(&visit.params, "restores", &all, 10);
     let rows = html! {
         @for (it, [_, backup, target, phase, objects, started]) in page.items {

@@ -122,8 +122,8 @@ fn first_backup(needs_location: bool) -> Markup {
 
 fn sources_card(visit: &Visit, sources: &[Protection]) -> Markup {
     let mut sources: Vec<_> = sources.iter().map(|it| (it, it.cells(visit.now))).collect();
-    sources.retain(|it| matches(visit, &it.1));
-    sources.sort_by_key(|it| tone(it.0.state).rank());
+    sources.retain(|(_, cells)| matches(visit, cells));
+    sources.sort_by_key(|(source, _)| tone(source.state).rank());
     let page = Paged::of(&visit.params, "sources", &sources, 10);
     let rows = html! {
         @for (it, cells) in page.items {

@@ -30,7 +30,7 @@ const COLUMNS: [(&str, Order); 9] = [
 
 pub(super) fn table(visit: &Visit, cells: &[Cell<'_>]) -> Result<Markup> {
     let sort = Some(visit.param("sort")).filter(|it| !it.is_empty()).unwrap_or("status");
-    let column = COLUMNS.iter().find(|it| it.0.eq_ignore_ascii_case(sort));
+    let column = COLUMNS.iter().find(|(title, _)| title.eq_ignore_ascii_case(sort));
     let (sorted_by, order) =
         column.ok_or_else(|| Problem::invalid(format!("sort: there is no column {sort:?}")))?;
     let is_match = |Cell { cluster, status, .. }: &&Cell<'_>| {

@@ -34,8 +34,8 @@ pub(super) fn card(
         |name: &str, pods: &[&Pod]| worst(pods).max(share(name).map_or(Tone::Good, Share::tone));
     let mut clusters: Vec<_> =
         clusters.into_iter().map(|(name, pods)| (tone(name, &pods), name, pods)).collect();
-    clusters.sort_by_key(|it| (it.0.rank(), natural(it.1)));
-    let Some(overall) = clusters.iter().map(|it| it.0).max() else {
+    clusters.sort_by_key(|(tone, name, _)| (tone.rank(), natural(name)));
+    let Some(overall) = clusters.iter().map(|(tone, ..)| *tone).max() else {
         return parts::card("Resources", "", parts::empty("No pod is reported.", ""));
     };
     let page = Paged::of(&visit.params, "clusters", &clusters, MAX_CLUSTERS);

@@ -197,7 +197,8 @@ fn omitted(reasons: &str) -> Markup {
     }
     let mut groups = Vec::from_iter(groups);
     if groups.len() > MAX_BOXES {
-        let others = groups.split_off(MAX_BOXES - 1).into_iter().flat_map(|it| it.1).collect();
+        let others =
+            groups.split_off(MAX_BOXES - 1).into_iter().flat_map(|(_, shares)| shares).collect();
         groups.push(("the text below has their reasons", others));
     }
     for (_, names) in &mut groups {

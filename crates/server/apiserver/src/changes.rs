@@ -86,7 +86,7 @@ impl Changes {
     ) -> Option<ObjectChange> {
         let registry = self.registry.get();
         let prefix = prefix_of(key)?;
-        let served = registry.locate(key).map(|it| it.0);
+        let served = registry.locate(key).map(|(resource, ..)| resource);
         if let Some(resource) = served.filter(|it| it.custom)
             && !self.custom.get(prefix).is_some_and(|it| Arc::ptr_eq(it, resource))
         {

@@ -78,9 +78,9 @@ pub(crate) fn catch_up(state: &State, resource: &Resource) -> Revision {
         from_history(store, prefix, known.revision).unwrap_or_else(|| listed(store, prefix, known));
     known.revision = revision;
     // Deletions come first, since a new definition may have the names of a deleted one.
-    let deleted = changed.iter().filter(|it| it.1.is_none());
+    let deleted = changed.iter().filter(|(_, entry)| entry.is_none());
     let mut has_other_kinds = false;
-    for (key, entry) in deleted.chain(changed.iter().filter(|it| it.1.is_some())) {
+    for (key, entry) in deleted.chain(changed.iter().filter(|(_, entry)| entry.is_some())) {
         match entry {
             Some(entry) => known.objects.insert(key.clone(), entry.modified),
             None => known.objects.remove(key),

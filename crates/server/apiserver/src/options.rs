@@ -114,7 +114,7 @@ impl RequestInfo {
         self.is_apply = header("content-type").starts_with("application/apply-patch");
         self.is_table =
             header("accept").split(',').next().is_some_and(|it| it.contains("as=Table"));
-        let mut selectors = pairs(query).filter(|it| it.0 == "labelSelector");
+        let mut selectors = pairs(query).filter(|(name, _)| *name == "labelSelector");
         self.selects_cluster = selectors.any(|(_, text)| {
             let mut words = text.split([',', '=', ' ', '(', ')']);
             words.any(|it| it.trim_end_matches('!') == CLUSTER_LABEL)

@@ -41,7 +41,8 @@ pub(crate) fn implied_creation(info: &RequestInfo, parts: &Parts) -> Option<Requ
 
 impl Right {
     pub fn new(state: &Arc<State>, caller: &Arc<User>, info: &RequestInfo, parts: &Parts) -> Self {
-        let headers = parts.headers.iter().filter(|it| it.0.as_str().starts_with("impersonate-"));
+        let headers =
+            parts.headers.iter().filter(|(name, _)| name.as_str().starts_with("impersonate-"));
         let query = parts.uri.query().unwrap_or_default();
         let request = Authorized {
             state: Arc::downgrade(state),

@@ -62,7 +62,7 @@ impl Config {
             }
             None => None,
         };
-        let identity = identity.as_ref().map(|it| (&it.0[..], &it.1[..]));
+        let identity = identity.as_ref().map(|(certificate, key)| (&certificate[..], &key[..]));
         kogge_client::connect_http2(&server.origin, ca.as_deref(), identity).await
     }
 }

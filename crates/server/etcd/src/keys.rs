@@ -96,7 +96,8 @@ impl Members {
         for chunk in self.list(Range { keys_only: true, ..Range::below(&prefix) }).await? {
             let name = String::from_utf8_lossy(&chunk.key[prefix.len()..]);
             let [id, _, key] = name.splitn(3, '/').collect::<Vec<_>>()[..] else { continue };
-            let position = id.split_once('-').and_then(|it| it.0.parse::<i64>().ok());
+            let position =
+                id.split_once('-').and_then(|(position, _)| position.parse::<i64>().ok());
             if position.is_none_or(|it| head.mod_revision <= it) {
                 continue;
             }

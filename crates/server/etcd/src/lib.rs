@@ -198,12 +198,13 @@ impl Etcd {
         let mut samples = locks::lock(&self.samples);
         let kept = self.members.config.compaction;
         let interval = if kept.is_zero() { CLEANING } else { kept.min(CLEANING) };
-        if samples.back().is_some_and(|it| it.0.elapsed() < interval) {
+        if samples.back().is_some_and(|(time, _)| time.elapsed() < interval) {
             return None;
         }
-        let old = std::iter::from_fn(|| samples.pop_front_if(|it| kept <= it.0.elapsed())).last();
+        let old =
+            std::iter::from_fn(|| samples.pop_front_if(|(time, _)| kept <= time.elapsed())).last();
         samples.push_back((Instant::now(), revision));
-        Some(old.filter(|_| !kept.is_zero()).map_or(0, |it| it.1))
+        Some(old.filter(|_| !kept.is_zero()).map_or(0, |(_, sampled)| sampled))
     }
 
     /// Compacts up to a revision, unless that is 0.

@@ -104,7 +104,7 @@ impl Members {
     pub async fn channel(&self) -> Result<(usize, Channel), Failure> {
         let mut open = self.open.lock().await;
         let turn = *self.turn.borrow();
-        if let Some(open) = open.as_ref().filter(|it| it.0 == turn) {
+        if let Some(open) = open.as_ref().filter(|(opened, _)| *opened == turn) {
             return Ok(open.clone());
         }
         let server = self.server(turn).clone();

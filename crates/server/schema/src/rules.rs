@@ -24,7 +24,7 @@ const BLOCKING: [&str; 5] = [
 pub fn has_any(schema: &Value) -> bool {
     let nested = ["items", "additionalProperties"].into_iter().filter_map(|it| schema.get(it));
     !items(&schema[RULES]).is_empty()
-        || entries(&schema["properties"]).map(|it| it.1).chain(nested).any(has_any)
+        || entries(&schema["properties"]).map(|(_, property)| property).chain(nested).any(has_any)
 }
 
 /// Returns the faults of an object, and warnings. `known` are its other faults.

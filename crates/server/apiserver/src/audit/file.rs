@@ -82,7 +82,7 @@ impl LogFile {
 
     /// The name of the next backup. It sorts after all others, even if the clock was set back.
     fn backup_path(&self) -> io::Result<PathBuf> {
-        let newest = self.backups()?.into_iter().map(|it| it.0).max();
+        let newest = self.backups()?.into_iter().map(|(time, _)| time).max();
         let next = newest.map(|it| it + Duration::from_millis(1));
         let time = next.map_or((self.now)(), |it| it.max((self.now)()));
         Ok(self.path.with_file_name(self.name_with(&format!("-{}", time.strftime(BACKUP_TIME)))))

@@ -42,7 +42,9 @@ impl Authenticators {
         let user = match (peer, bearer_token(headers)) {
             (Some(peer), _) => self.check_certificate(peer).map(|()| peer.user.clone()),
             (None, Ok(None)) => Ok(Arc::new(User::anonymous())),
-            (None, Ok(Some(token))) => self.review(&token, &[]).await.map(|it| Arc::new(it.0)),
+            (None, Ok(Some(token))) => {
+                self.review(&token, &[]).await.map(|(user, _)| Arc::new(user))
+            }
             (None, Err(reason)) => Err(reason.to_owned()),
         };
         user.inspect_err(|reason| tracing::debug!(reason, "could not authenticate a request"))
@@ -117,7 +119,8 @@ impl Authenticators {
 pub(super) fn bearer_token(headers: &HeaderMap) -> Result<Option<String>, &'static str> {
     let values = |name| headers.get_all(name).into_iter().filter_map(|it| it.to_str().ok());
     if let Some(given) = values(header::AUTHORIZATION).next() {
-        let bearer = given.split_once(' ').filter(|it| it.0.eq_ignore_ascii_case("bearer"));
+        let bearer =
+            given.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
         let (_, token) = bearer.ok_or("the header Authorization has no bearer token")?;
         return Ok(Some(token.trim().to_owned()));
     }

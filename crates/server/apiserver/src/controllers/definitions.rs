@@ -79,7 +79,9 @@ async fn update_some(server: &ApiServer, is_affected: impl Fn(&str) -> bool) {
     let definitions: Vec<Definition> = {
         let followed = locks::lock(&state.followed);
         let all = followed.custom.definitions.iter();
-        all.filter(|it| is_affected(it.0)).map(|it| it.1.clone()).collect()
+        all.filter(|(name, _)| is_affected(name))
+            .map(|(_, definition)| definition.clone())
+            .collect()
     };
     for definition in &definitions {
         update(server, definition).await;

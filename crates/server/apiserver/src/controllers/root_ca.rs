@@ -79,7 +79,7 @@ async fn follow(
 
 /// The namespace that a change of `key` affects.
 fn affected_namespace(key: &str) -> Option<&str> {
-    let in_namespace = |key: &'_ str| key.split_once('/').is_some_and(|it| it.1 == ROOT_CA);
+    let in_namespace = |key: &'_ str| key.split_once('/').is_some_and(|(_, name)| name == ROOT_CA);
     key.strip_prefix(NAMESPACES).or_else(|| {
         let rest = key.strip_prefix(MAPS).filter(|it| in_namespace(it))?;
         rest.split('/').next()

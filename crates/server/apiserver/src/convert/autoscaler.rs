@@ -135,11 +135,12 @@ fn annotate(object: &mut Value, notes: Vec<(&str, Value)>) {
 fn renamed(value: Value, first: fn(&char) -> char) -> Value {
     match value {
         Value::Object(fields) => {
-            let fields = fields.into_iter().filter(|it| !it.1.is_null()).map(|(key, value)| {
-                let mut letters = key.chars();
-                let head = letters.next().map(|it| first(&it));
-                (head.into_iter().chain(letters).collect(), renamed(value, first))
-            });
+            let fields =
+                fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| {
+                    let mut letters = key.chars();
+                    let head = letters.next().map(|it| first(&it));
+                    (head.into_iter().chain(letters).collect(), renamed(value, first))
+                });
             Value::Object(fields.collect())
         }
         Value::Array(items) => items.into_iter().map(|it| renamed(it, first)).collect(),

@@ -142,7 +142,7 @@ pub(super) fn target_to_v2(metric: &Value) -> Value {
 
 fn to_v1(metric: &Value, table: &[(&str, &[Row])]) -> Value {
     let mut out = json!({"type": metric["type"]});
-    for (source, rows) in table.iter().filter(|it| metric[it.0].is_object()) {
+    for (source, rows) in table.iter().filter(|(source, _)| metric[*source].is_object()) {
         let fields = rows.iter().filter_map(|(holder, field, name)| {
             let from = if holder.is_empty() { &metric[*source] } else { &metric[*source][*holder] };
             let value = from.get(*field).filter(|it| !it.is_null())?;
@@ -155,7 +155,7 @@ fn to_v1(metric: &Value, table: &[(&str, &[Row])]) -> Value {
 
 fn to_v2(metric: &Value, table: &[(&str, &[Row])]) -> Value {
     let mut out = json!({"type": metric["type"]});
-    for (source, rows) in table.iter().filter(|it| metric[it.0].is_object()) {
+    for (source, rows) in table.iter().filter(|(source, _)| metric[*source].is_object()) {
         let mut object = Map::new();
         for (holder, field, name) in *rows {
             let Some(value) = metric[*source].get(*name).filter(|it| !it.is_null()) else {

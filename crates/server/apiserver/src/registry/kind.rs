@@ -240,7 +240,7 @@ impl Resource {
     /// The stored name of a field at the top of an object.
     pub(crate) fn stored_name<'a>(&self, served: &'a str) -> &'a str {
         let mut names = self.conversion.iter().flat_map(|it| it.names);
-        names.find(|it| it.0 == served).map_or(served, |it| it.1)
+        names.find(|(name, _)| *name == served).map_or(served, |(_, stored)| *stored)
     }
 
     /// The kind of the stored version in the terms of `schema`.

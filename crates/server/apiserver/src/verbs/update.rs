@@ -161,9 +161,11 @@ fn status_of(resource: &Resource, object: Value, live: &Value) -> Value {
     let old = &live["metadata"]["annotations"];
     if new != old && annotates_by_status(resource) {
         let steers = |key: &str| key.contains("kogge.dev/") || key.contains("karmada.io/");
-        let all =
-            entries(new).filter(|it| !steers(it.0)).chain(entries(old).filter(|it| steers(it.0)));
-        let all: Map<String, Value> = all.map(|it| (it.0.clone(), it.1.clone())).collect();
+        let all = entries(new)
+            .filter(|(key, _)| !steers(key))
+            .chain(entries(old).filter(|(key, _)| steers(key)));
+        let all: Map<String, Value> =
+            all.map(|(key, value)| (key.clone(), value.clone())).collect();
         if all.is_empty() {
             object::remove_meta(&mut result, "annotations");
         } else {

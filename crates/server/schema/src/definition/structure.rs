@@ -49,8 +49,9 @@ impl<'a> Walk<'a> {
             self.causes.forbidden(&path.field("nullable"), "nullable cannot be true at the root");
         }
         let metadata = &schema["properties"]["metadata"];
-        let is_name = |it: (&String, &Value)| it.0 == "name" || it.0 == "generateName";
-        if !entries(metadata).all(|it| ["type", "properties", "default"].contains(&it.0.as_str()))
+        let is_name = |(name, _): (&String, &Value)| name == "name" || name == "generateName";
+        if !entries(metadata)
+            .all(|(key, _)| ["type", "properties", "default"].contains(&key.as_str()))
             || !entries(&metadata["properties"]).all(is_name)
         {
             let why = "must not specify anything other than name and generateName, but metadata is implicitly specified";

@@ -102,7 +102,9 @@ fn metrics(spec: &Value, path: &Path, causes: &mut Causes) {
             continue;
         }
         target(source, &metric[source], &path.field(source), causes);
-        for (_, other) in SOURCES.into_iter().filter(|it| it.1 != source && has(metric, it.1)) {
+        for (_, other) in
+            SOURCES.into_iter().filter(|(_, other)| *other != source && has(metric, other))
+        {
             causes.forbidden(&path.field(other), "must populate the given metric source only");
         }
     }

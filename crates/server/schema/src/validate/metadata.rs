@@ -23,8 +23,8 @@ pub fn of_template(meta: &Value, path: &Path, causes: &mut Causes) {
     labels::labels(meta, "labels", &path.field("labels"), causes);
     annotations(meta, &path.field("annotations"), causes);
     let others = kogge_model::json::entries(meta)
-        .filter(|it| !matches!(it.0.as_str(), "labels" | "annotations"));
-    for (field, _) in others.filter(|it| !it.1.is_null()) {
+        .filter(|(field, _)| !matches!(field.as_str(), "labels" | "annotations"));
+    for (field, _) in others.filter(|(_, value)| !value.is_null()) {
         causes.forbidden(&path.field(field), "cannot be set");
     }
 }

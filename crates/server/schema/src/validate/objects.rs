@@ -92,10 +92,11 @@ fn config_map(object: &Value, causes: &mut Causes) {
         keys(object, field, causes);
     }
     let data = Path::Root.field("data");
-    for (key, _) in entries(object, "data").filter(|it| has(&object["binaryData"], it.0)) {
+    for (key, _) in entries(object, "data").filter(|(key, _)| has(&object["binaryData"], key)) {
         causes.invalid(&data.key(key), &key.into(), "duplicate of key present in binaryData");
     }
-    let texts: usize = entries(object, "data").filter_map(|it| it.1.as_str()).map(str::len).sum();
+    let texts: usize =
+        entries(object, "data").filter_map(|(_, value)| value.as_str()).map(str::len).sum();
     if texts + decoded(object, "binaryData") > MAX_DATA {
         causes.object_too_long(MAX_DATA);
     }
@@ -103,7 +104,7 @@ fn config_map(object: &Value, causes: &mut Causes) {
 
 /// The decoded size of all values, which are Base64 in JSON.
 fn decoded(object: &Value, field: &str) -> usize {
-    let texts = entries(object, field).filter_map(|it| it.1.as_str());
+    let texts = entries(object, field).filter_map(|(_, value)| value.as_str());
     let padding = |it: &str| it.bytes().rev().take_while(|byte| *byte == b'=').count();
     texts.map(|it| it.len() / 4 * 3 - padding(it)).sum()
 }

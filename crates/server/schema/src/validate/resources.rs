@@ -203,7 +203,7 @@ pub fn scopes(spec: &Value, path: &Path, causes: &mut Causes) {
     let at = path.field("scopeSelector");
     let mut all: Vec<&str> = Vec::new();
     let mut check = |scope: &Value, path: &Path, causes: &mut Causes| {
-        let Some((name, counts)) = SCOPES.into_iter().find(|it| scope == it.0) else {
+        let Some((name, counts)) = SCOPES.into_iter().find(|(name, _)| scope == *name) else {
             return causes.invalid(path, scope, "unsupported scope");
         };
         if all.contains(&name) {
@@ -213,7 +213,7 @@ pub fn scopes(spec: &Value, path: &Path, causes: &mut Causes) {
             let plain = resource.trim_start_matches("requests.").trim_start_matches("limits.");
             resource.contains('/') || counts.contains(&plain)
         };
-        if !entries(spec, "hard").all(|it| is_counted(it.0)) {
+        if !entries(spec, "hard").all(|(resource, _)| is_counted(resource)) {
             causes.invalid(path, scope, "unsupported scope applied to resource");
         }
         if all.iter().any(|it| it.trim_start_matches("Not") == name.trim_start_matches("Not")) {

@@ -161,7 +161,7 @@ fn profile(profile: &Value, rule: texts::Rule, path: &Path, causes: &mut Causes)
 
 /// `USER` or `DOMAIN\USER`.
 fn windows_user(name: &str) -> Option<&'static str> {
-    let user = name.split_once('\\').map_or(name, |it| it.1);
+    let user = name.split_once('\\').map_or(name, |(_, user)| user);
     let is_valid = user.len() <= 104
         && !user.trim_matches(['.', ' ']).is_empty()
         && !user.contains(|it: char| it.is_control() || r#""/\:;|=,+*?<>@[]"#.contains(it));

@@ -102,7 +102,9 @@ pub fn volume(spec: &Value, path: &Path, causes: &mut Causes) {
     if entries(spec, "capacity").next().is_none() {
         causes.required(&at, "");
     }
-    if entries(spec, "capacity").any(|it| it.0 != "storage") || !has(&spec["capacity"], "storage") {
+    if entries(spec, "capacity").any(|(name, _)| name != "storage")
+        || !has(&spec["capacity"], "storage")
+    {
         let none = json!({});
         let shown = if has(spec, "capacity") { &spec["capacity"] } else { &none };
         causes.unsupported(&at, shown, &["storage"]);

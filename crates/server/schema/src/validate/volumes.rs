@@ -154,7 +154,8 @@ fn csi(source: &Value, path: &Path, causes: &mut Causes) {
     causes.text(source, path, "driver", |it| {
         texts::subdomain(&it.to_lowercase()).filter(|_| !it.is_empty())
     });
-    let secrets = kogge_model::json::entries(source).filter(|it| it.0.ends_with("SecretRef"));
+    let secrets =
+        kogge_model::json::entries(source).filter(|(field, _)| field.ends_with("SecretRef"));
     for (field, secret) in secrets {
         causes.required_text(secret, &path.field(field), "name", texts::subdomain);
         // Only a PersistentVolume has a handle, and its Secrets have a namespace.

@@ -60,7 +60,7 @@ pub fn warn(pod: &Value, path: &Path, found: &mut Vec<String>) {
     let meta = &pod["metadata"]["annotations"];
     let annotations = path.field("metadata");
     let annotations = annotations.field("annotations");
-    for (key, why) in DEPRECATED_ANNOTATIONS.into_iter().filter(|it| !meta[it.0].is_null()) {
+    for (key, why) in DEPRECATED_ANNOTATIONS.into_iter().filter(|(key, _)| !meta[*key].is_null()) {
         found.push(format!("{}: {why}", annotations.key(key)));
     }
     volumes::warn(spec, &at, found);
@@ -70,7 +70,7 @@ pub fn warn(pod: &Value, path: &Path, found: &mut Vec<String>) {
     for (index, _) in items(spec, "imagePullSecrets")
         .iter()
         .enumerate()
-        .filter(|it| text(it.1, "name").is_empty())
+        .filter(|(_, secret)| text(secret, "name").is_empty())
     {
         found.push(format!("{}: invalid empty name \"\"", secrets.index(index).field("name")));
     }
@@ -97,7 +97,7 @@ pub fn warn(pod: &Value, path: &Path, found: &mut Vec<String>) {
 /// Deprecated labels in node selectors, node affinity and topology spread constraints.
 fn nodes(spec: &Value, path: &Path, found: &mut Vec<String>) {
     let selector = path.field("nodeSelector");
-    for key in spec["nodeSelector"].as_object().into_iter().flatten().map(|it| it.0) {
+    for key in spec["nodeSelector"].as_object().into_iter().flatten().map(|(key, _)| key) {
         if let Some(why) = deprecated_label(key) {
             found.push(format!("{}: {why}", selector.key(key)));
         }

@@ -61,7 +61,7 @@ impl Files {
     }
 
     pub fn get(&self, path: &str) -> Result<Entry, String> {
-        let entry = lock(&self.entries).get(&normalize(path)).map(|it| it.0.clone());
+        let entry = lock(&self.entries).get(&normalize(path)).map(|(entry, _)| entry.clone());
         entry.map_or_else(|| self.tree(path).map(|_| Entry::Directory), Ok)
     }
 

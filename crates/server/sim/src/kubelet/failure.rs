@@ -72,8 +72,9 @@ impl Failure {
         let asked =
             object::annotation(pod, FAULT).map(|it| it.split_once('=').unwrap_or((first, it)));
         let fault_of = |container: &Value| {
-            let by_annotation = asked.filter(|it| container["name"] == it.0).map(|it| it.1);
-            let by_image = text(container, "/image").rsplit_once(":sim-").map(|it| it.1);
+            let by_annotation =
+                asked.filter(|(name, _)| container["name"] == *name).map(|(_, fault)| fault);
+            let by_image = text(container, "/image").rsplit_once(":sim-").map(|(_, fault)| fault);
             by_annotation.or(by_image).and_then(Fault::named)
         };
         let lists = [(true, "/spec/initContainers"), (false, "/spec/containers")];

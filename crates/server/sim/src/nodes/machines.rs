@@ -106,14 +106,15 @@ impl Machines {
         let (size, named) = self.resize(group, &nodes);
         self.cloud.step(now, behaviour, size, &named);
         self.next_change = self.cloud.next_change(now, behaviour);
-        let existing: BTreeSet<u64> = self.cloud.instances().map(|it| it.0).collect();
+        let existing: BTreeSet<u64> = self.cloud.instances().map(|(id, _)| id).collect();
         self.last = existing.last().map_or(self.last, |it| self.last.max(*it));
-        let listed: BTreeSet<u64> = self.cloud.answer().instances.iter().map(|it| it.0).collect();
+        let listed: BTreeSet<u64> =
+            self.cloud.answer().instances.iter().map(|(id, _)| *id).collect();
         self.registered
             .retain(|_, it| existing.contains(it) || listed.contains(it) || nodes.contains_key(it));
-        let gone = nodes.iter().filter(|it| !existing.contains(it.0));
+        let gone = nodes.iter().filter(|(id, _)| !existing.contains(*id));
         let mut plan = Plan {
-            delete: gone.map(|it| object::name(it.1).to_owned()).collect(),
+            delete: gone.map(|(_, node)| object::name(node).to_owned()).collect(),
             ..Plan::default()
         };
         let names = (1_u64..).map(|number| format!("{}-{number}", object::name(group)));
@@ -172,7 +173,11 @@ impl Machines {
     }
 
     fn staying(&self) -> BTreeSet<u64> {
-        self.cloud.instances().filter(|it| it.1 != State::Deleting).map(|it| it.0).collect()
+        self.cloud
+            .instances()
+            .filter(|(_, state)| *state != State::Deleting)
+            .map(|(id, _)| id)
+            .collect()
     }
 
     fn new_id(&self, number: u64) -> String {

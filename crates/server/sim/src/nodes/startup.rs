@@ -51,7 +51,7 @@ pub(super) fn hide_devices(status: &mut Value, group: &Value) {
 
 /// Returns the patch of a node's status that reports its hidden extended resources, if it has some.
 pub(super) fn report_devices(node: &Value, group: &Value) -> Option<Value> {
-    let hidden = devices(group).filter(|it| node["status"]["capacity"][it.0] == "0");
+    let hidden = devices(group).filter(|(name, _)| node["status"]["capacity"][*name] == "0");
     let hidden: Map<String, Value> =
         hidden.map(|(name, amount)| (name.clone(), amount.clone())).collect();
     (!hidden.is_empty()).then(|| json!({"status": {"capacity": hidden, "allocatable": hidden}}))

@@ -136,7 +136,7 @@ impl State {
         let selects =
             needs_selection(self.nodes.values().map(|it| it.labels.contains_key(ZONE_LABEL)));
         let ready = pending.into_iter().zip(classes);
-        let ready = ready.filter(|it| !self.is_provisioning(&it.0, selects));
+        let ready = ready.filter(|(pod, _)| !self.is_provisioning(pod, selects));
         let decisions = ready.filter_map(|(pod, class)| {
             let decision = self.decide_one(&pod, class, &mut snapshot, selects)?;
             Some((pod, decision))
@@ -182,12 +182,14 @@ impl State {
         let node = snapshot.node(at).node().name.clone();
         snapshot.bind(at, class, 1);
         let claims = pod.claims.iter().filter_map(|name| Some((name, self.claim(pod, name)?)));
-        let mut unbound = claims.filter(|it| !it.1.is_bound).peekable();
+        let mut unbound = claims.filter(|(_, claim)| !claim.is_bound).peekable();
         if unbound.peek().is_none() {
             return Some(Decision::Bind(node));
         }
-        let claims: BTreeSet<String> =
-            unbound.filter(|it| selects && !it.1.has_node).map(|it| it.0.clone()).collect();
+        let claims: BTreeSet<String> = unbound
+            .filter(|(_, claim)| selects && !claim.has_node)
+            .map(|(name, _)| name.clone())
+            .collect();
         (!claims.is_empty()).then_some(Decision::Select { node, claims })
     }
 }

@@ -183,7 +183,9 @@ impl Follower<'_> {
     }
 
     fn check_awaited(&mut self) {
-        if let Some((_, at)) = self.awaited.take_if(|it| it.0 <= self.tip.head.counter) {
+        if let Some((_, at)) =
+            self.awaited.take_if(|(counter, _)| *counter <= self.tip.head.counter)
+        {
             self.common.set_current(at);
         }
     }
@@ -214,7 +216,7 @@ impl Follower<'_> {
         let is_twin = !is_last && head.counter == self.tip.head.counter;
         self.awaited.get_or_insert((head.counter + u64::from(is_twin), begun));
         self.check_awaited();
-        self.unchanged.take_if(|it| it.0 != head.counter);
+        self.unchanged.take_if(|(counter, _)| *counter != head.counter);
         let (_, since) = *self.unchanged.get_or_insert((head.counter, Instant::now()));
         Ok(is_last && (head.leader.is_none() || since + head.takeover() <= begun.instant))
     }

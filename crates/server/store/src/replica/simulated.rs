@@ -41,9 +41,10 @@ impl Data {
     }
 
     fn commit(&mut self, expected: Option<&Mark>, group: &Group) -> Commit {
-        let keys: BTreeSet<_> = group.puts.iter().map(|it| &it.0).chain(&group.deletes).collect();
+        let keys: BTreeSet<_> =
+            group.puts.iter().map(|(key, _)| key).chain(&group.deletes).collect();
         assert!(keys.len() == group.puts.len() + group.deletes.len() && keys.len() <= Group::KEYS);
-        let bytes: usize = group.puts.iter().map(|it| it.1.len()).sum();
+        let bytes: usize = group.puts.iter().map(|(_, value)| value.len()).sum();
         assert!(group.puts.len() == 1 || bytes < Group::BYTES * 3 / 2);
         if self.is_full {
             return Commit::Refused("full".into());

@@ -39,7 +39,7 @@ impl Draft {
     /// Whether one more change, with a record of this size, keeps the limits of a [`Group`].
     pub fn has_space(&self, bytes: usize) -> bool {
         let count = self.puts.len() + self.deletes.len();
-        let used: usize = self.puts.iter().map(|it| it.1.len()).sum();
+        let used: usize = self.puts.iter().map(|(_, value)| value.len()).sum();
         count == 0 || (count < Group::KEYS && used + bytes <= Group::BYTES)
     }
 }

@@ -33,7 +33,8 @@ impl Snapshot {
         let contents = contents.ok_or(ReplicaError::Emptied)?;
         let tip = Tip::of(contents.mark)?;
         let records = contents.records.into_iter();
-        let entries = records.map(|(key, bytes)| head::decode(&key, &bytes, keys).map(|it| it.1));
+        let entries =
+            records.map(|(key, bytes)| head::decode(&key, &bytes, keys).map(|(_, entry)| entry));
         Ok(Self { tip, entries: entries.collect::<Result<_, _>>()? })
     }
 
@@ -121,7 +122,7 @@ impl Upload {
         if tip.head.phase == Phase::Active {
             return Err(ReplicaError::Present(tip.head.revision));
         }
-        Ok(Self { tip, stale: contents.records.into_iter().map(|it| it.0).collect() })
+        Ok(Self { tip, stale: contents.records.into_iter().map(|(key, _)| key).collect() })
     }
 
     /// The revision of the store that has left the journal, or 0.

@@ -103,7 +103,7 @@ pub fn check(path: &str, manifest: &str, findings: &mut Vec<Finding>) {
     if name == "kogge" {
         return;
     }
-    if !has(PURE, name) && WITH_IO.iter().all(|it| it.0 != name) {
+    if !has(PURE, name) && WITH_IO.iter().all(|(listed, _)| *listed != name) {
         return fault(format!("crate {name} has no place in the layers"));
     }
     for dependency in dependencies(manifest).iter().filter(|it| !allows(name, it)) {
@@ -116,7 +116,7 @@ fn has(names: &str, name: &str) -> bool {
 }
 
 fn allows(name: &str, dependency: &str) -> bool {
-    let with_io = WITH_IO.iter().find(|it| it.0 == name);
+    let with_io = WITH_IO.iter().find(|(listed, _)| *listed == name);
     match (dependency.strip_prefix("kogge-"), with_io) {
         // It parses and formats UUIDs, and makes none.
         (None, _) if name == "schema" && dependency == "uuid" => true,

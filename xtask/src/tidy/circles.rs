@@ -16,7 +16,8 @@ const KNOWN: &[(&str, usize)] = &[("fleet/gossip", 9)];
 type Graph = BTreeMap<String, BTreeSet<String>>;
 
 pub fn check(files: &Files, findings: &mut Vec<Finding>) {
-    let crates: BTreeSet<&str> = files.keys().filter_map(|it| source(it)).map(|it| it.0).collect();
+    let crates: BTreeSet<&str> =
+        files.keys().filter_map(|it| source(it)).map(|(name, _)| name).collect();
     for name in crates {
         let circles = circles(&graph(files, name));
         let found: usize = circles.iter().map(BTreeSet::len).sum();
@@ -56,11 +57,12 @@ fn graph(files: &Files, name: &str) -> Graph {
     let sources = sources.filter(|((owner, _), _)| *owner == name);
     let sources: Vec<(&str, &String)> = sources.map(|((_, module), text)| (module, text)).collect();
     let modules: BTreeSet<&str> =
-        sources.iter().map(|it| it.0).filter(|it| !it.is_empty()).collect();
-    let root = sources.iter().find(|it| it.0.is_empty()).map_or("", |it| it.1.as_str());
+        sources.iter().map(|(module, _)| *module).filter(|it| !it.is_empty()).collect();
+    let root =
+        sources.iter().find(|(module, _)| module.is_empty()).map_or("", |(_, text)| text.as_str());
     let exports = exports(root);
     let mut graph = Graph::new();
-    for (module, text) in sources.into_iter().filter(|it| !it.0.is_empty()) {
+    for (module, text) in sources.into_iter().filter(|(module, _)| !module.is_empty()) {
         let code = text.find("\n#[cfg(test)]").map_or(text.as_str(), |end| &text[..end]);
         let imports = graph.entry(module.to_owned()).or_default();
         for path in paths(code, "crate::") {

@@ -91,12 +91,13 @@ pub fn judge<S>(
 }
 
 fn report(results: &[(Case, bool)], logs: &Path) -> anyhow::Result<ExitCode> {
-    let surprises: Vec<_> = results.iter().filter(|it| it.0.passes == Some(!it.1)).collect();
+    let surprises: Vec<_> =
+        results.iter().filter(|(case, passed)| case.passes == Some(!*passed)).collect();
     for (case, passed) in &surprises {
         let result = if *passed { "passed, but is listed as failing" } else { "failed" };
         run::print(format!("{} has {result}", case.place))?;
     }
-    let passed = results.iter().filter(|it| it.1).count();
+    let passed = results.iter().filter(|(_, passed)| *passed).count();
     let all = results.len();
     run::print(format!("{passed} of {all} cases passed; the logs are in {}", logs.display()))?;
     Ok(if surprises.is_empty() && all > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -46,7 +46,7 @@ fn case(spec: &Value) -> Option<Case> {
         return None;
     }
     let place = format!("{file}:{}", count(spec, "/LeafNodeLocation/LineNumber"));
-    let fails = listed(EXPECTED).any(|it| it.0 == place);
+    let fails = listed(EXPECTED).any(|(expected, _)| expected == place);
     // Most waits of the suite take 420 seconds before they fail.
     let seconds = match file {
         // An eviction task stays until its cluster has been healthy for five minutes.

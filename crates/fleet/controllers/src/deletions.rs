@@ -9,17 +9,14 @@ use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 use kogge_agent::link::Propagation;
 use kogge_client::{Apply, Error};
 use kogge_engine::{
-    bindings,
-    cache::{Changed, Object},
+    cache::Changed,
     runner::{Controller, Requeue},
 };
-use kogge_model::{ObjectKey, Resource, locks, object};
+use kogge_model::{ObjectKey, Resource, locks};
 use kogge_state::{
     context::{Context, Shared},
     deletions,
-    kinds::cluster_key,
     signals::{Signal, Wakes},
-    templates,
     works::deletions::Deletions,
 };
 use kogge_sync::{ownership::may_hold_data, strip::INTERNAL_MANAGER};
@@ -37,45 +34,6 @@ pub struct DeletionsController {
 impl DeletionsController {
     pub fn new(hub: Shared) -> Self {
         Self { hub, patient: Mutex::default() }
-    }
-}
-
-/// Records a deletion that a change begins or ends. Call it before the cache has the change.
-/// `is_listed`: the object comes from a list, so it may have replaced the cached one.
-pub fn observe(hub: &Context, key: &ObjectKey, now: Option<&Object>, is_listed: bool) {
-    if !bindings::may_be_placed(key) {
-        return;
-    }
-    let before = || hub.cache.value(key);
-    let last = match now {
-        None => before(),
-        Some(now) if now.is_deleting() => Some(now.value()),
-        Some(now) if is_listed => {
-            before().filter(|it| object::uid(it) != object::uid(&now.value()))
-        }
-        Some(_) => None,
-    };
-    if let Some(last) = last {
-        hub.works.record_deletion(key, &last, || bound_clusters(hub, key));
-    }
-}
-
-fn bound_clusters(hub: &Context, key: &ObjectKey) -> Vec<String> {
-    let binding = hub.cache.binding(key).map(|it| it.spec);
-    let binding = binding.filter(|it| it.preserve_resources_on_deletion != Some(true));
-    binding.into_iter().flat_map(templates::clusters).collect()
-}
-
-/// Continues a stored deletion at the hub's start. A hub in recovery has an older store, whose
-/// deletions may name objects that were created again since.
-pub fn restore(hub: &Context) {
-    let mut records = hub.cache.with_prefix(&deletions::prefix(), |_| !hub.recovery.is_active());
-    records.retain(|it| !it.is_deleting());
-    for (key, mut clusters) in
-        records.iter().filter_map(|it| deletions::read::<Deletions>(&it.value()))
-    {
-        clusters.retain(|name, _| hub.cache.get(&cluster_key(name)).is_some());
-        hub.works.restore_deletions(&key, clusters);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Reports the objects that run outside a TenantPolicy. It deletes nothing.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use kogge_api::{
     Condition,
@@ -10,7 +10,7 @@ use kogge_api::{
 };
 use kogge_client::Error;
 use kogge_engine::{
-    cache::{Changed, Object},
+    cache::Changed,
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, object, text::count};
@@ -18,7 +18,7 @@ use kogge_owners::{kinds, tenancy::namespace_labels};
 use kogge_placement::{Cluster, tenants::Limits};
 use kogge_state::{
     context::Shared,
-    kinds::is_cluster,
+    limits::may_change_limits,
     policies::{self, Policies},
     templates,
     usage::{self, Counted},
@@ -35,35 +35,6 @@ const RESYNC: Duration = Duration::from_mins(2);
 pub struct TenantsController {
     pub hub: Shared,
     pub policies: Policies,
-}
-
-/// Whether a change may give a namespace other policies, or a policy other clusters.
-fn may_change_limits(change: &Changed) -> bool {
-    (change.key.is_namespace() || is_cluster(&change.key)) && !change.is_status_only()
-}
-
-/// Whether the policies decide otherwise about any object after a change. `clusters` has the cluster
-/// before and after it.
-pub fn changes_limits(hub: &Shared, change: &Changed, clusters: [Option<&Cluster>; 2]) -> bool {
-    if KIND.matches(&change.key) {
-        return !change.is_status_only();
-    }
-    if !may_change_limits(change) {
-        return false;
-    }
-    let differs = |policy: Arc<TenantPolicy>| match (clusters, &change.previous, &change.object) {
-        ([Some(before), Some(now)], ..) => {
-            let limits = Limits(vec![policy]);
-            limits.forbidding(before) != limits.forbidding(now)
-        }
-        (_, Some(before), Some(now)) if change.key.is_namespace() => {
-            let selects =
-                |it: &Object| policy.spec.selects(&change.key.name, &policies::labels(&it.value()));
-            selects(before) != selects(now)
-        }
-        _ => false,
-    };
-    hub.cache.shared_all(KIND).into_iter().any(differs)
 }
 
 impl TenantsController {

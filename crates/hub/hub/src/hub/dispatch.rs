@@ -14,7 +14,6 @@ use std::{
 use futures::StreamExt as _;
 use kogge_agent::link::{AgentEvent, Drift};
 use kogge_apiserver::{ApiServer, Change, Changes, ObjectChange};
-use kogge_controllers::deletions;
 use kogge_engine::{
     cache::{Changed, cached},
     causes::Causes,
@@ -25,7 +24,9 @@ use kogge_owners::kinds;
 use kogge_placement::Cluster;
 use kogge_state::{
     context::Shared,
+    deleted,
     kinds::is_cluster,
+    limits::changes_limits,
     overrides::{Overrides, may_affect},
     policies::{Policies, is_propagation_policy},
     reach,
@@ -101,7 +102,7 @@ impl Dispatch {
         let Some((key, object)) = cached(change) else { return };
         // The first list has the stored deletions, which come first.
         if listed.is_none() || self.has_listed.load(Ordering::Relaxed) {
-            deletions::observe(&self.hub, &key, object.as_ref(), listed.is_some());
+            deleted::observe(&self.hub, &key, object.as_ref(), listed.is_some());
         }
         let previous = self.hub.departures.update_cache(&self.hub.cache, &key, object.clone());
         match listed {
@@ -118,13 +119,13 @@ impl Dispatch {
     fn finish_listing(self: &Arc<Self>, listed: BTreeSet<ObjectKey>) {
         for key in self.hub.cache.keys(|_| true) {
             if !listed.contains(&key) {
-                deletions::observe(&self.hub, &key, None, true);
+                deleted::observe(&self.hub, &key, None, true);
                 let previous = self.hub.departures.update_cache(&self.hub.cache, &key, None);
                 self.dispatch(&Changed::new(key, None, previous));
             }
         }
         if !self.has_listed.swap(true, Ordering::Relaxed) {
-            deletions::restore(&self.hub);
+            deleted::restore(&self.hub);
         }
         self.policies.read(&self.hub.cache);
         self.hub.rollouts.read(&self.hub.cache);
@@ -137,7 +138,7 @@ impl Dispatch {
         }
         for key in listed {
             let object = self.hub.cache.get(&key);
-            deletions::observe(&self.hub, &key, object.as_ref(), false);
+            deleted::observe(&self.hub, &key, object.as_ref(), false);
             self.controllers.all.enqueue_affected(&Changed::new(key, object, None));
         }
         tokio::spawn(self.clone().complete_all_sets());
@@ -229,11 +230,7 @@ impl Dispatch {
     fn enqueue_limited(&self, change: &Changed, cluster: Option<&Cluster>) {
         let cache = &self.hub.cache;
         let key = &change.key;
-        if !kogge_controllers::tenants::changes_limits(
-            &self.hub,
-            change,
-            [cluster, self.cluster(key).as_ref()],
-        ) {
+        if !changes_limits(&self.hub, change, [cluster, self.cluster(key).as_ref()]) {
             return;
         }
         self.send(Signal::Limits);

@@ -195,7 +195,7 @@ impl FailoverController {
         if let Some(known) = known.filter(is_unchanged) {
             return Some(known);
         }
-        let binding: ResourceBinding = serde_json::from_slice(&binding.bytes).ok()?;
+        let binding: ResourceBinding = binding.read()?;
         let template = template.value();
         let template = stateless::marked(&self.hub, &template);
         let placed = placed(key.to_string(), &template, &binding, unhealthy);

@@ -22,7 +22,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("apiserver", "fetch files metrics store"),
     ("engine", "apiserver client files metrics"),
     ("sim", "apiserver client store"),
-    ("archive", "files"),
+    ("archive", "files store"),
     ("interpreter", ""),
     ("net", "files"),
     ("content", "client"),

@@ -4,10 +4,8 @@
 //! Its bytes are [`MAGIC`], the length of the ciphertext, a nonce, and the ciphertext of
 //! AES-256-GCM. The cipher's tag also detects damage.
 
-use ring::{
-    aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
-    rand::{SecureRandom as _, SystemRandom},
-};
+use kogge_store::encryption::random;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use zlib_rs::{DeflateConfig, InflateConfig, ReturnCode};
 
 use crate::{
@@ -122,10 +120,4 @@ fn length(bytes: &[u8]) -> [u8; 4] {
 
 fn take_length(bytes: &mut &[u8]) -> Option<usize> {
     u32::from_le_bytes(take(bytes)?).try_into().ok()
-}
-
-fn random<const N: usize>() -> [u8; N] {
-    let mut bytes = [0; N];
-    SystemRandom::new().fill(&mut bytes).expect("the system has randomness once it has booted");
-    bytes
 }

@@ -103,7 +103,8 @@ impl Key {
     }
 }
 
-pub(super) fn random<const N: usize>() -> [u8; N] {
+/// Returns random bytes for a key or a nonce.
+pub fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     SystemRandom::new().fill(&mut bytes).expect("the system has randomness once it has booted");
     bytes

@@ -11,6 +11,7 @@ mod resources;
 use kogge_model::Error as ConfigError;
 use ring::digest::{SHA256, digest};
 
+pub use self::cipher::random;
 use self::{cipher::Key, resources::Pattern};
 
 /// The keys of a store, and the resources that they encrypt. `Debug` shows no secret.

@@ -42,7 +42,8 @@ pub struct Source {
 
 impl From<&Hub> for Source {
     fn from(hub: &Hub) -> Self {
-        Self { registry: watch::channel(hub.server().metrics().clone()).1, replica: None }
+        let (_, registry) = watch::channel(hub.server().metrics().clone());
+        Self { registry, replica: None }
     }
 }
 

@@ -93,7 +93,8 @@ fn field(line: &str, package: &str) -> anyhow::Result<Field> {
     let (ty, name) = rest.rsplit_once(' ').with_context(|| format!("no type: {line}"))?;
     let is_map = ty.starts_with("map<");
     let ty = if is_map {
-        ty.trim_end_matches('>').split_once(',').context("a map has two types")?.1.trim()
+        let (_, value) = ty.trim_end_matches('>').split_once(',').context("a map has two types")?;
+        value.trim()
     } else {
         ty.trim()
     };

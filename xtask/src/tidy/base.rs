@@ -65,7 +65,10 @@ pub fn check(files: &Files, findings: &mut Vec<Finding>) {
 fn strings(text: Option<&String>) -> Vec<&str> {
     let lines = text.into_iter().flat_map(|text| text.lines());
     let constants = lines.filter(|line| line.starts_with("pub const "));
-    constants.filter_map(|line| line.split_once(": &str = ")?.1.strip_suffix(';')).collect()
+    constants
+        .filter_map(|line| line.split_once(": &str = "))
+        .filter_map(|(_, value)| value.strip_suffix(';'))
+        .collect()
 }
 
 /// Returns the part of the base that a line repeats.
@@ -75,7 +78,8 @@ fn copy(line: &str) -> Option<&'static str> {
 }
 
 fn is_accessor(line: &str) -> Option<bool> {
-    let (name, rest) = line.split_once("fn ")?.1.split_once(['(', '<'])?;
+    let (_, signature) = line.split_once("fn ")?;
+    let (name, rest) = signature.split_once(['(', '<'])?;
     let (parameters, result) = rest.strip_suffix(" {")?.split_once(") -> ")?;
     let is_known =
         ACCESSORS.iter().any(|(names, results)| names.contains(&name) && results.contains(&result));

@@ -144,7 +144,10 @@ fn with_large_stack<T: Send>(
 fn syntax_tree(environment: &cel::Env, source: &str) -> Result<IdedExpr, Error> {
     environment.parser().error_recovery_limit(1).parse(source).map_err(|errors| {
         let first = errors.errors.first();
-        let first = first.map(|it| format!("line {}, column {}: {}", it.pos.0, it.pos.1, it.msg));
+        let first = first.map(|it| {
+            let (line, column) = it.pos;
+            format!("line {line}, column {column}: {}", it.msg)
+        });
         Error::Invalid(one_line(&first.unwrap_or_default()))
     })
 }

@@ -91,7 +91,8 @@ impl Server {
     pub fn secure_http2(&self, dial: Dial, identity: Option<Arc<CertifiedKey>>) -> DialHttp2 {
         let connect = self.connector(dial, identity, vec![HTTP2.into(), "http/1.1".into()]);
         let if_agreed = |stream: Secured| {
-            let is_agreed = stream.get_ref().1.alpn_protocol() == Some(HTTP2.as_bytes());
+            let (_, session) = stream.get_ref();
+            let is_agreed = session.alpn_protocol() == Some(HTTP2.as_bytes());
             is_agreed.then(|| Box::new(stream) as Box<dyn Stream>)
         };
         Box::new(move || connect().map_ok(if_agreed).boxed())

@@ -30,7 +30,8 @@ fn counter_name(line: &str) -> Option<&str> {
 /// The parts of a line without the `.0` in `le="1.0"`. Prometheus 2 compares bounds as text.
 fn without_bound_fraction(line: &str) -> [&str; 2] {
     let parts = || {
-        let rest = line.split_once('{')?.1.strip_prefix("le=\"")?;
+        let (_, labels) = line.split_once('{')?;
+        let rest = labels.strip_prefix("le=\"")?;
         let (head, tail) = line.split_at(line.len() - rest.len() + rest.find('"')?);
         Some([head.strip_suffix(".0")?, tail])
     };

@@ -100,7 +100,10 @@ impl Resources {
     pub fn get(&self, name: &ResourceName) -> i64 {
         match name {
             ResourceName::Other(key) => {
-                self.other.binary_search_by(|(n, _)| n.cmp(key)).map_or(0, |at| self.other[at].1)
+                self.other.binary_search_by(|(n, _)| n.cmp(key)).map_or(0, |at| {
+                    let (_, amount) = self.other[at];
+                    amount
+                })
             }
             fixed => fixed.slot().map_or(0, |at| self.fixed[at]),
         }
@@ -124,7 +127,10 @@ impl Resources {
         let ResourceName::Other(key) = name else { return };
         match self.other.binary_search_by(|(n, _)| n.cmp(key)) {
             Ok(at) if amount == 0 => drop(self.other.remove(at)),
-            Ok(at) => self.other[at].1 = amount,
+            Ok(at) => {
+                let (_, stored) = &mut self.other[at];
+                *stored = amount;
+            }
             Err(at) if amount != 0 => self.other.insert(at, (key.clone(), amount)),
             Err(_) => {}
         }

@@ -282,7 +282,8 @@ async fn read_inventory(config: &Config, inventory: &Inventory) -> Vec<(String, 
 
 /// The hub places objects of a new kind only after the agent has reported that kind.
 fn changes_served_kinds(kind: &GroupKind, event: &KindEvent) -> bool {
-    kind.0 == DEFINITION_GROUP
+    let (group, _) = kind;
+    group == DEFINITION_GROUP
         && matches!(event, KindEvent::Watch(it) if !matches!(it, WatchEvent::Broken(_)))
 }
 
@@ -294,7 +295,8 @@ fn on_kind_event(state: &mut State, kind: &GroupKind, event: KindEvent) {
         KindEvent::Watch(WatchEvent::Applied(object)) => state.on_applied(&object),
         KindEvent::Watch(WatchEvent::Deleted(object)) => state.on_deleted(&object),
         KindEvent::Watch(WatchEvent::Broken(error)) => {
-            tracing::debug!(kind = kind.1, error = error.chain(), "a watch failed");
+            let (_, name) = kind;
+            tracing::debug!(kind = name, error = error.chain(), "a watch failed");
         }
         KindEvent::NoWatch { message, is_unknown } => state.on_no_watch(kind, &message, is_unknown),
         KindEvent::Denied { message } => state.on_denied(kind, &message),

@@ -198,6 +198,7 @@ impl Meta {
         let fields = owned_fields(live);
         let deleting = object::is_deleting(live);
         let finalizers = object::items(live, "/metadata/finalizers").iter();
+        let (import_label, import_value) = IMPORTED_SLICE_LABEL;
         Self {
             uid: object::uid(live).to_owned(),
             version: version(live),
@@ -213,7 +214,7 @@ impl Meta {
             finalizers: finalizers.filter_map(Value::as_str).collect::<Vec<_>>().join(", ").into(),
             preserved: object::annotation(live, PRESERVE_ON_DELETION) == Some("true"),
             scaled: is_scaled_by_program(live),
-            imported: object::label(live, IMPORTED_SLICE_LABEL.0) == Some(IMPORTED_SLICE_LABEL.1),
+            imported: object::label(live, import_label) == Some(import_value),
             fields,
         }
     }

@@ -104,8 +104,9 @@ async fn find(
     id: &GroupKind,
     send: &mpsc::Sender<(GroupKind, KindEvent)>,
 ) -> Option<Resource> {
+    let (_, kind) = id;
     loop {
-        let found = match client.resource(api_version, &id.1).await {
+        let found = match client.resource(api_version, kind).await {
             Ok(found) => inventory.add(&found).await.map(|()| found),
             Err(error) => Err(error),
         };
@@ -142,7 +143,8 @@ async fn follow(
             WatchEvent::Broken(error) if error.is_forbidden() => {
                 denials = denials.saturating_add(1);
                 if denials == LASTING_DENIALS {
-                    tracing::warn!(kind = id.1, error = error.chain(), "the cluster denies a kind");
+                    let (_, kind) = id;
+                    tracing::warn!(kind, error = error.chain(), "the cluster denies a kind");
                 }
                 if denials < LASTING_DENIALS {
                     KindEvent::NoWatch { message: error.chain(), is_unknown: false }

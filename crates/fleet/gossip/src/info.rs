@@ -238,7 +238,7 @@ pub(crate) fn identity(body: &[u8]) -> Read<([u8; 16], &[u8])> {
 
 /// Returns the key in the credential, or an empty slice if there is none.
 pub(crate) fn key(body: &[u8]) -> &[u8] {
-    let credential = identity(body).map_or(&[][..], |it| it.1);
+    let credential = identity(body).map_or(&[][..], |(_, credential)| credential);
     credential.get(..KEY).unwrap_or_default()
 }
 

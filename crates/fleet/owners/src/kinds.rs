@@ -73,7 +73,8 @@ pub fn definition_of(group: &str, kind: &str) -> Option<&'static str> {
 pub fn defined_by(key: &ObjectKey) -> Option<(&'static str, &'static str)> {
     let (kind, name) =
         OPTIONAL.iter().find(|(_, definition)| key.is_definition() && *definition == key.name)?;
-    Some((name.split_once('.')?.1, kind))
+    let (_, group) = name.split_once('.')?;
+    Some((group, kind))
 }
 
 /// The advice for a kind that is left to clusters by mistake.

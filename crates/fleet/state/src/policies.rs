@@ -188,10 +188,14 @@ impl Policies {
                 let value = stored.value();
                 Some((policy(&value)?, object::annotation(&value, INSTANCES) != Some("false")))
             });
-            let Some(parsed) = parsed.filter(|it| may_place(&it.0)) else { continue };
-            let read = overrides.resolve(parsed.0.clone());
+            let Some((parsed, allows_instances)) =
+                parsed.as_deref().filter(|(it, _)| may_place(it))
+            else {
+                continue;
+            };
+            let read = overrides.resolve(parsed.clone());
             // The ServiceAccounts in kube-* belong to the components of each cluster.
-            let is_allowed = parsed.1 && !key.namespace.starts_with("kube-");
+            let is_allowed = *allows_instances && !key.namespace.starts_with("kube-");
             for_instances.extend((is_allowed && names_parents(&read.spec)).then(|| read.clone()));
             policies.push(read);
         }

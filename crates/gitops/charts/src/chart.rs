@@ -41,8 +41,10 @@ impl Chart {
     pub fn from_archive(archive: impl Read) -> Result<Self> {
         let files = archive::read(archive, MAX_UNPACKED_BYTES);
         let files = files.map_err(|it| Error::Package(it.to_string()))?.into_iter();
-        let below =
-            |(path, content): (String, _)| Some((path.split_once('/')?.1.to_owned(), content));
+        let below = |(path, content): (String, _)| {
+            let (_, inside) = path.split_once('/')?;
+            Some((inside.to_owned(), content))
+        };
         Self::from_files(files.filter_map(below).collect())
     }
 

@@ -31,7 +31,8 @@ impl Creations {
         all.remove(me);
         let own: BTreeMap<_, _> = objects.collect();
         for (other, reserved) in &*all {
-            let differs = |it: &(_, &String)| reserved.get(it.0).is_some_and(|x| x != it.1);
+            let differs =
+                |&(key, digest): &(_, &String)| reserved.get(key).is_some_and(|it| it != digest);
             if let Some((key, _)) = own.iter().find(differs).filter(|_| counts(other)) {
                 return Err(Box::new((key.clone(), other.clone())));
             }

@@ -90,7 +90,8 @@ impl Patterns {
 }
 
 fn matches(pattern: &Pattern, path: &str, is_directory: bool) -> bool {
-    let name = Some(path.len() - split(path).1.len()).filter(|it| *it > 0);
+    let (_, file_name) = split(path);
+    let name = Some(path.len() - file_name.len()).filter(|it| *it > 0);
     let case = Case::Sensitive;
     let mode = Mode::NO_MATCH_SLASH_LITERAL;
     pattern.matches_repo_relative_path(path.into(), name, Some(is_directory), case, mode)

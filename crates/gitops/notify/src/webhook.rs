@@ -72,7 +72,7 @@ pub fn is_supported(kind: &str) -> bool {
 
 /// Whether `spec.events` has an effect with a Receiver's type.
 pub(crate) fn names_events(kind: &str) -> bool {
-    sender(kind).is_some_and(|it| it.1.is_some())
+    sender(kind).is_some_and(|(_, event_header)| event_header.is_some())
 }
 
 /// Returns `status.webhookPath`. It is the same as in Flux, so existing webhooks keep their URL.

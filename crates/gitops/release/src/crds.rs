@@ -67,7 +67,10 @@ impl Search {
         let files = archive::read(chart, self.space);
         let files = files.map_err(|error| format!("could not unpack the chart: {error}"))?;
         self.space = self.space.saturating_sub(files.values().map(|it| it.len() as u64).sum());
-        let inside = |(path, content): (String, _)| Some((path.split_once('/')?.1.into(), content));
+        let inside = |(path, content): (String, _)| {
+            let (_, below) = path.split_once('/')?;
+            Some((below.into(), content))
+        };
         Ok(files.into_iter().filter_map(inside).collect())
     }
 

@@ -7,7 +7,8 @@
 pub(crate) fn combine(shares: &[Vec<u8>]) -> Option<Vec<u8>> {
     let shares: Vec<(&u8, &[u8])> =
         shares.iter().map(|it| it.split_last()).collect::<Option<_>>()?;
-    let mut key = vec![0; shares.first()?.1.len()];
+    let (_, first_values) = shares.first()?;
+    let mut key = vec![0; first_values.len()];
     for (index, (point, values)) in shares.iter().enumerate() {
         // Lagrange's weight of this share at 0. In this field, subtraction is XOR.
         let mut weight = 1;

@@ -42,7 +42,7 @@ pub(super) fn review(
             format!(
                 "PodSecurity \"{}:{version}\": {}",
                 policy.level,
-                describe(found.iter().map(|it| &it.1))
+                describe(found.iter().map(|(_, breach)| breach))
             )
         })
     };

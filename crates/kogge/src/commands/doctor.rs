@@ -87,7 +87,9 @@ fn hub_setup<'a>(args: &Args, dir: &'a Path) -> HubSetup<'a> {
     let last = || {
         let loaded = Loaded::file(&dir.join("kubeconfig")).ok()?;
         let access = Access::read(&loaded, None).ok()?;
-        access.server().parse::<Address>().ok()?.dial.rsplit_once(':')?.1.parse().ok()
+        let server = access.server().parse::<Address>().ok()?;
+        let (_, port) = server.dial.rsplit_once(':')?;
+        port.parse().ok()
     };
     let api = SocketAddr::new(address, args.port.or_else(last).unwrap_or(hub::PORT));
     let last = || GossipPort::open(&dir.join("hub/gossip"), HUB_PORT).candidates()[0];

@@ -178,7 +178,8 @@ impl RolloutName {
     }
 
     fn arguments(&self) -> shell::Command {
-        match (self.cluster_wide, self.scope().1.as_str()) {
+        let (_, namespace) = self.scope();
+        match (self.cluster_wide, namespace.as_str()) {
             (true, _) => command!("{} --cluster-wide", self.name),
             (false, "default") if self.target.namespace(None) == "default" => {
                 command!("{}", self.name)

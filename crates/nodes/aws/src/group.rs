@@ -92,5 +92,5 @@ fn warnings(listed: &ScalingGroup) -> Vec<String> {
             "kogge does not count or remove the instances in Standby",
         ),
     ];
-    all.iter().filter(|it| it.0).map(|it| it.1.to_owned()).collect()
+    all.iter().filter(|(applies, _)| *applies).map(|&(_, message)| message.to_owned()).collect()
 }

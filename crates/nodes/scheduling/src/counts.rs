@@ -100,7 +100,8 @@ impl Counts {
 
     /// Returns the pods of the counter in the node's domain. `None` if the node lacks the label.
     pub fn around(&self, counter: usize, position: &Position) -> Option<i64> {
-        let domain = position.domains[self.rules.counters[counter].0]?;
+        let (topology, _) = self.rules.counters[counter];
+        let domain = position.domains[topology]?;
         Some(self.pods[counter].get(&domain))
     }
 
@@ -110,7 +111,7 @@ impl Counts {
 
     /// Returns the number of pods in the emptiest domain of a spread.
     pub fn fewest(&self, check: &SpreadCheck) -> i64 {
-        let filter = self.rules.counters[check.counter].1;
+        let (_, filter) = self.rules.counters[check.counter];
         let domains = filter.map_or(0, |at| self.nodes[at].keys().len());
         let has_empty_domain = self.pods[check.counter].keys().len() < domains;
         if has_empty_domain || i64::try_from(domains).is_ok_and(|it| it < check.min_domains) {

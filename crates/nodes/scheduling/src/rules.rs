@@ -119,7 +119,8 @@ pub(crate) fn build(
     for (pod, checks) in pods.iter().zip(&mut checks) {
         let labels = pod.labels.iter().map(|(key, value)| Some((key.as_str(), value.as_str())));
         for at in labels.chain([None]).filter_map(|label| by_label.get(&label)).flatten() {
-            match &counters[*at].1 {
+            let (_, counted) = &counters[*at];
+            match counted {
                 Counted::Holding(term) if term.selects(pod) => checks.avoided_by.push(*at),
                 counted if counted.counts(pod) => checks.counted_in.push(*at),
                 _ => {}

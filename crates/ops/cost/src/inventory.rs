@@ -160,9 +160,10 @@ fn pod(object: &Value) -> Pod {
     };
     let claim = |volume: &Value| match volume["persistentVolumeClaim"].get("claimName") {
         Some(name) => Some(shown(name)),
-        None => {
-            volume.get("ephemeral").map(|_| format!("{}-{}", key(object).1, shown(&volume["name"])))
-        }
+        None => volume.get("ephemeral").map(|_| {
+            let (_, pod) = key(object);
+            format!("{pod}-{}", shown(&volume["name"]))
+        }),
     };
     let [requests, init_requests] = reservations(spec);
     Pod {

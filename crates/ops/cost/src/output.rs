@@ -82,7 +82,8 @@ impl Report {
     }
 
     fn table(&self) -> String {
-        let titles = self.columns().into_iter().map(|it| PARTS[it].1).chain(["Total"]);
+        let titles =
+            self.columns().into_iter().map(|it| PARTS[it]).map(|(_, title)| title).chain(["Total"]);
         let titles = titles.map(|it| it.to_uppercase().replace(' ', "-")).collect();
         let row = |label: String, cells: Vec<String>| [vec![label], cells].concat();
         let mut rows = vec![row(self.by.name().to_uppercase(), titles)];

@@ -273,15 +273,19 @@ impl Journal for Etcd {
                 self.status().await?.unwrap_or_default();
             let revision = match header {
                 Some(header) => header.revision,
-                None => self.members.get(self.members.head_key()).await?.1,
+                None => {
+                    self.members.get(self.members.head_key()).await.map(|(_, revision)| revision)?
+                }
             };
             if let Some(old) = self.sample(revision).filter(|_| is_leader)
                 && let Err(Failure { reason, .. }) = self.clean(old).await
             {
                 tracing::warn!(error = reason, "could not compact etcd");
             }
-            let alarms =
-                errors.iter().filter_map(|it| it.split_once("alarm:")?.1.split_whitespace().next());
+            let alarms = errors.iter().filter_map(|error| {
+                let (_, rest) = error.split_once("alarm:")?;
+                rest.split_whitespace().next()
+            });
             let quota_bytes = (quota > 0).then_some(quota.cast_unsigned());
             Ok(Health {
                 size_bytes: (size > 0).then_some(size.cast_unsigned()),

@@ -198,7 +198,7 @@ proptest! {
             }
             acknowledged
         };
-        let calls: Vec<usize> = run(&Disk::default()).iter().map(|it| it.0).collect();
+        let calls: Vec<usize> = run(&Disk::default()).iter().map(|(calls, ..)| *calls).collect();
         // The cut comes after the creation of the store. On a real disk, the file gets its name
         // only then.
         let created = calls[0];
@@ -211,13 +211,14 @@ proptest! {
         disk.platter().cut = Some((at, seed));
         let history = run(&disk);
         let remaining = disk.platter().remaining.take().expect("both runs make the same calls");
-        let acknowledged = history.iter().rev().find(|(calls, ..)| *calls < at).map_or(0, |it| it.1);
+        let last = history.iter().rev().find(|(calls, ..)| *calls < at);
+        let acknowledged = last.map_or(0, |(_, revision, _)| *revision);
 
         let store = Disk::of(remaining).open();
         let revision = store.revision();
         prop_assert!(acknowledged <= revision && revision <= acknowledged + 1);
-        let then = history.into_iter().find(|(_, it, _)| *it == revision).expect("a revision that was");
-        prop_assert_eq!(content(&store), then.2);
+        let (_, _, then) = history.into_iter().find(|(_, it, _)| *it == revision).expect("a revision that was");
+        prop_assert_eq!(content(&store), then);
     }
 
     #[test]
@@ -230,24 +231,26 @@ proptest! {
         let store = disk.open();
         let start = disk.platter().calls + 1 + from;
         disk.platter().broken = start..start + length;
-        let mut before = (store.revision(), content(&store));
+        let mut old_revision = store.revision();
+        let mut old_content = content(&store);
         for number in numbers {
             match block_on(store.txn(ops(number))) {
                 Ok(revision) => {
-                    prop_assert_eq!(revision, before.0 + 1);
-                    before = (revision, content(&store));
+                    prop_assert_eq!(revision, old_revision + 1);
+                    old_revision = revision;
+                    old_content = content(&store);
                 }
                 Err(TxnError::Unavailable(reason)) => {
                     prop_assert!(disk.platter().calls >= start, "{}", reason);
                 }
                 Err(error) => panic!("{error}"),
             }
-            prop_assert_eq!(store.revision(), before.0);
-            prop_assert_eq!(&content(&store), &before.1);
+            prop_assert_eq!(store.revision(), old_revision);
+            prop_assert_eq!(&content(&store), &old_content);
         }
         disk.platter().broken = 0..0;
         let revision = block_on(store.txn(ops(1))).expect("the disk works again");
-        prop_assert_eq!(revision, before.0 + 1);
+        prop_assert_eq!(revision, old_revision + 1);
         let id = store.id();
         let now = content(&store);
         drop(store);

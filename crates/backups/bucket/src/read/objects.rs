@@ -19,11 +19,13 @@ pub struct Entry {
 impl Entry {
     /// Empty for an object without a namespace.
     pub fn namespace(&self) -> &str {
-        self.order().0
+        let (namespace, _) = self.order();
+        namespace
     }
 
     pub fn name(&self) -> &str {
-        self.order().1
+        let (_, name) = self.order();
+        name
     }
 
     fn order(&self) -> (&str, &str) {

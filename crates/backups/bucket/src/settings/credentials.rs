@@ -121,7 +121,10 @@ fn collect(names: Names, value: Variables<'_>) -> Result<Option<Credentials>> {
             }
             (Some(it), _) => found.push((*key, it)),
             (None, 0) => return Ok(None),
-            (None, 1) => return Err(Error::invalid(names[0].1, format!("it needs {name} too"))),
+            (None, 1) => {
+                let (_, first) = names[0];
+                return Err(Error::invalid(first, format!("it needs {name} too")));
+            }
             (None, _) => {}
         }
     }

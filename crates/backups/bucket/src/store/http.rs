@@ -155,7 +155,10 @@ fn summary(body: impl Read) -> String {
     // The status alone is a usable answer.
     drop(body.take(16 << 10).read_to_end(&mut start));
     let xml = String::from_utf8_lossy(&start);
-    let element = |name| xml.split_once(&format!("<{name}>"))?.1.split('<').next();
+    let element = |name| {
+        let (_, rest) = xml.split_once(&format!("<{name}>"))?;
+        rest.split('<').next()
+    };
     let parts: Vec<_> = ["Code", "Message"].into_iter().filter_map(element).collect();
     parts.join(": ").chars().take(300).collect()
 }

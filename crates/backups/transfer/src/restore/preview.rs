@@ -140,7 +140,7 @@ impl Preview<'_> {
                     && let Some(earlier) =
                         self.bindings.earlier(&self.target, &prepared).transpose()
                 {
-                    return self.placed.push((at, earlier.map(|it| it.1)));
+                    return self.placed.push((at, earlier.map(|(_, placement)| placement)));
                 }
                 outcome
             }

@@ -155,7 +155,7 @@ impl ChangeTimes {
     pub fn future_freezes(&self, now: Timestamp) -> Vec<Freeze> {
         let all = self.parse().map(|it| it.freezes).unwrap_or_default().into_iter();
         all.filter(|([from, _], _)| from.is_some_and(|it| now < it))
-            .map(|it| it.1.clone())
+            .map(|(_, freeze)| freeze.clone())
             .collect()
     }
 
@@ -222,7 +222,8 @@ impl Parsed<'_> {
         };
         let closes = self.windows.iter().filter_map(end).max();
         let opens = self.windows.iter().filter_map(|it| it.0.next(now, &self.zone)).min();
-        let bounds = self.freezes.iter().flat_map(|it| it.0).flatten().filter(|it| now < *it);
+        let bounds =
+            self.freezes.iter().flat_map(|(bounds, _)| *bounds).flatten().filter(|it| now < *it);
         let next_check = bounds.chain(closes.or(opens)).min();
         let frozen = self.freezes.iter().find(|([from, until], _)| {
             from.is_none_or(|it| it <= now) && until.is_none_or(|it| now < it)

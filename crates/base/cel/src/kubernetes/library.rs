@@ -318,11 +318,12 @@ fn addresses<'v>(name: &str, args: &[Arg<'_, 'v>]) -> Option<Boxed<'v>> {
 
 fn urls<'v>(name: &str, args: &[Arg<'_, 'v>]) -> Option<Boxed<'v>> {
     let [Own(Opaque::Url(url))] = args else { return None };
+    let (hostname, port) = url.name_and_port();
     Some(match name {
         "getScheme" => text(&url.scheme),
         "getHost" => text(&url.host),
-        "getHostname" => text(url.name_and_port().0),
-        "getPort" => text(url.name_and_port().1),
+        "getHostname" => text(hostname),
+        "getPort" => text(port),
         "getEscapedPath" => text(&url.path),
         "getQuery" => {
             let mut all = HashMap::<String, Vec<Boxed<'v>>>::new();

@@ -173,8 +173,8 @@ impl Url {
             path: path.replace(' ', "%20"),
             query: query.to_owned(),
         };
-        let is_host =
-            !url.host.contains(' ') && url.name_and_port().1.bytes().all(|it| it.is_ascii_digit());
+        let (_, port) = url.name_and_port();
+        let is_host = !url.host.contains(' ') && port.bytes().all(|it| it.is_ascii_digit());
         ((is_word || text.starts_with('/')) && is_host).then_some(url)
     }
 

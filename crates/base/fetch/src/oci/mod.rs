@@ -130,7 +130,7 @@ impl Registry {
             let entry = entries.iter().find(is_default).or(entries.first());
             let entry = entry.and_then(|it| it["digest"].as_str());
             let empty = || self.invalid(format!("the index {reference} is empty"));
-            document = self.document(entry.ok_or_else(empty)?)?.1;
+            (_, document) = self.document(entry.ok_or_else(empty)?)?;
         }
         // Go writes an empty list or map as null.
         if let Some(fields) = document.as_object_mut() {

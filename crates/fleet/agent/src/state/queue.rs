@@ -104,7 +104,10 @@ impl State {
 
     /// The number of objects that kogge owns on the cluster. `None` until all of them are listed.
     pub fn owned(&self) -> Option<usize> {
-        self.awaited.is_empty().then(|| self.tally.unrequested_of_owned().1)
+        self.awaited.is_empty().then(|| {
+            let (_, owned) = self.tally.unrequested_of_owned();
+            owned
+        })
     }
 
     fn start_apply(&mut self, key: &ObjectKey) -> Option<Step> {

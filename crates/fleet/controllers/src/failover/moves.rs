@@ -128,9 +128,10 @@ pub(super) fn eviction_task(
 ) -> EvictionTask {
     let spec = &binding.spec;
     let failover = spec.failover.clone().unwrap_or_default();
+    let (_, cluster_producer) = CLUSTER;
     let (behaviour, (reason, producer)) = match cause.failed {
         Failed::Cluster | Failed::Workloads => (failover.cluster, CLUSTER),
-        Failed::Drain => (failover.cluster, (DRAIN, CLUSTER.1)),
+        Failed::Drain => (failover.cluster, (DRAIN, cluster_producer)),
         Failed::Application => (failover.application.map(|it| it.behaviour), APPLICATION),
     };
     let behaviour = behaviour.unwrap_or_default();

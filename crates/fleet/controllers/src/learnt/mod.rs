@@ -103,7 +103,7 @@ fn misfit(cache: &Cache, known: Option<&Value>, offered: &Value) -> Option<Strin
         versions.iter().any(|it| it.api_version() == written) && used.all(|it| it.fits(stored))
     };
     let all = cache.all(text(known, "/spec/group"), text(known, "/spec/names/kind"));
-    let (key, _) = all.into_iter().find(|it| !fits(&it.1.value()))?;
+    let (key, _) = all.into_iter().find(|(_, stored)| !fits(&stored.value()))?;
     Some(format!("{key} does not fit its schema"))
 }
 

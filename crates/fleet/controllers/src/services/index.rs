@@ -66,7 +66,7 @@ impl SliceIndex {
 
     pub fn exported(&self, service: &ObjectKey) -> Exporter {
         let inner = locks::lock(&self.0);
-        let local = inner.slices(service).filter_map(|entry| match entry.1 {
+        let local = inner.slices(service).filter_map(|(_, slice)| match slice {
             Slice::Local(json) => Some(json.as_str()),
             Slice::Imported(_) => None,
         });

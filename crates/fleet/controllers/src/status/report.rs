@@ -224,7 +224,7 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
     let names: Vec<&str> = missing.iter().map(|it| it.cluster.as_str()).collect();
     let done = all - missing.len();
     let mut message = format!("applied on {done} of {all} clusters, not yet on {}", listed(&names));
-    let refused = missing.iter().filter_map(|it| Some((&it.cluster, refusal(it)?.1)));
+    let refused = missing.iter().filter_map(|it| refusal(it).map(|(_, why)| (&it.cluster, why)));
     for (cluster, why) in refused.take(MAX_REFUSALS) {
         message.push_str(&format!("; {cluster}: {why}"));
     }

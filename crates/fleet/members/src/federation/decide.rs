@@ -159,7 +159,7 @@ impl Observed {
     /// The clusters that are no longer listed, and the progress of each.
     pub fn departures(&self) -> Vec<(&str, &Cluster, RemovalStep<'_>)> {
         let held = self.is_too_much() && !self.is_approved();
-        let step = |(name, cluster): (&String, &Cluster)| {
+        let step = |name: &String, cluster: &Cluster| {
             let to = self.listing(name).next().map(|it| it.metadata.name.as_str());
             match (to, self.remaining.get(name)) {
                 (Some(other), _) => RemovalStep::HandOver(other),
@@ -174,7 +174,7 @@ impl Observed {
         let should_leave = |it: &Cluster| self.federation.is_some() || is_leaving(it);
         self.unlisted()
             .filter(|(_, it)| should_leave(it))
-            .map(|it| (it.0.as_str(), it.1, step(it)))
+            .map(|(name, cluster)| (name.as_str(), cluster, step(name, cluster)))
             .collect()
     }
 

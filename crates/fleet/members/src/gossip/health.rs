@@ -114,14 +114,13 @@ impl HealthTracker {
         observers: impl Iterator<Item = &'a Name>,
         now: Timestamp,
     ) -> Option<PeerHealth> {
-        let known = self.dead.entry(name.to_owned()).or_insert((now, Vec::new()));
+        let (since, known) = self.dead.entry(name.to_owned()).or_insert((now, Vec::new()));
         for observer in observers.filter(|it| !is_hub(it.as_str())).map(ToString::to_string) {
-            if !known.1.contains(&observer) {
-                known.1.push(observer);
+            if !known.contains(&observer) {
+                known.push(observer);
             }
         }
-        let (since, observers) = known.clone();
-        (!observers.is_empty()).then_some(PeerHealth::Dead { since, observers })
+        (!known.is_empty()).then(|| PeerHealth::Dead { since: *since, observers: known.clone() })
     }
 
     /// Forgets everything, and returns the clusters of the last result.

@@ -165,7 +165,8 @@ impl Links {
         stream.set_nodelay(true)?;
         let name = ServerName::try_from(tls::ANY_NAME).map_err(io::Error::other)?;
         let stream = TlsConnector::from(config).connect(name, stream).await?;
-        Ok((peer_in(stream.get_ref().1.peer_certificates())?, stream))
+        let (_, session) = stream.get_ref();
+        Ok((peer_in(session.peer_certificates())?, stream))
     }
 
     pub(super) async fn accept_quic(self) {
@@ -218,17 +219,19 @@ impl Links {
     async fn accepted_tcp(&self, stream: TcpStream) -> io::Result<(PeerIdentity, ServerStream)> {
         stream.set_nodelay(true)?;
         let stream = TlsAcceptor::from(self.tls().server).accept(stream).await?;
-        Ok((peer_in(stream.get_ref().1.peer_certificates())?, stream))
+        let (_, session) = stream.get_ref();
+        Ok((peer_in(session.peer_certificates())?, stream))
     }
 
     /// Serves an accepted TCP connection: a link for frames, or one side stream.
     async fn opened_tcp(&self, peer: &PeerIdentity, stream: ServerStream) {
         let name = &peer.name;
-        if stream.get_ref().1.alpn_protocol() != Some(tls::SIDE_STREAM) {
+        let (socket, session) = stream.get_ref();
+        if session.alpn_protocol() != Some(tls::SIDE_STREAM) {
             let link = open_tcp(stream, name.clone(), self.inner.events.clone());
             return self.hand_over(peer, &link, PeerCommand::Adopt);
         }
-        let Ok(address) = stream.get_ref().0.peer_addr() else { return };
+        let Ok(address) = socket.peer_addr() else { return };
         let asker =
             Requester { name: name.clone(), is_member: self.admits(peer), address: address.ip() };
         if let Err(error) = self.inner.answers.serve(&asker, Box::pin(stream)).await {

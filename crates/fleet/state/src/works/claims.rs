@@ -42,7 +42,8 @@ fn weakness((template, desired): &(Arc<ObjectKey>, DesiredWork)) -> [bool; 7] {
 
 impl Claims {
     pub fn get(&self, template: &ObjectKey) -> Option<&DesiredWork> {
-        self.position(template).ok().map(|at| &self.all[at].1)
+        let (_, desired) = &self.all[self.position(template).ok()?];
+        Some(desired)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &(Arc<ObjectKey>, DesiredWork)> {
@@ -50,7 +51,7 @@ impl Claims {
     }
 
     pub fn winner(&self) -> Option<&Arc<Work>> {
-        Some(&self.all.get(self.winner)?.1.work)
+        self.all.get(self.winner).map(|(_, desired)| &desired.work)
     }
 
     pub fn insert(&mut self, template: &Arc<ObjectKey>, desired: DesiredWork) {
@@ -76,7 +77,7 @@ impl Claims {
     }
 
     fn position(&self, template: &ObjectKey) -> Result<usize, usize> {
-        self.all.binary_search_by(|it| (*it.0).cmp(template))
+        self.all.binary_search_by(|(key, _)| (**key).cmp(template))
     }
 }
 

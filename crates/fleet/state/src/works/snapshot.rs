@@ -54,7 +54,7 @@ impl Works {
             copy.preserved.extend(source.preserved.get(&template).cloned());
             copy.desired.insert(template.clone(), desired.clone());
             let keys: BTreeSet<_> =
-                desired.iter().map(|it| &*it.1).filter(|it| **it != template).collect();
+                desired.iter().map(|(_, key)| &**key).filter(|it| **it != template).collect();
             others.insert(template, keys.into_iter().cloned().collect());
         }
         others
@@ -83,7 +83,10 @@ impl Works {
             .clusters
             .values()
             .flat_map(|it| it.objects.values().flat_map(super::claims::Claims::iter));
-        by_template.filter(|it| it.1.work.handling.suspended).map(|it| (*it.0).clone()).collect()
+        by_template
+            .filter(|(_, desired)| desired.work.handling.suspended)
+            .map(|(template, _)| (**template).clone())
+            .collect()
     }
 
     /// The clusters on which an override fails, by template and message.

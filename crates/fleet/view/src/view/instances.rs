@@ -47,7 +47,7 @@ pub(super) fn is_read_through(group: &str, kind: &str) -> bool {
 fn mentioning(cache: &Cache, text: &str) -> Vec<(String, ObjectKey)> {
     let all = [HELM_RELEASE, KUSTOMIZATION].into_iter().flat_map(|it| cache.all(it.group, it.name));
     let with_cluster = |(key, stored): (ObjectKey, Object)| {
-        let cluster = key.name.rsplit_once('.')?.1.to_owned();
+        let cluster = key.name.rsplit_once('.').map(|(_, cluster)| cluster.to_owned())?;
         (stored.mentions(text) && stored.mentions(INSTANCE_HOME)).then_some((cluster, key))
     };
     all.filter_map(with_cluster).collect()

@@ -241,7 +241,8 @@ impl Destination {
             remote.extend(self.resource_of(&key).await?.map(|it| (it, key)));
         }
         for some in remote.chunks(AT_ONCE) {
-            let requests: Vec<_> = some.iter().map(|it| self.load_one(&it.0, &it.1)).collect();
+            let requests: Vec<_> =
+                some.iter().map(|(resource, key)| self.load_one(resource, key)).collect();
             join_all(requests).await.into_iter().collect::<Result<(), _>>()?;
         }
         Ok(())

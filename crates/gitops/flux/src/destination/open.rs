@@ -114,11 +114,11 @@ impl Clients {
         let digest =
             format!("{} {}", kogge_fetch::digest(text.as_bytes()), access == Access::Machine);
         let open = async |user: Option<String>| {
-            let id = (writer.place(), user, digest.clone());
+            let id = (writer.place(), user.clone(), digest.clone());
             if let Some(client) = self.find(&id) {
                 return Ok(client);
             }
-            let client = Box::pin(kubeconfig::connect(&text, id.1.as_deref(), access)).await;
+            let client = Box::pin(kubeconfig::connect(&text, user.as_deref(), access)).await;
             let refused = |it| Unavailable::new(reason::AUTHENTICATION_FAILED, failed(it));
             client.map(|it| self.keep(id, it.into())).map_err(refused)
         };

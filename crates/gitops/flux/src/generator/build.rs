@@ -80,7 +80,8 @@ impl GeneratorController {
             trees.push((key, digest.clone()));
         }
         let git = self.git.clone();
-        let has_all = move || Ok(trees.iter().all(|it| external::is_stored(&git, &it.0, &it.1)));
+        let has_all =
+            move || Ok(trees.iter().all(|(key, digest)| external::is_stored(&git, key, digest)));
         blocking(has_all).await.unwrap_or_default()
     }
 

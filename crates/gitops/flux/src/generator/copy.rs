@@ -54,7 +54,7 @@ pub(super) fn run(
         copied.map_err(|why| format!("copy[{index}] from {}: {why}", operation.from))?;
     }
     // The patterns have applied in their source, and must not apply again at another place.
-    artifact.retain(|path, _| split(path).1 != ".sourceignore");
+    artifact.retain(|path, _| !matches!(split(path), (_, ".sourceignore")));
     Ok(artifact)
 }
 
@@ -125,7 +125,8 @@ impl Copier<'_> {
         let is_directory = is_into_directory
             || self.to.is_empty()
             || below(self.artifact, &self.to).next().is_some();
-        let target = join(&self.to, if is_directory { split(path).1 } else { "" });
+        let (_, name) = split(path);
+        let target = join(&self.to, if is_directory { name } else { "" });
         self.merge_or_insert(target, path, file)
     }
 

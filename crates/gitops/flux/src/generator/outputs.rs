@@ -40,9 +40,9 @@ pub(super) fn validate(spec: &ArtifactGeneratorSpec) -> Result<(), String> {
             return Err(format!("spec.sources[{index}].alias: {} is used twice", it.alias));
         }
     }
-    let check_alias = |text: &str| match split_alias(text).0 {
-        alias if text.is_empty() || aliases.contains(alias) => Ok(()),
-        alias => Err(format!("spec.sources has no alias {alias}")),
+    let check_alias = |text: &str| match split_alias(text) {
+        (alias, _) if text.is_empty() || aliases.contains(alias) => Ok(()),
+        (alias, _) => Err(format!("spec.sources has no alias {alias}")),
     };
     let pattern = &spec.path_pattern;
     let checked = check_alias(pattern).and_then(|()| matcher(pattern));
@@ -123,7 +123,8 @@ fn matcher(pattern: &str) -> Result<Regex, String> {
             Err(format!("{{{name}}} is used twice"))
         }
     };
-    let expression = substitute(split_alias(pattern).1, regex::escape, capture)?;
+    let (_, path) = split_alias(pattern);
+    let expression = substitute(path, regex::escape, capture)?;
     Regex::new(&format!("^{expression}$")).map_err(|_| "it is too complex".to_owned())
 }
 

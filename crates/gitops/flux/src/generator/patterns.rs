@@ -18,7 +18,8 @@ pub(super) fn split_alias(text: &str) -> (&str, &str) {
 /// The path after the alias, in normal form.
 pub(super) fn path_of(text: &str) -> Result<String, String> {
     check_length(text)?;
-    kogge_git::path::normal(split_alias(text).1).ok_or_else(|| format!("{text} leaves its root"))
+    let (_, path) = split_alias(text);
+    kogge_git::path::normal(path).ok_or_else(|| format!("{text} leaves its root"))
 }
 
 pub(super) fn check_length(text: &str) -> Result<(), String> {

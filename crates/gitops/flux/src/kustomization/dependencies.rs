@@ -124,8 +124,9 @@ fn cause(kustomization: &Kustomization, dependency: &Kustomization, find: Find<'
         let plain = at.spec.depends_on.iter().filter(|it| ready_expr(it).is_none());
         let mut all = plain.map(|on| key(&at, on)).map(|key| (find(&key).map(read), key));
         let is_unmet = |found: &Option<Kustomization>| !found.as_ref().is_some_and(is_ready);
-        let next = all
-            .find(|next| next.1.namespace == kustomization.metadata.namespace && is_unmet(&next.0));
+        let next = all.find(|(found, key)| {
+            key.namespace == kustomization.metadata.namespace && is_unmet(found)
+        });
         let Some((next, key)) = next else { return format!("{path}{}", failure(&at)) };
         path = format!(": it waits for {}", quoted(&key));
         let Some(next) = next else { return format!("{path}, which does not exist") };

@@ -140,7 +140,8 @@ fn announce(hub: &Context, instance: &Value, own: &Verdict) {
 
 /// The cause of an instance's trouble by its agent's last report, for the message of a failed run.
 pub(crate) fn cause(fleet: &dyn Fleet, key: &ObjectKey) -> Option<String> {
-    let Sight::Report(report) = fleet.sight(key.name.rsplit_once('.')?.1, key) else { return None };
+    let (_, cluster) = key.name.rsplit_once('.')?;
+    let Sight::Report(report) = fleet.sight(cluster, key) else { return None };
     let found = Verdict::of_objects(report.objects.clone());
     (found.health >= LiveHealth::Progressing).then_some(found.message)
 }

@@ -233,14 +233,13 @@ impl ReleaseController {
         if key.kind == HELM_CHART {
             let status = serde_json::from_value::<HelmChart>(source).unwrap_or_default().status;
             let artifact = pinned(&key, &release.metadata).or(status.artifact).unwrap_or_default();
-            let named = (status.observed_chart_name, artifact.revision.clone());
             let latest = release.status.history.first();
             // A repository's index may differ from Chart.yaml, which Helm stores. With the index's
             // name, the hub would uninstall and install without end.
-            let (name, version) = if latest
-                .is_some_and(|it| (&it.chart_name, &it.chart_version) == (&named.0, &named.1))
-            {
-                named
+            let (name, version) = if latest.is_some_and(|it| {
+                it.chart_name == status.observed_chart_name && it.chart_version == artifact.revision
+            }) {
+                (status.observed_chart_name, artifact.revision.clone())
             } else {
                 self.read_name(&key, &artifact).await.map_err(unloadable)?
             };

@@ -132,7 +132,8 @@ impl Renders {
             }
             Action::Upgrade => {
                 let held = locks::lock(&self.0).get(&subject.key)?.held.clone();
-                hold_upgrade(subject, held.filter(|(earlier, _)| earlier == wanted)?.1).await
+                let (_, deleted) = held.filter(|(earlier, _)| earlier == wanted)?;
+                hold_upgrade(subject, deleted).await
             }
             _ => None,
         }

@@ -48,7 +48,9 @@ pub(crate) fn check(
                 || !contradicts(manifest, live)
                 || !(contradicts(manifest, theirs) || contradicts(theirs, manifest))
         };
-        let differs = |it: &&(_, BTreeMap<_, _>)| it.1.get(&key).is_some_and(|x| !agrees(&it.0, x));
+        let differs = |(release, objects): &&(_, BTreeMap<_, _>)| {
+            objects.get(&key).is_some_and(|it| !agrees(release, it))
+        };
         let rivals = releases.iter().filter(differs).map(|(release, _)| release.clone());
         let rivals = rivals.chain(changed_kustomizations(to, me, change));
         let follows =

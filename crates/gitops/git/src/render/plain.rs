@@ -113,7 +113,8 @@ fn for_cluster(mut object: RenderedObject) -> Option<RenderedObject> {
 /// Converts an error of the YAML reader. Adds advice if the file is probably not a manifest.
 pub(super) fn invalid(file: &str, error: &yaml::Error) -> BuildError {
     let mut reason = error.reason.clone();
-    if split(file).1 == CHART {
+    let (_, name) = split(file);
+    if name == CHART {
         "it belongs to a Helm chart; move the chart out of the path, and install it with a \
          HelmRelease"
             .clone_into(&mut reason);

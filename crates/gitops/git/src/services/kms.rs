@@ -160,7 +160,9 @@ fn region(arn: &str) -> Option<&str> {
 
 /// The text of the first element with this name.
 fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
-    Some(xml.split_once(&format!("<{name}>"))?.1.split_once('<')?.0.trim())
+    let (_, rest) = xml.split_once(&format!("<{name}>"))?;
+    let (text, _) = rest.split_once('<')?;
+    Some(text.trim())
 }
 
 /// KMS answers most faults with 400 and JSON, and STS answers with XML.

@@ -46,7 +46,7 @@ pub(super) fn read(text: &str) -> Result<Vec<Item>, usize> {
 fn split_key(line: &str) -> Option<(&str, &str)> {
     let quoted = [TRIPLE, "`"].into_iter().find_map(|it| line.strip_prefix(it)?.split_once(it));
     match quoted {
-        Some((key, rest)) => Some((key, rest.split_once('=')?.1)),
+        Some((key, rest)) => rest.split_once('=').map(|(_, value)| (key, value)),
         None => line.split_once('=').map(|(key, rest)| (key.trim_end(), rest)),
     }
 }

@@ -202,5 +202,5 @@ fn owned_item<'a>(item: &Value, list: &'a Value) -> Option<&'a Value> {
         let key: BTreeMap<String, Value> = serde_json::from_str(key).unwrap_or_default();
         key.iter().all(|(name, value)| item[name] == *value)
     };
-    keyed.find(|it| is_key(it.0)).map(|it| it.1)
+    keyed.find(|(key, _)| is_key(key)).map(|(_, fields)| fields)
 }

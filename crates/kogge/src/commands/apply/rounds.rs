@@ -200,8 +200,8 @@ impl<'a> Rounds<'a> {
         let deadline = Instant::now() + ESTABLISHED_TIMEOUT;
         while Instant::now() < deadline {
             let served = client.discover().await?;
-            let is_served = |it: &Kind| {
-                served.iter().any(|served| (&served.group, &served.kind) == (&it.0, &it.1))
+            let is_served = |(group, kind): &Kind| {
+                served.iter().any(|it| it.group == *group && it.kind == *kind)
             };
             if kinds.iter().all(is_served) {
                 break;
@@ -243,8 +243,8 @@ impl New {
 
     /// Files that define the kind of a policy are for another server than a hub.
     fn is_policy(&self, object: &Value) -> bool {
-        let kind = kind_of(object);
-        order::is_policy(&kind.0, &kind.1) && !self.kinds.contains(&kind)
+        let (group, kind) = kind_of(object);
+        order::is_policy(&group, &kind) && !self.kinds.contains(&(group, kind))
     }
 
     /// Returns the missing kind or namespace, if the files define it. A dry run cannot create it,

@@ -58,11 +58,13 @@ fn default(argument: &Arg) -> String {
     }
     let values = argument.get_default_values().iter().filter(|_| takes_value(argument));
     let values = values.filter(|it| !it.is_empty()).map(|it| format!("`{}`", it.to_string_lossy()));
-    help(argument).1.unwrap_or_else(|| values.collect::<Vec<_>>().join(", "))
+    let (_, documented) = help(argument);
+    documented.unwrap_or_else(|| values.collect::<Vec<_>>().join(", "))
 }
 
 fn meaning(argument: &Arg) -> String {
-    let mut sentences: Vec<String> = help(argument).0.split("\n\n").map(sentence).collect();
+    let (description, _) = help(argument);
+    let mut sentences: Vec<String> = description.split("\n\n").map(sentence).collect();
     let values = argument.get_possible_values();
     let values = values.iter().filter(|it| takes_value(argument) && !it.is_hide_set());
     let values: Vec<String> = values.map(|it| format!("`{}`", it.get_name())).collect();

@@ -88,7 +88,8 @@ pub(super) fn advance(round: &mut Round<'_>, candidate: &Candidate, evictions: &
         }
     } else if let Some(pod) = unsettled.filter(|_| idle < READY_TIME) {
         let message = format!("pod {}/{} is not ready yet", pod.namespace, pod.name);
-        round.machines[at].decision.1 = format!("goes when the moved pods are ready: {message}");
+        let (_, explanation) = &mut round.machines[at].decision;
+        *explanation = format!("goes when the moved pods are ready: {message}");
         round.report(owner, "WaitingForPods", message);
     } else if has_paused && is_cordon_seen {
         let cause = cause_of_removal(round, owner, at, moves_pods);

@@ -156,7 +156,7 @@ fn wait(round: &mut Round<'_>, owner: usize, mut unneeded: Vec<Candidate>) -> Ve
         if !is_replaced && now.duration_since(since) < time {
             return false;
         }
-        machine.decision.1 = format!("is unneeded, and {due}");
+        machine.decision = (reason::UNNEEDED, format!("is unneeded, and {due}"));
         autoscaler.due_nodes += 1;
         autoscaler.due_price += round.supplies[candidate.supply].group.price.unwrap_or(0);
         true

@@ -37,7 +37,8 @@ impl Cidr {
         let read = || {
             let (address, prefix) = value.as_str()?.split_once('/')?;
             let cidr = Self { address: address.parse().ok()?, prefix: prefix.parse().ok()? };
-            (cidr.prefix <= bits(cidr.address).1).then_some(cidr)
+            let (_, width) = bits(cidr.address);
+            (cidr.prefix <= width).then_some(cidr)
         };
         read().ok_or_else(|| Error::new(field, format!("{value} is not a CIDR")))
     }

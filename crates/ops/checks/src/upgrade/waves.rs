@@ -35,7 +35,7 @@ pub fn waves(
             let is_full = |group: &BTreeSet<String>| {
                 group.iter().all(|it| it == name || wave.clusters.contains(it))
             };
-            own.iter().find(|it| is_full(it.0)).map(|it| it.1)
+            own.iter().find(|(group, _)| is_full(group)).map(|(_, workload)| *workload)
         };
         let is_open = |at: &usize| waves[*at].ring == ring && waves[*at].clusters.len() < size;
         let open: Vec<usize> = (1..waves.len()).filter(is_open).collect();

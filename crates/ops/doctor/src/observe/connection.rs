@@ -181,7 +181,8 @@ async fn handshake(
     let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
     let connect = async { TlsConnector::from(Arc::new(tls)).connect(name, stream.await?).await };
     let stream = tokio::time::timeout(TIMEOUT, connect).await??;
-    let first = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let (_, session) = stream.get_ref();
+    let first = session.peer_certificates().and_then(<[_]>::first);
     first.and_then(|it| parse(it)).ok_or_else(|| io::Error::other("the certificate is invalid"))
 }
 

@@ -42,14 +42,15 @@ fn cluster(cluster: &Cluster) -> String {
 fn objects(plan: &Plan) -> Vec<String> {
     let mut rows: BTreeMap<&ObjectKey, (&str, BTreeMap<&str, Vec<String>>)> = BTreeMap::new();
     for item in &plan.items {
-        rows.entry(&item.key).or_default().0 =
-            if plan.on_hub.contains(&item.key) { "keep" } else { "copy" };
+        let (on_hub, _) = rows.entry(&item.key).or_default();
+        *on_hub = if plan.on_hub.contains(&item.key) { "keep" } else { "copy" };
     }
     for (cluster, steps) in &plan.steps {
         for step in steps {
             let share =
                 step.replicas.map_or_else(|| cluster.clone(), |it| format!("{cluster} ({it})"));
-            rows.entry(&step.key).or_default().1.entry(verb(step)).or_default().push(share);
+            let (_, by_verb) = rows.entry(&step.key).or_default();
+            by_verb.entry(verb(step)).or_default().push(share);
         }
     }
     let line = |name: &str, hub: &str, clusters: &str| [name, hub, clusters].map(str::to_owned);

@@ -140,7 +140,8 @@ impl<'a> Output<'a> {
                 self.needed.push((selector, Clusters::Named(BTreeSet::new())));
                 self.needed.len() - 1
             });
-        match (&mut self.needed[at].1, clusters) {
+        let (_, needed) = &mut self.needed[at];
+        match (needed, clusters) {
             (Clusters::Named(all), Clusters::Named(more)) => all.extend(more.iter().cloned()),
             (all, _) => *all = Clusters::Selected(Value::Null),
         }
@@ -179,14 +180,14 @@ impl<'a> Output<'a> {
     /// Adds a number to a name that is taken.
     fn unique(&mut self, kind: &'static str, wanted: &str) -> String {
         let wanted = sanitized(&sanitized(wanted).chars().take(LONGEST_NAME).collect::<String>());
-        let mut name = (kind, wanted.clone());
+        let mut name = wanted.clone();
         let mut number = 1;
-        while self.names.contains(&name) {
+        while self.names.contains(&(kind, name.clone())) {
             number += 1;
-            name.1 = format!("{wanted}-{number}");
+            name = format!("{wanted}-{number}");
         }
-        self.names.push(name.clone());
-        name.1
+        self.names.push((kind, name.clone()));
+        name
     }
 
     /// Returns all objects in an order in which they can be applied.

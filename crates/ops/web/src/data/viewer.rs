@@ -59,7 +59,8 @@ impl Viewer {
             let mut reviews = locks::lock(&self.reviews);
             reviews.retain(|_, (since, _)| since.elapsed() < RIGHTS_LIFE);
             let new = || (Instant::now(), Review::default());
-            reviews.entry(namespace.to_owned()).or_insert_with(new).1.clone()
+            let (_, cell) = reviews.entry(namespace.to_owned()).or_insert_with(new);
+            cell.clone()
         };
         let fetch = || async {
             let spec = Some(json!({"namespace": namespace}));

@@ -78,7 +78,8 @@ fn command(view: &View, patterns: &str) -> String {
         ("--cluster", Some(patterns.to_owned()).filter(|it| !it.is_empty())),
         ("-n", view.namespace.clone()),
     ];
-    let flags = flags.iter().filter_map(|it| Some(command!(" {} {}", it.0, it.1.as_ref()?)));
+    let flags =
+        flags.iter().filter_map(|(flag, value)| Some(command!(" {} {}", *flag, value.as_ref()?)));
     command!("kogge cost{}", flags.collect::<Command>()).into()
 }
 

@@ -28,7 +28,7 @@ pub fn owners(workload: &ObjectKey, pods: &[&Pod]) -> Markup {
         owners.entry(&pod.owner).or_default().push(pod);
     }
     let mut owners = Vec::from_iter(owners);
-    owners.sort_by(|a, b| b.1[0].created.cmp(&a.1[0].created));
+    owners.sort_by(|(_, a), (_, b)| b[0].created.cmp(&a[0].created));
     let rest: Vec<&Pod> = owners
         .split_off(owners.len().min(MAX_OWNERS))
         .into_iter()
@@ -66,9 +66,10 @@ fn leaves(mut pods: Vec<&Pod>) -> Markup {
                 small { (count(pods.len(), "pod")) }
                 @for pod in pods.iter().take(MAX_PODS) {
                     // A pod's name starts with its owner's name, which the box on the left shows.
+                    @let (_, owner_name) = &pod.owner;
                     @let suffix = pod
                         .name()
-                        .strip_prefix(&format!("{}-", pod.owner.1))
+                        .strip_prefix(&format!("{owner_name}-"))
                         .filter(|it| it.len() >= 5);
                     a   .chip
                         .status

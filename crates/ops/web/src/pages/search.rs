@@ -122,7 +122,7 @@ async fn search(visit: &Visit, terms: &Terms<'_>) -> Result<Markup> {
         .places
         .iter()
         .chain(&clusters.places)
-        .filter_map(|it| Some((place(it.0), it.1.as_ref().err()?)))
+        .filter_map(|(name, lists)| Some((place(name), lists.as_ref().err()?)))
         .collect();
     Ok(html! {
         ul.results {

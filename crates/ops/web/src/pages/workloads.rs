@@ -234,8 +234,11 @@ fn total(shares: &[&Share]) -> Option<String> {
 fn images<'a>(workload: &Workload, share: &'a Share, pods: &[&'a Pod]) -> Vec<(bool, &'a String)> {
     let desired = &workload.template;
     let applied = share.images.iter().map(|it| (desired.images.contains(it), it));
-    let mut images: Vec<_> =
-        applied.enumerate().filter(|(index, it)| *index == 0 || !it.0).map(|it| it.1).collect();
+    let mut images: Vec<_> = applied
+        .enumerate()
+        .filter(|(index, (is_desired, _))| *index == 0 || !is_desired)
+        .map(|(_, image)| image)
+        .collect();
     for pod in pods.iter().filter(|it| it.cluster == share.cluster() && !it.has_ended) {
         // A cluster may inject containers, so they are compared by name.
         for (index, (container, wanted)) in

@@ -44,7 +44,11 @@ impl Event {
 
     /// The names of pods, and those of their owners with a dash. These also match pods that are gone.
     pub fn pod_names(pods: &[Arc<Pod>]) -> HashSet<String> {
-        pods.iter().flat_map(|it| [it.name().to_owned(), format!("{}-", it.owner.1)]).collect()
+        let names = |pod: &Arc<Pod>| {
+            let (_, owner) = &pod.owner;
+            [pod.name().to_owned(), format!("{owner}-")]
+        };
+        pods.iter().flat_map(names).collect()
     }
 
     /// Whether the subject is an object, an owner of its pods, or a pod of [`Self::pod_names`].

@@ -122,10 +122,12 @@ fn keys(ty: MaybeType, old: Option<&Value>, new: Option<&Value>, found: &mut Fou
 fn items(ty: MaybeType, old: Option<&Value>, new: Option<&Value>, found: &mut Found) {
     let mut pairs: BTreeMap<Step, (Vec<&Value>, Vec<&Value>)> = BTreeMap::new();
     for (step, item) in item_steps(ty, as_items(old)).into_iter().zip(as_items(old)) {
-        pairs.entry(step).or_default().0.push(item);
+        let (before, _) = pairs.entry(step).or_default();
+        before.push(item);
     }
     for (step, item) in item_steps(ty, as_items(new)).into_iter().zip(as_items(new)) {
-        pairs.entry(step).or_default().1.push(item);
+        let (_, after) = pairs.entry(step).or_default();
+        after.push(item);
     }
     let inner = ty.and_then(Type::item);
     for (step, (old, new)) in pairs {

@@ -39,7 +39,8 @@ impl Set {
 
     pub fn get(&self, step: &Step) -> Option<&Node> {
         let at = self.entries.binary_search_by(|(it, _)| it.cmp(step)).ok()?;
-        Some(&self.entries[at].1)
+        let (_, node) = &self.entries[at];
+        Some(node)
     }
 
     /// Adds `node` under `step`.
@@ -54,7 +55,7 @@ impl Set {
         };
         match at {
             Ok(at) => {
-                let found = &mut self.entries[at].1;
+                let (_, found) = &mut self.entries[at];
                 found.member |= node.member;
                 found.below = found.below.union(&node.below);
             }
@@ -180,7 +181,7 @@ impl Set {
                 (None, None) => return Self { entries },
                 (Some(_), None) => Ordering::Less,
                 (None, Some(_)) => Ordering::Greater,
-                (Some(a), Some(b)) => a.0.cmp(&b.0),
+                (Some((a, _)), Some((b, _))) => a.cmp(b),
             };
             let mut a = None;
             let mut b = None;

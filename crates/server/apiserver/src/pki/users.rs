@@ -100,7 +100,8 @@ impl Authority {
 /// Splits a DER sequence into its encoded fields.
 fn fields(sequence: &[u8]) -> Result<Vec<&[u8]>, PkiError> {
     let read = |bytes| Any::from_der(bytes).map_err(|_| PkiError::NotACertificate);
-    let mut rest = read(sequence)?.1.data;
+    let (_, parsed) = read(sequence)?;
+    let mut rest = parsed.data;
     let mut fields = Vec::new();
     while !rest.is_empty() {
         let (after, _) = read(rest)?;

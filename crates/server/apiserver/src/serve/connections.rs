@@ -107,12 +107,9 @@ async fn connection(
             return Err("too many handshakes at once".into());
         }
     };
-    let peer = stream
-        .get_ref()
-        .1
-        .peer_certificates()
-        .and_then(|chain| acceptor.peer(chain.first()?))
-        .map(Arc::new);
+    let (_, session) = stream.get_ref();
+    let peer =
+        session.peer_certificates().and_then(|chain| acceptor.peer(chain.first()?)).map(Arc::new);
     let idle_time = if peer.is_some() { IDLE_WITH_CERTIFICATE } else { HANDSHAKE_TIMEOUT };
     let authenticated = Arc::new(Notify::new());
     if peer.is_some() {

@@ -183,7 +183,7 @@ impl Cache {
 
     /// Like [`Cache::read`], for all objects of a kind.
     pub fn read_all<T: DeserializeOwned>(&self, kind: Kind) -> Vec<T> {
-        self.all(kind.group, kind.name).iter().filter_map(|it| it.1.read()).collect()
+        self.all(kind.group, kind.name).iter().filter_map(|(_, stored)| stored.read()).collect()
     }
 
     /// See [`Object::shared`].

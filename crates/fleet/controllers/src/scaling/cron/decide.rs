@@ -80,7 +80,8 @@ impl Plan<'_> {
         let mut spec = Fields::new();
         let mut parts = Vec::new();
         for RulePlan { rule, fields, .. } in self.rules.iter().filter(|it| !it.fields.is_empty()) {
-            let values: Vec<_> = fields.iter().map(|it| format!("{} to {}", it.0, it.1)).collect();
+            let values: Vec<_> =
+                fields.iter().map(|(field, value)| format!("{field} to {value}")).collect();
             parts.push(format!("rule {} set {}", rule.name, values.join(" and ")));
             spec.extend(fields);
         }

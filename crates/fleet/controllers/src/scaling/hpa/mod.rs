@@ -129,7 +129,7 @@ impl HpaController {
         let all = locks::lock(&self.memories);
         let mut others =
             all.iter().filter(|(other, _)| other.namespace == key.namespace && *other != key);
-        others.find(|it| competes(it.1)).map(|it| it.0.name.clone())
+        others.find(|&(_, memory)| competes(memory)).map(|(other, _)| other.name.clone())
     }
 
     /// Records an event for each condition that reports a new problem.

@@ -41,8 +41,8 @@ impl BuildFiles {
             retry,
         };
         let fetched = bases.fetch(mention.path, mention.kind == Kind::Base);
-        let fetched =
-            fetched.map_err(|it| remote(format!("could not be fetched: {}", it.0), it.1))?;
+        let fetched = fetched
+            .map_err(|(why, retry)| remote(format!("could not be fetched: {why}"), retry))?;
         let (files, path) = match fetched {
             Fetched::File(content) => (vec![(String::new(), content)], String::new()),
             Fetched::Directory(tree, path) => {

@@ -46,7 +46,7 @@ impl ClusterSummary {
             series.add_condition(CONDITION, &[name], condition);
         }
         if let Some(summary) = &status.resource_summary {
-            add_capacity(&mut series, name.1, summary);
+            add_capacity(&mut series, &cluster.metadata.name, summary);
         }
         Self { is_dead: holds(condition::DEAD), series }
     }

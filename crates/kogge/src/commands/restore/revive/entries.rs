@@ -29,7 +29,7 @@ pub fn read(
 ) -> anyhow::Result<Totals> {
     let mut totals = Totals::default();
     for resource in objects.resources() {
-        let plural = resource.split_once('.').map_or(resource, |it| it.0);
+        let plural = resource.split_once('.').map_or(resource, |(plural, _)| plural);
         for entry in objects.entries(resource) {
             let at = ObjectRef::new(resource, entry.namespace(), entry.name());
             let object = parse(&at, &objects.read(entry)?).with_context(|| {
@@ -49,8 +49,9 @@ pub fn read(
 /// quote no content, since it may be that of a Secret.
 fn parse(at: &ObjectRef, json: &[u8]) -> anyhow::Result<Value> {
     let object: Value = serde_json::from_slice(json).ok().context("it is not JSON")?;
-    let group = object::text(&object, "/apiVersion").split_once('/').unwrap_or_default().0;
-    let has_group = group == at.resource.split_once('.').unwrap_or_default().1;
+    let (group, _) = object::text(&object, "/apiVersion").split_once('/').unwrap_or_default();
+    let (_, group_in_path) = at.resource.split_once('.').unwrap_or_default();
+    let has_group = group == group_in_path;
     let has_name = ObjectRef::of(&at.resource, &object) == *at;
     ensure!(has_group && has_name, "its group, namespace or name differs from its path");
     for field in ["/apiVersion", "/kind", "/metadata/uid"] {

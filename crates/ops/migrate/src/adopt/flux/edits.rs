@@ -58,7 +58,8 @@ pub fn renamed(clusters: &BTreeMap<String, Installation>) -> BTreeSet<ObjectKey>
                     || marks::owner(object).is_some_and(|it| it.kind == RELEASE)
             };
             for (key, it) in edits.kept().filter(|(_, object)| !is_fixed(object)) {
-                let spec = edits.edited(it, 0).0["spec"].take();
+                let (mut object, _) = edits.edited(it, 0);
+                let spec = object["spec"].take();
                 if *specs.entry(key).or_insert_with(|| spec.clone()) != spec {
                     next.insert(key.clone());
                 }
@@ -156,14 +157,17 @@ impl<'a> Edits<'a> {
             // A build may set the namespace after its patches, so only namesakes need it.
             if children
                 .iter()
-                .any(|it| it.0 != *key && (&it.0.kind, &it.0.name) == (&key.kind, &key.name))
+                .any(|(other, _)| other != key && other.kind == key.kind && other.name == key.name)
             {
                 target["namespace"] = key.namespace.clone().into();
             }
             // A Kustomization that applies itself could remove these patches.
             if *key == parent || self.is_omitted(key) {
                 patches.push(json!({"target": target, "patch": delete}));
-            } else if let operations @ [_, ..] = self.edited(child, depth + 1).1.as_slice() {
+                continue;
+            }
+            let (_, operations) = self.edited(child, depth + 1);
+            if !operations.is_empty() {
                 patches.push(json!({"target": target, "patch": json!(operations).to_string()}));
             }
         }

@@ -5,14 +5,29 @@ use std::{collections::BTreeMap, sync::Mutex};
 use jiff::Timestamp;
 use kogge_api::nodes::{ClusterAutoscaler, ClusterNodeCounts};
 use kogge_model::locks;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 const WINDOW_SECONDS: i64 = 24 * 60 * 60;
 /// The largest number of samples for one cluster of one autoscaler.
 const MAX_SAMPLES: usize = 500;
 
-/// The Unix time in seconds, and the current, added, removed and new nodes.
-type Sample = (i64, u32, u32, u32, u32);
+/// The node counts of a cluster at one time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Sample {
+    /// The Unix time in seconds.
+    time: i64,
+    current: u32,
+    added: u32,
+    removed: u32,
+    new: u32,
+}
+
+/// Clients read a sample as an array.
+impl Serialize for Sample {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.time, self.current, self.added, self.removed, self.new).serialize(serializer)
+    }
+}
 
 #[derive(Debug, Serialize)]
 pub struct NodeHistory {
@@ -64,18 +79,22 @@ fn empty(now: Timestamp) -> NodeHistory {
 }
 
 fn add(samples: &mut Vec<Sample>, counts: &ClusterNodeCounts, now: i64) {
-    let up = counts.desired_scale_up_count;
-    let down = counts.desired_scale_down_count;
-    let at = |time| (time, counts.current_node_count, up, down, counts.new_node_count);
-    if samples.last().is_some_and(|last| *last == at(last.0)) {
+    let at = |time| Sample {
+        time,
+        current: counts.current_node_count,
+        added: counts.desired_scale_up_count,
+        removed: counts.desired_scale_down_count,
+        new: counts.new_node_count,
+    };
+    if samples.last().is_some_and(|last| *last == at(last.time)) {
         return;
     }
     // The samples stay sorted if the clock is set back.
-    samples.push(at(samples.last().map_or(now, |&(time, ..)| time.max(now))));
+    samples.push(at(samples.last().map_or(now, |last| last.time.max(now))));
     samples.drain(..expired(samples, now));
     if samples.len() > MAX_SAMPLES {
         // The sample with the closest neighbours matters least. The first and the last one stay.
-        let gap = |index: &usize| samples[index + 1].0 - samples[index - 1].0;
+        let gap = |index: &usize| samples[index + 1].time - samples[index - 1].time;
         if let Some(index) = (1..samples.len() - 1).min_by_key(gap) {
             samples.remove(index);
         }
@@ -84,7 +103,7 @@ fn add(samples: &mut Vec<Sample>, counts: &ClusterNodeCounts, now: i64) {
 
 /// The number of samples before the window, except the last one: it has the counts at the start.
 fn expired(samples: &[Sample], now: i64) -> usize {
-    samples.partition_point(|(time, ..)| *time <= now - WINDOW_SECONDS).saturating_sub(1)
+    samples.partition_point(|it| it.time <= now - WINDOW_SECONDS).saturating_sub(1)
 }
 
 #[cfg(test)]
@@ -109,7 +128,7 @@ mod tests {
     }
 
     fn times(all: &NodeHistories, now: i64) -> Vec<i64> {
-        all.get("a", |_| true, at(now)).clusters.values().flatten().map(|it| it.0).collect()
+        all.get("a", |_| true, at(now)).clusters.values().flatten().map(|it| it.time).collect()
     }
 
     #[test]

@@ -37,9 +37,8 @@ use kogge_state::{
     templates::{self, namespace_of},
     wide::WideTurn,
     works::{
-        DesiredObjects,
         desired::{desired_after_deletion, is_data},
-        overridden::OverriddenWorks,
+        staged::Rendered,
     },
 };
 use kogge_sync::cluster_fields::scale_target;
@@ -325,15 +324,17 @@ impl Controller for WorksController {
             (Some(template), Some(binding)) => {
                 self.desired_objects(template, binding, &terms, needed)
             }
-            (None, Some(binding)) => (desired_after_deletion(key, binding), OverriddenWorks::new()),
-            (_, None) => (DesiredObjects::default(), OverriddenWorks::new()),
+            (None, Some(binding)) => {
+                Rendered { wanted: desired_after_deletion(key, binding), ..Rendered::default() }
+            }
+            (_, None) => Rendered::default(),
         };
-        rendered.0.kept = kept;
+        rendered.wanted.kept = kept;
         if let Some(binding) = &binding {
             self.stage(key, template.as_ref(), binding, &terms, &mut rendered);
         }
         self.limit(key, template.as_ref(), &mut rendered);
-        let (wanted, overridden) = rendered;
+        let Rendered { wanted, overridden } = rendered;
         let is_restaged = wanted.staging != self.hub.works.staging(key);
         let again = wanted.awaits_old_copy.then_some(REMOVAL_INTERVAL);
         let again = again.or(wanted.awaits_quota().then_some(QUOTA_INTERVAL));

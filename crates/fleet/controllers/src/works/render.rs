@@ -224,7 +224,7 @@ impl WorksController {
             Err(failure) => revised::hold(&key, &failure, &mut wanted),
         };
         self.complete_handling(content, terms, &mut wanted);
-        (wanted, overridden)
+        Rendered { wanted, overridden }
     }
 
     /// Sets the shares by the script of a template's kind, or else by its scale subresource.

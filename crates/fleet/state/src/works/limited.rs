@@ -22,7 +22,7 @@ pub struct LimitInput<'a> {
     pub clusters: &'a [Cluster],
 }
 
-pub fn apply(input: &LimitInput<'_>, (wanted, overridden): &mut Rendered) {
+pub fn apply(input: &LimitInput<'_>, Rendered { wanted, overridden }: &mut Rendered) {
     for (name, works) in &mut wanted.by_cluster {
         let changed =
             overridden.get(name).is_some_and(|all| all.iter().any(|it| !it.policies.is_empty()));
@@ -69,7 +69,7 @@ pub fn apply(input: &LimitInput<'_>, (wanted, overridden): &mut Rendered) {
 /// `opens_cluster` finds the Secrets with which the hub signs in to a cluster.
 pub fn hold_credentials(
     opens_cluster: &dyn Fn(&ObjectKey) -> bool,
-    (wanted, overridden): &mut Rendered,
+    Rendered { wanted, overridden }: &mut Rendered,
 ) {
     let mut known = BTreeMap::new();
     for (name, works) in &mut wanted.by_cluster {

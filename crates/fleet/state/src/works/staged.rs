@@ -22,7 +22,11 @@ use crate::{
     rollouts::{Rollout, revision::Revision},
 };
 
-pub type Rendered = (DesiredObjects, OverriddenWorks);
+#[derive(Default)]
+pub struct Rendered {
+    pub wanted: DesiredObjects,
+    pub overridden: OverriddenWorks,
+}
 
 /// The input of a template's works. The objects are as their authors wrote them.
 pub struct Content<'a> {
@@ -75,20 +79,22 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         }
         let cluster = input.cluster(name);
         let revision = cluster.and_then(|it| rollout.revision_on(it)).unwrap_or(0);
-        let newest = rendered.0.by_cluster.get(name).cloned().unwrap_or_default();
+        let newest = rendered.wanted.by_cluster.get(name).cloned().unwrap_or_default();
         // An undo must not delete a volume claim that the newest revision has added.
-        rendered.0.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
+        rendered.wanted.kept.extend(newest.iter().map(|it| it.key.clone()).filter(is_data));
         let sent = input.revision_of_origin(name, revision).unwrap_or(revision);
         let staged = by_revision.entry(sent).or_insert_with(|| input.render_revision(sent));
-        let quota_refusal = staged.as_ref().and_then(|it| it.1.clone());
+        let quota_refusal = staged.as_ref().and_then(|(_, refusal)| refusal.clone());
         match staged {
-            Some(_) if input.awaits_override(name, revision, &rendered.1) => hold(name, rendered),
+            Some(_) if input.awaits_override(name, revision, &rendered.overridden) => {
+                hold(name, rendered);
+            }
             Some(_) if input.would_start(name) => input.withhold(name, revision, rendered),
             Some((staged, _)) => transfer(name, staged, rendered),
             None if rollout.is_for_windows() && input.moves_to(name) => {}
             None => input.withhold(name, revision, rendered),
         }
-        let works = rendered.0.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
+        let works = rendered.wanted.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
         let waiting = cluster.filter(|_| is_behind || quota_refusal.is_some());
         let copy = StagedCopy {
@@ -99,7 +105,7 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         copies.insert(name.clone(), copy);
     }
     let evictions = binding.graceful_eviction_tasks.clone();
-    rendered.0.staging =
+    rendered.wanted.staging =
         Some(Arc::new(Staging { rollout: rollout.key.clone(), copies, evictions }));
 }
 
@@ -118,8 +124,8 @@ pub fn outlasts_undo(key: &ObjectKey) -> bool {
 
 /// Moves the part of one cluster.
 fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
-    let (from, from_overridden) = from;
-    let (to, to_overridden) = to;
+    let Rendered { wanted: from, overridden: from_overridden } = from;
+    let Rendered { wanted: to, overridden: to_overridden } = to;
     to.by_cluster.extend(from.by_cluster.remove_entry(cluster));
     to.evicted.extend(from.evicted.remove_entry(cluster));
     to.outdated.remove(cluster);
@@ -129,7 +135,7 @@ fn transfer(cluster: &str, from: &mut Rendered, to: &mut Rendered) {
 }
 
 /// Keeps the template off a new cluster. Its old copies on other clusters stay meanwhile.
-fn hold(cluster: &str, (wanted, overridden): &mut Rendered) {
+fn hold(cluster: &str, Rendered { wanted, overridden }: &mut Rendered) {
     for work in wanted.by_cluster.get_mut(cluster).into_iter().flatten() {
         *work = held(work);
     }
@@ -229,10 +235,10 @@ impl StagingInput<'_> {
         }
         let mut suspended = self.binding.clone();
         suspended.suspension.get_or_insert_default().dispatching = Some(true);
-        let (mut wanted, overridden) = (self.render)(&content, &suspended);
+        let Rendered { mut wanted, overridden } = (self.render)(&content, &suspended);
         // A new cluster gets no copy, so the old copies and their dependencies must stay.
         wanted.outdated.extend(wanted.by_cluster.keys().cloned());
-        Some(((wanted, overridden), refusal))
+        Some((Rendered { wanted, overridden }, refusal))
     }
 
     fn content<'a>(&self, revision: &'a Revision) -> Option<Content<'a>> {
@@ -261,7 +267,12 @@ impl StagingInput<'_> {
 
     /// Changes the works on a cluster whose revision lacks the template. The cluster keeps a copy
     /// that it has, unless the rollout itself has created it.
-    fn withhold(&self, cluster: &str, revision: u32, (wanted, overridden): &mut Rendered) {
+    fn withhold(
+        &self,
+        cluster: &str,
+        revision: u32,
+        Rendered { wanted, overridden }: &mut Rendered,
+    ) {
         let rollout = self.rollout;
         if !self.is_withheld(cluster) {
             return;

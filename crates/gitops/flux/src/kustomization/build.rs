@@ -39,8 +39,19 @@ const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 
-/// Reason and message, and the earliest retry if a server has failed.
-pub(super) type Failure = (&'static str, String, Option<Retry>);
+#[derive(Debug)]
+pub(super) struct Failure {
+    reason: &'static str,
+    pub message: String,
+    /// The earliest retry, if a server has failed.
+    retry: Option<Retry>,
+}
+
+impl Failure {
+    fn new(reason: &'static str, message: String) -> Self {
+        Self { reason, message, retry: None }
+    }
+}
 
 impl KustomizationController {
     pub(super) fn files(&self, reader: &Kustomization) -> Result<SourceFiles, Unavailable> {
@@ -62,10 +73,10 @@ impl KustomizationController {
         self.await_dependencies(kustomization, &revision).await?;
         match self.build(kustomization, source).await {
             Ok(rendered) => Ok((revision, rendered)),
-            Err((reason::ARTIFACT_FAILED, message, _)) => {
+            Err(Failure { reason: reason::ARTIFACT_FAILED, message, .. }) => {
                 Err(Attempt::blocked(&revision, reason::ARTIFACT_FAILED, message))
             }
-            Err((reason, message, retry)) => {
+            Err(Failure { reason, message, retry }) => {
                 let wait = |_| {
                     time_until_fetch(
                         Some(&kustomization.spec.interval),
@@ -134,11 +145,12 @@ impl KustomizationController {
         if let Some(live) = &self.live {
             return Box::pin(self.build_masked(live, kustomization, source)).await;
         }
-        let failed = |message| (reason::BUILD_FAILED, message, None);
+        let failed = |message| Failure::new(reason::BUILD_FAILED, message);
         let metadata = &kustomization.metadata;
         let reader = serde_json::json!({"kind": KUSTOMIZATION.name, "metadata": metadata, "spec": kustomization.spec});
         let found = destination::inputs::read(&self.hub, &reader, inputs(kustomization)).await;
-        let found = found.map_err(|it| (it.reason(reason::BUILD_FAILED), it.message, None))?;
+        let found =
+            found.map_err(|it| Failure::new(it.reason(reason::BUILD_FAILED), it.message))?;
         let options = render_options(kustomization, &found).map_err(|it| failure(&it))?;
         let mut rendered = self.build_with(kustomization, source, options).await?;
         if Instance::of_metadata(metadata).is_some() {
@@ -178,12 +190,14 @@ impl KustomizationController {
         let path = kustomization.spec.path.clone();
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
-                Unavailable::Unreadable(message) => (reason::BUILD_FAILED, message, None),
-                other => (reason::ARTIFACT_FAILED, other.to_string(), None),
+                Unavailable::Unreadable(message) => Failure::new(reason::BUILD_FAILED, message),
+                other => Failure::new(reason::ARTIFACT_FAILED, other.to_string()),
             })?;
             git.renderer.render(&tree, &options).map_err(|it| failure(&it))
         });
-        rendered.await.unwrap_or_else(|error| Err((reason::BUILD_FAILED, error.to_string(), None)))
+        rendered
+            .await
+            .unwrap_or_else(|error| Err(Failure::new(reason::BUILD_FAILED, error.to_string())))
     }
 
     /// Finds other Kustomizations that have the objects that left `it`. Kustomizations of the same
@@ -320,7 +334,7 @@ fn broke_recently(kustomization: &Kustomization, now: Timestamp) -> bool {
 }
 
 pub(super) fn failure(error: &BuildError) -> Failure {
-    (reason::BUILD_FAILED, chain(error), error.retry())
+    Failure { reason: reason::BUILD_FAILED, message: chain(error), retry: error.retry() }
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ impl KustomizationController {
         }
         let to = Destination::open_to_read(&self.hub, instance.into()).await;
         let files = self.files(instance).map_err(|it| it.to_string())?;
-        let built = self.build(instance, files).await.map_err(|(_, why, _)| why)?;
+        let built = self.build(instance, files).await.map_err(|it| it.message)?;
         let rendered = built.iter().map(|it| it.value.clone());
         let (children, objects): (_, Vec<_>) =
             rendered.partition(|it| to.is_child(&ObjectKey::of(it)));

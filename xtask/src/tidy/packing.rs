@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Files, Finding};
+use super::{Files, Finding, text::without_tests};
 
 pub fn check(files: &Files, findings: &mut Vec<Finding>) {
     let is_rust = |path: &str| Path::new(path).extension().is_some_and(|it| it == "rs");
@@ -23,6 +23,72 @@ pub fn check(files: &Files, findings: &mut Vec<Finding>) {
                 fault("replace the tuple with plain parameters or a struct");
             }
             rest = &rest[line.len()..];
+        }
+        for number in lines_with_tuple_index(path, text) {
+            let advice = "destructure the tuple, or use a struct with named fields";
+            findings.push(Finding::Fault(format!("{path}:{number}: {advice}")));
+        }
+    }
+}
+
+/// The numbers of the lines outside tests that read `.1` or higher. Newtypes need `.0`.
+fn lines_with_tuple_index(path: &str, text: &str) -> Vec<usize> {
+    if path.starts_with("crates/testing/") || path.ends_with("/properties.rs") {
+        return Vec::new();
+    }
+    let code = only_code(without_tests(path, text));
+    let lines = code.lines().zip(1..);
+    lines.filter(|(line, _)| has_tuple_index(line)).map(|(_, number)| number).collect()
+}
+
+fn has_tuple_index(code: &str) -> bool {
+    code.match_indices('.').any(|(at, _)| {
+        let before = &code[..at];
+        let head = before.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
+        let is_field = head.ends_with('.') && !head.ends_with("..");
+        let is_float = !is_field && before[head.len()..].starts_with(char::is_numeric);
+        let is_range = before.ends_with('.');
+        !is_float && !is_range && code[at + 1..].starts_with(|it| matches!(it, '1'..='9'))
+    })
+}
+
+/// Removes comments and strings, but keeps their line breaks.
+fn only_code(mut text: &str) -> String {
+    let mut code = String::new();
+    while let Some(symbol) = text.chars().next() {
+        if let Some(rest) = after_comment_or_string(text) {
+            code.extend(text[..text.len() - rest.len()].matches('\n'));
+            text = rest;
+        } else {
+            code.push(symbol);
+            text = &text[symbol.len_utf8()..];
+        }
+    }
+    code
+}
+
+/// Skips the comment, string or quote character at the start of a text.
+fn after_comment_or_string(text: &str) -> Option<&str> {
+    if text.starts_with("//") {
+        return text.find('\n').map(|end| &text[end..]);
+    }
+    if let Some(raw) = text.strip_prefix('r') {
+        let quoted = raw.trim_start_matches('#');
+        let hashes = &raw[..raw.len() - quoted.len()];
+        let (_, rest) = quoted.strip_prefix('"')?.split_once(&format!("\"{hashes}"))?;
+        return Some(rest);
+    }
+    if let Some(rest) = text.strip_prefix("'\"'") {
+        return Some(rest);
+    }
+    let mut symbols = text.strip_prefix('"')?.chars();
+    loop {
+        match symbols.next()? {
+            '"' => return Some(symbols.as_str()),
+            '\\' => {
+                symbols.next();
+            }
+            _ => {}
         }
     }
 }
@@ -109,6 +175,20 @@ mod tests {
         check(&Files::from([("a.rs".to_owned(), text.to_owned())]), &mut findings);
         let fault = "a.rs:1: replace the tuple with plain parameters or a struct";
         assert_eq!(findings, [Finding::Fault(fault.to_owned())]);
+    }
+
+    #[test]
+    fn only_tests_read_a_tuple_by_position() {
+        for read in ["it.1", "f()?.2", "self.0.1", "    .1", "v1.1", "f('\"', it.1, \"\")"] {
+            assert_eq!(lines_with_tuple_index("a.rs", read), [1], "{read}");
+        }
+        for plain in ["it.0", "0.5..1.5", "a..1", "// v1.2\n", "\"\\\"v1.2\"", "r#\"\"v1.2\"#"] {
+            assert!(lines_with_tuple_index("a.rs", plain).is_empty(), "{plain}");
+        }
+        assert_eq!(lines_with_tuple_index("a.rs", "\"\nv1.2\";\nit.1"), [3]);
+        for path in ["a/tests/b.rs", "a/benches/b.rs", "crates/testing/a.rs"] {
+            assert!(lines_with_tuple_index(path, "it.1").is_empty(), "{path}");
+        }
     }
 
     #[test]

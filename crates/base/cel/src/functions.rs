@@ -53,9 +53,9 @@ pub(crate) fn is_built_in(name: &str) -> bool {
 }
 
 /// The library lists no functions, so this calls one without arguments.
-pub(crate) fn exists(environment: Arc<Env>, (name, is_method): &(String, bool)) -> bool {
+pub(crate) fn exists(environment: Arc<Env>, name: &str, is_method: bool) -> bool {
     let null = || Box::new(IdedExpr { id: 0, expr: Expr::Literal(LiteralValue::Null) });
-    let call = CallExpr { func_name: name.clone(), target: is_method.then(null), args: vec![] };
+    let call = CallExpr { func_name: name.to_owned(), target: is_method.then(null), args: vec![] };
     let call = IdedExpr { id: 0, expr: Expr::Call(call) };
     let result = Context::with_env(environment).resolve(&call);
     !matches!(result, Err(ExecutionError::UndeclaredReference(_)))

@@ -80,9 +80,10 @@ impl Expression {
     }
 
     fn check_functions(&self) -> Result<(), Error> {
-        let unknown =
-            self.0.calls.iter().find(|it| !functions::exists(functions::environment(), it));
-        unknown.map_or(Ok(()), |it| Err(Error::Invalid(format!("{} is not a function", it.0))))
+        let unknown = self.0.calls.iter().find(|(name, is_method)| {
+            !functions::exists(functions::environment(), name, *is_method)
+        });
+        unknown.map_or(Ok(()), |(name, _)| Err(Error::Invalid(format!("{name} is not a function"))))
     }
 
     /// Evaluates a boolean expression with named variables.
@@ -144,9 +145,9 @@ fn with_large_stack<T: Send>(
 fn syntax_tree(environment: &cel::Env, source: &str) -> Result<IdedExpr, Error> {
     environment.parser().error_recovery_limit(1).parse(source).map_err(|errors| {
         let first = errors.errors.first();
-        let first = first.map(|it| {
-            let (line, column) = it.pos;
-            format!("line {line}, column {column}: {}", it.msg)
+        let first = first.map(|error| {
+            let (line, column) = error.pos;
+            format!("line {line}, column {column}: {}", error.msg)
         });
         Error::Invalid(one_line(&first.unwrap_or_default()))
     })

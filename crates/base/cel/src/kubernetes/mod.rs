@@ -83,7 +83,7 @@ impl Program {
             .parsed
             .calls
             .iter()
-            .find(|it| !functions::exists(library::environment(), it))
+            .find(|(name, is_method)| !functions::exists(library::environment(), name, *is_method))
         {
             Some((name, _)) => Err(undeclared(name)),
             None => Ok(program),

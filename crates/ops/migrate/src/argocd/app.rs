@@ -85,7 +85,9 @@ pub fn convert(
     let cluster = destination(&mut spec, input);
     let cluster = if application.selector.is_some() { None } else { Some(cluster?) };
     let clusters = match &cluster {
-        Some(cluster) => Clusters::Named([fleet_name(cluster, &mut spec, input)?].into()),
+        Some((server, name)) => {
+            Clusters::Named([fleet_name(server, name, &mut spec, input)?].into())
+        }
         None => Clusters::Selected(application.selector.clone().unwrap_or_default()),
     };
     let context = Context {
@@ -146,7 +148,8 @@ fn destination(spec: &mut Fields, input: &Input) -> Result<(String, String), Str
 }
 
 pub fn fleet_name(
-    (server, name): &(String, String),
+    server: &str,
+    name: &str,
     spec: &mut Fields,
     input: &Input,
 ) -> Result<String, String> {
@@ -158,7 +161,7 @@ pub fn fleet_name(
         return Err(spec.about("destination.server", &hint));
     }
     let new = sanitized(name).replace('.', "-");
-    if new != *name || name == IN_CLUSTER_NAME {
+    if new != name || name == IN_CLUSTER_NAME {
         spec.note("destination", &format!("is the cluster {new}; see --cluster {name}=NAME"));
     }
     Ok(new)

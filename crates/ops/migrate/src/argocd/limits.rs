@@ -82,12 +82,12 @@ fn clusters(rules: &[Value], spec: &mut Fields, input: &Input) -> Option<Value> 
     let is_open = is_allowed(&("?".to_owned(), "?".to_owned()));
     let all = input.known_clusters().chain(rules.iter().filter_map(literal));
     let mut names = BTreeSet::new();
-    for cluster in all.filter(|it| is_allowed(it) != is_open) {
-        match fleet_name(&cluster, &mut Fields::new("spec", Value::Null), input) {
+    for (server, name) in all.filter(|it| is_allowed(it) != is_open) {
+        match fleet_name(&server, &name, &mut Fields::new("spec", Value::Null), input) {
             Ok(name) => drop(names.insert(name)),
             Err(_) => spec.note(
                 "destinations",
-                &format!("the TenantPolicy lacks a cluster; add --cluster {}=NAME", cluster.0),
+                &format!("the TenantPolicy lacks a cluster; add --cluster {server}=NAME"),
             ),
         }
     }

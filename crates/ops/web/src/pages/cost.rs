@@ -135,7 +135,8 @@ fn bar(cost: &Cost, most: u128) -> Markup {
     html! {
         svg.bar viewBox={ "0 0 " (WIDTH) " 1" } preserveAspectRatio="none" aria-hidden="true" {
             @for (at, (key, _)) in PARTS.iter().enumerate() {
-                @let (start, end) = (position(at), position(at + 1));
+                @let start = position(at);
+                @let end = position(at + 1);
                 @if start < end { rect data-part=(key) x=(start) width=(end - start) height="1" {} }
             }
         }

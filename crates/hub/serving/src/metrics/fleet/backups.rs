@@ -155,22 +155,22 @@ pub(super) fn add(series: &mut Series, all: &[&BackupSummary], clusters: &[&str]
         }
     }
     let filled = all.iter().filter_map(|it| it.fills.as_deref()).collect();
-    groups.extend(lines.into_iter().map(|(line, runs)| group(line, runs, &filled)));
+    groups.extend(
+        lines
+            .into_iter()
+            .map(|((schedule, cluster), runs)| group(schedule, cluster, runs, &filled)),
+    );
     series.add_limited("backups", groups, limit);
 }
 
 /// `filled` has the fleet backups with objects. Their empty parts are no failures, since a Schedule
 /// may save a namespace that only some clusters have.
-fn group(
-    (schedule, cluster): &(String, String),
-    mut runs: Vec<&Run>,
-    filled: &BTreeSet<&str>,
-) -> Group {
+fn group(schedule: &str, cluster: &str, mut runs: Vec<&Run>, filled: &BTreeSet<&str>) -> Group {
     let good = |it: &&Run| it.completed.filter(|_| filled.contains(it.whole.as_str()));
     runs.sort_by_key(|it| it.started);
     // The hub's own backups need a label, since a family cannot mix series with and without any.
     let source = if cluster.is_empty() { "hub" } else { "cluster" };
-    let labels = [("schedule", &**schedule), ("source", source), ("cluster", &**cluster)];
+    let labels = [("schedule", schedule), ("source", source), ("cluster", cluster)];
     let is_healthy = runs.last().and_then(good).is_some();
     let mut series = Series::default();
     series.add(FAILED, &labels, !is_healthy);

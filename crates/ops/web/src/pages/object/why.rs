@@ -170,10 +170,8 @@ fn chosen(subject: &Subject, links_clusters: bool) -> Markup {
     }
     html! {
         @for group in groups {
-            @let (first, names) = (
-                group[0],
-                group.iter().map(|it| it.cluster()).collect::<Vec<_>>(),
-            );
+            @let first = group[0];
+            @let names = group.iter().map(|it| it.cluster()).collect::<Vec<_>>();
             @let is_uniform = !first.is_suspended
                 && group.iter().all(|it| it.report.text() == first.report.text());
             @let detail = if is_uniform {

@@ -165,7 +165,7 @@ fn part_bits(field: usize, part: &str) -> Option<u64> {
             None => (value(field, it)?, value(field, it)?),
         },
     };
-    if to < from || from < least || most < to {
+    if to < from || from < least || to > most {
         return None;
     }
     Some((from..=to).step_by(step as usize).fold(0, |bits, it| bits | 1 << it))

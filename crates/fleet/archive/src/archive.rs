@@ -205,7 +205,7 @@ impl Archive {
         let is_due = |segment: &Segment| {
             // By the times of Events alone, each Event from a slow clock would get its own file.
             let is_old = segment.span.oldest.max(segment.created) < due;
-            segment.open_bytes.is_some_and(|bytes| limit <= bytes.max(segment.bytes) || is_old)
+            segment.open_bytes.is_some_and(|bytes| bytes.max(segment.bytes) >= limit || is_old)
         };
         let Some(open) = self.last(cluster).filter(is_due) else { return Ok(()) };
         let files = self.files(cluster);
@@ -238,7 +238,7 @@ impl Archive {
                 let segments = lock(&self.segments);
                 let total: u64 = segments.values().map(|it| size(it)).sum();
                 match segments.iter().max_by_key(|(_, all)| size(all)) {
-                    Some((name, all)) if self.bounds.max_bytes < total => (name.clone(), all[0]),
+                    Some((name, all)) if total > self.bounds.max_bytes => (name.clone(), all[0]),
                     _ => return Ok(()),
                 }
             };

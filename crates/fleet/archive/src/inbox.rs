@@ -106,7 +106,7 @@ impl Inbox {
         if queue.is_listing && queue.mark.covers(&event) {
             return;
         }
-        if is_full || MAX_BYTES / 4 <= queue.bytes {
+        if is_full || queue.bytes >= MAX_BYTES / 4 {
             queue.has_gap = true;
             self.dropped += 1;
             return;

@@ -42,7 +42,7 @@ impl<'a> Newest<'a> {
             self.items.remove(&(earlier, identity));
         }
         self.items.insert((rank, identity), Item::of(cluster, event));
-        if self.capacity < self.items.len()
+        if self.items.len() > self.capacity
             && let Some(((_, oldest), _)) = self.items.pop_first()
         {
             self.ranks.remove(&oldest);
@@ -85,7 +85,7 @@ impl Archive {
         if damaged > 0 {
             warnings.push(format!("damaged or unreadable files in the archive: {damaged}"));
         }
-        let truncated = limit < newest.items.len();
+        let truncated = newest.items.len() > limit;
         let items = newest.items.into_values().skip(usize::from(truncated)).collect();
         Found { items, truncated, warnings }
     }

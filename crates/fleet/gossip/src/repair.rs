@@ -144,7 +144,7 @@ impl Node {
                 chunk.push(id);
             }
             covered |= 1 << at;
-            if CHUNK / 20 < chunk.len() {
+            if chunk.len() > CHUNK / 20 {
                 let ids = std::mem::take(&mut chunk);
                 self.send(from, Channel::Stream, &Frame::Ids { buckets: covered, ids });
                 covered = 0;

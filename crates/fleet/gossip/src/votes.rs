@@ -42,7 +42,7 @@ impl Tally {
 
     /// Whether a quorum votes `Down`, regardless of `Reached` votes.
     pub fn has_down_quorum(self) -> bool {
-        self.observers > 0 && QUORUM.min(self.observers) <= self.down
+        self.observers > 0 && self.down >= QUORUM.min(self.observers)
     }
 
     /// How long a quorum must last before the member is dead. The more votes, the shorter.

@@ -48,7 +48,7 @@ impl<'a> Readiness<'a> {
             let cluster = cluster.context("could not read the cluster's state on the hub")?;
             let cluster = read(&cluster).map_err(CommandError::refused)?;
             let Some(fault) = fault(&cluster) else { return Ok(()) };
-            if limit <= start.elapsed() {
+            if start.elapsed() >= limit {
                 let advice = if self.had_agent {
                     "its agent has ended meanwhile, so start that again unless it runs in a pod"
                         .into()

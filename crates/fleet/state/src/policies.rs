@@ -137,7 +137,7 @@ impl Policies {
             }
         }
         // The first cluster beyond a small fleet changes the form of all messages.
-        let name = &before.or(now).filter(|_| SMALL_FLEET + 1 < self.clusters().len())?.name;
+        let name = &before.or(now).filter(|_| self.clusters().len() > SMALL_FLEET + 1)?.name;
         let selects = |policy: &&Policy| {
             before.into_iter().chain(now).any(|it| may_select(&policy.spec.placement, it))
         };

@@ -54,7 +54,7 @@ fn faults(spec: &QuotaSpec) -> Vec<Cause> {
     }
     let assigned = usage::assigned(spec);
     for (name, limit) in usage::amounts(&spec.overall) {
-        if let Some(sum) = assigned.get(&name).filter(|it| limit < **it) {
+        if let Some(sum) = assigned.get(&name).filter(|it| **it > limit) {
             let why =
                 format!("may not be less than the sum of spec.staticAssignments, which is {sum}");
             causes.push(invalid_value(format!("spec.overall[{name}]"), &limit.to_string(), &why));

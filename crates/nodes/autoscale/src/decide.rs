@@ -96,7 +96,7 @@ fn release_unmanaged(round: &mut Round<'_>) {
 fn report_limits(round: &mut Round<'_>, owner: usize) {
     let spec = round.autoscalers[owner].spec;
     let current = round.autoscalers[owner].outcome.status.current;
-    if let Some(most) = spec.max_available.filter(|most| *most < current) {
+    if let Some(most) = spec.max_available.filter(|most| current > *most) {
         // The limit prevents growth, but removes no node that pods need.
         let until = if spec.scale_down {
             "surplus nodes are removed only when they are not needed"

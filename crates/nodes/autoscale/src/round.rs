@@ -200,7 +200,7 @@ impl Supply<'_> {
         if self.must_stay_small {
             return Some("cannot add nodes until its provider has removed one".to_owned());
         }
-        (self.group.max <= self.target).then(|| format!("is limited to {} nodes", self.group.max))
+        (self.target >= self.group.max).then(|| format!("is limited to {} nodes", self.group.max))
     }
 
     /// Returns the number of nodes that the group can add now.

@@ -152,7 +152,7 @@ impl Cloud {
         {
             let limits = [(behaviour.quota, Shortage::Quota), (behaviour.stock, Shortage::Stock)];
             let reached =
-                limits.into_iter().find(|(limit, _)| limit.is_some_and(|most| most <= machines));
+                limits.into_iter().find(|(limit, _)| limit.is_some_and(|most| machines >= most));
             if let Some((_, shortage)) = reached {
                 return Some(shortage);
             }

@@ -59,7 +59,8 @@ impl Permits {
         let user = share_of(user);
         let mut held = locks::lock(&self.held);
         let own = held.get(user).copied().unwrap_or_default();
-        if self.limit <= held.values().sum() || self.limit.div_ceil(MAX_USER_SHARE) <= own {
+        if held.values().sum::<usize>() >= self.limit || own >= self.limit.div_ceil(MAX_USER_SHARE)
+        {
             return None;
         }
         held.insert(user.to_owned(), own + 1);

@@ -144,7 +144,7 @@ fn autoscalers(out: &mut Families) -> fmt::Result {
         "Whether the nodes have reached maxAvailable.",
         |all| {
             each(all, |it| {
-                one(it.max.is_some_and(|max| max <= it.current.saturating_add(it.adding)))
+                one(it.max.is_some_and(|max| it.current.saturating_add(it.adding) >= max))
             })
         },
     )?;

@@ -56,7 +56,7 @@ impl RemoteLink {
             if let Err(why) = self.serve_one_tunnel(cluster).await {
                 tracing::debug!(error = why, "the tunnel to the hub is closed");
             }
-            if RETRY.longest < opened.elapsed() {
+            if opened.elapsed() > RETRY.longest {
                 backoff.reset();
             }
             sleep(backoff.next_wait()).await;

@@ -199,7 +199,7 @@ fn first_lines(message: &str, most: usize, separator: &str) -> String {
     let all = message.lines().count();
     let mut lines: Vec<&str> = message.lines().take(most).collect();
     let more = format!("and {} more clusters", all.saturating_sub(most));
-    if most < all {
+    if all > most {
         lines.push(&more);
     }
     lines.join(separator)

@@ -254,7 +254,7 @@ impl Checker {
 
     /// Queues must stay short.
     pub fn check_queue(&mut self, member: &Name, longest: usize, limit: usize) {
-        if limit < longest {
+        if longest > limit {
             self.violation(format!("{member}: a queue had {longest} entries"));
         }
     }

@@ -102,7 +102,7 @@ impl Table {
         }
         let reached = known.map_or(0, Member::incarnation);
         let limit = if reached == 0 { MAX_INCARNATION } else { reached.saturating_add(MAX_JUMP) };
-        if offered.stamp.incarnation == 0 || limit.min(MAX_INCARNATION) < offered.stamp.incarnation
+        if offered.stamp.incarnation == 0 || offered.stamp.incarnation > limit.min(MAX_INCARNATION)
         {
             return Err(Refusal::Jump);
         }

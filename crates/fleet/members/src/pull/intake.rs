@@ -249,7 +249,8 @@ impl Intake {
 
 fn is_too_large(report: &str) -> bool {
     let has_decisions = report.starts_with(r#"{"Autoscaler":"#);
-    (if has_decisions { LARGEST_DECISIONS } else { LARGEST_REPORT }) < report.len()
+    let limit = if has_decisions { LARGEST_DECISIONS } else { LARGEST_REPORT };
+    report.len() > limit
 }
 
 /// Limits the lists and texts of decisions. No text grows, so the size of a report limits their sum.

@@ -41,8 +41,8 @@ pub(crate) fn has_minimum(placement: &Placement) -> bool {
 pub(crate) fn exceeds_maximum(placement: &Placement, used: &[Candidate<'_>]) -> bool {
     let limits = Limits::new(&placement.spread_constraints);
     placement.is_divided_by_capacity()
-        && (limits.clusters.max < used.len()
-            || limits.topologies.iter().any(|it| it.bounds().max < it.groups(used).len()))
+        && (used.len() > limits.clusters.max
+            || limits.topologies.iter().any(|it| it.groups(used).len() > it.bounds().max))
 }
 
 /// Chooses from the sorted candidates. With `has_same_rules`, a template that is not divided keeps

@@ -33,7 +33,7 @@ impl Capacity {
                 let Some(resource) = counted(name) else { continue };
                 let [had, needed, others] =
                     [before, after, &self.used].map(|it| it.quantity(&resource));
-                if had < needed && *limit < others.plus(needed) {
+                if had < needed && others.plus(needed) > *limit {
                     return Err(format!(
                         "FederatedResourceQuota {quota} has too little {name} left: this workload \
                          needs {needed} in all, and the limit of the namespace is {limit}"

@@ -84,7 +84,7 @@ async fn follow(feed: Feed<ArchiveSink>) {
             () = needs_list(&feed.sink.source) => continue,
             () = feed.sink.denied.notified() => {}
         }
-        if RETRY.longest < started.elapsed() {
+        if started.elapsed() > RETRY.longest {
             backoff.reset();
         }
         if backoff == RETRY {

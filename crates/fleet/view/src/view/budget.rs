@@ -62,7 +62,7 @@ impl Lease {
             return Ok(());
         } else if share < own {
             format!("its {name} exceed {} MiB", share >> 20)
-        } else if *limit < used.total {
+        } else if used.total > *limit {
             format!("the {name} of all clusters exceed {} MiB", limit >> 20)
         } else {
             return Ok(());

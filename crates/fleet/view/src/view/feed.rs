@@ -114,7 +114,7 @@ impl<S: Sink> Feed<S> {
             if failure.code != 410 {
                 self.sink.report(Progress::Outdated(failure.message.clone()));
             }
-            if RETRY.longest < started.elapsed() {
+            if started.elapsed() > RETRY.longest {
                 backoff.reset();
             }
             self.back_off(&mut backoff).await;

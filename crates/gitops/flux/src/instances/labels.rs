@@ -66,7 +66,7 @@ pub(crate) fn may_end(
 /// Whether an instance has run with labels of this age, and has read its inputs again since.
 fn has_followed(instance: &Value, hash: &str, age: Duration) -> bool {
     let interval = duration::parse_go(object::text(instance, "/spec/interval")).unwrap_or_default();
-    interval.saturating_mul(INTERVALS) <= age
+    age >= interval.saturating_mul(INTERVALS)
         && instance["status"]["clusterLabels"]["hash"] == hash
         && instance["status"]["observedGeneration"] == instance["metadata"]["generation"]
         && object::is_true(instance, condition::READY)

@@ -39,7 +39,7 @@ fn port_advice(report: &FleetReport) -> String {
     let clusters = || report.members.iter().filter(|it| !it.hub && it.state == "Alive");
     let closed = clusters().filter(|it| it.dialable == Some(false)).count();
     let all = clusters().count();
-    if MIN_DIALABLE.min(all) <= all - closed {
+    if all - closed >= MIN_DIALABLE.min(all) {
         return String::new();
     }
     format!(

@@ -98,7 +98,7 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
 }
 
 async fn nodes(args: &Nodes, out: &mut dyn Write) -> anyhow::Result<()> {
-    if args.max < args.initial {
+    if args.initial > args.max {
         bail!("--nodes {} is more than --max {}; increase --max too", args.initial, args.max);
     }
     let mut stop = Stop::listen()?;

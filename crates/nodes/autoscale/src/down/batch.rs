@@ -32,7 +32,7 @@ pub(super) fn next<'a>(
         let budget = budgets.of(pod).into_iter().find(|it| it.counts(pod));
         let mut spent =
             budget.map(|it| (spent.entry((&it.namespace, &it.name)).or_default(), it.allowed));
-        if spent.as_ref().is_some_and(|(spent, allowed)| *allowed <= **spent)
+        if spent.as_ref().is_some_and(|(spent, allowed)| **spent >= *allowed)
             || batch.iter().any(|other| round.snapshot.interact(class, round.classes[*other]))
         {
             continue;

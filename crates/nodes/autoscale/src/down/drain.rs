@@ -148,7 +148,7 @@ fn unsettled<'a>(round: &Round<'a>, drain: &Drain) -> Option<&'a Pod> {
     let waiting = waiting(round.observed, drain);
     let is_unsettled = |pod: &&Pod| {
         // A creation time has whole seconds, and comes from another clock.
-        let is_new = -CORDON_TIME <= pod.created.duration_since(drain.since);
+        let is_new = pod.created.duration_since(drain.since) >= -CORDON_TIME;
         let [before, now] =
             [&drain.waited, &waiting].map(|all| all.get(&pod.owner.as_ref()?.uid).copied());
         if pod.node.is_some() { is_new || before.is_some() } else { is_new && before < now }

@@ -183,7 +183,7 @@ impl<'a> Pass<'a> {
 
     /// Adds a node of the first offer on which a pod fits. Returns its place.
     fn add_node(&mut self, demand: usize) -> Option<usize> {
-        if self.limit <= self.packing.nodes.len() {
+        if self.packing.nodes.len() >= self.limit {
             return None;
         }
         let problem = self.problem;

@@ -168,7 +168,7 @@ fn machines<'a>(
 /// the network or the control plane, and new nodes would fail as well.
 fn check_health(round: &mut Round<'_>) {
     let is_unhealthy = |unready: usize, all: usize| {
-        unready > TOLERATED_UNREADY && all * TOLERATED_PERCENT < unready * 100
+        unready > TOLERATED_UNREADY && unready * 100 > all * TOLERATED_PERCENT
     };
     let unready = round.machines.iter().filter(|it| it.stage == Stage::Unready).count();
     for owner in 0..round.autoscalers.len() {

@@ -59,7 +59,7 @@ pub(super) fn follow(round: &mut Round<'_>, at: usize, members: &[usize]) {
     };
     let (failed, coming): (Vec<_>, Vec<_>) = missing
         .into_iter()
-        .partition(|it| is_short(it) || limit <= now.duration_since(since[&it.id]));
+        .partition(|it| is_short(it) || now.duration_since(since[&it.id]) >= limit);
     supply.coming = coming.len();
     supply.stalled = failed.len();
     supply.memory.missing = since;

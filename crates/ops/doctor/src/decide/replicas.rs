@@ -72,7 +72,7 @@ fn etcd(
     if !alarms.is_empty() {
         return failed(format!("{size}, and the alarm {}", alarms.join(", ")), fix);
     }
-    if 0.8 * quota < *bytes { warning(size, fix) } else { ok(size) }
+    if *bytes > 0.8 * quota { warning(size, fix) } else { ok(size) }
 }
 
 #[cfg(test)]

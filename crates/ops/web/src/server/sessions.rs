@@ -148,7 +148,7 @@ impl Sessions {
 fn displaced(open: &[&str], user: &str) -> Option<usize> {
     let oldest = |limit: usize, is_counted: &dyn Fn(&str) -> bool| {
         let counted = || (0..open.len()).filter(|it| is_counted(open[*it]));
-        counted().next().filter(|_| limit <= counted().count())
+        counted().next().filter(|_| counted().count() >= limit)
     };
     oldest(MAX_OF_USER, &|it| it == user)
         .or_else(|| oldest(MAX_OF_SHARE, &|it| share_of(it) == share_of(user)))

@@ -55,7 +55,7 @@ impl LogFile {
     /// Writes a line completely or not at all.
     pub fn write(&mut self, line: &[u8]) -> io::Result<()> {
         let added = line.len() as u64;
-        if self.length > 0 && self.limits.size < self.length + added {
+        if self.length > 0 && self.length + added > self.limits.size {
             self.rotate()?;
         }
         if let Err(error) = self.file.write_all(line) {

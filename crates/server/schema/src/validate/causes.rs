@@ -112,7 +112,7 @@ impl Causes {
 
     /// A text of at most so many bytes, or absent.
     pub fn at_most(&mut self, holder: &Value, path: &Path, field: &str, most: usize) {
-        if most < kogge_model::json::text(&holder[field]).len() {
+        if kogge_model::json::text(&holder[field]).len() > most {
             self.too_long(&path.field(field), most);
         }
     }
@@ -121,7 +121,7 @@ impl Causes {
     pub fn within(&mut self, holder: &Value, path: &Path, field: &str, least: i64, most: i64) {
         let why = match holder[field].as_i64() {
             Some(it) if it < least => format!("must be greater than or equal to {least}"),
-            Some(it) if most < it => format!("must be less than or equal to {most}"),
+            Some(it) if it > most => format!("must be less than or equal to {most}"),
             _ => return,
         };
         self.invalid(&path.field(field), &holder[field], why);

@@ -83,7 +83,7 @@ fn dns(spec: &Value, path: &Path, causes: &mut Causes) {
     let at = path.field("dnsConfig");
     for (field, most) in [("nameservers", 3), ("searches", 32)] {
         let why = format!("must not have more than {most} items");
-        causes.refuse(most < items(config, field).len(), config, &at, field, &why);
+        causes.refuse(items(config, field).len() > most, config, &at, field, &why);
     }
     causes.text(config, &at, "nameservers", texts::address);
     causes.text(config, &at, "searches", |domain| {

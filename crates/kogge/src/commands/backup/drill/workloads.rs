@@ -30,7 +30,7 @@ pub async fn wait(cluster: &Client, patience: Duration) -> anyhow::Result<Worklo
     let settled = until_done(async || {
         let all = list(cluster).await?;
         let pods: i64 = all.iter().map(ready_pods).sum();
-        if most_pods < pods {
+        if pods > most_pods {
             most_pods = pods;
             progressed = Instant::now();
         }

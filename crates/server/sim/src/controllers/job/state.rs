@@ -40,7 +40,7 @@ pub(super) fn job_state(job: &Value, tally: &Tally, active: &[&Value], now: Time
         message: message.to_owned(),
     };
     let limit = job["spec"]["backoffLimit"].as_i64().unwrap_or(6);
-    if limit < tally.all_failed() || limit.max(1) <= restarts(active) {
+    if tally.all_failed() > limit || restarts(active) >= limit.max(1) {
         return failed("BackoffLimitExceeded", "Job has reached the specified backoff limit");
     }
     let suspended = job["spec"]["suspend"] == true;

@@ -11,6 +11,9 @@ use serde_json::{Value, json};
 
 use super::{Backups, objects};
 
+const FAILED_VALIDATION: &str = "FailedValidation";
+const WAITING: &str = "Waiting";
+
 /// One object in `kogge-system`. A later object of the same name is another target.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Target {
@@ -70,7 +73,7 @@ impl Target {
     pub fn refuse(&self, faults: &[String]) -> Vec<Effect> {
         let status = json!({"phase": "FailedValidation", "validationErrors": faults,
             "message": null, "nextBackup": null});
-        vec![self.status(status), self.warn("FailedValidation", faults.join("; "))]
+        vec![self.status(status), self.warn(FAILED_VALIDATION, faults.join("; "))]
     }
 
     /// Shows the reason of a wait in the status, which has `shown` now.
@@ -78,7 +81,7 @@ impl Target {
         let effects = if shown == reason {
             Vec::new()
         } else {
-            vec![self.status(json!({"message": reason})), self.note("Waiting", reason)]
+            vec![self.status(json!({"message": reason})), self.note(WAITING, reason)]
         };
         Plan { effects, requeue: Some(time) }
     }

@@ -20,6 +20,9 @@ use super::{
     storage::Failure,
 };
 
+const DELETED: &str = "Deleted";
+const DELETION_FAILED: &str = "DeletionFailed";
+
 const RETRY: Duration = Duration::from_secs(30);
 
 pub(crate) struct EraseController(pub Arc<Backups>);
@@ -74,13 +77,11 @@ fn decide(backup: &Backup, restores: &[Restore], deleted: Result<(), Failure>) -
     let target = Target::new(BACKUP, &backup.metadata);
     if let Err(failure) = deleted {
         let message = format!("could not delete the files: {}", failure.message);
-        let effects = vec![
-            target.status(json!({"message": message})),
-            target.warn("DeletionFailed", message),
-        ];
+        let effects =
+            vec![target.status(json!({"message": message})), target.warn(DELETION_FAILED, message)];
         return Plan { effects, requeue: Some(RETRY) };
     }
     let restores = restores.iter().map(|it| Effect::Delete(Target::new(RESTORE, &it.metadata)));
-    let last = [Effect::Delete(target.clone()), target.note("Deleted", "deleted a backup".into())];
+    let last = [Effect::Delete(target.clone()), target.note(DELETED, "deleted a backup".into())];
     restores.chain(last).collect::<Vec<_>>().into()
 }

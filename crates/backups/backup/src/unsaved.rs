@@ -7,6 +7,8 @@ use crate::{
     resources::{CLAIMS, PODS},
 };
 
+const VELERO_ANNOTATION: &str = "VeleroAnnotation";
+
 /// Velero's annotations on pods, each with the effect that they lack here.
 const ANNOTATIONS: [(&str, &str); 6] = [
     ("backup.velero.io/backup-volumes", "no file of its volumes was saved"),
@@ -31,7 +33,7 @@ impl Unsaved {
             .filter(|(name, _)| resource == PODS && annotations[name].is_string());
         let warnings = found.map(|(name, effect)| {
             Problem::new(
-                "VeleroAnnotation",
+                VELERO_ANNOTATION,
                 format!("only Velero acts on the annotation {name}, so {effect}"),
             )
         });

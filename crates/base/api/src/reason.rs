@@ -20,6 +20,7 @@ pub const OWNED_BY_ANOTHER_HUB: &str = "OwnedByAnotherHub";
 pub const DUPLICATE: &str = "Duplicate";
 pub const WAITS_FOR_STATE: &str = "WaitsForState";
 pub const MEMBER_CONFLICT: &str = "MemberConflict";
+pub const NOTHING_HELD: &str = "NothingHeld";
 
 // The steps of a cluster's maintenance.
 pub const CORDONED: &str = "Cordoned";
@@ -56,6 +57,11 @@ pub const REPORT: &str = "ReportOnly";
 pub const SCALE_DOWN_CANCELLED: &str = "ScaleDownCancelled";
 pub const ABOVE_MAX_AVAILABLE: &str = "AboveMaxAvailable";
 pub const MIN_AVAILABLE_NOT_REACHED: &str = "MinAvailableNotReached";
+pub const EVICTION_REFUSED: &str = "EvictionRefused";
+pub const INVALID_SPEC: &str = "InvalidSpec";
+pub const NODE_LOST: &str = "NodeLost";
+pub const OVERLAP: &str = "Overlap";
+pub const SCALING_FAILED: &str = "ScalingFailed";
 
 // Decisions on nodes that go. A member of a Federation drains too.
 pub const UNNEEDED: &str = "Unneeded";
@@ -83,6 +89,15 @@ pub const FIELDS_NOT_SUPPORTED: &str = "FieldsNotSupported";
 pub const PENDING_RELEASE: &str = "PendingRelease";
 pub const ROLLBACK_SUCCEEDED: &str = "RollbackSucceeded";
 pub const UNINSTALL_SUCCEEDED: &str = "UninstallSucceeded";
+pub const TAKEN_OVER: &str = "TakenOver";
+pub const UNINSTALL_FAILED: &str = "UninstallFailed";
+pub const TEST_SUCCEEDED: &str = "TestSucceeded";
+pub const KEPT: &str = "Kept";
+
+// Backups and restores.
+pub const API_UNAVAILABLE: &str = "ApiUnavailable";
+pub const PLACED_AGAIN: &str = "PlacedAgain";
+pub const UNREADABLE_BACKUP: &str = "UnreadableBackup";
 
 // Events of instances.
 pub const WORKLOADS_UNHEALTHY: &str = "WorkloadsUnhealthy";

@@ -26,6 +26,8 @@ use kogge_state::{
 use kogge_sync::inventory::Id;
 use serde_json::{Value, json};
 
+const NOTHING_OUTSIDE: &str = "NothingOutside";
+
 const MOST_LISTED: usize = 100;
 /// The time until a mended object leaves the list.
 const WHILE_BROKEN: Duration = Duration::from_secs(10);
@@ -130,7 +132,7 @@ fn condition(outside: &[Outside]) -> Condition {
         return Condition::new(
             OBEYED,
             true,
-            "NothingOutside",
+            NOTHING_OUTSIDE,
             "nothing runs outside this policy".to_owned(),
         );
     };

@@ -24,6 +24,8 @@ use crate::{
     kinds::{cluster_key, stored_cluster},
 };
 
+const ADOPTED_REASON: &str = "Adopted";
+
 /// The annotation of an adopted Cluster, with the time of the adoption.
 pub const ADOPTED: &str = "kogge.dev/adopted";
 
@@ -174,7 +176,7 @@ pub async fn adopt(hub: &Shared, name: &str, id: &str, facts: Option<Facts>) -> 
     match hub.client.create(&CLUSTER.resource(), &cluster).await {
         Ok(created) => {
             tracing::warn!(target: "kogge_hub::pull::adopt", cluster = name, "adopted a cluster with a valid certificate");
-            hub.events.record(Event::about(&created, true, "Adopted", message(name)));
+            hub.events.record(Event::about(&created, true, ADOPTED_REASON, message(name)));
             Ok(())
         }
         // The Cluster exists, but the cache did not have it yet.

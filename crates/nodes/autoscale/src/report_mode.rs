@@ -95,7 +95,7 @@ pub(crate) fn summarise(
         (0, saved) => format!(", and save {} an hour", money(saved)),
         (spent, _) => format!(", and spend {} more an hour", money(spent)),
     };
-    outcome.reasons.retain(|(reason, _)| !["ScaleDown", "NodeLost"].contains(reason));
+    outcome.reasons.retain(|(reason, _)| !["ScaleDown", reason::NODE_LOST].contains(reason));
     outcome
         .reasons
         .push((reason::REPORT, format!("kogge would add {add}, remove {remove}{saving}")));

@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 
 use crate::effects::{Effect, Target};
 
+const NO_CLUSTER_MATCHES: &str = "NoClusterMatches";
+
 pub(super) struct Observed {
     pub backup: Backup,
     /// The Backup's invalid and unsupported fields.
@@ -72,7 +74,7 @@ pub(super) fn decide(seen: &Observed) -> Vec<Effect> {
     let terms = backup.annotation(names::CLUSTERS).filter(|it| *it != "*" && parts.is_empty());
     let alone = terms.map(|terms| {
         target.warn(
-            "NoClusterMatches",
+            NO_CLUSTER_MATCHES,
             format!("no cluster matches {terms}, so only the hub is saved"),
         )
     });

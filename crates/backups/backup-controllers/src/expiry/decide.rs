@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 
 use crate::effects::{Effect, Plan, Target};
 
+const DELETING: &str = "Deleting";
+
 /// The longest time between two runs, since the rules of Schedules depend on the date.
 const PERIOD: Duration = Duration::from_mins(10);
 /// The time for which a refused request shows its errors, as in Velero.
@@ -119,5 +121,5 @@ fn is_deleting(backup: &Backup) -> bool {
 fn mark(backup: &Backup, reason: &str) -> [Effect; 2] {
     let target = Target::new(BACKUP, &backup.metadata);
     let status = json!({"phase": "Deleting", "message": null});
-    [target.status(status), target.note("Deleting", format!("deleting a backup: {reason}"))]
+    [target.status(status), target.note(DELETING, format!("deleting a backup: {reason}"))]
 }

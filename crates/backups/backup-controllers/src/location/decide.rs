@@ -3,7 +3,10 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use jiff::Timestamp;
-use kogge_api::velero::{API_VERSION, BACKUP, CRON, LOCATION, VELERO_NAME};
+use kogge_api::{
+    reason,
+    velero::{API_VERSION, BACKUP, CRON, LOCATION, VELERO_NAME},
+};
 use kogge_backup::{Backup, GoDuration, Location, data::SavedClaim, names};
 use kogge_model::{
     object,
@@ -89,7 +92,9 @@ pub(super) fn sync(location: &Target, listing: &Listing, hub_id: &str) -> Vec<Ef
         match marker.clone().and_then(|it| from_marker(name, &it, &location.name, hub_id)) {
             Ok(backup) => effects.extend(backup.map(Effect::Create)),
             Err(why) => {
-                effects.push(location.warn("UnreadableBackup", format!("backup {name:?}: {why}")));
+                effects.push(
+                    location.warn(reason::UNREADABLE_BACKUP, format!("backup {name:?}: {why}")),
+                );
             }
         }
     }

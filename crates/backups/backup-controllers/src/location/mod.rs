@@ -11,7 +11,10 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::velero::{LOCATION, PREFIX_PER_CLUSTER};
+use kogge_api::{
+    reason,
+    velero::{LOCATION, PREFIX_PER_CLUSTER},
+};
 use kogge_backup::Location;
 use kogge_client::Error;
 use kogge_engine::{
@@ -125,7 +128,7 @@ impl LocationController {
         for effect in sync(target, &listing, &hub.server.store().id().to_string()) {
             // One backup with invalid metadata must not hide the others.
             if let Err(error) = self.backups.apply(vec![effect]).await {
-                self.backups.record(target, true, "UnreadableBackup", error.chain());
+                self.backups.record(target, true, reason::UNREADABLE_BACKUP, error.chain());
             }
         }
         Ok(())

@@ -13,6 +13,11 @@ use crate::{
     storage::Failure,
 };
 
+const COMPLETED: &str = "Completed";
+const FAILED: &str = "Failed";
+const PARTIALLY_FAILED: &str = "PartiallyFailed";
+const STARTED: &str = "Started";
+
 /// The time between two looks at the backup or the cluster for which a Restore waits.
 pub(super) const POLL: Duration = Duration::from_secs(2);
 /// The wait after a failed run. The next one downloads the backup again.
@@ -79,7 +84,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     });
     let message = format!("began a restore of {name} into {target}");
     Plan {
-        effects: vec![this.patch(begin), this.note("Started", message)],
+        effects: vec![this.patch(begin), this.note(STARTED, message)],
         requeue: Some(Duration::ZERO),
     }
 }
@@ -133,7 +138,7 @@ pub(super) fn after_failure(this: &Target, shown: &str, failure: Failure, now: T
     }
     let status = json!({"phase": "Failed", "failureReason": failure.message,
         "completionTimestamp": now, "checkpoint": null, "message": null});
-    vec![this.status(status), this.warn("Failed", failure.message)].into()
+    vec![this.status(status), this.warn(FAILED, failure.message)].into()
 }
 
 /// `notes` are the first errors, and advice.
@@ -143,9 +148,9 @@ pub(super) fn complete(this: &Target, mut status: Value, notes: &[String]) -> Pl
     status["message"] = json!(message);
     let count = status["progress"]["itemsRestored"].as_u64().unwrap_or(0);
     let event = if status["phase"] == "Completed" {
-        this.note("Completed", format!("restored {count} objects"))
+        this.note(COMPLETED, format!("restored {count} objects"))
     } else {
-        this.warn("PartiallyFailed", message.unwrap_or_default())
+        this.warn(PARTIALLY_FAILED, message.unwrap_or_default())
     };
     vec![this.status(status), event].into()
 }

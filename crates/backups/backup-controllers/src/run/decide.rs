@@ -14,6 +14,12 @@ use crate::{
     storage::Failure,
 };
 
+const ATTEMPT_FAILED: &str = "AttemptFailed";
+const COMPLETED: &str = "Completed";
+const FAILED: &str = "Failed";
+const PARTIALLY_FAILED: &str = "PartiallyFailed";
+const STARTED: &str = "Started";
+
 /// Attempts that end with a stop of the hub count too, since the backup may be the cause.
 const ATTEMPTS: u64 = 3;
 /// The wait after the first attempt. It grows by the same time with each further one.
@@ -76,7 +82,7 @@ pub(super) fn decide(seen: &Observed) -> Step {
     let status = json!({"phase": "InProgress", "startTimestamp": seen.now, "progress": null,
         "attempts": seen.attempts + 1, "message": null});
     let message = format!("began a backup of {}", seen.backup.source());
-    Step::Begin(vec![target.status(status), target.note("Started", message)].into())
+    Step::Begin(vec![target.status(status), target.note(STARTED, message)].into())
 }
 
 /// The step after the attempt that followed `seen` has failed.
@@ -88,7 +94,7 @@ pub(super) fn after_failure(seen: &Observed, failure: Failure) -> Step {
     }
     let message = format!("attempt {attempts} failed: {}", failure.message);
     let status = json!({"phase": "Queued", "attempts": attempts, "message": message});
-    let effects = vec![target.status(status), target.warn("AttemptFailed", message)];
+    let effects = vec![target.status(status), target.warn(ATTEMPT_FAILED, message)];
     Step::Apply(Plan { effects, requeue: Some(RETRY * u32::try_from(attempts).unwrap_or(1)) })
 }
 
@@ -100,10 +106,10 @@ pub(super) fn complete(target: &Target, marker: &Value, errors: Option<String>) 
     let count = object::number(&status, "/progress/itemsBackedUp").unwrap_or(0);
     let saved = format!("saved {count} objects");
     let event = if status["phase"] == "Completed" {
-        target.note("Completed", saved)
+        target.note(COMPLETED, saved)
     } else {
         let errors = errors.unwrap_or_else(|| "the file of results has the errors".to_owned());
-        target.warn("PartiallyFailed", format!("{saved}; {errors}"))
+        target.warn(PARTIALLY_FAILED, format!("{saved}; {errors}"))
     };
     let annotations = marker["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
     let patch = json!({"metadata": {"annotations": annotations}, "status": status});
@@ -113,7 +119,7 @@ pub(super) fn complete(target: &Target, marker: &Value, errors: Option<String>) 
 fn fail(seen: &Observed, reason: String) -> Plan {
     let status = json!({"phase": "Failed", "failureReason": reason,
         "completionTimestamp": seen.now, "attempts": null, "message": null});
-    vec![seen.target().status(status), seen.target().warn("Failed", reason)].into()
+    vec![seen.target().status(status), seen.target().warn(FAILED, reason)].into()
 }
 
 impl Observed {

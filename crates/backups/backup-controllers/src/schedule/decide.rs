@@ -18,6 +18,8 @@ use crate::{
     faults::cron,
 };
 
+const BACKUP_CREATED: &str = "BackupCreated";
+
 /// Timers do not count the time in which the machine is suspended, nor steps of its clock.
 const LONGEST_SLEEP: Duration = Duration::from_mins(10);
 
@@ -59,7 +61,7 @@ pub(super) fn decide(seen: &Observed) -> Plan {
     if next.is_some_and(|it| it <= now) && !own.iter().any(is_running) {
         let backup = new_backup(schedule, now);
         let message = format!("created the Backup {}", kogge_model::object::name(&backup));
-        effects.extend([Effect::Create(backup), target.note("BackupCreated", message)]);
+        effects.extend([Effect::Create(backup), target.note(BACKUP_CREATED, message)]);
         last = Some(now);
         next = next_time(schedule, last);
     }

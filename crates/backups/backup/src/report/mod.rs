@@ -21,6 +21,8 @@ pub use self::{
 use crate::{Action, Difference, ObjectRef, Problem, RestorePhase, Skip};
 use causes::Causes;
 
+const NOTHING_SELECTED: &str = "NothingSelected";
+
 /// The result for one object.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
@@ -114,7 +116,7 @@ impl Report {
         if self.counts.total() == 0 && self.errors() == 0 {
             let message = "the restore selects no object of the backup; check the name of the \
                            backup and the filters";
-            self.fail(None, Problem::new("NothingSelected", message));
+            self.fail(None, Problem::new(NOTHING_SELECTED, message));
         }
     }
 

@@ -18,6 +18,8 @@ use crate::{
     },
 };
 
+const UNMAPPED_REFERENCE: &str = "UnmappedReference";
+
 const SELECTORS: &str = "/spec/resourceSelectors";
 
 #[derive(Debug, Clone)]
@@ -92,7 +94,7 @@ impl Mapping {
             let path = find(object, old, &format!(".{old}.svc"), false)?;
             let message =
                 format!("{} still refers to the namespace {old}", path.trim_start_matches('.'));
-            Some(Problem::new("UnmappedReference", message))
+            Some(Problem::new(UNMAPPED_REFERENCE, message))
         })
     }
 }

@@ -53,6 +53,11 @@ use crate::{
     select::{NameFilter, related},
 };
 
+const NOT_IN_BACKUP: &str = "NotInBackup";
+const PLACED: &str = "Placed";
+const UNKNOWN_NAME: &str = "UnknownName";
+const VOLUME_DATA: &str = "VolumeData";
+
 /// The annotation by which an object overrides `restoreStatus`.
 const RESTORE_STATUS: &str = "velero.io/restore-status";
 
@@ -211,10 +216,10 @@ impl RestoreRules {
     pub fn warnings(&self) -> Vec<Problem> {
         let unknown = self.selection.unknown_resources().iter();
         let unknown = unknown
-            .map(|it| Problem::new("UnknownName", format!("the target has no resource {it:?}")));
+            .map(|it| Problem::new(UNKNOWN_NAME, format!("the target has no resource {it:?}")));
         let volumes = "the backup has data of volumes, which is NOT restored; only Velero reads it";
         let loses_data = self.has_volume_data && self.restores_volumes.is_none();
-        unknown.chain(loses_data.then(|| Problem::new("VolumeData", volumes))).collect()
+        unknown.chain(loses_data.then(|| Problem::new(VOLUME_DATA, volumes))).collect()
     }
 
     /// Returns an error for each object that the Restore names and the backup lacks. `objects` are those
@@ -223,7 +228,7 @@ impl RestoreRules {
         let missing = self.selection.named.missing(objects).into_iter();
         missing
             .map(|it| {
-                Problem::new("NotInBackup", format!("the selected part of the backup has no {it}"))
+                Problem::new(NOT_IN_BACKUP, format!("the selected part of the backup has no {it}"))
             })
             .collect()
     }
@@ -265,7 +270,7 @@ impl RestoreRules {
         }
         set(&mut object, &["metadata", "labels", BACKUP_NAME_LABEL], self.backup_label.as_str());
         set(&mut object, &["metadata", "labels", RESTORE_NAME_LABEL], self.restore_label.as_str());
-        let placed = was_placed.then(|| Problem::new("Placed", marks::PLACED));
+        let placed = was_placed.then(|| Problem::new(PLACED, marks::PLACED));
         let keeps_old_names = [CLUSTER_OVERRIDES, CLUSTER_POLICIES].contains(&resource);
         let leftover = self.mapping.leftover(&object).filter(|_| !keeps_old_names);
         let warnings = leftover.into_iter().chain(placed).collect();

@@ -24,6 +24,8 @@ use crate::{
     resources::{CLUSTER_OVERRIDES, CLUSTER_POLICIES, DECISIONS, OVERRIDES, POLICIES},
 };
 
+const POLICY_MISSING: &str = "PolicyMissing";
+
 /// The annotations of a binding that the next decision reads.
 const KEPT: [&str; 3] = [POLICY_NAME, CLUSTER_POLICY_NAME, AFFINITY_NAME];
 
@@ -63,7 +65,7 @@ impl RestoreRules {
                        as new ones; their policies must exist before the restore";
         let all = self.binding_resources();
         let is_missing = self.is_filtered && !all.is_empty() && !all.iter().any(|it| has(it));
-        is_missing.then(|| Problem::new("PlacedAgain", message))
+        is_missing.then(|| Problem::new(reason::PLACED_AGAIN, message))
     }
 
     /// Reads the saved binding of a template. `None` if it names no policy.
@@ -129,14 +131,14 @@ impl EarlierPlacement {
         let Some(live) = live else {
             let missing = format!("the hub lacks {policy}, which had placed it");
             if is_saved && (self.is_confined || policy.resource == POLICIES) {
-                return Err(Problem::new("PolicyMissing", missing + "; restore that policy too"));
+                return Err(Problem::new(POLICY_MISSING, missing + "; restore that policy too"));
             }
             if self.is_confined {
                 let advice = " on certain clusters only; create that policy, and restore again";
-                return Err(Problem::new("PolicyMissing", missing + advice));
+                return Err(Problem::new(POLICY_MISSING, missing + advice));
             }
             return Ok(Some(Problem::new(
-                "PolicyMissing",
+                POLICY_MISSING,
                 missing + "; another policy may place it",
             )));
         };
@@ -154,6 +156,6 @@ impl EarlierPlacement {
             "{policy} had placed it, but does not select it in namespace {new}; add that \
              namespace to its resourceSelectors, and restore again"
         );
-        Err(Problem::new("PolicyMissing", message))
+        Err(Problem::new(POLICY_MISSING, message))
     }
 }

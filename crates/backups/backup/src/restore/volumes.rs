@@ -17,6 +17,10 @@ use crate::{
     select::related,
 };
 
+const OTHER_VOLUME: &str = "OtherVolume";
+const VOLUME_LOST: &str = "VolumeLost";
+const VOLUME_TAKEN: &str = "VolumeTaken";
+
 /// The place of a PVC's old data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OldData {
@@ -58,20 +62,20 @@ impl OldData {
         Some(match self {
             Self::InPlace => return None,
             Self::Detached => Problem::new(
-                "OtherVolume",
+                OTHER_VOLUME,
                 format!(
                     "this PVC does not have its old volume; its data is still on volume {volume}; to bind \
                  that one again and restart its pods, restore with --rebind-volumes"
                 ),
             ),
             Self::Taken(other) => Problem::new(
-                "VolumeTaken",
+                VOLUME_TAKEN,
                 format!(
                     "its data is on volume {volume}, which now belongs to the PVC {other}; {accept}"
                 ),
             ),
             Self::Lost => Problem::new(
-                "VolumeLost",
+                VOLUME_LOST,
                 format!(
                     "its data is NOT restored: the cluster does not have its old volume, and this restore \
                  copies no data; {accept}"

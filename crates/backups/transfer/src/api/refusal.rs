@@ -4,6 +4,8 @@ use http::StatusCode;
 use kogge_backup::Problem;
 use serde_json::Value;
 
+const NO_RESPONSE: &str = "NoResponse";
+
 /// The result of a request that does not end the backup or restore.
 pub type Answer<T> = Result<T, Refusal>;
 
@@ -42,7 +44,7 @@ impl Refusal {
     }
 
     pub fn no_response(message: impl Into<String>) -> Self {
-        Self { reason: "NoResponse".into(), message: message.into(), ..Self::default() }
+        Self { reason: NO_RESPONSE.into(), message: message.into(), ..Self::default() }
     }
 
     /// The parser's message is left out, since it can quote a Secret.

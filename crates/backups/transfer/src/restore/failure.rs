@@ -1,11 +1,14 @@
 //! The reason why an object was not restored, and whether a later round repeats it.
 
+use kogge_api::reason;
 use kogge_backup::Problem;
 use kogge_model::secrets::without_values_of;
 use serde_json::Value;
 
 use super::checkpoint::{RefusedPolicy, Retry};
 use crate::api::Refusal;
+
+const POLICY_REFUSED: &str = "PolicyRefused";
 
 #[derive(Clone, Debug)]
 pub struct Failure {
@@ -30,11 +33,11 @@ impl Failure {
     pub fn without(policy: &RefusedPolicy) -> Self {
         let message = format!("it was not restored, since {} has failed", policy.at);
         let retry = if policy.is_deferred { Retry::UntilLastRound } else { Retry::Never };
-        Self::new(Problem::new("PolicyRefused", message), retry)
+        Self::new(Problem::new(POLICY_REFUSED, message), retry)
     }
 
     pub fn unserved(problem: Problem) -> Self {
-        let is_starting = problem.reason == "ApiUnavailable";
+        let is_starting = problem.reason == reason::API_UNAVAILABLE;
         let retry = if is_starting { Retry::UntilLastRound } else { Retry::WhileOthersAdvance };
         Self::new(problem, retry)
     }

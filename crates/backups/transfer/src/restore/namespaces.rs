@@ -16,6 +16,8 @@ use crate::{
     error::Error,
 };
 
+const NAMESPACE_TERMINATING: &str = "NamespaceTerminating";
+
 pub type Readiness = Result<(), Failure>;
 
 /// `None` until the namespace exists or has failed.
@@ -72,7 +74,7 @@ async fn observe(api: &Api, name: &str) -> Result<State, Error> {
         }
         if start.elapsed() >= limit {
             let message = format!("the namespace {name} is still terminating after {limit:?}");
-            let problem = Problem::new("NamespaceTerminating", message);
+            let problem = Problem::new(NAMESPACE_TERMINATING, message);
             return Ok(Some(Err(Failure::new(problem, Retry::Never))));
         }
         sleep(api.limits.backoff(1)).await;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::work::ObjectReference;
+use kogge_api::{reason, work::ObjectReference};
 use kogge_backup::{EarlierPlacement, Prepared, Problem, RestoreRules};
 use kogge_bucket::Objects;
 use kogge_model::{ObjectKey, Resource, object};
@@ -114,7 +114,7 @@ impl Bindings {
         }
         let placed_again = |cause: &str| {
             let message = format!("the hub places it as a new object, since {cause}");
-            Ok(Some(Problem::new("PlacedAgain", message)))
+            Ok(Some(Problem::new(reason::PLACED_AGAIN, message)))
         };
         Ok(match api.post(&path(&bindings, &at.namespace, None), &earlier.binding).await? {
             Err(it) if it.is_unavailable() => {

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use kogge_api::reason;
 use kogge_backup::{
     FieldError, ObjectRef, Outcome, Preparation, Prepared, Problem, Report, RestoreRules,
     StorageClasses, waves,
@@ -20,6 +21,10 @@ use crate::{
     api::{Api, DEFINITIONS, NAMESPACES, discovery::Discovery, pages::Pages},
     error::Error,
 };
+
+const DAMAGED: &str = "Damaged";
+const NO_SUCH_RESOURCE: &str = "NoSuchResource";
+const NO_SUCH_VERSION: &str = "NoSuchVersion";
 
 pub struct Plan {
     pub rules: RestoreRules,
@@ -146,7 +151,7 @@ impl Plan {
         let versions = target.versions(id);
         let Some(mut object) = self.best_version(id, entry, &versions)? else {
             let at = ObjectRef::new(id, entry.namespace(), entry.name());
-            let problem = Problem::new("Damaged", "its file in the backup is no JSON object");
+            let problem = Problem::new(DAMAGED, "its file in the backup is no JSON object");
             let step = Step::Settled(Outcome::Failed(problem));
             return Ok(Some(Loaded { kind: id.to_owned(), at, step }));
         };
@@ -270,13 +275,13 @@ fn unserved(id: &str, object: &Value, target: &Discovery) -> Problem {
     let version = text(object, "/apiVersion");
     let served: Vec<String> = target.versions(id).iter().map(Resource::api_version).collect();
     if target.broken.iter().any(|it| version == format!("{}/{}", it.group, it.version)) {
-        Problem::new("ApiUnavailable", format!("the target's API {version} does not answer"))
+        Problem::new(reason::API_UNAVAILABLE, format!("the target's API {version} does not answer"))
     } else if served.is_empty() {
         let advice = "install its CustomResourceDefinition, and restore again";
-        Problem::new("NoSuchResource", format!("the target has no resource {id}; {advice}"))
+        Problem::new(NO_SUCH_RESOURCE, format!("the target has no resource {id}; {advice}"))
     } else {
         let served = served.join(", ");
         let message = format!("the backup has {id} as {version}, but the target only as {served}");
-        Problem::new("NoSuchVersion", message)
+        Problem::new(NO_SUCH_VERSION, message)
     }
 }

@@ -22,6 +22,9 @@ use crate::{
     thread::off_runtime,
 };
 
+const MISSING: &str = "Missing";
+const NAMESPACE_MISSING: &str = "NamespaceMissing";
+
 /// Finds the outcome of an object from the target's object.
 type Judge = fn(&RestoreRules, &Prepared, Option<&Value>) -> Outcome;
 
@@ -52,7 +55,7 @@ fn compared(rules: &RestoreRules, prepared: &Prepared, live: Option<&Value>) -> 
         return Outcome::Skipped(skip);
     }
     let Some(live) = live else {
-        return Outcome::Failed(Problem::new("Missing", "it does not exist at the target"));
+        return Outcome::Failed(Problem::new(MISSING, "it does not exist at the target"));
     };
     let differences = kogge_backup::compare(&prepared.object, live);
     if differences.is_empty() { Outcome::Unchanged } else { Outcome::Differs(differences) }
@@ -189,7 +192,7 @@ impl Preview<'_> {
             if let Ok(None) = api.find(&path(&Resource::namespaces(), "", Some(name))).await? {
                 let message = "it does not exist, so the restore would also create it";
                 let at = ObjectRef::new(NAMESPACES, "", name);
-                self.report.warn(Some(&at), Problem::new("NamespaceMissing", message));
+                self.report.warn(Some(&at), Problem::new(NAMESPACE_MISSING, message));
             }
         }
         Ok(())

@@ -22,6 +22,9 @@ use crate::{
     error::Error,
 };
 
+const NOT_REBOUND: &str = "NotRebound";
+const REBOUND: &str = "Rebound";
+
 const OWNERS_TIME: Duration = Duration::from_secs(15);
 
 pub enum Fault {
@@ -67,7 +70,7 @@ impl Rebind<'_> {
     pub async fn preview(&self) -> Result<Problem, Fault> {
         let pods = count(self.pods_to_restart().await?.len(), "pod");
         Ok(Problem::new(
-            "Rebound",
+            REBOUND,
             format!("it would get its old volume {}, and {pods} would restart", name(self.old)),
         ))
     }
@@ -92,7 +95,7 @@ impl Rebind<'_> {
             );
         }
         self.await_claim().await?;
-        Ok(Problem::new("Rebound", message))
+        Ok(Problem::new(REBOUND, message))
     }
 
     fn newer_volume(&self) -> Option<&str> {
@@ -151,7 +154,7 @@ impl Rebind<'_> {
 
     fn fault(&self, why: &str) -> Fault {
         Fault::Problem(Problem::new(
-            "NotRebound",
+            NOT_REBOUND,
             format!("its data is still on volume {}, which is not bound: {why}", name(self.old)),
         ))
     }

@@ -26,6 +26,8 @@ use crate::{
     thread::off_runtime,
 };
 
+const MISSING: &str = "Missing";
+
 /// Writes the objects that a Restore selects to the target.
 ///
 /// Objects that the target refuses make the restore PartiallyFailed. After a transient error, or
@@ -225,7 +227,7 @@ fn without_differences(outcome: &Outcome) -> Outcome {
 }
 
 fn earlier_outcome(plan: &Plan, step: Step, live: Live) -> Outcome {
-    let failed = || Outcome::Failed(Problem::new("Missing", "it was not restored"));
+    let failed = || Outcome::Failed(Problem::new(MISSING, "it was not restored"));
     match (step, live) {
         (Step::Settled(outcome), _) => outcome,
         (Step::Ready(_, prepared), Ok(Some(live))) => earlier_write(&plan.rules, &prepared, &live)

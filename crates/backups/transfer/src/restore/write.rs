@@ -14,6 +14,9 @@ use crate::{
     error::Error,
 };
 
+const NOT_ESTABLISHED: &str = "NotEstablished";
+const TERMINATING: &str = "Terminating";
+
 const MANAGER: &str = "kogge-restore";
 
 /// Created and updated objects both get the label of the restore. This manager distinguishes them.
@@ -70,13 +73,13 @@ impl Write<'_> {
             }
             sleep(self.api.limits.pause).await;
         };
-        self.warnings.push(Problem::new("NotEstablished", message));
+        self.warnings.push(Problem::new(NOT_ESTABLISHED, message));
         Ok(())
     }
 
     async fn existing(&mut self, live: &Value) -> Result<Written, Error> {
         if is_deleting(live) {
-            let problem = Problem::new("Terminating", "the existing object is being deleted");
+            let problem = Problem::new(TERMINATING, "the existing object is being deleted");
             return Ok(Err(Failure::new(problem, Retry::UntilLastRound)));
         }
         match earlier_write(self.rules, self.prepared, live).filter(|_| self.is_repeated) {

@@ -20,6 +20,9 @@ use crate::{
     log::Log,
 };
 
+const NOT_SAVED: &str = "NotSaved";
+const UNKNOWN_RESOURCE: &str = "UnknownResource";
+
 /// One of the methods of [`BackupSelection`] that decide on an object.
 type Select = fn(&mut BackupSelection, &str, &Value) -> bool;
 
@@ -94,7 +97,7 @@ impl<'a> Collection<'a> {
             self.get(&pass, &at).await?;
         }
         for warning in self.selection.warnings() {
-            self.report.warn(None, Problem::new("UnknownResource", warning));
+            self.report.warn(None, Problem::new(UNKNOWN_RESOURCE, warning));
         }
         Ok(())
     }
@@ -179,7 +182,7 @@ impl<'a> Collection<'a> {
                 error
                 @ (kogge_bucket::Error::Invalid { .. } | kogge_bucket::Error::TooLarge { .. }),
             ) => {
-                let problem = Problem::new("NotSaved", error.to_string());
+                let problem = Problem::new(NOT_SAVED, error.to_string());
                 self.report.record(&ObjectRef::of(&pass.id, object), Outcome::Failed(problem));
             }
             Err(error) => return Err(error.into()),

@@ -22,6 +22,8 @@ use crate::{
     thread::off_runtime,
 };
 
+const DISCOVERY_FAILED: &str = "DiscoveryFailed";
+
 /// Saves the objects that a Backup selects.
 ///
 /// A list that fails or is denied makes the backup PartiallyFailed. After an error the location has
@@ -103,7 +105,7 @@ async fn annotate_version(api: &Api, backup: &mut Backup) -> Result<(), Error> {
 fn report_broken(report: &mut Report, spec: &BackupSpec, broken: &BrokenApi) {
     let BrokenApi { group, version, cause } = broken;
     let message = format!("could not discover the resources of {group}/{version}: {cause}");
-    let problem = Problem::new("DiscoveryFailed", message);
+    let problem = Problem::new(DISCOVERY_FAILED, message);
     if may_have_selected_objects(spec, group) {
         report.fail(None, problem);
     } else {

@@ -31,18 +31,18 @@ const UNREADY: [&str; 4] = [
 const PROBLEMS: [&str; 14] = [
     reason::ABOVE_MAX_AVAILABLE,
     reason::CLUSTER_UNHEALTHY,
-    "EvictionRefused",
+    reason::EVICTION_REFUSED,
     reason::FAILED_SCALE_UP,
-    "InvalidSpec",
+    reason::INVALID_SPEC,
     reason::MAX_PODS_REACHED,
     reason::MIN_AVAILABLE_NOT_REACHED,
     reason::NODE_GROUPS_REFUSED,
-    "NodeLost",
+    reason::NODE_LOST,
     reason::NOT_TRIGGER_SCALE_UP,
-    "Overlap",
+    reason::OVERLAP,
     reason::RIGHTS_MISSING,
     reason::SCALE_DOWN_FAILED,
-    "ScalingFailed",
+    reason::SCALING_FAILED,
 ];
 
 const STANDARD_RESOURCES: [&str; 4] = ["cpu", "ephemeral_storage", "memory", "pods"];

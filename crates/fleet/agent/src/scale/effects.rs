@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
-use kogge_api::kind::NODE_GROUP;
+use kogge_api::{kind::NODE_GROUP, reason};
 use kogge_autoscale::{DRAINING_ANNOTATION, Effect, UNNEEDED_TAINT, WAS_CORDONED, has_to_move};
 use kogge_client::{Client, Error, Fault};
 use kogge_model::{Pod, Resource, object, well_known::DELETE_NODE};
@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 
 use super::watched::Watched;
 use crate::{link::AgentEvent, meter::Meter};
+
+const NODE_REMOVED: &str = "NodeRemoved";
 
 /// The number of evictions at a time.
 const MAX_EVICTIONS: usize = 8;
@@ -67,14 +69,18 @@ pub(super) async fn apply(
             Ok(event) => event,
             // Somebody else changed the object. The next round starts from its new state.
             Err(error) if error.is_conflict() => None,
-            Err(error) => Some(failed("ScalingFailed", error.chain())),
+            Err(error) => Some(failed(reason::SCALING_FAILED, error.chain())),
         };
         applied.events.entry(autoscaler.clone()).or_default().extend(event);
     }
     let results: Vec<_> =
         futures::stream::iter(evictions).buffer_unordered(MAX_EVICTIONS).collect().await;
     if let Some((autoscaler, message)) = results.into_iter().flatten().min() {
-        applied.events.entry(autoscaler).or_default().push(failed("EvictionRefused", message));
+        applied
+            .events
+            .entry(autoscaler)
+            .or_default()
+            .push(failed(reason::EVICTION_REFUSED, message));
     }
     applied
 }
@@ -114,7 +120,7 @@ async fn apply_one(
                 *(if node.is_some() { &mut it.removed } else { &mut it.timed_out }) += 1;
             });
             let message = |node| format!("removed empty node {node}, {group} is resized to {to}");
-            return Ok(node.as_ref().and_then(|it| note("NodeRemoved", message(it))));
+            return Ok(node.as_ref().and_then(|it| note(NODE_REMOVED, message(it))));
         }
         Effect::Cordon { node, was_cordoned } => {
             let mark = if *was_cordoned { WAS_CORDONED } else { "true" };

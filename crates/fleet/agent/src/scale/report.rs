@@ -17,7 +17,7 @@ use crate::{
 
 /// The reasons of a plan, the most urgent first, and whether each is a warning.
 const REPORTED: [(&str, bool); 15] = [
-    ("Overlap", true),
+    (reason::OVERLAP, true),
     (reason::CLUSTER_UNHEALTHY, true),
     (reason::RIGHTS_MISSING, true),
     (reason::REPORT, false),
@@ -27,7 +27,7 @@ const REPORTED: [(&str, bool); 15] = [
     (reason::NOT_TRIGGER_SCALE_UP, true),
     (reason::FAILED_SCALE_UP, true),
     (reason::SCALE_DOWN_FAILED, true),
-    ("NodeLost", true),
+    (reason::NODE_LOST, true),
     (reason::TRIGGERED_SCALE_UP, false),
     (reason::SCALE_DOWN_CANCELLED, false),
     ("ScaleDown", false),
@@ -100,7 +100,7 @@ pub(super) fn rights_missing(
 }
 
 pub(super) fn invalid_spec(cluster: &str, message: String) -> Summary {
-    fault(ClusterNodeCounts::new(cluster, 0, 0, 0), "InvalidSpec", message)
+    fault(ClusterNodeCounts::new(cluster, 0, 0, 0), reason::INVALID_SPEC, message)
 }
 
 /// The summary if kogge may not list the node groups, and therefore cannot scale the cluster.

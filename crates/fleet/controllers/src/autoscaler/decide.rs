@@ -17,6 +17,10 @@ use serde_json::{Value, json};
 
 use super::shares::{self, HAS_HEADROOM, Load, WITHIN_BUDGET};
 
+const ACTIVE: &str = "Active";
+const NO_CLUSTERS: &str = "NoClusters";
+const WAITING: &str = "Waiting";
+
 pub(super) struct Observed {
     pub now: Timestamp,
     pub autoscaler: ClusterAutoscaler,
@@ -29,9 +33,9 @@ pub(super) struct Observed {
 
 /// Reasons in agents' reports that make the autoscaler unready, the worst first.
 const UNREADY: [&str; 7] = [
-    "InvalidSpec",
+    reason::INVALID_SPEC,
     reason::NODE_GROUPS_REFUSED,
-    "Overlap",
+    reason::OVERLAP,
     reason::CLUSTER_UNHEALTHY,
     reason::RIGHTS_MISSING,
     reason::MIN_AVAILABLE_NOT_REACHED,
@@ -78,7 +82,7 @@ pub(super) fn decide(seen: &Observed) -> ClusterAutoscalerStatus {
         .collect();
     let mut conditions = autoscaler.status.conditions.clone();
     let ready = match &coverage {
-        Err(message) => Condition::new(condition::READY, false, "InvalidSpec", message),
+        Err(message) => Condition::new(condition::READY, false, reason::INVALID_SPEC, message),
         Ok(_) => broken(&counts).unwrap_or_else(|| ready(&autoscaler.spec, &covered, &silent)),
     };
     set_condition(&mut conditions, ready, seen.now);
@@ -150,7 +154,7 @@ fn ready(spec: &ClusterAutoscalerSpec, covered: &[&Cluster], silent: &[&str]) ->
         return Condition::new(
             condition::READY,
             false,
-            "NoClusters",
+            NO_CLUSTERS,
             "spec.clusterAffinity selects no cluster",
         );
     }
@@ -161,10 +165,10 @@ fn ready(spec: &ClusterAutoscalerSpec, covered: &[&Cluster], silent: &[&str]) ->
     }
     if silent.is_empty() {
         let message = format!("active on {}", kogge_model::text::count(covered.len(), "cluster"));
-        return Condition::new(condition::READY, true, "Active", message);
+        return Condition::new(condition::READY, true, ACTIVE, message);
     }
     let message = format!("waiting for the first report of {}", silent.join(", "));
-    Condition::new(condition::READY, false, "Waiting", message)
+    Condition::new(condition::READY, false, WAITING, message)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use kogge_api::{
     Condition,
     nodes::{Amounts, ClusterNodeCounts, FreeCapacity, Headroom, Share, decimal},
     policy::Placement,
+    reason,
     work::BindingSpec,
 };
 use kogge_autoscale::fleet::{Holder, Host, divide_budget, divide_headroom};
@@ -15,6 +16,14 @@ use kogge_placement::Cluster;
 use kogge_state::quotas::usage;
 
 use crate::placement::as_quantities;
+
+const ABOVE_BUDGET: &str = "AboveBudget";
+const AVAILABLE: &str = "Available";
+const GROWING: &str = "Growing";
+const TOO_FEW_CLUSTERS: &str = "TooFewClusters";
+const TOO_LITTLE_CAPACITY: &str = "TooLittleCapacity";
+const USAGE_UNKNOWN: &str = "UsageUnknown";
+const USED_UP: &str = "UsedUp";
 
 /// The types of the conditions of `fleetBudget` and `fleetHeadroom`.
 pub(super) const WITHIN_BUDGET: &str = "WithinBudget";
@@ -80,20 +89,20 @@ pub(super) fn budget(
     let lacking = text::list(holders.iter().filter(lacks).map(|it| &it.share.name), 5);
     let usage = format!("the clusters use {}", describe(used, budget));
     let (holds, reason, message) = if !budget.covers(used) {
-        (false, "AboveBudget", format!("{usage}; nodes are removed only when they are unneeded"))
+        (false, ABOVE_BUDGET, format!("{usage}; nodes are removed only when they are unneeded"))
     } else if !unknown.is_empty() {
         let fix = "start or upgrade the agent, or exclude the cluster in spec.clusterAffinity";
         (
             false,
-            "UsageUnknown",
+            USAGE_UNKNOWN,
             format!("the nodes of {unknown} are unknown, so no share grows; {fix}"),
         )
     } else if !lacking.is_empty() {
-        (true, "UsedUp", format!("{usage}; the rest is too little for {lacking}"))
+        (true, USED_UP, format!("{usage}; the rest is too little for {lacking}"))
     } else if rest.nodes == 0 || rest.price == 0 {
-        (true, "UsedUp", usage)
+        (true, USED_UP, usage)
     } else {
-        (true, "Available", usage)
+        (true, AVAILABLE, usage)
     };
     (shares, Condition::new(WITHIN_BUDGET, holds, reason, message))
 }
@@ -143,7 +152,7 @@ pub(super) fn headroom(shares: &mut [Share], loads: &BTreeMap<String, Load>) -> 
     let (holds, reason, message) = if hosts.len() < 2 {
         (
             false,
-            "TooFewClusters",
+            TOO_FEW_CLUSTERS,
             "spec.clusterAffinity must select at least two clusters".to_owned(),
         )
     } else if !exposed.is_empty() {
@@ -151,12 +160,16 @@ pub(super) fn headroom(shares: &mut [Share], loads: &BTreeMap<String, Load>) -> 
             "the other clusters cannot take the workloads of {exposed}; raise their maxAvailable, \
              the maxSize of their node groups or the fleetBudget"
         );
-        (false, "TooLittleCapacity", message)
+        (false, TOO_LITTLE_CAPACITY, message)
     } else if is_bought {
         let pods = text::count(sum, "pod");
-        (true, "Kept", format!("present and requested nodes have space for {pods} of average size"))
+        (
+            true,
+            reason::KEPT,
+            format!("present and requested nodes have space for {pods} of average size"),
+        )
     } else {
-        (false, "Growing", "the clusters add nodes for the headroom".to_owned())
+        (false, GROWING, "the clusters add nodes for the headroom".to_owned())
     };
     Condition::new(HAS_HEADROOM, holds, reason, message)
 }

@@ -22,6 +22,12 @@ use kogge_state::{kinds::LEAVING, reports::peer_health::PeerHealth};
 
 use super::taint_policy::{self, POLICY_TAINTS};
 
+const APPROVED: &str = "Approved";
+const DECLARED_BY_OBSERVERS: &str = "DeclaredByObservers";
+const FAILOVER_RELEASED: &str = "FailoverReleased";
+const TAINT_CLUSTER_SUCCEED: &str = "TaintClusterSucceed";
+const UNREACHABLE_TOO_LONG: &str = "UnreachableTooLong";
+
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Effect {
     /// The taints, and the record of those from policies.
@@ -140,7 +146,7 @@ pub(super) fn reflect(
                 (condition::DEAD, true) => reason::CLUSTER_DEAD,
                 (condition::DEAD, false) => reason::CLUSTER_BACK,
                 (_, true) => condition::FAILOVER_HELD,
-                (_, false) => "FailoverReleased",
+                (_, false) => FAILOVER_RELEASED,
             };
             let message = condition.message.clone();
             effects.push(Effect::RecordEvent { warning: condition.is_true(), reason, message });
@@ -169,7 +175,7 @@ fn reflect_taints(cluster: &fleet::Cluster, wanted: &[TimedTaint]) -> Vec<Effect
     }
     let message =
         format!("taints from ClusterTaintPolicies: {}", record.as_deref().unwrap_or("none"));
-    let event = Effect::RecordEvent { warning: false, reason: "TaintClusterSucceed", message };
+    let event = Effect::RecordEvent { warning: false, reason: TAINT_CLUSTER_SUCCEED, message };
     vec![Effect::SetTaints(taints, record), event]
 }
 
@@ -183,8 +189,8 @@ fn dead(
     Some(match (&assessment.health, peers) {
         (ClusterHealth::Dead { by, .. }, _) => {
             let reason = match by {
-                DeclaredBy::Observers(_) => "DeclaredByObservers",
-                DeclaredBy::Hub => "UnreachableTooLong",
+                DeclaredBy::Observers(_) => DECLARED_BY_OBSERVERS,
+                DeclaredBy::Hub => UNREACHABLE_TOO_LONG,
             };
             Condition::new(condition::DEAD, True, reason, format!("{name} {by}"))
         }
@@ -230,10 +236,12 @@ fn held(cluster: &fleet::Cluster, assessment: &Assessment) -> Option<Condition> 
         _ if assessment.approved => Condition::new(
             condition::FAILOVER_HELD,
             False,
-            "Approved",
+            APPROVED,
             "an administrator approved moving its workloads",
         ),
-        _ if before.is_true() => Condition::new(condition::FAILOVER_HELD, False, "NothingHeld", ""),
+        _ if before.is_true() => {
+            Condition::new(condition::FAILOVER_HELD, False, reason::NOTHING_HELD, "")
+        }
         _ => return None,
     })
 }

@@ -18,6 +18,8 @@ use serde_json::Value;
 
 use crate::copies;
 
+const MOVED: &str = "Moved";
+
 /// Reason and producer of a task, as in Karmada.
 const CLUSTER: (&str, &str) = (TAINT_UNTOLERATED, "TaintManager");
 const APPLICATION: (&str, &str) =
@@ -196,7 +198,7 @@ pub(super) fn describe(statuses: &[(&str, &MoveStatus)], spec: &BindingSpec) -> 
     };
     FailoverStatus {
         done: waiting.is_none(),
-        reason: waiting.map_or("Moved", |(_, status)| status.reason()).to_owned(),
+        reason: waiting.map_or(MOVED, |(_, status)| status.reason()).to_owned(),
         message: statuses.iter().map(line).collect::<Vec<_>>().join("\n"),
     }
 }

@@ -35,6 +35,8 @@ use tokio::time::Instant;
 
 use self::shares::Shares;
 
+const KINDS_REFUSED: &str = "KindsRefused";
+
 /// A cluster reports only the names of its kinds, so a new schema is found after this time.
 const REFRESH: Duration = Duration::from_mins(10);
 const RETRY: Duration = Duration::from_secs(15);
@@ -214,7 +216,7 @@ impl LearntController {
         let mut conditions = cluster.status.conditions.clone();
         match locks::lock(&self.shares).lacking(name) {
             Some(message) => {
-                let condition = Condition::new(KINDS_LEARNT, false, "KindsRefused", message);
+                let condition = Condition::new(KINDS_LEARNT, false, KINDS_REFUSED, message);
                 set_condition(&mut conditions, condition, (self.hub.now)());
             }
             None => conditions.retain(|it| it.kind != KINDS_LEARNT),

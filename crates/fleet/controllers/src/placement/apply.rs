@@ -9,6 +9,9 @@ use serde_json::json;
 
 use super::{labels, log, observed::Observed, plan::Effect};
 
+const FAILED_OVER: &str = "FailedOver";
+const MOVED_FOR_DRAIN: &str = "MovedForDrain";
+
 /// Returns after the hub's caches have received the write, so that the next step finds it.
 pub(super) async fn apply(
     hub: &Context,
@@ -54,7 +57,7 @@ pub(super) async fn apply(
             }
         }
         Effect::RecordMove { from, message, is_drain } => {
-            let reason = if is_drain { "MovedForDrain" } else { "FailedOver" };
+            let reason = if is_drain { MOVED_FOR_DRAIN } else { FAILED_OVER };
             let cluster = cluster_key(&from);
             let about = format!("{key}: {message}");
             let events = [(seen.template.clone(), message), (hub.cache.value(&cluster), about)];

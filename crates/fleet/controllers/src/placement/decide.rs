@@ -25,6 +25,11 @@ use super::{
     spill, surplus, suspended, unselected,
 };
 
+const KEPT_BY_WILDCARD: &str = "KeptByWildcard";
+const REPLICAS_MOVED: &str = "ReplicasMoved";
+const UNPLACED: &str = "Unplaced";
+const WAITING_FOR_OVERRIDES: &str = "WaitingForOverrides";
+
 const GET_REPLICAS_FAILED: &str = "GetReplicasFailed";
 const WAITING_FOR_CHANGE: &str = "WaitingForChange";
 
@@ -93,7 +98,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         return withhold(seen, template, policy);
     }
     let awaited = awaited_overrides(policy)
-        .map(|it| ("WaitingForOverrides", format!("{}: {it}", name_of(policy))));
+        .map(|it| (WAITING_FOR_OVERRIDES, format!("{}: {it}", name_of(policy))));
     // A template that already runs must still leave a cluster that fails.
     let fault = seen.replicas.custom.fault().map(|it| (GET_REPLICAS_FAILED, it.clone()));
     let lazy = lazy::awaits_change(seen, template, policy).then(|| {
@@ -101,7 +106,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         (WAITING_FOR_CHANGE, format!("{}: {why} (activationPreference: Lazy)", name_of(policy)))
     });
     if let Some((reason, message)) =
-        unplaced::explain(template).map(|it| ("Unplaced", it)).or(lazy).or(awaited).or(fault)
+        unplaced::explain(template).map(|it| (UNPLACED, it)).or(lazy).or(awaited).or(fault)
         && previous(seen.binding.as_ref()).is_empty()
     {
         let reason = reason.to_owned();
@@ -133,7 +138,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
     effects.extend(moved(seen.binding.as_ref(), &decided.targets));
     let last = seen.binding.as_ref().and_then(|it| it.spec.capacity_move.as_ref());
     if let Some(new) = decided.capacity_move.filter(|it| Some(it) != last) {
-        let reason = "ReplicasMoved";
+        let reason = REPLICAS_MOVED;
         let message = new.message;
         effects.push(Effect::RecordEvent { warning: false, reason, message });
     }
@@ -158,7 +163,7 @@ fn notices(seen: &Observed, template: &Value, policy: &Policy) -> Vec<Effect> {
         let advice = how_to_take_over(template, policy, other);
         let message =
             format!("it stays with {holder}, although {} names its kind; {advice}", name_of(other));
-        effects.push(Effect::RecordEvent { warning: true, reason: "KeptByWildcard", message });
+        effects.push(Effect::RecordEvent { warning: true, reason: KEPT_BY_WILDCARD, message });
     }
     effects
 }

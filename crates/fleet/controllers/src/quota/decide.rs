@@ -22,6 +22,10 @@ use kogge_state::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
+const NOT_APPLIED: &str = "NotApplied";
+const SUCCESS: &str = "Success";
+const UNCOUNTED_OVERRIDES: &str = "UncountedOverrides";
+
 /// The most clusters or workloads that a condition names.
 const MAX_NAMED: usize = 10;
 
@@ -119,11 +123,11 @@ fn used(seen: &Observed<'_>, overall: &Amounts, clusters: &[ClusterQuotaStatus])
 
 fn conditions(seen: &Observed<'_>, problems: &[String]) -> Vec<Condition> {
     let list = |all: &[String]| all[..all.len().min(MAX_NAMED)].join("; ");
-    let reason = if problems.is_empty() { "Success" } else { "NotApplied" };
+    let reason = if problems.is_empty() { SUCCESS } else { NOT_APPLIED };
     let mut wanted = vec![Condition::new("Applied", problems.is_empty(), reason, list(problems))];
     if !seen.enlarged.is_empty() {
         let message = format!("overrides add uncounted pods or requests: {}", list(&seen.enlarged));
-        wanted.push(Condition::new("Bypassed", true, "UncountedOverrides", message));
+        wanted.push(Condition::new("Bypassed", true, UNCOUNTED_OVERRIDES, message));
     }
     let unenforced = usage::unenforced(&seen.quota.spec);
     wanted.extend(

@@ -11,6 +11,8 @@ use kogge_api::{
     work::ObjectReference,
 };
 
+const REFERENCED_BINDING_NOT_FOUND: &str = "ReferencedBindingNotFound";
+
 const SUCCESSFUL: &str = "Successful";
 
 pub(super) struct Observed {
@@ -47,8 +49,11 @@ pub(super) fn decide(seen: &Observed) -> Plan {
         if last.is_some_and(|it| *it < Some(at)) {
             effects.push(Effect::Trigger { workload: workload.clone(), at });
         }
-        let (result, reason) =
-            if last.is_some() { (SUCCESSFUL, "") } else { ("Failed", "ReferencedBindingNotFound") };
+        let (result, reason) = if last.is_some() {
+            (SUCCESSFUL, "")
+        } else {
+            ("Failed", REFERENCED_BINDING_NOT_FOUND)
+        };
         results.push(ObservedWorkload { workload, result: result.into(), reason: reason.into() });
     }
     results.sort_by(|a, b| a.workload.cmp(&b.workload));

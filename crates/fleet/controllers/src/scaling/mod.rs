@@ -15,6 +15,8 @@ use serde_json::Value;
 
 pub use self::{cron::CronController, hpa::HpaController};
 
+const INACTIVE_REASON: &str = "Inactive";
+
 /// The key of a changed autoscaler of this kind, unless only its status has changed.
 fn changed_key(change: &Changed, kind: &str) -> Vec<ObjectKey> {
     let is_own = change.key.group == GROUP && change.key.kind == kind;
@@ -28,7 +30,7 @@ fn active<T: DeserializeOwned>(hub: &Context, stored: &Value) -> Option<T> {
         (None, Err(error)) => format!("it is not valid: {error}"),
         (Some(why), _) => format!("to start it, remove its annotation {INACTIVE} ({why})"),
     };
-    hub.events.record(Event::about(stored, true, "Inactive", message));
+    hub.events.record(Event::about(stored, true, INACTIVE_REASON, message));
     None
 }
 

@@ -10,6 +10,11 @@ use serde_json::{Value, json};
 
 use super::decide::{Exporter, Observed};
 
+const AGENT_OUTDATED: &str = "AgentOutdated";
+const NOT_PLACED: &str = "NotPlaced";
+const NO_EXPORT: &str = "NoExport";
+const PORT_MISMATCH: &str = "PortMismatch";
+
 /// The most clusters whose faults a message explains.
 const MAX_FAULTS: usize = 5;
 
@@ -27,11 +32,11 @@ pub(super) fn of_import(seen: &Observed, import: &Value) -> Value {
         not_placed(import)
     } else if let Some((name, _)) = outdated {
         let message = format!("{name} gets no endpoints until you update its kogge agent");
-        Condition::new(condition::READY, false, "AgentOutdated", message)
+        Condition::new(condition::READY, false, AGENT_OUTDATED, message)
     } else if seen.exporters.is_empty() {
         let name = object::name(import);
         let message = format!("no ServiceExport {name} of this namespace is placed on a cluster");
-        Condition::new(condition::READY, false, "NoExport", message)
+        Condition::new(condition::READY, false, NO_EXPORT, message)
     } else {
         port_mismatch(seen, import).unwrap_or_else(|| exported(seen, import))
     };
@@ -52,7 +57,7 @@ pub(super) fn of_import(seen: &Observed, import: &Value) -> Value {
 
 fn not_placed(object: &Value) -> Condition {
     let message = format!("no policy places this {} on a cluster", text(object, "/kind"));
-    Condition::new(condition::READY, false, "NotPlaced", message)
+    Condition::new(condition::READY, false, NOT_PLACED, message)
 }
 
 fn serving(seen: &Observed) -> Vec<&str> {
@@ -112,7 +117,7 @@ fn port_mismatch(seen: &Observed, import: &Value) -> Option<Condition> {
     let missing = items(import, "/spec/ports").iter().map(id).find(|it| !exported.contains(it))?;
     let message = format!("no exported port is named {missing}; use {}", exported.join(" or "));
     // The slice of a Service without pods has no ports.
-    (!exported.is_empty()).then(|| Condition::new(condition::READY, false, "PortMismatch", message))
+    (!exported.is_empty()).then(|| Condition::new(condition::READY, false, PORT_MISMATCH, message))
 }
 
 /// Adds the generation and the transition times.

@@ -18,6 +18,10 @@ use serde_json::{Value, json};
 
 use super::target::{Contact, Judged, Target};
 
+const FULLY_APPLIED_FAILED: &str = "FullyAppliedFailed";
+const FULLY_APPLIED_SUCCESS: &str = "FullyAppliedSuccess";
+const NO_CLUSTER: &str = "NoCluster";
+
 /// The longest status of one cluster in a binding, in bytes.
 const MAX_STATUS_BYTES: usize = 4_096;
 
@@ -213,13 +217,13 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
         return Condition::new(
             condition::FULLY_APPLIED,
             Unknown,
-            "NoCluster",
+            NO_CLUSTER,
             "no cluster is chosen",
         );
     }
     if missing.is_empty() {
         let message = format!("applied on {all} of {all} clusters");
-        return Condition::new(condition::FULLY_APPLIED, True, "FullyAppliedSuccess", message);
+        return Condition::new(condition::FULLY_APPLIED, True, FULLY_APPLIED_SUCCESS, message);
     }
     let names: Vec<&str> = missing.iter().map(|it| it.cluster.as_str()).collect();
     let done = all - missing.len();
@@ -230,7 +234,7 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
     }
     let waits: Option<Vec<_>> = missing.iter().map(|it| it.rollout_wait.as_ref()).collect();
     let Some([wait, ..]) = waits.as_deref() else {
-        return Condition::new(condition::FULLY_APPLIED, False, "FullyAppliedFailed", message);
+        return Condition::new(condition::FULLY_APPLIED, False, FULLY_APPLIED_FAILED, message);
     };
     let message = format!("{message}; {}", truncated(&wait.message));
     Condition::new(condition::FULLY_APPLIED, False, wait.reason, message)

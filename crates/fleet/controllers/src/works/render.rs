@@ -32,6 +32,9 @@ use serde_json::Value;
 
 use super::{WorksController, admitted, followers, grown::Grown, ignored, namespace_of};
 
+const GET_DEPENDENCIES_FAILED: &str = "GetDependenciesFailed";
+const SYNC_WORK_FAILED: &str = "SyncWorkFailed";
+
 const UNDIVIDABLE: &str = "its replicas are divided, but its kind has lost its scale subresource or its \
                            ResourceInterpreterCustomization; restore that, or duplicate the replicas";
 
@@ -216,7 +219,7 @@ impl WorksController {
                 .and_modify(|all| all.retain(|it| it.key != key));
         }
         let interpreted = match content.unresolved.clone() {
-            Some(message) => Err(Failure { reason: "GetDependenciesFailed", message }),
+            Some(message) => Err(Failure { reason: GET_DEPENDENCIES_FAILED, message }),
             None => self.divide(&placed, &mut wanted),
         };
         let overridden = match interpreted {
@@ -250,7 +253,7 @@ impl WorksController {
             Ok(copy)
         };
         let revised = revised::apply(placed, &revise, wanted);
-        revised.map_err(|message| Failure { reason: "SyncWorkFailed", message })
+        revised.map_err(|message| Failure { reason: SYNC_WORK_FAILED, message })
     }
 
     /// Scripts expect an object with its defaults.

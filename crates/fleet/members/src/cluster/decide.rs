@@ -19,6 +19,10 @@ use kogge_model::{
 use super::credentials::{Access, Missing, Unrecorded, join_command, secret_key};
 use super::{notices, recovery, route, silence};
 
+const LEFT_THE_FLEET: &str = "LeftTheFleet";
+const NOT_APPROVED: &str = "NotApproved";
+const WAITS_FOR_APPROVAL: &str = "WaitsForApproval";
+
 /// One Cluster and the hub's state about it, at one instant.
 #[derive(Clone, Debug)]
 pub(super) struct Observed {
@@ -139,8 +143,8 @@ fn approval(seen: &Observed) -> Vec<Effect> {
         Some(_) if is_approved(seen) => vec![Effect::ApproveDeletions, Effect::RemoveApproval],
         Some(value) => {
             let (reason, cause) = match seen.held {
-                Some(_) => ("NotApproved", format!("its value must be \"true\", not {value:?}")),
-                None => ("NothingHeld", "no deletions wait for approval".to_owned()),
+                Some(_) => (NOT_APPROVED, format!("its value must be \"true\", not {value:?}")),
+                None => (reason::NOTHING_HELD, "no deletions wait for approval".to_owned()),
             };
             let message = format!("the hub removed annotation {APPROVE_DELETIONS}: {cause}");
             let event = Effect::RecordEvent { warning: seen.held.is_some(), reason, message };
@@ -176,7 +180,7 @@ fn clean_up(deleted: &Cluster) -> Vec<Effect> {
             "cluster {name} left the fleet, and its workloads keep running there; its agent \
              removes the label {MANAGED_LABEL} from them and stops when it next reaches the hub"
         );
-        let event = Effect::RecordEvent { warning: false, reason: "LeftTheFleet", message };
+        let event = Effect::RecordEvent { warning: false, reason: LEFT_THE_FLEET, message };
         return vec![Effect::DiscardReports, event];
     }
     let mut message = format!(
@@ -195,7 +199,7 @@ fn clean_up(deleted: &Cluster) -> Vec<Effect> {
             message.push_str(&format!("; Secret {place} with its credentials is still on the hub"));
         }
     }
-    effects.push(Effect::RecordEvent { warning: false, reason: "LeftTheFleet", message });
+    effects.push(Effect::RecordEvent { warning: false, reason: LEFT_THE_FLEET, message });
     effects
 }
 
@@ -239,7 +243,7 @@ fn held(cluster: &str, held: Option<(usize, usize)>) -> Condition {
         Some((count, owned)) => Condition::new(
             condition::DELETIONS_HELD,
             True,
-            "WaitsForApproval",
+            WAITS_FOR_APPROVAL,
             format!(
                 "{count} of {owned} objects would be deleted at once; to list them, run: {first}; \
                  to approve, run: {second}",
@@ -248,7 +252,7 @@ fn held(cluster: &str, held: Option<(usize, usize)>) -> Condition {
                     command!("kubectl annotate cluster {} {}=true", cluster, APPROVE_DELETIONS)
             ),
         ),
-        None => Condition::new(condition::DELETIONS_HELD, False, "NothingHeld", ""),
+        None => Condition::new(condition::DELETIONS_HELD, False, reason::NOTHING_HELD, ""),
     }
 }
 

@@ -12,6 +12,9 @@ use serde_json::Value;
 
 use super::credentials::{Missing, join_command};
 
+const CREDENTIALS_NOT_ALLOWED: &str = "CredentialsNotAllowed";
+const ENDPOINT_CHANGED: &str = "EndpointChanged";
+
 /// Returns the record that must be written before the credentials are used, if any.
 ///
 /// # Errors
@@ -44,7 +47,7 @@ pub fn missing_record(cluster: &Cluster, secret: &Value) -> Option<Record> {
 
 fn not_allowed(cluster: &Cluster, key: &ObjectKey) -> Missing {
     Missing {
-        reason: "CredentialsNotAllowed",
+        reason: CREDENTIALS_NOT_ALLOWED,
         message: format!(
             "spec.secretRef names Secret {}/{}, but the hub sends only Secrets of namespace \
              {SYSTEM_NAMESPACE} to clusters; run: {}",
@@ -66,7 +69,7 @@ fn endpoint_changed(cluster: &Cluster, key: &ObjectKey, recorded: &Record) -> Mi
     let server = &recorded.server;
     let join = join_command(&cluster.metadata.name);
     Missing {
-        reason: "EndpointChanged",
+        reason: ENDPOINT_CHANGED,
         message: format!(
             "the hub does not send the token in Secret {namespace}/{secret}: it is for {server}, \
              but {now}; for a new token, run: {join}; to send the current one, run: {run}",

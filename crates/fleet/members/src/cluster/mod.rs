@@ -59,6 +59,8 @@ use self::{
     silence::time_until_silent,
 };
 
+const DELETED: &str = "Deleted";
+
 /// A cluster that does not answer must not delay the others.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -125,7 +127,7 @@ impl ClusterController {
         let reapplied = is_adopted && stored.is_some_and(|it| adopt::is_reapplied(&it.value()));
         let access = match &cluster {
             Some(cluster) => access(cluster, |it| self.hub.cache.value(it)),
-            None => Err(Missing { reason: "Deleted", message: String::new() }),
+            None => Err(Missing { reason: DELETED, message: String::new() }),
         };
         let find = |it: &ObjectKey| self.hub.cache.value(it);
         let unrecorded = cluster.as_ref().and_then(|it| Unrecorded::of(it, find));

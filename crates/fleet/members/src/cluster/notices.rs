@@ -11,6 +11,8 @@ use kogge_api::{
 };
 use kogge_state::reports::notices::{CONDITIONS, describe};
 
+const NO_OBJECTS: &str = "NoObjects";
+
 /// A condition appears with its first object, and stays afterwards.
 pub(super) fn update(conditions: &mut Vec<Condition>, name: &str, all: &Notices, now: Timestamp) {
     for (kind, reason, kinds) in CONDITIONS {
@@ -23,7 +25,7 @@ pub(super) fn update(conditions: &mut Vec<Condition>, name: &str, all: &Notices,
                 format!("{}\n{}", summary(kinds[0], total, lines.len()), lines.join("\n"));
             set_condition(conditions, Condition::new(kind, True, reason, message), now);
         } else if conditions.iter().any(|it| it.kind == kind) {
-            set_condition(conditions, Condition::new(kind, False, "NoObjects", ""), now);
+            set_condition(conditions, Condition::new(kind, False, NO_OBJECTS, ""), now);
         }
     }
 }

@@ -5,6 +5,8 @@ use kogge_state::adopt::{self, ADOPTED};
 
 use super::decide::{Effect, Observed};
 
+const GOOD_CERTIFICATE: &str = "GoodCertificate";
+
 /// The condition of a Cluster that the hub recreated from its agent's certificate.
 const WAS_ADOPTED: &str = "Adopted";
 
@@ -31,7 +33,7 @@ pub(super) fn update(conditions: &mut Vec<Condition>, seen: &Observed, cluster: 
     }
     if cluster.metadata.annotations.contains_key(ADOPTED) {
         let message = adopt::message(&cluster.metadata.name);
-        let condition = Condition::new(WAS_ADOPTED, true, "GoodCertificate", message);
+        let condition = Condition::new(WAS_ADOPTED, true, GOOD_CERTIFICATE, message);
         set_condition(conditions, condition, seen.now);
     } else {
         conditions.retain(|it| it.kind != WAS_ADOPTED);

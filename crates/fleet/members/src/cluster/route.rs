@@ -11,6 +11,9 @@ use kogge_state::reports::is_silent;
 
 use super::decide::Observed;
 
+const DIRECT: &str = "Direct";
+const SILENT: &str = "Silent";
+
 /// Updates the condition. A cluster that the hub dials has it only while a member relays the
 /// traffic.
 pub(super) fn update(conditions: &mut Vec<Condition>, seen: &Observed, cluster: &Cluster) {
@@ -42,13 +45,12 @@ fn for_dialling_agent(seen: &Observed, cluster: &Cluster) -> Option<Condition> {
     let last = seen.last_contact.unwrap_or(seen.hub_started);
     if is_silent(last, seen.now) {
         let message = format!("the agent of {name} has not contacted the hub since {last:.0}");
-        return Some(Condition::new(condition::CONNECTED, Unknown, "Silent", message));
+        return Some(Condition::new(condition::CONNECTED, Unknown, SILENT, message));
     }
     // A hub that has just started keeps the stored condition.
     seen.last_contact?;
-    let direct = || {
-        Condition::new(condition::CONNECTED, True, "Direct", "its agent reaches the hub directly")
-    };
+    let direct =
+        || Condition::new(condition::CONNECTED, True, DIRECT, "its agent reaches the hub directly");
     let relayed =
         |member: &String| through_member(name, member, "its agent does not reach the hub directly");
     Some(seen.relay.as_ref().map_or_else(direct, relayed))

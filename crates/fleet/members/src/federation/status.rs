@@ -17,6 +17,15 @@ use super::decide::{
     APPROVE_REMOVAL, About, Effect, Membership, Observed, Remaining, RemovalStep, Sighting,
 };
 
+const HANDED_OVER: &str = "HandedOver";
+const MEMBERS_READY: &str = "MembersReady";
+const MEMBER_ADDED: &str = "MemberAdded";
+const MEMBER_NOT_READY: &str = "MemberNotReady";
+const MEMBER_PENDING: &str = "MemberPending";
+const MEMBER_READY: &str = "MemberReady";
+const MEMBER_RELEASED: &str = "MemberReleased";
+const UNKNOWN: &str = "Unknown";
+
 /// `lastSeen` of an unchanged member is written this often.
 pub(super) const SEEN_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
@@ -161,7 +170,7 @@ fn of_leaving(name: &str, step: RemovalStep<'_>) -> MemberStatus {
     let unjoin =
         format!("to remove it anyway, run: {run}", run = command!("kogge unjoin {}", name));
     let (reason, message) = match step {
-        RemovalStep::HandOver(other) => ("HandedOver", format!("Federation {other} lists it")),
+        RemovalStep::HandOver(other) => (HANDED_OVER, format!("Federation {other} lists it")),
         RemovalStep::Held => (condition::REMOVAL_HELD, "its removal waits for approval".to_owned()),
         RemovalStep::Begins => {
             (reason::DRAINING, "its workloads move to other clusters".to_owned())
@@ -184,7 +193,7 @@ fn of_leaving(name: &str, step: RemovalStep<'_>) -> MemberStatus {
         }
         RemovalStep::Drains(Remaining::Unknown(why)) => {
             let why = if why.is_empty() { "it was not checked yet" } else { why };
-            ("Unknown", format!("could not count its remaining objects: {why}; {unjoin} --force"))
+            (UNKNOWN, format!("could not count its remaining objects: {why}; {unjoin} --force"))
         }
     };
     member(name, MemberState::Leaving, reason, message)
@@ -239,7 +248,7 @@ fn condition(
     if !leaving.is_empty() {
         message.push_str(&format!("; leaving: {}", list(leaving.into_iter(), MAX_NAMED)));
     }
-    Condition::new(condition::READY, true, "MembersReady", message)
+    Condition::new(condition::READY, true, MEMBERS_READY, message)
 }
 
 fn describe<'a>(members: impl Iterator<Item = &'a MemberStatus>) -> String {
@@ -258,16 +267,16 @@ fn events(seen: &Observed, before: &[MemberStatus], now: &[MemberStatus]) -> Vec
         let known = old.get(it.name.as_str()).map(|it| (it.state, it.reason.as_str()));
         let is_member = !["Refused", reason::MEMBER_CONFLICT].contains(&it.reason.as_str());
         if known.is_none() && is_member && it.state != MemberState::Leaving {
-            record(false, "MemberAdded", format!("{} is now a member", it.name));
+            record(false, MEMBER_ADDED, format!("{} is now a member", it.name));
         }
         if known == Some((it.state, &it.reason)) || it.reason == reason::CONNECTING {
             continue;
         }
         let message = format!("{}: {}", it.name, it.message);
         match it.state {
-            MemberState::Ready => record(false, "MemberReady", message),
-            MemberState::NotReady => record(true, "MemberNotReady", message),
-            MemberState::Pending => record(true, "MemberPending", message),
+            MemberState::Ready => record(false, MEMBER_READY, message),
+            MemberState::NotReady => record(true, MEMBER_NOT_READY, message),
+            MemberState::Pending => record(true, MEMBER_PENDING, message),
             MemberState::Leaving if it.reason == condition::REMOVAL_HELD => {
                 record(true, condition::REMOVAL_HELD, message);
             }
@@ -284,7 +293,7 @@ fn events(seen: &Observed, before: &[MemberStatus], now: &[MemberStatus]) -> Vec
                  to remove it, run: {run}",
                 run = command!("kogge unjoin {}", name)
             );
-            record(false, "MemberReleased", message);
+            record(false, MEMBER_RELEASED, message);
         }
     }
     events

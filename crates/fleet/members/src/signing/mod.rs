@@ -38,6 +38,9 @@ use self::{
 };
 use crate::pull::{ADMITTER, AgentCertificates, Bootstrap, credentials::revoke};
 
+const LABELS_OF_AGENT: &str = "LabelsOfAgent";
+const OF_THE_FLEET: &str = "OfTheFleet";
+
 pub const KIND: &str = "CertificateSigningRequest";
 
 /// The time between two checks for old requests and tokens.
@@ -117,7 +120,7 @@ impl SigningController {
             Ok(certificate) => {
                 let (reason, message) = match warning {
                     Some(warning) => (APPROVED_WITH_WARNING, self.warn(name, warning)),
-                    None => ("OfTheFleet", format!("cluster {name} is a member of this fleet")),
+                    None => (OF_THE_FLEET, format!("cluster {name} is a member of this fleet")),
                 };
                 self.answer(key, "Approved", reason, &message, Some(&certificate)).await
             }
@@ -132,7 +135,7 @@ impl SigningController {
     fn warn(&self, cluster: &str, warning: String) -> String {
         tracing::warn!(target: "kogge_hub::controllers::signing", cluster, "{warning}");
         if let Some(object) = self.hub.cache.value(&cluster_key(cluster)) {
-            self.hub.events.record(Event::about(&object, true, "LabelsOfAgent", warning.clone()));
+            self.hub.events.record(Event::about(&object, true, LABELS_OF_AGENT, warning.clone()));
         }
         warning
     }

@@ -8,6 +8,8 @@ use kogge_model::{command, names, rbac::TENANT_ROLE, shell::Command};
 
 use super::{Action, Identity, remedy::Remedy};
 
+const NAMESPACE_NOT_SWITCHED: &str = "NamespaceNotSwitched";
+
 /// The condition of an object that has the hub's rights only until its namespace is switched.
 const HUB_RIGHTS: &str = "HubRights";
 
@@ -24,7 +26,7 @@ pub fn report(
     let Some(warning) = warning else {
         return conditions.retain(|it| it.kind != HUB_RIGHTS);
     };
-    let it = Condition::new(HUB_RIGHTS, true, "NamespaceNotSwitched", warning);
+    let it = Condition::new(HUB_RIGHTS, true, NAMESPACE_NOT_SWITCHED, warning);
     set_condition(conditions, it.observed(generation), now);
 }
 

@@ -3,7 +3,7 @@
 //! Each known condition or phase gives a state, and the worst one counts. Other conditions, such as
 //! `PodsHealthy`, are read by their last word. They can only turn healthy into in progress.
 
-use kogge_api::condition;
+use kogge_api::{condition, reason};
 use kogge_model::object::{condition_in, items, number, text};
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ const GOOD: [&str; 12] = [
 ];
 
 /// Conditions that are true for a failed object.
-const BAD: [&str; 6] = ["Degraded", "Failed", "Failure", "Error", "Invalid", "InvalidSpec"];
+const BAD: [&str; 6] = ["Degraded", "Failed", "Failure", "Error", "Invalid", reason::INVALID_SPEC];
 
 /// Other conditions that are false or missing for a healthy object.
 const UNSETTLED: [&str; 10] = [

@@ -9,6 +9,8 @@ use super::{
     guard,
 };
 
+const SHARE_LOST: &str = "ShareLost";
+
 fn texts<'a>(reports: &'a [Report<'_>], pointer: &'a str) -> impl Iterator<Item = &'a str> {
     reports.iter().map(|it| it.status.map_or("", |status| text(status, pointer)))
 }
@@ -48,7 +50,7 @@ pub(super) fn job(
         let message = format!("failed on {}", conditions::listed(&failed));
         conditions::push(status, "Failed", true, "JobFailed", &message);
     } else if let Some(message) = lost_share(template, reports).filter(|_| has_ended) {
-        conditions::push(status, "Failed", true, "ShareLost", &message);
+        conditions::push(status, "Failed", true, SHARE_LOST, &message);
     } else if !reports.is_empty() && complete.len() == reports.len() {
         insert_time(status, "completionTime", texts(reports, "/completionTime").max());
         let message = format!("complete on {}", conditions::listed(&complete));

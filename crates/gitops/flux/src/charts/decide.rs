@@ -14,6 +14,8 @@ use kogge_model::well_known::REQUESTED_AT;
 use super::failure::{CONDITIONS, Failure};
 use crate::source::{SOURCE_VERIFIED, Unsupported, time_until_fetch};
 
+const SUCCEEDED: &str = "Succeeded";
+
 /// The shortest interval between two requests to a server.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -135,7 +137,7 @@ fn record_artifact(
     match status.artifact.as_ref().filter(|it| Proof::of(&it.metadata).is_some()) {
         Some(artifact) => {
             let message = format!("verified signature of version {}", artifact.revision);
-            let it = Condition::new(SOURCE_VERIFIED, true, "Succeeded", message);
+            let it = Condition::new(SOURCE_VERIFIED, true, SUCCEEDED, message);
             set_condition(conditions, it.observed(generation), now);
         }
         None => conditions.retain(|it| it.kind != SOURCE_VERIFIED),

@@ -30,6 +30,8 @@ use crate::{
     source::twins::{self, Twin},
 };
 
+const SUCCEEDED: &str = "Succeeded";
+
 pub(super) type StoredRepository = Stored<HelmRepositorySpec>;
 
 pub(crate) struct RepositoryController(pub Charts);
@@ -172,7 +174,7 @@ impl Charts {
             let saved = index.saved.clone();
             locks::lock(&self.indexes).insert(key.clone(), index);
             let new = NewArtifact {
-                reason: "Succeeded",
+                reason: SUCCEEDED,
                 message: format!("stored artifact: revision '{}'", saved.digest),
                 revision: saved.digest.clone(),
                 digest: saved.digest,

@@ -34,6 +34,8 @@ use crate::{
     live::{self, Verdict},
 };
 
+const BY_ROLLOUT: &str = "ByRollout";
+
 /// The annotations with which users ask for a run. An instance gets each value once.
 pub const REQUESTS: [&str; 3] =
     [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
@@ -313,7 +315,7 @@ pub(crate) fn report(
         return conditions.retain(|it| it.kind != condition::STAGED);
     };
     let message = message(&stage, revisions);
-    let staged = Condition::new(condition::STAGED, true, "ByRollout", message);
+    let staged = Condition::new(condition::STAGED, true, BY_ROLLOUT, message);
     set_condition(conditions, staged.observed(reader.generation), now);
 }
 

@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 
 use super::{decide::Plan, stages};
 
+const BY_POLICY: &str = "ByPolicy";
+
 /// The characters of an instance's message that its parent quotes.
 const MAX_QUOTED: usize = 500;
 const MOST_NAMED: usize = 5;
@@ -30,7 +32,7 @@ pub(super) fn of(parent: &Value, plan: &Plan, instances: &Instances, now: Timest
     let (holds, why, mut message) = ready(plan, instances);
     message.extend(plan.later.iter().map(|it| format!("; {it}")));
     let mut new = vec![
-        Condition::new(condition::INSTANCES, true, "ByPolicy", &plan.message),
+        Condition::new(condition::INSTANCES, true, BY_POLICY, &plan.message),
         Condition::new(condition::READY, holds, why, &message),
     ];
     if holds != ConditionStatus::True {

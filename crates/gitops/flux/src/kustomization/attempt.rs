@@ -23,6 +23,8 @@ use crate::{
     rules::HealthRules,
 };
 
+const RECONCILIATION_FAILED: &str = "ReconciliationFailed";
+
 /// The time between two attempts on a closed cluster. Its opening starts one at once.
 const WHILE_CLOSED: Duration = Duration::from_mins(5);
 
@@ -156,7 +158,7 @@ fn partly(kustomization: &Kustomization, done: &Done, attempt: Attempt) -> Attem
 }
 
 fn failure(revision: &str, refused: Refused) -> Attempt {
-    let reason = "ReconciliationFailed";
+    let reason = RECONCILIATION_FAILED;
     match refused {
         Refused::Invalid(message) => Attempt::failed(revision, reason, message),
         Refused::Conflict(message) => Attempt::failed(revision, reason::OBJECT_CONFLICT, message),

@@ -27,6 +27,8 @@ use crate::{
     rules::ownership::named,
 };
 
+const TERMINATION_TIMEOUT: &str = "TerminationTimeout";
+
 /// The time between two checks whether the objects are deleted.
 const DELETION_CHECK: Duration = Duration::from_secs(1);
 /// The time between two checks whether the ServiceAccount has its rights again.
@@ -221,7 +223,7 @@ impl KustomizationController {
             duration::format_millis(longest),
             remaining.join(", ")
         );
-        self.report(object, "", vec![(true, "TerminationTimeout", message)]);
+        self.report(object, "", vec![(true, TERMINATION_TIMEOUT, message)]);
         false
     }
 }

@@ -7,6 +7,7 @@ use kogge_api::{
     find_condition,
     flux::{Instance, InventoryEntry, Kustomization, KustomizationStatus},
     kind::KUSTOMIZATION,
+    reason,
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::{
@@ -32,6 +33,9 @@ use crate::{
     removal::{self, Departure},
     rules::ownership::named,
 };
+
+const HANDED_OVER: &str = "HandedOver";
+const PRUNE_WAITS: &str = "PruneWaits";
 
 #[derive(Default)]
 struct Deleted {
@@ -171,7 +175,7 @@ impl KustomizationController {
         for (entry, other) in &plan.hand_over {
             let Some(key) = inventory::key(entry) else { continue };
             applier.hand_over(admitted, &key, other).await?;
-            events.push((false, "HandedOver", format!("{key} now belongs to {}", named(other))));
+            events.push((false, HANDED_OVER, format!("{key} now belongs to {}", named(other))));
         }
         // A definition that left Git and has objects is in the plan only after an approval.
         let is_last = applier.kustomization.metadata.deletion_timestamp.is_some();
@@ -183,7 +187,7 @@ impl KustomizationController {
             plan.keep.push(entry);
             plan.kept.push(why);
         }
-        events.extend(plan.kept.iter().map(|why| (false, "Kept", why.clone())));
+        events.extend(plan.kept.iter().map(|why| (false, reason::KEPT, why.clone())));
         plan.keep.sort();
         if !deleted.is_empty() {
             let names: Vec<String> = deleted.iter().map(ToString::to_string).collect();
@@ -194,7 +198,7 @@ impl KustomizationController {
                 "objects that left Git stay until {} can be built, since they may have moved there",
                 named(other)
             );
-            events.push((true, "PruneWaits", message));
+            events.push((true, PRUNE_WAITS, message));
         }
         self.report(object, revision, events);
         Ok(())

@@ -26,6 +26,8 @@ use crate::{
     destination::{Clients, credentials},
 };
 
+const VALIDATION_FAILED: &str = "ValidationFailed";
+
 const API_VERSION: &str = "notification.toolkit.fluxcd.io/v1";
 const TOKEN_NOT_FOUND: &str = "TokenNotFound";
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -74,7 +76,7 @@ impl Observed {
         }
         let triggers = Triggers::compile(&receiver.spec).map_err(|error| match error {
             InvalidTrigger::Expression(message) => (reason::INVALID_CEL_EXPRESSION, message),
-            InvalidTrigger::Reference(message) => ("ValidationFailed", message),
+            InvalidTrigger::Reference(message) => (VALIDATION_FAILED, message),
         })?;
         self.token.as_ref().map(|_| triggers).map_err(|it| (TOKEN_NOT_FOUND, it.clone()))
     }

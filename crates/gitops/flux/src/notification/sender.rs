@@ -23,6 +23,8 @@ use crate::{
     destination::{credentials::Credentials, inputs::on_hub},
 };
 
+const SUCCEEDED: &str = "Succeeded";
+
 /// The default of `spec.timeout`, as in Flux.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -94,7 +96,7 @@ impl Sender {
                 Ok(()) => Condition::new(
                     condition::DELIVERED,
                     true,
-                    "Succeeded",
+                    SUCCEEDED,
                     "the last notification arrived",
                 ),
                 Err(failure) => {

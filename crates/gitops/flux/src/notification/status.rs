@@ -23,6 +23,9 @@ use crate::{
     destination::{Clients, credentials},
 };
 
+const NO_EVENTS: &str = "NoEvents";
+const SUCCEEDED: &str = "Succeeded";
+
 const API_VERSION: &str = "notification.toolkit.fluxcd.io/v1beta3";
 const INVALID: &str = "InvalidConfig";
 
@@ -45,7 +48,7 @@ impl NotificationStatusController {
         }
         faults.extend(Filter::compile(alert).faults);
         if faults.is_empty() {
-            return Condition::new("Valid", true, "Succeeded", "the Alert has no faults");
+            return Condition::new("Valid", true, SUCCEEDED, "the Alert has no faults");
         }
         Condition::new("Valid", false, INVALID, faults.join("; "))
     }
@@ -65,7 +68,7 @@ impl NotificationStatusController {
                 Condition::new(
                     condition::DELIVERED,
                     ConditionStatus::Unknown,
-                    "NoEvents",
+                    NO_EVENTS,
                     "nothing was sent yet",
                 )
             })

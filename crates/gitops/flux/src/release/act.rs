@@ -30,6 +30,8 @@ use crate::{
     rules::{HealthRules, Observed},
 };
 
+const HELM_MISSING: &str = "HelmMissing";
+
 impl ReleaseController {
     /// `inputs` is `None` for a HelmRelease that is being deleted.
     pub(super) async fn apply(
@@ -45,7 +47,7 @@ impl ReleaseController {
         }
         let program = match plan.action.filter(|it| it.needs_helm()) {
             Some(_) => {
-                Some(self.runs.program().await.map_err(|it| Obstacle::new("HelmMissing", it))?)
+                Some(self.runs.program().await.map_err(|it| Obstacle::new(HELM_MISSING, it))?)
             }
             None => None,
         };

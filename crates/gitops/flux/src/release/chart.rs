@@ -27,6 +27,8 @@ use crate::{
     source,
 };
 
+const CHART_MUTATE_ERROR: &str = "ChartMutateError";
+
 const HELM_CHART: &str = "HelmChart";
 /// The field manager of the HelmCharts that the hub creates.
 const MANAGER: &str = "kogge-release";
@@ -252,7 +254,7 @@ impl ReleaseController {
         let version = move |it: Chart| version_of(&it, &revision);
         let chart = with_chart(self.git.clone(), snapshot.clone(), version).await;
         let chart = chart.map_err(unloadable)?;
-        let chart = chart.map_err(|why| Obstacle::new("ChartMutateError", why))?;
+        let chart = chart.map_err(|why| Obstacle::new(CHART_MUTATE_ERROR, why))?;
         let origin = Origin::Artifact(self.git.clone(), snapshot, chart.version.clone());
         Ok((chart, origin))
     }

@@ -57,7 +57,12 @@ impl ReleaseController {
             return Err(obstacle.into());
         }
         let message = format!("the release stays on {}: {}", to.place, obstacle.message);
-        self.hub.events.record(Event::about(&subject.object, true, "UninstallFailed", message));
+        self.hub.events.record(Event::about(
+            &subject.object,
+            true,
+            reason::UNINSTALL_FAILED,
+            message,
+        ));
         Ok(None)
     }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_api::flux::HelmRelease;
+use kogge_api::{flux::HelmRelease, reason};
 use kogge_engine::events::Event;
 use kogge_model::{
     ObjectKey, object,
@@ -91,7 +91,7 @@ impl Keeper {
                 let stays = this.stays(&live).await;
                 if let Some(Stays::Left(why)) = &stays {
                     let Subject { key, to, object: release, .. } = &this.subject;
-                    to.hub.events.record(Event::about(release, false, "Kept", why.clone()));
+                    to.hub.events.record(Event::about(release, false, reason::KEPT, why.clone()));
                     this.renders.leave(key, entry(&live));
                 }
                 stays.is_some()

@@ -9,6 +9,7 @@ use kogge_api::{
     Condition,
     condition::{self, whole_seconds},
     flux::{HelmReleaseStatus, Inventory, InventoryEntry},
+    reason,
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::events::Event;
@@ -147,7 +148,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
     }
     let closed = to.admit(Change::Removal).err();
     let closed = closed.map(|it| Condition::new(condition::PRUNED, false, it.reason, it.message));
-    let kept = keeps.map(|why| Condition::new(condition::PRUNED, false, "Kept", why));
+    let kept = keeps.map(|why| Condition::new(condition::PRUNED, false, reason::KEPT, why));
     let wait = kept.or(closed).or_else(|| Some(removal::prune_wait(me, &heir?, &waiting)));
     let wait = wait.filter(|_| !waiting.is_empty());
     removal::report_prune(&mut status.conditions, wait, metadata.generation, now);

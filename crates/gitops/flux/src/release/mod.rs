@@ -65,6 +65,8 @@ use crate::{
     live, removal,
 };
 
+const STATE_ERROR: &str = "StateError";
+
 const API_VERSION: &str = "helm.toolkit.fluxcd.io/v2";
 const KIND: &str = "HelmRelease";
 
@@ -319,7 +321,7 @@ impl ReleaseController {
 }
 
 fn state_error(why: &str) -> Obstacle {
-    Obstacle::new("StateError", format!("Could not determine release state: {why}"))
+    Obstacle::new(STATE_ERROR, format!("Could not determine release state: {why}"))
 }
 
 fn key_of(namespace: &str, name: &str) -> ObjectKey {

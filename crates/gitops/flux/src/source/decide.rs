@@ -18,6 +18,8 @@ use super::{
     unsupported::Unsupported,
 };
 
+const NEW_REVISION: &str = "NewRevision";
+
 /// The shortest interval between two requests to a remote.
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -150,7 +152,7 @@ fn fail<S>(status: &mut SourceStatus<S>, failure: &Failure) -> (Vec<Condition>, 
 /// The condition of an artifact that `revision` could not replace.
 fn outdated(artifact: &Artifact, revision: &str, has_new_includes: bool) -> Option<Condition> {
     let (reason, message) = if artifact.revision != revision {
-        ("NewRevision", format!("new upstream revision '{revision}'"))
+        (NEW_REVISION, format!("new upstream revision '{revision}'"))
     } else if has_new_includes {
         ("IncludeChange", "an included source has changed".to_owned())
     } else {

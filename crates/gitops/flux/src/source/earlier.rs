@@ -13,6 +13,8 @@ use tokio::task::spawn_blocking;
 use super::{Fetch, GIT, GitFetch, OciFetch, Source, SourceController, URL};
 use crate::artifacts::sources::SourceFiles;
 
+const EARLIER_REVISION_LOST: &str = "EarlierRevisionLost";
+
 const OTHER_FILES: &str =
     "it gives other files now, since an include or a setting of the source has changed";
 
@@ -34,7 +36,7 @@ impl SourceController {
                     "could not fetch {}, which a staged rollout needs: {why}",
                     artifact.revision
                 );
-                self.hub.events.record(Event::about(source, true, "EarlierRevisionLost", message));
+                self.hub.events.record(Event::about(source, true, EARLIER_REVISION_LOST, message));
             }
         }
         has_all

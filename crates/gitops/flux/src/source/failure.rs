@@ -7,6 +7,8 @@ use kogge_model::chain;
 
 use super::twins::Retries;
 
+const COPY_FAILURE: &str = "CopyFailure";
+
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
 pub(crate) const SOURCE_VERIFIED: &str = "SourceVerified";
 pub(crate) const VERIFICATION_ERROR: &str = "VerificationError";
@@ -102,7 +104,7 @@ impl From<ComposeError> for Failure {
             _ if lacks_space(&error) => Self::no_space(chain(&error)),
             ComposeError::Store(error) => error.into(),
             ComposeError::Include { .. } => {
-                Self::new(reason::STORAGE_OPERATION_FAILED, "CopyFailure", chain(&error))
+                Self::new(reason::STORAGE_OPERATION_FAILED, COPY_FAILURE, chain(&error))
             }
             ComposeError::Submodule { ref source, .. } => {
                 let retry = source.downcast_ref().map(FetchError::retry).unwrap_or_default();

@@ -25,6 +25,11 @@ use super::{
 };
 use crate::artifacts::{disk::Account, git::Git};
 
+const INVALID_COMMIT_SIGNATURE: &str = "InvalidCommitSignature";
+const INVALID_GIT_OBJECT: &str = "InvalidGitObject";
+const INVALID_PROVIDER_CONFIGURATION: &str = "InvalidProviderConfiguration";
+const INVALID_TAG_SIGNATURE: &str = "InvalidTagSignature";
+
 pub(super) struct GitFetch {
     key: ObjectKey,
     pub remote: Remote,
@@ -176,7 +181,7 @@ impl Check {
             let tag = revision.label.rsplit_once('@').map_or("", |(tag, _)| tag);
             let key = repository.verify_tag(revision, &self.keys, self.now).map_err(|error| {
                 let is_unsigned = error == SignatureError::Unsigned;
-                let reason = if is_unsigned { "InvalidGitObject" } else { "InvalidTagSignature" };
+                let reason = if is_unsigned { INVALID_GIT_OBJECT } else { INVALID_TAG_SIGNATURE };
                 unverified(reason, format!("could not verify tag '{tag}': {error}"))
             })?;
             verified.push(format!("tag '{tag}' with key '{key}'"));
@@ -186,7 +191,7 @@ impl Check {
             let key =
                 repository.verify_commit(revision, &self.keys, self.now).map_err(|error| {
                     let message = format!("could not verify commit '{commit}': {error}");
-                    unverified("InvalidCommitSignature", message)
+                    unverified(INVALID_COMMIT_SIGNATURE, message)
                 })?;
             verified.push(format!("commit '{commit}' with key '{key}'"));
         }
@@ -227,7 +232,7 @@ fn check_provider(spec: &GitRepositorySpec) -> Result<(), Failure> {
     } else {
         return Ok(());
     };
-    Err(Failure::fetch("InvalidProviderConfiguration", message.to_owned()))
+    Err(Failure::fetch(INVALID_PROVIDER_CONFIGURATION, message.to_owned()))
 }
 
 fn reference(spec: &GitRepositorySpec) -> Reference {

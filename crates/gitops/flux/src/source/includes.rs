@@ -14,6 +14,9 @@ use crate::artifacts::{
     sources::{SourceFiles, Unavailable},
 };
 
+const INCLUDE_CYCLE: &str = "IncludeCycle";
+const NO_ARTIFACT: &str = "NoArtifact";
+
 /// An include with the current artifact of its source.
 pub(super) struct Included {
     spec: Include,
@@ -46,7 +49,7 @@ pub(super) fn resolve(inputs: &Inputs<'_>, includes: &[Include]) -> Result<Vec<I
     };
     if let Some(names) = circle(&inputs.key.name, included_by) {
         let message = format!("spec.include leads in a circle: {}", names.join(" includes "));
-        return Err(Failure::new(INCLUDE_UNAVAILABLE, "IncludeCycle", message));
+        return Err(Failure::new(INCLUDE_UNAVAILABLE, INCLUDE_CYCLE, message));
     }
     let find = |spec: &Include| {
         let name = &spec.repository.name;
@@ -57,7 +60,7 @@ pub(super) fn resolve(inputs: &Inputs<'_>, includes: &[Include]) -> Result<Vec<I
 }
 
 fn unavailable(name: &str, error: &Unavailable) -> Failure {
-    let reason = if matches!(error, Unavailable::NoSource(_)) { "NotFound" } else { "NoArtifact" };
+    let reason = if matches!(error, Unavailable::NoSource(_)) { "NotFound" } else { NO_ARTIFACT };
     Failure::new(INCLUDE_UNAVAILABLE, reason, format!("could not include {name}: {error}"))
 }
 

@@ -65,6 +65,8 @@ use crate::{
     },
 };
 
+const FAILED: &str = "Failed";
+
 pub const GROUP: &str = "source.toolkit.fluxcd.io";
 pub const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
 
@@ -268,7 +270,7 @@ impl SourceController {
             }
             running.await
         };
-        ended.unwrap_or_else(|it| (Err(Failure::fetch("Failed", it.to_string())), Duration::ZERO))
+        ended.unwrap_or_else(|it| (Err(Failure::fetch(FAILED, it.to_string())), Duration::ZERO))
     }
 
     async fn write_status(&self, key: &ObjectKey, mut status: Value) -> Result<(), Error> {

@@ -7,6 +7,8 @@ use serde_json::{Value, json};
 
 use super::{EXTERNAL, GIT, OCI};
 
+const FIELDS_IGNORED: &str = "FieldsIgnored";
+
 /// Fields of a GitRepository that may be ignored: credentials come from the Secret all the same.
 const HARMLESS: [&str; 2] = ["spec.provider", "spec.serviceAccountName"];
 
@@ -94,7 +96,7 @@ impl Unsupported {
             return;
         }
         let reason =
-            if self.blocking.is_empty() { "FieldsIgnored" } else { reason::FIELDS_NOT_SUPPORTED };
+            if self.blocking.is_empty() { FIELDS_IGNORED } else { reason::FIELDS_NOT_SUPPORTED };
         let it = Condition::new(condition::UNSUPPORTED, true, reason, messages.join("; "));
         set_condition(conditions, it.observed(generation), now);
     }

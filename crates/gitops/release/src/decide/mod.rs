@@ -31,6 +31,10 @@ use self::{
 };
 use crate::{stored::Storage, target::Target, wanted::Wanted};
 
+const DRIFT_DETECTED: &str = "DriftDetected";
+const NO_DRIFT_DETECTED: &str = "NoDriftDetected";
+const RELEASE_CONFLICT: &str = "ReleaseConflict";
+
 const FORCE_AT: &str = "reconcile.fluxcd.io/forceAt";
 const RESET_AT: &str = "reconcile.fluxcd.io/resetAt";
 
@@ -159,8 +163,8 @@ pub fn decide(seen: &Observed<'_>) -> Plan {
         }
         Next::Conflict(message) => {
             draft.remove(condition::RECONCILING);
-            draft.set(condition::READY, false, "ReleaseConflict", &message);
-            draft.set(condition::STALLED, true, "ReleaseConflict", message);
+            draft.set(condition::READY, false, RELEASE_CONFLICT, &message);
+            draft.set(condition::STALLED, true, RELEASE_CONFLICT, message);
         }
         Next::Gone => draft.forget_release(),
     }
@@ -320,7 +324,7 @@ fn settle(draft: &mut Draft<'_>, seen: &Observed<'_>) {
     if seen.release.spec.drift_detection.mode == DriftMode::Disabled {
         draft.remove(DRIFTED);
     } else if seen.drift.is_empty() {
-        draft.set(DRIFTED, false, "NoDriftDetected", "No drift detected against the cluster state");
+        draft.set(DRIFTED, false, NO_DRIFT_DETECTED, "No drift detected against the cluster state");
     } else {
         report_drift(draft, seen.drift);
     }
@@ -347,7 +351,7 @@ fn report_drift(draft: &mut Draft<'_>, drift: &[String]) {
     let message =
         format!("Cluster state of release {release} has drifted from the desired state:\n{lines}");
     if draft.get(DRIFTED).is_none_or(|it| it.message != message) {
-        draft.event(true, "DriftDetected", message.clone());
+        draft.event(true, DRIFT_DETECTED, message.clone());
     }
-    draft.set(DRIFTED, true, "DriftDetected", message);
+    draft.set(DRIFTED, true, DRIFT_DETECTED, message);
 }

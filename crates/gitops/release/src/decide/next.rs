@@ -10,6 +10,9 @@ use super::{
 };
 use crate::{stored::Stored, target::Target, wanted::Wanted};
 
+const MISSING_ROLLBACK_TARGET: &str = "MissingRollbackTarget";
+const RETRIES_EXCEEDED: &str = "RetriesExceeded";
+
 pub(super) enum Next {
     Run(Action),
     /// The release is as wanted.
@@ -145,7 +148,7 @@ fn after_failure(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) ->
         _ if previous.is_some() => attempt(draft, Action::Upgrade, false),
         _ => {
             let reason = "Failed to perform remediation: missing target release for rollback";
-            Next::Stalled("MissingRollbackTarget", format!("{reason}. {}", advice(draft)))
+            Next::Stalled(MISSING_ROLLBACK_TARGET, format!("{reason}. {}", advice(draft)))
         }
     }
 }
@@ -154,7 +157,7 @@ fn exhausted(draft: &Draft<'_>, policy: &Policy<'_>) -> Next {
     let action = policy.action.name();
     let attempts = policy.failures(&draft.status);
     let message = format!("Failed to {action} after {attempts} attempt(s). {}", advice(draft));
-    Next::Stalled("RetriesExceeded", message)
+    Next::Stalled(RETRIES_EXCEEDED, message)
 }
 
 fn advice(draft: &Draft<'_>) -> String {

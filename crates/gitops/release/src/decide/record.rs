@@ -20,6 +20,15 @@ use crate::{
     wanted::Wanted,
 };
 
+const DRIFT_CORRECTED: &str = "DriftCorrected";
+const DRIFT_CORRECTION_FAILED: &str = "DriftCorrectionFailed";
+const INSTALL_FAILED: &str = "InstallFailed";
+const RELEASE_LEFT: &str = "ReleaseLeft";
+const ROLLBACK_FAILED: &str = "RollbackFailed";
+const TAKEOVER_FAILED: &str = "TakeoverFailed";
+const TEST_FAILED: &str = "TestFailed";
+const UPGRADE_FAILED: &str = "UpgradeFailed";
+
 /// An action that has ended.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finished {
@@ -112,7 +121,7 @@ fn released(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool {
         "Helm {name} failed for release {namespace}/{release} with chart {}@{}: {error}",
         chart.name, chart.version
     );
-    let reason = if done.action == Action::Install { "InstallFailed" } else { "UpgradeFailed" };
+    let reason = if done.action == Action::Install { INSTALL_FAILED } else { UPGRADE_FAILED };
     draft.report(RELEASED, false, reason, message);
     // An attempt without a revision has changed nothing. It needs no remediation, and uses no retry.
     if added.is_some() {
@@ -142,12 +151,12 @@ fn tested(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool {
     }
     let has_ended = is_tested(entry);
     let Err(error) = &done.result else {
-        draft.report(TEST_SUCCESS, true, "TestSucceeded", draft.tests_passed());
+        draft.report(TEST_SUCCESS, true, reason::TEST_SUCCEEDED, draft.tests_passed());
         return has_ended;
     };
     let (release, chart) = done.names();
     let message = format!("Helm test failed for release {release} with chart {chart}: {error}");
-    draft.report(TEST_SUCCESS, false, "TestFailed", message);
+    draft.report(TEST_SUCCESS, false, TEST_FAILED, message);
     let policy = Policy::active(draft.release, &draft.status);
     if has_ended && !policy.ignores_tests() {
         policy.count_failure(&mut draft.status);
@@ -175,7 +184,7 @@ fn rolled_back(draft: &mut Draft<'_>, done: &Finished, storage: &Storage, versio
             );
         }
         Err(it) => {
-            draft.report(REMEDIATED, false, "RollbackFailed", format!("{start} failed: {it}"));
+            draft.report(REMEDIATED, false, ROLLBACK_FAILED, format!("{start} failed: {it}"));
         }
     }
     false
@@ -185,7 +194,12 @@ fn remediated(draft: &mut Draft<'_>, done: &Finished) -> bool {
     let (release, chart) = done.names();
     let start = format!("Helm uninstall remediation for release {release} with chart {chart}");
     if let Err(error) = &done.result {
-        draft.report(REMEDIATED, false, "UninstallFailed", format!("{start} failed: {error}"));
+        draft.report(
+            REMEDIATED,
+            false,
+            reason::UNINSTALL_FAILED,
+            format!("{start} failed: {error}"),
+        );
         return false;
     }
     draft.report(REMEDIATED, true, reason::UNINSTALL_SUCCEEDED, format!("{start} succeeded"));
@@ -205,7 +219,7 @@ fn uninstalled(draft: &mut Draft<'_>, done: &Finished) -> bool {
     draft.remove(REMEDIATED);
     if let Err(error) = &done.result {
         let message = format!("Helm uninstall failed {about}: {error}");
-        draft.report(RELEASED, false, "UninstallFailed", message);
+        draft.report(RELEASED, false, reason::UNINSTALL_FAILED, message);
         return false;
     }
     let message = format!("Helm uninstall succeeded {about}");
@@ -217,7 +231,7 @@ fn uninstalled(draft: &mut Draft<'_>, done: &Finished) -> bool {
 
 fn left(draft: &mut Draft<'_>, done: &Finished) -> bool {
     let message = format!("Left release {} to the HelmRelease that took it over", done.names().0);
-    draft.event(false, "ReleaseLeft", message);
+    draft.event(false, RELEASE_LEFT, message);
     for it in [RELEASED, TEST_SUCCESS, REMEDIATED] {
         draft.remove(it);
     }
@@ -246,7 +260,7 @@ fn taken_over(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool
         draft.report(
             RELEASED,
             false,
-            "TakeoverFailed",
+            TAKEOVER_FAILED,
             format!("Could not take over {about}: {error}"),
         );
         return false;
@@ -270,7 +284,7 @@ fn taken_over(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool
     if draft.release.spec.test.enable {
         draft.await_tests();
     }
-    draft.event(false, "TakenOver", format!("Took over {about} without an upgrade"));
+    draft.event(false, reason::TAKEN_OVER, format!("Took over {about} without an upgrade"));
     true
 }
 
@@ -280,11 +294,11 @@ fn corrected(draft: &mut Draft<'_>, done: &Finished) -> bool {
     match &done.result {
         Ok(objects) => {
             let start = format!("Cluster state of release {release} has been corrected");
-            draft.event(false, "DriftCorrected", format!("{start}:\n{}", objects.join("\n")));
+            draft.event(false, DRIFT_CORRECTED, format!("{start}:\n{}", objects.join("\n")));
         }
         Err(error) => {
             let message = format!("Failed to correct cluster state of release {release}: {error}");
-            draft.event(true, "DriftCorrectionFailed", message);
+            draft.event(true, DRIFT_CORRECTION_FAILED, message);
         }
     }
     false

@@ -11,6 +11,10 @@ use kogge_model::duration;
 use super::{Action, Event, Plan, policy::Policy};
 use crate::stored::Stored;
 
+const AWAITING_TESTS: &str = "AwaitingTests";
+const INSTALL_SUCCEEDED: &str = "InstallSucceeded";
+const UPGRADE_SUCCEEDED: &str = "UpgradeSucceeded";
+
 pub(super) const RELEASED: &str = "Released";
 pub(super) const TEST_SUCCESS: &str = "TestSuccess";
 pub(super) const REMEDIATED: &str = "Remediated";
@@ -94,8 +98,7 @@ impl<'a> Draft<'a> {
     /// Marks the latest revision as released. Returns the reason and the message.
     pub fn released(&mut self, action: Action) -> (&'static str, String) {
         let (release, chart) = self.latest();
-        let reason =
-            if action == Action::Install { "InstallSucceeded" } else { "UpgradeSucceeded" };
+        let reason = if action == Action::Install { INSTALL_SUCCEEDED } else { UPGRADE_SUCCEEDED };
         let name = action.name();
         let message = format!("Helm {name} succeeded for release {release} with chart {chart}");
         self.set(RELEASED, true, reason, &message);
@@ -105,7 +108,7 @@ impl<'a> Draft<'a> {
     pub fn await_tests(&mut self) {
         let (release, chart) = self.latest();
         let message = format!("Helm release {release} with chart {chart} is awaiting tests");
-        self.set(TEST_SUCCESS, ConditionStatus::Unknown, "AwaitingTests", message);
+        self.set(TEST_SUCCESS, ConditionStatus::Unknown, AWAITING_TESTS, message);
     }
 
     /// The message for tests of the latest revision that have passed.
@@ -125,7 +128,7 @@ impl<'a> Draft<'a> {
         if !self.release.spec.test.enable {
             self.remove(TEST_SUCCESS);
         } else if !self.status.history.first().is_some_and(has_failed_test) {
-            self.set(TEST_SUCCESS, true, "TestSucceeded", self.tests_passed());
+            self.set(TEST_SUCCESS, true, reason::TEST_SUCCEEDED, self.tests_passed());
         }
     }
 

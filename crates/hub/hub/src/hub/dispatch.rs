@@ -43,6 +43,9 @@ use super::controllers::Controllers;
 /// Some cluster of a large fleet reports another usage all the time.
 const CAPACITY_INTERVAL: Duration = Duration::from_secs(3);
 
+const DRIFT_HEALED: &str = "DriftHealed";
+const DRIFT_REMAINS: &str = "DriftRemains";
+
 pub(super) struct Dispatch {
     pub hub: Shared,
     pub policies: Policies,
@@ -312,7 +315,7 @@ impl Dispatch {
                 let dependency =
                     if template == drift.key { String::new() } else { format!("{}: ", drift.key) };
                 let (reason, end) =
-                    if drift.stays { ("DriftRemains", "") } else { ("DriftHealed", "; restored") };
+                    if drift.stays { (DRIFT_REMAINS, "") } else { (DRIFT_HEALED, "; restored") };
                 let message = format!("on {cluster}: {dependency}{}{end}", drift.what);
                 self.hub.events.record(Event::about(&object, true, reason, message));
             }

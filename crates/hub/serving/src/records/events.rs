@@ -23,6 +23,19 @@ use serde_json::Value;
 
 use super::Records;
 
+const APPLY_OVERRIDE_POLICY_SUCCEED: &str = "ApplyOverridePolicySucceed";
+const APPLY_POLICY_SUCCEED: &str = "ApplyPolicySucceed";
+const COLLECT_OVERALL_STATUS_SUCCEED: &str = "CollectOverallStatusSucceed";
+const EVICT_WORKLOAD_FROM_CLUSTER_SUCCEED: &str = "EvictWorkloadFromClusterSucceed";
+const GET_DEPENDENCIES_SUCCEED: &str = "GetDependenciesSucceed";
+const GET_REPLICAS_SUCCEED: &str = "GetReplicasSucceed";
+const INTERPRET_HEALTH_SUCCEED: &str = "InterpretHealthSucceed";
+const REFLECT_STATUS_SUCCEED: &str = "ReflectStatusSucceed";
+const SYNC_SCHEDULE_RESULT_TO_DEPENDENCIES_SUCCEED: &str =
+    "SyncScheduleResultToDependenciesSucceed";
+const SYNC_SUCCEED: &str = "SyncSucceed";
+const WORK_DISPATCHING: &str = "WorkDispatching";
+
 const SYNCED: &str = "SyncWorkSucceed";
 const AGGREGATED: &str = "AggregateStatusSucceed";
 
@@ -77,7 +90,7 @@ impl Records {
         let applied = copies.iter().flat_map(|it| it.cluster_policies.iter().chain(&it.policies));
         let applied: std::collections::BTreeSet<_> = applied.collect();
         let message = || format!("overridden by {}", list(&applied, MOST_NAMED));
-        facts.push((!applied.is_empty()).then(|| ("ApplyOverridePolicySucceed", message())));
+        facts.push((!applied.is_empty()).then(|| (APPLY_OVERRIDE_POLICY_SUCCEED, message())));
         let found = self
             .hub
             .upgrade()
@@ -89,9 +102,9 @@ impl Records {
             let named = needed.iter().filter(|it| self.cache.get(it).is_some()).count();
             let is_binding = bindings::is_binding(&ObjectKey::of(about));
             let reason = if is_binding {
-                "SyncScheduleResultToDependenciesSucceed"
+                SYNC_SCHEDULE_RESULT_TO_DEPENDENCIES_SUCCEED
             } else {
-                "GetDependenciesSucceed"
+                GET_DEPENDENCIES_SUCCEED
             };
             facts.push(Some((reason, format!("placed together with {}", count(named, "object")))));
         }
@@ -110,12 +123,15 @@ fn of_binding(binding: &ResourceBinding) -> Vec<Fact> {
         evicted.filter(|name| spec.clusters.iter().all(|it| it.name != **name)).collect();
     let reported = status.aggregated_status.iter().filter(|it| it.applied).count();
     vec![
-        policy.map(|it| ("ApplyPolicySucceed", format!("selected by {it}"))),
-        spec.replicas.map(|it| ("GetReplicasSucceed", count(it, "replica"))),
+        policy.map(|it| (APPLY_POLICY_SUCCEED, format!("selected by {it}"))),
+        spec.replicas.map(|it| (GET_REPLICAS_SUCCEED, count(it, "replica"))),
         holds(condition::FULLY_APPLIED).map(|it| (SYNCED, it.message.clone())),
         (reported > 0).then(|| (AGGREGATED, format!("reported by {}", count(reported, "cluster")))),
         (!evicted.is_empty()).then(|| {
-            ("EvictWorkloadFromClusterSucceed", format!("moved off {}", list(&evicted, MOST_NAMED)))
+            (
+                EVICT_WORKLOAD_FROM_CLUSTER_SUCCEED,
+                format!("moved off {}", list(&evicted, MOST_NAMED)),
+            )
         }),
     ]
 }
@@ -129,11 +145,11 @@ fn of_work(work: &Work) -> Vec<Fact> {
         _ => "Work is being dispatched to member clusters.",
     };
     vec![
-        Some(("WorkDispatching", dispatching.to_owned())),
-        applied.map(|it| ("SyncSucceed", it.message.clone())),
-        applied.map(|_| ("InterpretHealthSucceed", "the binding shows its health".to_owned())),
+        Some((WORK_DISPATCHING, dispatching.to_owned())),
+        applied.map(|it| (SYNC_SUCCEED, it.message.clone())),
+        applied.map(|_| (INTERPRET_HEALTH_SUCCEED, "the binding shows its health".to_owned())),
         has_status
-            .then(|| ("ReflectStatusSucceed", "the cluster has reported its status".to_owned())),
+            .then(|| (REFLECT_STATUS_SUCCEED, "the cluster has reported its status".to_owned())),
     ]
 }
 
@@ -148,7 +164,7 @@ fn of_quota(quota: &FederatedResourceQuota) -> Vec<Fact> {
             .then(|| (SYNCED, format!("applied on {}", count(assigned, "cluster")))),
         (reported > 0).then(|| (AGGREGATED, format!("reported by {}", count(reported, "cluster")))),
         (!status.overall.is_empty()).then(|| {
-            ("CollectOverallStatusSucceed", "the usage of the fleet is counted".to_owned())
+            (COLLECT_OVERALL_STATUS_SUCCEED, "the usage of the fleet is counted".to_owned())
         }),
     ]
 }
@@ -158,7 +174,7 @@ fn objects(about: &Value, dated: &Value, facts: Vec<Fact>) -> Vec<Value> {
     let times = ["/status/lastScheduledTime", "/metadata/creationTimestamp"];
     let time = times.iter().find_map(|it| text(dated, it).parse().ok()).unwrap_or_default();
     let event = |(reason, message): (&'static str, String)| {
-        let is_warning = !reason.ends_with("Succeed") && reason != "WorkDispatching";
+        let is_warning = !reason.ends_with("Succeed") && reason != WORK_DISPATCHING;
         let mut event = events::object(&Event::about(about, is_warning, reason, message), 1, time);
         let name =
             format!("{}.{}.{reason}", object::name(about), text(about, "/kind")).replace(':', "-");

@@ -13,6 +13,12 @@ use serde_json::{Value, json};
 
 use super::Records;
 
+const APPLIED_FAILED: &str = "AppliedFailed";
+const APPLIED_SUCCESSFUL: &str = "AppliedSuccessful";
+const NOT_APPLIED: &str = "NotApplied";
+const OUTDATED: &str = "Outdated";
+const SUSPEND_DISPATCHING: &str = "SuspendDispatching";
+
 /// The prefix of Karmada's namespace for a cluster's works.
 const NAMESPACE: &str = "karmada-es-";
 
@@ -134,23 +140,23 @@ fn status(work: &Work, report: Option<ObjectReport>) -> WorkStatus {
         Some(Outcome::Applied) if is_newest => Condition::new(
             "Applied",
             true,
-            "AppliedSuccessful",
+            APPLIED_SUCCESSFUL,
             "the cluster has the newest version",
         ),
         Some(Outcome::Conflict(message) | Outcome::Failed(message)) => {
-            Condition::new("Applied", false, "AppliedFailed", message)
+            Condition::new("Applied", false, APPLIED_FAILED, message)
         }
         Some(Outcome::Applied) => {
-            Condition::new("Applied", false, "Outdated", "the cluster has an earlier version")
+            Condition::new("Applied", false, OUTDATED, "the cluster has an earlier version")
         }
         None => {
-            Condition::new("Applied", false, "NotApplied", "the cluster has not reported it yet")
+            Condition::new("Applied", false, NOT_APPLIED, "the cluster has not reported it yet")
         }
     };
     let mut conditions = vec![applied];
     if work.handling.suspended {
         let message = "the cluster keeps its present version until the suspension ends";
-        conditions.push(Condition::new("Dispatching", false, "SuspendDispatching", message));
+        conditions.push(Condition::new("Dispatching", false, SUSPEND_DISPATCHING, message));
     }
     WorkStatus { conditions, manifest_statuses: vec![manifest_status(work, report.status)] }
 }

@@ -147,7 +147,7 @@ fn missing(status: Option<&Value>, decisions: Option<&Decisions>) -> Option<Stri
     if *decisions != Decisions::default() {
         return None;
     }
-    if ["InvalidSpec", reason::NODE_GROUPS_REFUSED].contains(&counts.reason.as_str()) {
+    if [reason::INVALID_SPEC, reason::NODE_GROUPS_REFUSED].contains(&counts.reason.as_str()) {
         return Some(counts.message);
     }
     let cause = "the agent has sent none, and one before kogge 0.3 never does";

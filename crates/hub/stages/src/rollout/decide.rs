@@ -18,6 +18,8 @@ use super::{
     undo,
 };
 
+const NO_HEALTH_RULE: &str = "NoHealthRule";
+
 const MAX_LISTED_CLUSTERS: usize = 5;
 
 /// Present if a gate could not judge an object of the newest revision.
@@ -98,7 +100,7 @@ fn record_unjudged(seen: &Observed<'_>, status: &mut RolloutStatus) {
     if status.revision != seen.rollout.status.revision {
         status.conditions.retain(|it| it.kind != UNJUDGED);
     } else if let Some(gate) = seen.gates.iter().find(|it| it.rating == Rating::Unjudged) {
-        let condition = Condition::new(UNJUDGED, true, "NoHealthRule", &gate.reason);
+        let condition = Condition::new(UNJUDGED, true, NO_HEALTH_RULE, &gate.reason);
         set_condition(&mut status.conditions, condition, seen.now);
     }
 }

@@ -17,6 +17,8 @@ use super::{
     observed::{Observed, Step},
 };
 
+const SUCCEEDED: &str = "Succeeded";
+
 const MOST_NAMED: usize = 5;
 
 pub(super) fn by_request(seen: &Observed<'_>, status: &mut RolloutStatus) -> Step {
@@ -111,7 +113,7 @@ pub(super) fn follow(seen: &Observed<'_>, status: &mut RolloutStatus) {
         Condition::new(
             ROLLED_BACK,
             true,
-            "Succeeded",
+            SUCCEEDED,
             format!("the clusters are back on revision {stable}"),
         )
     } else {

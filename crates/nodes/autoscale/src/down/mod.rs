@@ -240,7 +240,7 @@ fn remove_lost(round: &mut Round<'_>, owner: usize) {
                 let name = &round.machines[at].node.name;
                 round.report(
                     owner,
-                    "NodeLost",
+                    reason::NODE_LOST,
                     format!("{name} has been unready for too long and is removed"),
                 );
                 round.autoscalers[owner].outcome.status.down += 1;

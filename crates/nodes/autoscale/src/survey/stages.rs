@@ -1,7 +1,10 @@
 //! Finds the stage and the autoscaler of each node.
 
 use jiff::SignedDuration;
-use kogge_api::nodes::{InstanceState, NodeChange};
+use kogge_api::{
+    nodes::{InstanceState, NodeChange},
+    reason,
+};
 use kogge_model::{
     Node, duration,
     well_known::{DELETE_NODE, NODE_GROUP_LABEL},
@@ -190,7 +193,7 @@ fn report_overlaps(round: &mut Round<'_>) {
         if let Some(first) = selected.filter_map(|it| it.owner).find(|it| *it < later) {
             let other = round.autoscalers[first].name;
             let message = format!("nodes that it selects are managed by autoscaler {other}");
-            round.report(later, "Overlap", message);
+            round.report(later, reason::OVERLAP, message);
         }
     }
 }

@@ -20,6 +20,8 @@ use serde_json::{Value, json};
 use self::decide::{Plan, decide};
 use super::{active, changed_key, target::Target, write_status};
 
+const SCALE_FAILED: &str = "ScaleFailed";
+
 pub struct CronController {
     hub: Shared,
 }
@@ -57,7 +59,7 @@ impl Controller for CronController {
         let failure = self.apply(&stored, &plan).await?;
         write_status(&self.hub, key, &json!(plan.status(failure.as_deref()))).await?;
         if let Some(why) = failure {
-            self.hub.events.record(Event::about(&stored, true, "ScaleFailed", why));
+            self.hub.events.record(Event::about(&stored, true, SCALE_FAILED, why));
         }
         Ok(plan.requeue())
     }

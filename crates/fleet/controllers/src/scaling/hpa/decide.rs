@@ -16,6 +16,21 @@ use super::{
     proposal::{Proposal, Workload, propose},
 };
 
+const ALL_CLUSTERS_REPORTED: &str = "AllClustersReported";
+const DESIRED_WITHIN_RANGE: &str = "DesiredWithinRange";
+const FAILED_UPDATE_SCALE: &str = "FailedUpdateScale";
+const INVALID_METRIC_SOURCE_TYPE: &str = "InvalidMetricSourceType";
+const METRICS_MISSING: &str = "MetricsMissing";
+const READY_FOR_NEW_SCALE: &str = "ReadyForNewScale";
+const SCALE_DOWN_HELD: &str = "ScaleDownHeld";
+const SCALE_DOWN_LIMIT: &str = "ScaleDownLimit";
+const SCALE_DOWN_STABILIZED: &str = "ScaleDownStabilized";
+const SCALE_UP_LIMIT: &str = "ScaleUpLimit";
+const SCALE_UP_STABILIZED: &str = "ScaleUpStabilized";
+const SUCCEEDED_RESCALE: &str = "SucceededRescale";
+const TOO_FEW_REPLICAS: &str = "TooFewReplicas";
+const VALID_METRIC_FOUND: &str = "ValidMetricFound";
+
 const COMPLETE: &str = "MetricsComplete";
 
 pub const NO_EXTERNAL: &str = "spec.metrics[].external is not supported, as in Karmada; the \
@@ -70,12 +85,12 @@ impl Plan<'_> {
         let from = self.status.current_replicas;
         let to = self.status.desired_replicas;
         if let Err(why) = result {
-            return self.set(condition::ABLE_TO_SCALE, false, "FailedUpdateScale", &why);
+            return self.set(condition::ABLE_TO_SCALE, false, FAILED_UPDATE_SCALE, &why);
         }
         self.set(
             condition::ABLE_TO_SCALE,
             true,
-            "SucceededRescale",
+            SUCCEEDED_RESCALE,
             &format!("scaled from {from} to {to} replicas"),
         );
         self.status.last_scale_time = Some(whole_seconds(self.now));
@@ -90,7 +105,7 @@ impl Plan<'_> {
         self.set(
             condition::ABLE_TO_SCALE,
             true,
-            "ReadyForNewScale",
+            READY_FOR_NEW_SCALE,
             "no stabilization window delays a change",
         );
         if current == 0 {
@@ -132,7 +147,7 @@ impl Plan<'_> {
         let is_lower = highest.as_ref().is_none_or(|it| it.replicas < workload.replicas);
         if let Some((metric, why)) = failure.filter(|_| is_lower) {
             if metric.is_external() {
-                self.set(condition::SCALING_ACTIVE, false, "InvalidMetricSourceType", NO_EXTERNAL);
+                self.set(condition::SCALING_ACTIVE, false, INVALID_METRIC_SOURCE_TYPE, NO_EXTERNAL);
             } else {
                 let reason = format!("FailedGet{}Metric", metric.kind);
                 self.set(
@@ -145,12 +160,12 @@ impl Plan<'_> {
             return None;
         }
         let highest = highest?;
-        self.set(condition::SCALING_ACTIVE, true, "ValidMetricFound", &highest.description);
+        self.set(condition::SCALING_ACTIVE, true, VALID_METRIC_FOUND, &highest.description);
         if is_lower && !is_complete {
             self.set(
                 condition::SCALING_LIMITED,
                 true,
-                "ScaleDownHeld",
+                SCALE_DOWN_HELD,
                 "scaling down needs metrics of all clusters",
             );
             return None;
@@ -167,9 +182,9 @@ impl Plan<'_> {
         let mut causes: Vec<&str> = causes.map(String::as_str).take(MAX_CAUSES).collect();
         causes.dedup();
         if causes.is_empty() {
-            self.set(COMPLETE, true, "AllClustersReported", "all clusters report their metrics");
+            self.set(COMPLETE, true, ALL_CLUSTERS_REPORTED, "all clusters report their metrics");
         } else {
-            self.set(COMPLETE, false, "MetricsMissing", &causes.join("; "));
+            self.set(COMPLETE, false, METRICS_MISSING, &causes.join("; "));
         }
         causes.is_empty()
     }
@@ -180,7 +195,7 @@ impl Plan<'_> {
         let current = self.status.current_replicas;
         let stable = self.history.stabilize(spec.behavior.as_ref(), current, wanted, self.now);
         if stable != wanted {
-            let reason = if stable < wanted { "ScaleUpStabilized" } else { "ScaleDownStabilized" };
+            let reason = if stable < wanted { SCALE_UP_STABILIZED } else { SCALE_DOWN_STABILIZED };
             let message =
                 format!("the metrics suggest {wanted}; the stabilization window keeps {stable}");
             self.set(condition::ABLE_TO_SCALE, true, reason, &message);
@@ -188,10 +203,10 @@ impl Plan<'_> {
         let bounded = stable.max(spec.min_replicas).min(spec.max_replicas);
         let allowed = self.history.limit(spec.behavior.as_ref(), current, bounded, self.now);
         let limits = [
-            (allowed < bounded, "ScaleUpLimit", "the rate limit allows"),
-            (bounded < allowed, "ScaleDownLimit", "the rate limit keeps"),
+            (allowed < bounded, SCALE_UP_LIMIT, "the rate limit allows"),
+            (bounded < allowed, SCALE_DOWN_LIMIT, "the rate limit keeps"),
             (bounded < stable, reason::TOO_MANY_REPLICAS, "maxReplicas is"),
-            (stable < bounded, "TooFewReplicas", "minReplicas is"),
+            (stable < bounded, TOO_FEW_REPLICAS, "minReplicas is"),
         ];
         if let Some((_, reason, limit)) = limits.into_iter().find(|it| it.0) {
             let message = format!("the metrics suggest {stable}, but {limit} {allowed}");
@@ -200,7 +215,7 @@ impl Plan<'_> {
             self.set(
                 condition::SCALING_LIMITED,
                 false,
-                "DesiredWithinRange",
+                DESIRED_WITHIN_RANGE,
                 "no bound or rate limit applies",
             );
         }

@@ -39,6 +39,9 @@ use self::{
 };
 use super::{active, changed_key, target::Target, write_status};
 
+const AMBIGUOUS_SELECTOR: &str = "AmbiguousSelector";
+const FAILED_GET_SCALE_TARGET_REF: &str = "FailedGetScaleTargetRef";
+
 /// The time between two decisions, as in Karmada.
 const PERIOD: Duration = Duration::from_secs(15);
 
@@ -100,7 +103,7 @@ impl HpaController {
         let target = Target::find(&self.hub, &key.namespace, &hpa.spec.scale_target_ref);
         let target = target.map_err(|why| {
             self.with_memory(key, hpa, |it| it.selector = None);
-            obstacle(condition::ABLE_TO_SCALE, "FailedGetScaleTargetRef", why)
+            obstacle(condition::ABLE_TO_SCALE, FAILED_GET_SCALE_TARGET_REF, why)
         })?;
         let scale = target.scale().await.map_err(unreadable)?;
         let selector = scale["status"]["selector"].as_str().and_then(|it| Selector::parse(it).ok());
@@ -108,7 +111,7 @@ impl HpaController {
         let mut workload = observe::workload(&self.hub, hpa, &target.key, &scale).await?;
         if let Some(other) = self.competitor(key, hpa, &workload) {
             let message = format!("FederatedHPA {other} scales the same pods; delete one of them");
-            return Err(obstacle(condition::SCALING_ACTIVE, "AmbiguousSelector", message));
+            return Err(obstacle(condition::SCALING_ACTIVE, AMBIGUOUS_SELECTOR, message));
         }
         // The template may have changed while the clusters answered.
         let scale = target.scale().await.map_err(unreadable)?;

@@ -12,6 +12,8 @@ use super::{
 };
 use crate::scaling::target;
 
+const INVALID_SELECTOR: &str = "InvalidSelector";
+
 /// The condition that prevents any scaling.
 pub(super) fn obstacle(kind: &str, reason: &str, message: impl Into<String>) -> Condition {
     Condition::new(kind, false, reason, message)
@@ -36,7 +38,7 @@ pub(super) async fn workload(
     let selector = object::text(scale, "/status/selector");
     if selector.is_empty() {
         let message = "the scale subresource of the target has no selector";
-        return Err(obstacle(condition::SCALING_ACTIVE, "InvalidSelector", message));
+        return Err(obstacle(condition::SCALING_ACTIVE, INVALID_SELECTOR, message));
     }
     let resource = &|version: &str, kind: &str| target::resource(hub, version, kind);
     let query =

@@ -11,7 +11,10 @@ mod sequence;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::OnceLock};
 
-use kogge_api::flux::{ClusterLabels, InventoryEntry, Kustomization};
+use kogge_api::{
+    flux::{ClusterLabels, InventoryEntry, Kustomization},
+    reason,
+};
 use kogge_client::{Apply, Error};
 use kogge_engine::cache::Object;
 use kogge_git::RenderedObject;
@@ -42,6 +45,10 @@ use crate::{
     removal::record_return,
     rules::ownership::named,
 };
+
+const DRIFT_HEALED: &str = "DriftHealed";
+const ENCRYPTED: &str = "Encrypted";
+const UNKNOWN_VALUE: &str = "UnknownValue";
 
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
@@ -281,7 +288,7 @@ impl Applier<'_> {
                     self.memory.record(self.me, key.clone(), known);
                 }
                 let message = format!("{key} stays with {}, which applied it later", named(&other));
-                done.events.push((false, "TakenOver", message));
+                done.events.push((false, reason::TAKEN_OVER, message));
             }
         }
         done.entries.push(entry(&item.value));
@@ -300,13 +307,13 @@ impl Applier<'_> {
         let old = self.to.get(key);
         if let Some(change) = self.memory.read(self.me, key, |it| drift(it, old.as_ref(), self.me))
         {
-            done.events.push((true, "DriftHealed", format!("{key}: {change}; restored from Git")));
+            done.events.push((true, DRIFT_HEALED, format!("{key}: {change}; restored from Git")));
         }
         for message in marks::invalid(&item.value) {
-            done.events.push((true, "UnknownValue", format!("{key}: {message}")));
+            done.events.push((true, UNKNOWN_VALUE, format!("{key}: {message}")));
         }
         done.events.extend(
-            marks::ciphertext(&item.value).map(|it| (true, "Encrypted", format!("{key}: {it}"))),
+            marks::ciphertext(&item.value).map(|it| (true, ENCRYPTED, format!("{key}: {it}"))),
         );
         let payload = self.payload(item).await;
         let mut taken = None;
@@ -333,7 +340,7 @@ impl Applier<'_> {
             let removed = taken.removed(&before, &live);
             if !removed.is_empty() {
                 let message = format!("{key}: removed {removed}, which is not in Git");
-                done.events.push((true, "DriftHealed", message));
+                done.events.push((true, DRIFT_HEALED, message));
             }
         }
         if self.to.is_on_hub(key) {

@@ -87,7 +87,7 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
         bail!("{flag} is not the name of a test; cargo xtask test --help lists the flags");
     }
     // Cargo builds only the programs of the tests' own package.
-    if args.test.iter().any(|it| it == "real") {
+    if args.test.iter().any(|it| it == "real" || it == "rig") {
         build()?;
     }
     let mut tests = binaries::build_and_list(&args.targets())?;

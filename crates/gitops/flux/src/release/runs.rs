@@ -170,6 +170,12 @@ impl Runs {
         is_queued.then(|| long.map(|(release, _)| release).collect())
     }
 
+    /// The text for a condition, if the HelmRelease has changed since the start of its run.
+    pub fn waiting_change(&self, key: &ObjectKey, release: &HelmRelease) -> Option<String> {
+        let is_changed = locks::lock(&self.all).get(key)?.generation != release.metadata.generation;
+        is_changed.then(|| "the newest change waits until this action ends or times out".to_owned())
+    }
+
     /// With `ends`, the run fails now.
     pub fn set_obstacle(&self, key: &ObjectKey, obstacle: Option<String>, ends: bool) {
         if let Some(run) = locks::lock(&self.all).get(key) {

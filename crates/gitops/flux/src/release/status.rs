@@ -117,7 +117,8 @@ impl ReleaseController {
         let names: std::collections::BTreeSet<_> = ahead.iter().flatten().map(name).collect();
         let names = Vec::from_iter(names);
         let wait = (!names.is_empty())
-            .then(|| format!("it waits for its turn behind {}", list(&names, MOST_NAMED)));
+            .then(|| format!("it waits for its turn behind {}", list(&names, MOST_NAMED)))
+            .or_else(|| self.runs.waiting_change(key, &release));
         let mut status = release.status.clone();
         kogge_release::awaits_objects(&mut status, wait.as_deref());
         if status != release.status {

@@ -45,7 +45,8 @@ impl ReleaseController {
         let is_changed =
             (now.generation, now.deletion_timestamp) != (then.generation, then.deletion_timestamp);
         let ends = unplaced.is_some() && is_changed && !self.runs_hook(started.target_namespace());
-        awaits_objects(&mut status, unplaced.as_deref());
+        let wait = unplaced.clone().or_else(|| self.runs.waiting_change(&subject.key, &subject.it));
+        awaits_objects(&mut status, wait.as_deref());
         self.runs.set_obstacle(&subject.key, unplaced, ends);
         self.write_status(subject, &status).await
     }

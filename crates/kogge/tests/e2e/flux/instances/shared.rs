@@ -114,6 +114,8 @@ fn hanging_releases_of_a_tenant_hold_no_add_on(fleet: &Instances) {
     ready(hub, HOME, "hr/urgent", "True");
     ready(hub, "slow", "hr/hangs4.member1", "timeout of 30m0s; it waits for its turn behind");
     ready(hub, "slow", "hr/hangs4.member1", "hangs0.member1");
+    apply(hub, &raw("slow", "hangs0", "values: {all: []}"));
+    ready(hub, "slow", "hr/hangs0.member1", "the newest change waits until this action ends");
 }
 
 #[test]

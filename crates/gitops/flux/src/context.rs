@@ -23,7 +23,7 @@ use kogge_sync::{
 };
 use serde_json::Value;
 
-use crate::{clients::Clients, creations::Creations};
+use crate::{clients::Clients, creations::Creations, restored::Restored};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -101,6 +101,7 @@ pub struct Context {
     pub(crate) fleet: Box<dyn Fleet>,
     pub(crate) creations: Creations,
     pub(crate) clients: Clients,
+    pub(crate) restored: Restored,
     /// For each writer of instances, the objects whose existence decides on their references.
     pub(crate) references: Mutex<Links>,
     /// For each instance that is not healthy, the message of its last event about that.
@@ -111,8 +112,17 @@ pub(crate) type Shared = Arc<Context>;
 
 impl Context {
     pub fn new(engine: Engine, tenants: Tenants, fleet: Box<dyn Fleet>) -> Arc<Self> {
-        let (creations, clients, references, announced) = Default::default();
-        Arc::new(Self { engine, tenants, fleet, creations, clients, references, announced })
+        let (creations, clients, restored, references, announced) = Default::default();
+        Arc::new(Self {
+            engine,
+            tenants,
+            fleet,
+            creations,
+            clients,
+            restored,
+            references,
+            announced,
+        })
     }
 
     pub(crate) fn is_left_to_clusters(&self, key: &ObjectKey) -> bool {

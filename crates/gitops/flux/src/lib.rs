@@ -29,6 +29,7 @@ mod programs;
 mod reader;
 mod release;
 mod removal;
+mod restored;
 mod rules;
 mod source;
 mod system_objects;

@@ -92,16 +92,19 @@ impl Destination {
         let place = writer.place();
         let identity = hub.tenants.identity_in(&writer.metadata.namespace, writer.account);
         let standing = open::standing(hub, &place);
+        let owner = hub.cache.unmanaged(&writer.key()).unwrap_or_default();
         let opened = match &place {
             Place::Hub => Ok([hub.tenants.client(&identity).into(), hub.client.clone().into()]),
             _ if only_reads => hub.clients.open(hub, writer, &identity, &Standing::default()).await,
-            _ => hub.clients.open(hub, writer, &identity, &standing).await,
+            _ => {
+                let opened = hub.clients.open(hub, writer, &identity, &standing).await;
+                open::after_writers(hub, &owner, &standing, opened)
+            }
         };
         let ([client, own], unavailable) = match opened {
             Ok(clients) => (clients, None),
             Err(why) => ([why.client(), why.client()], Some(why)),
         };
-        let owner = hub.cache.unmanaged(&writer.key()).unwrap_or_default();
         let limits = hub.tenants.limits_of(&owner);
         let outside =
             hub.tenants.breaches(&limits, &owner, &hub.fleet.clusters()).into_iter().next();

@@ -8,6 +8,7 @@ use kogge_fetch::Access;
 use kogge_model::{ObjectKey, well_known::INACTIVE};
 use kogge_owners::tenancy::Identity;
 use kogge_sync::gate::{self, Change, Standing};
+use serde_json::Value;
 
 use super::{Clients, Place, Writer, kubeconfig};
 use crate::{context::Context, reader::Reader};
@@ -50,6 +51,27 @@ pub(super) fn standing(hub: &Context, place: &Place) -> Standing {
             Standing { is_recovering: hub.recovery.is_active(), ..Standing::default() }
         }
     }
+}
+
+/// Passes the opened clients on, unless the owner waits for [its writer](crate::restored).
+pub(super) fn after_writers(
+    hub: &Context,
+    owner: &Value,
+    standing: &Standing,
+    opened: Result<[Reader; 2], Unavailable>,
+) -> Result<[Reader; 2], Unavailable> {
+    if gate::decide(standing, Change::Repair).is_err() {
+        hub.restored.record_hold(ObjectKey::of(owner));
+    } else if opened.is_err() {
+        hub.restored.record_outage(ObjectKey::of(owner));
+    } else if let Some(writer) = hub.restored.awaited_by(&hub.cache, owner) {
+        let message = format!("{writer} has not run since the recovery");
+        return Err(Unavailable {
+            is_pause: true,
+            ..Unavailable::new(reason::DEPENDENCY_NOT_READY, message)
+        });
+    }
+    opened
 }
 
 impl Clients {

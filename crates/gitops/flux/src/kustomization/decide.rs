@@ -84,6 +84,16 @@ pub(super) enum Outcome {
     },
 }
 
+impl Outcome {
+    /// The reason of a failure.
+    pub fn obstacle(&self) -> Option<&'static str> {
+        match self {
+            Self::Failed { reason, .. } | Self::Blocked { reason, .. } => Some(reason),
+            Self::Applied { .. } | Self::Waiting(_) => None,
+        }
+    }
+}
+
 impl Attempt {
     pub fn failed(revision: &str, reason: &'static str, message: String) -> Self {
         Self::of(revision, Outcome::Failed { reason, message })

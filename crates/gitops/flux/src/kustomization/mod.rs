@@ -182,6 +182,7 @@ impl KustomizationController {
             placeable::check(key, owned, &placed, &before, allow).filter(|_| makes_templates);
         let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
         self.report_attempt(key, kustomization, owner, &attempt, &request).await?;
+        self.hub.restored.record_run(key, attempt.outcome.obstacle());
         self.hub.creations.release(key);
         if attempt.used_approval {
             self.remove_approval(key).await?;

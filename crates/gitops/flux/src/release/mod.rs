@@ -240,6 +240,9 @@ impl ReleaseController {
             }
         }
         held.map_or(Ok(()), Err)?;
+        if plan.action.is_none() {
+            self.hub.restored.record_run(&subject.key, None);
+        }
         if plan.is_settled() {
             leftovers::sweep(subject, &mut plan.status).await?;
         }
@@ -368,6 +371,7 @@ impl Controller for ReleaseController {
             Ok(again) => Ok(again),
             Err(Stop::Failed(error)) => Err(error),
             Err(Stop::Blocked(obstacle)) => {
+                self.hub.restored.record_run(key, Some(obstacle.reason));
                 let plan = kogge_release::blocked(&subject.it, &obstacle, (self.hub.now)());
                 self.write(&subject, &plan).await?;
                 let is_removal = obstacle.reason == reason::REMOVAL_WAITS;

@@ -140,12 +140,13 @@ impl Rollout {
         };
         let has_turn = status.revision_of(stage) == revision;
         let subject = if has_turn { "stage" } else { "this cluster of stage" };
-        let verb = match status.phase {
-            Phase::WaitingForApproval => Some("approve"),
-            Phase::Stopped | Phase::Undone => Some("retry"),
+        let go_on = |verb| Some(format!("; to go on, run: {}", gate::rollout_command(verb, key)));
+        let advice = match status.phase {
+            Phase::WaitingForApproval => go_on("approve"),
+            Phase::Stopped => go_on("retry"),
+            Phase::Undone => Some("; revert or correct the change".to_owned()),
             _ => None,
         };
-        let advice = verb.map(|it| format!("; to go on, run: {}", gate::rollout_command(it, key)));
         format!(
             "{} {} {state}, and {subject} {stage} runs revision {revision}{}",
             key.kind,

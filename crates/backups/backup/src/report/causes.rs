@@ -117,6 +117,18 @@ impl Causes {
         cause.count += count;
     }
 
+    /// Takes an object out of a section whose causes are resources. Returns whether that was counted.
+    pub fn remove(&mut self, object: &ObjectRef) -> bool {
+        let Some(cause) = self.all.iter_mut().find(|it| it.reason == object.resource) else {
+            return false;
+        };
+        cause.count -= 1;
+        cause.examples.retain(|it| it.object != *object);
+        self.all.retain(|it| it.count > 0);
+        *self = std::mem::take(&mut self.all).into();
+        true
+    }
+
     fn position(&self, cause: &Cause) -> Option<usize> {
         self.all.iter().position(|it| it.reason == cause.reason && it.message == cause.message)
     }

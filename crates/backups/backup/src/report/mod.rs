@@ -102,6 +102,15 @@ impl Report {
         self.add(section, Cause::new(problem, Some(at), differences));
     }
 
+    /// Counts an object as updated that was recorded as differing.
+    pub fn record_replacement(&mut self, at: &ObjectRef) {
+        if self.sections.get_mut(&Section::Differing).is_some_and(|it| it.remove(at)) {
+            self.sections.retain(|_, it| !it.all.is_empty());
+            self.counts.differing -= 1;
+            self.record(at, Outcome::Updated(Vec::new()));
+        }
+    }
+
     pub fn warn(&mut self, at: Option<&ObjectRef>, problem: Problem) {
         self.add(Section::Warnings, Cause::new(problem, at, Vec::new()));
     }

@@ -25,6 +25,13 @@ pub struct VolumeCheck<'a> {
     pub is_dry_run: bool,
 }
 
+/// A PVC that has its old volume again.
+struct Replaced {
+    warning: Problem,
+    /// The restore has reported the PVC as differing.
+    was_left: bool,
+}
+
 impl VolumeCheck<'_> {
     pub async fn run(&self, report: &mut Report) -> Result<(), Error> {
         let claims = self.plan.resources.iter().find(|(id, _)| id == CLAIMS);
@@ -38,7 +45,12 @@ impl VolumeCheck<'_> {
             };
             match self.check(&prepared, volume).await {
                 Ok(None) => {}
-                Ok(Some(warning)) => report.warn(Some(&at), warning),
+                Ok(Some(Replaced { warning, was_left })) => {
+                    report.warn(Some(&at), warning);
+                    if was_left {
+                        report.record_replacement(&at);
+                    }
+                }
                 Err(Fault::Problem(problem)) => report.fail(Some(&at), problem),
                 Err(Fault::Transfer(error)) => return Err(error),
             }
@@ -46,8 +58,7 @@ impl VolumeCheck<'_> {
         Ok(())
     }
 
-    /// Returns the warning about a replaced PVC.
-    async fn check(&self, prepared: &Prepared, volume: &str) -> Result<Option<Problem>, Fault> {
+    async fn check(&self, prepared: &Prepared, volume: &str) -> Result<Option<Replaced>, Fault> {
         let live = self.api.find(&claim_path(&prepared.at)).await??;
         let mut old = self.api.find(&volume_path(volume)).await??;
         if self.is_dry_run {
@@ -58,11 +69,11 @@ impl VolumeCheck<'_> {
         match (locate(claim, old.as_ref()), old) {
             (OldData::Detached, Some(old)) if rebinds => {
                 let rebind = Rebind { api: self.api, prepared, claim, old: &old };
-                Ok(Some(if self.is_dry_run {
-                    rebind.preview().await?
-                } else {
-                    rebind.run().await?
-                }))
+                let warning =
+                    if self.is_dry_run { rebind.preview().await? } else { rebind.run().await? };
+                let was_left =
+                    matches!(self.plan.rules.decide(prepared, live.as_ref()), Action::Leave(_));
+                Ok(Some(Replaced { warning, was_left }))
             }
             (found, _) => found.problem(volume).map_or(Ok(None), |it| Err(Fault::Problem(it))),
         }

@@ -8,7 +8,7 @@ use similar::{ChangeTag, TextDiff};
 
 use crate::{
     fields::Field,
-    loss::{Impact, Loss},
+    loss::{Impact, Loss, Stranded},
     parts::{Move, Remark, Share},
     plan::{Action, Change, Commits, Plan},
 };
@@ -63,10 +63,12 @@ fn commits(Commits { source, commits, undone, incomplete }: &Commits) -> Option<
 /// The worst comes last, so that it stays on the screen.
 fn of_loss(loss: &Loss) -> Vec<Section> {
     let stranded = |impact, [lost, drained]: [&str; 2]| {
-        let own = loss.stranded.iter().filter(|it| it.impact == impact);
+        let own =
+            loss.stranded.iter().filter(|it| it.impact == impact && !is_drained_off(loss, it));
         let title = if loss.is_drain { drained } else { lost };
         section(title, own.map(|it| format!("{}: {}", it.object, it.reason)))
     };
+    let harmed = loss.stranded.iter().filter(|it| is_drained_off(loss, it));
     let bought = loss.purchases.iter().map(|it| format!("{}: {}", it.cluster, it.cost()));
     let held =
         loss.held.iter().map(|it| format!("{it}; nothing moves before: kogge failover approve"));
@@ -86,6 +88,7 @@ fn of_loss(loss: &Loss) -> Vec<Section> {
         stranded(Impact::Accepted, ["May fail", "Stays, and may fail"]),
         stranded(Impact::Reduced, ["Runs with fewer replicas", "Keeps replicas here"]),
         stranded(Impact::Down, ["Runs nowhere", "Runs only here"]),
+        section("Harmed by its move", harmed.map(|it| format!("{}: {}", it.object, it.reason))),
         section("Held for an approval", held),
         section(
             "The hub is lost too",
@@ -95,12 +98,17 @@ fn of_loss(loss: &Loss) -> Vec<Section> {
     all.into_iter().flatten().collect()
 }
 
+fn is_drained_off(loss: &Loss, workload: &Stranded) -> bool {
+    loss.is_drain && loss.moves.iter().any(|it| it.object == workload.object)
+}
+
 fn loss_summary(loss: &Loss) -> String {
     let [down, reduced] = [Impact::Down, Impact::Reduced].map(|it| loss.count(it));
     let clusters = count(loss.clusters.len(), "cluster");
     let moved = loss.moved;
     if loss.is_drain {
-        return format!("Drain of {clusters}: {moved} to move, {} to stay.", loss.stranded.len());
+        let staying = loss.stranded.iter().filter(|it| !is_drained_off(loss, it)).count();
+        return format!("Drain of {clusters}: {moved} to move, {staying} to stay.");
     }
     let bought =
         Some(loss.bought()).filter(|it| !it.is_empty()).map(|it| format!(" To buy: {it}."));

@@ -2,7 +2,9 @@
 
 use insta::assert_snapshot;
 use kogge_model::ObjectKey;
-use kogge_plan::{Action, Change, Move, Plan, Remark, compare, markdown, text};
+use kogge_plan::{
+    Action, Change, Impact, Loss, Move, Plan, Remark, Stranded, compare, markdown, text,
+};
 use serde_json::{Value, json};
 
 fn key(name: &str) -> ObjectKey {
@@ -92,4 +94,33 @@ fn markdown_fits_into_a_comment() {
     assert!(text.len() < 65_536 && text.contains("- delete pod/last"));
     let left_out = 10_000 - text.matches("+ create").count();
     assert!(text.contains(&format!("**{left_out} lines do not fit.**")));
+}
+
+#[test]
+fn workload_that_a_drain_moves_is_not_listed_as_staying() {
+    let [from, to] = ["eu", "us"].map(|it| [(it.to_owned(), Some(1))].into());
+    let down = |name| Stranded { object: key(name), impact: Impact::Down, reason: "why".into() };
+    let loss = Loss {
+        clusters: vec!["eu".into()],
+        is_drain: true,
+        moved: 1,
+        moves: Vec::from_iter(Move::between(&key("db"), &from, &to)),
+        stranded: vec![down("db"), down("web")],
+        ..Loss::default()
+    };
+    assert_snapshot!(text(&Plan { losses: vec![loss], ..Plan::default() }), @r"
+    To drain
+      eu
+
+    Moves
+      pod/db: from eu (-1) to us (+1)
+
+    Runs only here
+      pod/web: why
+
+    Harmed by its move
+      pod/db: why
+
+    Drain of 1 cluster: 1 to move, 1 to stay.
+    ");
 }

@@ -37,6 +37,11 @@ pub struct Stranded {
     pub reason: String,
 }
 
+impl Stranded {
+    /// The start of the reason for a workload of an instance.
+    pub const OF_INSTANCE: &str = "an instance never moves";
+}
+
 /// The state of a workload without the clusters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

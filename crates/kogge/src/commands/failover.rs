@@ -21,11 +21,15 @@ use kogge_model::{
     well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
 };
 use kogge_placement::has_movable_pods;
-use kogge_plan::{Approval, Request};
+use kogge_plan::{Approval, Impact, Request, Stranded};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::{each::each, follow::refuse_in_recovery, preview::DryRun};
+use super::{
+    each::each,
+    follow::refuse_in_recovery,
+    preview::{self, DryRun},
+};
 use crate::{
     kinds::{readable, served},
     kubeconfig::Target,
@@ -78,7 +82,9 @@ pub async fn run(args: &Args, out: &mut dyn Write) -> anyhow::Result<()> {
             let clusters = list(&client, CLUSTER).await?;
             let mut bindings = list(&client, BINDING).await?;
             bindings.extend(list(&client, CLUSTER_BINDING).await?);
-            args.output.write(&data(&clusters, &bindings), &show(&clusters, &bindings), out)?;
+            let mut all = stranded_instances(&client, &clusters).await;
+            all.extend(moves(&clusters, &bindings));
+            args.output.write(&data(&clusters, &all), &show(&clusters, all), out)?;
         }
         Command::Approve(args) => {
             let client = args.target.client().await?;
@@ -141,20 +147,19 @@ fn is_in(named: &[String], name: &str) -> bool {
 }
 
 /// The rows of [`show`], for programs.
-fn data(clusters: &[Cluster], bindings: &[ResourceBinding]) -> serde_json::Value {
+fn data(clusters: &[Cluster], moves: &[Move]) -> serde_json::Value {
     let failed = clusters.iter().filter(|it| has_failed(it)).map(cluster_row);
     let failed = failed.map(|[name, state, since, why]| json!({"name": name, "state": state, "since": since, "why": why}));
-    let moves = moves(clusters, bindings).into_iter().map(|Move { object, state, from, to, why, .. }| {
+    let moves = moves.iter().map(|Move { object, state, from, to, why, .. }| {
         json!({"object": object, "state": state, "cluster": from, "to": to, "why": why})
     });
     json!({"clusters": failed.collect::<Vec<_>>(), "workloads": moves.collect::<Vec<_>>()})
 }
 
-fn show(clusters: &[Cluster], bindings: &[ResourceBinding]) -> String {
+fn show(clusters: &[Cluster], moves: Vec<Move>) -> String {
     let failed: Vec<&Cluster> = clusters.iter().filter(|it| has_failed(it)).collect();
     let mut rows = vec![["CLUSTER", "STATE", "SINCE", "WHY"].map(str::to_owned)];
     rows.extend(failed.iter().map(|it| cluster_row(it)));
-    let moves = moves(clusters, bindings);
     if failed.is_empty() && moves.is_empty() {
         return format!("0 of {} clusters have failed, and no workload moves\n", clusters.len());
     }
@@ -241,10 +246,40 @@ impl Move {
     }
 }
 
+fn failed_names(clusters: &[Cluster]) -> Vec<&str> {
+    clusters.iter().filter(|it| has_failed(it)).map(|it| &*it.metadata.name).collect()
+}
+
+/// The workloads of instances that no other cluster stands in for. They have no binding, so the
+/// hub's plan of the loss finds them.
+async fn stranded_instances(client: &Client, clusters: &[Cluster]) -> Vec<Move> {
+    let failed = failed_names(clusters);
+    if failed.is_empty() {
+        return Vec::new();
+    }
+    let request = Request::Loss(failed.iter().map(|it| (*it).to_owned()).collect());
+    let plan = preview::plan(client, &request).await.unwrap_or_else(|error| {
+        eprintln!("warning: the list lacks the workloads of instances: {}", error.root_cause());
+        kogge_plan::Plan::default()
+    });
+    let is_down = |it: &Stranded| {
+        it.impact != Impact::Covered && it.reason.starts_with(Stranded::OF_INSTANCE)
+    };
+    let row = |Stranded { object, reason, .. }| Move {
+        from: object.name.rsplit('.').next().unwrap_or_default().to_owned(),
+        object: object.to_string(),
+        state: "Instance".to_owned(),
+        to: Vec::new(),
+        why: reason,
+        is_harmless: false,
+        is_down: true,
+    };
+    plan.losses.into_iter().flat_map(|it| it.stranded).filter(is_down).map(row).collect()
+}
+
 /// Workloads that are down come first, then those that still stay on a failed cluster.
 fn moves(clusters: &[Cluster], bindings: &[ResourceBinding]) -> Vec<Move> {
-    let failed: Vec<&str> =
-        clusters.iter().filter(|it| has_failed(it)).map(|it| &*it.metadata.name).collect();
+    let failed = failed_names(clusters);
     let mut all = Vec::new();
     for ResourceBinding { spec, status, .. } in bindings {
         let Some(failover) = find_condition(&status.conditions, FAILOVER) else { continue };
@@ -305,7 +340,7 @@ mod tests {
     #[test]
     fn status_lists_failed_clusters_and_moves() {
         let clusters = [cluster("asia", true, true), cluster("eu", true, false)];
-        insta::assert_snapshot!(show(&clusters, &[binding()]), @r"
+        insta::assert_snapshot!(show(&clusters, moves(&clusters, &[binding()])), @r"
         CLUSTER  STATE  SINCE                 WHY
         asia     held   2026-01-01T00:00:00Z  workloads stay on it: 2 of 3 clusters have failed
         eu       dead   2026-01-01T00:00:00Z  eu was declared dead by a, b, c
@@ -316,7 +351,10 @@ mod tests {
         Workloads stay on held clusters. To move them: kogge failover approve
         ");
         let healthy = [cluster("eu", false, false)];
-        assert_eq!(show(&healthy, &[]), "0 of 1 clusters have failed, and no workload moves\n");
+        assert_eq!(
+            show(&healthy, Vec::new()),
+            "0 of 1 clusters have failed, and no workload moves\n"
+        );
     }
 
     #[track_caller]

@@ -95,7 +95,7 @@ impl Running {
     fn impact(&self, others: &[&Self]) -> (Impact, String) {
         let equal: Vec<_> = others.iter().filter(|it| it.inputs == self.inputs).collect();
         if equal.iter().any(|it| it.serves) {
-            return (Impact::Covered, "an instance never moves".to_owned());
+            return (Impact::Covered, Stranded::OF_INSTANCE.to_owned());
         }
         let why = match (equal.first(), others.first()) {
             (Some(it), _) => format!("its copy on {} does not serve", it.cluster),
@@ -105,7 +105,7 @@ impl Running {
             (None, None) => "no other cluster has one".to_owned(),
         };
         let impact = if self.may_fail { Impact::Accepted } else { Impact::Down };
-        (impact, format!("an instance never moves, and {why}"))
+        (impact, format!("{}, and {why}", Stranded::OF_INSTANCE))
     }
 }
 

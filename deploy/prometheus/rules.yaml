@@ -218,6 +218,14 @@ groups:
       summary: An adopted cluster waits to be accepted.
       description: The cluster receives nothing new until you run `kubectl annotate cluster {{ $labels.cluster }} kogge.dev/adopted-`.
       runbook: docs/operations/recovery.md#clusters-that-return-later
+  - alert: KoggeClusterAheadOfHub
+    expr: max by (cluster) (kogge_cluster_condition{job="kogge-hub",condition="AheadOfHub",status="true"})
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: A cluster gets no changes since a recovery.
+      description: The cluster {{ $labels.cluster }} may run a newer release than the backup had. Let its staged rollouts reach it again.
+      runbook: docs/operations/recovery.md#a-cluster-is-ahead-of-the-hub
 
   - alert: KoggeDeletionsHeld
     expr: count(kogge_cluster_condition{job="kogge-hub",condition="DeletionsHeld",status="true"})

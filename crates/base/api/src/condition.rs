@@ -25,6 +25,8 @@ pub const DATA_LEFT: &str = "DataLeft";
 pub const DELETIONS_HANG: &str = "DeletionsHang";
 pub const FIELDS_CONTESTED: &str = "FieldsContested";
 pub const HUB_RECOVERING: &str = "HubRecovering";
+/// The end of a recovery would have rolled the cluster back, so it gets no changes.
+pub const AHEAD_OF_HUB: &str = "AheadOfHub";
 /// The cluster exports and imports the Services of its cluster set.
 pub const SERVICES_SHARED: &str = "ServicesShared";
 

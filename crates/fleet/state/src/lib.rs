@@ -4,6 +4,7 @@
 //! the clusters that left. [`works`] has the desired state of each cluster, and [`reports`] the actual one.
 
 pub mod adopt;
+pub mod ahead;
 pub mod checks;
 pub mod connectors;
 pub mod context;

@@ -8,17 +8,18 @@ use kogge_api::{
 };
 use kogge_sync::gate::{self, Request, Standing, Wait};
 
-use crate::{adopt, context::Context, kinds::stored_cluster};
+use crate::{adopt, ahead::Ahead, context::Context, kinds::stored_cluster};
 
 impl Context {
     pub fn standing(&self, cluster: &str) -> Standing {
         let stored = stored_cluster(&self.cache, cluster);
         let frozen = stored.as_ref().and_then(|it| find_condition(&it.status.conditions, FROZEN));
+        let ahead = || Some(Ahead::of(&stored.as_ref()?.metadata)?.message(cluster));
         Standing {
             closed_since: frozen.filter(|it| it.is_true()).and_then(|it| it.last_transition_time),
             cluster: cluster.to_owned(),
             is_recovering: self.recovery.is_active(),
-            unaccepted: adopt::pending(self, cluster),
+            unaccepted: adopt::pending(self, cluster).or_else(ahead),
             paused: stored.as_ref().map(|it| paused_namespaces(&it.metadata)).unwrap_or_default(),
             times: stored.map(|it| it.spec.changes.state(&it.metadata, (self.now)())),
         }

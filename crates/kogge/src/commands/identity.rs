@@ -154,9 +154,13 @@ async fn recovered(args: &Recovered, out: &mut dyn Write) -> anyhow::Result<()> 
     }
     let query = if args.force { "?force=true" } else { "" };
     let ended = hub.post_bytes(&format!("{RECOVERY_PATH}{query}"), Vec::new()).await;
-    ended.context("could not end the recovery")?;
+    let ended: serde_json::Value =
+        serde_json::from_str(&ended.context("could not end the recovery")?).context(failed)?;
     writeln!(out, "The recovery since {:.0} has ended: {}", recovering.since, recovering.why)?;
     writeln!(out, "The hub places, moves and deletes workloads again")?;
     writeln!(out, "The clusters change next. To follow that, run: kogge check health")?;
+    for warning in kogge_model::json::strings(&ended["warnings"]) {
+        eprintln!("warning: {warning}");
+    }
     Ok(())
 }

@@ -17,7 +17,7 @@ use kogge_placement::{
     surplus::Shares,
     webster::{Party, Tie, divide},
 };
-use kogge_state::{context::Context, templates};
+use kogge_state::{ahead::Ahead, context::Context, templates};
 
 use super::{binding::previous, observed::Observed};
 
@@ -27,6 +27,7 @@ pub(super) const CHECK: Duration = Duration::from_secs(5);
 const MOST_NAMED: usize = 5;
 
 /// Finds the clusters that have a newer revision of a workload than others, and no healthy copy of it.
+/// During a move, a cluster that is ahead of a restored hub counts too, since it would start nothing.
 pub(super) fn observe(hub: &Context, key: &ObjectKey, seen: &Observed) -> BTreeSet<String> {
     let find = || {
         let binding = seen.binding.as_ref().filter(|it| it.spec.replicas.is_some())?;
@@ -44,7 +45,12 @@ pub(super) fn observe(hub: &Context, key: &ObjectKey, seen: &Observed) -> BTreeS
         };
         Some(seen.clusters.iter().filter(is_unproven).map(|it| it.name.clone()).collect())
     };
-    find().unwrap_or_default()
+    let mut found: BTreeSet<String> = find().unwrap_or_default();
+    if seen.binding.as_ref().is_some_and(|it| !it.spec.graceful_eviction_tasks.is_empty()) {
+        let ahead = seen.clusters.iter().filter(|it| Ahead::stored(hub, &it.name).is_some());
+        found.extend(ahead.map(|it| it.name.clone()));
+    }
+    found
 }
 
 /// Decides as if these clusters were cordoned. `None` if nothing moves, or no other cluster has space.

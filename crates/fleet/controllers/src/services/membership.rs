@@ -7,7 +7,7 @@ use kogge_api::{Condition, condition::SERVICES_SHARED, find_condition};
 use kogge_client::Error;
 use kogge_engine::runner::Requeue;
 use kogge_model::ObjectKey;
-use kogge_state::{kinds::stored_cluster, services::cluster_set};
+use kogge_state::{adopt, kinds::stored_cluster, services::cluster_set};
 use kogge_sync::{
     gate::{self, Change, Standing},
     services::{FAILED, PENDING, ServicesReport},
@@ -23,7 +23,7 @@ impl ServicesController {
     /// its labels.
     pub(super) fn report(&self, standing: &Standing) -> (Reporting, Arc<ServicesReport>) {
         let name = &standing.cluster;
-        match self.reports.services(name).filter(|_| standing.unaccepted.is_none()) {
+        match self.reports.services(name).filter(|_| adopt::pending(&self.hub, name).is_none()) {
             _ if self.reports.cannot_share(name) => (Reporting::Never, Arc::default()),
             None => (Reporting::Awaited, Arc::default()),
             Some(report) if report.fault.is_some() => (Reporting::Failing, report),

@@ -1,11 +1,15 @@
 //! Conditions of a cluster while the hub recovers its state, and adopted Clusters. Pure.
 
 use kogge_api::{Condition, condition, fleet::Cluster, reason, set_condition};
-use kogge_state::adopt::{self, ADOPTED};
+use kogge_state::{
+    adopt::{self, ADOPTED},
+    ahead::Ahead,
+};
 
 use super::decide::{Effect, Observed};
 
 const GOOD_CERTIFICATE: &str = "GoodCertificate";
+const REVISION_LOST: &str = "RevisionLost";
 
 /// The condition of a Cluster that the hub recreated from its agent's certificate.
 const WAS_ADOPTED: &str = "Adopted";
@@ -37,5 +41,12 @@ pub(super) fn update(conditions: &mut Vec<Condition>, seen: &Observed, cluster: 
         set_condition(conditions, condition, seen.now);
     } else {
         conditions.retain(|it| it.kind != WAS_ADOPTED);
+    }
+    if let Some(ahead) = Ahead::of(&cluster.metadata) {
+        let message = ahead.message(&cluster.metadata.name);
+        let condition = Condition::new(condition::AHEAD_OF_HUB, true, REVISION_LOST, message);
+        set_condition(conditions, condition, seen.now);
+    } else {
+        conditions.retain(|it| it.kind != condition::AHEAD_OF_HUB);
     }
 }

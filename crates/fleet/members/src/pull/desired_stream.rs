@@ -72,7 +72,7 @@ pub fn lines(
         draining: draining.map(|it| it.checked_every(HUB_HEARTBEAT * (2 * SLOWEST_PACE).into())),
         is_ended: false,
         is_recovering: standing.is_recovering,
-        is_adopted: standing.unaccepted.is_some() && !standing.is_recovering,
+        is_unaccepted: standing.unaccepted.is_some() && !standing.is_recovering,
         pause_reason,
         facts: FactUpdates::default(),
         last_position: None,
@@ -125,7 +125,7 @@ struct DesiredStream {
     is_recovering: bool,
     /// Whether the cluster was adopted and not accepted yet. The stream ends when a user accepts
     /// it.
-    is_adopted: bool,
+    is_unaccepted: bool,
     /// Why the hub sends no desired state. It is sent once, at the start.
     pause_reason: Option<String>,
     facts: FactUpdates,
@@ -184,7 +184,7 @@ impl DesiredStream {
         if let Some(dismissed) = self.dismiss() {
             return Some(dismissed);
         }
-        if self.is_adopted && adopt::pending(&self.hub, &self.name).is_none() {
+        if self.is_unaccepted && self.hub.standing(&self.name).unaccepted.is_none() {
             return None;
         }
         let last = self.reports.last_contact(&self.name);

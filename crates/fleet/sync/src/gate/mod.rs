@@ -26,7 +26,8 @@ use crate::ownership::is_custom;
 pub struct Standing {
     pub cluster: String,
     pub is_recovering: bool,
-    /// The hub has adopted the cluster, and nobody has accepted it. The text has the command for that.
+    /// The hub has adopted the cluster, or the cluster is ahead of a restored hub. The text has the
+    /// command that accepts it.
     pub unaccepted: Option<String>,
     /// The namespaces whose data is being restored.
     pub paused: BTreeSet<String>,

@@ -40,13 +40,15 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 type Objects = BTreeMap<ObjectKey, Value>;
 
 /// Adds the difference between each cluster and its works to the plan. `runtime` is that of the hub,
-/// which has the connections.
+/// which has the connections. Returns the clusters that it could read, each with its objects whose
+/// works are held.
 pub(super) async fn describe(
     reader: &Reader,
     runtime: &Handle,
     works: Vec<(String, Vec<Arc<Work>>)>,
     plan: &mut Plan,
-) {
+) -> BTreeMap<String, BTreeSet<ObjectKey>> {
+    let mut compared = BTreeMap::new();
     let reads = works.into_iter().map(|(name, works)| {
         let task = runtime.spawn(read(reader.live.hub.clone(), reader.user.clone(), name.clone()));
         async move { (name, works, task.await.unwrap_or_else(|it| Err(it.to_string()))) }
@@ -54,13 +56,20 @@ pub(super) async fn describe(
     let mut reads = stream::iter(reads).buffered(CONCURRENCY);
     while let Some((name, works, found)) = reads.next().await {
         match found {
-            Ok(objects) => compare(reader, &name, &works, objects, plan),
+            Ok(objects) => {
+                let held = works
+                    .iter()
+                    .filter(|it| it.handling.suspended && objects.contains_key(&it.key));
+                compared.insert(name.clone(), held.map(|it| it.key.clone()).collect());
+                compare(reader, &name, &works, objects, plan);
+            }
             Err(why) => {
                 let message = format!("its objects are not listed: {why}");
                 plan.errors.push(Remark::new(&cluster_key(&name), message));
             }
         }
     }
+    compared
 }
 
 /// An agent that dials the hub lends it no rights for this, so the hub reads there as the caller.

@@ -5,7 +5,8 @@
 //!
 //! Reading order: `files`, `git` and `approval` make the change in a [`Sandbox`], which places and
 //! renders it, with `charts`. `compare`, `live`, `stages` and `remarks` describe the result, as far as
-//! `reader` allows. `loss` needs no copy, since it calls only the planners.
+//! `reader` allows. `loss` needs no copy, since it calls only the planners. `recovery` compares a
+//! restored hub with its clusters.
 
 mod approval;
 mod charts;
@@ -15,17 +16,17 @@ mod git;
 mod live;
 pub mod loss;
 mod reader;
+mod recovery;
 mod remarks;
 mod stages;
 
-use std::{io, time::Duration};
+use std::{collections::BTreeMap, io, time::Duration};
 
 use kogge_apiserver::User;
-use kogge_flux::{Git, Versions, preview};
+use kogge_flux::{Git, Versions};
 use kogge_model::well_known::APPROVE_DELETIONS;
 use kogge_plan::{Action, Plan, Request};
-use kogge_stages::fleet::flux_context;
-use kogge_state::{HubState, kinds::is_cluster, rollouts::is_rollout};
+use kogge_state::{HubState, ahead::Marks, kinds::is_cluster, rollouts::is_rollout};
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 
@@ -61,11 +62,30 @@ pub fn compute(
     request: Request<RawObject>,
 ) -> Result<Plan, PlanError> {
     let (copy, _directory) = git.fork()?;
+    on_own_runtime(run(live, Handle::current(), [git.clone(), copy], user, request))
+}
+
+/// The clusters that the end of a recovery would roll back. Blocks like [`compute`].
+pub fn clusters_ahead(live: &HubState, git: &Git, user: &User) -> Marks {
+    let runtime = Handle::current();
+    let compared = on_own_runtime(async {
+        let mut sandbox = Sandbox::copy(live).await?;
+        let reader = Reader { live: live.clone(), copy: sandbox.state.clone(), user: user.clone() };
+        recovery::describe(&reader, &runtime, git.clone(), &mut sandbox, &mut Plan::default()).await
+    });
+    // Without a comparison, each cluster whose stage is behind the hub may be ahead.
+    compared.unwrap_or_else(|error| {
+        tracing::warn!(%error, "could not compare the clusters with the restored hub");
+        recovery::marks(live, &BTreeMap::new())
+    })
+}
+
+fn on_own_runtime<T>(work: impl Future<Output = Result<T, PlanError>>) -> Result<T, PlanError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-    let plan = Box::pin(run(live, Handle::current(), [git.clone(), copy], user, request));
-    let plan = runtime.block_on(async { tokio::time::timeout(TIMEOUT, plan).await });
+    let work = Box::pin(work);
+    let result = runtime.block_on(async { tokio::time::timeout(TIMEOUT, work).await });
     runtime.shutdown_background();
-    plan.map_err(|_| PlanError::Timeout)?
+    result.map_err(|_| PlanError::Timeout)?
 }
 
 async fn run(
@@ -107,12 +127,7 @@ async fn run(
         Request::Loss(_) | Request::Drain(_) | Request::Resilience => {}
         Request::Recovery => {
             let [live_git, _] = git;
-            let instances = runtime.spawn(preview::after_recovery(flux_context(live), live_git));
-            approval::recover(&mut sandbox, &mut placer, &mut plan).await?;
-            describe_recovery(&reader, &runtime, &mut sandbox, &mut plan).await?;
-            let instances = instances.await.map_err(io::Error::from)??;
-            plan.incomplete |= instances.is_cut_short;
-            charts::describe(&reader, instances, &mut plan);
+            recovery::describe(&reader, &runtime, live_git, &mut sandbox, &mut plan).await?;
             return Ok(plan);
         }
     }
@@ -142,23 +157,4 @@ async fn run(
         remarks::add_waits(&reader, &mut plan);
     }
     Ok(plan)
-}
-
-/// Compares the works of the recovered copy with the clusters.
-async fn describe_recovery(
-    reader: &Reader,
-    runtime: &Handle,
-    sandbox: &mut Sandbox,
-    plan: &mut Plan,
-) -> Result<(), PlanError> {
-    let copy = &reader.copy;
-    remarks::add_unplaced(reader, sandbox, plan);
-    render::render(sandbox).await?;
-    for rollout in copy.hub.rollouts.all() {
-        copy.desire_checks(&rollout.key);
-    }
-    let clusters = copy.policies.clusters();
-    let works = clusters.iter().map(|it| (it.name.clone(), copy.hub.works.of_cluster(&it.name)));
-    live::describe(reader, runtime, works.collect(), plan).await;
-    Ok(())
 }

@@ -5,8 +5,10 @@ use kogge_api::fleet::{Cluster, SyncMode};
 use kogge_apiserver::{Body, User};
 use kogge_members::pull::cluster_of;
 use kogge_net::AuthorityError;
+use kogge_plans::plan::clusters_ahead;
 use kogge_protocol::{CLUSTERS, GOSSIP_PATH};
-use kogge_state::{adopt, kinds::cluster_key};
+use kogge_state::{HubState, adopt, ahead, kinds::cluster_key};
+use tokio::task::spawn_blocking;
 
 use super::{
     Routes,
@@ -67,6 +69,7 @@ impl Routes {
     /// refused while the hub may lack objects.
     pub(super) async fn recovery(
         &self,
+        user: &User,
         method: &Method,
         query: Option<&str>,
     ) -> Result<Response<Body>, Refusal> {
@@ -77,14 +80,36 @@ impl Routes {
                 if query != Some(FORCE) {
                     self.check_restored().await?;
                 }
+                let mut answer = serde_json::json!(recovering);
+                answer["warnings"] = self.mark_clusters_ahead(user).await?.into();
                 let accepted = adopt::accept_all(&self.hub).await;
                 accepted.map_err(|it| error(500, "InternalError", &it.chain()))?;
                 let ended = self.hub.recovery.end((self.hub.now)());
                 ended.map_err(|it| error(500, "InternalError", &it.to_string()))?;
-                Ok(json_answer(&recovering))
+                Ok(json_answer(&answer))
             }
             _ => Ok(json_answer(&recovering)),
         }
+    }
+
+    /// Returns the message of each mark.
+    async fn mark_clusters_ahead(&self, user: &User) -> Result<Vec<String>, Refusal> {
+        let clusters = self.policies.clusters();
+        let mut times = clusters.iter().filter_map(|it| self.hub.standing(&it.name).times);
+        if self.hub.rollouts.all().is_empty() && !times.any(|it| it.is_closed) {
+            return Ok(Vec::new());
+        }
+        let Self { hub, policies, reports, git, .. } = self.clone();
+        let user = user.clone();
+        let marks = spawn_blocking(move || {
+            clusters_ahead(&HubState { hub, policies, reports }, &git, &user)
+        });
+        let marks = marks.await.map_err(|it| error(500, "InternalError", &it.to_string()))?;
+        for cluster in clusters.iter() {
+            let written = ahead::write(&self.hub, &cluster.name, marks.get(&cluster.name)).await;
+            written.map_err(|it| error(500, "InternalError", &it.chain()))?;
+        }
+        Ok(marks.iter().map(|(name, it)| it.message(name)).collect())
     }
 
     async fn check_restored(&self) -> Result<(), Refusal> {

@@ -138,7 +138,7 @@ impl Routes {
             Route::FleetKey => self.fleet_key(request.method()).await,
             Route::Ca => self.ca(&request.into_parts().0),
             Route::Revocations => self.revoke(query).await,
-            Route::Recovery => self.recovery(request.method(), query).await,
+            Route::Recovery => self.recovery(user, request.method(), query).await,
             Route::Diagnosis => self.diagnosis(name).await,
             Route::Events => self.search_events(user, query.unwrap_or_default()).await,
             Route::NodeHistory => self.node_history(name, query),

@@ -208,6 +208,11 @@ fn check_stage(seen: &Observed<'_>, status: &mut RolloutStatus, index: usize) ->
     let stage = &seen.rollout.spec.stages[index];
     let gate = gate_of(seen, index);
     let progress = status.progress.take().filter(|it| it.stage == stage.name);
+    // The cluster may wait for another rollout too. That time does not count against this one.
+    let mut ahead = seen.ahead.iter();
+    if let Some((_, why)) = ahead.find(|(it, _)| !status.stages[index].waiting.contains_key(*it)) {
+        return Some((Phase::Progressing, format!("waits, since {why}")));
+    }
     let progress = status.progress.insert(progress.unwrap_or_else(|| begin(stage, seen.now)));
     let own = &mut status.stages[index];
     let health = if own.waiting.is_empty() {

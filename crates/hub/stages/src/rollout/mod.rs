@@ -2,8 +2,9 @@
 //! other. `works/staged` renders the assigned revisions.
 //!
 //! Reading order: `snapshot` builds a revision, `gate`, `readings` and `arrival` fill `observed`. [`decide`]
-//! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters. This file
-//! reads and writes around them. The invariants are in docs/internals/rollouts.md.
+//! holds the rules, with `health`, `checks` and `undo`. `windows` adds the times of clusters, and `restored`
+//! the end of a recovery. This file reads and writes around them. The invariants are in
+//! docs/internals/rollouts.md.
 
 mod arrival;
 mod checks;
@@ -12,6 +13,7 @@ mod gate;
 mod health;
 mod observed;
 mod readings;
+mod restored;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -41,6 +43,7 @@ use kogge_model::{ObjectKey, Resource, locks, object, well_known::SYSTEM_NAMESPA
 use kogge_placement::Cluster;
 use kogge_state::{
     HubState,
+    ahead::Ahead,
     context::Shared,
     kinds::is_cluster,
     policies::{self, Policies},
@@ -49,6 +52,7 @@ use kogge_state::{
 };
 use serde_json::json;
 
+pub use self::restored::Comparison;
 use self::{
     decide::{awaits_cause, decide},
     observed::{Change, Observed},
@@ -116,6 +120,10 @@ impl RolloutController {
             revision.objects.iter().all(|(key, it)| it.is_dependency || exists(key))
         };
         let names = |stage: &Vec<&Cluster>| stage.iter().map(|it| it.name.clone()).collect();
+        let ahead = current.iter().filter_map(|Cluster { name, .. }| {
+            let mark = Ahead::stored(&self.hub, name).filter(|it| it.waits_for(&rollout.key))?;
+            Some((name.clone(), mark.message(name)))
+        });
         Observed {
             rollout,
             change: present.and_then(|it| Change::of(rollout, it, exists)),
@@ -125,6 +133,7 @@ impl RolloutController {
             unreached: self.unreached(rollout),
             watched_since: *self.started.get_or_init(self.hub.now),
             closed: self.closed(rollout, present, &clusters),
+            ahead: ahead.collect(),
             can_restore_stable: stable.is_some_and(is_whole),
             now: (self.hub.now)(),
         }
@@ -222,7 +231,10 @@ impl Controller for RolloutController {
             vec![key.clone()]
         } else if is_cluster(key) && !change.is_status_only() {
             let all = self.hub.rollouts.all();
-            all.iter().map(|it| it.key.clone()).chain([rollouts::windows_key()]).collect()
+            all.iter()
+                .map(|it| it.key.clone())
+                .chain([rollouts::windows_key(), key.clone()])
+                .collect()
         } else if key.kind == "Secret" && key.namespace == SYSTEM_NAMESPACE {
             change.object.iter().filter_map(|it| storage::rollout_of(&it.value())).collect()
         } else {
@@ -231,6 +243,9 @@ impl Controller for RolloutController {
     }
 
     async fn reconcile(&self, key: &ObjectKey) -> Result<Requeue, Error> {
+        if is_cluster(key) {
+            return self.reconcile_ahead(&key.name).await;
+        }
         self.prune(key, self.hub.rollouts.get(key).as_deref()).await?;
         if *key == rollouts::windows_key() {
             return self.reconcile_windows().await;

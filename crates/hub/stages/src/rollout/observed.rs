@@ -22,6 +22,8 @@ pub(super) struct Observed<'a> {
     pub gates: Vec<Gate>,
     /// The clusters that take no changes now, each with the reason.
     pub closed: BTreeMap<String, String>,
+    /// The clusters of the current stage that are ahead of a restored hub, each with the message.
+    pub ahead: BTreeMap<String, String>,
     /// The hub still has the templates of the stable revision.
     pub can_restore_stable: bool,
     /// The checks that the current stage asks for, on its clusters that have the newest revision.

@@ -59,6 +59,7 @@ impl Run {
         let names = |all: &[&str]| all.iter().map(|it| (*it).to_owned()).collect();
         self.rollout.status = decide(&Observed {
             closed: BTreeMap::new(),
+            ahead: BTreeMap::new(),
             rollout: &self.rollout,
             change,
             clusters: [&["a"][..], &["b", "c", "d"]].map(names).into(),

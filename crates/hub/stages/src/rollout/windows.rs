@@ -19,6 +19,8 @@ use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, text::list};
 use kogge_placement::Cluster;
 use kogge_state::{
+    adopt,
+    ahead::Ahead,
     kinds::stored_cluster,
     policies::is_parent_kind,
     rollouts::{Rollout, revision::Revision, windows_key},
@@ -53,7 +55,11 @@ impl RolloutController {
             let stage = Stage { rollout: rollout.key.clone(), times, not_reached: None };
             for Cluster { name, .. } in clusters {
                 let request = Request { stage: Some(stage.clone()), ..Change::Version.into() };
-                if let Err(wait) = gate::decide(&self.hub.standing(name), request)
+                let mut standing = self.hub.standing(name);
+                if Ahead::stored(&self.hub, name).is_some_and(|it| it.waits_for(&rollout.key)) {
+                    standing.unaccepted = adopt::pending(&self.hub, name);
+                }
+                if let Err(wait) = gate::decide(&standing, request)
                     && (self.hub.cache.templates_on(name).iter().any(is_own) || has_parents())
                 {
                     closed.insert(name.clone(), wait.message);

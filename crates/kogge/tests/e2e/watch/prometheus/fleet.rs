@@ -184,7 +184,7 @@ impl Scraped {
         self.hub.apply(policy("member1"));
     }
 
-    /// Runs `during` while member3 refuses the hub's token, and has the mark of an adopted cluster.
+    /// Runs `during` while member3 refuses the hub's token, and has the marks that a recovery leaves.
     pub fn with_estranged_member3(&self, during: impl FnOnce()) {
         let secret = "secret cluster-member3 -n kogge-system";
         let good = self.hub.get(format!("{secret} -o jsonpath={{.data.token}}"));
@@ -192,6 +192,7 @@ impl Scraped {
             let patch = format!(r#"{{"data":{{"token":"{token}"}}}}"#);
             self.hub.patch(secret, &patch);
             self.hub.kubectl(format!("annotate cluster member3 kogge.dev/adopted{mark}")).ok();
+            self.hub.kubectl(format!("annotate cluster member3 kogge.dev/ahead-of-hub{mark}")).ok();
         };
         set("YmFk", "=now");
         during();

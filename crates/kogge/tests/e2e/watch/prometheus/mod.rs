@@ -63,7 +63,11 @@ fn faults_of_objects_and_clusters_fire(fleet: &Scraped, prometheus: &mut Prometh
     fleet.empty_a_cluster();
     fleet.fight_the_agent();
     fleet.with_estranged_member3(|| {
-        prometheus.fires(&["KoggeClusterAdopted", "KoggeClusterNotReady"]);
+        prometheus.fires(&[
+            "KoggeClusterAdopted",
+            "KoggeClusterAheadOfHub",
+            "KoggeClusterNotReady",
+        ]);
     });
     prometheus.fires(&[
         "KoggeAgentDown",

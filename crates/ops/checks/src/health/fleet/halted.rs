@@ -37,15 +37,24 @@ pub const REPAIR_PAUSED: Rule = Rule {
     id: "repair-paused",
     title: "A restore of data has paused namespaces",
     severity: Severity::Warning,
-    check: |_, hub| {
-        let paused = hub.typed().clusters.iter().filter_map(|(key, cluster)| {
-            let found = having(&cluster.status.conditions, condition::REPAIR_PAUSED, true)?;
-            Some(Finding::about(key.clone(), found.message.clone()).fix(Fix::Advice))
-        });
-        paused.collect()
-    },
+    check: |_, hub| clusters_with(hub, condition::REPAIR_PAUSED),
     ..HUB_RECOVERING
 };
+
+pub const AHEAD_OF_HUB: Rule = Rule {
+    id: "cluster-ahead-of-hub",
+    title: "A cluster gets no changes since a recovery",
+    check: |_, hub| clusters_with(hub, condition::AHEAD_OF_HUB),
+    ..HUB_RECOVERING
+};
+
+fn clusters_with(hub: &Cluster, condition: &str) -> Vec<Finding> {
+    let all = hub.typed().clusters.iter().filter_map(|(key, cluster)| {
+        let found = having(&cluster.status.conditions, condition, true)?;
+        Some(Finding::about(key.clone(), found.message.clone()).fix(Fix::Advice))
+    });
+    all.collect()
+}
 
 /// The hub sets the same condition on each Cluster, so the first Cluster is enough.
 fn recovery(hub: &Cluster) -> Option<Finding> {

@@ -85,9 +85,11 @@ fn preview_of_a_recovery_has_only_real_changes() {
         let preview = shop.hub.kogge("identity recovered --dry-run").ok();
         assert!(preview.contains(r#""web:2" -> "web:1""#), "{preview}");
         assert_eq!(preview.matches(" -> ").count(), 1, "{preview}");
-        shop.rig.end_recovery();
+        assert!(preview.contains("Plan for 2 clusters: 2 suspended."), "{preview}");
+        shop.hub.kogge("identity recovered").ok();
+        shop.hub.annotate("cluster member1", "kogge.dev/ahead-of-hub-");
         shop.rig.pass_seconds(30);
-        assert_eq!(tags(&shop), ["1", "1"]);
+        assert_eq!(tags(&shop), ["1", "2"]);
     });
 }
 
@@ -174,10 +176,31 @@ fn restore_fails_for_a_claim_with_another_volume_and_binds_the_old_one_on_reques
         "{printed:?}"
     );
     restore("--restore-volumes=false").ok();
-    assert!(restore("--rebind-volumes").ok().contains(&newer));
+    let printed = restore("--rebind-volumes").ok();
+    assert!(printed.contains(&newer) && !printed.contains("data-db-0: not restored"), "{printed}");
     assert_eq!(volume(), old);
     cluster.shows(["get", "pv", &newer], "Released");
     restore("").ok();
+}
+
+#[test]
+fn failover_status_lists_an_instance_once_no_other_cluster_stands_in() {
+    if !has_programs() {
+        return;
+    }
+    let mut shop = start(Way::Instances, "stages: [{name: all}]");
+    shop.rig.kill_agent("member1");
+    shop.rig.pass_seconds(120);
+    let status = shop.hub.kogge("failover status").ok();
+    assert!(status.contains("member1") && !status.contains("web"), "{status}");
+
+    shop.rig.cluster("member2").annotate("pods -l app=web", "kogge.dev/sim-fault=crash");
+    shop.rig.pass_seconds(60);
+    let status = shop.hub.kogge("failover status").ok();
+    assert!(
+        status.contains("web.member1 -n default  Instance  member1  -   it is DOWN"),
+        "{status}"
+    );
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod checks;
 mod commands;
 mod obstacles;
 mod pause;
+mod recovery;
 mod removals;
 mod undo;
 mod volumes;

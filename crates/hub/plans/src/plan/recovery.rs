@@ -1,0 +1,99 @@
+//! The end of a recovery: its changes on clusters, and the clusters that it would roll back.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io, mem,
+};
+
+use kogge_flux::{
+    Git,
+    preview::{self, Preview},
+};
+use kogge_model::ObjectKey;
+use kogge_plan::{Action, Change, Plan, Remark};
+use kogge_stages::{
+    fleet::flux_context,
+    rollout::{Comparison, RolloutController},
+};
+use kogge_state::{HubState, ahead::Marks, kinds::cluster_key};
+use tokio::runtime::Handle;
+
+use super::{PlanError, approval, charts, live, reader::Reader, remarks};
+use crate::sandbox::{Sandbox, place::Placer, render};
+
+/// Ends the recovery in the copy, and compares its works and instances with the clusters.
+pub(super) async fn describe(
+    reader: &Reader,
+    runtime: &Handle,
+    git: Git,
+    sandbox: &mut Sandbox,
+    plan: &mut Plan,
+) -> Result<Marks, PlanError> {
+    let copy = &reader.copy;
+    let instances = runtime.spawn(preview::after_recovery(flux_context(&reader.live), git));
+    let mut placer = Placer::new(sandbox);
+    approval::recover(sandbox, &mut placer, plan).await?;
+    remarks::add_unplaced(reader, sandbox, plan);
+    render::render(sandbox).await?;
+    for rollout in copy.hub.rollouts.all() {
+        copy.desire_checks(&rollout.key);
+    }
+    let clusters = copy.policies.clusters();
+    let works = clusters.iter().map(|it| (it.name.clone(), copy.hub.works.of_cluster(&it.name)));
+    let mut read = live::describe(reader, runtime, works.collect(), plan).await;
+    let instances = instances.await.map_err(io::Error::from)??;
+    plan.incomplete |= instances.is_cut_short;
+    if plan.incomplete {
+        read.clear();
+    }
+    let compared = read
+        .into_iter()
+        .map(|(name, held)| (name.clone(), comparison(&name, held, plan, &instances)));
+    let marks = marks(copy, &compared.collect());
+    charts::describe(reader, instances, plan);
+    suspend(&marks, plan);
+    Ok(marks)
+}
+
+pub(super) fn marks(state: &HubState, compared: &BTreeMap<String, Comparison>) -> Marks {
+    let HubState { hub, policies, reports } = state.clone();
+    RolloutController::new(hub, policies, reports).clusters_ahead(compared)
+}
+
+/// `plan` has only the changes of templates. A missing object or another number of replicas is no
+/// sign of a newer release.
+fn comparison(
+    cluster: &str,
+    withheld: BTreeSet<ObjectKey>,
+    plan: &Plan,
+    instances: &Preview,
+) -> Comparison {
+    let is_rollback = |change: &&Change| {
+        change.action == Action::Delete || change.fields.iter().any(|it| it.path != "spec.replicas")
+    };
+    let groups = plan.clusters.iter().filter(|group| group.names.iter().any(|it| it == cluster));
+    let templates = groups.flat_map(|it| &it.changes).filter(is_rollback).map(|it| &it.object);
+    let changed = instances
+        .differences
+        .iter()
+        .filter(|it| it.origin.cluster == cluster && it.versions[0].is_some());
+    let failed = instances.obstacles.iter().filter(|(origin, _)| origin.cluster == cluster);
+    Comparison {
+        withheld,
+        differing: templates.chain(changed.map(|it| &it.origin.root)).cloned().collect(),
+        uncompared: failed.map(|(origin, _)| origin.root.clone()).collect(),
+    }
+}
+
+/// The changes stay in the list, since a user who removes the mark gets them.
+fn suspend(marks: &Marks, plan: &mut Plan) {
+    for group in mem::take(&mut plan.clusters) {
+        for name in &group.names {
+            let suspended = marks.contains_key(name);
+            let changes = group.changes.iter().map(|it| Change { suspended, ..it.clone() });
+            plan.add_cluster(name, changes.collect());
+        }
+    }
+    let remarks = marks.iter().map(|(name, it)| Remark::new(&cluster_key(name), it.message(name)));
+    plan.warnings.extend(remarks);
+}

@@ -63,6 +63,8 @@ pub struct Preview {
     /// The HelmReleases that run for the fleet, each with its present and its planned objects.
     pub releases: Vec<(Value, [Objects; 2])>,
     pub obstacles: Vec<(Origin, Obstacle)>,
+    /// After a recovery: the clusters that have a namespaced object of some instance.
+    pub clusters_in_use: BTreeSet<String>,
     /// The time has ended before all clusters were compared.
     pub is_cut_short: bool,
 }

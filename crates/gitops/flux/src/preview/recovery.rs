@@ -57,6 +57,7 @@ pub async fn after_recovery(hub: Arc<Context>, git: Git) -> io::Result<Preview> 
         while let Some(found) = clusters.next().await {
             all.differences.extend(found.differences);
             all.obstacles.extend(found.obstacles);
+            all.clusters_in_use.extend(found.clusters_in_use);
         }
     };
     let done = timeout_at(Instant::now() + TIME, collect).await;
@@ -122,6 +123,11 @@ impl Walk {
         let instance = Kustomization::deserialize(instance).map_err(|it| it.to_string())?;
         let forecast = side.kustomizations.forecast(&instance).await?;
         self.wanted.extend(forecast.applied.iter().map(|(key, _)| key.clone()));
+        if forecast.applied.iter().any(|(key, [now, _])| {
+            now.is_some() && !key.namespace.is_empty() && !forecast.to.is_on_hub(key)
+        }) {
+            self.found.clusters_in_use.insert(origin.cluster.clone());
+        }
         for live in forecast.prunable {
             self.removals.add(origin, &forecast.to, live);
         }
@@ -168,6 +174,7 @@ impl Walk {
         let versions = match installed {
             None => [None, Some(json!({}))],
             Some(now) => {
+                self.found.clusters_in_use.insert(origin.cluster.clone());
                 let next_values = if now.values == values { "as installed" } else { "others" };
                 let next_chart = next_chart(&side.hub, &release, &now.chart_version)?;
                 [

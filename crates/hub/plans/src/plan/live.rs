@@ -40,8 +40,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 type Objects = BTreeMap<ObjectKey, Value>;
 
 /// Adds the difference between each cluster and its works to the plan. `runtime` is that of the hub,
-/// which has the connections. Returns the clusters that it could read, each with its objects whose
-/// works are held.
+/// which has the connections. Returns the clusters that it could read, each with its objects.
 pub(super) async fn describe(
     reader: &Reader,
     runtime: &Handle,
@@ -57,10 +56,7 @@ pub(super) async fn describe(
     while let Some((name, works, found)) = reads.next().await {
         match found {
             Ok(objects) => {
-                let held = works
-                    .iter()
-                    .filter(|it| it.handling.suspended && objects.contains_key(&it.key));
-                compared.insert(name.clone(), held.map(|it| it.key.clone()).collect());
+                compared.insert(name.clone(), objects.keys().cloned().collect());
                 compare(reader, &name, &works, objects, plan);
             }
             Err(why) => {

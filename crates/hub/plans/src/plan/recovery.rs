@@ -48,7 +48,7 @@ pub(super) async fn describe(
     }
     let compared = read
         .into_iter()
-        .map(|(name, held)| (name.clone(), comparison(&name, held, plan, &instances)));
+        .map(|(name, live)| (name.clone(), comparison(&name, live, plan, &instances)));
     let marks = marks(copy, &compared.collect());
     charts::describe(reader, instances, plan);
     suspend(&marks, plan);
@@ -60,29 +60,35 @@ pub(super) fn marks(state: &HubState, compared: &BTreeMap<String, Comparison>) -
     RolloutController::new(hub, policies, reports).clusters_ahead(compared)
 }
 
-/// `plan` has only the changes of templates. A missing object or another number of replicas is no
-/// sign of a newer release.
+/// `plan` has only the changes of templates. Another number of replicas is no sign of a newer release,
+/// and neither is an object that the empty replacement of a cluster lacks.
 fn comparison(
     cluster: &str,
-    withheld: BTreeSet<ObjectKey>,
+    live: BTreeSet<ObjectKey>,
     plan: &Plan,
     instances: &Preview,
 ) -> Comparison {
-    let is_rollback = |change: &&Change| {
-        change.action == Action::Delete || change.fields.iter().any(|it| it.path != "spec.replicas")
-    };
+    let is_in_use = !live.is_empty() || instances.clusters_in_use.contains(cluster);
+    let mut found = Comparison { live, ..Comparison::default() };
     let groups = plan.clusters.iter().filter(|group| group.names.iter().any(|it| it == cluster));
-    let templates = groups.flat_map(|it| &it.changes).filter(is_rollback).map(|it| &it.object);
-    let changed = instances
-        .differences
-        .iter()
-        .filter(|it| it.origin.cluster == cluster && it.versions[0].is_some());
-    let failed = instances.obstacles.iter().filter(|(origin, _)| origin.cluster == cluster);
-    Comparison {
-        withheld,
-        differing: templates.chain(changed.map(|it| &it.origin.root)).cloned().collect(),
-        uncompared: failed.map(|(origin, _)| origin.root.clone()).collect(),
+    for Change { action, object, fields, .. } in groups.flat_map(|it| &it.changes) {
+        if *action == Action::Delete || fields.iter().any(|it| it.path != "spec.replicas") {
+            found.differing.insert(object.clone());
+        } else if *action == Action::Create && is_in_use {
+            found.missing.insert(object.clone());
+        }
     }
+    for it in instances.differences.iter().filter(|it| it.origin.cluster == cluster) {
+        let [running, _] = &it.versions;
+        if running.is_some() {
+            found.differing.insert(it.origin.root.clone());
+        } else if is_in_use {
+            found.doubtful.insert(it.origin.root.clone());
+        }
+    }
+    let failed = instances.obstacles.iter().filter(|(origin, _)| origin.cluster == cluster);
+    found.doubtful.extend(failed.map(|(origin, _)| origin.root.clone()));
+    found
 }
 
 /// The changes stay in the list, since a user who removes the mark gets them.

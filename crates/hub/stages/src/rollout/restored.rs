@@ -19,12 +19,16 @@ use crate::fleet::FluxFleet;
 
 /// The comparison of one cluster with the objects that a restored hub would give it. The keys are
 /// those of templates, and of the parents of instances.
+#[derive(Default)]
 pub struct Comparison {
     /// The hub would change or delete their objects.
     pub differing: BTreeSet<ObjectKey>,
-    pub uncompared: BTreeSet<ObjectKey>,
-    /// The cluster has them, and the hub would give it no version of them.
-    pub withheld: BTreeSet<ObjectKey>,
+    /// The cluster lacks some of their objects, or the hub could not compare them.
+    pub doubtful: BTreeSet<ObjectKey>,
+    /// The templates that the hub would create there.
+    pub missing: BTreeSet<ObjectKey>,
+    /// The copies of templates that the cluster has.
+    pub live: BTreeSet<ObjectKey>,
 }
 
 impl Comparison {
@@ -36,7 +40,10 @@ impl Comparison {
         let is_added = |key: &ObjectKey| {
             !rollout.is_for_windows() && present.objects.contains_key(key) && !is_stored(key)
         };
-        self.differing.union(&self.uncompared).any(is_stored) || self.withheld.iter().any(is_added)
+        let is_retired = |key: &ObjectKey| is_stored(key) && !present.objects.contains_key(key);
+        self.differing.union(&self.doubtful).any(is_stored)
+            || self.live.iter().any(is_added)
+            || self.missing.iter().any(is_retired)
     }
 }
 

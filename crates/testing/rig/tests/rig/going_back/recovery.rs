@@ -83,6 +83,29 @@ fn stage_keeps_an_object_that_was_added_since_the_backup() {
 }
 
 #[test]
+fn object_that_was_removed_since_the_backup_does_not_return() {
+    if !has_programs() {
+        return;
+    }
+    both_ways(|way| {
+        let mut shop = start(way, "stages: [{name: all, approval: true}]");
+        let release = |objects: &str| {
+            shop.commit("app", objects);
+            reports(&shop, "waits for an approval");
+            shop.hub.kogge(APPROVE).ok();
+            reports(&shop, "is on all stages");
+        };
+        release(&(web("1") + &config_map("default", "retired", 1)));
+        let backup = shop.rig.copy_store();
+        release(&web("1"));
+        shop.cluster.wait_gone("get configmap retired");
+        shop.rig.recover(backup);
+        end_recovery(&shop);
+        shop.cluster.lacks("configmap retired");
+    });
+}
+
+#[test]
 fn stage_that_runs_its_restored_revision_is_not_held() {
     if !has_programs() {
         return;

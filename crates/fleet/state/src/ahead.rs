@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use kogge_api::{ObjectMeta, kind::CLUSTER};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, command, text::list};
+use kogge_sync::gate;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -57,9 +58,10 @@ impl Ahead {
 
     pub fn message(&self, cluster: &str) -> String {
         let mut ends = Vec::new();
-        if !self.revisions.is_empty() {
+        if let Some(first) = self.revisions.first() {
+            let status = gate::rollout_command("status", &first.rollout);
             let rollouts = list(self.revisions.iter().map(|it| &it.rollout), MOST_NAMED);
-            ends.push(format!(" until it gets the newest revision of {rollouts}"));
+            ends.push(format!(" until it gets the newest revision of {rollouts} (see: {status})"));
         }
         ends.extend(self.until_open.then(|| " until it is open for changes".to_owned()));
         format!(

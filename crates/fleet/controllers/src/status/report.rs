@@ -183,7 +183,9 @@ fn unless_outdated(
     let health = if target.is_suspended {
         Health::new(State::Pending, SUSPENDED)
     } else {
-        Health::new(State::InProgress, "an older version runs there")
+        let why =
+            target.rollout_wait.as_ref().filter(|it| it.reason == reason::CLUSTER_NOT_ACCEPTED);
+        Health::new(State::InProgress, why.map_or("an older version runs there", |it| &it.message))
     };
     (health, rating)
 }

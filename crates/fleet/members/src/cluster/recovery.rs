@@ -9,7 +9,6 @@ use kogge_state::{
 use super::decide::{Effect, Observed};
 
 const GOOD_CERTIFICATE: &str = "GoodCertificate";
-const REVISION_LOST: &str = "RevisionLost";
 
 /// The condition of a Cluster that the hub recreated from its agent's certificate.
 const WAS_ADOPTED: &str = "Adopted";
@@ -44,7 +43,8 @@ pub(super) fn update(conditions: &mut Vec<Condition>, seen: &Observed, cluster: 
     }
     if let Some(ahead) = Ahead::of(&cluster.metadata) {
         let message = ahead.message(&cluster.metadata.name);
-        let condition = Condition::new(condition::AHEAD_OF_HUB, true, REVISION_LOST, message);
+        let condition =
+            Condition::new(condition::AHEAD_OF_HUB, true, reason::WAITS_FOR_STATE, message);
         set_condition(conditions, condition, seen.now);
     } else {
         conditions.retain(|it| it.kind != condition::AHEAD_OF_HUB);

@@ -50,6 +50,11 @@ pub(super) fn decide(seen: &Observed<'_>) -> RolloutStatus {
         if let Some(it) = find_condition(&status.conditions, UNJUDGED) {
             message = format!("{message}; {}", it.message);
         }
+        if !seen.ahead.is_empty() && !matches!(phase, Phase::Progressing | Phase::Complete) {
+            let names = list(seen.ahead.keys(), MAX_LISTED_CLUSTERS);
+            message =
+                format!("{message}; since the recovery, no change of any kind reaches {names}");
+        }
         let reason = format!("{phase:?}");
         let condition = |kind, holds: bool| Condition::new(kind, holds, &reason, &message);
         status.phase = phase;
@@ -209,7 +214,7 @@ fn check_stage(seen: &Observed<'_>, status: &mut RolloutStatus, index: usize) ->
     let gate = gate_of(seen, index);
     let progress = status.progress.take().filter(|it| it.stage == stage.name);
     // The cluster may wait for another rollout too. That time does not count against this one.
-    let mut ahead = seen.ahead.iter();
+    let mut ahead = seen.clusters[index].iter().filter_map(|it| seen.ahead.get_key_value(it));
     if let Some((_, why)) = ahead.find(|(it, _)| !status.stages[index].waiting.contains_key(*it)) {
         return Some((Phase::Progressing, format!("waits, since {why}")));
     }

@@ -120,7 +120,7 @@ impl RolloutController {
             revision.objects.iter().all(|(key, it)| it.is_dependency || exists(key))
         };
         let names = |stage: &Vec<&Cluster>| stage.iter().map(|it| it.name.clone()).collect();
-        let ahead = current.iter().filter_map(|Cluster { name, .. }| {
+        let ahead = fleet.iter().filter_map(|Cluster { name, .. }| {
             let mark = Ahead::stored(&self.hub, name).filter(|it| it.waits_for(&rollout.key))?;
             Some((name.clone(), mark.message(name)))
         });

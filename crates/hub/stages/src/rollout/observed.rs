@@ -22,7 +22,7 @@ pub(super) struct Observed<'a> {
     pub gates: Vec<Gate>,
     /// The clusters that take no changes now, each with the reason.
     pub closed: BTreeMap<String, String>,
-    /// The clusters of the current stage that are ahead of a restored hub, each with the message.
+    /// The clusters that are ahead of a restored hub and wait for this rollout, each with the message.
     pub ahead: BTreeMap<String, String>,
     /// The hub still has the templates of the stable revision.
     pub can_restore_stable: bool,

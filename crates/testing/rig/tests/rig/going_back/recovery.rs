@@ -47,6 +47,10 @@ fn stage_keeps_its_lost_release_until_the_newest_one_is_approved() {
 
         assert_eq!(tags(&shop), ["3", "2"]);
         shop.rig.cluster("member2").get("configmap for-2");
+        reports(&shop, "no change of any kind reaches member2");
+        shop.hub.shows("get cluster member2", "AheadOfHub");
+        let why = shop.hub.kogge("why deploy/web").out;
+        assert!(!why.contains("an older version"), "{why}");
         let found = shop.hub.kogge("check health --rule cluster-ahead-of-hub").out;
         assert!(found.contains("member2 may run") && !found.contains("member1"), "{found}");
 

@@ -73,6 +73,12 @@ impl Ahead {
     }
 }
 
+/// A marked cluster would keep its old copies, so its drain could never end.
+pub fn drain_refusal(cluster: &ObjectMeta) -> Option<String> {
+    let why = Ahead::of(cluster)?.message(&cluster.name);
+    Some(format!("a drain cannot begin: {why}"))
+}
+
 /// Sets or removes the mark of a cluster. Returns when the gate has the result.
 pub async fn write(hub: &Context, cluster: &str, mark: Option<&Ahead>) -> Result<(), Error> {
     if Ahead::stored(hub, cluster).as_ref() == mark {

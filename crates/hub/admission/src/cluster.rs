@@ -1,5 +1,5 @@
 //! Checks the name of a new Cluster, warns about fields without effect, and records a removal.
-//! A cluster that has left returns only with a token.
+//! A cluster that has left returns only with a token, and one that is ahead of the hub is not drained.
 
 use kogge_api::{
     fleet::{ClusterSpec, SyncMode},
@@ -12,7 +12,8 @@ use kogge_apiserver::{
 use kogge_members::pull::ADMITTER;
 use kogge_model::{command, object};
 use kogge_placement::audit::Finding;
-use kogge_state::{context::Context, departures::Departure};
+use kogge_plan::maintenance::Step;
+use kogge_state::{ahead, context::Context, departures::Departure};
 use serde_json::Value;
 
 use super::{
@@ -73,6 +74,12 @@ pub(super) fn review(request: &AdmissionRequest) -> Result<Vec<String>, Failure>
     }
     if let Some(finding) = bad_override(request) {
         return Err(invalid(request, vec![cause(finding)]));
+    }
+    if !is_new && Step::is_draining(&new.taints) && !Step::is_draining(&old.taints) {
+        let metadata = kogge_api::read(&request.object["metadata"]).unwrap_or_default();
+        if let Some(why) = ahead::drain_refusal(&metadata) {
+            return Err(Failure::forbidden(why));
+        }
     }
     Ok(unsupported(&new, &old))
 }

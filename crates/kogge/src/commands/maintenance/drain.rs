@@ -3,10 +3,7 @@
 use std::{io::Write, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
-use kogge_api::{
-    condition::{AHEAD_OF_HUB, MAINTENANCE},
-    reason,
-};
+use kogge_api::{condition::MAINTENANCE, reason};
 use kogge_model::{command, duration, shell::Command, well_known::CORDON_TAINT};
 use kogge_plan::{Loss, Request, maintenance::Step};
 use serde_json::json;
@@ -92,12 +89,6 @@ async fn take(selected: &Selected, name: &str, step: Step) -> anyhow::Result<()>
 
 pub async fn drain(args: &Drain, out: &mut dyn Write) -> anyhow::Result<()> {
     let selected = args.clusters.select().await?;
-    for name in selected.names() {
-        let conditions = selected.get(name).await?.status.conditions;
-        if let Some(it) = kogge_api::find_condition(&conditions, AHEAD_OF_HUB) {
-            bail!("nothing was changed: {}", it.message);
-        }
-    }
     let request = Request::Drain(selected.names().map(str::to_owned).collect());
     let mut plan = preview::plan(&selected.hub, &request).await?;
     args.output.write(&plan, &kogge_plan::text(&plan), out)?;

@@ -27,6 +27,7 @@ use kogge_placement::{
 use kogge_plan::{HubLocations, Impact, Loss, Plan, Remark, Request};
 use kogge_state::{
     HubState,
+    ahead::drain_refusal,
     kinds::{cluster_key, stored_cluster},
 };
 
@@ -73,6 +74,9 @@ pub async fn plan(
         let mut of_clusters = terms.clone();
         of_clusters.retain(|term| !hubs.has(term) || all.iter().any(|it| has_property(it, term)));
         let selected = select_clusters(&all, &of_clusters).map_err(PlanError::Invalid)?;
+        if is_drain && let Some(why) = selected.iter().find_map(|it| drain_refusal(&it.metadata)) {
+            return Err(PlanError::Invalid(why));
+        }
         let (lost, spared): (Vec<_>, Vec<_>) =
             selected.into_iter().partition(|it| is_drain || is_lost(it, &terms));
         if !spared.is_empty() {

@@ -4,9 +4,10 @@ use kogge_rig::{
     Rig,
     instances::{config_map, kustomization},
 };
+use serde_json::json;
 
 use super::{CANARY, Way, both_ways, commands::has_programs, reports, start, tags, web};
-use crate::shop::Shop;
+use crate::{maintenance::DRAIN, shop::Shop};
 
 const APPROVE: &str = "rollout approve all --cluster-wide";
 
@@ -191,7 +192,11 @@ fn drain_moves_nothing_onto_a_held_cluster_and_refuses_to_empty_one() {
     hub.shows("get deploy web", "6/6");
     hub.annotate("cluster member2", "kogge.dev/ahead-of-hub={}");
     rig.pass_seconds(5);
-    hub.kogge("drain member2 --no-wait").fails("nothing was changed");
+    hub.kogge("drain member1 member2 --no-wait").fails("a drain cannot begin: member2");
+    assert_eq!(hub.get("cluster member1 -o jsonpath={.spec.taints}"), "");
+    let taints = json!({"spec": {"taints": DRAIN.taints(Vec::new())}});
+    hub.kubectl(&format!("patch cluster member2 --type=merge -p {taints}"))
+        .fails("a drain cannot begin: member2");
     hub.kogge("drain member1 --no-wait").ok();
     rig.cluster("member3").shows("get deploy web", "4/4");
 }

@@ -31,15 +31,14 @@ pub struct Loss {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Stranded {
     pub object: ObjectKey,
     pub impact: Impact,
     pub reason: String,
-}
-
-impl Stranded {
-    /// The start of the reason for a workload of an instance.
-    pub const OF_INSTANCE: &str = "an instance never moves";
+    /// For the workload of an instance, its cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance_on: Option<String>,
 }
 
 /// The state of a workload without the clusters.

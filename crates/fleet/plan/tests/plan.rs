@@ -99,7 +99,12 @@ fn markdown_fits_into_a_comment() {
 #[test]
 fn workload_that_a_drain_moves_is_not_listed_as_staying() {
     let [from, to] = ["eu", "us"].map(|it| [(it.to_owned(), Some(1))].into());
-    let down = |name| Stranded { object: key(name), impact: Impact::Down, reason: "why".into() };
+    let down = |name| Stranded {
+        object: key(name),
+        impact: Impact::Down,
+        reason: "why".into(),
+        instance_on: None,
+    };
     let loss = Loss {
         clusters: vec!["eu".into()],
         is_drain: true,

@@ -262,19 +262,19 @@ async fn stranded_instances(client: &Client, clusters: &[Cluster]) -> Vec<Move> 
         eprintln!("warning: the list lacks the workloads of instances: {}", error.root_cause());
         kogge_plan::Plan::default()
     });
-    let is_down = |it: &Stranded| {
-        it.impact != Impact::Covered && it.reason.starts_with(Stranded::OF_INSTANCE)
+    let row = |it: Stranded| {
+        Some(Move {
+            from: it.instance_on?,
+            object: it.object.to_string(),
+            state: "Instance".to_owned(),
+            to: Vec::new(),
+            why: it.reason,
+            is_harmless: false,
+            is_down: true,
+        })
     };
-    let row = |Stranded { object, reason, .. }| Move {
-        from: object.name.rsplit('.').next().unwrap_or_default().to_owned(),
-        object: object.to_string(),
-        state: "Instance".to_owned(),
-        to: Vec::new(),
-        why: reason,
-        is_harmless: false,
-        is_down: true,
-    };
-    plan.losses.into_iter().flat_map(|it| it.stranded).filter(is_down).map(row).collect()
+    let stranded = plan.losses.into_iter().flat_map(|it| it.stranded);
+    stranded.filter(|it| it.impact != Impact::Covered).filter_map(row).collect()
 }
 
 /// Workloads that are down come first, then those that still stay on a failed cluster.

@@ -19,6 +19,8 @@ use kogge_sync::inventory::Id;
 use super::MAY_FAIL;
 use crate::plan::reader::Reader;
 
+const NEVER_MOVES: &str = "an instance never moves";
+
 /// For each object with pods or data, its copies on all clusters.
 pub(super) struct Instances(BTreeMap<ObjectKey, Vec<Running>>);
 
@@ -82,7 +84,8 @@ impl Instances {
                 if !is_claim(key) {
                     let others = copies.iter().filter(|it| !lost.contains(&it.cluster));
                     let (impact, reason) = copy.impact(&others.collect::<Vec<_>>());
-                    loss.stranded.push(Stranded { object, impact, reason });
+                    let instance_on = Some(copy.cluster.clone());
+                    loss.stranded.push(Stranded { object, impact, reason, instance_on });
                 }
             }
         }
@@ -95,7 +98,7 @@ impl Running {
     fn impact(&self, others: &[&Self]) -> (Impact, String) {
         let equal: Vec<_> = others.iter().filter(|it| it.inputs == self.inputs).collect();
         if equal.iter().any(|it| it.serves) {
-            return (Impact::Covered, Stranded::OF_INSTANCE.to_owned());
+            return (Impact::Covered, NEVER_MOVES.to_owned());
         }
         let why = match (equal.first(), others.first()) {
             (Some(it), _) => format!("its copy on {} does not serve", it.cluster),
@@ -105,7 +108,7 @@ impl Running {
             (None, None) => "no other cluster has one".to_owned(),
         };
         let impact = if self.may_fail { Impact::Accepted } else { Impact::Down };
-        (impact, format!("{}, and {why}", Stranded::OF_INSTANCE))
+        (impact, format!("{NEVER_MOVES}, and {why}"))
     }
 }
 

@@ -64,6 +64,7 @@ pub(super) fn describe(
                 object: name.spec.object.clone(),
                 impact,
                 reason: format!("{} {message}", name.spec.name),
+                instance_on: None,
             });
         }
         loss.names.push(Remark::new(&name.spec.name, message));

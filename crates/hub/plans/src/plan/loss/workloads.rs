@@ -347,7 +347,12 @@ impl Workload {
         };
         if self.can_fail && (!is_custom || impact != Impact::Covered) {
             let impact = if self.may_fail { impact.max(Impact::Accepted) } else { impact };
-            loss.stranded.push(Stranded { object: self.key.clone(), impact, reason });
+            loss.stranded.push(Stranded {
+                object: self.key.clone(),
+                impact,
+                reason,
+                instance_on: None,
+            });
         }
     }
 }

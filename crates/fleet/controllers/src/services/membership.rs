@@ -9,7 +9,7 @@ use kogge_engine::runner::Requeue;
 use kogge_model::ObjectKey;
 use kogge_state::{adopt, kinds::stored_cluster, services::cluster_set};
 use kogge_sync::{
-    gate::{self, Change, Standing},
+    gate::{self, Change},
     services::{FAILED, PENDING, ServicesReport},
 };
 
@@ -21,8 +21,7 @@ const IMPORT_FAILED: &str = "ImportFailed";
 impl ServicesController {
     /// The report of a cluster that nobody has accepted does not count, since its agent has chosen
     /// its labels.
-    pub(super) fn report(&self, standing: &Standing) -> (Reporting, Arc<ServicesReport>) {
-        let name = &standing.cluster;
+    pub(super) fn report(&self, name: &str) -> (Reporting, Arc<ServicesReport>) {
         match self.reports.services(name).filter(|_| adopt::pending(&self.hub, name).is_none()) {
             _ if self.reports.cannot_share(name) => (Reporting::Never, Arc::default()),
             None => (Reporting::Awaited, Arc::default()),
@@ -42,7 +41,7 @@ impl ServicesController {
                 .await
                 .map(|()| None);
         };
-        let (reporting, report) = self.report(&self.hub.standing(name));
+        let (reporting, report) = self.report(name);
         if !works.is_complete(name) {
             // The cluster's imports must be among its works before these are complete.
             for key in report.keys().filter(|it| works.shared_import(name, it).is_none()) {

@@ -110,7 +110,7 @@ impl ServicesController {
             let set = cluster_set(cluster)?.to_owned();
             let name = &cluster.name;
             let standing = self.hub.standing(name);
-            let (reporting, report) = self.report(&standing);
+            let (reporting, report) = self.report(name);
             let reserved = cluster.reserved.get(namespace);
             let reserved = reserved.map(|it| format!("namespace {it} is reserved on {name}"));
             let exporter = seen.exporters.get(name);

@@ -149,7 +149,8 @@ async fn recovered(args: &Recovered, out: &mut dyn Write) -> anyhow::Result<()> 
     let Some(recovering) = recovering else {
         bail!("the hub is not in recovery");
     };
-    if !args.dry_run.show(&hub, &kogge_plan::Request::Recovery, out).await? {
+    let listed = args.dry_run.list(&hub, &kogge_plan::Request::Recovery, out).await?;
+    if args.dry_run.is_set() {
         return Ok(());
     }
     let query = if args.force { "?force=true" } else { "" };
@@ -159,8 +160,11 @@ async fn recovered(args: &Recovered, out: &mut dyn Write) -> anyhow::Result<()> 
     writeln!(out, "The recovery since {:.0} has ended: {}", recovering.since, recovering.why)?;
     writeln!(out, "The hub places, moves and deletes workloads again")?;
     writeln!(out, "The clusters change next. To follow that, run: kogge check health")?;
+    // The hub compares the clusters again, since they may have changed or the list may have failed.
     for warning in kogge_model::json::strings(&ended["warnings"]) {
-        eprintln!("warning: {warning}");
+        if !listed.warnings.iter().any(|it| it.message == warning) {
+            eprintln!("warning: {warning}");
+        }
     }
     Ok(())
 }

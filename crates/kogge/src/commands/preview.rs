@@ -26,10 +26,20 @@ impl DryRun {
         request: &Request,
         out: &mut dyn Write,
     ) -> anyhow::Result<bool> {
+        self.list(hub, request, out).await.map(|_| !self.dry_run)
+    }
+
+    /// Like [`Self::show`], but returns the plan that it has printed.
+    pub async fn list(
+        &self,
+        hub: &Client,
+        request: &Request,
+        out: &mut dyn Write,
+    ) -> anyhow::Result<Plan> {
         let plan = match plan(hub, request).await {
             Err(error) if !self.dry_run => {
                 eprintln!("warning: {error:#}");
-                return Ok(true);
+                return Ok(Plan::default());
             }
             plan => plan?,
         };
@@ -39,7 +49,7 @@ impl DryRun {
             ensure!(plan.errors.is_empty() && !plan.incomplete, "the list is incomplete");
         }
         out.flush()?;
-        Ok(!self.dry_run)
+        Ok(plan)
     }
 }
 

@@ -216,7 +216,8 @@ fn frozen_cluster_keeps_its_release_until_it_opens() {
     rig.recover(backup);
     hub.apply(web("3"));
     rig.pass_seconds(20);
-    hub.kogge("identity recovered").ok();
+    let ended = hub.kogge("identity recovered");
+    assert_eq!((ended.out + &ended.err).matches("member1 may run a newer release").count(), 1);
     rig.pass_seconds(60);
     cluster.shows("get deploy web -o wide", "web:2");
 

@@ -15,6 +15,9 @@ use tokio::time::Instant;
 /// A writer may depend on an instance in its own result, so the wait has an end.
 const LONGEST_WAIT: Duration = Duration::from_mins(10);
 
+/// Most waits are shorter, and should cause no alert.
+const QUIET_WAIT: Duration = Duration::from_secs(30);
+
 /// The instances that have not run since their cluster was held, each with its last attempt to
 /// open the cluster.
 #[derive(Default)]
@@ -41,6 +44,10 @@ impl Restored {
         if obstacle.is_none_or(|it| !before_apply.contains(&it)) {
             locks::lock(&self.0).remove(instance);
         }
+    }
+
+    pub fn has_waited_long(&self, instance: &ObjectKey) -> bool {
+        locks::lock(&self.0).get(instance).is_some_and(|it| it.elapsed() > QUIET_WAIT)
     }
 
     /// The writer of an instance that has to run first.

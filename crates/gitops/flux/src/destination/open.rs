@@ -66,8 +66,11 @@ pub(super) fn after_writers(
         hub.restored.record_outage(ObjectKey::of(owner));
     } else if let Some(writer) = hub.restored.awaited_by(&hub.cache, owner) {
         let message = format!("{writer} has not run since the recovery");
+        // A removal would count the wait as its failure.
+        let is_pause = kogge_model::object::is_deleting(owner)
+            || !hub.restored.has_waited_long(&ObjectKey::of(owner));
         return Err(Unavailable {
-            is_pause: true,
+            is_pause,
             ..Unavailable::new(reason::DEPENDENCY_NOT_READY, message)
         });
     }

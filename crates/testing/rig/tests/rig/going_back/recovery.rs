@@ -247,3 +247,23 @@ fn restored_instance_runs_after_the_one_that_writes_it() {
     shop.rig.pass_seconds(30);
     assert_eq!(tags(&shop), ["3", "3"]);
 }
+
+#[test]
+fn restored_instance_reports_a_long_wait_for_its_writer() {
+    let app = kustomization("app", "shop", "v1", "");
+    let mut shop = Shop::on(Rig::up(2), &[("root", app), ("v1", web("1"))]);
+    shop.add("root", "");
+    shop.rig.pass_seconds(15);
+    shop.hub.apply(kustomization("root", "shop", "root", "dependsOn: [{name: absent}]"));
+    shop.rig.pass_seconds(15);
+    shop.rig.recover(shop.rig.copy_store());
+    shop.rig.pass_seconds(20);
+    shop.rig.end_recovery();
+    shop.rig.pass_seconds(40);
+    shop.hub.shows("get kustomizations -A", "has not run since the recovery");
+
+    shop.add("root", "");
+    shop.commit("v1", &web("2"));
+    shop.rig.pass_seconds(60);
+    assert_eq!(tags(&shop), ["2", "2"]);
+}

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub struct Clusters {
-    /// Clusters, as a,b or 'eu-*' or region=eu or LABEL=VALUE [default: that of the context, or all]
+    /// Clusters, as a,b or 'eu-*' or region=eu or LABEL=VALUE [default: the context's cluster, or all]
     #[arg(id = "cluster", long = "cluster", alias = "clusters", value_name = "NAMES", value_delimiter = ',', value_parser = term)]
     terms: Vec<String>,
 }

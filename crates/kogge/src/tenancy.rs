@@ -15,8 +15,8 @@ use crate::closed_addresses;
 pub struct TenancyArgs {
     /// ServiceAccount for Kustomizations that name none [default: default; `kogge up`: none]
     ///
-    /// If the name is empty (`--default-service-account=`), such Kustomizations have the hub's own
-    /// rights.
+    /// If the name is empty (`--default-service-account=`), such Kustomizations have admin rights
+    /// in the whole fleet.
     #[arg(long, value_name = "NAME")]
     default_service_account: Option<String>,
     /// Forbid sources in other namespaces for Kustomizations [default: true; `kogge up`: false]

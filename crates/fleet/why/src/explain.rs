@@ -224,7 +224,7 @@ fn placement(observed: &Observed, typed: &Typed) -> String {
         return "unknown, since its binding cannot be read".to_owned();
     }
     if !observed.may_run {
-        return "on no cluster, whatever a policy says".to_owned();
+        return "on no cluster, regardless of policies".to_owned();
     }
     match &typed.companion {
         Some(Companion::NeededBy(all)) => return format!("with {}", all.join("\nwith ")),

@@ -195,7 +195,7 @@ fn unplaced_object_is_explained() {
     let own = Observed { may_run: false, ..observed(Value::Null) };
     insta::assert_snapshot!(explained(&own), @r"
     deployment.apps/web -n shop is the hub's own
-      placed  on no cluster, whatever a policy says
+      placed  on no cluster, regardless of policies
     ");
 }
 

@@ -104,7 +104,7 @@ fn help_of_apply() {
               Also read subdirectories
 
       -n, --namespace <NAMESPACE>
-              Namespace for objects that do not specify one [default: that of the context, or default]
+              Namespace for objects that do not specify one [default: the context's namespace, or default]
 
           --dry-run
               Check the objects on the server, but change nothing

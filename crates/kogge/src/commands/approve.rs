@@ -22,7 +22,7 @@ pub struct Args {
     object: String,
     /// Name of the object, if the first argument is only its kind
     name: Option<String>,
-    /// Namespace of a Kustomization [default: that of the context, or default]
+    /// Namespace of a Kustomization [default: the context's namespace, or default]
     #[arg(short, long)]
     namespace: Option<String>,
     #[command(flatten)]

@@ -29,7 +29,7 @@ use crate::{
 pub struct Args {
     /// Words that must all occur in the reason, the object or the message, in any case
     text: Vec<String>,
-    /// Namespace [default: that of the context, or default]
+    /// Namespace [default: the context's namespace, or default]
     #[arg(short, long, value_parser = flags::dns_label)]
     namespace: Option<String>,
     /// Search all namespaces

@@ -34,7 +34,7 @@ pub struct Args {
     /// All workloads of the fleet that a failover has moved off a cluster that is back
     #[arg(long, conflicts_with_all = ["objects", "namespace"])]
     crowded: bool,
-    /// Namespace of the objects [default: that of the context, or default]
+    /// Namespace of the objects [default: the context's namespace, or default]
     #[arg(short, long)]
     namespace: Option<String>,
     #[command(flatten)]

@@ -73,7 +73,7 @@ enum Command {
 struct RolloutName {
     /// Name of the StagedRollout
     name: String,
-    /// Namespace of the StagedRollout [default: that of the context, or default]
+    /// Namespace of the StagedRollout [default: the context's namespace, or default]
     #[arg(short, long)]
     namespace: Option<String>,
     /// Use the ClusterStagedRollout of this name

@@ -324,7 +324,7 @@ fn older_namespaces_keep_their_rights_until_switched() {
     let warning = "jsonpath={.status.conditions[?(@.type=='HubRights')].message}";
     let warned = |object| ["get", object, "-n", "shop", "-o", warning];
     it.api.shows(warned("gitrepository/repo"), "the SSH keys of the hub's machine");
-    let output = it.api.shows(warned("kustomization/app"), "the hub's own rights");
+    let output = it.api.shows(warned("kustomization/app"), "admin rights in the fleet");
     let late =
         kustomization("late", "kogge-system", "").replace("namespace: shop", "namespace: bank");
     it.api.apply(&late);

@@ -133,7 +133,7 @@ impl Cluster {
             }
             match self.client.define(&kind, &definition).await {
                 Ok(updated) => {
-                    return self.log(updated, "could not update the definition of node groups");
+                    return self.log(updated, "could not update the CRD of node groups");
                 }
                 Err(error) => self.log(Err(error), "could not define node groups"),
             }

@@ -54,7 +54,7 @@ pub(super) fn of_value(
     walk.value(Node { schema, value, old, is_unchanged: false }, &Path::Root);
     if walk.cost > TOTAL_COST {
         walk.warnings.push(
-            "the rules of the definition exceed the cost limit, so only clusters check the rest"
+            "the rules of the CRD exceed the cost limit, so only clusters check the rest"
                 .to_owned(),
         );
     }

@@ -57,7 +57,7 @@ impl fmt::Display for Skip {
             Self::Finished => "finished Jobs and pods do not run again",
             Self::Terminating => "these objects were being deleted",
             Self::Controlled => "their controllers create these objects again",
-            Self::Reprovisioned => "the reclaim policy is Delete, so claims get new, EMPTY volumes",
+            Self::Reprovisioned => "the reclaim policy is Delete, so PVCs get new, EMPTY volumes",
             Self::Snapshot => "kogge restores no snapshots of volumes",
             Self::AgentOwn => "these objects connect a cluster to its hub",
             Self::AgentManaged => "kogge manages these objects, so change them on the hub",

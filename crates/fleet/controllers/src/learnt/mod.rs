@@ -186,7 +186,7 @@ impl LearntController {
                     tracing::warn!(
                         target: "kogge_hub::controllers::learnt", cluster,
                         name,
-                        "did not learn a kind: {why}; apply its definition to the hub"
+                        "did not learn a kind: {why}; apply its CRD to the hub"
                     );
                     if !matches!(found, Found::NoAnswer) {
                         found = Found::Refused { cluster, why };

@@ -80,7 +80,7 @@ impl Shares {
         let (name, first) = all.next()?;
         let others = if all.next().is_some() { ", and other kinds" } else { "" };
         Some(format!(
-            "the hub did not learn {name}{others}: {}; apply the definitions that you need to the hub",
+            "the hub did not learn {name}{others}: {}; apply the CRDs that you need to the hub",
             first.why
         ))
     }

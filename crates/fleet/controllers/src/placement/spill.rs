@@ -50,7 +50,7 @@ fn obstacle(seen: &Observed, template: &Value) -> Option<&'static str> {
     if template["apiVersion"] != "apps/v1" || template["kind"] != "Deployment" {
         Some("only the replicas of a Deployment move")
     } else if items(pod_template(template), "/spec/volumes").iter().any(has_data) {
-        Some("its pods have a volume claim or a hostPath, and data never moves")
+        Some("its pods have a PVC or a hostPath, and data never moves")
     } else if seen.replicas.is_scaled || object::label(template, RETAIN_REPLICAS) == Some("true") {
         Some("an autoscaler on the cluster sets its replicas")
     } else {

@@ -126,7 +126,7 @@ pub(super) fn switch_kustomization(
     let (namespace, account) = identity.service_account().unwrap_or_default();
     let why = format!(
         "namespace {namespace} is trusted, so this one still \
-         has the hub's own rights"
+         has admin rights in the fleet"
     );
     let switch = format!(
         "when no Kustomization in namespace {namespace} lacks a right, run: {}",
@@ -234,8 +234,8 @@ mod tests {
     fn warning_grants_missing_rights_before_the_switch() {
         let maps = Resource::config_maps();
         let refused = actions(&[("patch", &maps, "bank"), ("delete", &maps, "bank")]);
-        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &refused), @r#"namespace shop is trusted, so this one still has the hub's own rights; to end that, follow these steps: (1) ServiceAccount shop/default may not delete or patch configmaps in namespace bank; to allow it, run: kubectl create role shop-default -n bank --verb=get,create,patch,delete --resource=configmaps && kubectl create rolebinding shop-default -n bank --role=shop-default --serviceaccount=shop:default; (2) when no Kustomization in namespace shop lacks a right, run: kogge trust shop --revoke"#);
-        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &[]), @r#"namespace shop is trusted, so this one still has the hub's own rights; ServiceAccount shop/default has the rights that this one needs; to end that, when no Kustomization in namespace shop lacks a right, run: kogge trust shop --revoke"#);
+        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &refused), @r#"namespace shop is trusted, so this one still has admin rights in the fleet; to end that, follow these steps: (1) ServiceAccount shop/default may not delete or patch configmaps in namespace bank; to allow it, run: kubectl create role shop-default -n bank --verb=get,create,patch,delete --resource=configmaps && kubectl create rolebinding shop-default -n bank --role=shop-default --serviceaccount=shop:default; (2) when no Kustomization in namespace shop lacks a right, run: kogge trust shop --revoke"#);
+        insta::assert_snapshot!(switch_kustomization(&identity(), Vec::new(), &[]), @r#"namespace shop is trusted, so this one still has admin rights in the fleet; ServiceAccount shop/default has the rights that this one needs; to end that, when no Kustomization in namespace shop lacks a right, run: kogge trust shop --revoke"#);
         insta::assert_snapshot!(switch_source("shop"), @r#"namespace shop is trusted, so this GitRepository may still use the files and the SSH keys of the hub's machine; to end that, use a URL with https, or with ssh and a Secret, and then run: kogge trust shop --revoke"#);
     }
 

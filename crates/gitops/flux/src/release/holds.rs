@@ -260,7 +260,7 @@ pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) ->
 
 async fn hold_upgrade(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obstacle> {
     let content = rivals::defined_content(subject, &deleted).await;
-    let content = content.map(|it| format!("the chart no longer has a definition: {it}"));
+    let content = content.map(|it| format!("the chart no longer has a CRD: {it}"));
     // The keeper leaves the other objects in place, but it does not see those on the hub.
     let child = deleted.iter().find(|it| subject.to.is_child(it));
     let kept = child.zip(stages::reason_to_keep(&subject.it.metadata));

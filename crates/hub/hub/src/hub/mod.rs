@@ -117,7 +117,7 @@ pub enum StartError {
     Recovery(#[source] std::io::Error),
     #[error("could not write the hub's own objects")]
     Grant(#[from] kogge_client::Error),
-    #[error("could not record which namespaces have the hub's rights")]
+    #[error("could not record which namespaces have admin rights")]
     Tenancy(#[source] kogge_client::Error),
     #[error("could not start a hub in memory")]
     Sandbox(#[source] std::io::Error),

@@ -31,7 +31,7 @@ pub struct Args {
     /// Also read subdirectories
     #[arg(short = 'R', long)]
     recursive: bool,
-    /// Namespace for objects that do not specify one [default: that of the context, or default]
+    /// Namespace for objects that do not specify one [default: the context's namespace, or default]
     #[arg(short, long)]
     namespace: Option<String>,
     /// Check the objects on the server, but change nothing

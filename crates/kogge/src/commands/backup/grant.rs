@@ -33,7 +33,7 @@ pub struct Args {
     /// Grant every right to kogge:restore, instead of reading to kogge:backup
     #[arg(long)]
     restore: bool,
-    /// Clusters to add, as a,b or 'eu-*' or region=eu or LABEL=VALUE [default: that of the context, or
+    /// Clusters to add, as a,b or 'eu-*' or region=eu or LABEL=VALUE [default: the context's cluster, or
     /// all, also future ones]
     #[arg(long, alias = "clusters", value_name = "NAMES", value_delimiter = ',', value_parser = selection::term)]
     cluster: Vec<String>,

@@ -30,7 +30,7 @@ pub struct Request {
     /// Name of a location [default: the default location]
     #[arg(long, value_name = "NAME", value_parser = super::name, conflicts_with = store::URL)]
     storage_location: Option<String>,
-    /// Back up only this cluster [default: that of the context, or the hub and all clusters]
+    /// Back up only this cluster [default: the context's cluster, or the hub and all clusters]
     #[arg(long, value_name = "NAME", value_parser = cluster)]
     #[arg(conflicts_with_all = ["clusters", "hub_only"])]
     cluster: Option<String>,

@@ -10,7 +10,7 @@ use crate::{clock, commands::get::objects, flags, output::Output, selection::Clu
 
 #[derive(Debug, clap::Args)]
 pub struct Flags {
-    /// Namespace [default: that of the context, or default]
+    /// Namespace [default: the context's namespace, or default]
     #[arg(short, long, value_parser = flags::dns_label)]
     pub namespace: Option<String>,
     #[command(flatten)]

@@ -38,7 +38,7 @@ pub struct Args {
     kind: String,
     /// Name of an object [default: all objects]
     name: Option<String>,
-    /// Namespace [default: that of the context, or default]
+    /// Namespace [default: the context's namespace, or default]
     #[arg(short, long, value_parser = flags::dns_label)]
     namespace: Option<String>,
     /// List all namespaces

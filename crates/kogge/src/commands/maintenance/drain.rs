@@ -15,7 +15,7 @@ use crate::{
     output::Output,
 };
 
-/// Keep further pods off clusters
+/// Stop placing new pods on clusters
 ///
 /// Running workloads stay, and still get their changes. New workloads and further replicas go to
 /// other clusters. `kogge uncordon` ends that.

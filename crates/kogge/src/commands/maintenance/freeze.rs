@@ -48,7 +48,7 @@ pub struct Freeze {
 pub struct Unfreeze {
     #[command(flatten)]
     clusters: Clusters,
-    /// Keep all windows and freezes, and only set them aside for this time, such as 30m
+    /// Ignore windows and freezes for this time, such as 30m, without removing them
     #[arg(long = "for", value_name = "TIME", value_parser = duration::parse_flag)]
     time: Option<Duration>,
 }

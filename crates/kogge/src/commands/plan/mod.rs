@@ -29,7 +29,7 @@ pub struct Args {
     /// Also read subdirectories
     #[arg(short = 'R', long, requires = "files")]
     recursive: bool,
-    /// Namespace for objects that do not specify one [default: that of the context, or default]
+    /// Namespace for objects that do not specify one [default: the context's namespace, or default]
     #[arg(short, long, requires = "files")]
     namespace: Option<String>,
     /// Branch, tag or commit for the hub's Kustomizations; with -f, for these local files

@@ -49,7 +49,7 @@ pub struct Args {
     /// Name of the backup. For a cluster of a fleet backup it is NAME.CLUSTER
     #[arg(value_parser = backup::name, required_unless_present = revive::DATA_DIR)]
     backup: Option<String>,
-    /// Restore into this cluster [default: that of the context, or the source of the backup]
+    /// Restore into this cluster [default: the context's cluster, or the source of the backup]
     #[arg(long, value_name = "NAME", value_parser = backup::cluster, conflicts_with = store::URL)]
     cluster: Option<String>,
     /// Restore a cluster's backup, or one of another installation, into the hub

@@ -32,7 +32,7 @@ pub struct Args {
     object: String,
     /// Name of the object, if OBJECT is only its kind
     name: Option<String>,
-    /// Namespace of the object [default: that of the context, or default]
+    /// Namespace of the object [default: the context's namespace, or default]
     #[arg(short, long)]
     namespace: Option<String>,
     #[command(flatten)]

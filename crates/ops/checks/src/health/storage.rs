@@ -14,7 +14,7 @@ use crate::{Cluster, Command, Finding, Fix, Object, Rule, Snapshot};
 
 pub const UNBOUND: Rule = Rule {
     id: "volume-claim-unbound",
-    title: "A volume claim has no volume",
+    title: "A PVC has no volume",
     needs: &[VOLUME_CLAIM, STORAGE_CLASS],
     uses: &[EVENT, POD],
     check: unbound_claims,
@@ -78,7 +78,7 @@ fn pending<'a>(
         }
         let finding =
             Finding::new(claim, format!("StorageClass {name} does not exist.")).shared_cause(name);
-        let advice = "Create the class, or create the claim again with a class of this cluster.";
+        let advice = "Create the class, or create the PVC again with a class of this cluster.";
         return Some(finding.advice(advice).show(list_classes()));
     };
     if let Some(event) = warnings.newest(claim, |it| it["reason"] == "ProvisioningFailed") {

@@ -84,7 +84,7 @@ fn check_definition(call: &Call) -> Result<(), Failure> {
     if !definition.is_some_and(|it| is_terminating(&it.object)) {
         return Ok(());
     }
-    let message = format!("{name} cannot be created while their definition is being deleted");
+    let message = format!("{name} cannot be created while their CRD is being deleted");
     Err(Failure::new(405, "MethodNotAllowed", message))
 }
 

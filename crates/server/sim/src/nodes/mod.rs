@@ -83,7 +83,7 @@ pub struct PreparedGroup {
 pub async fn prepare(client: &Client, groups: &[GroupSpec]) -> Result<Vec<PreparedGroup>, Error> {
     let kind = kinds::node_groups();
     if let Err(error) = client.define(&kind, &kogge_api::nodes::definition()).await? {
-        tracing::warn!(error = error.chain(), "could not update the definition of node groups");
+        tracing::warn!(error = error.chain(), "could not update the CRD of node groups");
     }
     let mut prepared = Vec::new();
     for spec in groups {

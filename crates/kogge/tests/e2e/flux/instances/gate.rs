@@ -173,7 +173,7 @@ fn definition_in_use_leaves_a_chart_only_after_an_approval(fleet: &Fleet) {
     );
     let before = case.uid("table a");
     case.commit(&[("operator", rest)]);
-    case.shows_ready("defined.member1", "PruneHeld: the chart no longer has a definition");
+    case.shows_ready("defined.member1", "PruneHeld: the chart no longer has a CRD");
     assert_eq!(case.uid("table a"), before);
     case.hub.annotate("helmrelease defined -n kogge-system", "kogge.dev/approve-deletions=true");
     case.cluster.wait_gone("get crd tables.example.com");

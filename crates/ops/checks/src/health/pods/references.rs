@@ -29,7 +29,7 @@ pub const SECRET_MISSING: Rule = Rule {
 
 pub const CLAIM_MISSING: Rule = Rule {
     id: "volume-claim-missing",
-    title: "Pods need a volume claim that does not exist",
+    title: "Pods need a PVC that does not exist",
     needs: &[POD, VOLUME_CLAIM],
     check: |snapshot, cluster| missing_objects(snapshot, cluster, VOLUME_CLAIM),
     ..BASE

@@ -18,7 +18,7 @@ pub const UNSCHEDULABLE: Rule = Rule {
     ..BASE
 };
 
-const VOLUME: &str = "Create the volume claim, or find out why it is not bound.";
+const VOLUME: &str = "Create the PVC, or find out why it is not bound.";
 const ZONE: &str = "Add a node in the zone of the pod's volume.";
 const LABEL: &str = "Label a node, or correct nodeSelector and nodeAffinity.";
 const INSUFFICIENT: &str = "insufficient";
@@ -28,7 +28,7 @@ const CORDONED: &str = "were unschedulable";
 /// workload helps. The message has the first failed filter of each node. So the later filters come
 /// first: their nodes almost fit.
 const REASONS: [(&str, &str, bool); 23] = [
-    ("readwriteoncepod", "Stop the other pod that uses the volume claim.", false),
+    ("readwriteoncepod", "Stop the other pod that uses the PVC.", false),
     ("persistentvolumeclaim", VOLUME, false),
     ("binding volumes", VOLUME, false),
     ("affinity terms conflict", LABEL, true),
@@ -39,9 +39,9 @@ const REASONS: [(&str, &str, bool); 23] = [
     ("volume zone", ZONE, false),
     ("volume node affinity", ZONE, false),
     ("persistentvolume's node affinity", ZONE, false),
-    ("persistent volumes to bind", "Create a PersistentVolume that fits the pod's claim.", false),
+    ("persistent volumes to bind", "Create a PersistentVolume that fits the pod's PVC.", false),
     ("non-existent pv", VOLUME, false),
-    ("enough free storage", "Add storage, or lower the request of the volume claim.", false),
+    ("enough free storage", "Add storage, or lower the request of the PVC.", false),
     ("max volume count", "Add a node, since the others cannot attach more volumes.", false),
     ("no available disk", "Stop the other pod that uses the disk.", false),
     (INSUFFICIENT, "Add a node, or lower the request.", true),

@@ -87,7 +87,7 @@ fn trust(combined: &mut Combined, namespace: &str) {
         return;
     }
     combined.notes.insert(format!(
-        "namespace {namespace} gets the hub's rights, since Flux acts as cluster-admin there"
+        "namespace {namespace} gets admin rights in the fleet, since Flux acts as cluster-admin there"
     ));
     for (key, (_, it)) in &combined.items {
         let mut subjects = object::items(&it.object, "/subjects").iter();

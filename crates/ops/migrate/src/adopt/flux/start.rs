@@ -32,7 +32,7 @@ pub fn hold(object: &mut Value) {
 
 impl Start {
     pub async fn apply(&self, hub: &Client) -> Result<()> {
-        self.trust(hub).await.context("could not give Flux's namespaces the hub's rights")?;
+        self.trust(hub).await.context("could not give Flux's namespaces admin rights")?;
         let owners = owners(hub).await?;
         // With its inventory, a Kustomization also prunes objects that leave Git from now on.
         all(owners.iter().map(|it| self.write_inventory(hub, it))).await?;

@@ -243,7 +243,7 @@ impl World {
                 let rig = self.host.rig();
                 rig.recover(rig.copy_store());
                 rig.pass_seconds(20);
-                rig.end_recovery();
+                rig.hub().kogge("identity recovered --force").ok();
             }
         }
         Outcome::default()

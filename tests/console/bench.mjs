@@ -41,19 +41,29 @@ async function request(path) {
   return { firstByte, full: performance.now() - started, body };
 }
 
+// With this many clusters, only the ungrouped page shows the images of pods.
+const UNGROUPED = "workloads, ungrouped";
+const SINGLE = "/ui/workloads?group=none";
+const PATIENCE_MS = 60_000;
+
 const isComplete = (name, body) =>
-  !/Loading…|Searching…/.test(body) && (name !== "workloads" || /<small[^>]*>[^<]*<\/small><\/a>/.test(body));
+  !/Loading…|Searching…/.test(body) && (name !== UNGROUPED || /<small[^>]*>[^<]*<\/small><\/a>/.test(body));
 
 const large = workload("shop", "service-0");
 console.log("| page | first visit, ms | with all its data | first byte, p50 / p99 | full, p50 / p99 | KB |");
 for (const [name, path] of [
-  ...PAGES,
+  PAGES[0],
+  [UNGROUPED, SINGLE],
+  ...PAGES.slice(1),
   ["1,000 pods", large],
   ["their events", `${large}?tab=events`],
 ]) {
   const [started, first, later] = [performance.now(), await request(path), []];
   // A live page would show the lists that the first visit has not waited for.
-  for (let page = first; !isComplete(name, page.body); page = await request(path)) await pause(20);
+  for (let page = first; !isComplete(name, page.body); page = await request(path)) {
+    if (performance.now() - started > PATIENCE_MS) throw new Error(`${path} stays incomplete`);
+    await pause(20);
+  }
   const complete = (performance.now() - started).toFixed(0);
   await pause(2000);
   while (later.length < REQUESTS) later.push(await request(path));
@@ -123,7 +133,6 @@ const patch = await direct("member1");
 const first = async (words) =>
   JSON.parse(await fleet.kubectl(`--context member1 get ${words} -ojson`)).items[0];
 const [pod, node] = [await first("pods -n shop -l app=service-0"), await first("nodes")];
-const SINGLE = "/ui/workloads?group=none";
 await timeToScreen("the image of a pod, in the matrix", SINGLE, async (index) => {
   const containers = [{ ...pod.spec.containers[0], image: `probe:v${index}x` }];
   await patch(`/api/v1/namespaces/shop/pods/${pod.metadata.name}`, { spec: { containers } });
@@ -149,7 +158,8 @@ await page.goto("/ui/");
 await shows(page, "header", "1 not ready");
 for (const [name, path, text] of PAGES) {
   await page.goto(path);
-  await shows(page, "main", text);
+  // The text of this page counts the three clusters of the tests.
+  await shows(page, "main", name === "applications-of-templates" ? "my-project" : text);
   await audit(page, `large-${name}`);
 }
 await Promise.all([browser.close(), fleet.stop()]);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use anyhow::ensure;
+use kogge_testkit::skip;
 
 use crate::run;
 
@@ -31,7 +32,8 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     );
     // With the features of the whole workspace, all benches share one build of their dependencies.
     let bench = ["bench", "--profile", "dist", "--workspace", "--bench", name, "--"];
-    run::checked(run::cargo(&bench).args(&args.arguments))?;
+    // Without its tools a bench would measure nothing, or the embedded store in place of etcd.
+    run::checked(run::cargo(&bench).args(&args.arguments).env(skip::REQUIRE, "1"))?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -10,7 +10,6 @@ use std::{
     collections::BTreeMap,
     fs,
     path::Path,
-    process::Command,
     time::{Duration, Instant},
 };
 
@@ -46,7 +45,7 @@ async fn measure(binary: &Path) -> anyhow::Result<()> {
     let cluster = Cluster::start(binary, &Options::named("bench").with_scheduler())?;
     let client =
         kogge_client::from_kubeconfig(&fs::read_to_string(cluster.kubeconfig())?, None).await?;
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kogge"));
+    let mut command = kogge_testkit::kogge();
     command.args(["sim", "nodes", "--nodes", &NODES.to_string(), "--max", &NODES.to_string()]);
     command.arg("--kubeconfig").arg(cluster.kubeconfig());
     let started = Instant::now();

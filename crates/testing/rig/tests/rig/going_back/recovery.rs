@@ -195,7 +195,7 @@ fn drain_moves_nothing_onto_a_held_cluster_and_refuses_to_empty_one() {
     hub.kogge("drain member1 member2 --no-wait").fails("a drain cannot begin: member2");
     assert_eq!(hub.get("cluster member1 -o jsonpath={.spec.taints}"), "");
     let taints = json!({"spec": {"taints": DRAIN.taints(Vec::new())}});
-    hub.kubectl(&format!("patch cluster member2 --type=merge -p {taints}"))
+    hub.kubectl(format!("patch cluster member2 --type=merge -p {taints}"))
         .fails("a drain cannot begin: member2");
     hub.kogge("drain member1 --no-wait").ok();
     rig.cluster("member3").shows("get deploy web", "4/4");

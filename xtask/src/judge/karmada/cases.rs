@@ -63,8 +63,8 @@ mod tests {
     use crate::judge::ginkgo::{assert_rows, listed};
 
     #[test]
-    fn the_guide_lists_each_difference_with_its_number_of_cases() {
-        let guide = include_str!("../../../../docs/guide/from-karmada.md");
-        assert_rows(guide, listed(super::EXPECTED));
+    fn the_reference_lists_each_difference_with_its_number_of_cases() {
+        let page = include_str!("../../../../docs/reference/migration.md");
+        assert_rows(page, listed(super::EXPECTED));
     }
 }

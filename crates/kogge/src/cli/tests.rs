@@ -104,7 +104,8 @@ fn help_of_apply() {
               Also read subdirectories
 
       -n, --namespace <NAMESPACE>
-              Namespace for objects that do not specify one [default: the context's namespace, or default]
+              Namespace for objects that do not specify one [default: the context's namespace, or
+              default]
 
           --dry-run
               Check the objects on the server, but change nothing
@@ -181,8 +182,8 @@ fn help_of_up() {
           --default-service-account <NAME>
               ServiceAccount for Kustomizations that name none [default: default; `kogge up`: none]
 
-              If the name is empty (`--default-service-account=`), such Kustomizations have the hub's
-              own rights.
+              If the name is empty (`--default-service-account=`), such Kustomizations have admin rights
+              in the whole fleet.
 
           --no-cross-namespace-refs[=<BOOL>]
               Forbid sources in other namespaces for Kustomizations [default: true; `kogge up`: false]

@@ -262,13 +262,13 @@ async fn stranded_instances(client: &Client, clusters: &[Cluster]) -> Vec<Move> 
         eprintln!("warning: the list lacks the workloads of instances: {}", error.root_cause());
         kogge_plan::Plan::default()
     });
-    let row = |it: Stranded| {
+    let row = |workload: Stranded| {
         Some(Move {
-            from: it.instance_on?,
-            object: it.object.to_string(),
+            from: workload.instance_on?,
+            object: workload.object.to_string(),
             state: "Instance".to_owned(),
             to: Vec::new(),
-            why: it.reason,
+            why: workload.reason,
             is_harmless: false,
             is_down: true,
         })

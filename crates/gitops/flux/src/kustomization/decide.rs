@@ -290,9 +290,10 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
     let retry = spec.retry_interval.as_deref().and_then(duration::parse_go);
     match attempt.outcome {
         Outcome::Applied { .. } if attempt.prune_wait.is_some() => interval.min(MAX_RETRY_INTERVAL),
-        // Each change of a dependency starts an attempt.
-        Outcome::Applied { .. } | Outcome::Blocked { reason: reason::DEPENDENCY_NOT_READY, .. } => {
-            interval
+        Outcome::Applied { .. } => interval,
+        // Each change of a dependency starts an attempt. The run of a restored writer does not.
+        Outcome::Blocked { reason: reason::DEPENDENCY_NOT_READY, .. } => {
+            attempt.recheck.unwrap_or(interval).min(interval)
         }
         Outcome::Waiting(_) | Outcome::Blocked { .. } => {
             attempt.recheck.unwrap_or(BLOCKED_RETRY).min(interval)

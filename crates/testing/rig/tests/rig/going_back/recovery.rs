@@ -263,6 +263,9 @@ fn restored_instance_reports_a_long_wait_for_its_writer() {
     shop.hub.shows("get kustomizations -A", "has not run since the recovery");
 
     shop.add("root", "");
+    shop.rig.pass_seconds(20);
+    let table = shop.hub.get("kustomizations -A");
+    assert!(!table.contains("has not run"), "{table}");
     shop.commit("v1", &web("2"));
     shop.rig.pass_seconds(60);
     assert_eq!(tags(&shop), ["2", "2"]);

@@ -18,19 +18,15 @@ use tokio::{
 use super::{
     Context, answer,
     forwarder::Caller,
+    idle::{self, Authenticated, IdleTimer},
     limits::{Slot, Slots},
     sending,
     tls::{Acceptor, Acceptors},
 };
 use crate::{audit, body::BoxError, metrics::Limit};
 
-/// The time limit for a TLS handshake, for the headers of an HTTP/1.1 request, and for an idle
-/// HTTP/1.1 connection.
+/// The time limit for a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The limit for an idle HTTP/1.1 connection with a client certificate, and for its headers. Clients
-/// reuse a connection for 90 s, and a request fails if it meets the server's close.
-const IDLE_WITH_CERTIFICATE: Duration = Duration::from_secs(100);
 
 /// The time that requests have to finish when their connection shuts down.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -110,11 +106,11 @@ async fn connection(
     let (_, session) = stream.get_ref();
     let peer =
         session.peer_certificates().and_then(|chain| acceptor.peer(chain.first()?)).map(Arc::new);
-    let idle_time = if peer.is_some() { IDLE_WITH_CERTIFICATE } else { HANDSHAKE_TIMEOUT };
-    let authenticated = Arc::new(Notify::new());
+    let authenticated = Authenticated::default();
     if peer.is_some() {
-        authenticated.notify_one();
+        authenticated.set();
     }
+    let idle_timer = IdleTimer(authenticated.clone());
     let slot_lost = slot_lost(context.anonymous.clone(), authenticated.clone());
     let mut stop = context.draining.clone();
     let limits = context.limits;
@@ -134,7 +130,7 @@ async fn connection(
         }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(idle_time);
+    builder.http1().timer(idle_timer).header_read_timeout(idle::ANONYMOUS_TIMEOUT);
     let streams = limits.http2_max_streams_per_connection;
     let mut http2 = builder.http2();
     http2.timer(TokioTimer::new()).max_concurrent_streams((streams > 0).then_some(streams));
@@ -154,11 +150,11 @@ async fn connection(
 
 /// Returns when this is the oldest of too many anonymous connections. Never returns if the caller
 /// authenticates first.
-async fn slot_lost(anonymous: Slots, authenticated: Arc<Notify>) {
+async fn slot_lost(anonymous: Slots, authenticated: Authenticated) {
     let slot = anonymous.enter();
     tokio::select! {
         biased;
-        () = authenticated.notified() => {}
+        () = authenticated.wait() => {}
         () = slot.lost() => return,
     }
     pending::<()>().await;

@@ -1,10 +1,11 @@
 //! Serves HTTP/1.1 and HTTP/2 over TLS, with a graceful shutdown.
 //!
-//! Reading order: this file (the server and the path of a request), `connections`, `limits`,
-//! `sending`, `tls`; `replica` and `forwarder` for several servers over one store.
+//! Reading order: this file (the server and the path of a request), `connections`, `idle`,
+//! `limits`, `sending`, `tls`; `replica` and `forwarder` for several servers over one store.
 
 mod connections;
 mod forwarder;
+mod idle;
 mod limits;
 mod replica;
 mod sending;
@@ -17,13 +18,14 @@ use http::{Request, Response, StatusCode, Uri, request::Parts};
 pub use hyper::body::Incoming;
 use tokio::{
     net::TcpListener,
-    sync::{Notify, watch},
+    sync::watch,
     task::JoinHandle,
     time::{Instant, timeout},
 };
 
 use self::{
     forwarder::{Caller, Forwarder},
+    idle::Authenticated,
     limits::Slots,
     replica::Placed,
     tls::Acceptors,
@@ -257,12 +259,12 @@ fn start_authentication(
     authenticators
 }
 
-/// Answers one request, or lets the leader do so. Notifies `authenticated` when the caller is
+/// Answers one request, or lets the leader do so. Sets `authenticated` when the caller is
 /// authenticated.
 async fn answer(
     contexts: watch::Receiver<Arc<Context>>,
     mut caller: Caller,
-    authenticated: &Notify,
+    authenticated: &Authenticated,
     mut request: Request<Incoming>,
 ) -> Response<Body> {
     let mut context = contexts.borrow().clone();
@@ -272,7 +274,7 @@ async fn answer(
             Placed::Here(current, placed) => (context, request) = (current, placed),
             Placed::Answered(response) => {
                 if has_token && response.status().is_success() {
-                    authenticated.notify_one();
+                    authenticated.set();
                 }
                 return response;
             }
@@ -281,7 +283,7 @@ async fn answer(
             caller.peer.as_ref().zip(context.authenticators.authority.as_ref())
         {
             authority.record_connection(&peer.user.name, &peer.anchors);
-            authenticated.notify_one();
+            authenticated.set();
         }
     }
     request.extensions_mut().insert(Remote(caller.address));
@@ -291,7 +293,7 @@ async fn answer(
 async fn answer_here(
     context: &Context,
     peer: Option<&Arc<CertifiedUser>>,
-    authenticated: &Notify,
+    authenticated: &Authenticated,
     mut request: Request<Incoming>,
 ) -> Response<Body> {
     if let Some(uri) = context.alias.and_then(|it| it(request.uri())) {
@@ -317,7 +319,7 @@ async fn answer_here(
     }
     let caller = caller.map_err(|_| Failure::unauthorized());
     if peer.is_none() && caller.as_ref().is_ok_and(|it| it.name != ANONYMOUS) {
-        authenticated.notify_one();
+        authenticated.set();
     }
     let answer = timeout(context.limits.request_timeout, route(context, caller, request)).await;
     let metrics = &context.server.state.metrics;

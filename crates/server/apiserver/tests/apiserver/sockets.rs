@@ -7,6 +7,7 @@ use http::{Request, Response, StatusCode, request::Parts};
 use kogge_apiserver::{
     Authorization, Body, Config, User,
     audit::{self, Audit, Policy},
+    authn::StaticTokens,
     pki::{Authority, Identity},
     serve::{Extensions, ExtraRoutes, Incoming, Limited, Limits, Serving, TlsConfig, listen_with},
     status::Failure,
@@ -79,8 +80,13 @@ impl Server {
             expiry_grace_group: None,
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let extensions =
-            Extensions { extra_routes: Some(Arc::new(Echo)), limits, ..Extensions::default() };
+        let ann = User { name: "ann".into(), ..User::default() };
+        let extensions = Extensions {
+            extra_routes: Some(Arc::new(Echo)),
+            tokens: vec![Arc::new(StaticTokens([("t0ken".to_owned(), ann)].into()))],
+            limits,
+            ..Extensions::default()
+        };
         let serving = listen_with(api.server.clone(), listener, &tls, extensions).unwrap();
         Self { api, serving, authority }
     }
@@ -290,17 +296,25 @@ async fn stopping_server_finishes_requests() {
 }
 
 #[tokio::test]
-async fn idle_connection_with_a_certificate_outlasts_an_anonymous_one() {
+async fn idle_connection_with_a_certificate_or_a_token_outlasts_an_anonymous_one() {
     let server = Server::start(Limits::default()).await;
-    let mut known = server.connect(Some("system:masters")).await;
-    let mut anonymous = server.connect(None).await;
-    for stream in [&mut known, &mut anonymous] {
-        stream.write_all(b"GET /healthz HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
+    let open = async |group, headers: &str| {
+        let mut stream = server.connect(group).await;
+        let head = format!("GET /healthz HTTP/1.1\r\nhost: x\r\n{headers}\r\n");
+        stream.write_all(head.as_bytes()).await.unwrap();
         stream.read_u8().await.unwrap();
+        stream
+    };
+    let token = "authorization: Bearer t0ken\r\n";
+    let known = [(open(Some("system:masters"), "").await, ""), (open(None, token).await, token)];
+    for mut unknown in [open(None, "").await, open(None, "authorization: Bearer x\r\n").await] {
+        rest(&mut unknown).await;
     }
-    rest(&mut anonymous).await;
-    known.write_all(b"GET /echo HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").await.unwrap();
-    assert!(rest(&mut known).await.ends_with("ann"));
+    for (mut stream, headers) in known {
+        let head = format!("GET /echo HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{headers}\r\n");
+        stream.write_all(head.as_bytes()).await.unwrap();
+        assert!(rest(&mut stream).await.ends_with("ann"), "{head}");
+    }
 }
 
 #[tokio::test]

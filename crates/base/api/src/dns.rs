@@ -86,7 +86,7 @@ pub struct DnsCluster {
     /// Instances that deliver the object, and then its routes and Services.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub instances: Vec<ObjectKey>,
-    /// Hash of the path that only this cluster had when its instance joined the name.
+    /// Hash of the path that only this cluster had when it joined the name, or the name moved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
     /// Time since which the cluster serves.

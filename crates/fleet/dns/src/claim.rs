@@ -105,15 +105,18 @@ impl Claim {
         self.held()?.status.on(&offer.sight.as_ref()?.cluster)
     }
 
-    /// A cluster keeps its first record, since a root changes before the instances below it.
-    pub(crate) fn record_environments(&self, rows: &mut [DnsCluster]) {
-        for row in rows
-            .iter_mut()
-            .filter(|it| it.state != Listing::OtherInputs && it.environment.is_none())
-        {
+    /// Records a cluster's environment when it joins the name, and when the name gets a new origin.
+    /// In between the record stays, since a root changes before the instances below it.
+    pub(crate) fn record_environments(&self, lead: &Offer, rows: &mut [DnsCluster]) {
+        let has_new_origin = self.held().is_some_and(|it| it.spec.origin != lead.origin);
+        for row in rows.iter_mut().filter(|it| it.state != Listing::OtherInputs) {
             let is_own =
                 |offer: &&Offer| offer.sight.as_ref().is_some_and(|it| it.cluster == row.name);
-            row.environment = self.offers.iter().find(is_own).and_then(|it| it.environment.clone());
+            let Some(offer) = self.offers.iter().find(is_own) else { continue };
+            let joins = self.was_member(offer) != Some(true);
+            if joins || has_new_origin || row.environment.is_none() {
+                row.environment.clone_from(&offer.environment);
+            }
         }
     }
 

@@ -177,7 +177,7 @@ fn list_clusters(seen: &Observed, claim: &Claim, next: &mut DnsName) {
         sights: claim.sights(lead),
         is_preferred: &|it| is_preferred(next, &seen.clusters, it),
     });
-    claim.record_environments(&mut next.status.clusters);
+    claim.record_environments(lead, &mut next.status.clusters);
     let listed: Vec<&str> = next.status.listed().map(|it| it.name.as_str()).collect();
     next.status.points_to = listed.join(",");
 }

@@ -156,10 +156,12 @@ fn restored_name_returns_only_to_its_application() {
     assert_eq!([after(&mut seen, 0), after(&mut seen, 1)], ["AAAA[::4]"; 2]);
 }
 
+fn within(environment: &str, offer: Offer) -> Offer {
+    Offer { environment: Some(environment.into()), ..offer }
+}
+
 #[test]
 fn cluster_with_a_new_path_stands_in_unless_it_has_changed_its_environment() {
-    let within =
-        |environment: &str, offer| Offer { environment: Some(environment.into()), ..offer };
     for (environment, want) in [("prod", "AAAA[::2]"), ("staging", "AAAA[::1]")] {
         let mut seen = start();
         seen.claims[0].offers =
@@ -170,6 +172,26 @@ fn cluster_with_a_new_path_stands_in_unless_it_has_changed_its_environment() {
         seen.claims[0].offers[0].is_held = true;
         seen.claims[0].offers[0].sight = Some(Sight::new("::1", Health::Down("dead".into())));
         assert_eq!(after(&mut seen, 0), want);
+    }
+}
+
+#[test]
+fn environment_that_all_clusters_have_moved_to_counts_for_the_next_path() {
+    for (first, last) in [(0, 1), (1, 0)] {
+        let addresses = ["::1", "::2"];
+        let mut seen = start();
+        seen.claims[0].offers = addresses.map(|it| within("prod", offer(it, "a@v1", 0))).into();
+        after(&mut seen, 0);
+        for index in [first, last] {
+            seen.claims[0].offers[index] = within("live", offer(addresses[index], "b@v1", 0));
+            after(&mut seen, 0);
+        }
+        assert_eq!(after(&mut seen, 999), "AAAA[::1,::2]");
+
+        seen.claims[0].offers[0].is_held = true;
+        seen.claims[0].offers[0].sight = Some(Sight::new("::1", Health::Down("dead".into())));
+        seen.claims[0].offers[1] = within("live", offer("::2", "c@v1", 0));
+        assert_eq!(after(&mut seen, 0), "AAAA[::2]");
     }
 }
 

@@ -217,6 +217,7 @@ fn frozen_cluster_keeps_its_release_until_it_opens() {
     hub.apply(web("3"));
     rig.pass_seconds(20);
     let ended = hub.kogge("identity recovered");
+    assert!(ended.is_success, "{ended:?}");
     assert_eq!((ended.out + &ended.err).matches("member1 may run a newer release").count(), 1);
     rig.pass_seconds(60);
     cluster.shows("get deploy web -o wide", "web:2");

@@ -110,7 +110,7 @@ Examples:
 
 pub const GET: &str = "\
 Examples:
-  kogge get pvc -A                The volume claims of all clusters
+  kogge get pvc -A                The PVCs of all clusters
   kogge get service web -n shop   One Service, with its address on each cluster
   kogge get certificates.cert-manager.io -A --clusters 'eu-*' -o yaml";
 

@@ -54,7 +54,7 @@ fn with_volumes(spec: Schema) -> Schema {
         ("snapshotMoveData", switch("Move snapshots to the location.")),
         ("snapshotVolumes", switch("Take snapshots of volumes.")),
         ("uploaderConfig", anything(&unsupported("Settings for copies of files."))),
-        ("volumeGroupSnapshotLabelKey", setting("Label that groups volume claims.")),
+        ("volumeGroupSnapshotLabelKey", setting("Label that groups PVCs.")),
         ("volumeSnapshotLocations", names(&unsupported("Locations of snapshots."))),
     ])
 }

@@ -52,7 +52,7 @@ Fields of -o json and -o yaml. Later releases keep these and may add others:
   failover           moves off failed clusters, finished or waiting
   clusters[]         name, state, applied, replicas, ready, message, revision
   dns[]              name, published, summary, clusters[]: where a name in DNS points
-  waitsFor[]         volume claims that are not bound, or the wait of a parent
+  waitsFor[]         PVCs that are not bound, or the wait of a parent
   waitingPods[]      cluster, count, reason, message: the node autoscaler's answer
   wrong[]            conditions that report a problem
   events[]           time, type, reason, message; the newest first

@@ -195,7 +195,7 @@ async fn warnings(request: &Request<'_>) -> Result<Vec<String>> {
     const GENERAL: &str = "Old copies are deleted without waiting for the new ones. A failover \
         uses only the chosen clusters. Services keep their own placement.";
     const VOLUMES: &str = "The data of its volumes does not move. A cluster that loses the \
-        workload may delete the volume claims with their data.";
+        workload may delete the PVCs with their data.";
     let has_volumes = !kogge_why::volume_claims(&request.object).is_empty()
         || !items(&request.object, "/spec/volumeClaimTemplates").is_empty();
     let mut warnings = vec![GENERAL.to_owned()];

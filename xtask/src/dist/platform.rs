@@ -95,7 +95,8 @@ impl Platform {
     /// Builds `kogge` and returns its path.
     pub fn build(self, profile: &str) -> anyhow::Result<PathBuf> {
         eprintln!("+ build kogge for {} with the profile {profile}", self.name());
-        let mut cargo = run::cargo(&["build", "--locked", "--package", "kogge"]);
+        // With the features of the whole workspace, this is the binary that the benches measure.
+        let mut cargo = run::cargo(&["build", "--locked", "--workspace", "--bin", "kogge"]);
         cargo.args(["--profile", profile, "--message-format", "json-render-diagnostics"]);
         if !self.is_host() {
             let target = self.target();

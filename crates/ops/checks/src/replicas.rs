@@ -63,11 +63,11 @@ mod tests {
         with(with(base, own), json!({"spec": spec}))
     }
 
-    fn fleet(pods: &[Value], is_packed: bool) -> Snapshot {
+    fn fleet(pods: &[Value], ready: i64, is_packed: bool) -> Snapshot {
         let mut snapshot = fixture::cluster("");
         let usage = json!({"containers": [{"name": "app", "usage": {"cpu": "9"}}]});
         let others = [
-            (DEPLOYMENT, deployment(1)),
+            (DEPLOYMENT, deployment(ready)),
             (SERVICE, service()),
             (NAMESPACE, object(NAMESPACE, "shop", json!({}))),
             (POD_METRICS, object(POD_METRICS, "web-7d4-01", usage)),
@@ -100,7 +100,7 @@ mod tests {
         pods.push(replica(12, crashing("Error", 1), &specs[0]));
         let rules: Vec<_> = rules().collect();
         let [packed, separate] = [true, false]
-            .map(|it| output::json(&report(&fleet(&pods, it), &rules, &Exceptions::default())));
+            .map(|it| output::json(&report(&fleet(&pods, 1, it), &rules, &Exceptions::default())));
         assert_eq!(packed, separate);
         for name in ["web-7d4-01", "web-7d4-05", "gone", "web-7d4-10", "web-7d4-12"] {
             assert!(packed.contains(name), "{name} has no finding");
@@ -109,9 +109,9 @@ mod tests {
 
     #[test]
     fn the_rules_parse_one_of_any_number_of_replicas() {
-        for count in [3, 60] {
+        for (count, ready) in [(3, 1), (60, 1), (60, 0)] {
             let pods: Vec<_> = (2..count).map(|it| replica(it, pod(), &json!({}))).collect();
-            let snapshot = fleet(&pods, true);
+            let snapshot = fleet(&pods, ready, true);
             for rule in rules() {
                 fixture::findings(rule, &snapshot);
             }

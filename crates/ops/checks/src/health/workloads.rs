@@ -107,7 +107,7 @@ fn failed_probes(cluster: &Cluster) -> BTreeMap<ObjectKey, String> {
         let container = Container::all(pod).find(|it| it.has_lost_readiness(pod))?;
         Some((fault::workload(pod)?, container.name().to_owned()))
     };
-    cluster.all(POD).iter().filter(|it| !is_deleted(it)).filter_map(of_pod).collect()
+    cluster.troubled_pods().filter(|it| !is_deleted(it)).filter_map(of_pod).collect()
 }
 
 fn unavailable(snapshot: &Snapshot, cluster: &Cluster) -> Vec<Finding> {

@@ -206,7 +206,8 @@ async fn fan_out(store: &Arc<Embedded>) {
         (Instant::now() < end).then(|| put(n.wrapping_mul(7_919) % OBJECTS, now))
     })
     .await;
-    store.txn(put(0, u64::MAX)).await.expect("written");
+    // This write ends the watchers. Object 0 is a Secret, which they would not receive.
+    store.txn(put(1, u64::MAX)).await.expect("written");
     let seen = watchers.join_all().await;
     let behind = seen.iter().filter(|it| it.1).count();
     let waits: Vec<Duration> = seen.into_iter().flat_map(|it| it.0).collect();

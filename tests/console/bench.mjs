@@ -156,10 +156,11 @@ await timeToScreen("a cordoned node", "/ui/clusters/member1", async (index) => {
 (await fleet.wire("member77"))();
 await page.goto("/ui/");
 await shows(page, "header", "1 not ready");
+// The tests' texts for these pages hold only in a fleet of three clusters.
+const TEXTS = { "applications-of-templates": "my-project", browse: "service-0" };
 for (const [name, path, text] of PAGES) {
   await page.goto(path);
-  // The text of this page counts the three clusters of the tests.
-  await shows(page, "main", name === "applications-of-templates" ? "my-project" : text);
+  await shows(page, "main", TEXTS[name] ?? text);
   await audit(page, `large-${name}`);
 }
 await Promise.all([browser.close(), fleet.stop()]);

@@ -223,7 +223,7 @@ fn pages(store: &Embedded) {
     let mut after = None;
     let mut count = 0;
     loop {
-        let query = RangeQuery { prefix: "/apps/".into(), after, limit: 500, at };
+        let query = RangeQuery { prefix: "/".into(), after, limit: 500, at };
         let page = store.range(&query).expect("kept");
         count += page.entries.len();
         after = page.entries.last().map(|it| it.key.clone());

@@ -129,11 +129,20 @@ impl Node {
     /// Runs a line of the shell on the node, in the site's folder, and again whenever it ends. It
     /// ends with the node, and writes to the log `name`.
     pub fn keep_running(&self, name: &str, line: &str) -> anyhow::Result<()> {
-        let (init, _) = self.running.as_ref().context("the node does not run")?;
         let script = format!(r#"while :; do {line}; sleep 1; done >>"$LOG" 2>&1 </dev/null &"#);
+        run::output(self.shell(&script)?.env("LOG", self.logs().join(name))).map(drop)
+    }
+
+    /// Sets a value below `/proc/sys/net`, in the node's own network namespace.
+    pub fn set_network_option(&self, path: &str, value: u32) -> anyhow::Result<()> {
+        run::output(&mut self.shell(&format!("echo {value} >/proc/sys/net/{path}"))?).map(drop)
+    }
+
+    fn shell(&self, script: &str) -> anyhow::Result<Command> {
+        let (init, _) = self.running.as_ref().context("the node does not run")?;
         let mut shell = site::enter(*init, self.site.dir());
-        shell.env("HOME", self.site.dir()).env("LOG", self.logs().join(name));
-        run::output(shell.args(["bash", "-c", &script])).map(drop)
+        shell.env("HOME", self.site.dir()).args(["bash", "-c", script]);
+        Ok(shell)
     }
 
     /// The `bootID` that the kubelet reports in this run of the node.

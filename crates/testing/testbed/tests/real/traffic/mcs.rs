@@ -125,6 +125,13 @@ fn wait_for_both_pods(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
+/// Linux remembers the endpoint of an unanswered connection for two minutes. A later request that
+/// happens to get the same source port would go there again, whatever the slices contain.
+fn shorten_connection_tracking(fleet: &mut Fleet, cluster: &str) -> Result<()> {
+    let node = &fleet.cluster(cluster).nodes[0];
+    node.set_network_option("netfilter/nf_conntrack_tcp_timeout_syn_sent", 3)
+}
+
 fn check_recovery(fleet: &Fleet, cluster: &str, loss: f64) -> Result<()> {
     let log = fleet.on(cluster, "kubectl -n cart logs client")?;
     let starts = |result: &str| -> Vec<f64> {
@@ -159,6 +166,7 @@ fn requests_succeed_again_after_the_hub_dies_with_a_cluster() {
         it.apply(&(application("cart", "ClusterIP", "") + &placement + EXPORT))?;
         it.wait_rollout("us", "cart", "deployment/cart")?;
         for cluster in SURVIVORS {
+            shorten_connection_tracking(it, cluster)?;
             wait("the client is created", || it.on(cluster, &apply(CLIENT)))?;
         }
         wait_for_both_pods(it)

@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 
 use crate::{
     config::{Config, Server},
-    pace::{LONGEST, Pace},
+    pace::{Call, LONGEST, Pace},
     wire,
 };
 
@@ -71,7 +71,8 @@ impl Members {
         let (turn, channel) = self.channel().await?;
         let request = request.encode_to_vec();
         let call = async move { channel.call(method, request, LONGEST).await };
-        let answer = self.pace.run(method == wire::TXN, call).await;
+        let kind = if method == wire::TXN { Call::Write } else { Call::Read };
+        let answer = self.pace.run(kind, call).await;
         self.decode(turn, answer.unwrap_or_else(|| Err(Status::deadline_exceeded(""))))
     }
 
@@ -113,8 +114,9 @@ impl Members {
             let stream = config.dial(&server).await?;
             Channel::open(stream, server.origin, usize::MAX).await.map_err(|it| chain(&it))
         };
-        let late = || Err(format!("no connection within {}", format_go(self.pace.limit())));
-        let channel = self.pace.run(false, connect).await.unwrap_or_else(late);
+        let late =
+            || Err(format!("no connection within {}", format_go(self.pace.limit(Call::Connect))));
+        let channel = self.pace.run(Call::Connect, connect).await.unwrap_or_else(late);
         let channel = channel.map_err(|reason| self.failed(turn, &Status::unavailable(reason)))?;
         Ok(open.insert((turn, channel)).clone())
     }

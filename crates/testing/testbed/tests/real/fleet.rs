@@ -16,6 +16,10 @@ use kogge_testkit::skip;
 /// The tag that the charts use by default.
 pub const TAG: &str = env!("CARGO_PKG_VERSION");
 
+const GUIDE: &str = "run-on-kubernetes.md";
+
+const SINGLE_HUB: &str = "deployment/kogge-hub";
+
 const IMAGE: &str = "--set image.repository=registry.example.com/kogge";
 
 const CLUSTER_STATE: &str = r#"
@@ -126,27 +130,18 @@ impl Fleet {
 
     /// Installs the hub's chart on a cluster, and writes `fleet.yaml`.
     pub fn install_hub(&self, cluster: &str) -> Result<()> {
-        self.install_hub_as(cluster, "deployment/kogge-hub", "")
+        self.install_hub_as(cluster, SINGLE_HUB, "")
     }
 
     /// Like `install_hub`, with further flags of helm that make the hub this `workload`.
     pub fn install_hub_as(&self, cluster: &str, workload: &str, values: &str) -> Result<()> {
-        let install = format!(
-            r#"helm install kogge-hub "$(kogge chart hub)" --namespace kogge --create-namespace \
-                 {IMAGE} --set service.type=LoadBalancer --set 'names={{hub.example.com}}' {values}"#
-        );
-        self.on(cluster, &install)?;
+        let install = from_guide(GUIDE, "helm install kogge-hub")?;
+        self.on(cluster, &format!("{} {values}", install.trim_end()))?;
         let address = self.address(cluster, "kogge", "kogge-hub")?;
         self.testbed.site.add_name("hub.example.com", address.parse()?)?;
         self.wait_rollout(cluster, "kogge", workload)?;
-        let export = format!(
-            "
-            umask 077
-            hub='kubectl -n kogge exec {workload} --'
-            $hub cat /var/lib/kogge/data/kubeconfig > fleet.yaml
-            $hub kogge identity export - --data-dir /var/lib/kogge/data > identity.json
-            test -s identity.json && kubectl --kubeconfig fleet.yaml get clusters"
-        );
+        let mut export = from_guide(GUIDE, "identity export")?.replace(SINGLE_HUB, workload);
+        export += "test -s identity.json && kubectl --kubeconfig fleet.yaml get clusters";
         wait("the hub answers", || self.on(cluster, &export)).map(drop)
     }
 
@@ -272,4 +267,14 @@ fn report(start: Instant, name: &str) {
 #[expect(clippy::disallowed_methods, reason = "other processes run in real time")]
 fn now() -> Instant {
     Instant::now()
+}
+
+/// The first block of code in a guide that contains `text`.
+pub fn from_guide(page: &str, text: &str) -> Result<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/guide").join(page);
+    let guide = fs::read_to_string(path).with_context(|| format!("could not read {page}"))?;
+    let block = guide.split("```").skip(1).step_by(2).find(|it| it.contains(text));
+    let block = block.and_then(|it| it.split_once('\n'));
+    let (_language, code) = block.with_context(|| format!("{page} has no block with {text}"))?;
+    Ok(code.to_owned())
 }

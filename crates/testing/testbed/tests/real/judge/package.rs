@@ -12,8 +12,7 @@ use super::{
 };
 use crate::{
     add_on,
-    fleet::{self, Fleet, TAG, contains, wait, wait_for},
-    traffic::from_guide,
+    fleet::{self, Fleet, TAG, contains, from_guide, wait, wait_for},
 };
 
 const PROCESSES: &str = "sudo systemctl show --property=MainPID --value kogge-hub kogge-agent";

@@ -19,8 +19,7 @@ use super::{
 };
 use crate::{
     add_on, environments,
-    fleet::{self, Fleet, TAG, contains, wait, wait_for},
-    traffic::from_guide,
+    fleet::{self, Fleet, TAG, contains, from_guide, wait, wait_for},
 };
 
 /// Environment variable with the binary of the last release. Without it, the upgrade goes from one
@@ -34,7 +33,11 @@ const CLUSTER_KINDS: &str = "namespaces,crds,validatingwebhookconfigurations,dep
     replicasets,jobs,pods,services,pvc";
 
 const HUB_KINDS: &str = "clusters,namespaces,deployments,services,resourcebindings,\
-    gitrepositories,kustomizations,helmreleases,stagedrollouts,backups";
+    gitrepositories,kustomizations,helmreleases,stagedrollouts,backups,propagationpolicies,\
+    clusterpropagationpolicies,secrets,configmaps";
+
+/// A rollout that starts again soon stops in the same place, and only its revisions tell.
+const ROLLOUT_STATE: &str = ",:.status.phase,:.status.revision,:.status.stages[*].revision";
 
 #[derive(Clone, Copy)]
 enum Store {
@@ -68,7 +71,8 @@ impl Objects {
             let lines = listed.lines().filter(|it| !it.starts_with("kogge"));
             on_clusters.extend(lines.map(|it| format!("{cluster} {it}")));
         }
-        let on_hub = fleet.hub(&list(HUB_KINDS, ""))?.lines().map(str::to_owned).collect();
+        let lists = [list(HUB_KINDS, ""), list("stagedrollouts", ROLLOUT_STATE)].join("\n");
+        let on_hub = fleet.hub(&lists)?.lines().map(str::to_owned).collect();
         Ok(Self { on_hub, on_clusters })
     }
 
@@ -77,7 +81,7 @@ impl Objects {
         let changed: Vec<_> = self.on_clusters.symmetric_difference(&now.on_clusters).collect();
         ensure!(changed.is_empty(), "the clusters have changed: {changed:#?}");
         let lost: Vec<_> = self.on_hub.difference(&now.on_hub).collect();
-        ensure!(lost.is_empty(), "the hub has lost {lost:#?}");
+        ensure!(lost.is_empty(), "the hub has lost or changed {lost:#?}");
         Ok(())
     }
 }
@@ -205,8 +209,12 @@ fn undo_rollouts(fleet: &Fleet) -> Result<()> {
     for rollout in ROLLOUTS {
         fleet.hub(&format!("kogge rollout undo {rollout}"))?;
     }
-    let images = fleet.on("eu-1", "kubectl get deployments -A -o wide")?;
-    ensure!(!images.contains("nginx:missing"), "the bad release is left:\n{images}");
+    check_no_bad_release(fleet, "eu-1")
+}
+
+fn check_no_bad_release(fleet: &Fleet, cluster: &str) -> Result<()> {
+    let images = fleet.on(cluster, "kubectl get deployments -A -o wide")?;
+    ensure!(!images.contains("nginx:missing"), "{cluster} has the bad release:\n{images}");
     Ok(())
 }
 
@@ -227,7 +235,8 @@ fn play(store: Store) {
     let Some(mut fleet) = Fleet::start(&CLUSTERS.map(|it| Shape::new(it, 1))) else { return };
     let _etcd = matches!(store, Store::Etcd).then(|| replicas::start_etcd(&fleet).unwrap());
     fleet.step("the new image is built", |it| it.use_binary(&new, &[tag]));
-    fleet.step("the old version is installed", |it| install(it, &old, store));
+    let installed = format!("version {} is installed", version(&old));
+    fleet.step(&installed, |it| install(it, &old, store));
     fleet.step("templates and instances run", |it| start_workloads(it));
     fleet.step("a rollout of each has stopped", |it| stop_rollouts(it));
     fleet.step("the fleet is backed up", |it| back_up(it));
@@ -243,7 +252,8 @@ fn play(store: Store) {
     fleet.step("both rollouts are undone", |it| undo_rollouts(it));
     fleet.step("the freeze ends, and the cluster follows", |it| {
         it.hub("kogge unfreeze us-1")?;
-        wait_for_changes(it, "us-1")
+        wait_for_changes(it, "us-1")?;
+        run::throughout(Duration::from_secs(10), || check_no_bad_release(it, "us-1"))
     });
     fleet.step("the old backup passes a drill, and restores a Secret", |it| restore(it));
 }

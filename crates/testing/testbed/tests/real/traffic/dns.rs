@@ -11,9 +11,9 @@ use anyhow::{Result, ensure};
 use kogge_testbed::{Shape, run::throughout, site, tools};
 use kogge_testkit::{Process, process::Leash};
 
-use super::{application, from_guide, hub_line, policy, programs, run_agent, uptime, wait_for_hub};
+use super::{application, hub_line, policy, programs, run_agent, uptime, wait_for_hub};
 use crate::environments;
-use crate::fleet::{self, Fleet, timed, wait};
+use crate::fleet::{self, Fleet, from_guide, timed, wait};
 
 const GUIDE: &str = "dns.md";
 const NAMES: [&str; 3] = ["web", "till", "solo"];

@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result, ensure};
 use kogge_testbed::{Shape, run::throughout, site, tools};
 use serde_json::json;
 
-use super::{application, from_guide, hub_line, policy, programs, run_agent, uptime, wait_for_hub};
-use crate::fleet::{self, Fleet, TAG, apply, contains, wait, wait_for};
+use super::{application, hub_line, policy, programs, run_agent, uptime, wait_for_hub};
+use crate::fleet::{self, Fleet, TAG, apply, contains, from_guide, wait, wait_for};
 
 const GUIDE: &str = "services.md";
 const CASES: usize = 28;

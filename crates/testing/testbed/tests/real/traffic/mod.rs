@@ -5,7 +5,7 @@ mod dns;
 mod mcs;
 
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::{env, fs};
 
 use anyhow::{Context as _, Result};
@@ -17,16 +17,6 @@ use crate::fleet::{Fleet, wait};
 fn programs(variable: &str) -> Option<PathBuf> {
     let missing = format!("{variable} is not set; cargo xtask judge sets it");
     skip::unless(env::var_os(variable).map(PathBuf::from), &missing)
-}
-
-/// The first block of code in a guide that contains `text`.
-pub fn from_guide(page: &str, text: &str) -> Result<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/guide").join(page);
-    let guide = fs::read_to_string(path).with_context(|| format!("could not read {page}"))?;
-    let block = guide.split("```").skip(1).step_by(2).find(|it| it.contains(text));
-    let block = block.and_then(|it| it.split_once('\n'));
-    let (_language, code) = block.with_context(|| format!("{page} has no block with {text}"))?;
-    Ok(code.to_owned())
 }
 
 /// The line of the shell that runs a hub.

@@ -83,7 +83,8 @@ impl Scene {
                      {.status.conditions[?(@.type=='Ready')].message}";
         let get = [&["get", kind, "-n", "shop", "-o", ready], names].concat();
         let mut last = String::new();
-        wait_until(SOON, &format!("{kind} {names:?} reports {text:?}"), || {
+        // A refusal takes up to ten seconds of a core, of which a busy machine gives only a share.
+        wait_until(3 * SOON, &format!("{kind} {names:?} reports {text:?}"), || {
             let ended = self.hub.running.process.status().unwrap();
             assert_eq!(ended, None, "the hub has ended: {}", self.hub.running.process.log_tail(3));
             let messages = self.hub.api.kubectl(&get).result().ok().filter(|it| *it != last)?;

@@ -33,7 +33,7 @@ const CLUSTER_KINDS: &str = "namespaces,crds,validatingwebhookconfigurations,dep
     replicasets,jobs,pods,services,pvc";
 
 const HUB_KINDS: &str = "clusters,namespaces,deployments,services,resourcebindings,\
-    gitrepositories,kustomizations,helmreleases,stagedrollouts,backups,propagationpolicies,\
+    gitrepositories,kustomizations,helmreleases,backups,propagationpolicies,\
     clusterpropagationpolicies,secrets,configmaps";
 
 /// A rollout that starts again soon stops in the same place, and only its revisions tell.
@@ -231,11 +231,12 @@ fn restore(fleet: &Fleet) -> Result<()> {
 fn play(store: Store) {
     let Some(new) = fleet::binary() else { return };
     let old = env::var_os(OLD_BINARY).map_or_else(|| new.clone(), PathBuf::from);
-    let tag = if version(&old) == TAG { "next" } else { TAG };
+    let old_version = version(&old);
+    let tag = if old_version == TAG { "next" } else { TAG };
     let Some(mut fleet) = Fleet::start(&CLUSTERS.map(|it| Shape::new(it, 1))) else { return };
     let _etcd = matches!(store, Store::Etcd).then(|| replicas::start_etcd(&fleet).unwrap());
     fleet.step("the new image is built", |it| it.use_binary(&new, &[tag]));
-    let installed = format!("version {} is installed", version(&old));
+    let installed = format!("version {old_version} is installed");
     fleet.step(&installed, |it| install(it, &old, store));
     fleet.step("templates and instances run", |it| start_workloads(it));
     fleet.step("a rollout of each has stopped", |it| stop_rollouts(it));

@@ -26,6 +26,7 @@ mod rest;
 mod scale;
 mod shop;
 mod successors;
+mod tally;
 mod tenants;
 
 /// The binary's allocator. The system's takes an eighth of a history's time.

@@ -14,7 +14,10 @@ use std::{collections::BTreeMap, env, time::Duration};
 use kogge_rig::{Dice, Rig};
 
 use self::{promises::Promises, steps::Story};
-use crate::objects::{self, CLUSTERS};
+use crate::{
+    objects::{self, CLUSTERS},
+    tally::Tally,
+};
 
 /// The seeds of the two long tests, as `FIRST..END`.
 const SEEDS: &str = "KOGGE_HISTORIES";
@@ -41,7 +44,7 @@ fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
         story.log.push(format!("wait {millis} ms"));
         rig.pass(Duration::from_millis(millis));
         promises.check_survivors(&rig);
-        story.log.extend((!promises.broken.is_empty()).then(|| "(broken by now)".to_owned()));
+        story.log.extend((!promises.tally.broken.is_empty()).then(|| "(broken by now)".to_owned()));
         operators::run(&rig, story, promises);
         if rig.is_working() && dice.below(4) == 0 {
             story.log.push("calm".to_owned());
@@ -51,6 +54,7 @@ fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
                 promises.check_placement(&rig);
             }
         }
+        promises.tally.end_step();
     }
     story.log.push("repair everything".to_owned());
     rig.repair();
@@ -63,38 +67,36 @@ fn play(seed: u64, story: &mut Story, promises: &mut Promises) {
     promises.check_survivors(&rig);
     promises.check_status(&rig);
     promises.check_end(&rig);
+    promises.tally.end_step();
 }
 
-/// Returns the number of promises that were at stake.
-fn play_all(seeds: &[u64]) -> usize {
+fn play_all(seeds: &[u64]) -> Tally {
     let mut broken = BTreeMap::<_, Vec<_>>::new();
-    let mut checked = BTreeMap::<_, usize>::new();
+    let mut total = Tally::default();
     for seed in seeds {
         let mut story = Story::default();
         let mut promises = Promises::default();
         play(*seed, &mut story, &mut promises);
-        for (promise, facts) in promises.broken {
+        total.add(&promises.tally);
+        for (promise, facts) in promises.tally.broken {
             let earlier = broken.entry(promise).or_default();
             if earlier.is_empty() {
                 eprintln!("seed {seed}: {promise}: {facts}\n  {}", story.log.join("\n  "));
             }
             earlier.push(*seed);
         }
-        for (what, count) in promises.checked {
-            *checked.entry(what).or_default() += count;
-        }
     }
-    eprintln!("{} histories checked {checked:?}", seeds.len());
+    total.print(&promises::FLOORS);
     assert!(
         broken.is_empty(),
         "cargo xtask soak histories --seeds 7..8 plays one again: {broken:?}"
     );
-    checked.len()
+    total
 }
 
 #[track_caller]
 fn check_all_promises(seeds: &[u64]) {
-    assert_eq!(play_all(seeds), promises::CHECKS, "a promise was never at stake");
+    play_all(seeds).check_floors(&promises::FLOORS);
 }
 
 /// Plays every second seed, so that two tests share two cores.

@@ -9,7 +9,10 @@ use kogge_rig::Rig;
 use serde_json::Value;
 
 use super::operators::pods_of;
-use crate::objects::{self, CLUSTERS, TEMPLATES, cluster_key, key};
+use crate::{
+    objects::{self, CLUSTERS, TEMPLATES, cluster_key, key},
+    tally::{Floor, Tally},
+};
 
 const FOREIGN: &str = "an object that kogge did not apply stays";
 const DATA: &str = "data stays without a request";
@@ -17,7 +20,8 @@ const ORPHANS: &str = "orphaned pods stay";
 const DELETED: &str = "a deleted object goes";
 const ALLOWED: &str = "an object runs only where its policy allows it";
 const GREEN: &str = "the hub is not greener than a cluster";
-pub const CHECKS: usize = 6;
+pub const FLOORS: [Floor; 6] =
+    [(FOREIGN, 0), (DATA, 0), (ORPHANS, 0), (DELETED, 0), (ALLOWED, 0), (GREEN, 0)];
 
 /// The time in which the hub stores a deletion.
 const UNSTORED: SignedDuration = SignedDuration::from_millis(1_500);
@@ -44,10 +48,7 @@ pub struct Promises {
     requested: BTreeMap<&'static str, usize>,
     /// The copies of deleted templates, with the time of the deletion.
     doomed: Vec<(Place, Timestamp)>,
-    /// How often each promise was at stake.
-    pub checked: BTreeMap<&'static str, usize>,
-    /// The facts of the first breach of each promise.
-    pub broken: BTreeMap<&'static str, String>,
+    pub tally: Tally,
 }
 
 fn copy(cluster: &'static str, live: &Value) -> Place {
@@ -66,13 +67,6 @@ fn is_managed(live: &Value) -> bool {
 }
 
 impl Promises {
-    fn check(&mut self, promise: &'static str, holds: bool, facts: impl FnOnce() -> String) {
-        *self.checked.entry(promise).or_default() += 1;
-        if !holds {
-            self.broken.entry(promise).or_insert_with(facts);
-        }
-    }
-
     pub fn protect(&mut self, cluster: &'static str, live: Option<Value>, protection: Protection) {
         let living = live.filter(|it| !object::is_deleting(it));
         self.protected.extend(living.map(|it| (copy(cluster, &it), protection)));
@@ -147,7 +141,7 @@ impl Promises {
                 Protection::Orphaned => ORPHANS,
             };
             let stays = has(rig, cluster, &key, &uid);
-            self.check(promise, stays, || format!("{key} is gone from {cluster}"));
+            self.tally.expect(promise, stays, || format!("{key} is gone from {cluster}"));
         }
     }
 
@@ -167,7 +161,8 @@ impl Promises {
                 let holds = is_green(&live) && version(&live) == version(&template);
                 let here = &template["status"];
                 let there = &live["status"];
-                self.check(GREEN, holds, || format!("{key} has {here}, and on {cluster} {there}"));
+                self.tally
+                    .expect(GREEN, holds, || format!("{key} has {here}, and on {cluster} {there}"));
             }
         }
     }
@@ -176,7 +171,7 @@ impl Promises {
     pub fn check_end(&mut self, rig: &Rig) {
         for ((cluster, key, uid), _) in self.doomed.clone() {
             let stays = has(rig, cluster, &key, &uid);
-            self.check(DELETED, !stays, || format!("{key} is still on {cluster}"));
+            self.tally.expect(DELETED, !stays, || format!("{key} is still on {cluster}"));
         }
         self.check_placement(rig);
     }
@@ -220,7 +215,7 @@ impl Promises {
             let follows = key.name == "key" && has_workload(rig, cluster);
             let facts =
                 || format!("{key} is on {cluster}: {} {}", binding["spec"], binding["status"]);
-            self.check(ALLOWED, !runs || is_leaving || keeps_share || follows, facts);
+            self.tally.expect(ALLOWED, !runs || is_leaving || keeps_share || follows, facts);
         }
     }
 }

@@ -31,6 +31,7 @@ use self::{
     steps::Step,
     world::{State, World},
 };
+use crate::tally::Tally;
 
 /// The seeds of the long tests, as `FIRST..END`.
 const SEEDS: &str = "KOGGE_HISTORIES";
@@ -82,6 +83,7 @@ fn play(history: &[(Step, u64)], way: Way) -> Promises {
             if *seconds >= promises::CALM {
                 promises.check_status(&world);
             }
+            promises.tally.end_step();
         }
         for step in world.repairs() {
             let outcome = world.take(step);
@@ -94,6 +96,7 @@ fn play(history: &[(Step, u64)], way: Way) -> Promises {
         promises.check(&world);
         promises.check_status(&world);
         promises.check_end(&world);
+        promises.tally.end_step();
         promises
     };
     thread::scope(|scope| scope.spawn(run).join().unwrap())
@@ -104,7 +107,8 @@ fn shortest(mut history: History, way: Way, promise: &str) -> History {
     for at in (0..history.len()).rev() {
         let mut shorter = history.clone();
         let (step, _) = shorter.remove(at);
-        if !matches!(step, Step::AddTraffic(_)) && play(&shorter, way).broken.contains_key(promise)
+        if !matches!(step, Step::AddTraffic(_))
+            && play(&shorter, way).tally.broken.contains_key(promise)
         {
             history = shorter;
         }
@@ -114,30 +118,29 @@ fn shortest(mut history: History, way: Way, promise: &str) -> History {
 
 fn check_seeds(seeds: Range<u64>, way: Way) {
     let mut played = BTreeMap::<_, usize>::new();
-    let mut checked = BTreeMap::<_, usize>::new();
+    let mut total = Tally::default();
     for seed in seeds.clone() {
         let history = history(seed, way);
         let promises = play(&history, way);
-        if let Some((promise, facts)) = promises.broken.first_key_value() {
+        if let Some((promise, facts)) = promises.tally.broken.first_key_value() {
             eprintln!("seed {seed}: {promise}: {facts}\nits steps: {history:?}");
             panic!("seed {seed}: these steps are enough: {:?}", shortest(history, way, promise));
         }
         for kind in promises.played {
             *played.entry(kind).or_default() += 1;
         }
-        for (promise, count) in promises.checked {
-            *checked.entry(promise).or_default() += count;
-        }
+        total.add(&promises.tally);
     }
-    eprintln!("the seeds {seeds:?} played {played:?}, and checked {checked:?}");
+    let mut floors = promises::FLOORS.to_vec();
+    floors.retain(|(promise, _)| way == Way::Rig || !promises::ONLY_ON_RIG.contains(promise));
+    eprintln!("the seeds {seeds:?} played {played:?}");
+    total.print(&floors);
     if seeds.count() >= ENOUGH {
         let moves = Step::moves(0).into_iter().chain(Step::routes(0)).filter(|_| way == Way::Rig);
         let all = Step::all(0, 0).into_iter().chain(moves).filter(|it| way.can_play(*it));
         let missing: Vec<_> = all.filter(|it| !played.contains_key(&it.kind())).collect();
         assert!(missing.is_empty(), "these steps were never played: {missing:?}");
-        let spared =
-            if way == Way::Rig { 0 } else { promises::OF_MOVES.len() + promises::OF_TRAFFIC.len() };
-        assert_eq!(checked.len() + spared, promises::ALL.len(), "a promise was never at stake");
+        total.check_floors(&floors);
     }
 }
 
@@ -209,7 +212,7 @@ fn former_faults_stay_mended() {
             (Rejoin(0), 40),
         ],
     ] {
-        assert_eq!(play(history, Way::Rig).broken, BTreeMap::new(), "{history:?}");
+        assert_eq!(play(history, Way::Rig).tally.broken, BTreeMap::new(), "{history:?}");
     }
 }
 
@@ -250,8 +253,8 @@ fn each_check_can_fail() {
     promises.check(&world);
     promises.check_status(&world);
     promises.check_end(&world);
-    let kept: Vec<_> =
-        promises::ALL.into_iter().filter(|it| !promises.broken.contains_key(it)).collect();
+    let all = promises::FLOORS.into_iter().map(|(promise, _)| promise);
+    let kept: Vec<_> = all.filter(|it| !promises.tally.broken.contains_key(it)).collect();
     assert_eq!(kept, [&[promises::UNDONE][..], &promises::OF_TRAFFIC].concat());
 }
 
@@ -264,14 +267,14 @@ fn checks_of_traffic_can_fail() {
         world.take(step);
         promises.watch(&world, 4);
     }
-    assert_eq!(promises.broken, BTreeMap::new());
+    assert_eq!(promises.tally.broken, BTreeMap::new());
     world.host.hub().annotate("cluster member1", "kogge.dev/dead-after=never");
     world.host.set_agent(0, false);
     world.host.cluster(0).delete("deployment site -n site");
     world.take(Step::CrashOrRecoverPods(1));
     promises.watch(&world, promises::CALM);
     promises.check_status(&world);
-    assert_eq!(promises::OF_TRAFFIC.map(|it| promises.broken.contains_key(it)), [true; 3]);
+    assert_eq!(promises::OF_TRAFFIC.map(|it| promises.tally.broken.contains_key(it)), [true; 3]);
 }
 
 /// An undone rollout makes no parent ready, so this check needs a history of its own.
@@ -286,9 +289,9 @@ fn check_of_undos_can_fail() {
     }
     world.settle(World::is_rolled_back);
     promises.check(&world);
-    assert_eq!(promises.broken, BTreeMap::new());
+    assert_eq!(promises.tally.broken, BTreeMap::new());
     world.take(Step::StopOrStartAgent(0));
     world.host.cluster(0).patch("configmap track", r#"{"data": {"version": "7"}}"#);
     promises.check(&world);
-    assert!(promises.broken.contains_key(promises::UNDONE));
+    assert!(promises.tally.broken.contains_key(promises::UNDONE));
 }

@@ -18,15 +18,18 @@ use super::{
     traffic,
     world::{State, World},
 };
+use crate::tally::{Floor, Tally};
 
 const STAYS: &str = "an object with an owner or with content keeps its uid";
 const FROZEN: &str = "a frozen cluster gets no new version";
 const PLANNED: &str = "each deletion was in a plan, or a user has asked for it";
-const GREEN: &str = "the hub is not greener than a cluster";
+const GREEN_PARENT: &str = "a parent is not greener than a cluster";
+const GREEN_TEMPLATE: &str = "a template is not greener than a cluster";
 const ARRIVES: &str = "each change arrives";
 const ALLOWED: &str = "an object runs only where its policy allows it";
 const ENDS: &str = "each removal ends";
-const SEEN: &str = "the hub calls nothing healthy whose pods crash";
+const SEEN_INSTANCE: &str = "no instance or parent is healthy while its pods crash";
+const SEEN_TEMPLATE: &str = "no template is ready while its pods crash";
 const LIMITED: &str = "a cluster that a tenant may not use keeps what it has, and gets nothing new";
 const SECRET: &str = "a Secret that nobody has shared stays in its place";
 const WHOLE: &str = "a running pod has the objects of its policy on its cluster";
@@ -36,11 +39,31 @@ pub const UNDONE: &str =
     "after a successful undo, no cluster has a version that nobody has approved";
 const RESTORED: &str = "a restore that has completed has brought its objects and volumes back";
 const PAUSED: &str = "kogge changes nothing in a namespace whose data is being restored";
-pub const OF_MOVES: [&str; 3] = [WHOLE, SERVES, ONCE];
 pub const OF_TRAFFIC: [&str; 3] = [NAMED, WITHDRAWN, IMPORTED];
-pub const ALL: [&str; 19] = [
-    STAYS, FROZEN, PLANNED, GREEN, SEEN, ARRIVES, ALLOWED, ENDS, LIMITED, SECRET, WHOLE, SERVES,
-    ONCE, UNDONE, RESTORED, PAUSED, NAMED, WITHDRAWN, IMPORTED,
+/// Histories with Helm have neither the application that moves nor traffic.
+pub const ONLY_ON_RIG: [&str; 6] = [WHOLE, SERVES, ONCE, NAMED, WITHDRAWN, IMPORTED];
+pub const FLOORS: [Floor; 21] = [
+    (STAYS, 0),
+    (FROZEN, 0),
+    (PLANNED, 0),
+    (GREEN_PARENT, 0),
+    (GREEN_TEMPLATE, 0),
+    (SEEN_INSTANCE, 0),
+    (SEEN_TEMPLATE, 0),
+    (ARRIVES, 0),
+    (ALLOWED, 0),
+    (ENDS, 0),
+    (LIMITED, 0),
+    (SECRET, 0),
+    (UNDONE, 0),
+    (RESTORED, 0),
+    (PAUSED, 0),
+    (WHOLE, 0),
+    (SERVES, 0),
+    (ONCE, 0),
+    (NAMED, 0),
+    (WITHDRAWN, 0),
+    (IMPORTED, 0),
 ];
 
 /// The seconds after which the hub's statuses have followed a step.
@@ -118,10 +141,7 @@ pub struct Promises {
     astray: [usize; 2],
     /// The kinds of the steps.
     pub played: Vec<String>,
-    /// How often each promise was at stake.
-    pub checked: BTreeMap<&'static str, usize>,
-    /// The facts of the first breach of each promise.
-    pub broken: BTreeMap<&'static str, String>,
+    pub tally: Tally,
 }
 
 fn take_both(world: &World) -> [Census; 2] {
@@ -144,18 +164,7 @@ impl Promises {
             approved: 0,
             astray: [0; 2],
             played: Vec::new(),
-            checked: BTreeMap::new(),
-            broken: BTreeMap::new(),
-        }
-    }
-
-    fn expect(&mut self, promise: &'static str, holds: bool, facts: impl FnOnce() -> String) {
-        *self.checked.entry(promise).or_default() += 1;
-        if !holds {
-            let after = self.played.len();
-            self.broken
-                .entry(promise)
-                .or_insert_with(|| format!("after {after} steps, {}", facts()));
+            tally: Tally::default(),
         }
     }
 
@@ -224,7 +233,8 @@ impl Promises {
     fn check_application(&mut self, world: &World) {
         let both = [0, 1].map(|at| application::sample(&world.host.cluster(at)));
         let available: i64 = both.iter().map(|it| it.available).sum();
-        self.expect(SERVES, available >= application::REPLICAS, || format!("api has {available}"));
+        self.tally
+            .expect(SERVES, available >= application::REPLICAS, || format!("api has {available}"));
         for (at, sample) in both.into_iter().enumerate() {
             let cluster = CLUSTERS[at];
             if sample.has_pods {
@@ -234,14 +244,14 @@ impl Promises {
                     !application::sample(&world.host.cluster(at)).has_pods
                 };
                 let facts = || format!("{cluster} lacks the {:?}", sample.missing);
-                self.expect(WHOLE, sample.missing.is_none() || is_leaving(), facts);
+                self.tally.expect(WHOLE, sample.missing.is_none() || is_leaving(), facts);
             }
-            if self.excuses.contains(&Excuse::Lost) {
+            if self.tally.excuse(ONCE, self.excuses.contains(&Excuse::Lost)) {
                 continue;
             }
             for (run, pod) in sample.runs {
                 let is_first = *self.runs.entry(run.clone()).or_insert_with(|| pod.clone()) == pod;
-                self.expect(ONCE, is_first, || format!("{run} runs again on {cluster}"));
+                self.tally.expect(ONCE, is_first, || format!("{run} runs again on {cluster}"));
             }
         }
     }
@@ -251,7 +261,8 @@ impl Promises {
         for (at, now) in take_both(world).into_iter().enumerate() {
             for name in LASTING {
                 let stays = now.get(name).is_some_and(|it| it.uid == self.first[at][name].uid);
-                self.expect(STAYS, stays, || format!("{name} is gone or new on {}", CLUSTERS[at]));
+                self.tally
+                    .expect(STAYS, stays, || format!("{name} is gone or new on {}", CLUSTERS[at]));
             }
             self.check_deletions(at, &now);
             if let Some(before) = self.frozen[at].clone() {
@@ -268,7 +279,8 @@ impl Promises {
 
     fn check_restores(&mut self, world: &World) {
         for it in world.restores.iter().filter(|it| it.is_completed(&world.host)) {
-            self.expect(RESTORED, it.is_back(&world.host), || format!("{} is not back", it.name));
+            self.tally
+                .expect(RESTORED, it.is_back(&world.host), || format!("{} is not back", it.name));
         }
         for at in (0..CLUSTERS.len()).filter(|it| world.is(State::Paused(*it))) {
             let [before, now] =
@@ -276,7 +288,7 @@ impl Promises {
                     all.retain(|name, _| name.contains(" shop/") || name.contains(" store/"));
                     all
                 });
-            self.expect(PAUSED, before == now, || {
+            self.tally.expect(PAUSED, before == now, || {
                 format!("{} had {before:?}, and has {now:?}", CLUSTERS[at])
             });
         }
@@ -284,10 +296,13 @@ impl Promises {
 
     /// A cluster that has left the fleet may keep the objects of a parent that it no longer has.
     fn check_undo(&mut self, world: &World) {
-        for at in (0..CLUSTERS.len()).filter(|it| !world.is(State::Rejoined(*it))) {
+        for at in 0..CLUSTERS.len() {
+            if self.tally.excuse(UNDONE, world.is(State::Rejoined(at))) {
+                continue;
+            }
             for name in [TRACK, WEB] {
                 let version = self.last[at].get(name).map_or(0, |it| it.version);
-                self.expect(UNDONE, version <= self.approved, || {
+                self.tally.expect(UNDONE, version <= self.approved, || {
                     format!("{name} on {} has version {version}", CLUSTERS[at])
                 });
             }
@@ -299,27 +314,28 @@ impl Promises {
         if let Some(before) = self.forbidden[at].clone() {
             let now = guests::of_tenant(&cluster);
             let facts = || format!("{} had {before:?}, and has {now:?}", CLUSTERS[at]);
-            self.expect(LIMITED, before == now, facts);
+            self.tally.expect(LIMITED, before == now, facts);
         }
         if world.is(State::HasInputs) {
             let on_hub = || guests::marked(&world.host.hub(), &["kustomizations", "events"]);
             let found = guests::marked(&cluster, &["configmaps", "secrets"]).or_else(on_hub);
-            self.expect(SECRET, found.is_none(), || format!("{found:?} has its value"));
+            self.tally.expect(SECRET, found.is_none(), || format!("{found:?} has its value"));
         }
     }
 
     fn check_deletions(&mut self, at: usize, now: &Census) {
         for (name, before) in self.last[at].clone() {
-            let is_excused =
-                name.starts_with("Pod") || self.excuses.iter().any(|it| it.deletes(&name));
-            if is_excused || now.get(&name).is_some_and(|it| it.uid == before.uid) {
+            let is_excused = self.excuses.iter().any(|it| it.deletes(&name));
+            let stays = now.get(&name).is_some_and(|it| it.uid == before.uid);
+            if name.starts_with("Pod") || self.tally.excuse(PLANNED, is_excused) {
                 continue;
             }
-            let found = self.expected.iter().position(|it| *it == (at, name.clone()));
-            let was_expected = found.map(|it| self.expected.remove(it)).is_some();
-            self.expect(PLANNED, was_expected, || {
-                format!("{name} was deleted on {}", CLUSTERS[at])
-            });
+            let mut was_expected = || {
+                let found = self.expected.iter().position(|it| *it == (at, name.clone()));
+                found.map(|it| self.expected.remove(it)).is_some()
+            };
+            let holds = stays || was_expected();
+            self.tally.expect(PLANNED, holds, || format!("{name} was deleted on {}", CLUSTERS[at]));
         }
     }
 
@@ -328,11 +344,12 @@ impl Promises {
         let pods = |census: &Census| census.keys().filter(|it| it.starts_with("Pod")).count();
         for name in names {
             let is_template = name.contains(" store/");
-            if is_template && self.excuses.contains(&Excuse::Backlog(at)) {
+            if is_template && self.tally.excuse(FROZEN, self.excuses.contains(&Excuse::Backlog(at)))
+            {
                 continue;
             }
-            let is_undone = self.excuses.contains(&Excuse::Undo);
-            let moves = self.excuses.contains(&Excuse::Move);
+            let is_undone = self.tally.excuse(FROZEN, self.excuses.contains(&Excuse::Undo));
+            let moves = self.tally.excuse(FROZEN, self.excuses.contains(&Excuse::Move));
             let suffix = name.rsplit('-').next().and_then(|it| it.parse::<usize>().ok());
             let passes = match (before.get(name), now.get(name)) {
                 (Some(old), Some(new)) if is_undone => new.version <= old.version,
@@ -358,7 +375,7 @@ impl Promises {
                     now.get(name)
                 )
             };
-            self.expect(FROZEN, passes, facts);
+            self.tally.expect(FROZEN, passes, facts);
         }
     }
 
@@ -379,22 +396,23 @@ impl Promises {
                 let message = object::condition(&parent, "Ready").unwrap()["message"].to_string();
                 let is_excepted = message.contains(&format!("no instance yet on {cluster} "));
                 let holds = is_excepted || found == Some((track.to_owned(), world.content.version));
-                self.expect(GREEN, holds, || {
+                self.tally.expect(GREEN_PARENT, holds, || {
                     format!("{track} is ready, and {cluster} has {found:?}")
                 });
             }
             let web = hub.find(&ObjectKey::new("apps", "Deployment", "store", "web")).unwrap();
             let image = object::text(&web, "/spec/template/spec/containers/0/image");
-            let is_served =
-                world.places[at] && !self.excuses.contains(&Excuse::Move) && world.is_rolled_out();
+            let is_excused = self.excuses.contains(&Excuse::Move) || !world.is_rolled_out();
+            let is_served = world.places[at] && !self.tally.excuse(GREEN_TEMPLATE, is_excused);
             if let Some(found) =
                 self.last[at].get(WEB).map(|it| it.version).filter(|_| is_served && is_green(&web))
             {
                 let facts =
                     || format!("web is ready with {image}, and {cluster} has version {found}");
-                self.expect(GREEN, image == format!("app:{found}"), facts);
+                self.tally.expect(GREEN_TEMPLATE, image == format!("app:{found}"), facts);
             }
             if world.is(State::Crashing(at)) {
+                self.tally.excuse(SEEN_TEMPLATE, is_excused);
                 self.check_crashes(world, at, Some(&web).filter(|_| is_served));
             }
         }
@@ -408,7 +426,9 @@ impl Promises {
         let cluster = world.host.cluster(at);
         let name = CLUSTERS[at];
         if let Some(web) = web.filter(|_| census::is_crashing(&cluster, "web")) {
-            self.expect(SEEN, !is_green(web), || format!("web is ready, and crashes on {name}"));
+            self.tally.expect(SEEN_TEMPLATE, !is_green(web), || {
+                format!("web is ready, and crashes on {name}")
+            });
         }
         if !census::is_crashing(&cluster, "worker") {
             return;
@@ -428,9 +448,11 @@ impl Promises {
             let writer = named(&format!("{root}.{name}"))
                 .filter(|it| has(it, &format!("_{}_", object::name(instance))));
             for owner in [Some(instance), writer, writer.and(named(root))].into_iter().flatten() {
-                self.expect(SEEN, !object::is_true(owner, "WorkloadsHealthy"), || {
-                    format!("{} is healthy, and worker crashes on {name}", object::name(owner))
-                });
+                self.tally.expect(
+                    SEEN_INSTANCE,
+                    !object::is_true(owner, "WorkloadsHealthy"),
+                    || format!("{} is healthy, and worker crashes on {name}", object::name(owner)),
+                );
             }
         }
     }
@@ -441,7 +463,8 @@ impl Promises {
         for promise in [ARRIVES, ALLOWED, ENDS] {
             let fault = faults.iter().find(|it| it.0 == promise);
             let owners = || world.host.hub().get("kustomizations,helmreleases -n kogge-system");
-            self.expect(promise, fault.is_none(), || format!("{}\n{}", fault.unwrap().1, owners()));
+            self.tally
+                .expect(promise, fault.is_none(), || format!("{}\n{}", fault.unwrap().1, owners()));
         }
     }
 }

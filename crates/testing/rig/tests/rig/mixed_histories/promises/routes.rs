@@ -31,15 +31,17 @@ impl Promises {
             // The promise is at stake once the first cluster, where both begin, has stopped serving.
             if listed.is_empty() || is_astray || !serving.contains(&0) {
                 let holds = !listed.is_empty() && self.astray[index] <= LATE_SAMPLES;
-                self.expect(NAMED, holds, || {
+                self.tally.expect(NAMED, holds, || {
                     format!("{app} points to {listed:?}, and {serving:?} serve")
                 });
             }
         }
         let has_moved = traffic::find(&world.host.cluster(0), "apps", "Deployment", SITE).is_none();
-        if has_moved && ![Excuse::Lost, Excuse::Crash].iter().any(|it| self.excuses.contains(it)) {
+        let is_excused = [Excuse::Lost, Excuse::Crash].iter().any(|it| self.excuses.contains(it));
+        if has_moved && !self.tally.excuse(WITHDRAWN, is_excused) {
             let is_listed = traffic::listed(&world.host.hub(), SITE).contains(&0);
-            self.expect(WITHDRAWN, !is_listed, || format!("{SITE} points to {}", CLUSTERS[0]));
+            self.tally
+                .expect(WITHDRAWN, !is_listed, || format!("{SITE} points to {}", CLUSTERS[0]));
         }
     }
 
@@ -47,6 +49,7 @@ impl Promises {
     pub(super) fn check_imports(&mut self, world: &World) {
         let holds = [State::Stopped, State::Frozen, State::Drained, State::Crashing];
         let is_held = holds.iter().any(|state| world.is(state(0)) || world.is(state(1)));
+        self.tally.excuse(IMPORTED, is_held);
         let sample = || {
             if is_held {
                 port_fault(world)
@@ -59,7 +62,7 @@ impl Promises {
             world.host.pass(2);
             sample()
         });
-        self.expect(IMPORTED, fault.is_none(), || fault.clone().unwrap());
+        self.tally.expect(IMPORTED, fault.is_none(), || fault.clone().unwrap());
     }
 }
 

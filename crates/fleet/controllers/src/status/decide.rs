@@ -130,6 +130,7 @@ fn template_status(seen: &Observed, judged: &[Judged]) -> Option<Value> {
             status: dead.as_ref().or(target.report.status.as_ref()),
             generation: target.report.generation.max(target.report.applied_generation),
             observed: !is_held && is_observed(target),
+            is_outdated: target.is_outdated,
             is_silent: match target.contact {
                 Contact::Silent(_) => true,
                 // The status of a built-in kind shows that nothing serves there.

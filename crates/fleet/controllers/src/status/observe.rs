@@ -115,6 +115,7 @@ impl StatusController {
         let before = before.filter(|it| contact != Contact::Left || has_ended(&template.kind, it));
         let overridden = self.hub.works.overridden(cluster, template);
         let staging = self.hub.works.staging(template);
+        let staged = staging.as_ref().and_then(|it| it.copies.get(cluster));
         let own = overridden.iter().find(|it| it.work.key == *template);
         let is_revised = placed.replicas.is_some() && kogge_health::is_custom(template);
         let own = own
@@ -134,7 +135,8 @@ impl StatusController {
             override_failure: overridden.iter().rev().find_map(|it| it.failure.clone()),
             is_autoscaled: self.hub.works.is_autoscaled(cluster, template),
             is_suspended: false,
-            rollout_wait: staging.and_then(|it| it.copies.get(cluster)?.waits.clone()),
+            rollout_wait: staged.and_then(|it| it.waits.clone()),
+            is_outdated: staged.is_some_and(|it| it.is_outdated),
         }
     }
 

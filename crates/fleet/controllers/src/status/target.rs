@@ -31,6 +31,8 @@ pub(super) struct Target {
     pub is_suspended: bool,
     /// The gate's answer, if the cluster has an older revision.
     pub rollout_wait: Option<kogge_sync::gate::Wait>,
+    /// A stage, a freeze or an undo keeps an older version of the template itself there.
+    pub is_outdated: bool,
     /// The report is the stored one, since none has arrived after the start of the hub or the
     /// agent.
     pub is_stored: bool,

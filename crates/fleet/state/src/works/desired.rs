@@ -59,6 +59,8 @@ pub struct StagedCopy {
     pub objects: Vec<ObjectKey>,
     /// The reason why the copy differs from the hub's present objects.
     pub waits: Option<Wait>,
+    /// The template itself differs, and not only its namespace or a dependency.
+    pub is_outdated: bool,
 }
 
 impl StagedCopy {

@@ -97,10 +97,14 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         let works = rendered.wanted.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
         let waiting = cluster.filter(|_| is_behind || quota_refusal.is_some());
+        let own_hash = |works: &[Arc<Work>]| {
+            works.iter().find(|it| it.key == *input.key).map(|it| it.hash.clone())
+        };
         let copy = StagedCopy {
             revision,
             objects: works.iter().map(|it| it.key.clone()).collect(),
             waits: waiting.map(|it| (input.wait)(it, quota_refusal)),
+            is_outdated: own_hash(works) != own_hash(&newest),
         };
         copies.insert(name.clone(), copy);
     }

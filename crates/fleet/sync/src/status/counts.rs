@@ -152,6 +152,7 @@ mod tests {
                 status: Some(&status),
                 generation: 1,
                 observed: true,
+                is_outdated: false,
                 is_silent: false,
                 state: crate::health::State::Current,
             };

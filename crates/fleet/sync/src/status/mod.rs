@@ -61,6 +61,8 @@ pub struct Report<'a> {
     /// The status belongs to the template's current generation, which was applied on the cluster
     /// and observed by its controller.
     pub observed: bool,
+    /// A stage, a freeze or an undo keeps an older version of the template on the cluster.
+    pub is_outdated: bool,
     /// The cluster does not answer, so the status may be old.
     pub is_silent: bool,
     /// The health of the cluster's object, by its own spec.
@@ -101,7 +103,9 @@ pub fn aggregate(template: &Template<'_>, reports: &[Report<'_>], now: Timestamp
         number(template.status, "/observedGeneration")
     };
     let is_held = template.group == "apps" && guard::holds_back(template, reports, &mut status);
-    let newest = template.generation - i64::from(is_held);
+    // An undo takes back a generation that all clusters may have observed.
+    let is_outdated = reports.iter().any(|it| it.is_outdated);
+    let newest = template.generation - i64::from(is_held || is_outdated);
     Some(finish(template, status, observed.map(|it| it.min(newest)), now))
 }
 

@@ -139,6 +139,7 @@ fn on_hub(mut hub: Value, divided: bool, members: &[Member], copies: &[Value]) -
         status: Some(&copy["status"]).filter(|it| !it.is_null()),
         generation: GENERATIONS.1,
         observed: true,
+        is_outdated: false,
         is_silent: member.is_silent,
         state: match text(copy, "/kind") {
             "Widget" => general(copy).map_or(State::Current, |it| it.state),
@@ -233,6 +234,7 @@ fn report(status: &Value) -> Report<'_> {
         status: Some(status),
         generation: 1,
         observed: true,
+        is_outdated: false,
         is_silent: false,
         state: State::Current,
     }

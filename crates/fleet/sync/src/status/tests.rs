@@ -33,6 +33,7 @@ fn report<'a>(cluster: &'a str, replicas: u32, status: Option<&'a Value>) -> Rep
         status,
         generation: 1,
         observed: status.is_some(),
+        is_outdated: false,
         is_silent: false,
         state: if status.is_some() { State::Current } else { State::InProgress },
     }

@@ -45,6 +45,7 @@ fn target(cluster: &str, outcome: Outcome, status: Option<Value>) -> Target {
         is_autoscaled: false,
         is_suspended: false,
         rollout_wait: None,
+        is_outdated: false,
         overridden_spec: None,
         override_failure: None,
         is_stored: false,

@@ -34,6 +34,22 @@ fn bad_release_undoes_itself_and_deletes_only_with_consent() {
     });
 }
 
+/// `kubectl rollout status` would report the success of a release that no cluster runs.
+#[test]
+fn template_is_not_rolled_out_after_the_undo_of_a_version_that_all_clusters_had() {
+    let shop = start(Way::Templates, &format!("stages: [{{{CANARY}}}]"));
+    let generations =
+        "get deploy web -o jsonpath={.status.observedGeneration}/{.metadata.generation}";
+    shop.commit("app", &web("2"));
+    reports(&shop, "revision 2 is on all stages");
+    shop.hub.shows(generations, "2/2");
+    shop.hub.annotate("clusterstagedrollout all", UNDO);
+    reports(&shop, BACK);
+    shop.hub.shows(generations, "1/2");
+    shop.commit("app", &web("3"));
+    shop.hub.shows(generations, "3/3");
+}
+
 #[test]
 fn undo_after_an_automatic_one_waits_only_for_the_stages_that_had_the_revision() {
     both_ways(|way| {

@@ -7,8 +7,8 @@ use kogge_model::text;
 
 pub type Promise = &'static str;
 
-/// A promise, and the percentage of all steps in which its check must be active. Each floor is about
-/// two thirds of the share in a long run, since the seeds and the order of tasks move that share.
+/// A promise, and the percentage of all steps in which its check must be active. A floor leaves room
+/// below the usual share, since the seeds and the order of tasks move that share. 0 asks for one step.
 pub type Floor = (Promise, usize);
 
 #[derive(Default)]

@@ -21,7 +21,7 @@ const DELETED: &str = "a deleted object goes";
 const ALLOWED: &str = "an object runs only where its policy allows it";
 const GREEN: &str = "the hub is not greener than a cluster";
 pub const FLOORS: [Floor; 6] =
-    [(FOREIGN, 0), (DATA, 0), (ORPHANS, 0), (DELETED, 0), (ALLOWED, 0), (GREEN, 0)];
+    [(FOREIGN, 60), (DATA, 60), (ORPHANS, 2), (DELETED, 2), (ALLOWED, 6), (GREEN, 12)];
 
 /// The time in which the hub stores a deletion.
 const UNSTORED: SignedDuration = SignedDuration::from_millis(1_500);

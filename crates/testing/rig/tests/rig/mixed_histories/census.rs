@@ -54,6 +54,15 @@ fn is_counted(live: &Value) -> bool {
         && (kind != "Pod" || name.starts_with("worker"))
 }
 
+pub fn web_key() -> ObjectKey {
+    ObjectKey::new("apps", "Deployment", "store", "web")
+}
+
+/// The cluster's copy of the template `web`.
+pub fn web(cluster: &Api) -> Option<Value> {
+    cluster.find(&web_key()).filter(is_counted)
+}
+
 pub fn found(live: &Value) -> Found {
     let value = object::text(live, "/data/value");
     let image = object::text(live, "/spec/template/spec/containers/0/image");

@@ -7,7 +7,7 @@
 //! break the promise. A new feature is finished when it is a [`Step`].
 //!
 //! Reading order: this file, `steps`, `world` with `host`, `repository`, `guests`, `application`,
-//! `traffic`, `restores`, `promises` with `census`.
+//! `traffic`, `restores`, `promises` with `census` and `excuses`.
 
 mod application;
 mod census;
@@ -20,7 +20,12 @@ mod steps;
 mod traffic;
 mod world;
 
-use std::{collections::BTreeMap, env, iter, ops::Range, thread};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env, iter,
+    ops::Range,
+    thread,
+};
 
 use kogge_rig::Dice;
 use kogge_testkit::kubectl::helm_or_skip;
@@ -78,12 +83,7 @@ fn play(history: &[(Step, u64)], way: Way) -> Promises {
         for (step, seconds) in history {
             let outcome = world.take(*step);
             promises.notice(&world, *step, outcome);
-            promises.watch(&world, *seconds);
-            promises.check(&world);
-            if *seconds >= promises::CALM {
-                promises.check_status(&world);
-            }
-            promises.tally.end_step();
+            promises.finish_step(&world, *seconds);
         }
         for step in world.repairs() {
             let outcome = world.take(step);
@@ -116,31 +116,46 @@ fn shortest(mut history: History, way: Way, promise: &str) -> History {
     history
 }
 
-fn check_seeds(seeds: Range<u64>, way: Way) {
-    let mut played = BTreeMap::<_, usize>::new();
-    let mut total = Tally::default();
-    for seed in seeds.clone() {
+/// The results of several histories.
+#[derive(Default)]
+struct Played {
+    /// The kinds of the steps.
+    kinds: BTreeSet<String>,
+    tally: Tally,
+}
+
+/// Plays all seeds, and shortens the first history that breaks a promise.
+fn check_seeds(seeds: impl IntoIterator<Item = u64>, way: Way) -> Played {
+    let mut played = Played::default();
+    let mut broken = BTreeMap::new();
+    for seed in seeds {
         let history = history(seed, way);
         let promises = play(&history, way);
         if let Some((promise, facts)) = promises.tally.broken.first_key_value() {
             eprintln!("seed {seed}: {promise}: {facts}\nits steps: {history:?}");
-            panic!("seed {seed}: these steps are enough: {:?}", shortest(history, way, promise));
+            broken.insert(seed, *promise);
         }
-        for kind in promises.played {
-            *played.entry(kind).or_default() += 1;
-        }
-        total.add(&promises.tally);
+        played.tally.add(&promises.tally);
+        played.kinds.extend(promises.played);
     }
-    let mut floors = promises::FLOORS.to_vec();
-    floors.retain(|(promise, _)| way == Way::Rig || !promises::ONLY_ON_RIG.contains(promise));
-    eprintln!("the seeds {seeds:?} played {played:?}");
-    total.print(&floors);
-    if seeds.count() >= ENOUGH {
-        let moves = Step::moves(0).into_iter().chain(Step::routes(0)).filter(|_| way == Way::Rig);
-        let all = Step::all(0, 0).into_iter().chain(moves).filter(|it| way.can_play(*it));
-        let missing: Vec<_> = all.filter(|it| !played.contains_key(&it.kind())).collect();
+    played.tally.print(&promises::FLOORS);
+    if let Some((seed, promise)) = broken.first_key_value() {
+        let steps = shortest(history(*seed, way), way, promise);
+        panic!(
+            "these seeds break promises: {broken:?}\nfor {seed}, these steps are enough: {steps:?}"
+        );
+    }
+    played
+}
+
+impl Played {
+    /// The histories must have played each kind of step, and each check must have been active.
+    #[track_caller]
+    fn check_coverage(&self) {
+        let all = [&Step::all(0, 0)[..], &Step::moves(0), &Step::routes(0), &Step::FIRST].concat();
+        let missing: Vec<_> = all.iter().filter(|it| !self.kinds.contains(&it.kind())).collect();
         assert!(missing.is_empty(), "these steps were never played: {missing:?}");
-        total.check_floors(&floors);
+        self.tally.check_floors(&promises::FLOORS);
     }
 }
 
@@ -157,7 +172,11 @@ fn a_few_keep_the_promises() {
 
 #[test]
 fn many_keep_the_promises() {
-    check_seeds(seeds("12000..12020"), Way::Rig);
+    let seeds = seeds("12000..12020");
+    let played = check_seeds(seeds.clone(), Way::Rig);
+    if seeds.count() >= ENOUGH {
+        played.check_coverage();
+    }
 }
 
 #[test]
@@ -255,7 +274,24 @@ fn each_check_can_fail() {
     promises.check_end(&world);
     let all = promises::FLOORS.into_iter().map(|(promise, _)| promise);
     let kept: Vec<_> = all.filter(|it| !promises.tally.broken.contains_key(it)).collect();
-    assert_eq!(kept, [&[promises::UNDONE][..], &promises::OF_TRAFFIC].concat());
+    let others = [&promises::OF_TEMPLATES[..], &[promises::UNDONE], &promises::OF_TRAFFIC];
+    assert_eq!(kept, others.concat());
+}
+
+/// The hub needs some time to notice that an agent has stopped, and reports its last status so long.
+#[test]
+fn checks_of_templates_can_fail() {
+    let mut world = World::start(Way::Rig);
+    let mut promises = Promises::new(&world);
+    world.host.set_agent(0, false);
+    let cluster = world.host.cluster(0);
+    cluster.annotate("pods -n store -l app=web", "kogge.dev/sim-back-off=100ms");
+    world.take(Step::CrashOrRecoverPods(0));
+    promises.watch(&world, 3);
+    promises.check_status(&world);
+    cluster.delete("deployment web -n store");
+    promises.check(&world);
+    assert_eq!(promises::OF_TEMPLATES.map(|it| promises.tally.broken.contains_key(it)), [true; 2]);
 }
 
 /// Stops an agent without the checks' knowledge, so the hub seems to ignore the loss of pods.

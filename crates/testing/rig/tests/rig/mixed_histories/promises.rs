@@ -1,13 +1,17 @@
 //! The promises that every history must keep.
 
+mod excuses;
 mod routes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_model::{ObjectKey, object};
+use kogge_model::object;
 use serde_json::Value;
 
-use self::routes::{IMPORTED, NAMED, WITHDRAWN};
+use self::{
+    excuses::{Excuse, Excuses},
+    routes::{IMPORTED, NAMED, WITHDRAWN},
+};
 use super::{
     application,
     census::{self, Census},
@@ -39,31 +43,30 @@ pub const UNDONE: &str =
     "after a successful undo, no cluster has a version that nobody has approved";
 const RESTORED: &str = "a restore that has completed has brought its objects and volumes back";
 const PAUSED: &str = "kogge changes nothing in a namespace whose data is being restored";
+pub const OF_TEMPLATES: [&str; 2] = [GREEN_TEMPLATE, SEEN_TEMPLATE];
 pub const OF_TRAFFIC: [&str; 3] = [NAMED, WITHDRAWN, IMPORTED];
-/// Histories with Helm have neither the application that moves nor traffic.
-pub const ONLY_ON_RIG: [&str; 6] = [WHOLE, SERVES, ONCE, NAMED, WITHDRAWN, IMPORTED];
 pub const FLOORS: [Floor; 21] = [
-    (STAYS, 0),
-    (FROZEN, 0),
-    (PLANNED, 0),
-    (GREEN_PARENT, 0),
-    (GREEN_TEMPLATE, 0),
-    (SEEN_INSTANCE, 0),
+    (STAYS, 100),
+    (FROZEN, 10),
+    (PLANNED, 50),
+    (GREEN_PARENT, 12),
+    (GREEN_TEMPLATE, 50),
+    (SEEN_INSTANCE, 1),
     (SEEN_TEMPLATE, 0),
-    (ARRIVES, 0),
-    (ALLOWED, 0),
-    (ENDS, 0),
-    (LIMITED, 0),
-    (SECRET, 0),
-    (UNDONE, 0),
-    (RESTORED, 0),
-    (PAUSED, 0),
-    (WHOLE, 0),
-    (SERVES, 0),
-    (ONCE, 0),
-    (NAMED, 0),
-    (WITHDRAWN, 0),
-    (IMPORTED, 0),
+    (ARRIVES, 6),
+    (ALLOWED, 6),
+    (ENDS, 6),
+    (LIMITED, 6),
+    (SECRET, 3),
+    (UNDONE, 2),
+    (RESTORED, 1),
+    (PAUSED, 2),
+    (WHOLE, 20),
+    (SERVES, 20),
+    (ONCE, 10),
+    (NAMED, 5),
+    (WITHDRAWN, 1),
+    (IMPORTED, 1),
 ];
 
 /// The seconds after which the hub's statuses have followed a step.
@@ -90,37 +93,6 @@ const LASTING: [&str; 12] = [
     CONFIG,
 ];
 
-/// The events that let a change pass a freeze, or that explain a deletion without a plan.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Excuse {
-    Undo,
-    /// A cluster has failed, was drained or has left, so workloads move.
-    Move,
-    /// A plan has omitted a part.
-    Unplanned,
-    /// The agent was away when the freeze began, and gets the templates from that time later.
-    Backlog(usize),
-    /// The hub has lost a cluster that kept running.
-    Lost,
-    /// Pods have crashed, and a move does not wait for a copy that cannot serve.
-    Crash,
-}
-
-impl Excuse {
-    /// Whether it explains the deletion of this object.
-    fn deletes(self, name: &str) -> bool {
-        let is_in_a_commit = ["/migrate-", "/extra", "/scratch", "HorizontalPodAutoscaler"]
-            .iter()
-            .any(|it| name.contains(it));
-        match self {
-            Self::Undo => is_in_a_commit,
-            Self::Move => name == WEB,
-            Self::Unplanned => is_in_a_commit || name == WEB || name.contains("/only-"),
-            Self::Backlog(_) | Self::Lost | Self::Crash => false,
-        }
-    }
-}
-
 pub struct Promises {
     first: [Census; 2],
     last: [Census; 2],
@@ -132,9 +104,10 @@ pub struct Promises {
     forbidden: [Option<Census>; 2],
     /// The deletions that a plan has named or a user has asked for, and that have not happened yet.
     expected: Vec<(usize, String)>,
-    excuses: BTreeSet<Excuse>,
-    /// The uid of the first pod of each [run](application::Sample::runs).
-    runs: BTreeMap<String, String>,
+    excuses: Excuses,
+    /// The uid of the first pod of each [run](application::Sample::runs). A run that has met the
+    /// loss of a cluster has none.
+    runs: BTreeMap<String, Option<String>>,
     /// The newest version that may have passed all stages.
     approved: usize,
     /// For each of the [`traffic::APPS`], the samples in a row in which its name led nowhere.
@@ -159,7 +132,7 @@ impl Promises {
             paused: [None, None],
             forbidden: [None, None],
             expected: Vec::new(),
-            excuses: BTreeSet::new(),
+            excuses: Excuses::default(),
             runs: BTreeMap::new(),
             approved: 0,
             astray: [0; 2],
@@ -175,15 +148,12 @@ impl Promises {
         }
         self.played.push(step.kind());
         self.expected.extend(outcome.planned);
-        self.excuses.extend(outcome.is_unplanned.then_some(Excuse::Unplanned));
+        if outcome.is_unplanned {
+            self.excuses.begin(Excuse::Unplanned);
+        }
+        self.excuses.notice(world, step);
         match step {
             Step::AddOrRemoveStages | Step::Approve => self.approved = world.content.version,
-            Step::Undo | Step::AddFailingCheck => drop(self.excuses.insert(Excuse::Undo)),
-            Step::DrainOrUncordon(_) => drop(self.excuses.insert(Excuse::Move)),
-            Step::CrashOrRecoverPods(_) => drop(self.excuses.insert(Excuse::Crash)),
-            Step::StopOrStartAgent(_) | Step::Rejoin(_) => {
-                self.excuses.extend([Excuse::Move, Excuse::Lost]);
-            }
             // A policy that selects only a cordoned cluster takes effect with the uncordon, which has no plan.
             Step::CordonOrUncordon(at)
                 if !world.is(State::Cordoned(at)) && !world.places[at ^ 1] =>
@@ -194,7 +164,6 @@ impl Promises {
                 self.expected.extend([0, 1].map(|at| (at, TOOL.to_owned())));
             }
             Step::FreezeOrThaw(at) if world.is(State::Frozen(at)) => {
-                self.excuses.extend(world.is(State::Stopped(at)).then_some(Excuse::Backlog(at)));
                 self.frozen[at] = Some(census::take(&world.host.cluster(at)));
             }
             Step::PauseOrResume(at) => {
@@ -209,8 +178,32 @@ impl Promises {
         }
         for at in (0..CLUSTERS.len()).filter(|it| !world.is(State::Frozen(*it))) {
             self.frozen[at] = None;
-            self.excuses.remove(&Excuse::Backlog(at));
         }
+    }
+
+    /// Lets the seconds after a step pass, and runs the checks.
+    pub fn finish_step(&mut self, world: &World, seconds: u64) {
+        self.watch(world, seconds);
+        // The census must come later, so that it has the last change that an excuse explains.
+        self.excuses.notice_undo(world);
+        let settled = self.excuses.settled(world, seconds);
+        let has_arrived = seconds >= CALM && excuses::has_arrived(world);
+        self.check(world);
+        if seconds >= CALM {
+            self.check_status(world);
+        }
+        self.excuses.end(&settled);
+        if settled.iter().any(|it| matches!(it, Excuse::Undo | Excuse::Move | Excuse::Backlog(_))) {
+            // The changes that have passed a freeze are part of it from now on.
+            for (frozen, last) in self.frozen.iter_mut().zip(&self.last) {
+                *frozen = frozen.is_some().then(|| last.clone());
+            }
+        }
+        if has_arrived {
+            // A deletion that a later change has cancelled allows no other one.
+            self.expected.clear();
+        }
+        self.tally.end_step();
     }
 
     /// Lets time pass. The faults of a move last only for seconds.
@@ -246,19 +239,23 @@ impl Promises {
                 let facts = || format!("{cluster} lacks the {:?}", sample.missing);
                 self.tally.expect(WHOLE, sample.missing.is_none() || is_leaving(), facts);
             }
-            if self.tally.excuse(ONCE, self.excuses.contains(&Excuse::Lost)) {
-                continue;
-            }
+            let is_excused = self.tally.excuse(ONCE, self.excuses.has(Excuse::Lost));
             for (run, pod) in sample.runs {
-                let is_first = *self.runs.entry(run.clone()).or_insert_with(|| pod.clone()) == pod;
-                self.tally.expect(ONCE, is_first, || format!("{run} runs again on {cluster}"));
+                let first = self.runs.entry(run.clone()).or_insert_with(|| Some(pod.clone()));
+                first.take_if(|_| is_excused);
+                if let Some(first) = first {
+                    let facts = || format!("{run} runs again on {cluster}");
+                    self.tally.expect(ONCE, *first == pod, facts);
+                }
             }
         }
     }
 
     pub fn check(&mut self, world: &World) {
         let was_rolled_back = world.is_rolled_back();
-        for (at, now) in take_both(world).into_iter().enumerate() {
+        let both = take_both(world);
+        self.excuses.notice_undo(world);
+        for (at, now) in both.into_iter().enumerate() {
             for name in LASTING {
                 let stays = now.get(name).is_some_and(|it| it.uid == self.first[at][name].uid);
                 self.tally
@@ -273,8 +270,9 @@ impl Promises {
         }
         self.check_restores(world);
         if was_rolled_back && world.is_rolled_back() {
-            self.check_undo(world);
+            self.check_undo();
         }
+        self.check_template(world);
     }
 
     fn check_restores(&mut self, world: &World) {
@@ -294,10 +292,9 @@ impl Promises {
         }
     }
 
-    /// A cluster that has left the fleet may keep the objects of a parent that it no longer has.
-    fn check_undo(&mut self, world: &World) {
+    fn check_undo(&mut self) {
         for at in 0..CLUSTERS.len() {
-            if self.tally.excuse(UNDONE, world.is(State::Rejoined(at))) {
+            if self.tally.excuse(UNDONE, self.excuses.has(Excuse::Rejoin(at))) {
                 continue;
             }
             for name in [TRACK, WEB] {
@@ -325,7 +322,7 @@ impl Promises {
 
     fn check_deletions(&mut self, at: usize, now: &Census) {
         for (name, before) in self.last[at].clone() {
-            let is_excused = self.excuses.iter().any(|it| it.deletes(&name));
+            let is_excused = self.excuses.deletes(&name);
             let stays = now.get(&name).is_some_and(|it| it.uid == before.uid);
             if name.starts_with("Pod") || self.tally.excuse(PLANNED, is_excused) {
                 continue;
@@ -344,12 +341,11 @@ impl Promises {
         let pods = |census: &Census| census.keys().filter(|it| it.starts_with("Pod")).count();
         for name in names {
             let is_template = name.contains(" store/");
-            if is_template && self.tally.excuse(FROZEN, self.excuses.contains(&Excuse::Backlog(at)))
-            {
+            if is_template && self.tally.excuse(FROZEN, self.excuses.has(Excuse::Backlog(at))) {
                 continue;
             }
-            let is_undone = self.tally.excuse(FROZEN, self.excuses.contains(&Excuse::Undo));
-            let moves = self.tally.excuse(FROZEN, self.excuses.contains(&Excuse::Move));
+            let is_undone = self.tally.excuse(FROZEN, self.excuses.has(Excuse::Undo));
+            let moves = self.tally.excuse(FROZEN, self.excuses.has(Excuse::Move));
             let suffix = name.rsplit('-').next().and_then(|it| it.parse::<usize>().ok());
             let passes = match (before.get(name), now.get(name)) {
                 (Some(old), Some(new)) if is_undone => new.version <= old.version,
@@ -379,6 +375,26 @@ impl Promises {
         }
     }
 
+    /// The template is judged by the clusters on which the hub has placed it.
+    fn check_template(&mut self, world: &World) {
+        for (at, cluster) in CLUSTERS.into_iter().enumerate() {
+            let versions = || {
+                let web = world.web().filter(|it| is_green(it) && world.is_web_placed(at))?;
+                let copy = census::web(&world.host.cluster(at));
+                Some([Some(web), copy].map(|it| it.map(|it| census::found(&it).version)))
+            };
+            let Some([on_hub, found]) = versions() else { continue };
+            // A sample takes several requests, and may meet a change.
+            let holds = on_hub == found || {
+                world.host.pass(1);
+                versions().is_none_or(|[on_hub, found]| on_hub == found)
+            };
+            self.tally.expect(GREEN_TEMPLATE, holds, || {
+                format!("web is ready with version {on_hub:?}, and {cluster} has {found:?}")
+            });
+        }
+    }
+
     /// Call it after [`Self::check`] and a quiet time.
     pub fn check_status(&mut self, world: &World) {
         let hub = world.host.hub();
@@ -400,20 +416,8 @@ impl Promises {
                     format!("{track} is ready, and {cluster} has {found:?}")
                 });
             }
-            let web = hub.find(&ObjectKey::new("apps", "Deployment", "store", "web")).unwrap();
-            let image = object::text(&web, "/spec/template/spec/containers/0/image");
-            let is_excused = self.excuses.contains(&Excuse::Move) || !world.is_rolled_out();
-            let is_served = world.places[at] && !self.tally.excuse(GREEN_TEMPLATE, is_excused);
-            if let Some(found) =
-                self.last[at].get(WEB).map(|it| it.version).filter(|_| is_served && is_green(&web))
-            {
-                let facts =
-                    || format!("web is ready with {image}, and {cluster} has version {found}");
-                self.tally.expect(GREEN_TEMPLATE, image == format!("app:{found}"), facts);
-            }
             if world.is(State::Crashing(at)) {
-                self.tally.excuse(SEEN_TEMPLATE, is_excused);
-                self.check_crashes(world, at, Some(&web).filter(|_| is_served));
+                self.check_crashes(world, at);
             }
         }
         if world.is(State::HasTraffic) {
@@ -421,14 +425,12 @@ impl Promises {
         }
     }
 
-    /// `web` is the template, if it is placed on the cluster.
-    fn check_crashes(&mut self, world: &World, at: usize, web: Option<&Value>) {
+    fn check_crashes(&mut self, world: &World, at: usize) {
         let cluster = world.host.cluster(at);
         let name = CLUSTERS[at];
-        if let Some(web) = web.filter(|_| census::is_crashing(&cluster, "web")) {
-            self.tally.expect(SEEN_TEMPLATE, !is_green(web), || {
-                format!("web is ready, and crashes on {name}")
-            });
+        if world.is_web_placed(at) && census::is_crashing(&cluster, "web") {
+            let facts = || format!("web is ready, and crashes on {name}");
+            self.tally.expect(SEEN_TEMPLATE, !world.web().is_some_and(|it| is_green(&it)), facts);
         }
         if !census::is_crashing(&cluster, "worker") {
             return;

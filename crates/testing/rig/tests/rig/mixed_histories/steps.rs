@@ -65,6 +65,10 @@ pub enum Step {
 }
 
 impl Step {
+    /// The steps with which only the start of a history sets its scene.
+    pub const FIRST: [Self; 3] =
+        [Self::AddFailingCheck, Self::AddApplication(true), Self::AddTraffic(true)];
+
     /// Each kind of step. Some come twice, since the others need them.
     pub fn all(index: usize, file: usize) -> [Self; 38] {
         [
@@ -163,4 +167,10 @@ pub struct Outcome {
     pub planned: Vec<(usize, String)>,
     /// The plan has said that it omits a part, or no plan was possible.
     pub is_unplanned: bool,
+}
+
+impl Outcome {
+    pub fn skipped() -> Self {
+        Self { is_skipped: true, ..Self::default() }
+    }
 }

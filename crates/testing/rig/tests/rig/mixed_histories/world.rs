@@ -4,8 +4,9 @@ use kogge_api::{
     fleet::Cluster,
     kind::{CLUSTER, CLUSTER_ROLLOUT},
     read,
-    rollout::{Phase, ROLLED_BACK, RolloutRequest, StagedRollout},
+    rollout::{ROLLED_BACK, RolloutRequest, RolloutStatus, StagedRollout},
 };
+use kogge_engine::bindings;
 use kogge_model::{
     ObjectKey, object,
     well_known::{DEAD_AFTER, PAUSED_NAMESPACES},
@@ -15,7 +16,7 @@ use kogge_rig::{
     Repository,
     instances::{freeze, kustomization, namespace, policy, smoke_test},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     application, census, guests,
@@ -55,6 +56,8 @@ pub enum State {
     Apart(usize),
     HasAlias,
     PrefersSecond,
+    /// `kogge up` has restarted, and so dials its clusters without the wires.
+    Unwired,
 }
 
 pub struct World {
@@ -127,6 +130,22 @@ impl World {
         self.states.contains(&state)
     }
 
+    pub fn is_anywhere(&self, state: fn(usize) -> State) -> bool {
+        (0..CLUSTERS.len()).any(|at| self.is(state(at)))
+    }
+
+    /// The template `web`.
+    pub fn web(&self) -> Option<Value> {
+        self.host.hub().find(&census::web_key())
+    }
+
+    /// Whether the binding of `web` gives the cluster replicas.
+    pub fn is_web_placed(&self, at: usize) -> bool {
+        let key = bindings::key_for(&census::web_key());
+        let binding = self.host.hub().find(&key).unwrap_or_default();
+        object::items(&binding, "/spec/clusters").iter().any(|it| it["name"] == CLUSTERS[at])
+    }
+
     /// Returns whether the state begins.
     fn toggle(&mut self, state: State) -> bool {
         let begins = !self.is(state);
@@ -184,6 +203,7 @@ impl World {
             Step::FreezeOrThaw(at) => self.freeze_or_thaw(at),
             Step::CordonOrUncordon(at) => self.maintain(at, State::Cordoned(at)),
             Step::DrainOrUncordon(at) => self.maintain(at, State::Drained(at)),
+            Step::StopOrStartAgent(_) if self.is(State::Unwired) => return Outcome::skipped(),
             Step::StopOrStartAgent(at) => {
                 let stops = self.toggle(State::Stopped(at));
                 self.host.set_agent(at, !stops);
@@ -199,7 +219,7 @@ impl World {
             Step::AddFollower | Step::SwapMainCluster | Step::Rebalance | Step::RunIndexedJob
                 if !self.is(State::HasApplication) =>
             {
-                return Outcome { is_skipped: true, ..Outcome::default() };
+                return Outcome::skipped();
             }
             Step::AddFollower => {
                 self.states.push(State::HasFollower);
@@ -229,16 +249,16 @@ impl World {
             Step::PauseOrResume(at)
                 if self.is(State::Stopped(at)) && !self.is(State::Paused(at)) =>
             {
-                return Outcome { is_skipped: true, ..Outcome::default() };
+                return Outcome::skipped();
             }
             Step::LoseAndRestore(at, _) if self.is(State::Stopped(at)) => {
-                return Outcome { is_skipped: true, ..Outcome::default() };
+                return Outcome::skipped();
             }
             Step::LoseAndRestore(at, rebinds) => {
                 self.restores.push(Restored::start(&self.host, at, self.restores.len(), rebinds));
             }
             Step::PauseOrResume(at) => self.pause_or_resume(at),
-            Step::RestartHub => self.host.restart_hub(),
+            Step::RestartHub => self.restart_hub(),
             Step::Restore => {
                 let rig = self.host.rig();
                 rig.recover(rig.copy_store());
@@ -247,6 +267,14 @@ impl World {
             }
         }
         Outcome::default()
+    }
+
+    fn restart_hub(&mut self) {
+        self.host.restart_hub();
+        if self.way == Way::Helm {
+            self.states.retain(|it| !matches!(it, State::Stopped(_)));
+            self.states.push(State::Unwired);
+        }
     }
 
     fn add_traffic(&mut self, has_spare: bool) {
@@ -430,10 +458,8 @@ impl World {
 
     fn ask(&self, request: RolloutRequest) -> Outcome {
         let key = CLUSTER_ROLLOUT.key("", "all");
-        let status =
-            self.host.hub().find(&key).map(|it| read::<StagedRollout>(&it).unwrap().status);
-        let Some(status) = status.filter(|it| request.refusal(it).is_none()) else {
-            return Outcome { is_skipped: true, ..Outcome::default() };
+        let Some(status) = self.rollout().filter(|it| request.refusal(it).is_none()) else {
+            return Outcome::skipped();
         };
         let patch =
             json!({"metadata": {"annotations": {request.annotation(): request.value(&status)}}});
@@ -441,10 +467,9 @@ impl World {
         Outcome::default()
     }
 
-    /// Whether all stages have the newest revision.
-    pub fn is_rolled_out(&self) -> bool {
-        let rollout = self.host.hub().find(&CLUSTER_ROLLOUT.key("", "all"));
-        rollout.is_none_or(|it| read::<StagedRollout>(&it).unwrap().status.phase == Phase::Complete)
+    pub fn rollout(&self) -> Option<RolloutStatus> {
+        let rollout = self.host.hub().find(&CLUSTER_ROLLOUT.key("", "all"))?;
+        Some(read::<StagedRollout>(&rollout).unwrap().status)
     }
 
     fn pause_or_resume(&mut self, at: usize) {
@@ -492,7 +517,7 @@ impl World {
     /// The new Cluster has no freeze, no pause and no taint.
     fn rejoin(&mut self, at: usize) -> Outcome {
         if self.is(State::Stopped(at)) {
-            return Outcome { is_skipped: true, ..Outcome::default() };
+            return Outcome::skipped();
         }
         self.states.retain(|it| {
             ![State::Frozen(at), State::Paused(at), State::Cordoned(at), State::Drained(at)]
@@ -530,6 +555,7 @@ impl World {
             | State::Apart(_)
             | State::HasAlias
             | State::PrefersSecond
+            | State::Unwired
             | State::HasInputs => None,
         };
         self.states.iter().filter_map(repair).collect()

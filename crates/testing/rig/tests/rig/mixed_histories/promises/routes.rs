@@ -37,7 +37,7 @@ impl Promises {
             }
         }
         let has_moved = traffic::find(&world.host.cluster(0), "apps", "Deployment", SITE).is_none();
-        let is_excused = [Excuse::Lost, Excuse::Crash].iter().any(|it| self.excuses.contains(it));
+        let is_excused = self.excuses.has(Excuse::Lost) || self.excuses.has(Excuse::Crash);
         if has_moved && !self.tally.excuse(WITHDRAWN, is_excused) {
             let is_listed = traffic::listed(&world.host.hub(), SITE).contains(&0);
             self.tally
@@ -48,7 +48,7 @@ impl Promises {
     /// Call it after a quiet time.
     pub(super) fn check_imports(&mut self, world: &World) {
         let holds = [State::Stopped, State::Frozen, State::Drained, State::Crashing];
-        let is_held = holds.iter().any(|state| world.is(state(0)) || world.is(state(1)));
+        let is_held = holds.into_iter().any(|it| world.is_anywhere(it));
         self.tally.excuse(IMPORTED, is_held);
         let sample = || {
             if is_held {

@@ -6,11 +6,16 @@ use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
 use kogge_testkit::Api;
 use serde_json::Value;
 
-const KINDS: [&str; 7] = [
+const DEFINITION: &str = "CustomResourceDefinition";
+
+/// The census also has the objects of each CRD that it counts.
+const KINDS: [&str; 9] = [
     "namespaces",
     "configmaps",
     "persistentvolumeclaims",
+    "customresourcedefinitions",
     "deployments",
+    "statefulsets",
     "jobs",
     "horizontalpodautoscalers",
     "pods",
@@ -32,14 +37,29 @@ pub fn name(key: &ObjectKey) -> String {
     format!("{} {}/{}", key.kind, key.namespace, key.name)
 }
 
+/// Whether a controller of the cluster creates and deletes the object, so that no plan has it.
+pub fn is_dependent(name: &str) -> bool {
+    name.starts_with("Pod") || name.contains("/of-")
+}
+
 pub fn list(api: &Api, kind: &str) -> Vec<Value> {
-    let mut list: Value = serde_json::from_str(&api.get([kind, "-A", "-o", "json"])).unwrap();
-    serde_json::from_value(list["items"].take()).unwrap()
+    try_list(api, kind).unwrap()
+}
+
+fn try_list(api: &Api, kind: &str) -> Result<Vec<Value>, String> {
+    let mut list: Value = serde_json::from_str(&api.try_get([kind, "-A", "-o", "json"])?).unwrap();
+    Ok(serde_json::from_value(list["items"].take()).unwrap())
 }
 
 pub fn take(cluster: &Api) -> Census {
-    let all = KINDS.into_iter().flat_map(|it| list(cluster, it));
-    all.filter(is_counted).map(|it| (name(&ObjectKey::of(&it)), found(&it))).collect()
+    let mut all: Vec<_> =
+        KINDS.into_iter().flat_map(|it| list(cluster, it)).filter(is_counted).collect();
+    let definitions = all.iter().filter(|it| it["kind"] == DEFINITION);
+    // The cluster serves a kind only some time after its CRD has arrived.
+    let served = definitions.filter_map(|it| try_list(cluster, object::name(it)).ok());
+    let custom: Vec<_> = served.flatten().filter(is_counted).collect();
+    all.extend(custom);
+    all.iter().map(|it| (name(&ObjectKey::of(it)), found(it))).collect()
 }
 
 /// Only the pods of `worker` count, since they have no other reason to end than an eviction.
@@ -47,7 +67,8 @@ pub fn take(cluster: &Api) -> Census {
 fn is_counted(live: &Value) -> bool {
     let ObjectKey { kind, namespace, name, .. } = ObjectKey::of(live);
     let namespace = if kind == "Namespace" { &name } else { &namespace };
-    ["default", "shop", "store"].contains(&namespace.as_str())
+    let is_own_kind = kind == DEFINITION && name.ends_with(".example.com");
+    (["default", "shop", "store"].contains(&namespace.as_str()) || is_own_kind)
         && !object::is_deleting(live)
         && name != "kube-root-ca.crt"
         && (name != "web" || object::label(live, MANAGED_LABEL).is_some())

@@ -17,7 +17,7 @@ use super::{
     census::{self, Census},
     guests,
     host::CLUSTERS,
-    repository::{Part, TRACKS},
+    repository::{INSTANCE_KIND, Part, TEMPLATE_KIND, TRACKS},
     steps::{Outcome, Step},
     traffic,
     world::{State, World},
@@ -78,9 +78,13 @@ const TRACK: &str = "ConfigMap default/track";
 const TOOL: &str = "PersistentVolumeClaim default/tool";
 
 /// No step asks for the deletion of these objects.
-const LASTING: [&str; 12] = [
+const LASTING: [&str; 20] = [
     "Namespace /shop",
     "PersistentVolumeClaim shop/data",
+    "StatefulSet shop/data",
+    "PersistentVolumeClaim shop/of-data-0",
+    "CustomResourceDefinition /databases.example.com",
+    "Database shop/data",
     "ConfigMap shop/settings",
     "ConfigMap default/left",
     "ConfigMap default/right",
@@ -90,6 +94,10 @@ const LASTING: [&str; 12] = [
     TRACK,
     "Namespace /store",
     "PersistentVolumeClaim store/files",
+    "StatefulSet store/files",
+    "PersistentVolumeClaim store/of-files-0",
+    "CustomResourceDefinition /ledgers.example.com",
+    "Ledger store/files",
     CONFIG,
 ];
 
@@ -324,7 +332,7 @@ impl Promises {
         for (name, before) in self.last[at].clone() {
             let is_excused = self.excuses.deletes(&name);
             let stays = now.get(&name).is_some_and(|it| it.uid == before.uid);
-            if name.starts_with("Pod") || self.tally.excuse(PLANNED, is_excused) {
+            if census::is_dependent(&name) || self.tally.excuse(PLANNED, is_excused) {
                 continue;
             }
             let mut was_expected = || {
@@ -505,18 +513,22 @@ pub fn faults_at_end(world: &World) -> Vec<(&'static str, String)> {
             expect(ARRIVES, name, Some(if has_version { content.version } else { 0 }));
         }
         expect(ARRIVES, &format!("ConfigMap default/only-{track}"), Some(0));
-        expect(
-            ARRIVES,
-            "PersistentVolumeClaim default/extra",
-            content.has(Part::Claims).then_some(0),
-        );
+        for kind in ["PersistentVolumeClaim", "StatefulSet", INSTANCE_KIND] {
+            expect(
+                ARRIVES,
+                &format!("{kind} default/extra"),
+                content.has(Part::Claims).then_some(0),
+            );
+        }
         expect(
             ARRIVES,
             "HorizontalPodAutoscaler default/worker",
             content.has(Part::Autoscaler).then_some(0),
         );
         if content.has(Part::Claims) {
-            expect(ARRIVES, "PersistentVolumeClaim store/scratch", Some(0));
+            for kind in ["PersistentVolumeClaim", "StatefulSet", TEMPLATE_KIND] {
+                expect(ARRIVES, &format!("{kind} store/scratch"), Some(0));
+            }
         }
         if !world.is(State::Deleted("tool")) {
             expect(ARRIVES, TOOL, Some(0));

@@ -4,7 +4,7 @@
 //! of `v1` and `v2` is a version of one add-on. Templates: each of the [`STORES`] has an owner that
 //! runs for the fleet.
 
-use kogge_rig::instances::{claim, config_map, kustomization, namespace, policy};
+use kogge_rig::instances::{claim, config_map, definition, kustomization, namespace, policy};
 
 use super::{
     host::Way,
@@ -16,6 +16,10 @@ pub const STORES: [&str; 2] = ["front", "back"];
 pub const TRACKS: [&str; 2] = ["v1", "v2"];
 /// The files that move between the directories.
 const FILES: [&str; 3] = ["data", "settings", "namespace"];
+
+/// The kinds of the custom resources.
+pub const INSTANCE_KIND: &str = "Database";
+pub const TEMPLATE_KIND: &str = "Ledger";
 
 pub const NODE_AUTOSCALER: &str = "{apiVersion: autoscaling/v1beta2, kind: ClusterAutoscaler, \
     metadata: {name: nodes}, spec: {scaleDownUnneededTime: 10s}}";
@@ -54,7 +58,7 @@ pub struct Content {
     pub names: [usize; 2],
     /// For each of the [`FILES`], the index of its directory.
     pub places: [usize; 3],
-    /// The index of the store that has the templates' claim.
+    /// The index of the store that has the templates' data, and their CRD.
     pub store: usize,
     parts: Vec<Part>,
 }
@@ -123,13 +127,17 @@ impl Content {
         let mut objects = config_map("default", DIRECTORIES[directory], 0);
         for (file, _) in FILES.into_iter().zip(self.places).filter(|it| it.1 == directory) {
             objects += &match file {
-                "data" => claim("shop", "data"),
+                "data" => data("shop", "data", INSTANCE_KIND),
                 "settings" => config_map("shop", "settings", self.version),
                 _ => self.only_with(Part::Namespace, namespace("shop")),
             };
         }
+        // Helm cannot install a kind together with its objects, so the CRD starts in the other directory.
+        if directory != self.places[1] {
+            objects += &definition(INSTANCE_KIND, "size");
+        }
         if directory == 0 {
-            objects += &self.only_with(Part::Claims, claim("default", "extra"));
+            objects += &self.only_with(Part::Claims, data("default", "extra", INSTANCE_KIND));
             objects += &self.only_with(Part::Autoscaler, POD_AUTOSCALER.to_owned());
             objects += &deployment("default", "worker", 0);
         }
@@ -139,13 +147,14 @@ impl Content {
     fn templates_of(&self, store: usize) -> String {
         let mut objects = config_map("store", STORES[store], 0);
         if store == self.store {
-            objects += &claim("store", "files");
+            objects += &definition(TEMPLATE_KIND, "size");
+            objects += &data("store", "files", TEMPLATE_KIND);
         }
         if store == 0 {
             objects += &config_map("store", "config", self.version);
             objects += &deployment("store", "web", self.version);
             objects += &job(&format!("migrate-{}", self.version));
-            objects += &self.only_with(Part::Claims, claim("store", "scratch"));
+            objects += &self.only_with(Part::Claims, data("store", "scratch", TEMPLATE_KIND));
         }
         objects
     }
@@ -219,6 +228,28 @@ spec:
     spec: {{containers: [{{name: app, image: 'app:{version}', resources: {{requests: {{cpu: 100m}}}}}}]}}
 "
     )
+}
+
+/// Data in each form, under one name: a PVC, a custom resource, and a StatefulSet that takes its own
+/// PVC with it.
+fn data(namespace: &str, name: &str, kind: &str) -> String {
+    let metadata = format!("{{name: {name}, namespace: {namespace}}}");
+    claim(namespace, name)
+        + &format!(
+            "---
+{{apiVersion: example.com/v1, kind: {kind}, metadata: {metadata}, spec: {{size: 1}}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {metadata}
+spec:
+  selector: {{matchLabels: {{app: {name}}}}}
+  template: {{metadata: {{labels: {{app: {name}}}}}, spec: {{containers: [{{name: db, image: db}}]}}}}
+  persistentVolumeClaimRetentionPolicy: {{whenDeleted: Delete, whenScaled: Delete}}
+  volumeClaimTemplates:
+  - {{metadata: {{name: of}}, spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}}}}}
+"
+        )
 }
 
 /// A Job that reads the ConfigMap `config`.

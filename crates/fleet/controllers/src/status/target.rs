@@ -31,7 +31,7 @@ pub(super) struct Target {
     pub is_suspended: bool,
     /// The gate's answer, if the cluster has an older revision.
     pub rollout_wait: Option<kogge_sync::gate::Wait>,
-    /// A stage, a freeze or an undo keeps an older version of the template itself there.
+    /// A stage, a freeze or an undo keeps an older spec of the template there.
     pub is_outdated: bool,
     /// The report is the stored one, since none has arrived after the start of the hub or the
     /// agent.

@@ -59,7 +59,7 @@ pub struct StagedCopy {
     pub objects: Vec<ObjectKey>,
     /// The reason why the copy differs from the hub's present objects.
     pub waits: Option<Wait>,
-    /// The template itself differs, and not only its namespace or a dependency.
+    /// The spec of the template differs, and not only a label, an override or a dependency.
     pub is_outdated: bool,
 }
 

@@ -72,6 +72,7 @@ pub struct StagingInput<'a> {
 pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
     let StagingInput { rollout, binding, .. } = input;
     let mut by_revision = BTreeMap::new();
+    let mut other_specs = BTreeMap::new();
     let mut copies = BTreeMap::new();
     for name in clusters(binding) {
         if copies.contains_key(name) || rollout.passes(name) {
@@ -97,14 +98,13 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
         let works = rendered.wanted.by_cluster.get(name).map_or(&[][..], Vec::as_slice);
         let is_behind = !works.iter().map(|it| &it.hash).eq(newest.iter().map(|it| &it.hash));
         let waiting = cluster.filter(|_| is_behind || quota_refusal.is_some());
-        let own_hash = |works: &[Arc<Work>]| {
-            works.iter().find(|it| it.key == *input.key).map(|it| it.hash.clone())
-        };
+        let is_outdated =
+            is_behind && *other_specs.entry(sent).or_insert_with(|| input.has_other_spec(sent));
         let copy = StagedCopy {
             revision,
             objects: works.iter().map(|it| it.key.clone()).collect(),
             waits: waiting.map(|it| (input.wait)(it, quota_refusal)),
-            is_outdated: own_hash(works) != own_hash(&newest),
+            is_outdated,
         };
         copies.insert(name.clone(), copy);
     }
@@ -178,6 +178,13 @@ impl StagingInput<'_> {
         let has_it =
             |number| rollout.revision(number).is_some_and(|it| it.objects.contains_key(self.key));
         origins.min().filter(|it| *it < own && has_it(*it))
+    }
+
+    /// Whether a revision lacks the template's present spec. Scaling is in no revision.
+    fn has_other_spec(&self, revision: u32) -> bool {
+        let Some(spec) = self.template.map(|it| &it["spec"]) else { return false };
+        let version = self.rollout.revision(revision).and_then(|it| it.objects.get(self.key));
+        version.is_none_or(|it| it.with_replicas(spec["replicas"].as_u64())["spec"] != *spec)
     }
 
     /// Whether a Job from before a freeze would start only now, for example after an uncordon.

@@ -61,7 +61,7 @@ pub struct Report<'a> {
     /// The status belongs to the template's current generation, which was applied on the cluster
     /// and observed by its controller.
     pub observed: bool,
-    /// A stage, a freeze or an undo keeps an older version of the template on the cluster.
+    /// A stage, a freeze or an undo keeps an older spec of the template on the cluster.
     pub is_outdated: bool,
     /// The cluster does not answer, so the status may be old.
     pub is_silent: bool,

@@ -5,6 +5,8 @@ use kogge_rig::instances::{claim, config_map, freeze};
 use super::{CANARY, Way, both_ways, lose_copies, reports, start, tags, web};
 
 const BACK: &str = "the clusters are back on revision 1";
+const GENERATIONS: &str =
+    "deploy web -o jsonpath={.status.observedGeneration}/{.metadata.generation}";
 const UNDO: &str = "kogge.dev/undo-revision=2";
 
 #[test]
@@ -38,8 +40,7 @@ fn bad_release_undoes_itself_and_deletes_only_with_consent() {
 #[test]
 fn template_is_not_rolled_out_after_the_undo_of_a_version_that_all_clusters_had() {
     let shop = start(Way::Templates, &format!("stages: [{{{CANARY}}}]"));
-    let generations =
-        "get deploy web -o jsonpath={.status.observedGeneration}/{.metadata.generation}";
+    let generations = &format!("get {GENERATIONS}");
     shop.commit("app", &web("2"));
     reports(&shop, "revision 2 is on all stages");
     shop.hub.shows(generations, "2/2");
@@ -48,6 +49,21 @@ fn template_is_not_rolled_out_after_the_undo_of_a_version_that_all_clusters_had(
     shop.hub.shows(generations, "1/2");
     shop.commit("app", &web("3"));
     shop.hub.shows(generations, "3/3");
+}
+
+/// A chart labels its workloads with its version. Helm would time out, and roll back.
+#[test]
+fn label_that_waits_for_an_approval_leaves_a_template_rolled_out() {
+    let shop =
+        start(Way::Templates, &format!("stages: [{{{CANARY}}}, {{name: rest, approval: true}}]"));
+    shop.commit(
+        "app",
+        &web("1").replace("name: web, namespace", "labels: {chart: v2}, name: web, namespace"),
+    );
+    reports(&shop, "approv");
+    shop.rig.pass_seconds(5);
+    shop.hub.shows("get resourcebinding web-deployment -o yaml", "WaitingForStage");
+    assert_eq!(shop.hub.get(GENERATIONS), "1/1");
 }
 
 #[test]

@@ -294,7 +294,7 @@ fn unhealthy_workload_leaves_a_healthy_cluster() {
     fleet.wait_places("one-deployment", "member3=1");
     // There are never two copies: the new one starts after the end of the old one.
     hub.shows("get works -n karmada-es-member3 -o yaml", "SuspendDispatching");
-    hub.member("member2").shows("get deploy one -n shop -o yaml", "deletionTime");
+    hub.member("member2").shows("get deploy one -n shop -o yaml", "deletionTimestamp");
     hub.member("member3").wait_gone(["get", "deploy", "one", "-n", "shop"]);
     hold("null");
     hub.member("member3").shows("get deploy one -n shop", "1/1");

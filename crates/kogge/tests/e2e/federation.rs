@@ -82,7 +82,11 @@ fn real_clusters_join_and_leave_a_federation() {
     hub.kubectl("wait --for=condition=Ready federation/my-federation --timeout=60s").ok();
 
     let seen_by = "jsonpath={.status.members[0].seenBy[0]} at {.status.members[0].lastSeen}";
-    hub.shows(["get", "federation", "my-federation", "-o", seen_by], "hub at 20");
+    hub.wait_for(
+        ["get", "federation", "my-federation", "-o", seen_by],
+        "has the hub and a time",
+        |it| it.starts_with("hub at 20"),
+    );
 
     let member = |index: usize| clusters[index].api();
     hub.kubectl_with("apply", POLICY).ok();

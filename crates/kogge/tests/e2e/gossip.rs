@@ -120,7 +120,7 @@ fn gossip_reports_exports_and_stopped_agents() {
         let path = dir.path().join(file);
         std::fs::write(&path, text).expect("written");
         // The server needs a moment to serve a new kind.
-        members[0].api.shows(["apply", "-f", path.to_str().expect("UTF-8")], "serviceexport");
+        members[0].api.shows(["apply", "-f", path.to_str().expect("UTF-8")], "created");
     };
     apply("exports.json", EXPORTS);
     apply("web.json", EXPORT);

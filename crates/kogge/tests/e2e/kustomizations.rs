@@ -172,7 +172,7 @@ fn fields_that_git_lacks_are_removed() {
     it.api.scale("deploy/web", 3);
     it.api.kubectl("rollout restart deploy/web").ok();
     it.api.kubectl("set env deploy/web EXTRA=1").ok();
-    it.api.shows("get events", "containers[name=web].env of kubectl-set");
+    it.api.shows("get events", "spec.template.spec.containers[name=web].env of kubectl-set");
     assert_eq!(containers(), "web");
     assert!(it.get("deploy/web", ".spec.template.metadata.annotations").contains("restartedAt"));
     assert_eq!(it.get("deploy/web", ".spec.replicas"), "3");
@@ -209,8 +209,8 @@ fn objects_move_between_kustomizations_without_deletion() {
     it.applied("one", &commit);
     it.applied("two", &commit);
     let args = |object| ["get", object, "--show-labels"];
-    it.api.shows(args("configmap/web"), "fluxcd.io/name=two");
-    it.api.shows(args("namespace/shop"), "fluxcd.io/name=one");
+    it.api.shows(args("configmap/web"), "kustomize.toolkit.fluxcd.io/name=two");
+    it.api.shows(args("namespace/shop"), "kustomize.toolkit.fluxcd.io/name=one");
     assert_eq!(it.get("configmap/two", ".data.at"), "2");
     let after =
         [it.get("configmap/web", ".metadata.uid"), it.get("namespace/shop", ".metadata.uid")];
@@ -323,7 +323,10 @@ fn moved_objects_stay_on_members_and_jobs_delay_dependents() {
     let before = hub.get([&on_member[..], &uid].concat());
     fs::rename(repository.join("one/web.yaml"), repository.join("two/web.yaml")).expect("moved");
     commit();
-    hub.shows([&on_member[..], &["web", "--show-labels"]].concat(), "fluxcd.io/name=two");
+    hub.shows(
+        [&on_member[..], &["web", "--show-labels"]].concat(),
+        "kustomize.toolkit.fluxcd.io/name=two",
+    );
     assert_eq!(hub.get([&on_member[..], &uid].concat()), before, "it was never deleted");
 
     let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: migrate, namespace: default}\n\

@@ -37,7 +37,8 @@ fn push_cluster_is_relayed_and_declared_dead_by_members() {
     fleet.hub.api.scale("deployment web -n shop", 2);
     far.api.shows(WEB, "2/2");
     fleet.hub.api.shows(WEB, "2/2");
-    wait_condition(&fleet, "Connected", "False ThroughMember member c0");
+    let relayed = wait_condition(&fleet, "Connected", "False ThroughMember");
+    assert!(relayed.contains("member c0"), "{relayed}");
     wait_condition(&fleet, "Ready", "True");
     pulled::admit_admins(&far.api);
     fleet.hub.api.shows("exec deploy/web -n shop -- hostname", "web-");

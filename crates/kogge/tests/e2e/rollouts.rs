@@ -35,13 +35,13 @@ fn check_undo(hub: &Api, kind: &str) {
         member.shows(&image, &format!("web:{version}"));
         contents.push(member.kubectl(&content).ok());
     }
-    hub.shows(&history, "CAUSE 2 v2 3 v3 4 v4");
+    hub.shows(&history, "CHANGE-CAUSE 2 v2 3 v3 4 v4");
     hub.shows(format!("{history} --revision=2"), "Image: web:2");
     hub.kubectl(format!("rollout undo {kind}/web --to-revision=1")).fails("revision 1");
     hub.kubectl(format!("rollout undo {kind}/web")).ok();
-    hub.shows(&history, "CAUSE 2 v2 4 v4 5 v3");
+    hub.shows(&history, "CHANGE-CAUSE 2 v2 4 v4 5 v3");
     hub.kubectl(format!("rollout undo {kind}/web --to-revision=2")).ok();
-    hub.shows(&history, "CAUSE 4 v4 5 v3 6 v2");
+    hub.shows(&history, "CHANGE-CAUSE 4 v4 5 v3 6 v2");
     hub.kubectl(format!("rollout status {kind}/web --timeout=60s")).ok();
     assert_eq!(member.kubectl(&content).ok(), contents[1]);
 }
@@ -52,7 +52,7 @@ fn check_pause(hub: &Api) {
     hub.kubectl("set image deploy/web web=web:8").ok();
     hub.kubectl("rollout resume deploy/web").ok();
     hub.kubectl("annotate deploy/web kubernetes.io/change-cause=v8").ok();
-    hub.shows("rollout history deploy/web", "CAUSE 5 v3 6 v2 7 v8");
+    hub.shows("rollout history deploy/web", "CHANGE-CAUSE 5 v3 6 v2 7 v8");
     hub.kubectl("rollout status deploy/web --revision=7 --timeout=60s").ok();
     hub.shows("get rs -l !kogge.dev/cluster -o jsonpath=[{.items[*].spec.replicas}]", "[0 0 0]");
 }

@@ -221,7 +221,8 @@ fn cluster_is_alive_while_its_own_api_server_answers() {
     fleet.member_mut("eu").agent.kill().expect("killed");
     hosts::wait_state(fleet.member("c01"), "eu", "Dead");
     let answers = "False SeenByOthers no agent serves eu, but its API server answers these members";
-    wait_condition(&fleet.hub.api, "Dead", &format!("{answers}: c0"));
+    let seen = wait_condition(&fleet.hub.api, "Dead", answers);
+    assert!(seen.contains("members: c0"), "{seen}");
     fleet.hub.process.kill().expect("killed");
     fleet.reconnect(&fleet.hub_host, &control_plane);
     fleet.hub.restart();

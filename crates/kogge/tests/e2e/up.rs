@@ -93,7 +93,7 @@ fn kubectl_changes_a_member_through_the_hub() {
     api.shows(on("member1", &WEB), "1/1");
     let patch = r#"{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"evil"}]}}}}"#;
     api.kubectl(on("member1", &["patch", "deploy", "web", "-n", "my-project", "-p", patch])).ok();
-    api.shows("get events -n my-project", "changed by kubectl");
+    api.shows("get events -n my-project", "changed by kubectl-patch");
     let image = ["-o", "jsonpath={.spec.template.spec.containers[0].image}"];
     api.shows([&on("member1", &WEB)[..], &image].concat(), "nginx:1.29");
 

@@ -124,7 +124,7 @@ fn both_sides_decide_on_rights(fleet: &Tour, name: &str, direct: &Tour) {
     }
     fleet.prints(&format!("--context={name} auth whoami"), "kogge-admin");
     let karmada = format!("/apis/cluster.karmada.io/v1alpha1/clusters/{name}/proxy");
-    fleet.prints(&format!("get --raw {karmada}/version"), kube::VERSION);
+    fleet.prints(&format!("get --raw {karmada}/version"), &format!("v{}", kube::VERSION));
 }
 
 fn everyday_commands_work(kubeconfig: &Path, version: Version, name: &str) {
@@ -183,7 +183,8 @@ fn large_log_arrives_whole(fleet: &Tour) {
         let log = fleet.run(&format!("logs big.{name} --limit-bytes=50000000"));
         assert_eq!(log.unwrap().len(), 50_000_000);
     }
-    fleet.prints("logs big --limit-bytes=100", "runs on several clusters; using big.p");
+    let printed = fleet.prints("logs big --limit-bytes=100", "runs on several clusters");
+    assert!(printed.contains("; using big.p"), "{printed}");
 }
 
 fn informer_survives_a_restart_of_the_hub(binary: &Path, fleet: &Tour, hub: &mut Hub) {

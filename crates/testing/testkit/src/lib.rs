@@ -11,6 +11,7 @@ mod api;
 pub mod apps;
 pub mod browser;
 pub mod cache;
+mod fields;
 mod fleet;
 pub mod git;
 pub mod golden;
@@ -33,6 +34,7 @@ pub mod wait;
 mod wire;
 
 pub use api::Api;
+pub use fields::has_fields;
 pub use fleet::{Fleet, Hub, Setup, agent};
 pub use process::Process;
 pub use programs::{Printed, kogge};

@@ -2,7 +2,7 @@
 
 use std::{fs, thread};
 
-use kogge_testkit::{Api, Fleet, apps, kubectl::helm_or_skip, registry::Server, skip};
+use kogge_testkit::{Api, Fleet, apps, has_fields, kubectl::helm_or_skip, registry::Server, skip};
 
 use crate::scenarios::helm::{
     self,
@@ -61,7 +61,7 @@ impl Tenant<'_> {
 
     #[track_caller]
     fn shows(&self, object: &str, path: &str, text: &str) {
-        watch(self.hub, self.name, object, path, |it| it.contains(text));
+        watch(self.hub, self.name, object, path, |it| has_fields(it, text));
     }
 }
 
@@ -139,7 +139,10 @@ fn published_charts_are_installed_upgraded_and_deleted() {
             it.release(name, &format!("{chart}, releaseName: {name}, {spec}"));
         }
         if step == "install" {
-            it.ready("prometheus-adapter", "NeverPlaced: no cluster can get apiservice");
+            it.ready(
+                "prometheus-adapter",
+                "NeverPlaced: no cluster can get apiservice.apiregistration.k8s.io",
+            );
             it.run("annotate hr prometheus-adapter kogge.dev/allow-unplaced=true");
         }
         for name in names {

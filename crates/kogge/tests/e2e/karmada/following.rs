@@ -83,7 +83,7 @@ fn divided_replicas_follow_the_autoscalers_of_the_clusters() {
 
 fn node_port(api: &Api, name: &str) -> String {
     let line = format!("-n shop get service {name} -o jsonpath={{.spec.type}}{{..nodePort}}");
-    api.shows(&line, "NodePort3");
+    api.wait_for(&line, "has a node port", |it| it.starts_with("NodePort3"));
     api.kubectl(&line).ok().replace("NodePort", "")
 }
 

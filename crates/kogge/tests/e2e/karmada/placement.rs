@@ -65,7 +65,8 @@ fn affinity_group_follows_labels_and_fails_over_together() {
     place(hub, &format!("{}    {gold}", guide_placement().replace("antiAffinity", "affinity")));
     hub.shows(PLACES, "<member1 member1>");
     let status = "{.status.lastScheduledTime},{.status.schedulerObservingAffinityName}";
-    hub.shows(format!("-n shop get rb a-deployment -o jsonpath={status}"), "Z,gold");
+    let line = format!("-n shop get rb a-deployment -o jsonpath={status}");
+    hub.wait_for(line, "has a time and the group", |it| it.ends_with("Z,gold"));
     hub.label("cluster member2", "tier=gold");
     let message = "-n shop get rb a-deployment -o jsonpath={..message}";
     hub.shows(message, "not on member2: it does not run Deployment b of the affinity group");

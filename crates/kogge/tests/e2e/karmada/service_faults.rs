@@ -88,7 +88,7 @@ fn endpoints_survive_restarts_and_leave_with_a_dead_cluster() {
     let running = start_agent();
     hub.api.apply(POLICY);
     hub.api.apply(DEFINITIONS);
-    two.shows("get crds", "serviceimports");
+    two.shows("get crds", "serviceimports.multicluster.x-k8s.io");
     // A new agent discovers the kinds at once.
     drop(running);
     let _running = start_agent();

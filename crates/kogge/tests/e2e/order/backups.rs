@@ -167,7 +167,7 @@ fn empty_backup_protects_nothing(hub: &Api) {
     assert!(listed.contains("member1 Unprotected - - typo: it has no object"), "{listed}");
     hub.shows(
         "get --raw /metrics",
-        r#"kogge_backup_last_failed{source="cluster",cluster="member1"} 1"#,
+        r#"kogge_backup_last_failed{source="cluster",cluster="member1"} 1.0"#,
     );
     let plan = hub.kogge("upgrade plan --to 1.38 --cluster member1");
     assert!(plan.out.contains("has completed with any object"), "{plan:?}");

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kogge_rig::Repository;
-use kogge_testkit::{Api, Fleet};
+use kogge_testkit::{Api, Fleet, has_fields};
 
 use super::{config_map, namespace, on, policy, releases, run_all, runs_on};
 use crate::scenarios::helm::charts::{apply, watch};
@@ -44,7 +44,7 @@ impl Sources {
             let it = format!(r#".status.conditions[?(@.type=="{kind}")]"#);
             format!("{kind}={{{it}.status}} {{{it}.reason}}: {{{it}.message}}; ")
         });
-        watch(&self.hub, "kogge-system", object, &paths.concat(), |it| it.contains(text));
+        watch(&self.hub, "kogge-system", object, &paths.concat(), |it| has_fields(it, text));
     }
 
     pub fn field(&self, object: &str, path: &str) -> String {

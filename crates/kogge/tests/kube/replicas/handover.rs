@@ -124,7 +124,7 @@ fn rolling_restart_finishes_helm_a_backup_and_an_orphaning_deletion() {
     fleet.agents[0].signal("STOP").unwrap();
     rig.api.kubectl("delete deploy web -n shop --cascade=orphan").ok();
     apply(&rig.api, &release("two"));
-    fleet.members[0].api.shows("get secrets -A -l owner=helm", "shop.v2");
+    fleet.members[0].api.shows("get secrets -A -l owner=helm", "sh.helm.release.v1.shop.v2");
     rig.api.kubectl_with("create", "apiVersion: velero.io/v1\nkind: Backup\nmetadata: {name: second, namespace: kogge-system}\nspec: {}").ok();
     rig.roll();
     fleet.agents[0].signal("CONT").unwrap();

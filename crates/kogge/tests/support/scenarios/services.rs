@@ -36,8 +36,8 @@ pub fn run(hub: &Api, [one, two]: &[Api; 2]) {
     hub.kubectl("-n east wait resourcebindings --all --for=condition=FullyApplied").ok();
 
     hub.apply(DEFINITIONS);
-    one.shows("get crds", "serviceexports");
-    two.shows("get crds", "serviceimports");
+    one.shows("get crds", "serviceexports.multicluster.x-k8s.io");
+    two.shows("get crds", "serviceimports.multicluster.x-k8s.io");
     hub.delete("-n west serviceexport cart");
     hub.shows("-n west get serviceimports", "False no ServiceExport cart");
     one.shows("-n west get endpointslices -o jsonpath={.items}", "[]");

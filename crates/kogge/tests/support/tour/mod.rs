@@ -12,7 +12,7 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_testkit::{Api, Process, SOON, process::Leash, wait_until};
+use kogge_testkit::{Api, Process, SOON, has_fields, process::Leash, wait_until};
 
 /// kubectl on the fleet, with arguments in one line.
 pub struct Tour {
@@ -41,7 +41,7 @@ impl Tour {
     #[track_caller]
     pub fn prints(&self, line: &str, text: &str) -> String {
         let output = self.run(line);
-        assert!(output.as_ref().is_ok_and(|it| it.contains(text)), "{line}: {output:?}");
+        assert!(output.as_ref().is_ok_and(|it| has_fields(it, text)), "{line}: {output:?}");
         output.unwrap()
     }
 
@@ -54,7 +54,7 @@ impl Tour {
     #[track_caller]
     pub fn wait(&self, line: &str, text: &str) -> String {
         wait_until(SOON, &format!("{line} prints {text}"), || {
-            self.run(line).ok().filter(|it| it.contains(text))
+            self.run(line).ok().filter(|it| has_fields(it, text))
         })
     }
 
@@ -85,7 +85,7 @@ impl Tour {
         self.prints(&format!("describe node {node}"), &pod);
         self.wait(&format!("describe pod {pod}"), "Scheduled");
         let owner = format!("get pod {pod} -o jsonpath={{.metadata.ownerReferences[0].name}}");
-        let owner = self.prints(&owner, cluster);
+        let owner = self.prints(&owner, &format!(".{cluster}"));
         self.wait("get replicasets", &owner);
         let logs = self.prints(&format!("logs rs/{owner} --all-pods"), &pod);
         assert!(logs.lines().all(|it| it.contains(&pod)), "{logs}");

@@ -50,7 +50,11 @@ fn image_automation_waits_for_its_controllers_and_stops_nothing_else() {
     let shop = Shop::with(&[("app", app), ("add-on", image_add_on())]);
     shop.add("app", "wait: true");
     shop.cluster.get("configmap settings");
-    shop.shows_condition("app", "FullyApplied", "member1: left out imageupdateautomation");
+    shop.shows_condition(
+        "app",
+        "FullyApplied",
+        "member1: left out imageupdateautomation.image.toolkit.fluxcd.io/images",
+    );
     shop.shows_ready("app.member1", "see the condition FullyApplied");
 
     shop.add("add-on", "");
@@ -132,7 +136,11 @@ fn reader_of_an_artifact_needs_the_source_controller() {
         ("add-on", add_on),
     ]);
     shop.add("app", "");
-    shop.shows_condition("app", "Prerequisites", "lacks Flux's source-controller for terraform");
+    shop.shows_condition(
+        "app",
+        "Prerequisites",
+        "lacks Flux's source-controller for terraform.example.com/images",
+    );
     shop.add("add-on", "");
     shop.rig.pass_seconds(70);
     shop.shows_condition("app.member1", "Prerequisites", "Provided");

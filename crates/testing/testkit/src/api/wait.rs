@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Api, query::Query, read::NOT_FOUND};
 use crate::{
+    has_fields,
     programs::Words,
     wait::{SOON, retry},
 };
@@ -22,17 +23,13 @@ const SHORTEST_PAUSE: Duration = Duration::from_millis(25);
 type Answer = Result<String, String>;
 
 impl Api {
-    /// Waits until the output of a line of kubectl contains `text`, and returns the output. Any run
-    /// of white space in the output counts as one space.
+    /// Waits until the output of a line of kubectl has `text` as [whole fields](has_fields), and
+    /// returns the output.
     ///
     /// A `get` with the usual flags is watched through the client. Other lines run kubectl.
     #[track_caller]
     pub fn shows(&self, line: impl Words, text: &str) -> String {
-        let has_text = |out: &str| {
-            out.contains(text)
-                || out.split_whitespace().collect::<Vec<_>>().join(" ").contains(text)
-        };
-        self.wait_for(line, &format!("prints {text:?}"), has_text)
+        self.wait_for(line, &format!("prints {text:?}"), |out| has_fields(out, text))
     }
 
     /// Like `shows`, for any condition on the output. `what` describes the condition.

@@ -99,7 +99,10 @@ fn deliver(fleet: &Instances) {
         &(policy("HelmRelease", "chart", on_first) + &release(HOME, "chart", "raw", values)),
     );
     for name in ["template", "instance"] {
-        fleet.members[0].shows(["get", "configmap", name, "-n", "default", "-o", "json"], MARK);
+        fleet.members[0].shows(
+            ["get", "configmap", name, "-n", "default", "-o", "json"],
+            &format!("first-{MARK}"),
+        );
         ready(hub, HOME, &format!("kustomization/{name}-fails"), "invalid");
     }
     ready(hub, HOME, "hr/chart.member1", "InstallFailed");

@@ -5,7 +5,7 @@ use std::fs;
 use kogge_fetch::archive;
 use kogge_git::{commit_all, init_with};
 use kogge_testkit::{
-    git,
+    git, has_fields,
     registry::{Auth, Server},
 };
 
@@ -156,7 +156,7 @@ fn credentials_come_from_the_cluster_or_else_from_the_home_namespace() {
     follow(&fleet, &objects);
     let provider = |text: &str| {
         let path = "{.status.conditions[*].message}";
-        watch(&fleet.hub, NAMESPACE, "provider/app.member1", path, |it| it.contains(text));
+        watch(&fleet.hub, NAMESPACE, "provider/app.member1", path, |it| has_fields(it, text));
     };
     let missing = "does not exist on cluster member1, nor in namespace kogge-system of the hub";
     for kind in ["OCIRepository", "HelmRepository", "Receiver"] {

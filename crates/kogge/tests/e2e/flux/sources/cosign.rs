@@ -73,7 +73,10 @@ fn artifact_is_used_only_while_a_trusted_key_has_signed_it() {
     hub.has("shop", "signed");
 
     pull("2.0.0", VERIFY);
-    hub.reports("ocirepo/shop", "SourceVerified=False VerificationError the registry has no sig");
+    hub.reports(
+        "ocirepo/shop",
+        "SourceVerified=False VerificationError the registry has no signature",
+    );
     hub.restores("shop", "signed");
     pull("1.0.0", VERIFY);
     hub.reports("ocirepo/shop", "Ready=True");
@@ -102,7 +105,10 @@ fn chart_is_used_only_while_a_trusted_key_has_signed_it() {
     hub.reports("hc/web", "SourceVerified=True Succeeded verified signature of version 1.0.0");
 
     trust(&hub, "rsa.pub");
-    hub.reports("hc/web", "SourceVerified=False ChartVerificationError no key of spec.verify");
+    hub.reports(
+        "hc/web",
+        "SourceVerified=False ChartVerificationError no key of spec.verify.secretRef",
+    );
     let release = |name: &str, chart: &str| {
         let object = format!(
             "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\n\
@@ -153,6 +159,8 @@ fn keyless_signature_counts_only_while_its_identity_matches() {
     hub.has("shop", "signed");
 
     expect_signer("bank");
-    both_report("matchOIDCIdentity does not match the subject https://git.example/shop/");
+    both_report(
+        "spec.verify.matchOIDCIdentity does not match the subject https://git.example/shop/",
+    );
     hub.reports("ks/shop", "no artifact with a verified signature");
 }

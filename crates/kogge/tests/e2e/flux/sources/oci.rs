@@ -44,7 +44,7 @@ fn artifacts_are_selected_pulled_once_and_applied() {
     hub.follow(KIND, "shop");
     hub.has("shop", "first");
     hub.reports("ks/shop", &format!("latest@{first}"));
-    hub.api.shows("get ks/shop -n kogge-system -o yaml", "AppliedOriginRevision: main@sha1:1");
+    hub.api.shows("get ks/shop -n kogge-system -o yaml", "lastAppliedOriginRevision: main@sha1:1");
     assert!(hub.get("ocirepo/shop", ".status.artifact.metadata").contains("main@sha1:1"));
     hub.api.lacks("configmap extra");
 

@@ -4,8 +4,8 @@
 use std::{fs, path::PathBuf, process::Command};
 
 use kogge_testkit::{
-    Api, Process, SOON, TempDir, kubectl::helm_or_skip, process::Leash, registry::Server,
-    wait_until,
+    Api, Process, SOON, TempDir, has_fields, kubectl::helm_or_skip, process::Leash,
+    registry::Server, wait_until,
 };
 
 const SHOP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/scenarios/helm/shop");
@@ -103,7 +103,7 @@ pub fn shows_ready(hub: &Api, namespace: &str, name: &str, text: &str) {
     let path = format!("{{.metadata.generation}},{observed},{reason}: {message}");
     watch(hub, namespace, &format!("hr/{name}"), &path, |line| {
         let parts: Vec<&str> = line.splitn(3, ',').collect();
-        matches!(parts[..], [now, observed, shown] if now == observed && shown.contains(text))
+        matches!(parts[..], [now, observed, shown] if now == observed && has_fields(shown, text))
     });
 }
 

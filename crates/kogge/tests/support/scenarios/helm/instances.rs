@@ -1,6 +1,6 @@
 //! Manifests for HelmReleases and Kustomizations with an instance for each cluster.
 
-use kogge_testkit::Api;
+use kogge_testkit::{Api, has_fields};
 
 use super::charts::watch;
 
@@ -50,5 +50,5 @@ pub fn release(namespace: &str, name: &str, chart: &str, more: &str) -> String {
 pub fn ready(hub: &Api, namespace: &str, object: &str, text: &str) {
     let field = |name| format!(r#"{{.status.conditions[?(@.type=="Ready")].{name}}}"#);
     let path = format!("{} {}: {}", field("status"), field("reason"), field("message"));
-    watch(hub, namespace, object, &path, |it| it.contains(text));
+    watch(hub, namespace, object, &path, |it| has_fields(it, text));
 }

@@ -56,7 +56,10 @@ fn object_is_printed_in_every_format() {
         it.prints(&["get", "cm", "-l", "tier=2", "-o", "name"], "");
         it.prints(&["get", "cm", "--field-selector=metadata.name=a", "-o", "name"], "configmap/a");
         it.shows(&["get", "configmaps", "--sort-by=.metadata.name"], &["a 2"]);
-        it.shows(&["get", "cm", "a", "-o", "yaml", "--show-managed-fields"], &["manager: kubectl"]);
+        it.shows(
+            &["get", "cm", "a", "-o", "yaml", "--show-managed-fields"],
+            &["manager: kubectl-label"],
+        );
         it.prints(&["get", "--raw", "/readyz"], "ok");
         it.refuses(&["get", "cm", "b"], "", &["NotFound", "configmaps \"b\" not found"]);
         it.refuses(&["get", "nothings"], "", &["doesn't have a resource type \"nothings\""]);
@@ -83,8 +86,12 @@ fn workloads_are_listed_and_described() {
         it.shows(&["get", "deploy"], &[columns, "web 0/2 0 0"]);
         it.shows(&["get", "deploy", "-o", "wide"], &["CONTAINERS IMAGES SELECTOR", "app=web"]);
         it.shows(&["get", "all"], &["deployment.apps/web"]);
-        let texts =
-            ["Name: web", "Replicas: 2 desired", "Image: nginx:1.29", "StrategyType: Rolling"];
+        let texts = [
+            "Name: web",
+            "Replicas: 2 desired",
+            "Image: nginx:1.29",
+            "StrategyType: RollingUpdate",
+        ];
         it.shows(&["describe", "deploy", "web"], &texts);
         it.ok(&["expose", "deploy", "web", "--port=80"]);
         it.shows(&["get", "svc", "web"], &["NAME TYPE CLUSTER-IP", "web ClusterIP"]);

@@ -21,7 +21,7 @@ use kogge_apiserver::{
 };
 use kogge_store::Embedded;
 use kogge_testkit::{
-    Process, TempDir,
+    Process, TempDir, has_fields,
     kube::{self, Cluster, Options},
     kubectl::{self, Version},
     process::Leash,
@@ -160,7 +160,7 @@ impl Kubectl {
     pub fn shows(&self, words: &[&str], texts: &[&str]) {
         let out = self.ok(words);
         for text in texts {
-            assert!(squeezed(&out).contains(text), "kubectl {words:?}: no {text:?} in\n{out}");
+            assert!(has_fields(&squeezed(&out), text), "kubectl {words:?}: no {text:?} in\n{out}");
         }
     }
 

@@ -20,6 +20,7 @@ use kogge_sim::{
     register_metrics, run_nodes, unregister_metrics,
 };
 use kogge_testkit::{
+    has_fields,
     kube::{self, Cluster, Options},
     kubectl::{self, Version},
     wait_until,
@@ -80,14 +81,14 @@ impl Kubectl {
     fn shows(&self, line: &str, texts: &[&str]) {
         let output = self.ok(line);
         for text in texts {
-            assert!(output.contains(text), "kubectl {line}: no {text:?} in\n{output}");
+            assert!(has_fields(&output, text), "kubectl {line}: no {text:?} in\n{output}");
         }
     }
 
     #[track_caller]
     fn until(&self, line: &str, text: &str) {
         wait_until(SOON, &format!("kubectl {line} prints {text:?}"), || {
-            self.ok(line).contains(text).then_some(())
+            has_fields(&self.ok(line), text).then_some(())
         });
     }
 

@@ -53,7 +53,7 @@ pub fn all(kubectl: &Kubectl) {
 
 fn logs(kubectl: &Kubectl) {
     kubectl.shows("logs shop", &["pod default/shop started on node default-1", "image one"]);
-    kubectl.shows("logs shop -c side --since=1h --timestamps", &["000Z container side"]);
+    kubectl.shows("logs shop -c side --since=1h --timestamps", &[".000000000Z container side"]);
     kubectl.shows("logs shop -c setup --follow", &["image zero"]);
     assert_eq!(kubectl.ok("logs shop --tail=2").lines().count(), 2);
     assert_eq!(kubectl.ok("logs shop --follow --limit-bytes=11"), "pod default");

@@ -55,8 +55,11 @@ pub fn take(cluster: &Api) -> Census {
     let mut all: Vec<_> =
         KINDS.into_iter().flat_map(|it| list(cluster, it)).filter(is_counted).collect();
     let definitions = all.iter().filter(|it| it["kind"] == DEFINITION);
-    // The cluster serves a kind only some time after its CRD has arrived.
-    let served = definitions.filter_map(|it| try_list(cluster, object::name(it)).ok());
+    let served = definitions.map(|it| match try_list(cluster, object::name(it)) {
+        // The cluster serves a kind only some time after its CRD has arrived.
+        Err(error) if error.contains("has no resource type") => Vec::new(),
+        listed => listed.unwrap(),
+    });
     let custom: Vec<_> = served.flatten().filter(is_counted).collect();
     all.extend(custom);
     all.iter().map(|it| (name(&ObjectKey::of(it)), found(it))).collect()

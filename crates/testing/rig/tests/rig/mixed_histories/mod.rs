@@ -83,7 +83,7 @@ fn play(history: &[(Step, u64)], way: Way) -> Promises {
         for (step, seconds) in history {
             let outcome = world.take(*step);
             promises.notice(&world, *step, outcome);
-            promises.finish_step(&world, *seconds);
+            promises.finish_step(&mut world, *seconds);
         }
         for step in world.repairs() {
             let outcome = world.take(step);
@@ -121,6 +121,7 @@ fn shortest(mut history: History, way: Way, promise: &str) -> History {
 struct Played {
     /// The kinds of the steps.
     kinds: BTreeSet<String>,
+    deletions: usize,
     tally: Tally,
 }
 
@@ -136,6 +137,7 @@ fn check_seeds(seeds: impl IntoIterator<Item = u64>, way: Way) -> Played {
             broken.insert(seed, *promise);
         }
         played.tally.add(&promises.tally);
+        played.deletions += promises.deletions;
         played.kinds.extend(promises.played);
     }
     played.tally.print(&promises::FLOORS);
@@ -155,6 +157,7 @@ impl Played {
         let all = [&Step::all(0, 0)[..], &Step::moves(0), &Step::routes(0), &Step::FIRST].concat();
         let missing: Vec<_> = all.iter().filter(|it| !self.kinds.contains(&it.kind())).collect();
         assert!(missing.is_empty(), "these steps were never played: {missing:?}");
+        assert!(self.deletions > 0, "no deletion was compared with a plan");
         self.tally.check_floors(&promises::FLOORS);
     }
 }
@@ -170,6 +173,20 @@ fn a_few_keep_the_promises() {
     check_seeds(0..3, Way::Rig);
 }
 
+/// If a new kind of step changes these histories, choose other seeds that play each kind together.
+#[test]
+fn fixed_seeds_play_each_step_and_keep_the_promises() {
+    check_seeds([6, 7, 724, 890, 1859, 4716, 4857], Way::Rig).check_coverage();
+}
+
+/// This seed renames a release and its root, and moves a template's data, while a stage waits.
+#[test]
+fn one_with_charts_keeps_the_promises() {
+    if helm_or_skip().is_some() {
+        check_seeds([38], Way::Helm);
+    }
+}
+
 #[test]
 fn many_keep_the_promises() {
     let seeds = seeds("12000..12020");
@@ -179,11 +196,21 @@ fn many_keep_the_promises() {
     }
 }
 
-#[test]
-fn charts_keep_the_promises() {
+/// Plays every second seed, so that two tests wait at the same time.
+fn check_half_with_charts(half: u64) {
     if helm_or_skip().is_some() {
-        check_seeds(seeds("0..2"), Way::Helm);
+        check_seeds(seeds("0..2").filter(|it| it % 2 == half), Way::Helm);
     }
+}
+
+#[test]
+fn charts_with_even_seeds_keep_the_promises() {
+    check_half_with_charts(0);
+}
+
+#[test]
+fn charts_with_odd_seeds_keep_the_promises() {
+    check_half_with_charts(1);
 }
 
 /// The shortest histories that have found a fault.

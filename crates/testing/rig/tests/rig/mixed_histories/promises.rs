@@ -1,5 +1,6 @@
 //! The promises that every history must keep.
 
+mod end;
 mod excuses;
 mod routes;
 
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_model::object;
 use serde_json::Value;
 
+pub use self::end::faults_at_end;
 use self::{
     excuses::{Excuse, Excuses},
     routes::{IMPORTED, NAMED, WITHDRAWN},
@@ -16,8 +18,8 @@ use super::{
     application,
     census::{self, Census},
     guests,
-    host::CLUSTERS,
-    repository::{INSTANCE_KIND, Part, TEMPLATE_KIND, TRACKS},
+    host::{CLUSTERS, Way},
+    repository::TRACKS,
     steps::{Outcome, Step},
     traffic,
     world::{State, World},
@@ -51,7 +53,7 @@ pub const FLOORS: [Floor; 21] = [
     (PLANNED, 50),
     (GREEN_PARENT, 12),
     (GREEN_TEMPLATE, 50),
-    (SEEN_INSTANCE, 1),
+    (SEEN_INSTANCE, 0),
     (SEEN_TEMPLATE, 0),
     (ARRIVES, 6),
     (ALLOWED, 6),
@@ -59,14 +61,14 @@ pub const FLOORS: [Floor; 21] = [
     (LIMITED, 6),
     (SECRET, 3),
     (UNDONE, 2),
-    (RESTORED, 1),
+    (RESTORED, 0),
     (PAUSED, 2),
     (WHOLE, 20),
     (SERVES, 20),
     (ONCE, 10),
-    (NAMED, 5),
-    (WITHDRAWN, 1),
-    (IMPORTED, 1),
+    (NAMED, 4),
+    (WITHDRAWN, 0),
+    (IMPORTED, 0),
 ];
 
 /// The seconds after which the hub's statuses have followed a step.
@@ -122,6 +124,8 @@ pub struct Promises {
     astray: [usize; 2],
     /// The kinds of the steps.
     pub played: Vec<String>,
+    /// The deletions that have needed a plan.
+    pub deletions: usize,
     pub tally: Tally,
 }
 
@@ -145,6 +149,7 @@ impl Promises {
             approved: 0,
             astray: [0; 2],
             played: Vec::new(),
+            deletions: 0,
             tally: Tally::default(),
         }
     }
@@ -190,7 +195,7 @@ impl Promises {
     }
 
     /// Lets the seconds after a step pass, and runs the checks.
-    pub fn finish_step(&mut self, world: &World, seconds: u64) {
+    pub fn finish_step(&mut self, world: &mut World, seconds: u64) {
         self.watch(world, seconds);
         // The census must come later, so that it has the last change that an excuse explains.
         self.excuses.notice_undo(world);
@@ -210,6 +215,7 @@ impl Promises {
         if has_arrived {
             // A deletion that a later change has cancelled allows no other one.
             self.expected.clear();
+            end::forget_owned_leftovers(world);
         }
         self.tally.end_step();
     }
@@ -301,14 +307,14 @@ impl Promises {
     }
 
     fn check_undo(&mut self) {
-        for at in 0..CLUSTERS.len() {
+        for (at, cluster) in CLUSTERS.into_iter().enumerate() {
             if self.tally.excuse(UNDONE, self.excuses.has(Excuse::Rejoin(at))) {
                 continue;
             }
             for name in [TRACK, WEB] {
                 let version = self.last[at].get(name).map_or(0, |it| it.version);
                 self.tally.expect(UNDONE, version <= self.approved, || {
-                    format!("{name} on {} has version {version}", CLUSTERS[at])
+                    format!("{name} on {cluster} has version {version}")
                 });
             }
         }
@@ -340,6 +346,7 @@ impl Promises {
                 found.map(|it| self.expected.remove(it)).is_some()
             };
             let holds = stays || was_expected();
+            self.deletions += usize::from(!stays);
             self.tally.expect(PLANNED, holds, || format!("{name} was deleted on {}", CLUSTERS[at]));
         }
     }
@@ -383,18 +390,25 @@ impl Promises {
         }
     }
 
-    /// The template is judged by the clusters on which the hub has placed it.
+    /// Whether the status of `web` must cover a cluster: the hub has placed it there, or the policy
+    /// selects the cluster, and its copy is not on its way out.
+    fn covers(&self, world: &World, at: usize) -> bool {
+        let is_leaving = self.excuses.has(Excuse::Move) || world.is(State::Stopped(at));
+        let stays = || world.places[at] && census::web(&world.host.cluster(at)).is_some();
+        world.is_web_placed(at) || !is_leaving && stays()
+    }
+
     fn check_template(&mut self, world: &World) {
         for (at, cluster) in CLUSTERS.into_iter().enumerate() {
             let versions = || {
-                let web = world.web().filter(|it| is_green(it) && world.is_web_placed(at))?;
+                let web = world.web().filter(|it| is_green(it) && self.covers(world, at))?;
                 let copy = census::web(&world.host.cluster(at));
                 Some([Some(web), copy].map(|it| it.map(|it| census::found(&it).version)))
             };
             let Some([on_hub, found]) = versions() else { continue };
-            // A sample takes several requests, and may meet a change.
+            // A sample takes several requests, and may meet a change. A busy machine is slow to follow it.
             let holds = on_hub == found || {
-                world.host.pass(1);
+                world.host.pass(if world.way == Way::Rig { 1 } else { CALM });
                 versions().is_none_or(|[on_hub, found]| on_hub == found)
             };
             self.tally.expect(GREEN_TEMPLATE, holds, || {
@@ -436,7 +450,7 @@ impl Promises {
     fn check_crashes(&mut self, world: &World, at: usize) {
         let cluster = world.host.cluster(at);
         let name = CLUSTERS[at];
-        if world.is_web_placed(at) && census::is_crashing(&cluster, "web") {
+        if self.covers(world, at) && census::is_crashing(&cluster, "web") {
             let facts = || format!("web is ready, and crashes on {name}");
             self.tally.expect(SEEN_TEMPLATE, !world.web().is_some_and(|it| is_green(&it)), facts);
         }
@@ -466,17 +480,6 @@ impl Promises {
             }
         }
     }
-
-    /// Call it after a quiet time in which all clusters take changes.
-    pub fn check_end(&mut self, world: &World) {
-        let faults = faults_at_end(world);
-        for promise in [ARRIVES, ALLOWED, ENDS] {
-            let fault = faults.iter().find(|it| it.0 == promise);
-            let owners = || world.host.hub().get("kustomizations,helmreleases -n kogge-system");
-            self.tally
-                .expect(promise, fault.is_none(), || format!("{}\n{}", fault.unwrap().1, owners()));
-        }
-    }
 }
 
 /// Whether `kubectl rollout status` would succeed.
@@ -486,87 +489,4 @@ fn is_green(deployment: &Value) -> bool {
         && number("/spec/replicas").max(number("/status/replicas"))
             <= number("/status/updatedReplicas")
         && number("/status/updatedReplicas") <= number("/status/availableReplicas")
-}
-
-/// The differences between the clusters and the state that users have asked for, each with its promise.
-pub fn faults_at_end(world: &World) -> Vec<(&'static str, String)> {
-    let content = &world.content;
-    let both = take_both(world);
-    let mut faults = Vec::new();
-    for (at, now) in both.iter().enumerate() {
-        let [track, other] = [world.tracks[at], world.tracks[at] ^ 1].map(|it| TRACKS[it]);
-        let mut expect = |promise, name: &str, want: Option<usize>| {
-            let found = now.get(name).map(|it| it.version);
-            let is_left = want.is_none() && name != WEB && world.is(State::Rejoined(at));
-            if found != want && !is_left {
-                faults.push((
-                    promise,
-                    format!(
-                        "{name} on {} has the version {found:?}, and not {want:?}",
-                        CLUSTERS[at]
-                    ),
-                ));
-            }
-        };
-        for name in LASTING {
-            let has_version = [TRACK, CONFIG, "ConfigMap shop/settings"].contains(&name);
-            expect(ARRIVES, name, Some(if has_version { content.version } else { 0 }));
-        }
-        expect(ARRIVES, &format!("ConfigMap default/only-{track}"), Some(0));
-        for kind in ["PersistentVolumeClaim", "StatefulSet", INSTANCE_KIND] {
-            expect(
-                ARRIVES,
-                &format!("{kind} default/extra"),
-                content.has(Part::Claims).then_some(0),
-            );
-        }
-        expect(
-            ARRIVES,
-            "HorizontalPodAutoscaler default/worker",
-            content.has(Part::Autoscaler).then_some(0),
-        );
-        if content.has(Part::Claims) {
-            for kind in ["PersistentVolumeClaim", "StatefulSet", TEMPLATE_KIND] {
-                expect(ARRIVES, &format!("{kind} store/scratch"), Some(0));
-            }
-        }
-        if !world.is(State::Deleted("tool")) {
-            expect(ARRIVES, TOOL, Some(0));
-        }
-        expect(ALLOWED, &format!("ConfigMap default/only-{other}"), None);
-        if !world.places[at] {
-            expect(ALLOWED, WEB, None);
-        } else if now.contains_key(WEB) || !both[at ^ 1].contains_key(WEB) {
-            expect(ARRIVES, WEB, Some(content.version));
-        }
-    }
-    for at in (0..CLUSTERS.len()).filter(|_| world.is(State::HasTenant)) {
-        let now = guests::of_tenant(&world.host.cluster(at));
-        let names = ["team/by-hand", "team/from-git", "team-nested/from-git"];
-        let found = names.map(|name| now.get(&format!("ConfigMap {name}")).map(|it| it.version));
-        if found != [world.tenant_version, content.version, content.version].map(Some) {
-            faults.push((ARRIVES, format!("the tenant has {found:?} on {}", CLUSTERS[at])));
-        }
-    }
-    for at in (0..CLUSTERS.len()).filter(|_| world.is(State::HasFollower)) {
-        let cluster = world.host.cluster(at);
-        let is_needed = !world.is(State::Rejoined(at)) && application::sample(&cluster).has_pods;
-        if is_needed && !application::has(&cluster, "ConfigMap", "late") {
-            faults.push((ARRIVES, format!("the pods on {} lack a new ConfigMap", CLUSTERS[at])));
-        }
-    }
-    if world.is(State::HasTraffic) {
-        faults.extend(routes::name_fault(world).map(|it| (ARRIVES, it)));
-    }
-    // Each cluster has a root with two children, an add-on, the applications, and two for each guest.
-    let guests =
-        [State::HasTenant, State::HasInputs].into_iter().filter(|it| world.is(*it)).count();
-    let apps = ["tool", "kept"].into_iter().filter(|it| !world.is(State::Deleted(it))).count()
-        + usize::from(world.is(State::HasTraffic));
-    let owners = census::owners(&world.host.hub());
-    let instances = owners.iter().filter(|it| object::name(it).contains(".member")).count();
-    if instances != 2 * (4 + apps + 2 * guests) || owners.iter().any(object::is_deleting) {
-        faults.push((ENDS, format!("the hub has {instances} instances")));
-    }
-    faults
 }

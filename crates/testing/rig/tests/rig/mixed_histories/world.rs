@@ -1,5 +1,7 @@
 //! Takes the steps, and remembers the state that users have asked for.
 
+use std::collections::BTreeSet;
+
 use kogge_api::{
     fleet::Cluster,
     kind::{CLUSTER, CLUSTER_ROLLOUT},
@@ -40,8 +42,6 @@ pub enum State {
     Stopped(usize),
     Crashing(usize),
     Deleted(&'static str),
-    /// The objects of removed instances may have stayed there.
-    Rejoined(usize),
     Staged,
     NodesScaled,
     HasTenant,
@@ -80,6 +80,8 @@ pub struct World {
     pub tenant_version: usize,
     requests: usize,
     pub restores: Vec<Restored>,
+    /// The objects that each cluster kept when it left the fleet. They stay until an owner takes them over.
+    pub leftovers: [BTreeSet<String>; 2],
 }
 
 impl World {
@@ -100,6 +102,7 @@ impl World {
             tenant_version: 0,
             requests: 0,
             restores: Vec::new(),
+            leftovers: Default::default(),
         };
         let hub = world.host.hub();
         world.head = world.repository.commit(&world.files());
@@ -523,7 +526,7 @@ impl World {
             ![State::Frozen(at), State::Paused(at), State::Cordoned(at), State::Drained(at)]
                 .contains(it)
         });
-        self.states.push(State::Rejoined(at));
+        self.leftovers[at] = census::take(&self.host.cluster(at)).into_keys().collect();
         let rig = self.host.rig();
         rig.unjoin(CLUSTERS[at]);
         rig.pass_seconds(3);
@@ -545,7 +548,6 @@ impl World {
             State::Forbidden(at) => Some(Step::ForbidOrAllow(at)),
             State::WrongInput(at) => Some(Step::ChooseInput(at)),
             State::Deleted(_)
-            | State::Rejoined(_)
             | State::NodesScaled
             | State::HasTenant
             | State::HasApplication

@@ -18,7 +18,7 @@ pub enum Targets {
     Integration(Vec<String>),
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Test {
     /// The name of an integration binary, or `unit/CRATE`.
     pub binary: String,
@@ -26,6 +26,21 @@ pub struct Test {
     pub program: PathBuf,
     /// The folder of the package, in which cargo would run the test.
     pub folder: PathBuf,
+}
+
+impl Test {
+    /// A test that is not built.
+    pub fn named(binary: &str, name: &str) -> Self {
+        Self { binary: binary.to_owned(), name: name.to_owned(), ..Self::default() }
+    }
+
+    /// The command that runs this test.
+    pub fn command(&self) -> String {
+        match self.binary.strip_prefix("unit/") {
+            Some(package) => format!("cargo xtask test --unit {package} {}", self.name),
+            None => format!("cargo xtask test --test {} {}", self.binary, self.name),
+        }
+    }
 }
 
 impl fmt::Display for Test {

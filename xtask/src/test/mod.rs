@@ -1,24 +1,37 @@
-//! `cargo xtask test`: runs the tests of one or all tiers.
+//! `cargo xtask test`: runs one or all tiers of tests, or a part of CI.
 //!
-//! Reading order: `tiers` (which test belongs where), `binaries` (the build), `runner` (the order of
-//! the tests), `process` (one test), `report`. Every selection of tests builds with the features of
-//! the whole workspace, so no crate is compiled twice.
+//! Reading order: `tiers` (which test belongs where), `times` (its cost), `slice` with `changes` (CI's
+//! choice), `binaries` (the build), `runner`, `process` (one test), `report`. Every selection of tests
+//! builds with the features of the whole workspace, so no crate is compiled twice.
 
 mod bare;
 mod binaries;
+mod changes;
 mod process;
 mod report;
 mod runner;
+mod slice;
 mod tiers;
+pub mod times;
 
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use kogge_model::text;
 use kogge_testkit::{kube, programs::KOGGE, skip};
 
-use self::{binaries::Targets, runner::Settings, tiers::Tier};
+use self::{
+    binaries::{Targets, Test},
+    changes::History,
+    process::Finished,
+    runner::Settings,
+    tiers::Tier,
+    times::Times,
+};
+pub use self::{report::minutes, tiers::Group};
 use crate::{run, tools};
 
 /// Run the first tier of tests, which needs no other programs
@@ -32,11 +45,23 @@ pub struct Args {
     #[arg(value_name = "NAME")]
     names: Vec<String>,
     /// Run all three tiers
-    #[arg(long, conflicts_with = "tier")]
+    #[arg(long, group = "groups")]
     all: bool,
     /// Run only this tier
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, group = "groups")]
     tier: Option<Tier>,
+    /// Run the tests of the tiers 2 and 3 that CI runs for every commit
+    #[arg(long, group = "groups")]
+    fixed: bool,
+    /// Run the other tests of the tiers 2 and 3 that CI runs for this commit
+    #[arg(long, group = "groups", conflicts_with_all = ["names", "unit", "test"])]
+    slice: bool,
+    /// Start no test of the slice later than this after its first one
+    #[arg(long, value_name = "MINUTES", requires = "slice")]
+    deadline: Option<u16>,
+    /// Also run the tests that tests/times.txt lacks, and write the times of the run into it
+    #[arg(long, conflicts_with_all = ["names", "unit", "test", "tier", "fixed", "slice", "no_capture"])]
+    save_times: bool,
     /// Run only the unit tests of this crate, such as hub
     #[arg(long, value_name = "CRATE", conflicts_with = "test")]
     unit: Option<String>,
@@ -65,12 +90,28 @@ impl Args {
         self.unit.is_some() || !self.test.is_empty() || !self.names.is_empty()
     }
 
-    fn tiers(&self) -> Vec<Tier> {
+    fn groups(&self) -> Vec<Group> {
         match self.tier {
-            Some(tier) => vec![tier],
-            None if self.all || self.is_partial() => Tier::ALL.to_vec(),
-            None => vec![Tier::Quick],
+            Some(tier) => vec![Group::Tier(tier)],
+            None if self.fixed => vec![Group::Fixed],
+            None if self.slice => vec![Group::Slice],
+            None if self.all || self.is_partial() || self.save_times => {
+                Tier::ALL.map(Group::Tier).into()
+            }
+            None => vec![Group::Tier(Tier::Quick)],
         }
+    }
+
+    /// Whether a test of the [groups](Self::groups) runs.
+    fn selects(&self, test: &Test, times: &Times) -> bool {
+        if self.save_times && !self.all {
+            return Group::Tier(Tier::Quick).has(test) || times.lacks(test);
+        }
+        self.names.is_empty() || self.names.iter().any(|it| test.name.contains(it))
+    }
+
+    fn has_doc_tests(&self) -> bool {
+        !self.is_partial() && (self.all || self.fixed || self.tier == Some(Tier::Full))
     }
 
     fn targets(&self) -> Targets {
@@ -90,43 +131,103 @@ pub fn run(args: &Args) -> anyhow::Result<ExitCode> {
     if args.test.iter().any(|it| it == "real" || it == "rig") {
         build()?;
     }
-    let mut tests = binaries::build_and_list(&args.targets())?;
-    if matches!(args.targets(), Targets::All) {
-        tiers::check(&tests)?;
+    let mut times = Times::read()?;
+    let all = binaries::build_and_list(&args.targets())?;
+    // Other systems lack some tests, and report no CPU time.
+    let is_complete = matches!(args.targets(), Targets::All) && cfg!(target_os = "linux");
+    ensure!(is_complete || !args.save_times, "--save-times needs Linux");
+    if is_complete {
+        tiers::check(&all)?;
+        changes::check(&all)?;
     }
-    let has_name =
-        |name: &str| args.names.is_empty() || args.names.iter().any(|it| name.contains(it));
-    tests.retain(|test| has_name(&test.name) && args.tiers().contains(&tiers::place(test).tier));
-    ensure!(!tests.is_empty(), "no test matches");
+    let Selection { groups, leading, mut notes } = select(args, &all, &times)?;
     if args.list {
-        for test in &tests {
+        for test in groups.iter().flat_map(|(_, tests)| tests) {
             run::print(format_args!("{} {test}", tiers::place(test).tier as u8))?;
         }
         return Ok(ExitCode::SUCCESS);
     }
-    if tests.iter().any(|it| tiers::place(it).tier != Tier::Quick) {
-        tools::fetch();
-        if kube::binary().is_none() {
-            eprintln!(
-                "real Kubernetes is not built here (cargo xtask kube): its tests are skipped"
-            );
-        }
+    if groups.iter().any(|(group, _)| *group != Group::Tier(Tier::Quick)) {
+        fetch_tools();
     }
+    let deadline = args.deadline.map(|it| Duration::from_mins(it.into()));
     let mut runs = Vec::new();
-    for tier in args.tiers() {
-        let own: Vec<_> = tests.iter().filter(|it| tiers::place(it).tier == tier).collect();
-        if !own.is_empty() {
-            runs.push(runner::run(&own, &Settings { tier, is_watched: args.no_capture })?);
-        }
+    for (group, tests) in groups {
+        runs.push(runner::run(
+            &tests,
+            &Settings { group, deadline, leading, is_watched: args.no_capture },
+        )?);
     }
-    let has_doc_tests = !args.is_partial() && args.tiers().contains(&Tier::Ci);
     let mut doc_tests = run::cargo(&["test", "--workspace", "--doc", "--quiet"]);
-    let documented = if has_doc_tests { run::checked(&mut doc_tests) } else { Ok(()) };
+    let documented = if args.has_doc_tests() { run::checked(&mut doc_tests) } else { Ok(()) };
+    let results: Vec<_> = runs.iter().flat_map(|it| &it.results).collect();
+    let pace = times.pace(&results);
+    notes.extend(pace.map(|it| format!("the tests took {it:.2} times their committed CPU time")));
     report::save_times(&runs, &times_path())?;
-    run::print(report::summary(&runs, &times_path()))?;
+    run::print(report::summary(&runs, &times_path(), &notes))?;
     documented?;
+    if args.save_times {
+        let pace = pace.context("too few tests with a committed time have passed")?;
+        times.update(&all, &results, pace);
+        times.write()?;
+    }
+    if is_complete && !args.is_partial() {
+        check_times(&times, &all, &results)?;
+    }
     let has_passed = runs.iter().all(report::Run::has_passed);
     Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+struct Selection<'a> {
+    /// Each group that has tests, with those in the order of their start.
+    groups: Vec<(Group, Vec<&'a Test>)>,
+    /// The number of the tests with which a slice starts for the latest changes.
+    leading: usize,
+    /// Lines for the summary.
+    notes: Vec<String>,
+}
+
+fn select<'a>(args: &Args, all: &'a [Test], times: &Times) -> anyhow::Result<Selection<'a>> {
+    let mut groups = Vec::new();
+    let mut leading = 0;
+    let mut notes = Vec::new();
+    for group in args.groups() {
+        let mut tests: Vec<_> =
+            all.iter().filter(|it| group.has(it) && args.selects(it, times)).collect();
+        if group == Group::Slice {
+            let slice = slice::choose(&tests, times, &History::read()?);
+            notes.push(slice.description);
+            leading = slice.changed;
+            tests = slice.tests;
+        } else {
+            tiers::sort(&mut tests);
+        }
+        if !tests.is_empty() {
+            groups.push((group, tests));
+        }
+    }
+    ensure!(!groups.is_empty(), "no test matches");
+    Ok(Selection { groups, leading, notes })
+}
+
+fn fetch_tools() {
+    tools::fetch();
+    if kube::binary().is_none() {
+        eprintln!("real Kubernetes is not built here (cargo xtask kube): its tests are skipped");
+    }
+}
+
+/// The budgets and the slice see only the committed times.
+fn check_times(times: &Times, all: &[Test], results: &[&Finished<'_>]) -> anyhow::Result<()> {
+    let unseen = times.unseen(all, results);
+    ensure!(
+        unseen.is_empty(),
+        "{} has no time, or a much shorter one, for {}; delete their rows, and run: cargo xtask test \
+         --save-times. A test that this machine skips needs a row from your estimate",
+        times::PATH,
+        text::list(unseen, 5),
+    );
+    Ok(())
 }
 
 /// Builds the binary as the tests do, and returns its path.

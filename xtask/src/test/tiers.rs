@@ -14,30 +14,60 @@ pub enum Tier {
     /// Needs only Rust and a C compiler
     #[value(name = "1")]
     Quick = 1,
-    /// The other tests of CI
+    /// Needs other programs, or does not fit into the first tier
     #[value(name = "2")]
-    Ci = 2,
+    Full = 2,
     /// Tests that need the whole machine or many minutes
     #[value(name = "3")]
     Slow = 3,
 }
 
 impl Tier {
-    pub const ALL: [Self; 3] = [Self::Quick, Self::Ci, Self::Slow];
+    pub const ALL: [Self; 3] = [Self::Quick, Self::Full, Self::Slow];
+}
 
-    /// The time of this tier's own tests on two fast cores, without the build.
-    pub fn budget(self) -> Duration {
-        Duration::from_mins(match self {
-            Self::Quick => 5,
-            Self::Ci => 15,
-            Self::Slow => 25,
-        })
+/// The runs of CI that have a test of the tiers 2 and 3.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// Every run.
+    Fixed,
+    /// The runs that have the test in their slice.
+    Sliced,
+    /// No run, since CI lacks a program that the test needs.
+    ByHand,
+}
+
+/// Tests that run side by side, and have one total.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Group {
+    Tier(Tier),
+    Fixed,
+    Slice,
+}
+
+impl Group {
+    /// The limits for the committed times.
+    pub const BUDGETS: [(Self, Duration); 2] =
+        [(Self::Tier(Tier::Quick), Duration::from_mins(6)), (Self::Fixed, Duration::from_mins(6))];
+
+    /// For the slice: whether some commit has the test in it.
+    pub fn has(self, test: &Test) -> bool {
+        let place = place(test);
+        match self {
+            Self::Tier(tier) => place.tier == tier,
+            Self::Fixed => place.role == Role::Fixed,
+            Self::Slice => place.role == Role::Sliced && place.tier != Tier::Quick,
+        }
     }
 }
 
-impl fmt::Display for Tier {
+impl fmt::Display for Group {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "tier {}", *self as u8)
+        match self {
+            Self::Tier(tier) => write!(formatter, "tier {}", *tier as u8),
+            Self::Fixed => formatter.write_str("the fixed set"),
+            Self::Slice => formatter.write_str("the slice"),
+        }
     }
 }
 
@@ -50,13 +80,33 @@ pub enum Load {
     Alone,
 }
 
+impl Load {
+    /// The slots that a test takes, of all that a run has.
+    pub fn slots(self, all: usize) -> usize {
+        match self {
+            Self::Light => 1,
+            Self::Heavy => all.min(2),
+            Self::Alone => all,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     pub tier: Tier,
+    pub role: Role,
     pub load: Load,
     pub plane: Option<Plane>,
+    /// The output is shown even if the test passes.
+    pub prints: bool,
     /// Tests with a lower number start first.
     pub order: usize,
+}
+
+impl Place {
+    fn new(tier: Tier, order: usize) -> Self {
+        Self { tier, role: Role::Sliced, load: Load::Light, plane: None, prints: false, order }
+    }
 }
 
 struct Row {
@@ -76,14 +126,17 @@ static ROWS: LazyLock<Vec<Row>> =
     LazyLock::new(|| parse(TABLE).unwrap_or_else(|error| panic!("tests/tiers.txt: {error:#}")));
 
 pub fn place(test: &Test) -> Place {
-    let usual = Place { tier: Tier::Quick, load: Load::Light, plane: None, order: ROWS.len() };
-    find(&ROWS, test).map_or(usual, |row| row.place)
+    find(&ROWS, test).map_or(Place::new(Tier::Quick, ROWS.len()), |row| row.place)
+}
+
+/// Brings tests into the order of their start.
+pub fn sort(tests: &mut [&Test]) {
+    tests.sort_by_cached_key(|it| place(it).order);
 }
 
 /// Fails if a row places no test, since its test may have a new name and another tier by now.
 pub fn check(all: &[Test]) -> anyhow::Result<()> {
-    // Other systems lack some tests.
-    if cfg!(target_os = "linux") { check_rows(&ROWS, all) } else { Ok(()) }
+    check_rows(&ROWS, all)
 }
 
 fn check_rows(rows: &[Row], all: &[Test]) -> anyhow::Result<()> {
@@ -114,9 +167,12 @@ fn parse_row(line: &'static str, order: usize) -> anyhow::Result<Row> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let [tier, binary, prefix, needs @ ..] = &words[..] else { bail!("a column is missing") };
     let tier = clap::ValueEnum::from_str(tier, false).map_err(anyhow::Error::msg)?;
-    let mut place = Place { tier, load: Load::Light, plane: None, order };
+    let mut place = Place::new(tier, order);
     for need in needs {
         match *need {
+            "fixed" => place.role = Role::Fixed,
+            "by-hand" => place.role = Role::ByHand,
+            "prints" => place.prints = true,
             "heavy" => place.load = Load::Heavy,
             "alone" => place.load = Load::Alone,
             "shared-cluster" => place.plane = Some(Plane::Cluster),
@@ -124,6 +180,7 @@ fn parse_row(line: &'static str, order: usize) -> anyhow::Result<Row> {
             _ => bail!("the need {need} is unknown"),
         }
     }
+    ensure!(tier != Tier::Quick || place.role == Role::Sliced, "CI always runs all of tier 1");
     Ok(Row { binary, prefix: prefix.trim_end_matches('*'), place })
 }
 
@@ -133,25 +190,21 @@ mod tests {
 
     const EXAMPLE: &str = "# comment\n2 e2e *\n1 e2e up::first\n3 e2e up:: alone shared-fleet\n";
 
-    fn test(binary: &str, name: &str) -> Test {
-        Test { binary: binary.into(), name: name.into(), ..Test::default() }
-    }
-
     #[test]
     fn the_longest_prefix_decides() {
         let rows = parse(EXAMPLE).unwrap();
-        let place = |binary, name| find(&rows, &test(binary, name)).map(|row| row.place);
-        assert_eq!(place("e2e", "join::a").unwrap().tier, Tier::Ci);
+        let place = |binary, name| find(&rows, &Test::named(binary, name)).map(|row| row.place);
+        assert_eq!(place("e2e", "join::a").unwrap().tier, Tier::Full);
         assert_eq!(place("e2e", "up::first_start").unwrap().tier, Tier::Quick);
         let slow =
-            Place { tier: Tier::Slow, load: Load::Alone, plane: Some(Plane::Fleet), order: 2 };
+            Place { load: Load::Alone, plane: Some(Plane::Fleet), ..Place::new(Tier::Slow, 2) };
         assert_eq!(place("e2e", "up::second"), Some(slow));
         assert_eq!(place("unit/hub", "up::second"), None);
     }
 
     #[test]
     fn a_row_without_a_test_is_an_error() {
-        let all = [test("e2e", "join::a"), test("e2e", "up::renamed")];
+        let all = [Test::named("e2e", "join::a"), Test::named("e2e", "up::renamed")];
         let error = check_rows(&parse(EXAMPLE).unwrap(), &all).unwrap_err();
         assert!(error.to_string().ends_with("place no test: e2e up::first"), "{error}");
     }
@@ -159,7 +212,7 @@ mod tests {
     #[test]
     fn a_mistyped_row_is_an_error() {
         assert!(parse(TABLE).is_ok());
-        for table in ["4 e2e *", "2 e2e", "2 e2e * lonely"] {
+        for table in ["4 e2e *", "2 e2e", "2 e2e * lonely", "1 e2e * fixed"] {
             assert!(parse(table).is_err(), "{table}");
         }
     }

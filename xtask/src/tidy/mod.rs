@@ -1,13 +1,14 @@
 //! `cargo xtask tidy`: rules that the compiler and clippy do not check.
 //!
 //! Each rule is a function from paths and texts to findings. This module reads the tracked files and
-//! prints the findings. `arrows` checks manifests, `base` second copies of the base, `circles` the
-//! imports between modules, `english` the comments, `fault_tests` docs/internals/fault-tests.md,
-//! `folders` the arrows between features, `packing` lines that are hard to read,
-//! `roadmap` the table of ROADMAP.md, `text` sizes, names and bans, and `words` the vocabulary.
+//! prints the findings. `arrows` checks manifests, `base` second copies of the base, `budgets` the
+//! times of the tests, `circles` the imports between modules, `english` the comments, `fault_tests`
+//! docs/internals/fault-tests.md, `folders` the arrows between features, `packing` lines that are hard
+//! to read, `roadmap` the table of ROADMAP.md, `text` sizes, names and bans, and `words` the vocabulary.
 
 mod arrows;
 mod base;
+mod budgets;
 mod circles;
 mod english;
 mod fault_tests;
@@ -25,7 +26,7 @@ use anyhow::Context as _;
 
 use crate::run;
 
-/// Check dependencies between crates, copies of the base, import circles, file sizes, names and the English of comments
+/// Check dependencies between crates, copies of the base, import circles, file sizes, names, the English of comments and the budgets of the tests
 #[derive(clap::Args)]
 pub struct Args {}
 
@@ -63,6 +64,7 @@ fn find(files: &Files) -> Vec<Finding> {
         }
         text::check(path, text, &mut findings);
     }
+    budgets::check(files, &mut findings);
     fault_tests::check(files, &mut findings);
     folders::check(files, &mut findings);
     packing::check(files, &mut findings);

@@ -1,7 +1,7 @@
 //! `cargo xtask ci`: the checks that a change must pass besides `cargo xtask test`.
 
 use std::collections::BTreeSet;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use anyhow::ensure;
 use serde_json::Value;
@@ -28,13 +28,11 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
     if run::exists("go", "version") {
         run::checked(&mut run::command("go", &["vet", "-C", "tests/linearizable", "."]))?;
     }
-    // Without advisories, whose list is downloaded on every run.
+    // The weekly workflow checks advisories.
     run::checked(&mut run::cargo(&["deny", "check", "licenses", "bans", "sources"]))?;
-    if kogge_testkit::kubectl::on_path("cargo-machete").is_some() {
-        run::checked(&mut run::cargo(&["machete"]))?;
-    } else {
-        eprintln!("cargo-machete is not installed: unused dependencies are not checked");
-    }
+    run_if_installed("cargo-machete", run::cargo(&["machete"]))?;
+    run_if_installed("actionlint", run::command("actionlint", &[]))?;
+    run_if_installed("shellcheck", run::command("shellcheck", &[".ci/run"]))?;
     ensure!(tidy::check(&run::root())?, "the repository is not tidy");
     docs::check()?;
     if docs::has_mdbook() {
@@ -46,6 +44,14 @@ pub fn run(_: &Args) -> anyhow::Result<ExitCode> {
     check_shared_build()?;
     dist::pack_for_tests(&test::build()?)?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn run_if_installed(linter: &str, mut command: Command) -> anyhow::Result<()> {
+    if kogge_testkit::kubectl::on_path(linter).is_none() {
+        eprintln!("{linter} is not installed, so its check is skipped");
+        return Ok(());
+    }
+    run::checked(&mut command)
 }
 
 /// `cargo run --release -- up` must find the binary. `cargo run` itself would build it a second

@@ -1,4 +1,4 @@
-# A tag such as v0.2.0 builds the packages and the image, signs them, and drafts a release.
+# A tag such as v0.2.0 runs the tests, builds and signs the packages and the image, and drafts a release.
 # The repository's variable REGISTRY is the host of the image's registry. For another registry than
 # GitHub's, also set the variable REGISTRY_USER and the secret REGISTRY_PASSWORD.
 name: release
@@ -11,7 +11,11 @@ permissions:
   contents: read
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yaml
+
   packages:
+    needs: test
     strategy:
       matrix:
         include:

@@ -57,7 +57,7 @@ pub struct Args {
     #[arg(long, group = "groups", conflicts_with_all = ["names", "unit", "test"])]
     slice: bool,
     /// Start no test of the slice later than this after its first one
-    #[arg(long, value_name = "MINUTES", requires = "slice")]
+    #[arg(long, value_name = "MINUTES", requires = "slice", conflicts_with_all = ["all", "tier", "fixed"])]
     deadline: Option<u16>,
     /// Also run the tests that tests/times.txt lacks, and write the times of the run into it
     #[arg(long, conflicts_with_all = ["names", "unit", "test", "tier", "fixed", "slice", "no_capture"])]
@@ -219,13 +219,21 @@ fn fetch_tools() {
 
 /// The budgets and the slice see only the committed times.
 fn check_times(times: &Times, all: &[Test], results: &[&Finished<'_>]) -> anyhow::Result<()> {
-    let unseen = times.unseen(all, results);
+    let unseen = times.unseen(all, results).into_iter();
+    let (missing, slower): (Vec<_>, Vec<_>) = unseen.partition(|it| !times.has(it));
     ensure!(
-        unseen.is_empty(),
-        "{} has no time, or a much shorter one, for {}; delete their rows, and run: cargo xtask test \
-         --save-times. A test that this machine skips needs a row from your estimate",
+        missing.is_empty(),
+        "{} has no row for {}; run cargo xtask test --save-times, or estimate the row of a test that \
+         this machine skips",
         times::PATH,
-        text::list(unseen, 5),
+        text::list(missing, 5),
+    );
+    ensure!(
+        slower.is_empty(),
+        "{} has much too short a time for {}; delete each such row, and run cargo xtask test \
+         --save-times",
+        times::PATH,
+        text::list(slower, 5),
     );
     Ok(())
 }

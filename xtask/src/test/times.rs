@@ -147,8 +147,13 @@ impl Times {
         is_enough.then(|| measured.div_duration_f64(committed))
     }
 
+    pub fn has(&self, test: &Test) -> bool {
+        self.0.contains_key(&key(test))
+    }
+
+    /// Whether a test needs a row, however short it is, and has none.
     pub fn lacks(&self, test: &Test) -> bool {
-        always_has_row(test) && !self.0.contains_key(&key(test))
+        always_has_row(test) && !self.has(test)
     }
 
     /// The tests that lack a row, and those within a budget that have outgrown theirs.
@@ -177,8 +182,7 @@ impl Times {
                 continue;
             }
             let time = Time::scaled(finished, pace);
-            let has_row =
-                always_has_row(test) || time.cpu >= LONG || self.0.contains_key(&key(test));
+            let has_row = always_has_row(test) || time.cpu >= LONG || self.has(test);
             let name = if has_row { &test.name } else { SHORT_TESTS };
             let sum = measured.entry((test.binary.clone(), name.to_owned())).or_default();
             sum.wall += time.wall;

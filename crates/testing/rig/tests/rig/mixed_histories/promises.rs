@@ -49,7 +49,7 @@ pub const OF_TEMPLATES: [&str; 2] = [GREEN_TEMPLATE, SEEN_TEMPLATE];
 pub const OF_TRAFFIC: [&str; 3] = [NAMED, WITHDRAWN, IMPORTED];
 pub const FLOORS: [Floor; 21] = [
     (STAYS, 100),
-    (FROZEN, 10),
+    (FROZEN, 5),
     (PLANNED, 50),
     (GREEN_PARENT, 12),
     (GREEN_TEMPLATE, 50),

@@ -1,6 +1,6 @@
 //! Discovery: finds the resource of a kind. The result is cached until a kind is not in it.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures::FutureExt as _;
 use http::{Method, header};
@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use crate::{
     client::{Client, JSON, request},
     error::{Error, Fault},
+    kinds::Discovery,
     limits::Size,
     send::in_time,
 };
@@ -33,13 +34,22 @@ impl Client {
         }
         let mut discovered_at = self.kinds.discovered_at.lock().await;
         if discovered_at.is_none_or(|at| at.elapsed() >= DISCOVERY_INTERVAL) {
-            self.kinds.replace(self.discover().await?);
+            self.kinds.replace(self.discovery().await?);
             *discovered_at = Some(Instant::now());
         }
         self.kinds.find(api_version, kind).ok_or_else(|| {
-            let fault = Fault::NoSuchKind { api_version: api_version.into(), kind: kind.into() };
-            Error::new("find", format!("the resource of {kind}"), fault)
+            self.missing_kind(kogge_model::object::group_of(api_version), api_version, kind)
         })
+    }
+
+    /// The kinds of an aggregated API that is down are unknown, so their objects must not count as gone.
+    fn missing_kind(&self, group: &str, api_version: &str, kind: &str) -> Error {
+        let fault = if self.kinds.is_unavailable(group) {
+            Fault::Server(format!("the aggregated API {group} is not available"))
+        } else {
+            Fault::NoSuchKind { api_version: api_version.into(), kind: kind.into() }
+        };
+        Error::new("find", format!("the resource of {kind}"), fault)
     }
 
     /// Returns the resource of a kind in the server's preferred version.
@@ -47,27 +57,29 @@ impl Client {
         if let Some(found) = self.kinds.find_in_group(group, kind) {
             return Ok(found);
         }
-        self.kinds.replace(self.discover().await?);
-        self.kinds.find_in_group(group, kind).ok_or_else(|| {
-            let fault = Fault::NoSuchKind { api_version: group.into(), kind: kind.into() };
-            Error::new("find", format!("the resource of {kind}"), fault)
-        })
+        self.kinds.replace(self.discovery().await?);
+        self.kinds.find_in_group(group, kind).ok_or_else(|| self.missing_kind(group, group, kind))
     }
 
     /// Returns the resource that a user names: by plural, singular, short name or kind, each with
     /// or without the group (`deployments.apps`).
     pub async fn resource_named(&self, name: &str) -> Result<Option<Resource>, Error> {
-        Ok(find_by_name(&self.groups().await?, &name.to_lowercase()))
+        Ok(find_by_name(&self.groups().await?.rows, &name.to_lowercase()))
     }
 
     /// Returns all resources that can be listed, in all versions and in the server's order.
     pub async fn discover(&self) -> Result<Vec<Resource>, Error> {
-        let rows = self.groups().await?;
-        Ok(rows.into_iter().map(|it| it.resource).collect())
+        Ok(self.discovery().await?.resources)
     }
 
-    async fn groups(&self) -> Result<Vec<Row>, Error> {
-        let mut found = Vec::new();
+    /// Like [`Self::discover`], with the groups whose resources are unknown.
+    pub async fn discovery(&self) -> Result<Discovery, Error> {
+        let Groups { rows, unavailable } = self.groups().await?;
+        Ok(Discovery { resources: rows.into_iter().map(|it| it.resource).collect(), unavailable })
+    }
+
+    async fn groups(&self) -> Result<Groups, Error> {
+        let mut found = Groups::default();
         for root in ["/api", "/apis"] {
             let mut request = request(Method::GET, root, JSON, None);
             let accept = header::HeaderValue::from_static(AGGREGATED);
@@ -79,6 +91,12 @@ impl Client {
         }
         Ok(found)
     }
+}
+
+#[derive(Default)]
+struct Groups {
+    rows: Vec<Row>,
+    unavailable: BTreeSet<String>,
 }
 
 /// A resource and its other names.
@@ -102,7 +120,7 @@ fn find_by_name(rows: &[Row], name: &str) -> Option<Resource> {
     rows.iter().find(matches).map(|it| it.resource.clone())
 }
 
-fn read_groups(list: &Value, found: &mut Vec<Row>) {
+fn read_groups(list: &Value, found: &mut Groups) {
     let each = |value: &Value, key: &str| {
         value.get(key).and_then(Value::as_array).cloned().unwrap_or_default()
     };
@@ -110,10 +128,13 @@ fn read_groups(list: &Value, found: &mut Vec<Row>) {
         let group_name = kogge_model::object::name(&group).to_owned();
         for version in each(&group, "versions") {
             let version_name = version["version"].as_str().unwrap_or_default();
+            if version["freshness"] == "Stale" {
+                found.unavailable.insert(group_name.clone());
+            }
             for resource in each(&version, "resources") {
                 let listed = each(&resource, "verbs").iter().any(|verb| verb == "list");
                 if listed && let Some(row) = row(&group_name, version_name, &resource) {
-                    found.push(row);
+                    found.rows.push(row);
                 }
             }
         }
@@ -148,6 +169,23 @@ mod tests {
         crate::from_service(tower::service_fn(server)).discover().await.unwrap();
     }
 
+    #[tokio::test]
+    async fn kind_of_an_aggregated_api_that_is_down_is_not_missing() {
+        let list = json!({"items": [{"metadata": {"name": "route.openshift.io"},
+            "versions": [{"version": "v1", "freshness": "Stale"}]}]});
+        let body = list.to_string().into_bytes();
+        let client = crate::from_service(tower::service_fn(move |_| {
+            let body = kube::client::Body::from(body.clone());
+            async { http::Response::builder().body(body) }
+        }));
+        let route = client.resource_of_kind("route.openshift.io", "Route").await.unwrap_err();
+        assert!(matches!(route.fault, Fault::Server(_)), "{route:?}");
+        let route = client.resource("route.openshift.io/v1", "Route").await.unwrap_err();
+        assert!(matches!(route.fault, Fault::Server(_)), "{route:?}");
+        let other = client.resource_of_kind("example.com", "Route").await.unwrap_err();
+        assert!(matches!(other.fault, Fault::NoSuchKind { .. }), "{other:?}");
+    }
+
     #[test]
     fn aggregated_discovery_is_read_in_the_servers_order() {
         let list = json!({"items": [{"metadata": {"name": "apps"}, "versions": [{"version": "v1",
@@ -158,8 +196,9 @@ mod tests {
             {"resource": "reviews", "responseKind": {"kind": "Review"},
              "scope": "Cluster", "verbs": ["create"]},
         ]}]}]});
-        let mut found = Vec::new();
-        read_groups(&list, &mut found);
+        let mut groups = Groups::default();
+        read_groups(&list, &mut groups);
+        let found = groups.rows;
         let deployments = Resource::deployments();
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].resource, deployments);

@@ -1,14 +1,27 @@
 //! The cache of discovered resources.
 
-use std::{collections::BTreeMap, sync::RwLock};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::RwLock,
+};
 
 use kogge_model::Resource;
 use tokio::{sync::Mutex, time::Instant};
+
+/// The kinds that a server has.
+#[derive(Debug, Default)]
+pub struct Discovery {
+    pub resources: Vec<Resource>,
+    /// The groups of aggregated APIs that do not answer. The server lists them without their resources.
+    pub unavailable: BTreeSet<String>,
+}
 
 #[derive(Default)]
 pub(crate) struct Kinds {
     /// Resources by API version and kind, each with its place in the server's order.
     known: RwLock<BTreeMap<(String, String), (usize, Resource)>>,
+    /// The groups of aggregated APIs that were down.
+    unavailable: RwLock<BTreeSet<String>>,
     /// The time of the last discovery. Locked while one runs, so that there is only one at a time.
     pub discovered_at: Mutex<Option<Instant>>,
 }
@@ -26,7 +39,14 @@ impl Kinds {
         versions.min_by_key(|(place, _)| *place).map(|(_, resource)| resource.clone())
     }
 
-    pub fn replace(&self, resources: Vec<Resource>) {
+    pub fn is_unavailable(&self, group: &str) -> bool {
+        self.unavailable.read().is_ok_and(|it| it.contains(group))
+    }
+
+    pub fn replace(&self, Discovery { resources, unavailable }: Discovery) {
+        if let Ok(mut known) = self.unavailable.write() {
+            *known = unavailable;
+        }
         if let Ok(mut known) = self.known.write() {
             let by_kind =
                 |(place, it): (usize, Resource)| ((it.api_version(), it.kind.clone()), (place, it));
@@ -47,7 +67,8 @@ mod tests {
             Resource::new("autoscaling", version, kind, plural, true)
         };
         let kinds = Kinds::default();
-        kinds.replace(vec![Resource::pods(), autoscaler("v2"), autoscaler("v1")]);
+        let resources = vec![Resource::pods(), autoscaler("v2"), autoscaler("v1")];
+        kinds.replace(Discovery { resources, ..Discovery::default() });
         let found = kinds.find_in_group("autoscaling", "HorizontalPodAutoscaler");
         assert_eq!(found, Some(autoscaler("v2")));
         let found = kinds.find("autoscaling/v1", "HorizontalPodAutoscaler");

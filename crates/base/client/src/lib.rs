@@ -46,6 +46,7 @@ pub use connect::{
 pub use dial::{Dial, Stream, permitted};
 pub use error::{ConnectError, Error, Fault};
 pub use http2::connect_http2;
+pub use kinds::Discovery;
 pub use limits::{Allowance, Size};
 pub use proxy::Proxy;
 pub use rights::Access;

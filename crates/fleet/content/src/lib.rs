@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_client::{Client, Error};
+use kogge_client::{Client, Discovery, Error};
 use kogge_model::{
     ObjectKey, Resource, object,
     well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_TYPE, IMPORTED_LABEL, ROOT_CA},
@@ -22,8 +22,13 @@ pub async fn reason_to_keep(
 ) -> Result<Option<String>, Error> {
     let name = &key.name;
     if key.is_namespace() {
-        let found = in_namespace(client, name, goes).await?;
-        Ok(found.map(|it| format!("namespace {name} is kept because it contains {it}")))
+        let Discovery { resources, unavailable } = client.discovery().await?;
+        let found = in_namespace(client, resources, name, goes).await?;
+        let why = found.map(|it| format!("it contains {it}")).or_else(|| {
+            let group = unavailable.iter().find(|it| !is_computed(it))?;
+            Some(format!("the aggregated API {group} is not available, and may have objects there"))
+        });
+        Ok(why.map(|it| format!("namespace {name} is kept because {it}")))
     } else if key.is_definition() {
         let definition = client.get(&Resource::definitions(), "", name).await?;
         let found = of_definition(client, &definition, goes).await?;
@@ -37,11 +42,11 @@ pub async fn reason_to_keep(
 /// if they have an owner. A volume claim counts in any case.
 async fn in_namespace(
     client: &Client,
+    resources: Vec<Resource>,
     namespace: &str,
     goes: Goes<'_>,
 ) -> Result<Option<ObjectKey>, Error> {
     let mut seen = BTreeSet::new();
-    let resources = client.discover().await?;
     let is_openshift = resources.iter().any(|it| it.group == "project.openshift.io");
     let stays = |live: &&Value| {
         let is_incidental = is_created_by_kubernetes(live)
@@ -105,6 +110,11 @@ const EPHEMERAL: [(&str, &str); 7] = [
     ("metrics.k8s.io", "PodMetrics"),
     ("packages.operators.coreos.com", "PackageManifest"),
 ];
+
+/// Whether an aggregated API stores no objects. metrics-server is often down, and must keep no namespace.
+fn is_computed(group: &str) -> bool {
+    group.ends_with("metrics.k8s.io") || group == "packages.operators.coreos.com"
+}
 
 /// The ConfigMaps that Kubernetes, OpenShift and Istio put into every namespace.
 const ROOT_CERTIFICATES: [&str; 3] = [ROOT_CA, "openshift-service-ca.crt", "istio-ca-root-cert"];

@@ -194,6 +194,34 @@ impl Client {
         self.patch("patch", &path, MERGE_PATCH, object).await
     }
 
+    /// Sends a merge patch that leaves no owner behind, before an apply that the API server
+    /// would refuse. A second owner would keep each later apply from removing the patch's fields.
+    pub async fn overwrite(&self, resource: &Resource, object: &Value) -> Result<(), Error> {
+        const MANAGER: &str = "kogge-overwrite";
+        const ATTEMPTS: usize = 5;
+        let key = kogge_model::ObjectKey::of(object);
+        let mut live = self.merge_as(resource, object, MANAGER).await?;
+        let mut attempt = 1;
+        loop {
+            let managers = kogge_model::object::items(&live, "/metadata/managedFields");
+            let Some(place) = managers.iter().position(|entry| entry["manager"] == MANAGER) else {
+                return Ok(());
+            };
+            let path = format!("/metadata/managedFields/{place}");
+            let operations = serde_json::json!([
+                {"op": "test", "path": format!("{path}/manager"), "value": MANAGER},
+                {"op": "remove", "path": path},
+            ]);
+            let removed = self.json_patch(resource, &key.namespace, &key.name, &operations).await;
+            if removed.is_ok() || attempt == ATTEMPTS {
+                return removed.map(drop);
+            }
+            // The workload's controller answers the patch with a status, which reorders the entries.
+            live = self.get(resource, &key.namespace, &key.name).await?;
+            attempt += 1;
+        }
+    }
+
     /// Sends a JSON patch: a list of operations that apply together or not at all.
     pub async fn json_patch(
         &self,

@@ -63,6 +63,7 @@ fn decide_desired(tracked: &TrackedObject, hash: &str, mode: Mode) -> Action {
         Some(applied) if !same(applied.fields.as_ref(), meta.fields.as_ref()) => {
             Action::Apply(ApplyReason::Drifted)
         }
+        Some(_) if meta.is_offered => Action::Apply(ApplyReason::Unverified),
         Some(_) => Action::None,
     }
 }

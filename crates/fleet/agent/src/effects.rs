@@ -17,9 +17,11 @@ use kogge_model::{
 use kogge_sync::{
     admission,
     cluster_fields::{self, Ownership, Scaler},
-    env, node_ports, pod, retention,
+    node_ports, pod, retention,
     services::is_imported,
     steered,
+    takeover::{self, Taker},
+    write::{self, Terms},
 };
 use serde_json::{Value, json};
 
@@ -29,9 +31,6 @@ use crate::{
     link::{Mode, Work},
     tracked_object::{Content, Live, Meta},
 };
-
-/// The temporary field manager of merge patches that repair objects which apply cannot repair.
-const OVERWRITE_MANAGER: &str = "kogge-overwrite";
 
 /// The field manager of labels and annotations on objects that somebody else owns.
 const GUEST_MANAGER: &str = "kogge-guest";
@@ -169,12 +168,24 @@ async fn try_apply(
         }
     }
     services::delete_if_replaced(client, &resource, &object, live).await?;
-    env::remove_duplicates(&mut object);
-    let (before, kept) =
-        keep_steered(client, &resource, &mut object, work, live, is_repair).await?;
+    let is_offered = matches!(live, Live::Present(meta) if meta.is_offered);
+    let is_taken = (is_offered || !owned && work.mode == Mode::Overwrite)
+        && take_over(client, &resource, key).await?;
     work.handling.mark(&mut object);
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
-    let mut object = leave_to_cluster(client, &resource, object, &ownership).await?;
+    let terms = Terms { ownership, ignored: &work.handling.ignored, is_repair };
+    let may_be_steered = may_be_steered(&object, work, live);
+    let applied_fields = match live {
+        Live::Present(meta) => meta.fields.as_deref().unwrap_or_default(),
+        Live::Absent | Live::Unknown => "",
+    };
+    let needs_live = is_taken
+        || may_be_steered
+        || pod::is_pod(&object)
+        || cluster_fields::needs_live(&object, applied_fields, &ownership);
+    let Payload { mut object, before, steered: kept } =
+        payload(client, &resource, object, &terms, needs_live).await?;
+    let before = before.filter(|_| may_be_steered);
     let keeps_claims =
         retention::has_claims(&object) && claims::keep(client, &resource, &mut object).await?;
     // The set must not get its own `whenScaled` back while it is still at zero.
@@ -213,25 +224,21 @@ fn is_stopped(meta: &Meta) -> bool {
     matches!(meta.content, Content::Set { is_stopped: true, .. })
 }
 
-/// Gives the fields that others steer their live values. Returns the live object, if the kind or a
-/// rule made the agent read it, and the paths of these fields.
-async fn keep_steered(
-    client: &Client,
-    resource: &Resource,
-    object: &mut Value,
-    work: &Work,
-    live: &Live,
-    is_repair: bool,
-) -> Result<(Option<Value>, Vec<String>), Error> {
-    let Live::Present(meta) = live else { return Ok((None, Vec::new())) };
-    let annotated = steered::annotated(object).filter(|it| it.starts_with('/')).map(str::to_owned);
-    let ignored: Vec<String> = annotated.chain(work.handling.ignored.clone()).collect();
-    if ignored.is_empty() && !(meta.is_shared && steered::is_known(object)) {
-        return Ok((None, Vec::new()));
-    }
-    let live = present(client.get(resource, &work.key.namespace, &work.key.name).await)?;
-    let kept = live.as_ref().map(|it| steered::keep(object, it, &ignored, is_repair));
-    Ok((live, kept.unwrap_or_default()))
+/// Whether a rule or a known controller may steer a field of the live object.
+fn may_be_steered(object: &Value, work: &Work, live: &Live) -> bool {
+    let Live::Present(meta) = live else { return false };
+    !work.handling.ignored.is_empty()
+        || steered::annotated(object).next().is_some()
+        || meta.is_shared && steered::is_known(object)
+}
+
+/// Gives kogge the fields of the object's earlier deployer. Returns whether there were any.
+async fn take_over(client: &Client, resource: &Resource, key: &ObjectKey) -> Result<bool, Error> {
+    let taker = Taker { manager: FIELD_MANAGER, reverts_edits: false, sharer: None };
+    let live = present(client.get(resource, &key.namespace, &key.name).await)?;
+    let Some(takeover) = live.and_then(|it| takeover::plan(&it, &taker)) else { return Ok(false) };
+    client.json_patch(resource, &key.namespace, &key.name, &takeover.patch).await?;
+    Ok(true)
 }
 
 /// Applies an object, unless it has changed since `before` was read. Returns `None` if the agent
@@ -253,8 +260,10 @@ async fn write(
             if pod::is_pod(object) && delete_replaced_pod(client, resource, object).await? {
                 return Ok(None);
             }
+            // An apply keeps the parameters of a former strategy. It also keeps a list item whose key
+            // somebody has changed, such as a port's number, and the name of that item is then repeated.
             // If the overwrite fails too, the first error is the useful one.
-            overwrite(client, resource, object).await.map_err(|_| error)?;
+            client.overwrite(resource, object).await.map_err(|_| error)?;
             client.apply(resource, object, options).await.map(Some)
         }
         applied => applied.map(Some),
@@ -276,30 +285,45 @@ async fn delete_replaced_pod(
     Ok(true)
 }
 
-/// Removes the fields that belong to the cluster from an object that is about to be applied. If
-/// kogge is a field's only owner, another manager takes it over first. Otherwise the API server
-/// would reset the field.
-async fn leave_to_cluster(
+/// An object that is ready for its apply.
+struct Payload {
+    object: Value,
+    /// The live object, if it was read.
+    before: Option<Value>,
+    /// The paths of the fields that have their live values.
+    steered: Vec<String>,
+}
+
+/// Leaves the cluster its fields. If kogge is such a field's only owner, another manager takes it over
+/// first. Otherwise the API server would reset the field.
+async fn payload(
     client: &Client,
     resource: &Resource,
-    object: Value,
-    ownership: &Ownership<'_>,
-) -> Result<Value, Error> {
-    let key = ObjectKey::of(&object);
+    manifest: Value,
+    terms: &Terms<'_>,
+    needs_live: bool,
+) -> Result<Payload, Error> {
+    let key = ObjectKey::of(&manifest);
     let options = Apply { manager: INITIAL_MANAGER, force: false, dry_run: false };
     let mut attempts = 0;
     loop {
-        let live = if cluster_fields::needs_live(&object, ownership) {
+        let before = if needs_live {
             present(client.get(resource, &key.namespace, &key.name).await)?
         } else {
             None
         };
-        let mut remaining = object.clone();
-        let lost = cluster_fields::omit(&mut remaining, live.as_ref(), ownership);
-        let Some(live) = live.filter(|_| !lost.is_empty()) else { return Ok(remaining) };
+        let mut object = manifest.clone();
+        let write::Prepared { steered, orphaned } =
+            write::prepare(&mut object, before.as_ref(), terms);
+        if pod::is_pod(&object) {
+            pod::prepare(&mut object, before.as_ref());
+        }
+        let Some(live) = before.as_ref().filter(|_| !orphaned.is_empty()) else {
+            return Ok(Payload { object, before, steered });
+        };
         attempts += 1;
-        match client.apply(resource, &cluster_fields::hand_over(&live, lost), options).await {
-            Ok(_) => return Ok(remaining),
+        match client.apply(resource, &cluster_fields::hand_over(live, orphaned), options).await {
+            Ok(written) => return Ok(Payload { object, before: Some(written), steered }),
             // The object has changed since it was read.
             Err(error) if error.is_conflict() && attempts < ATTEMPTS => {}
             Err(error) => return Err(error),
@@ -313,29 +337,6 @@ pub(crate) fn present(found: Result<Value, Error>) -> Result<Option<Value>, Erro
         Err(error) if error.is_not_found() => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-/// Replaces whole lists with a merge patch.
-///
-/// If somebody changes the key of a list item, such as a port's number, server-side apply keeps the
-/// changed item and adds kogge's own. The API server then rejects two items of the same name. The
-/// patch removes the changed item. Its field manager gives up its ownership afterwards, because
-/// fields with a second owner could never be removed.
-async fn overwrite(client: &Client, resource: &Resource, object: &Value) -> Result<(), Error> {
-    let written = client.merge_as(resource, object, OVERWRITE_MANAGER).await?;
-    let managers = written.pointer("/metadata/managedFields").and_then(Value::as_array);
-    let place =
-        managers.and_then(|it| it.iter().position(|entry| entry["manager"] == OVERWRITE_MANAGER));
-    if let Some(place) = place {
-        let path = format!("/metadata/managedFields/{place}");
-        let operations = json!([
-            {"op": "test", "path": format!("{path}/manager"), "value": OVERWRITE_MANAGER},
-            {"op": "remove", "path": path},
-        ]);
-        let key = ObjectKey::of(object);
-        client.json_patch(resource, &key.namespace, &key.name, &operations).await?;
-    }
-    Ok(())
 }
 
 /// Returns the metadata of the object if it exists and kogge does not own it. A definition that the

@@ -8,7 +8,7 @@ use kogge_sync::{
     fields::entries,
     ownership,
     services::is_imported,
-    steered,
+    steered, takeover,
 };
 use serde_json::Value;
 use tokio::time::Instant;
@@ -121,6 +121,8 @@ pub(crate) struct Meta {
     pub is_copy: bool,
     /// Somebody else has written to it.
     pub is_shared: bool,
+    /// A user has offered kogge the fields of an earlier deployer.
+    pub is_offered: bool,
     pub content: Content,
     pub deleting: bool,
     pub finalizers: Box<str>,
@@ -211,6 +213,7 @@ impl Meta {
             owned: fields.is_some(),
             is_copy: fields.is_some() && !ownership::is_applied(live),
             is_shared: steered::is_shared(live),
+            is_offered: takeover::is_offered(live),
             content: Content::of(live),
             deleting,
             finalizers: finalizers.filter_map(Value::as_str).collect::<Vec<_>>().join(", ").into(),

@@ -14,11 +14,12 @@ use serde_json::{Value, json};
 
 use crate::{
     canonical,
-    cluster_fields::{self, is_interactive},
+    cluster_fields::{Ownership, Scaler, is_interactive, is_scaled_by_program},
     diff::changed_fields,
     fields::{Entry, entries},
     ownership, pod, pointer, steered,
     strip::strip,
+    write::{self, Terms},
 };
 
 /// The label of the Secrets.
@@ -128,16 +129,30 @@ impl AppliedSet {
         {
             return None;
         }
-        let mut payload = applied.manifest.clone();
-        steered::keep(&mut payload, live, &applied.ignored, true);
-        pointer::remove(
-            &mut payload,
-            &["metadata", "annotations", steered::RECORD].map(str::to_owned),
-        );
         let is_scaler = |it: Entry<'_>| it.subresource == "scale" && !is_interactive(it.manager);
-        cluster_fields::spare(&mut payload, live, entries(live).any(is_scaler));
+        let has_autoscaler = entries(live).any(is_scaler) && !is_scaled_by_program(live);
+        let scaler = Scaler::of(live, has_autoscaler);
+        let mut payload = self.prepared(applied, Some(live), scaler);
+        // A record that only the repair adds would look like drift.
+        if object::annotation(live, steered::RECORD).is_none() {
+            let record = ["metadata", "annotations", steered::RECORD].map(str::to_owned);
+            pointer::remove(&mut payload, &record);
+        }
         payload["metadata"]["resourceVersion"] = object::resource_version(live).into();
         Some(payload)
+    }
+
+    /// The manifest that creates a deleted object again.
+    pub fn creation(&self, applied: &AppliedObject) -> Value {
+        self.prepared(applied, None, Scaler::None)
+    }
+
+    fn prepared(&self, applied: &AppliedObject, live: Option<&Value>, scaler: Scaler) -> Value {
+        let ownership = Ownership { ours: &self.manager, initial: &[], scaler };
+        let terms = Terms { ownership, ignored: &applied.ignored, is_repair: true };
+        let mut payload = applied.manifest.clone();
+        write::prepare_for_one_request(&mut payload, live, &terms);
+        payload
     }
 
     /// Describes the drift that an apply would revert, from the result of its dry run. `None` if
@@ -200,7 +215,7 @@ mod tests {
         let set = set();
         let replicas =
             |by| set.payload(&set.objects[0], &scaled_by(by, "scale")).unwrap()["spec"].take();
-        assert_eq!(replicas("kube-controller-manager"), json!({"replicas": 5}));
+        assert_eq!(replicas("kube-controller-manager"), json!({}), "the field has its owner");
         assert_eq!(replicas("kubectl"), json!({"replicas": 2}));
     }
 

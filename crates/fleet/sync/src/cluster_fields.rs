@@ -1,7 +1,7 @@
 //! Fields that belong to the cluster, because its controllers or users set them. kogge omits them
 //! from its applies. Otherwise the two would revert each other for ever.
 //!
-//! [`omit`] applies the rules to one work. Fields that kogge never sets need no rule, because
+//! `write` applies the rules to one object. Fields that kogge never sets need no rule, because
 //! server-side apply keeps them.
 
 use jiff::Timestamp;
@@ -12,10 +12,7 @@ use kogge_model::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::{
-    fields::{Entry, entries, owns},
-    pod,
-};
+use crate::fields::{Entry, entries, owns};
 
 /// The program on the cluster that scales an object.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,6 +23,19 @@ pub enum Scaler {
     Autoscaler,
     /// Another program that uses the scale subresource.
     Program,
+}
+
+impl Scaler {
+    /// `has_autoscaler`: a HorizontalPodAutoscaler names the object.
+    pub fn of(live: &Value, has_autoscaler: bool) -> Self {
+        if has_autoscaler {
+            Self::Autoscaler
+        } else if is_scaled_by_program(live) {
+            Self::Program
+        } else {
+            Self::None
+        }
+    }
 }
 
 /// The owners of fields that the object itself does not show.
@@ -59,12 +69,12 @@ const INJECTED: [&str; 4] = [
 /// CA bundles that tools write as a placeholder: an empty one, and a line break in base64.
 const PLACEHOLDERS: [&str; 2] = ["", "Cg=="];
 
-/// Whether [`omit`] needs the live object.
-pub fn needs_live(work: &Value, ownership: &Ownership<'_>) -> bool {
+/// Whether the rules need the live object. `applied` has the fields of kogge's last apply, as `FieldsV1`.
+pub fn needs_live(work: &Value, applied: &str, ownership: &Ownership<'_>) -> bool {
     !ownership.initial.is_empty()
         || ownership.scaler != Scaler::None
         || restarted_at(work).is_some()
-        || pod::is_pod(work)
+        || work["spec"][REPLICAS].is_null() && applied.contains("\"f:replicas\"")
         || work["kind"] == CLAIM
 }
 
@@ -73,16 +83,13 @@ pub fn needs_live(work: &Value, ownership: &Ownership<'_>) -> bool {
 ///
 /// Returns the `spec` fields, with their live values, that the apply would delete because kogge is
 /// their last owner. Another field manager must own them first.
-pub fn omit(
+pub(crate) fn omit(
     work: &mut Value,
     live: Option<&Value>,
     ownership: &Ownership<'_>,
 ) -> Map<String, Value> {
     omit_aggregated_rules(work);
     omit_ca_bundles(work);
-    if pod::is_pod(work) {
-        pod::prepare(work, live);
-    }
     let Some(live) = live else { return Map::new() };
     omit_restart(work, live, ownership.ours);
     keep_size(work, live);
@@ -91,23 +98,21 @@ pub fn omit(
     fields.filter_map(|it| omit_field(it, work, live, ownership)).collect()
 }
 
-/// Leaves the cluster its fields in a write of an instance, whether a repair or an upgrade.
-/// `has_autoscaler`: a HorizontalPodAutoscaler scales the object. As on any cluster, 0 replicas disable it.
-pub fn spare(payload: &mut Value, live: &Value, has_autoscaler: bool) {
-    omit_aggregated_rules(payload);
-    omit_ca_bundles(payload);
-    keep_size(payload, live);
-    let present = &live["spec"][REPLICAS];
-    if let Some(replicas) = payload.pointer_mut("/spec/replicas").filter(|_| present.is_number())
-        && (has_autoscaler && *replicas != 0 && *present != 0 || is_scaled_by_program(live))
-    {
-        *replicas = present.clone();
+/// Repeats the live replicas if the field has left the manifest, as it does when a chart switches its
+/// autoscaler on. The API server would reset them to 1.
+pub(crate) fn keep_dropped_replicas(work: &mut Value, live: &Value, ours: &str) {
+    if !drops_replicas(work, live) {
+        return;
+    }
+    let ownership = Ownership { ours, initial: &[], scaler: Scaler::None };
+    if let Some((field, value)) = omit_field(REPLICAS, work, live, &ownership) {
+        work["spec"][field] = value;
     }
 }
 
-/// Whether [`spare`] may change a payload with this text.
-pub fn may_spare(payload: &str) -> bool {
-    [REPLICAS, CLAIM, "caBundle", "aggregationRule"].iter().any(|it| payload.contains(it))
+/// Zero replicas do not stay, since they would keep the new autoscaler switched off.
+fn drops_replicas(work: &Value, live: &Value) -> bool {
+    work["spec"][REPLICAS].is_null() && live["spec"][REPLICAS].as_i64().is_some_and(|it| it > 0)
 }
 
 /// The workload whose replicas a HorizontalPodAutoscaler sets.
@@ -193,6 +198,7 @@ fn omit_field(
     let is_ours = applies(live, ownership.ours).any(|it| owns(it.fields, &path));
     let present = live["spec"].get(field);
     let belongs_to_cluster = match ownership.scaler {
+        _ if field == REPLICAS && drops_replicas(work, live) => true,
         // An autoscaler ignores 0 replicas. If the hub set them, only the hub can end this state.
         Scaler::Autoscaler if field == REPLICAS => {
             work["spec"][field] != 0 && !(is_ours && present.is_some_and(|it| *it == 0))
@@ -307,7 +313,7 @@ mod tests {
         let hpa = live(3, "kube-controller-manager", "scale");
         let ours = live(3, OURS, "");
         check_replicas(&DEFAULT_OWNERSHIP, Some(1), &hpa, (Some(1), None));
-        check_replicas(&DEFAULT_OWNERSHIP, None, &ours, (None, None));
+        check_replicas(&DEFAULT_OWNERSHIP, None, &ours, (None, Some(3)));
         for ownership in [AUTOSCALED, kept, program] {
             check_replicas(&ownership, Some(1), &hpa, (None, None));
             check_replicas(&ownership, Some(1), &ours, (None, Some(3)));

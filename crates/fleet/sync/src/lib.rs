@@ -1,11 +1,12 @@
 //! The rules that synchronise objects between hub and clusters. No IO: objects are JSON, and the
 //! time is a parameter.
 //!
-//! Reading order, as an object travels to a cluster: `strip`, `couple`, `canonical`, `order`,
-//! `env`, `cluster_fields` (with `pod`), `steered` (with `pointer`). Then back: `admission`, `drift`
-//! (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`, `inventory`, `prune`
-//! and `diff`. `applied`, `abandoned` and `live` have the objects of an instance, which are no works.
-//! `gate` decides whether a cluster may change now. `services` has the Multi-Cluster Services API.
+//! Reading order, as an object travels to a cluster: `strip`, `canonical`, `order`, then `write` with
+//! `env`, `couple`, `cluster_fields` and `steered` (with `platforms` and `pointer`), `takeover` and `pod`. Then back:
+//! `admission`, `drift` (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`,
+//! `inventory`, `prune` and `diff`. `applied`, `abandoned` and `live` have the objects of an instance,
+//! which are no works. `gate` decides whether a cluster may change now. `services` has the Multi-Cluster
+//! Services API.
 
 pub mod abandoned;
 pub mod admission;
@@ -15,7 +16,6 @@ pub mod cluster_fields;
 pub mod couple;
 pub mod diff;
 pub mod drift;
-pub mod env;
 pub mod fault;
 pub mod fields;
 pub mod gate;
@@ -33,5 +33,9 @@ pub mod services;
 pub mod status;
 pub mod steered;
 pub mod strip;
+pub mod takeover;
+pub mod write;
 
 mod end;
+mod env;
+mod platforms;

@@ -47,7 +47,7 @@ pub fn is_replaced(prepared: &Value, live: &Value) -> bool {
 
 /// Prepares a pod for an apply. If `live` was created from the same template, the pod gets its
 /// immutable values and keeps its tolerations.
-pub(crate) fn prepare(pod: &mut Value, live: Option<&Value>) {
+pub fn prepare(pod: &mut Value, live: Option<&Value>) {
     pod["metadata"]["annotations"][SPEC_HASH] = hash(pod["spec"].clone()).into();
     let Some(live) = live.filter(|it| recorded_hash(it) == recorded_hash(pod)) else { return };
     let spec = &mut pod["spec"];

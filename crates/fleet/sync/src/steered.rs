@@ -1,5 +1,6 @@
 //! Fields that a controller on the cluster steers after kogge has set them: the selector of a
-//! blue/green Service, the weights of a route, and those that a user's rule names.
+//! blue/green Service, the weights of a route, a platform's additions to a list, and those that a
+//! user's rule names.
 //!
 //! An apply repeats their live values. It cannot omit them, since many are parts of a list or a map
 //! that server-side apply replaces as a whole.
@@ -11,6 +12,7 @@ use crate::{
     cluster_fields::is_interactive,
     fields::{Entry, entries},
     ownership::FIELD_MANAGER,
+    platforms,
     pointer::{self, field_keys, tokens},
     strip::strip,
 };
@@ -72,7 +74,7 @@ pub fn annotated(object: &Value) -> impl Iterator<Item = &str> {
 
 /// Whether a known controller may steer a field of this kind.
 pub fn is_known(work: &Value) -> bool {
-    known(work).next().is_some()
+    known(work).next().is_some() || platforms::may_add_to(work)
 }
 
 /// Whether anybody but kogge has written more than the status. The metadata of `live` is enough.
@@ -80,12 +82,23 @@ pub fn is_shared(live: &Value) -> bool {
     others(live).next().is_some() || recorded(live).next().is_some()
 }
 
+pub(crate) struct Steering<'a> {
+    /// The field manager of the write.
+    pub ours: &'a str,
+    pub ignored: &'a [String],
+    /// kogge has applied this work before, so somebody has removed the fields that `live` lacks.
+    pub is_repair: bool,
+}
+
 /// Gives the steered fields of `work` their live values. Returns the paths that it has changed.
 ///
-/// The hub's value of an `ignored` field still applies while kogge is its only owner. Otherwise
-/// divided replicas would never reach a cluster. `is_repair`: kogge has applied this work before, so
-/// somebody has removed the fields that `live` lacks.
-pub fn keep(work: &mut Value, live: &Value, ignored: &[String], is_repair: bool) -> Vec<String> {
+/// The hub's value of an ignored field still applies while kogge is its only owner. Otherwise
+/// divided replicas would never reach a cluster.
+pub(crate) fn keep(work: &mut Value, live: &Value, steering: &Steering<'_>) -> Vec<String> {
+    let Steering { ours, ignored, is_repair } = *steering;
+    if ignored.is_empty() && !is_known(work) {
+        return Vec::new();
+    }
     let mut paths: Vec<String> = ignored.iter().flat_map(|it| parts(it, work, live)).collect();
     let is_removed = |path: &str| is_repair || recorded(live).any(|it| it == path);
     paths.retain(|it| !is_ours(live, it) && (live.pointer(it).is_some() || is_removed(it)));
@@ -93,7 +106,7 @@ pub fn keep(work: &mut Value, live: &Value, ignored: &[String], is_repair: bool)
         paths.iter().filter(|it| live.pointer(it).is_none()).cloned().collect();
     for (pattern, sign) in known(work) {
         for path in expand(pattern, work, live) {
-            if is_steered(sign, &path, work, live) {
+            if is_steered(sign, &path, [work, live], ours) {
                 record.extend(matches!(sign, Sign::Shifted).then(|| path.clone()));
                 paths.push(path);
             }
@@ -111,6 +124,10 @@ pub fn keep(work: &mut Value, live: &Value, ignored: &[String], is_repair: bool)
         }
     }
     record.retain(|it| paths.contains(it));
+    // After a change of such a list kogge is its only owner, and the record makes the agent read it.
+    let extended = platforms::keep_additions(work, live);
+    record.extend(extended.iter().cloned());
+    paths.extend(extended);
     if !record.is_empty() {
         work["metadata"]["annotations"][RECORD] = record.join(",").into();
     }
@@ -179,8 +196,9 @@ fn is_ours(live: &Value, path: &str) -> bool {
         && !others(live).any(owns)
 }
 
-fn is_steered(sign: Sign, path: &str, work: &Value, live: &Value) -> bool {
-    let mut writers = others(live).filter(|it| covers(it.fields, live, &tokens(path)));
+fn is_steered(sign: Sign, path: &str, [work, live]: [&Value; 2], ours: &str) -> bool {
+    let mut writers =
+        others(live).filter(|it| it.manager != ours && covers(it.fields, live, &tokens(path)));
     match sign {
         Sign::Present => live.pointer(path).is_some(),
         Sign::Manager(name) => writers.any(|it| it.manager == name),
@@ -234,7 +252,11 @@ mod tests {
         live["metadata"]["managedFields"] = json!([{"manager": manager, "operation": "Apply",
             "fieldsV1": {"f:spec": {format!("f:{field}"): {}}}}]);
         let ignored = Vec::from_iter(Some(rule.to_owned()).filter(|it| !it.is_empty()));
-        keep(&mut work, &live, &ignored, true);
+        keep(
+            &mut work,
+            &live,
+            &Steering { ours: FIELD_MANAGER, ignored: &ignored, is_repair: true },
+        );
         work["spec"].take()
     }
 
@@ -286,7 +308,11 @@ mod tests {
             live["metadata"]["managedFields"] =
                 managers(&[(manager, json!({"f:spec": {"f:rules": {}}}))]);
             let mut work = route(100);
-            keep(&mut work, &live, &[], false);
+            keep(
+                &mut work,
+                &live,
+                &Steering { ours: FIELD_MANAGER, ignored: &[], is_repair: false },
+            );
             assert_eq!(work["spec"], route(60)["spec"], "{manager}");
             live = work;
         }
@@ -301,7 +327,11 @@ mod tests {
         ]);
         live["metadata"]["annotations"] = json!({RECORD: "/data/removed"});
         let mut work = json!({"data": {"ours": "2", "theirs": "2", "new": "2", "removed": "2"}});
-        keep(&mut work, &live, &[String::new()], false);
+        keep(
+            &mut work,
+            &live,
+            &Steering { ours: FIELD_MANAGER, ignored: &[String::new()], is_repair: false },
+        );
         assert_eq!(work["data"], json!({"ours": "2", "theirs": "own", "new": "2"}));
         assert_eq!(work["metadata"]["annotations"], live["metadata"]["annotations"]);
     }
@@ -312,7 +342,14 @@ mod tests {
             json!({"apiVersion": "v1", "kind": "Secret", "data": {"a": "", "b": "aHVi"}});
         let live = json!({"data": {"a": "b3A=", "b": "b3A="}, "metadata": {"managedFields": [
             {"manager": "operator", "fieldsV1": {"f:data": {"f:a": {}, "f:b": {}}}}]}});
-        assert_eq!(keep(&mut work, &live, &[], true), ["/data/a"]);
+        assert_eq!(
+            keep(
+                &mut work,
+                &live,
+                &Steering { ours: FIELD_MANAGER, ignored: &[], is_repair: true }
+            ),
+            ["/data/a"]
+        );
         assert_eq!(work["data"], json!({"a": "b3A=", "b": "aHVi"}));
     }
 }

@@ -2,7 +2,7 @@
 
 use kogge_client::{Apply, Client, Error};
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
-use kogge_sync::applied::AppliedSet;
+use kogge_sync::{applied::AppliedSet, couple::StrategySwitch};
 use serde_json::{Value, json};
 
 use crate::effects::present;
@@ -38,22 +38,31 @@ impl Stored {
         let resource =
             agent.resource(object::text(&applied.manifest, "/apiVersion"), &key.kind).await?;
         let options = Apply { manager: &set.manager, force: true, dry_run: false };
-        let (payload, change) =
-            match present(client.get(&resource, &key.namespace, &key.name).await)? {
-                None => (applied.manifest.clone(), "deleted".to_owned()),
-                Some(live) => {
-                    let Some(payload) = set.payload(applied, &live) else { return Ok(None) };
-                    let after = client
-                        .apply(&resource, &payload, Apply { dry_run: true, ..options })
-                        .await?;
-                    let Some(change) = set.drift(&live, &after) else { return Ok(None) };
-                    (payload, change)
+        let live = present(client.get(&resource, &key.namespace, &key.name).await)?;
+        let switch = live.as_ref().and_then(|it| StrategySwitch::of(&applied.manifest, it));
+        let (mut payload, change) = match live {
+            None => (set.creation(applied), "deleted".to_owned()),
+            Some(live) => {
+                let Some(payload) = set.payload(applied, &live) else { return Ok(None) };
+                let trial =
+                    switch.as_ref().map_or_else(|| payload.clone(), |it| it.trial(&payload));
+                let mut after =
+                    client.apply(&resource, &trial, Apply { dry_run: true, ..options }).await?;
+                if let Some(switch) = &switch {
+                    switch.complete(&mut after);
                 }
-            };
+                let Some(change) = set.drift(&live, &after) else { return Ok(None) };
+                (payload, change)
+            }
+        };
         // The hub may have made the change, after it has withdrawn the Secret.
         let secret = agent.get_metadata(&Resource::secrets(), SYSTEM_NAMESPACE, &self.name).await;
         if present(secret)?.is_none_or(|it: Value| object::uid(&it) != self.uid) {
             return Ok(None);
+        }
+        if let Some(switch) = switch {
+            client.overwrite(&resource, &switch.patch(&payload)).await?;
+            payload["metadata"].as_object_mut().map(|it| it.remove("resourceVersion"));
         }
         match client.apply(&resource, &payload, options).await {
             Err(error)

@@ -5,19 +5,19 @@
 //! an instance applies are on the hub, so each key chooses its server.
 //!
 //! Reading order: this file, `open` with `kubeconfig`, `admitted` (the gate), `inputs` with
-//! `sharing`, `credentials`, `cloud`, `children`, `repair`, `cluster_fields`, `abandoned`.
+//! `sharing`, `credentials`, `cloud`, `children`, `repair`, `writes`, `abandoned`.
 
 mod abandoned;
 mod admitted;
 mod children;
 pub(crate) mod cloud;
-mod cluster_fields;
 pub(crate) mod credentials;
 pub(crate) mod inputs;
 mod kubeconfig;
 mod open;
 mod repair;
 pub(crate) mod sharing;
+mod writes;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -38,7 +38,7 @@ use kogge_owners::{
 use kogge_sync::gate::{Change, Standing};
 use serde_json::Value;
 
-pub(crate) use self::{admitted::Admitted, open::Unavailable};
+pub(crate) use self::{admitted::Admitted, open::Unavailable, writes::HELM_MANAGER};
 pub(crate) use crate::clients::Clients;
 use crate::{
     context::{Fleet, Shared},
@@ -161,19 +161,6 @@ impl Destination {
     /// The fleet, if its policies place the objects.
     pub fn fleet(&self) -> Option<&dyn Fleet> {
         (!self.is_remote()).then_some(&*self.hub.fleet)
-    }
-
-    /// Returns an object as an apply would leave it.
-    pub async fn dry_run(
-        &self,
-        resource: &Resource,
-        manifest: &Value,
-        manager: &str,
-    ) -> Result<Value, Error> {
-        if self.is_child(&ObjectKey::of(manifest)) {
-            return Reader::from(self.nested.clone()).dry_run(resource, manifest, manager).await;
-        }
-        self.client.dry_run(resource, manifest, manager).await
     }
 
     /// The reason why a Namespace or a definition must stay on its cluster. An object whose content

@@ -8,7 +8,6 @@ use kogge_model::{
     ObjectKey,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
 use serde_json::Value;
 
 use super::{
@@ -90,8 +89,8 @@ async fn dry_run(
             manifest["metadata"]["labels"][label] = value.clone();
         }
     }
-    to.spare(&mut manifest, &live, &|_| false).await;
-    let next = to.dry_run(&resource, &manifest, KUSTOMIZATION_MANAGER).await;
+    to.prepare(&mut manifest, Some(&live), &|_| false).await;
+    let next = to.dry_run(&resource, &manifest, Some(&live)).await;
     let next = next.map_err(|it| kogge_model::secrets::without_values_of(&manifest, it.chain()))?;
     Ok((key, [live, next].map(|it| Some(without_status(it)))))
 }

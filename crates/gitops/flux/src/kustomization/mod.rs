@@ -1,8 +1,8 @@
 //! Applies the objects that a path in Git renders to, and keeps them as they are in Git.
 //!
 //! Reading order: this file starts and reports an attempt, which `attempt` makes. `spec`, `dependencies`,
-//! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals`, `memory`
-//! and `takeover` those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
+//! `health`, `prune` and `decide` hold the rules of a Kustomization; `marks`, `rivals` and `memory`
+//! those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
 //! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide which changes start an attempt, and `decide` the time until the next one.
 //! `removal` prunes, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
@@ -34,7 +34,6 @@ mod rivals;
 mod root;
 mod sandbox;
 mod spec;
-mod takeover;
 mod triggers;
 mod turns;
 mod unknown_fields;

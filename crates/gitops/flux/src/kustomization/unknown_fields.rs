@@ -9,7 +9,7 @@ use kogge_model::{ObjectKey, object::text, secrets::holds_secrets, well_known::R
 use kogge_schema::{Shape, Type, builtin};
 use serde_json::Value;
 
-use super::{apply::MANAGER, build::Rendered, item::normalized};
+use super::{build::Rendered, item::normalized};
 use crate::destination::Destination;
 
 /// Each field costs a request. An object with more of them is refused.
@@ -82,7 +82,7 @@ async fn take_refused(to: &Destination, object: &Value, fields: &mut Vec<Field>)
         return None;
     }
     let resource = to.resource(text(object, "/apiVersion"), text(object, "/kind")).await.ok()?;
-    let tried = to.dry_run(&resource, &normalized(object, resource.namespaced), MANAGER).await;
+    let tried = to.dry_run(&resource, &normalized(object, resource.namespaced), None).await;
     let refusal = tried.err()?.fault.to_string();
     let is_named = |(_, name): &Field| refusal.contains(&format!(".{name}: field not declared"));
     Some(fields.remove(fields.iter().position(is_named)?))

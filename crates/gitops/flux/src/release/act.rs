@@ -23,6 +23,7 @@ use super::{
     runs::LONG_QUEUE,
     slots::Ask,
     windows::{admit, change_of},
+    writes::Writer,
 };
 use crate::{
     destination::{Admitted, Destination},
@@ -117,8 +118,12 @@ impl ReleaseController {
         release.spec.uninstall.disable_wait |= keeps_objects || is_approved(&subject.object);
         let job = Job {
             release,
-            is_shared: keeper.clone().is_shared(),
-            spare: keeper.spare(),
+            is_shared: keeper.is_shared(),
+            writes: Arc::new(Writer {
+                subject: subject.clone(),
+                admitted: admitted.clone(),
+                renders: self.renders.clone(),
+            }),
             action: done.action,
             wanted: done.wanted.clone(),
             chart: Vec::new(),

@@ -1,5 +1,4 @@
-//! Oversees the writes of one run of Helm: decides which objects stay although Helm deletes them, and
-//! leaves a cluster its own fields.
+//! Decides which objects stay although a run of Helm deletes them.
 
 use std::{
     collections::BTreeSet,
@@ -13,10 +12,7 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
 };
-use kogge_release::{
-    Action, Stored, Target,
-    helm::{Shared, Spare},
-};
+use kogge_release::{Action, Stored, Target, helm::Shared};
 use kogge_sync::{
     gate::{holds_data, may_have_data},
     inventory::Id,
@@ -31,7 +27,6 @@ use super::{
     rivals,
 };
 use crate::{
-    destination::Place,
     instances::stages,
     removal::is_approved,
     rules::ownership::{named, release_of},
@@ -97,21 +92,6 @@ impl Keeper {
                 stays.is_some()
             })
         })
-    }
-
-    /// `None` unless the release is an instance.
-    pub fn spare(self: Arc<Self>) -> Option<Spare> {
-        if !matches!(self.subject.to.place, Place::Cluster(_)) {
-            return None;
-        }
-        Some(Arc::new(move |mut patch, live| {
-            let this = self.clone();
-            Box::pin(async move {
-                let Subject { key: me, to, .. } = &this.subject;
-                to.spare(&mut patch, &live, &|key| this.renders.deletes(me, key)).await;
-                patch
-            })
-        }))
     }
 
     async fn stays(&self, live: &Value) -> Option<Stays> {

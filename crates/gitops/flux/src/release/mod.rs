@@ -4,7 +4,7 @@
 //! one records its result.
 //!
 //! Reading order: this file, `triggers`, `inputs` with `chart`, `storage`, `act`, `runs` with `slots`,
-//! `rivals`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `deletion`, `children`,
+//! `rivals`, `writes`, `keeper` with `leftovers`, `succession`, `holds`, `windows`, `deletion`, `children`,
 //! `unplaced`, `objects`, `sources`, `hooks`, `status`.
 
 mod act;
@@ -27,6 +27,7 @@ mod succession;
 mod triggers;
 mod unplaced;
 mod windows;
+mod writes;
 
 use std::{
     collections::BTreeMap,

@@ -24,12 +24,10 @@ use tokio::time::sleep;
 
 use super::{ReleaseController, Subject, children, rivals::is_taken};
 use crate::{
-    destination::{Admitted, Destination},
+    destination::{Admitted, Destination, HELM_MANAGER as MANAGER},
     reader::Reader,
 };
 
-/// Helm's own field manager, so that its next upgrade can remove the fields.
-const MANAGER: &str = "helm";
 pub(super) const APPLY: Apply<'_> = Apply { manager: MANAGER, force: true, dry_run: false };
 const OWNER: Owner = Owner { labels: &[], can_remove: |manager| manager == MANAGER };
 
@@ -86,10 +84,11 @@ impl ReleaseController {
     ) -> Result<Vec<String>, String> {
         let mut created = Vec::new();
         for it in resolve(subject, stored).await {
-            let (resource, it) = it.map_err(|it| it.chain())?;
+            let (resource, mut it) = it.map_err(|it| it.chain())?;
+            subject.to.prepare(&mut it, None, &|_| false).await;
             let failed = |error| explain(&it, &error);
             if live(&subject.to.client, &resource, &it).await.map_err(failed)?.is_none() {
-                admitted.client().apply(&resource, &it, APPLY).await.map_err(failed)?;
+                admitted.apply(&resource, &it, None).await.map_err(failed)?;
                 created.push(name(&it));
             }
         }
@@ -109,16 +108,16 @@ impl ReleaseController {
             let (resource, it) = it.map_err(|it| it.chain())?;
             let failed = |error| explain(&it, &error);
             let found = correction(subject, &resource, &it, &ignored.paths(&it)).await;
-            let Some((manifest, exists)) = found.map_err(failed)? else { continue };
+            let Some((manifest, live)) = found.map_err(failed)? else { continue };
             if let Some(admitted) = corrector {
-                admitted.client().apply(&resource, &manifest, APPLY).await.map_err(failed)?;
+                admitted.apply(&resource, &manifest, live.as_ref()).await.map_err(failed)?;
             }
             let words = if corrector.is_some() {
                 ["created", "configured"]
             } else {
                 ["removed", "changed"]
             };
-            lines.push(format!("{} {}", name(&it), words[usize::from(exists)]));
+            lines.push(format!("{} {}", name(&it), words[usize::from(live.is_some())]));
         }
         Ok(first_few(lines))
     }
@@ -165,13 +164,13 @@ async fn resolve(subject: &Subject, stored: &Stored) -> Vec<Result<(Resource, Va
     to.locate(objects, &stored.namespace).await
 }
 
-/// Returns the manifest that undoes the drift of an object, and whether the object exists.
+/// Returns the manifest that undoes the drift of an object, and the object if it exists.
 async fn correction(
     subject: &Subject,
     resource: &Resource,
     released: &Value,
     ignored: &[String],
-) -> Result<Option<(Value, bool)>, Error> {
+) -> Result<Option<(Value, Option<Value>)>, Error> {
     let is_disabled = |object: &Value| {
         [object::label(object, DRIFT_DETECTION), object::annotation(object, DRIFT_DETECTION)]
             .contains(&Some("disabled"))
@@ -181,15 +180,18 @@ async fn correction(
         return Ok(None);
     }
     let Some(live) = live(client, resource, released).await? else {
-        return Ok(Some((released.clone(), false)));
+        let mut manifest = released.clone();
+        subject.to.prepare(&mut manifest, None, &|_| false).await;
+        return Ok(Some((manifest, None)));
     };
     if is_disabled(&live) || is_taken(subject, &live) {
         return Ok(None);
     }
-    let manifest = preserving(released, &live, ignored, &OWNER);
-    let after = client.dry_run(resource, &manifest, MANAGER).await?;
+    let mut manifest = preserving(released, &live, ignored, &OWNER);
+    subject.to.prepare(&mut manifest, Some(&live), &|_| false).await;
+    let after = subject.to.dry_run(resource, &manifest, Some(&live)).await?;
     let content = |it| without(without_status(it), ignored);
-    Ok((content(after) != content(live)).then_some((manifest, true)))
+    Ok((content(after) != content(live.clone())).then_some((manifest, Some(live))))
 }
 
 async fn live(

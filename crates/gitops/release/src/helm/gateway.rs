@@ -9,14 +9,13 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{
-    Method, Request, Response, StatusCode, Uri,
+    HeaderValue, Method, Request, Response, StatusCode, Uri,
     header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT},
 };
 use http_body_util::{BodyExt as _, Full, Limited, combinators::UnsyncBoxBody};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use kogge_client::{Allowance, Client, Size, encode};
-use kogge_sync::cluster_fields::may_spare;
+use kogge_client::{Allowance, Client, Error, Size, encode};
 use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinSet};
 
@@ -30,6 +29,8 @@ use crate::Target;
 const LARGEST_REQUEST: usize = 8 << 20;
 /// Helm has a connection for each watch, and for each object that it applies at the same time.
 const MOST_CONNECTIONS: usize = 256;
+/// The attempts of a takeover, which fails if a controller writes the object's status meanwhile.
+const ATTEMPTS: usize = 5;
 /// The wait after a failure to accept, which usually is a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -39,8 +40,14 @@ pub(super) type Body = UnsyncBoxBody<Bytes, BoxError>;
 /// Whether another owner has a live object too, or content in it. Helm cannot delete such an object.
 pub type Shared = Arc<dyn Fn(Value) -> BoxFuture<'static, bool> + Send + Sync>;
 
-/// Gets a patch and the live object, and returns the patch without the cluster's own fields.
-pub type Spare = Arc<dyn Fn(Value, Value) -> BoxFuture<'static, Value> + Send + Sync>;
+/// Changes Helm's patches on their way to the API server.
+pub trait Writes: Send + Sync {
+    /// Gets the whole manifest of a server-side apply.
+    fn prepare_apply(&self, manifest: Value) -> BoxFuture<'_, Result<Value, Error>>;
+
+    /// Gets a patch that Helm has computed on the client's side.
+    fn prepare_patch(&self, patch: Value, live: Value) -> BoxFuture<'_, Value>;
+}
 
 /// Closes when it is dropped.
 pub(super) struct Gateway {
@@ -54,7 +61,7 @@ struct Route {
     target: Target,
     judge: Judge,
     is_shared: Shared,
-    spare: Option<Spare>,
+    writes: Arc<dyn Writes>,
     /// The digest of the header `Authorization`. The time to compare digests reveals nothing.
     authorization: String,
 }
@@ -72,7 +79,7 @@ impl Gateway {
             target: Target::present(&job.release),
             judge: job.judge.clone(),
             is_shared: job.is_shared.clone(),
-            spare: job.spare.clone(),
+            writes: job.writes.clone(),
             authorization,
         };
         serving.spawn(serve(listener, Arc::new(route)));
@@ -136,6 +143,18 @@ fn refusal(status: StatusCode) -> Response<Body> {
     response
 }
 
+/// The answer from which Helm takes the error of the hub's own request.
+fn failure(error: &Error) -> Response<Body> {
+    let code = StatusCode::BAD_GATEWAY;
+    let status = serde_json::json!({"apiVersion": "v1", "kind": "Status", "status": "Failure",
+        "code": code.as_u16(), "message": error.chain()});
+    let body = Full::from(status.to_string()).map_err(BoxError::from).boxed_unsync();
+    let mut response = Response::new(body);
+    *response.status_mut() = code;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+}
+
 impl Route {
     async fn answer(&self, request: Request<Incoming>) -> Result<Response<Body>, StatusCode> {
         let (parts, body) = request.into_parts();
@@ -150,9 +169,19 @@ impl Route {
             // Helm takes the object for deleted.
             return Err(StatusCode::NOT_FOUND);
         }
-        let spared =
-            if parts.method == Method::PATCH { self.spared(&uri, &body).await? } else { None };
-        let body = spared.unwrap_or(body);
+        let patch = serde_json::from_slice(&body).ok().filter(Value::is_object);
+        let prepared = match patch.filter(|_| parts.method == Method::PATCH) {
+            // Only an apply names its kind.
+            Some(manifest) if manifest["kind"].is_string() => {
+                match self.prepared_apply(&manifest).await {
+                    Ok(prepared) => Some(prepared),
+                    Err(error) => return Ok(failure(&error)),
+                }
+            }
+            Some(patch) => self.prepared_patch(&uri, patch).await?,
+            None => None,
+        };
+        let body = prepared.map_or(body, |it| it.to_string().into());
         let mut request = Request::builder().method(&parts.method).uri(uri);
         for name in [ACCEPT, CONTENT_TYPE, USER_AGENT] {
             if let Some(value) = parts.headers.get(&name) {
@@ -174,17 +203,25 @@ impl Route {
     }
 
     /// `None` for a patch that stays as it is.
-    async fn spared(&self, uri: &str, body: &[u8]) -> Result<Option<Bytes>, StatusCode> {
-        let text = str::from_utf8(body).ok().filter(|it| may_spare(it));
-        let patch = text.and_then(|it| serde_json::from_str(it).ok()).filter(Value::is_object);
-        let Some((spare, mut patch)) = self.spare.as_ref().zip(patch) else { return Ok(None) };
+    async fn prepared_patch(
+        &self,
+        uri: &str,
+        mut patch: Value,
+    ) -> Result<Option<Value>, StatusCode> {
         let Some(live) = self.live(uri).await? else { return Ok(None) };
-        // Only an apply names its kind.
-        if patch["kind"].is_null() {
-            patch["apiVersion"] = live["apiVersion"].clone();
-            patch["kind"] = live["kind"].clone();
+        patch["apiVersion"] = live["apiVersion"].clone();
+        patch["kind"] = live["kind"].clone();
+        Ok(Some(self.writes.prepare_patch(patch, live).await))
+    }
+
+    async fn prepared_apply(&self, manifest: &Value) -> Result<Value, Error> {
+        for _ in 1..ATTEMPTS {
+            match self.writes.prepare_apply(manifest.clone()).await {
+                Err(error) if error.is_conflict() => {}
+                prepared => return prepared,
+            }
         }
-        Ok(Some(spare(patch, live).await.to_string().into()))
+        self.writes.prepare_apply(manifest.clone()).await
     }
 
     async fn live(&self, uri: &str) -> Result<Option<Value>, StatusCode> {

@@ -14,7 +14,9 @@ mod schemas;
 mod template;
 mod waiting;
 
-use std::{ffi::OsString, fs, io, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
+use std::{
+    ffi::OsString, fs, io, os::unix::fs::PermissionsExt as _, path::Path, sync::Arc, time::Duration,
+};
 
 use kogge_api::flux::HelmRelease;
 use kogge_client::Client;
@@ -28,7 +30,7 @@ use self::{
     gateway::Gateway,
 };
 pub use self::{
-    gateway::{Shared, Spare},
+    gateway::{Shared, Writes},
     program::Program,
     template::{Template, template},
     waiting::{Judge, Readiness},
@@ -66,13 +68,12 @@ pub struct Job {
     pub judge: Judge,
     pub guard: Guard,
     pub is_shared: Shared,
-    pub spare: Option<Spare>,
+    pub writes: Arc<dyn Writes>,
 }
 
 /// Gets the rendered objects and the hooks, and returns the objects for Helm. Its error ends Helm
 /// before the first write.
-pub type Guard =
-    std::sync::Arc<dyn Fn(Vec<Value>, &[Value]) -> Result<Vec<Value>, String> + Send + Sync>;
+pub type Guard = Arc<dyn Fn(Vec<Value>, &[Value]) -> Result<Vec<Value>, String> + Send + Sync>;
 
 impl Job {
     fn renders(&self) -> bool {

@@ -24,10 +24,11 @@ use kogge_state::{
     context::Shared, kinds::cluster_key, reports::notices::removal, works::written::Written,
 };
 use kogge_sync::{
-    cluster_fields, node_ports,
-    ownership::{is_applied, may_hold_data, own_entry},
+    cluster_fields::{Ownership, Scaler},
+    node_ports,
+    ownership::{FIELD_MANAGER, is_applied, may_hold_data, own_entry},
     services::is_imported,
-    steered,
+    write::{self, Terms},
 };
 use serde_json::Value;
 use tokio::{runtime::Handle, time::timeout};
@@ -173,10 +174,10 @@ fn change(written: &Written, work: &Work, live: Option<&Value>) -> Option<Change
 /// stores it. An override may have written `1000m` where the cluster has `1`.
 fn as_applied(written: &Written, work: &Work, live: &Value) -> Option<Value> {
     let mut wanted: Value = serde_json::from_slice(&work.manifest).ok()?;
-    let annotated = steered::annotated(&wanted).filter(|it| it.starts_with('/')).map(str::to_owned);
-    let ignored: Vec<String> = annotated.chain(work.handling.ignored.clone()).collect();
-    steered::keep(&mut wanted, live, &ignored, true);
-    cluster_fields::spare(&mut wanted, live, false);
+    let ownership =
+        Ownership { ours: FIELD_MANAGER, initial: &[], scaler: Scaler::of(live, false) };
+    let terms = Terms { ownership, ignored: &work.handling.ignored, is_repair: true };
+    write::prepare_for_one_request(&mut wanted, Some(live), &terms);
     node_ports::add(&mut wanted, &work.handling.node_ports, live);
     let stored = written.with_defaults(&wanted).ok();
     Some(stored.map(|it| applied(&it, &wanted, &Value::Null)).unwrap_or(wanted))

@@ -7,9 +7,10 @@ use kogge_client::{Apply, Client, Error};
 use kogge_hub::Sandbox;
 use kogge_model::{ObjectKey, well_known};
 use kogge_sync::{
-    cluster_fields::{self, Ownership, Scaler},
-    env,
+    cluster_fields::{Ownership, Scaler},
+    pod,
     strip::strip,
+    write,
 };
 use serde_json::{Value, json};
 
@@ -78,15 +79,16 @@ async fn dry_run(
     live: &Value,
     kept: &mut Vec<String>,
 ) -> Result<Trial, Error> {
-    env::remove_duplicates(&mut manifest);
     manifest["metadata"]["labels"][well_known::MANAGED_LABEL] = "true".into();
-    let scaler =
-        if cluster_fields::is_scaled_by_program(live) { Scaler::Program } else { Scaler::None };
+    let scaler = Scaler::of(live, false);
     let ownership = Ownership { ours: FIELD_MANAGER, initial: &work.handling.initial, scaler };
     // The agent gives these fields another owner before it omits them, so they keep their values.
-    for (field, value) in cluster_fields::omit(&mut manifest, Some(live), &ownership) {
+    for (field, value) in write::prepare(&mut manifest, Some(live), &ownership.into()).orphaned {
         kept.push(field.clone());
         manifest["spec"][field] = value;
+    }
+    if pod::is_pod(&manifest) {
+        pod::prepare(&mut manifest, Some(live));
     }
     let options = Apply { manager: FIELD_MANAGER, force: true, dry_run: true };
     match cluster.apply(&resource_of(cluster, live).await?, &manifest, options).await {

@@ -2,7 +2,7 @@
 
 use kogge_sync::gate::{self, Wait};
 
-use super::{Applier, MANAGER, Need};
+use super::{Applier, Need};
 use crate::{
     destination::Admitted,
     kustomization::{changes::Change, item::Item, memory::LastApply},
@@ -50,8 +50,7 @@ impl Applier<'_> {
 
     /// A refused apply counts as a change.
     pub(super) async fn would_change(&self, item: &Item) -> bool {
-        let payload = self.payload(item).await;
-        let Ok(after) = self.to.dry_run(&item.resource, &payload, MANAGER).await else {
+        let Ok(after) = self.dry_run(item).await else {
             return true;
         };
         Change::between(self.to.value(&item.key), &self.to.with_hub_names(after)).is_some()

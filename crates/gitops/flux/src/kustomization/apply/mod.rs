@@ -2,7 +2,7 @@
 //!
 //! Reading order: [`Applier::apply`] dry-runs a set and then applies it, [`Applier::put`] applies
 //! one object with `write`. `admission` asks the gate, `sequence` orders the writes, and `repair` has
-//! the agent's set. The rules are in `marks`, `memory`, `rivals` and `takeover`.
+//! the agent's set. The rules are in `marks`, `memory` and `rivals`.
 
 mod admission;
 mod recreate;
@@ -24,7 +24,7 @@ use kogge_model::{
 };
 use kogge_owners::ignore::{IgnoreRules, Owner, preserving};
 pub(super) use kogge_owners::kinds::KUSTOMIZATION_MANAGER as MANAGER;
-use kogge_sync::{applied::AppliedSet, gate::Wait};
+use kogge_sync::{applied::AppliedSet, gate::Wait, takeover};
 use serde_json::{Value, json};
 
 use super::{
@@ -46,7 +46,7 @@ use crate::{
 
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
-    can_remove: |manager| manager == MANAGER || super::takeover::is_by_hand(manager),
+    can_remove: |manager| manager == MANAGER || takeover::is_by_hand(manager),
 };
 
 /// Why the set could not be applied.
@@ -223,8 +223,7 @@ impl Applier<'_> {
         if !namespace.is_empty() && !exists && !is_child && all.iter().any(comes) {
             return Ok(());
         }
-        let payload = self.payload(item).await;
-        let Err(error) = self.to.dry_run(&item.resource, &payload, MANAGER).await else {
+        let Err(error) = self.dry_run(item).await else {
             return Ok(());
         };
         if self.may_recreate(item, mode, &error).await {
@@ -233,15 +232,18 @@ impl Applier<'_> {
         Err(refused(&item.place, &item.value, &error))
     }
 
-    /// The manifest, with the live values of ignored fields and of a cluster's own fields.
-    async fn payload<'a>(&self, item: &'a Item) -> Cow<'a, Value> {
-        let mut payload = self.with_ignored(item).await;
-        if self.to.spares(&item.key)
-            && let Some(live) = self.to.value(&item.key)
-        {
-            let goes = |key: &ObjectKey| self.departed.get().is_some_and(|it| it.contains(key));
-            self.to.spare(payload.to_mut(), &live, &goes).await;
-        }
+    /// Returns the loaded object as the apply of its manifest would leave it.
+    async fn dry_run(&self, item: &Item) -> Result<Value, Error> {
+        let live = self.to.value(&item.key);
+        let payload = self.payload(item, live.as_ref()).await;
+        self.to.dry_run(&item.resource, &payload, live.as_ref()).await
+    }
+
+    /// The object to send for a manifest.
+    async fn payload(&self, item: &Item, live: Option<&Value>) -> Value {
+        let mut payload = self.with_ignored(item).await.into_owned();
+        let deleted = |key: &ObjectKey| self.departed.get().is_some_and(|it| it.contains(key));
+        self.to.prepare(&mut payload, live, &deleted).await;
         payload
     }
 

@@ -4,7 +4,7 @@ use kogge_client::{DeleteOptions, Error, Fault};
 use kogge_model::{object, secrets::without_values_of, well_known::APPROVE_DELETIONS};
 use kogge_sync::gate::Deletion;
 
-use super::{Applier, MANAGER, Mode, Refused};
+use super::{Applier, Mode, Refused};
 use crate::{
     destination::Admitted,
     instances::{approval, labels, stages},
@@ -23,8 +23,9 @@ impl Applier<'_> {
             return false;
         }
         let mut trial = item.value.clone();
+        self.to.prepare(&mut trial, None, &|_| false).await;
         trial["metadata"]["name"] = TRIAL.into();
-        self.to.dry_run(&item.resource, &trial, MANAGER).await.is_ok()
+        self.to.dry_run(&item.resource, &trial, None).await.is_ok()
     }
 
     /// Refuses to create an object with data again after a change of the cluster's labels, and a

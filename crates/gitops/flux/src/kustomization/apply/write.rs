@@ -1,11 +1,10 @@
 //! Writes one object, and records the result for drift, events and the history.
 
-use kogge_client::{Apply, Error};
 use kogge_engine::cache::Object;
 use kogge_model::object;
 use serde_json::Value;
 
-use super::{Applier, Done, MANAGER, Mode, Refused};
+use super::{Applier, Done, Mode, Refused};
 use crate::{
     destination::Admitted,
     kustomization::{
@@ -15,7 +14,6 @@ use crate::{
         marks,
         memory::{LastApply, drift},
         resolve::refused,
-        takeover::{Takeover, take_over},
     },
     removal::record_return,
 };
@@ -44,16 +42,15 @@ impl Applier<'_> {
         done.events.extend(
             marks::ciphertext(&item.value).map(|it| (true, ENCRYPTED, format!("{key}: {it}"))),
         );
-        let payload = self.payload(item).await;
         let mut taken = None;
         if !mode.merge {
-            taken = self
-                .take_over(admitted, item)
-                .await
-                .map_err(|error| refused(&item.place, &item.value, &error))?;
+            let result = admitted.take_over(&item.resource, key).await;
+            taken = result.map_err(|error| refused(&item.place, &item.value, &error))?;
         }
-        let options = Apply { manager: MANAGER, force: true, dry_run: false };
-        let live = match admitted.client_for(key).apply(&item.resource, &payload, options).await {
+        // After a takeover, the hub's cache does not show the new owner of the replicas yet.
+        let before = taken.as_ref().map(|it| it.live.clone()).or_else(|| self.to.value(key));
+        let payload = self.payload(item, before.as_ref()).await;
+        let live = match admitted.apply(&item.resource, &payload, before.as_ref()).await {
             Ok(live) => self.to.record(key, live),
             Err(error) => {
                 let recreates = self.may_recreate(item, mode, &error).await;
@@ -65,8 +62,8 @@ impl Applier<'_> {
                 });
             }
         };
-        if let Some((before, taken)) = taken {
-            let removed = taken.removed(&before, &live);
+        if let Some(taken) = taken {
+            let removed = taken.takeover.removed(&taken.live, &live);
             if !removed.is_empty() {
                 let message = format!("{key}: removed {removed}, which is not in Git");
                 done.events.push((true, DRIFT_HEALED, message));
@@ -96,23 +93,5 @@ impl Applier<'_> {
         if !heals_drift && let Some(change) = Change::between(old.map(Object::value), live) {
             self.changes.add(self.me, live, change);
         }
-    }
-
-    /// Makes Git the owner of fields that kubectl set. Returns the object before that.
-    async fn take_over(
-        &self,
-        admitted: &Admitted,
-        item: &Item,
-    ) -> Result<Option<(Value, Takeover)>, Error> {
-        let client = admitted.client_for(&item.key);
-        let key = &item.key;
-        if self.to.value(key).is_none_or(|it| take_over(&it).is_none()) {
-            return Ok(None);
-        }
-        // The cache may be slightly behind, and the API server would refuse the patch.
-        let live = client.get(&item.resource, &key.namespace, &key.name).await?;
-        let Some(taken) = take_over(&live) else { return Ok(None) };
-        client.json_patch(&item.resource, &key.namespace, &key.name, &taken.patch).await?;
-        Ok(Some((live, taken)))
     }
 }

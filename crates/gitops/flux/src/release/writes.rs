@@ -1,0 +1,61 @@
+//! Passes each patch of a run of Helm through the rules that all writes share.
+
+use futures::future::BoxFuture;
+use kogge_client::Error;
+use kogge_model::{ObjectKey, object};
+use kogge_release::helm::Writes;
+use serde_json::Value;
+
+use super::{Subject, holds::Renders};
+use crate::destination::Admitted;
+
+pub(super) struct Writer {
+    pub subject: Subject,
+    pub admitted: Admitted,
+    pub renders: Renders,
+}
+
+impl Writer {
+    async fn prepared(&self, mut patch: Value, live: Option<Value>) -> Value {
+        let Subject { key: me, to, .. } = &self.subject;
+        to.prepare(&mut patch, live.as_ref(), &|key| self.renders.deletes(me, key)).await;
+        patch
+    }
+
+    /// Makes the requests that must come before an apply. Returns the live object, unless the apply does
+    /// not depend on it.
+    async fn make_room(&self, manifest: &Value) -> Result<Option<Value>, Error> {
+        let to = &self.subject.to;
+        if !to.needs_live(manifest) {
+            return Ok(None);
+        }
+        let key = ObjectKey::of(manifest);
+        let resource = to.resource(object::text(manifest, "/apiVersion"), &key.kind).await?;
+        let read = async {
+            let live = match self.admitted.take_over(&resource, &key).await? {
+                Some(taken) => taken.live,
+                None => to.client.get(&resource, &key.namespace, &key.name).await?,
+            };
+            self.admitted.switch_strategy(&resource, manifest, Some(&live)).await?;
+            Ok::<_, Error>(live)
+        };
+        match read.await {
+            // Helm then gets the API server's own answer to its patch.
+            Err(error) if error.is_not_found() || error.is_forbidden() => Ok(None),
+            read => read.map(Some),
+        }
+    }
+}
+
+impl Writes for Writer {
+    fn prepare_apply(&self, manifest: Value) -> BoxFuture<'_, Result<Value, Error>> {
+        Box::pin(async {
+            let live = self.make_room(&manifest).await?;
+            Ok(self.prepared(manifest, live).await)
+        })
+    }
+
+    fn prepare_patch(&self, patch: Value, live: Value) -> BoxFuture<'_, Value> {
+        Box::pin(self.prepared(patch, Some(live)))
+    }
+}

@@ -47,7 +47,7 @@ const WITH_IO: &[(&str, &str)] = &[
     ("backup-controllers", "apiserver bucket client engine store transfer"),
     ("view", "agent apiserver archive client engine metrics store"),
     ("state", "agent apiserver client engine files interpreter net owners view"),
-    ("members", "agent apiserver client engine net protocol state view"),
+    ("members", "agent apiserver client engine net owners protocol state view"),
     ("controllers", "agent apiserver client engine interpreter owners state view"),
     ("stages", "agent client engine flux state"),
     (

@@ -5,8 +5,10 @@ use std::{sync::Arc, time::Duration};
 use kogge_model::{ObjectKey, backoff::Backoff, object, well_known::PRESERVE_ON_DELETION};
 use kogge_sync::{
     cluster_fields::{Scaler, is_scaled_by_program},
+    data,
     fields::entries,
     ownership,
+    removal::{self, Cause},
     services::is_imported,
     steered, takeover,
 };
@@ -141,7 +143,9 @@ pub(crate) struct Meta {
 pub(crate) enum Content {
     #[default]
     Stateless,
-    /// A volume or a volume claim.
+    /// A volume, a volume claim or a StatefulSet that is marked as stateless.
+    Scratch,
+    /// A volume, a volume claim, or an object of Kubernetes that is marked as data.
     Volume,
     Custom,
     /// A StatefulSet with volume claims.
@@ -153,18 +157,21 @@ pub(crate) enum Content {
 
 impl Content {
     fn of(live: &Value) -> Self {
-        if !ownership::may_hold_data(live) {
-            return Self::Stateless;
+        let key = ObjectKey::of(live);
+        let is_custom = ownership::is_custom(&key.group);
+        if !data::is_data(live) {
+            let is_marked = data::says_stateless(live).is_some() && data::may_be_data(&key);
+            return if is_marked && !is_custom { Self::Scratch } else { Self::Stateless };
         }
         let number = |path| object::number(live, path).unwrap_or(0);
-        match ObjectKey::of(live).group.as_str() {
-            "" => Self::Volume,
-            "apps" => Self::Set {
+        match key.kind.as_str() {
+            _ if is_custom => Self::Custom,
+            "StatefulSet" => Self::Set {
                 is_stopped: entries(live).any(|it| it.manager == STOP_MANAGER),
                 has_pods: number("/status/replicas") > 0
                     || number("/status/observedGeneration") < number("/metadata/generation"),
             },
-            _ => Self::Custom,
+            _ => Self::Volume,
         }
     }
 }
@@ -278,16 +285,19 @@ impl TrackedObject {
         (meta.owned && (is_named || !meta.is_copy)).then_some(meta)
     }
 
-    /// The only place that allows the deletion of data. Without a removal from the hub or a work,
+    /// Carries out [`removal`] for the copy of a template, which has no other owner. Without a removal from the hub or a work,
     /// the object's own annotation decides.
     pub fn removal(&self) -> Removal {
         let meta = self.owned();
         let is_marked = meta.is_some_and(|it| it.preserved);
         let removal = self.removal.unwrap_or_else(|| Removal::of_missing(is_marked));
+        let cause = if self.data == Some(Data::Deleted) { Cause::Person } else { Cause::Move };
+        let deletes_data = removal::doubt(cause, &[], "").is_none();
         match (removal, meta.map(|it| it.content).unwrap_or_default(), self.data) {
-            (Removal::Release, ..) | (_, Content::Stateless, _) | (.., Some(Data::Deleted)) => {
-                removal
-            }
+            (Removal::Release, ..) | (_, Content::Stateless, _) => removal,
+            _ if deletes_data => removal,
+            // Earlier releases ignored the mark on these kinds, and their leftovers must outlast an upgrade.
+            (_, Content::Scratch, _) if self.removal.is_some() => removal,
             (_, Content::Custom, Some(Data::Purged)) if !self.is_spared => Removal::Purge,
             _ => Removal::Leave,
         }

@@ -171,6 +171,6 @@ pub(super) fn stop_first_command(template: &ObjectKey) -> Command {
 
 /// Whether the template may have data that stays on its cluster, or its pods mount some.
 pub(super) fn keeps_data(template: &Value) -> bool {
-    kogge_sync::ownership::may_hold_data(template)
+    kogge_sync::data::is_data(template)
         || templates::dependencies(template).iter().any(|it| it.kind == "PersistentVolumeClaim")
 }

@@ -19,7 +19,7 @@ use kogge_state::{
     signals::{Signal, Wakes},
     works::deletions::Deletions,
 };
-use kogge_sync::{ownership::may_hold_data, strip::INTERNAL_MANAGER};
+use kogge_sync::{data::is_data, strip::INTERNAL_MANAGER};
 use serde_json::{Value, json};
 
 /// The time that connected agents get before a deletion is written.
@@ -83,7 +83,7 @@ impl Controller for DeletionsController {
         if !may_be_deleted || self.hub.works.deletions(key).is_empty() {
             return Vec::new();
         }
-        if !may_hold_data(&last.value()) {
+        if !is_data(&last.value()) {
             locks::lock(&self.patient).insert(key.clone());
         }
         vec![key.clone()]

@@ -2,12 +2,15 @@
 //!
 //! These *owners* apply objects. [`kinds`] decides which of them the hub runs, [`place`] has the server to
 //! which one writes, and [`lineage`] links parents and instances. [`tenancy`] has their rights and limits.
-//! [`ignore`] has the fields that they leave to others, on the objects of a [`target`].
+//! [`ignore`] has the fields that they leave to others, on the objects of a [`target`]. [`owner`] is the
+//! part that both kinds share, and [`left`] records the data that they have given up.
 
 pub mod ignore;
 pub mod inputs;
 pub mod kinds;
+pub mod left;
 pub mod lineage;
+pub mod owner;
 pub mod place;
 pub mod target;
 pub mod tenancy;

@@ -10,53 +10,16 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{DEFINITION_GROUP, STATELESS},
 };
-use kogge_sync::ownership::is_custom;
+use kogge_sync::data;
 use serde_json::Value;
 
 use super::templates;
 
-/// These names mean the same in every group.
-const KINDS: [&str; 14] = [
-    "BackendTLSPolicy",
-    "DestinationRule",
-    "ExternalSecret",
-    "GRPCRoute",
-    "HTTPRoute",
-    "IngressRoute",
-    "PodMonitor",
-    "PrometheusRule",
-    "ReferenceGrant",
-    "ServiceMonitor",
-    "TCPRoute",
-    "TLSRoute",
-    "UDPRoute",
-    "VirtualService",
-];
-
-/// In other groups, these names stand for resources of a cloud.
-const KINDS_OF_GROUPS: [(&str, &str); 5] = [
-    ("cert-manager.io", "Certificate"),
-    ("cert-manager.io", "Issuer"),
-    ("external-secrets.io", "SecretStore"),
-    ("route.openshift.io", "Route"),
-    ("traefik.io", "Middleware"),
-];
-
-/// Adds the annotation if the template's kind holds no data. The template's own annotation wins, and
-/// then that of its definition.
+/// See [`data::marked`]. The CRD is that of the hub.
 pub fn marked<'a>(hub: &Engine, template: &'a Value) -> Cow<'a, Value> {
-    let group = object::group(template);
-    let kind = object::text(template, "/kind");
-    if !is_custom(group) || object::annotation(template, STATELESS).is_some() {
-        return Cow::Borrowed(template);
-    }
-    let is_known = KINDS.contains(&kind) || KINDS_OF_GROUPS.contains(&(group, kind));
-    if !by_definition(hub, group, kind).unwrap_or(is_known) {
-        return Cow::Borrowed(template);
-    }
-    let mut marked = template.clone();
-    marked["metadata"]["annotations"][STATELESS] = "true".into();
-    Cow::Owned(marked)
+    data::marked(template, || {
+        by_definition(hub, object::group(template), object::text(template, "/kind"))
+    })
 }
 
 fn by_definition(hub: &Engine, group: &str, kind: &str) -> Option<bool> {
@@ -65,7 +28,7 @@ fn by_definition(hub: &Engine, group: &str, kind: &str) -> Option<bool> {
     let name = format!("{plural}.{group}");
     let key = ObjectKey::new(DEFINITION_GROUP, "CustomResourceDefinition", "", &name);
     let definition = hub.cache.get(&key).filter(|it| it.mentions(STATELESS))?.value();
-    object::annotation(&definition, STATELESS).map(|it| it == "true")
+    data::says_stateless(&definition)
 }
 
 /// The templates of a definition that has the annotation, or has lost it.

@@ -18,7 +18,10 @@ use kogge_model::{
     well_known::{AFFINITY_NAME, EARLIER_CLUSTERS},
 };
 use kogge_placement::{follow::Anchors, has_movable_pods};
-use kogge_sync::ownership::{is_custom, may_hold_data};
+use kogge_sync::{
+    data::{is_data, may_be_data},
+    ownership::is_custom,
+};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -45,7 +48,8 @@ impl Role {
             || matches!(&*key.kind, "DaemonSet" | "ReplicaSet" | "ReplicationController")
         {
             Self::Workload
-        } else if !may_hold_data(template) {
+        } else if !(if is_custom(&key.group) { is_data(template) } else { may_be_data(&key) }) {
+            // Pods need their ConfigMap on each cluster, also if it is marked to stay behind.
             Self::Follower
         } else if key.group.is_empty() {
             Self::Alone

@@ -4,7 +4,7 @@
 //! Reading order, as an object travels to a cluster: `strip`, `canonical`, `order`, then `write` with
 //! `env`, `couple`, `cluster_fields` and `steered` (with `platforms` and `pointer`), `takeover` and `pod`. Then back:
 //! `admission`, `drift` (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`,
-//! `inventory`, `prune` and `diff`. `applied`, `abandoned` and `live` have the objects of an instance,
+//! `data`, `removal`, `inventory`, `prune` and `diff`. `applied`, `abandoned` and `live` have the objects of an instance,
 //! which are no works. `gate` decides whether a cluster may change now. `services` has the Multi-Cluster
 //! Services API.
 
@@ -14,6 +14,7 @@ pub mod applied;
 pub mod canonical;
 pub mod cluster_fields;
 pub mod couple;
+pub mod data;
 pub mod diff;
 pub mod drift;
 pub mod fault;
@@ -28,6 +29,7 @@ pub mod ownership;
 pub mod pod;
 pub mod pointer;
 pub mod prune;
+pub mod removal;
 pub mod retention;
 pub mod services;
 pub mod status;

@@ -1,14 +1,10 @@
-//! The two questions before a deletion on a cluster: did kogge apply the object, and may it hold
-//! data?
+//! Finds out whether kogge has applied an object on a cluster.
 //!
 //! A label proves nothing, since operators copy labels. The proof is kogge's entry in
 //! managedFields. An API server removes that entry from a copy when the copy is created.
 
 use jiff::{SignedDuration, Timestamp};
-use kogge_model::{
-    object::{annotation, group, text},
-    well_known::STATELESS,
-};
+use kogge_model::object::text;
 use serde_json::Value;
 
 use crate::{
@@ -48,20 +44,6 @@ pub fn is_custom(group: &str) -> bool {
     !is_built_in(group) && group != "multicluster.x-k8s.io"
 }
 
-/// Whether the deletion of an object may destroy data: it is a volume, a volume claim, a
-/// StatefulSet with claims, or a custom resource that is not marked as stateless. `object` is a manifest, or live metadata.
-pub fn may_hold_data(object: &Value) -> bool {
-    match (group(object), text(object, "/kind")) {
-        ("", kind) => kind == "PersistentVolumeClaim" || kind == "PersistentVolume",
-        ("apps", "StatefulSet") => {
-            let is_set =
-                |it: Entry<'_>| it.fields["f:spec"].get("f:volumeClaimTemplates").is_some();
-            object.pointer("/spec/volumeClaimTemplates/0").is_some() || entries(object).any(is_set)
-        }
-        (group, _) => is_custom(group) && annotation(object, STATELESS) != Some("true"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -80,23 +62,5 @@ mod tests {
         assert!(!applied("kogge", "Apply", "2026-01-01T09:00:00Z"), "a restored copy");
         assert!(!applied("kogge", "Update", "2026-01-01T10:00:00Z"));
         assert!(!applied("operator", "Apply", "2026-01-01T10:00:00Z"), "a copied label");
-    }
-
-    #[test]
-    fn volumes_and_their_possible_owners_may_hold_data() {
-        let claims = json!({"volumeClaimTemplates": [{}]});
-        for (version, kind, spec, want) in [
-            ("v1", "PersistentVolumeClaim", &Value::Null, true),
-            ("v1", "PersistentVolume", &Value::Null, true),
-            ("v1", "Secret", &Value::Null, false),
-            ("apps/v1", "StatefulSet", &claims, true),
-            ("apps/v1", "StatefulSet", &Value::Null, false),
-            ("postgresql.cnpg.io/v1", "Cluster", &Value::Null, true),
-            ("snapshot.storage.k8s.io/v1", "VolumeSnapshot", &Value::Null, true),
-            ("networking.k8s.io/v1", "Ingress", &Value::Null, false),
-        ] {
-            let object = json!({"apiVersion": version, "kind": kind, "spec": spec});
-            assert_eq!(may_hold_data(&object), want, "{object}");
-        }
     }
 }

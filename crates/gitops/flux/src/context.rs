@@ -23,7 +23,7 @@ use kogge_sync::{
 };
 use serde_json::Value;
 
-use crate::{clients::Clients, creations::Creations, restored::Restored};
+use crate::{clients::Clients, creations::Creations, requests::Requests, restored::Restored};
 
 /// By cluster: an object as it is there, or the reason why its status does not count yet.
 pub type Copies = Vec<(String, Result<Value, String>)>;
@@ -102,6 +102,7 @@ pub struct Context {
     pub(crate) creations: Creations,
     pub(crate) clients: Clients,
     pub(crate) restored: Restored,
+    pub(crate) removals: Requests,
     /// For each writer of instances, the objects whose existence decides on their references.
     pub(crate) references: Mutex<Links>,
     /// For each instance that is not healthy, the message of its last event about that.
@@ -120,6 +121,7 @@ impl Context {
             creations,
             clients,
             restored,
+            removals: Requests::default(),
             references,
             announced,
         })

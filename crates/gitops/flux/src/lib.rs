@@ -3,7 +3,7 @@
 //!
 //! Reading order: `source` and `charts` fetch into `artifacts`, and `generator` combines these.
 //! `kustomization` and `release` apply them, with the rights of `tenancy` and the `rules` that both
-//! share. `removal` orders the end of instances, and `live` has their health. `notification` has webhooks
+//! share. `removal` decides what they delete, and `live` has the health of instances. `notification` has webhooks
 //! and alerts, and `preview` renders for plans. [`Fleet`] is all that they need of policies and clusters.
 //! `bootstrap` with `variants`, `programs` and `on_cluster` handle Flux's own objects in a repository, and
 //! report with `caveats`.
@@ -21,17 +21,21 @@ mod destination;
 mod generator;
 mod instances;
 mod kustomization;
+mod leaving;
 mod live;
 mod notification;
 mod on_cluster;
+mod parents;
 pub mod preview;
 mod programs;
 mod reader;
 mod release;
 mod removal;
+mod requests;
 mod restored;
 mod rules;
 mod source;
+pub mod stages;
 mod system_objects;
 mod upgrade;
 mod variants;
@@ -44,7 +48,7 @@ pub use self::{
     artifacts::git::Git,
     context::{Context, Copies, Fleet, Staged, Versions},
     generator::GeneratorController,
-    instances::{ALLOW_NO_CLUSTERS, for_cluster, stages},
+    instances::{ALLOW_NO_CLUSTERS, for_cluster},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
     live::LiveController,
     notification::Webhooks,
@@ -73,6 +77,7 @@ pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
     queue.get_or_init(|| start.add(releases));
     start.add(SourceController::new(hub.clone(), git.clone()));
     start.add(instances::DepartedController(hub.clone()));
+    start.add(removal::LeftController(hub.clone()));
     start.add(variants::VariantController(hub.clone()));
     start.add(on_cluster::CopyController(hub.clone()));
     start.add(KustomizationController::new(hub, git));

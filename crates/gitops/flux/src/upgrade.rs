@@ -86,6 +86,12 @@ pub(crate) async fn remove_mark(hub: &Client, kustomization: &Value) -> Result<(
     Ok(())
 }
 
+/// Whether 0.4 has held the uninstall of a renamed release for an approval. Only its message shows that.
+pub(crate) fn is_held_rename(release: &kogge_owners::owner::Owner) -> bool {
+    let ready = release.condition(condition::READY);
+    ready.is_some_and(|it| it.message.contains("looks like its new name"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -160,9 +160,46 @@ pub struct ClusterStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(each("Name of a namespace."))]
     pub paused_namespaces: Vec<String>,
+    /// Objects that the conditions DataLeft, DeletionsHang and FieldsContested name.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notices: Vec<ObjectNotice>,
     /// Facts from an agent that dials the hub. The hub uses them while the agent is silent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<AgentSummary>,
+}
+
+/// An object that needs a user's attention.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ObjectNotice {
+    /// Type of the condition that names the object.
+    pub condition: String,
+    /// API group of the object.
+    pub group: String,
+    /// Kind of the object.
+    pub kind: String,
+    /// Namespace of the object.
+    pub namespace: String,
+    /// Name of the object.
+    pub name: String,
+    /// State of the object.
+    pub message: String,
+    /// Server on which a user can delete the object, if it only stays for its data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delete_on: Option<DeleteOn>,
+}
+
+/// The server of a left object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+pub enum DeleteOn {
+    Cluster,
+    Hub,
+}
+
+impl ObjectNotice {
+    pub fn key(&self) -> kogge_model::ObjectKey {
+        kogge_model::ObjectKey::new(&self.group, &self.kind, &self.namespace, &self.name)
+    }
 }
 
 /// An API.

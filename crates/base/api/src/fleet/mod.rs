@@ -9,9 +9,9 @@ mod selection;
 pub use agent::{AgentSummary, ApiServerAddress};
 pub use changes::{AgentTimes, ChangeState, ChangeTimes, Freeze, Window, paused_namespaces};
 pub use cluster::{
-    ApiEnablement, ApiResource, Cluster, ClusterAffinity, ClusterSpec, ClusterStatus,
-    FieldSelector, NodeSummary, ResourceModel, ResourceModelRange, ResourceSummary, SyncMode,
-    Taint,
+    ApiEnablement, ApiResource, Cluster, ClusterAffinity, ClusterSpec, ClusterStatus, DeleteOn,
+    FieldSelector, NodeSummary, ObjectNotice, ResourceModel, ResourceModelRange, ResourceSummary,
+    SyncMode, Taint,
 };
 pub use federation::{Federation, FederationMember, FederationStatus, MemberState, MemberStatus};
 pub use selection::{has_property, property, select_clusters};

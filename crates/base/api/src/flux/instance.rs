@@ -38,10 +38,8 @@ pub struct ClusterLabels {
     /// Hash of the labels.
     pub hash: String,
     /// Instance at the top of those that have written this one. Another one counts as a change too.
-    #[serde(skip_serializing_if = "String::is_empty")]
     pub root: String,
-    /// Time of their last change, while deletions of data need an approval.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// Time of a change that may yet change the instance's objects. Data that it removes is left.
     pub changed_at: Option<Timestamp>,
 }
 

@@ -112,6 +112,12 @@ pub struct KustomizationStatus {
     /// Labels of an instance's cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_labels: Option<crate::flux::ClusterLabels>,
+    /// Last run that has applied all objects.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub applied: Option<crate::flux::Applied>,
+    /// Commit or request that is not carried out yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_request: Option<crate::flux::OpenRequest>,
     /// Earlier reconciles.
     ///
     /// The attempted revisions, newest first.

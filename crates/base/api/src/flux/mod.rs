@@ -12,6 +12,7 @@ mod kustomization;
 mod kustomization_fields;
 mod live;
 mod oci_repository;
+mod progress;
 mod provider;
 mod receiver;
 mod source;
@@ -51,6 +52,7 @@ pub use live::{
     with_cause,
 };
 pub use oci_repository::{LayerSelector, OciObserved, OciRef, OciRepository, OciRepositorySpec};
+pub use progress::{Applied, OpenRequest, RequestCause};
 pub use provider::{Provider, ProviderSpec};
 pub use receiver::{Receiver, ReceiverResource, ReceiverSpec, ReceiverStatus};
 pub use source::{Artifact, SourceStatus, VerificationMode};

@@ -6,10 +6,7 @@ use std::collections::BTreeSet;
 use kogge_client::{Client, Error, Fault};
 use kogge_content::living;
 use kogge_model::{ObjectKey, Resource, object, well_known::MANAGED_LABEL};
-use kogge_sync::{
-    ownership::{is_applied, may_hold_data},
-    pod::has_finished,
-};
+use kogge_sync::{data::is_data, ownership::is_applied, pod::has_finished};
 use serde_json::Value;
 
 use super::present;
@@ -21,7 +18,7 @@ const MAX_OWNERS: usize = 5;
 pub(super) async fn of(client: &Client, key: &ObjectKey) -> Result<Option<String>, Error> {
     // The agent deletes its other objects in a namespace by itself.
     let goes = |live: &Value| {
-        object::label(live, MANAGED_LABEL).is_some() && is_applied(live) && !may_hold_data(live)
+        object::label(live, MANAGED_LABEL).is_some() && is_applied(live) && !is_data(live)
     };
     kogge_content::reason_to_keep(client, key, &|live| key.is_namespace() && goes(live)).await
 }

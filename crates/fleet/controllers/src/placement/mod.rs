@@ -68,10 +68,7 @@ use kogge_state::{
     stateless, templates, units,
     wide::WideTurn,
 };
-use kogge_sync::{
-    fields::entries,
-    ownership::{is_custom, may_hold_data},
-};
+use kogge_sync::{data::is_data, fields::entries, ownership::is_custom};
 
 use self::{
     apply::apply,
@@ -257,7 +254,7 @@ impl PlacementController {
 fn wait_for_policy(seen: &Observed, now: Timestamp) -> Option<Duration> {
     let (template, policy) = seen.template.as_ref().zip(seen.policy.as_ref())?;
     let waits = seen.binding.is_none()
-        && may_hold_data(template)
+        && is_data(template)
         && entries(template).any(|it| it.manager.starts_with("kubectl"))
         && !policies::names_kind_of(policy, template);
     let created = waits.then(|| object::text(template, "/metadata/creationTimestamp"))?;

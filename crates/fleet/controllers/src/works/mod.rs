@@ -37,7 +37,7 @@ use kogge_state::{
     templates::{self, namespace_of},
     wide::WideTurn,
     works::{
-        desired::{desired_after_deletion, is_data},
+        desired::{desired_after_deletion, is_claim},
         staged::Rendered,
     },
 };
@@ -102,7 +102,7 @@ impl WorksController {
     ) -> BTreeSet<ObjectKey> {
         let mut needs = locks::lock(&self.needs);
         let is_kept = |needed: &&ObjectKey| {
-            (leaves_pods || is_data(needed))
+            (leaves_pods || is_claim(needed))
                 && !dependencies.contains(needed)
                 && self.hub.cache.get(needed).is_some()
         };

@@ -99,7 +99,7 @@ impl ClusterController {
         let clusters = CLUSTER.resource();
         let mut patch = json!({"metadata": version, "status": status});
         // Only a null removes a list that has become empty.
-        for list in ["otherAutoscalers", "pausedNamespaces"] {
+        for list in ["otherAutoscalers", "pausedNamespaces", "notices"] {
             if patch["status"].get(list).is_none() {
                 patch["status"][list] = json!(null);
             }

@@ -15,6 +15,7 @@ use kogge_model::{
     ObjectKey, command,
     well_known::{APPROVE_DELETIONS, MANAGED_LABEL, SYSTEM_NAMESPACE},
 };
+use kogge_owners::left::Left;
 
 use super::credentials::{Access, Missing, Unrecorded, join_command, secret_key};
 use super::{notices, recovery, route, silence};
@@ -43,6 +44,8 @@ pub(super) struct Observed {
     pub held: Option<(usize, usize)>,
     /// `None` until the agent has reported them.
     pub notices: Option<Notices>,
+    /// The data that Kustomizations and HelmReleases have left on the cluster.
+    pub left: Vec<Left>,
     /// The time when its agent last dialled or sent something. `None` if the hub dials.
     pub last_contact: Option<Timestamp>,
     /// The member that relays between hub and agent, if one does.
@@ -226,8 +229,10 @@ fn status(seen: &Observed, cluster: &Cluster) -> ClusterStatus {
     );
     route::update(&mut status.conditions, seen, cluster);
     recovery::update(&mut status.conditions, seen, cluster);
-    if let Some(all) = &seen.notices {
-        notices::update(&mut status.conditions, &cluster.metadata.name, all, seen.now);
+    if let Some(of_agent) = &seen.notices {
+        let sources =
+            notices::Sources { cluster: &cluster.metadata.name, of_agent, of_owners: &seen.left };
+        notices::update(&mut status, &sources, seen.now);
     }
     let known = status.conditions.iter().any(|it| it.kind == condition::DELETIONS_HELD);
     let waiting = seen.held.filter(|_| !is_approved(seen));

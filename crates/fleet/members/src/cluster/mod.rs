@@ -35,6 +35,7 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_model::{ObjectKey, locks};
+use kogge_owners::left::Left;
 use kogge_state::{
     adopt::{self, ADOPTED},
     context::Shared,
@@ -144,6 +145,7 @@ impl ClusterController {
             state: self.reports.cluster(&key.name),
             held: self.reports.held_deletions(&key.name),
             notices: self.reports.notices(&key.name),
+            left: self.left_on(&key.name),
             last_contact: self.reports.last_contact(&key.name),
             relay: self.reports.relay(&key.name).or_else(|| self.hub.connectors.relay(&key.name)),
             hub_started: self.hub_started(),
@@ -151,6 +153,12 @@ impl ClusterController {
             was_removed: self.hub.departures.of(&key.name, (self.hub.now)()) == Departure::Left,
             reapplied,
         }
+    }
+
+    fn left_on(&self, cluster: &str) -> Vec<Left> {
+        let mut all = Left::all(&self.hub.cache);
+        all.retain(|left| left.clusters(&self.hub.cache).iter().any(|it| it == cluster));
+        all
     }
 
     /// Lets users reach a cluster with the client of its running agent.
@@ -199,6 +207,16 @@ impl Controller for ClusterController {
         let key = &change.key;
         if is_cluster(key) {
             return vec![key.clone()];
+        }
+        if Left::is_record(key) {
+            return match change.last_value().and_then(Left::of_record).and_then(|it| it.cluster) {
+                Some(cluster) => vec![CLUSTER.key("", &cluster)],
+                // The binding of a deleted template no longer names its clusters.
+                None => self
+                    .hub
+                    .cache
+                    .keys(|(group, kind)| group == CLUSTER.group && kind == CLUSTER.name),
+            };
         }
         locks::lock(&self.secrets).referrers(key).cloned().collect()
     }

@@ -91,12 +91,18 @@ pub fn update_binding(conditions: &mut Vec<Condition>, all: &[(String, Notice)],
 }
 
 /// Returns the state of an object and the action that helps, in one line.
-pub fn describe(cluster: &str, Notice { key, kind, detail }: &Notice) -> String {
+pub fn describe(cluster: &str, notice: &Notice) -> String {
+    match notice.kind {
+        NoticeKind::Left => format!("{}; {}", state(notice), removal(cluster, &notice.key)),
+        _ => state(notice),
+    }
+}
+
+/// Like [`describe`], without the command that removes a left object.
+pub fn state(Notice { kind, detail, .. }: &Notice) -> String {
     match kind {
-        NoticeKind::Left if detail.is_empty() => {
-            format!("it may hold data; {}", removal(cluster, key))
-        }
-        NoticeKind::Left => format!("it may hold data; {detail}; {}", removal(cluster, key)),
+        NoticeKind::Left if detail.is_empty() => "it may hold data".to_owned(),
+        NoticeKind::Left => format!("it may hold data; {detail}"),
         NoticeKind::InUse => format!("{detail}; kogge deletes it after those objects"),
         NoticeKind::Hangs => format!("its deletion does not end: {detail}"),
         NoticeKind::Contested => format!(
@@ -108,8 +114,17 @@ pub fn describe(cluster: &str, Notice { key, kind, detail }: &Notice) -> String 
 
 /// Returns the advice with the command that removes a left object.
 pub fn removal(cluster: &str, key: &ObjectKey) -> String {
+    advice(&["--context", cluster], key)
+}
+
+/// Like [`removal`], for a template.
+pub fn removal_on_hub(key: &ObjectKey) -> String {
+    advice(&[], key)
+}
+
+fn advice(context: &[&str], key: &ObjectKey) -> String {
     let object = ObjectKey { namespace: String::new(), ..key.clone() }.to_string();
     let namespace = ["-n", &key.namespace].into_iter().filter(|_| !key.namespace.is_empty());
-    let words = ["kubectl", "--context", cluster, "delete", &object].into_iter().chain(namespace);
-    format!("to remove it, run: {}", Command::of(words))
+    let words = ["kubectl"].into_iter().chain(context.iter().copied()).chain(["delete", &object]);
+    format!("to remove it, run: {}", Command::of(words.chain(namespace)))
 }

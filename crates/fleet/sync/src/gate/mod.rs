@@ -16,10 +16,8 @@ use jiff::Timestamp;
 use kogge_api::{condition, fleet::ChangeState, reason};
 use kogge_model::{
     ObjectKey, command,
-    well_known::{DEFINITION_GROUP, PAUSED_NAMESPACES},
+    well_known::{APPROVE_DELETIONS, PAUSED_NAMESPACES},
 };
-
-use crate::ownership::is_custom;
 
 /// The facts that keep changes off one cluster. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -88,13 +86,12 @@ pub struct Stage {
     pub not_reached: Option<String>,
 }
 
-/// The objects that a change would delete.
+/// The obstacles of the deletions that a change would make.
 #[derive(Clone, Debug, Default)]
 pub struct Deletion {
-    pub keys: Vec<ObjectKey>,
-    /// The cause of the deletion if that may be no person's request, such as a changed label.
+    /// Names an object that [`removal`](crate::removal) deletes only after an approval, and the reason.
     pub unasked: Option<String>,
-    /// Names an object that a Namespace or a definition among `keys` would take along.
+    /// Names an object that a Namespace or a definition would take along.
     pub content: Option<String>,
     /// Explains why these are more objects than a change may delete at once.
     pub excess: Option<String>,
@@ -185,15 +182,20 @@ fn check_times(
 }
 
 fn check_deletion(deletion: Deletion) -> Result<(), Wait> {
-    let Deletion { keys, unasked, content, excess, is_approved, advice } = deletion;
-    let data = unasked.zip(keys.into_iter().find(may_have_data));
-    let data = data.map(|(cause, key)| format!("{cause}, and the next step would delete {key}"));
-    match excess.or(data).or(content).filter(|_| !is_approved) {
+    let Deletion { unasked, content, excess, is_approved, advice } = deletion;
+    match excess.or(unasked).or(content).filter(|_| !is_approved) {
         Some(why) => {
             Err(Wait { reason: condition::PRUNE_HELD, message: format!("{why}; {advice}") })
         }
         None => Ok(()),
     }
+}
+
+/// The command that approves the held deletions of an object.
+pub fn approval(ObjectKey { kind, namespace, name, .. }: &ObjectKey) -> String {
+    let kind = kind.to_lowercase();
+    command!("kubectl annotate {} {} -n {} {}=true", kind, name, namespace, APPROVE_DELETIONS)
+        .to_string()
 }
 
 /// `kogge rollout VERB` for a rollout of either scope.
@@ -204,18 +206,4 @@ pub fn rollout_command(verb: &str, rollout: &ObjectKey) -> String {
     } else {
         command!("kogge rollout {} {} -n {}", verb, name, namespace).to_string()
     }
-}
-
-/// Whether an object may hold data or define a kind. Kustomizations and HelmReleases count as such.
-pub fn may_have_data(key: &ObjectKey) -> bool {
-    match (key.group.as_str(), key.kind.as_str()) {
-        ("", kind) => ["Namespace", "PersistentVolume", "PersistentVolumeClaim"].contains(&kind),
-        ("apps", kind) => kind == "StatefulSet",
-        (group, _) => group == DEFINITION_GROUP || is_custom(group),
-    }
-}
-
-/// Like [`may_have_data`], without Namespaces and definitions. These stay while they have content.
-pub fn holds_data(key: &ObjectKey) -> bool {
-    may_have_data(key) && !key.is_namespace() && !key.is_definition()
 }

@@ -57,10 +57,9 @@ fn version_past_a_limit_is_refused_on_any_cluster() {
 }
 
 #[test]
-fn data_that_nobody_has_asked_for_and_content_need_an_approval() {
-    let deleted = |kind, unasked: Option<&str>, content: Option<&str>, is_approved| {
+fn deletions_that_nobody_has_asked_for_and_content_need_an_approval() {
+    let deleted = |unasked: Option<&str>, content: Option<&str>, is_approved| {
         let deletion = Deletion {
-            keys: vec![ObjectKey::new("", kind, "", "a")],
             unasked: unasked.map(Into::into),
             content: content.map(Into::into),
             excess: None,
@@ -70,11 +69,10 @@ fn data_that_nobody_has_asked_for_and_content_need_an_approval() {
         answer(&Standing::default(), Request { deletion: Some(deletion), ..Request::default() })
     };
     let label = Some("a label has changed");
-    assert!(deleted("PersistentVolume", label, None, false).starts_with("PruneHeld: a label"));
-    assert_eq!(deleted("PersistentVolume", label, None, true), "go");
-    assert_eq!(deleted("PersistentVolume", None, None, false), "go");
-    assert_eq!(deleted("ConfigMap", label, None, false), "go");
-    assert_eq!(deleted("Namespace", None, Some("in use"), false), "PruneHeld: in use; approve it");
+    assert!(deleted(label, None, false).starts_with("PruneHeld: a label"));
+    assert_eq!(deleted(label, None, true), "go");
+    assert_eq!(deleted(None, None, false), "go");
+    assert_eq!(deleted(None, Some("in use"), false), "PruneHeld: in use; approve it");
 }
 
 #[test]

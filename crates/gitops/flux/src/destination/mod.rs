@@ -11,6 +11,7 @@ mod abandoned;
 mod admitted;
 mod children;
 pub(crate) mod cloud;
+mod content;
 pub(crate) mod credentials;
 pub(crate) mod inputs;
 mod kubeconfig;
@@ -35,7 +36,7 @@ use kogge_owners::{
     kinds,
     tenancy::{Cause, Identity},
 };
-use kogge_sync::gate::{Change, Standing};
+use kogge_sync::gate::{self, Change, Standing};
 use serde_json::Value;
 
 pub(crate) use self::{admitted::Admitted, open::Unavailable, writes::HELM_MANAGER};
@@ -105,6 +106,12 @@ impl Destination {
             Ok(clients) => (clients, None),
             Err(why) => ([why.client(), why.client()], Some(why)),
         };
+        // Other owners cannot run meanwhile, so a removal's wait for them must not run out.
+        if !only_reads
+            && (unavailable.is_some() || gate::decide(&standing, Change::Removal).is_err())
+        {
+            hub.removals.reset_clock(&writer.key());
+        }
         let limits = hub.tenants.limits_of(&owner);
         let outside =
             hub.tenants.breaches(&limits, &owner, &hub.fleet.clusters()).into_iter().next();
@@ -146,6 +153,19 @@ impl Destination {
         &self.nested
     }
 
+    /// The Kustomization or the HelmRelease that writes.
+    pub fn owner(&self) -> &ObjectKey {
+        &self.owner
+    }
+
+    /// `None` unless the owner is an instance.
+    pub fn cluster(&self) -> Option<&str> {
+        match &self.place {
+            Place::Cluster(name) => Some(name),
+            Place::Hub | Place::KubeConfig { .. } => None,
+        }
+    }
+
     pub fn is_remote(&self) -> bool {
         self.place != Place::Hub
     }
@@ -164,10 +184,10 @@ impl Destination {
     }
 
     /// The reason why a Namespace or a definition must stay on its cluster. An object whose content
-    /// cannot be read stays too. On the hub, the agents make this check.
+    /// cannot be read stays too.
     pub async fn reason_to_keep(&self, key: &ObjectKey, goes: Goes<'_>) -> Option<String> {
         if self.is_on_hub(key) {
-            return None;
+            return content::reason_to_keep_on_hub(&self.hub, key);
         }
         match self.own.reason_to_keep(key, goes).await {
             Ok(found) => found,
@@ -176,6 +196,16 @@ impl Destination {
                 Some(format!("{key} is kept because its content is unknown: {}", error.fault))
             }
         }
+    }
+
+    /// The metadata of the CRD of an object's kind. `None` if it cannot be read.
+    pub async fn definition_of(&self, key: &ObjectKey) -> Option<Value> {
+        let plural = self.resource_of(key).await.ok()??.plural;
+        let name = format!("{plural}.{}", key.group);
+        self.server_of(&key.group, &key.kind)
+            .get_metadata(&Resource::definitions(), "", &name)
+            .await
+            .ok()
     }
 
     /// Whether the place is known to have no Deployment with these labels.

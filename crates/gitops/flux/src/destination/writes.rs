@@ -1,13 +1,14 @@
 //! Prepares each write of a Kustomization or a HelmRelease, by the rules of [`kogge_sync::write`] and
 //! [`kogge_sync::takeover`].
 
-use kogge_api::kind::KUSTOMIZATION;
+use kogge_api::kind::{HELM_RELEASE, KUSTOMIZATION, Kind};
 use kogge_client::{Apply, Error};
 use kogge_model::{ObjectKey, Resource};
-use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
+use kogge_owners::{kinds::KUSTOMIZATION_MANAGER, owner::Owner};
 use kogge_sync::{
     cluster_fields::{Ownership, Scaler, scale_target},
     couple::StrategySwitch,
+    fields::entries,
     takeover::{self, Takeover, Taker},
     write,
 };
@@ -15,6 +16,7 @@ use serde_json::Value;
 
 use super::{Admitted, Destination, Place};
 use crate::{
+    leaving::yields,
     reader::Reader,
     rules::ownership::{kustomization_of, release_of},
 };
@@ -93,23 +95,33 @@ impl Destination {
             || prepared(Some(&loaded)) != prepared(None)
     }
 
-    /// `live` has the names that its owners have on the hub.
     fn takeover(&self, live: &Value) -> Option<Takeover> {
         let is_kustomization = KUSTOMIZATION.matches(&self.owner);
         // A Kustomization and a release may add fields to each other's objects.
-        let (other_owner, other_manager) = if is_kustomization {
-            (release_of(live), HELM_MANAGER)
+        let (other_kind, other_manager) = if is_kustomization {
+            (HELM_RELEASE, HELM_MANAGER)
         } else {
-            (kustomization_of(live), KUSTOMIZATION_MANAGER)
+            (KUSTOMIZATION, KUSTOMIZATION_MANAGER)
         };
-        let shares = |owner: &ObjectKey| self.has_owner(owner) && !self.is_leaving(owner);
-        let sharer = other_owner.filter(shares).map(|_| other_manager);
+        let has_fields = entries(live).any(|entry| entry.manager == other_manager);
+        let sharer = (has_fields && self.is_shared(live, other_kind)).then_some(other_manager);
         let taker = Taker { manager: self.manager(), reverts_edits: is_kustomization, sharer };
         takeover::plan(live, &taker)
     }
 
-    fn is_leaving(&self, owner: &ObjectKey) -> bool {
-        crate::instances::leaving::yields(&self.hub, owner, &self.owner)
+    /// Whether a staying owner of a kind has an object. The labels do not tell, since they name only the
+    /// last writer, which may be gone. But an owner lists an object only at the end of its run.
+    fn is_shared(&self, live: &Value, kind: Kind) -> bool {
+        let key = ObjectKey::of(live);
+        let labelled = [release_of(live), kustomization_of(live)];
+        self.owners(kind).into_iter().any(|(other, stored)| {
+            let lists_it = || {
+                stored.mentions(&key.name)
+                    && Owner::of(stored.unmanaged()).objects().any(|listed| listed == key)
+            };
+            (labelled.contains(&Some(other.clone())) || lists_it())
+                && !yields(&self.hub, &other, &self.owner)
+        })
     }
 }
 

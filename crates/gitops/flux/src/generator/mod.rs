@@ -42,8 +42,8 @@ use crate::{
     artifacts::{external, git::Git, sources::artifact_changed},
     charts::Charts,
     context::Shared,
-    instances::stages,
     source::{self, Unsupported},
+    stages,
 };
 
 pub struct GeneratorController {

@@ -16,11 +16,11 @@ use kogge_owners::{kinds, tenancy::Identity};
 use kogge_sync::inventory;
 use serde_json::Value;
 
-use super::{manifest, stages, triggers::Targets};
+use super::{manifest, triggers::Targets};
 use crate::{
     bootstrap::{Variant, own_keys},
     context::Context,
-    programs,
+    programs, stages,
 };
 
 /// Changes nothing if `writer` is no instance. `source` is the key of its source. Returns the keys

@@ -2,14 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kogge_api::condition;
 use kogge_model::{
-    ObjectKey, command, object,
+    ObjectKey, object,
     text::{count, list},
     well_known::APPROVE_DELETIONS,
 };
+use kogge_owners::owner::is_owner;
 use kogge_placement::{Cluster, Policy, instances};
 use kogge_sync::{
-    gate::{Wait, may_have_data},
+    data::may_be_data,
+    gate::{Wait, approval},
     inventory::Id,
 };
 use serde_json::Value;
@@ -147,12 +150,35 @@ fn untaken(seen: &Observed<'_>, cluster: &str) -> Vec<ObjectKey> {
 /// Whether other instances have all data of a cluster's instance, and most of its objects. Unrelated
 /// instances often share a few. An instance that has applied nothing has nothing to lose.
 fn is_succeeded(seen: &Observed<'_>, cluster: &str) -> bool {
-    is_taken_over(&untaken(seen, cluster), entries(&seen.instances[cluster]).len())
+    let total = entries(&seen.instances[cluster]).len();
+    is_taken_over(&untaken(seen, cluster), total, |key| is_data(seen, cluster, key))
 }
 
 /// `left` are those of an instance's `total` objects that no other one has.
-pub(crate) fn is_taken_over(left: &[ObjectKey], total: usize) -> bool {
-    left.is_empty() || 2 * left.len() < total && !left.iter().any(may_have_data)
+pub(crate) fn is_taken_over(
+    left: &[ObjectKey],
+    total: usize,
+    is_data: impl Fn(&ObjectKey) -> bool,
+) -> bool {
+    left.is_empty()
+        || 2 * left.len() < total && !left.iter().any(|key| is_data(key) || may_contain_data(key))
+}
+
+/// Whether the deletion of an object takes others along.
+fn may_contain_data(key: &ObjectKey) -> bool {
+    key.is_namespace() || key.is_definition() || is_owner(key)
+}
+
+/// The instance has recorded its data at its last change. Without that record the kind decides, as in
+/// earlier releases. So it does for a removal that is held already, which no upgrade may let go.
+fn is_data(seen: &Observed<'_>, cluster: &str, key: &ObjectKey) -> bool {
+    let ready = object::condition(seen.parent, condition::READY);
+    let is_held = ready.is_some_and(|it| it["reason"] == condition::PRUNE_HELD);
+    let Some(recorded) = seen.instances[cluster]["status"]["applied"]["data"].as_array() else {
+        return may_be_data(key);
+    };
+    let id = Id::of_key(key).to_string();
+    recorded.iter().any(|it| *it == id) || is_held && may_be_data(key)
 }
 
 fn entries(instance: &Value) -> &[Value] {
@@ -171,7 +197,11 @@ fn refusal(policy: &Policy) -> Option<String> {
 }
 
 fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
-    let why = match leaving.iter().flat_map(|it| untaken(seen, it)).find(may_have_data) {
+    let at_stake = |cluster: &String| {
+        let mut objects = untaken(seen, cluster).into_iter();
+        objects.find(|key| is_data(seen, cluster, key) || may_contain_data(key))
+    };
+    let why = match leaving.iter().find_map(at_stake) {
         Some(key) => format!("that could delete {key}"),
         None if leaving.len() > 1 && seen.instances.len() < 2 * leaving.len() => {
             "these are most of its clusters".to_owned()
@@ -187,13 +217,6 @@ fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
 
 pub(super) fn is_approved(parent: &Value) -> bool {
     object::annotation(parent, APPROVE_DELETIONS) == Some("true")
-}
-
-/// The command that approves the held deletions of an object.
-pub(crate) fn approval(ObjectKey { kind, namespace, name, .. }: &ObjectKey) -> String {
-    let kind = kind.to_lowercase();
-    command!("kubectl annotate {} {} -n {} {}=true", kind, name, namespace, APPROVE_DELETIONS)
-        .to_string()
 }
 
 #[cfg(test)]

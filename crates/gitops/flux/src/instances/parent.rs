@@ -20,6 +20,10 @@ use kogge_model::{
     ObjectKey, locks, object,
     well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
 };
+use kogge_owners::{
+    lineage::{has_instances, key_on},
+    owner::Owner,
+};
 use kogge_placement::{
     Cluster, Policy,
     instances::{obstacle, selects},
@@ -31,15 +35,17 @@ use tokio::time::Instant;
 use super::{
     decide::{Dropped, Observed, Plan, decide},
     departed::delete,
-    has_instances, has_results, is_asked, key_on, leaving,
     pace::Pace,
-    stages, status,
+    status,
     triggers::{self, Targets},
 };
 use crate::{
     context::{Shared, Versions},
     destination::Place,
-    live,
+    leaving, live,
+    parents::{has_results, is_asked},
+    removal::request,
+    stages,
 };
 
 /// The time for the policies that `kubectl apply` sends after an object.
@@ -351,7 +357,9 @@ impl Parents {
                 .await?;
         }
         let keeps_objects = parent["spec"]["suspend"] == true;
+        let request = request::of_parent(&self.hub, &Owner::of(parent.clone()));
         for instance in stages::instances(&self.hub.cache, key) {
+            request::pass_on(&self.hub, key, &request, &ObjectKey::of(&instance));
             delete(&self.hub, &ObjectKey::of(&instance), keeps_objects).await?;
         }
         self.set_finalizer(key, parent, false).await?;

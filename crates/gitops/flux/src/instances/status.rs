@@ -12,8 +12,8 @@ use kogge_model::{
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{decide::Plan, stages};
-use crate::caveats;
+use super::decide::Plan;
+use crate::{caveats, stages};
 
 const BY_POLICY: &str = "ByPolicy";
 

@@ -11,10 +11,17 @@ use kogge_api::{
 };
 use kogge_engine::cache::{Changed, Object};
 use kogge_model::{ObjectKey, locks};
-use kogge_owners::{kinds, lineage};
+use kogge_owners::{
+    kinds,
+    lineage::{self, key_on},
+};
 
-use super::{is_asked, is_parent, key_on};
-use crate::{artifacts::sources::artifact_changed, bootstrap::BOOTSTRAP_HELD, context::Context};
+use crate::{
+    artifacts::sources::artifact_changed,
+    bootstrap::BOOTSTRAP_HELD,
+    context::Context,
+    parents::{is_asked, is_parent},
+};
 
 /// Decides for one writer whether a reference means the cluster's own instance of its target.
 pub(super) struct Targets<'a> {

@@ -9,8 +9,10 @@ use kogge_model::object;
 use kogge_sync::{fields::entries, gate::Change, ownership::FIELD_MANAGER};
 use serde_json::Value;
 
-use super::stages;
-use crate::destination::{Destination, Writer, inputs};
+use crate::{
+    destination::{Destination, Writer, inputs},
+    stages,
+};
 
 /// The field managers of works, Kustomizations and releases. On a cluster, their writes have passed the gate.
 const ADMITTED: [&str; 3] = [FIELD_MANAGER, kogge_owners::kinds::KUSTOMIZATION_MANAGER, "helm"];

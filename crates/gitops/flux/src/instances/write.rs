@@ -13,7 +13,7 @@ use kogge_model::{
     secrets::without_values_of,
     well_known::{APPROVE_DELETIONS, REQUESTED_AT},
 };
-use kogge_owners::tenancy::Cause;
+use kogge_owners::{lineage::key_on, tenancy::Cause};
 use kogge_placement::{Cluster, variables};
 use kogge_sync::canonical;
 use serde_json::{Map, Value, json};
@@ -21,14 +21,13 @@ use serde_json::{Map, Value, json};
 use super::{
     Parents,
     decide::{Plan, is_approved},
-    key_on, manifest,
-    stages::{self, REQUESTS},
-    status,
+    manifest, status,
     triggers::Targets,
 };
 use crate::{
     bootstrap::{FOUND, Settings},
     context::Staged,
+    stages::{self, REQUESTS},
 };
 
 const MANAGER: &str = "kogge-instances";

@@ -2,12 +2,16 @@
 
 use std::{mem, sync::Arc, time::Duration};
 
-use kogge_api::{Condition, condition, flux::Kustomization, reason};
+use kogge_api::{
+    Condition, condition,
+    flux::{self, Kustomization},
+    reason,
+};
 use kogge_client::Error;
 use kogge_git::RenderedObject;
-use kogge_model::{ObjectKey, locks};
+use kogge_model::ObjectKey;
 use kogge_owners::ignore::IgnoreRules;
-use kogge_sync::gate::Change;
+use kogge_sync::{canonical, gate::Change};
 use serde_json::Value;
 
 use super::{
@@ -20,7 +24,8 @@ use super::{
 };
 use crate::{
     destination::{Clients, Destination},
-    on_cluster, removal,
+    on_cluster,
+    removal::{self, applied::Run},
     rules::{HealthRules, ownership::inventory_of},
     upgrade,
 };
@@ -34,6 +39,7 @@ const WHILE_CLOSED: Duration = Duration::from_mins(5);
 struct Applied<'a> {
     revision: &'a str,
     done: &'a Done,
+    rendered: &'a [RenderedObject],
     /// The result of [`prune::is_unchanged`].
     is_unchanged: bool,
 }
@@ -93,7 +99,7 @@ impl KustomizationController {
         let is_unchanged = prune::is_unchanged(kustomization, &revision, !self.memory.has(me));
         let to = self.with_cause(to, kustomization, &revision, &rendered).await;
         let to = to.delivering(rendered.iter().map(|it| &it.value));
-        let applier = Applier { ignore, ..self.applier(me, kustomization, to, &revision) };
+        let applier = Applier { ignore, ..self.applier(me, kustomization, object, to, &revision) };
         let (refused, mut done) = match applier.apply(&rendered).await {
             Ok(done) => (None, done),
             Err((refused, done)) => (Some(refused), done),
@@ -112,7 +118,8 @@ impl KustomizationController {
         let caveats =
             [(condition::FULLY_APPLIED, omitted.condition), (condition::PREREQUISITES, provided)]
                 .into();
-        let applied = Applied { revision: &revision, done: &done, is_unchanged };
+        let applied =
+            Applied { revision: &revision, done: &done, rendered: &rendered, is_unchanged };
         match self.complete(&applier, kustomization, object, applied, rules).await {
             // The hub's own errors pass at once, and those of a cluster may last.
             Err(error) if applier.to.is_remote() => Ok(partly(
@@ -133,7 +140,7 @@ impl KustomizationController {
         applied: Applied<'_>,
         rules: Arc<HealthRules>,
     ) -> Result<Attempt, Error> {
-        let Applied { revision, done, is_unchanged } = applied;
+        let Applied { revision, done, rendered, is_unchanged } = applied;
         if let (Some(set), Ok(admitted)) = (&done.unpublished, applier.to.admit(Change::Repair)) {
             admitted.publish(set).await;
         }
@@ -154,12 +161,14 @@ impl KustomizationController {
             let attempt = Attempt::failed(revision, PRUNE_FAILED, error.chain());
             return Ok(partly(kustomization, done, attempt));
         }
-        if pruned.waits_for.is_none() && pruned.held.is_none() {
-            locks::lock(&self.prunes_since).remove(applier.me);
+        let is_open =
+            pruned.waits_for.is_some() || pruned.held.is_some() || pruned.forbidden.is_some();
+        if !is_open {
+            self.hub.removals.reset_clock(applier.me);
         }
-        let has_pruned_all = pruned.keep.len() == done.entries.len() + pruned.kept.len();
+        let record = record(applier, revision, rendered).await;
         let waits =
-            pruned.waits_for.map(|heir| removal::prune_wait(applier.me, &heir, &pruned.waiting));
+            pruned.waits_for.map(|other| removal::prune_wait(applier.me, &other, &pruned.waiting));
         let held = pruned.held.as_ref().filter(|_| pruned.skips_wait);
         let prune_wait = waits
             .or(held.map(|it| Condition::new(condition::PRUNED, false, condition::PRUNE_HELD, it)));
@@ -174,13 +183,44 @@ impl KustomizationController {
             inventory: Some(pruned.keep),
             overlap: done.overlap.clone(),
             used_approval: pruned.used_approval,
-            has_pruned_all,
+            applied: Some(record),
+            open_request: is_open.then(|| applier.request.clone()),
             prune_wait,
             has_planned_prune: true,
             details: Details { held: pruned.held_ids, ..Details::default() },
             ..attempt
         })
     }
+}
+
+/// The new `status.applied`.
+async fn record(
+    applier: &Applier<'_>,
+    revision: &str,
+    rendered: &[RenderedObject],
+) -> flux::Applied {
+    let Applier { owner, request, to, kustomization, .. } = applier;
+    // Most runs repeat the last render, whose objects need no second hash.
+    let known = owner.status.applied.as_ref().filter(|last| {
+        last.revision == revision
+            && last.generation == owner.metadata.generation
+            && spec::inputs(kustomization).is_empty()
+    });
+    let digest = known.map_or_else(
+        || {
+            let all: Vec<u8> = rendered.iter().flat_map(|it| canonical::bytes(&it.value)).collect();
+            canonical::hash(&all)
+        },
+        |last| last.digest.clone(),
+    );
+    let run = Run { owner, request, revision: revision.to_owned(), digest };
+    let mut objects = Vec::new();
+    if run.is_change() && to.cluster().is_some() {
+        let manifests = rendered.iter().map(|it| it.value.clone()).collect();
+        let located = to.locate(manifests, "default").await;
+        objects.extend(located.into_iter().flatten().map(|(_, manifest)| manifest));
+    }
+    run.record(to, &objects).await
 }
 
 /// Gives the cluster the sources that the applied objects name.

@@ -3,16 +3,16 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
-    Condition, condition, find_condition,
+    condition, find_condition,
     flux::{InventoryEntry, Kustomization},
-    kind::{HELM_RELEASE, KUSTOMIZATION},
+    kind::KUSTOMIZATION,
     reason,
 };
 use kogge_fetch::Retry;
 use kogge_git::{Access, BuildError, Commit, Decryption, Options, RenderedObject};
 use kogge_model::{ObjectKey, chain};
+use kogge_owners::owner::is_owner;
 use kogge_sync::inventory::{Id, refers_to};
 
 use super::{
@@ -28,14 +28,11 @@ use super::{
 use crate::{
     artifacts::sources::{SourceFiles, Unavailable},
     destination::{self, Destination},
-    instances::{children, is_parent},
+    instances::children,
+    parents::is_parent,
     rules::{ownership::release_of, released, sharers},
     source::time_until_fetch,
 };
-
-/// Objects wait this long for a Kustomization that can no longer be built. A permanently broken one
-/// must not keep others from pruning.
-const BROKEN_GRACE: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 
@@ -227,8 +224,7 @@ impl KustomizationController {
         elsewhere.released.extend(releases.iter().flat_map(|it| released::ids(to, it)));
         for (key, other) in to.owners(KUSTOMIZATION) {
             let Ok(other) = serde_json::from_slice::<Kustomization>(&other.bytes) else { continue };
-            // A Kustomization that also left Git takes over nothing, and no object waits until it
-            // can be built.
+            // A Kustomization that also left Git takes over nothing.
             if key == *me || leaves(&key) || other.metadata.deletion_timestamp.is_some() {
                 continue;
             }
@@ -242,13 +238,12 @@ impl KustomizationController {
             }
             let has: Vec<&InventoryEntry> = match self.contents(kustomization, &other).await {
                 Contents::Rendered(rendered) => {
+                    if !rendered.iter().any(|it| is_owner(&ObjectKey::of(&it.value))) {
+                        elsewhere.rendered.insert(key.clone());
+                    }
                     departed.into_iter().filter(|it| renders(&rendered, it)).collect()
                 }
                 Contents::Owned => departed.into_iter().filter(|it| owns(&other, it)).collect(),
-                Contents::Unknown => {
-                    elsewhere.unknown = Some(key);
-                    continue;
-                }
             };
             elsewhere.found.extend(has.into_iter().map(|it| (it.id.clone(), key.clone())));
         }
@@ -256,8 +251,7 @@ impl KustomizationController {
     }
 
     fn is_parent(&self, key: &ObjectKey) -> bool {
-        let is_owner = KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key);
-        is_owner && self.hub.cache.value(key).is_some_and(|it| is_parent(&self.hub, &it))
+        is_owner(key) && self.hub.cache.value(key).is_some_and(|it| is_parent(&self.hub, &it))
     }
 
     async fn contents(&self, kustomization: &Kustomization, other: &Kustomization) -> Contents {
@@ -278,11 +272,7 @@ impl KustomizationController {
         {
             return Contents::Owned;
         }
-        match self.build(other, source).await {
-            Ok(rendered) => Contents::Rendered(rendered),
-            Err(_) if broke_recently(other, (self.hub.now)()) => Contents::Unknown,
-            Err(_) => Contents::Owned,
-        }
+        self.build(other, source).await.map_or(Contents::Owned, Contents::Rendered)
     }
 }
 
@@ -309,7 +299,6 @@ fn is_entry_of(entry: &InventoryEntry, key: &ObjectKey) -> bool {
 enum Contents {
     Rendered(Rendered),
     Owned,
-    Unknown,
 }
 
 fn owns(kustomization: &Kustomization, entry: &InventoryEntry) -> bool {
@@ -319,15 +308,6 @@ fn owns(kustomization: &Kustomization, entry: &InventoryEntry) -> bool {
 /// Whether an object of an inventory is among those rendered, whose namespaces are as written.
 pub(super) fn renders(rendered: &[RenderedObject], entry: &InventoryEntry) -> bool {
     rendered.iter().any(|it| refers_to(entry, &ObjectKey::of(&it.value)))
-}
-
-fn broke_recently(kustomization: &Kustomization, now: Timestamp) -> bool {
-    let Some(ready) = find_condition(&kustomization.status.conditions, condition::READY) else {
-        return true;
-    };
-    let since =
-        ready.last_transition_time.map_or(SignedDuration::ZERO, |it| now.duration_since(it));
-    Condition::is_true(ready) || since < BROKEN_GRACE
 }
 
 pub(super) fn without_files(error: Unavailable) -> Attempt {
@@ -343,7 +323,8 @@ pub(super) fn failure(error: &BuildError) -> Failure {
 
 #[cfg(test)]
 mod tests {
-    use kogge_api::set_condition;
+    use jiff::Timestamp;
+    use kogge_api::{Condition, set_condition};
     use serde_json::json;
 
     use super::*;
@@ -379,17 +360,5 @@ mod tests {
         assert!(has_current_inventory(&applied("2"), &applied("1"), "2"));
         assert!(!has_current_inventory(&applied("1"), &applied("1"), "2"));
         assert!(!has_current_inventory(&applied("2"), &applied("2"), "2"));
-    }
-
-    #[test]
-    fn objects_wait_an_hour_for_a_broken_kustomization() {
-        let broken = |holds: bool, minutes: i64| {
-            let mut it = Kustomization::default();
-            let ready = Condition::new("Ready", holds, "Any", "");
-            set_condition(&mut it.status.conditions, ready, Timestamp::UNIX_EPOCH);
-            broke_recently(&it, Timestamp::UNIX_EPOCH + SignedDuration::from_mins(minutes))
-        };
-        assert!(broken(false, 59) && broken(true, 600) && !broken(false, 61));
-        assert!(broke_recently(&Kustomization::default(), Timestamp::UNIX_EPOCH));
     }
 }

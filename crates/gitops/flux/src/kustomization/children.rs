@@ -14,8 +14,10 @@ impl Applier<'_> {
         let is_child = |it: &&Item| self.to.is_child(&it.key);
         let children: Vec<&Item> = items.iter().filter(is_child).collect();
         let mut checked = BTreeSet::new();
+        let foreign = children.iter().map(|it| &it.key).find(|key| self.to.is_foreign(key));
+        self.hub.removals.await_name(self.me, foreign.cloned());
         for Item { key, place, resource, value, .. } in &children {
-            if self.to.is_foreign(key) {
+            if foreign == Some(key) {
                 let why = name_is_taken(key);
                 return Err(Refused::Conflict(format!(
                     "{place}: {why}; remove it there or from Git"

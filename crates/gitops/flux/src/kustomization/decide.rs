@@ -5,7 +5,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kogge_api::{
     Condition, ConditionStatus, condition, find_condition,
-    flux::{Inventory, InventoryEntry, Kustomization, KustomizationSpec, KustomizationStatus},
+    flux::{
+        Applied, ClusterLabels, Inventory, InventoryEntry, Kustomization, KustomizationSpec,
+        KustomizationStatus, OpenRequest,
+    },
     reason, set_condition,
 };
 use kogge_model::{duration, well_known::REQUESTED_AT};
@@ -17,13 +20,13 @@ use super::{
 };
 use crate::{
     caveats::{self, Caveats},
-    instances::stages,
     removal,
     rules::placeable::{NEVER_PLACED, PLACEABLE},
+    stages,
 };
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
-/// The longest wait after a failure, unless `retryInterval` is set. Delayed pruning waits as long.
+/// The longest wait after a failure, unless `retryInterval` is set.
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(15);
 /// The wait after a failure that may pass in a moment.
 const BLOCKED_RETRY: Duration = Duration::from_secs(1);
@@ -47,10 +50,12 @@ pub(super) struct Attempt {
     pub inventory: Option<Vec<InventoryEntry>>,
     /// Deletions were approved, and the approval must be removed.
     pub used_approval: bool,
-    /// The revision is applied, and no object that left Git stays in the inventory.
-    pub has_pruned_all: bool,
     /// The new `status.clusterLabels`.
-    pub cluster_labels: Option<kogge_api::flux::ClusterLabels>,
+    pub cluster_labels: Option<ClusterLabels>,
+    /// The new `status.applied`, if all objects are applied.
+    pub applied: Option<Applied>,
+    /// The new `status.openRequest`. An attempt that has applied all objects may also end the request.
+    pub open_request: Option<OpenRequest>,
     /// The condition about objects that left Git, and wait for another owner.
     pub prune_wait: Option<Condition>,
     /// An attempt that has failed earlier leaves that condition as it is.
@@ -127,7 +132,8 @@ impl Attempt {
             recheck: None,
             inventory: None,
             used_approval: false,
-            has_pruned_all: false,
+            applied: None,
+            open_request: None,
             cluster_labels: None,
             prune_wait: None,
             has_planned_prune: false,
@@ -163,6 +169,10 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
         status.inventory = Some(Inventory { entries: entries.clone() });
     }
     status.cluster_labels = attempt.cluster_labels.clone().or(status.cluster_labels);
+    if attempt.applied.is_some() || attempt.open_request.is_some() {
+        status.open_request.clone_from(&attempt.open_request);
+    }
+    status.applied = attempt.applied.clone().or(status.applied);
     if matches!(attempt.outcome, Outcome::Applied { .. }) {
         status.last_applied_revision.clone_from(&attempt.revision);
         status.last_applied_origin_revision.clone_from(&attempt.origin_revision);
@@ -289,7 +299,6 @@ pub(super) fn requeue_after(spec: &KustomizationSpec, attempt: &Attempt) -> Dura
         duration::parse_go(&spec.interval).unwrap_or(Duration::from_mins(1)).max(MIN_INTERVAL);
     let retry = spec.retry_interval.as_deref().and_then(duration::parse_go);
     match attempt.outcome {
-        Outcome::Applied { .. } if attempt.prune_wait.is_some() => interval.min(MAX_RETRY_INTERVAL),
         Outcome::Applied { .. } => interval,
         // Each change of a dependency starts an attempt. The run of a restored writer does not.
         Outcome::Blocked { reason: reason::DEPENDENCY_NOT_READY, .. } => {

@@ -9,7 +9,7 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, duration, object, well_known::FLUX_FINALIZER};
-use kogge_owners::tenancy::Identity;
+use kogge_owners::{owner::Owner, tenancy::Identity};
 use kogge_sync::gate::{self, Wait};
 use serde_json::Value;
 
@@ -18,8 +18,8 @@ use super::{
     apply::Applier,
     decide::{Attempt, PRUNE_FAILED, timeout},
     inventory::{self, entries},
-    prune::{Elsewhere, Fate, Pruned, deletes_objects, fate},
-    removal::removable,
+    prune::{Pruned, Step, deletes_objects},
+    pruning::Decided,
 };
 use crate::{
     destination::{Clients, Destination, Place},
@@ -64,7 +64,7 @@ impl KustomizationController {
             return Ok(None);
         }
         if deletes_objects(&kustomization.spec)
-            && !removal::keeps_objects(&self.hub, object)
+            && !removal::keeps_objects(&self.hub, &Owner::of(object.clone()))
             && let Some(again) = self.remove_all(me, kustomization, object).await?
         {
             return Ok(Some(again));
@@ -89,12 +89,12 @@ impl KustomizationController {
         if to.is_remote() && entries(kustomization).is_empty() {
             return Ok(None);
         }
-        let applier = self.applier(me, kustomization, to.clone(), "");
+        let applier = self.applier(me, kustomization, object, to.clone(), "");
         let error = match self.delete_objects(&applier, kustomization, object, &request).await {
             Err(Stop::Waits(wait)) => {
                 let attempt = Attempt::blocked("", wait.reason, wait.message);
                 self.report_attempt(me, kustomization, object, &attempt, &request).await?;
-                return Ok(Some(removal::pause(&self.hub, object)));
+                return Ok(Some(removal::pause(&self.hub, &applier.owner)));
             }
             Err(Stop::Failed(error)) if to.is_remote() => error,
             Err(Stop::Failed(error)) => return Err(error),
@@ -117,20 +117,16 @@ impl KustomizationController {
         object: &Value,
         request: &str,
     ) -> Result<Requeue, Stop> {
-        let Applier { me, to, .. } = applier;
+        let Applier { me, to, owner, .. } = applier;
         let admitted = to.admit(gate::Change::Removal)?;
         admitted.withdraw(me).await?;
         let is_planned = self.live.is_some();
+        let facts = removal::observe(to, owner, &applier.request);
+        let decided = self.decide_about(applier, facts, entries(kustomization)).await?;
         if !is_planned {
-            removal::check(&self.hub, object)?;
+            removal::check(&self.hub, owner, decided.iter().map(|it| &it.fate))?;
         }
-        to.load(entries(kustomization).iter().filter_map(inventory::key).collect()).await?;
-        // A user deleted this Kustomization, so it does not wait for others that cannot be built.
-        let elsewhere = Elsewhere {
-            unknown: None,
-            ..self.elsewhere(me, to, kustomization, entries(kustomization)).await
-        };
-        let mut plan = last_prune(applier, kustomization, &elsewhere);
+        let mut plan = last_prune(to, decided);
         let missing = applier.cannot_prune(&plan).await?;
         if !to.is_remote() && self.lost_its_rights(&to.identity, missing.is_some()) {
             if !plan.delete.is_empty() {
@@ -145,22 +141,20 @@ impl KustomizationController {
         }
         let is_instance = matches!(to.place, Place::Cluster(_));
         let is_patient = is_instance
-            && !removal::is_approved(object)
+            && !owner.is_approved()
             && !to.gives_up(&kustomization.metadata, false).await;
         let first = if is_patient { postpone(to, kustomization, &mut plan) } else { None };
         let revision = &kustomization.status.last_applied_revision;
         self.prune(applier, &admitted, &mut plan, object, revision).await?;
         if let Some(child) = first {
-            return Err(
-                removal::wait(object, &format!("for the removal of {}", named(&child))).into()
-            );
+            return Err(removal::wait(me, &format!("for the removal of {}", named(&child))).into());
         }
         let deleted_now = plan.delete.len() > plan.kept.len();
         if kustomization.spec.deletion_policy.as_deref() == Some("WaitForTermination") {
             let is_waiting = self.is_terminating(to, kustomization, deleted_now, object);
             return Ok(is_waiting.then_some(DELETION_CHECK));
         }
-        if is_planned || removal::is_approved(object) || is_instance && !is_patient {
+        if is_planned || owner.is_approved() || is_instance && !is_patient {
             return Ok(None);
         }
         match to.load(plan.delete.iter().filter_map(inventory::key).collect()).await {
@@ -173,8 +167,8 @@ impl KustomizationController {
             return Ok(Some(DELETION_CHECK));
         }
         let keys: Vec<_> = entries(kustomization).iter().filter_map(inventory::key).collect();
-        match removal::ending(to, object, &keys) {
-            Some(why) => Err(removal::wait(object, &why).into()),
+        match removal::ending(to, owner, &keys) {
+            Some(why) => Err(removal::wait(me, &why).into()),
             None => Ok(None),
         }
     }
@@ -239,7 +233,7 @@ fn postpone(
         to.is_child(key) && (KUSTOMIZATION.matches(key) || HELM_RELEASE.matches(key))
     };
     let goes = |entry: &&InventoryEntry| {
-        let live = removable(to, entry);
+        let live = inventory::key(entry).and_then(|key| to.value(&key));
         plan.delete.contains(entry) || live.is_some_and(|it| object::is_deleting(&it))
     };
     let first =
@@ -250,19 +244,20 @@ fn postpone(
 
 /// Plans the removal of everything that the Kustomization owns. A user deleted it, so even many
 /// deletions need no approval.
-fn last_prune(
-    applier: &Applier<'_>,
-    kustomization: &Kustomization,
-    elsewhere: &Elsewhere,
-) -> Pruned {
+fn last_prune(to: &Destination, decided: Vec<Decided>) -> Pruned {
     let mut plan = Pruned::default();
-    for entry in entries(kustomization) {
+    for Decided { entry, step, .. } in decided {
         // An object that is being deleted needs no second deletion.
-        let live = removable(&applier.to, entry).filter(|it| !object::is_deleting(it));
-        match fate(&entry.id, live.as_ref(), applier.me, elsewhere) {
-            Fate::Deleted => plan.delete.push(entry.clone()),
-            Fate::HandedOver(other) => plan.hand_over.push((entry.clone(), other)),
-            Fate::Ignored | Fate::Waits(_) | Fate::Kept(_) => {}
+        if inventory::key(&entry).and_then(|key| to.get(&key)).is_none_or(|it| it.is_deleting()) {
+            continue;
+        }
+        match step {
+            Step::Delete | Step::DeleteIfApproved(_) => plan.delete.push(entry),
+            // The deletion finds the content of a Namespace too, and then passes it to the agent.
+            Step::Keep(_) if to.is_remote() => plan.delete.push(entry),
+            Step::HandOver(other) => plan.hand_over.push((entry, other)),
+            Step::Leave(doubt) => plan.leave.push((entry, doubt)),
+            Step::Forget | Step::Wait(_) | Step::Keep(_) => {}
         }
     }
     plan

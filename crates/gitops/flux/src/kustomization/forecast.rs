@@ -8,14 +8,15 @@ use kogge_model::{
     ObjectKey,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
+use kogge_sync::removal::is_protected;
 use serde_json::Value;
 
 use super::{
     KustomizationController, inventory,
     marks::{self, Treatment},
-    owner,
+    pruning::is_own,
 };
-use crate::{destination::Destination, instances::stages};
+use crate::{destination::Destination, stages};
 
 const AT_ONCE: usize = 8;
 
@@ -60,7 +61,7 @@ impl KustomizationController {
 
 /// Whether the Kustomization `me` deletes a live object that no result has.
 pub(crate) fn is_prunable(to: &Destination, live: &Value, me: &ObjectKey) -> bool {
-    !to.is_copy(live) && !marks::is_kept(live) && owner(live).as_ref() == Some(me)
+    is_own(to, live, me) && !is_protected(live)
 }
 
 async fn dry_run(

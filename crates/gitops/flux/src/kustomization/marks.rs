@@ -40,11 +40,9 @@ pub(super) fn exemptions() -> Vec<(String, String)> {
     all.map(|(name, value)| (key(name), value.to_owned())).into()
 }
 
-/// Whether an object stays on the hub after it left Git.
-pub(super) fn is_kept(live: &Value) -> bool {
-    has(live, "prune", "disabled")
-        || has(live, "reconcile", "disabled")
-        || has(live, "ssa", "Ignore")
+/// Whether a Kustomization leaves an object alone, also after it has left Git.
+pub(super) fn is_ignored(live: &Value) -> bool {
+    has(live, "reconcile", "disabled") || has(live, "ssa", "Ignore")
 }
 
 /// Returns a message for each mark with an invalid value.
@@ -137,11 +135,11 @@ mod tests {
     #[test]
     fn case_of_a_value_does_not_matter() {
         for value in ["disabled", "Disabled", "DISABLED"] {
-            assert!(is_kept(&annotated("prune", value)) && is_kept(&labelled("prune", value)));
-            assert!(is_kept(&annotated("reconcile", value)));
+            assert!(is_ignored(&annotated("reconcile", value)));
+            assert!(is_ignored(&labelled("reconcile", value)));
         }
-        assert!(is_kept(&annotated("ssa", "Ignore")));
-        assert!(!is_kept(&annotated("prune", "enabled")) && !is_kept(&annotated("ssa", "Merge")));
+        assert!(is_ignored(&annotated("ssa", "Ignore")));
+        assert!(!is_ignored(&annotated("ssa", "Merge")));
     }
 
     #[test]

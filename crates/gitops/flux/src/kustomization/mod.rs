@@ -5,7 +5,7 @@
 //! those of an object. `build` reads Git, `apply` writes with `children`, and `waiting`
 //! observes the result, which `report` writes. `changes` and `history` record the effect of each revision. `triggers` and
 //! `turns` decide which changes start an attempt, and `decide` the time until the next one.
-//! `removal` prunes, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
+//! `pruning` carries out `prune`, and `deletion` ends a Kustomization. `sandbox` and `masking` serve plans.
 //! `root` reads the settings that Git has for a root, and `omissions` with `unknown_fields` leaves parts out.
 
 mod apply;
@@ -26,7 +26,7 @@ mod masking;
 mod memory;
 mod omissions;
 mod prune;
-mod removal;
+mod pruning;
 mod report;
 mod resolve;
 mod rights;
@@ -45,7 +45,7 @@ use std::{
     time::Duration,
 };
 
-use kogge_api::{flux::Kustomization, kind::KUSTOMIZATION};
+use kogge_api::{flux::Kustomization, kind::KUSTOMIZATION, reason};
 use kogge_apiserver::request_id;
 use kogge_client::Error;
 use kogge_engine::{
@@ -56,7 +56,7 @@ use kogge_model::{
     ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
 };
-use kogge_owners::{ignore::IgnoreRules, tenancy};
+use kogge_owners::{ignore::IgnoreRules, owner::Owner, tenancy};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -82,8 +82,10 @@ use crate::{
     caveats,
     context::Shared,
     destination::{Clients, Destination, Place},
-    instances::{Parents, labels},
-    live, system_objects,
+    instances::Parents,
+    live,
+    removal::{self, labels, request},
+    system_objects,
 };
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
@@ -105,8 +107,6 @@ pub struct KustomizationController {
     triggers: Triggers,
     /// Revisions that wait for their objects to be healthy, and since when.
     waiting: Mutex<BTreeMap<ObjectKey, (String, Instant)>>,
-    /// The Kustomizations whose directory has lost data that is not pruned yet, and since when.
-    prunes_since: Mutex<BTreeMap<ObjectKey, jiff::Timestamp>>,
     /// The roots that wait for their settings, and since when.
     roots_since: Mutex<BTreeMap<ObjectKey, Instant>>,
 }
@@ -124,7 +124,6 @@ impl KustomizationController {
             changes: PendingChanges::default(),
             triggers: Triggers::default(),
             waiting: Mutex::default(),
-            prunes_since: Mutex::default(),
             roots_since: Mutex::default(),
         }
     }
@@ -142,25 +141,27 @@ impl KustomizationController {
         owner: &Value,
     ) -> Result<Requeue, Error> {
         let started = Instant::now();
-        let request = request_id::generate();
-        let to = Destination::open(&self.hub, kustomization.into()).await.for_request(&request);
+        let id = request_id::generate();
+        let to = Destination::open(&self.hub, kustomization.into()).await.for_request(&id);
         if to.unavailable.as_ref().is_some_and(|it| it.is_pause) {
             return Ok(Some(Clients::NEXT_TRY));
         }
         let to = to.for_version_of(owner, kustomization.into()).await;
         let makes_templates = !to.is_remote();
-        let metadata = &kustomization.metadata;
-        let known = kustomization.status.cluster_labels.as_ref();
-        let mut seen = labels::observe(&self.hub, metadata, known);
-        let may_end = labels::may_end(&self.hub, metadata, seen.as_ref());
+        let before = self.with_labels(owner);
+        // The attempt may take long, and a later commit must not pass for the one that it was about.
+        let open_request = request::if_open(&self.hub, &before);
         let Some(mut attempt) = self.attempt_with_settings(key, to, kustomization, owner).await?
         else {
             return Ok(Some(root::NEXT_LOOK));
         };
-        if let Some(it) = seen.as_mut().filter(|_| may_end && attempt.has_pruned_all) {
-            it.changed_at = None;
+        attempt.cluster_labels = labels::after_run(&before, attempt.applied.as_ref());
+        if attempt.applied.is_none() {
+            attempt.open_request = open_request;
         }
-        attempt.cluster_labels = seen;
+        let prune_pause =
+            attempt.prune_wait.as_ref().filter(|it| it.reason == reason::REMOVAL_WAITS);
+        let prune_pause = prune_pause.map(|_| removal::pause(&self.hub, &before));
         attempt.details.duration = started.elapsed();
         attempt.details.changes = self.changes.get(key);
         attempt.details.commit = self.commit(kustomization, &attempt.revision).await;
@@ -180,7 +181,7 @@ impl KustomizationController {
         let unplaceable =
             placeable::check(key, owned, &placed, &before, allow).filter(|_| makes_templates);
         let attempt = Attempt { warning, ..attempt }.with_unplaceable(unplaceable);
-        self.report_attempt(key, kustomization, owner, &attempt, &request).await?;
+        self.report_attempt(key, kustomization, owner, &attempt, &id).await?;
         self.hub.restored.record_run(key, attempt.outcome.obstacle());
         self.hub.creations.release(key);
         if attempt.used_approval {
@@ -188,14 +189,23 @@ impl KustomizationController {
         }
         let again =
             caveats::next_run(&attempt.caveats, requeue_after(&kustomization.spec, &attempt));
+        let again = prune_pause.map_or(again, |pause| again.min(pause));
         let is_recovering = self.hub.recovery.is_active();
         Ok(Some(if is_recovering { again.min(AFTER_RECOVERY) } else { again }))
+    }
+
+    /// Adds the present labels of an instance's cluster.
+    fn with_labels(&self, stored: &Value) -> Owner {
+        let mut owner = Owner::of(stored.clone());
+        owner.status.cluster_labels = labels::observe(&self.hub, &owner);
+        owner
     }
 
     fn applier<'a>(
         &'a self,
         me: &'a ObjectKey,
         kustomization: &'a Kustomization,
+        stored: &Value,
         to: Destination,
         revision: &str,
     ) -> Applier<'a> {
@@ -204,6 +214,7 @@ impl KustomizationController {
         } else {
             BTreeSet::new()
         };
+        let owner = self.with_labels(stored);
         Applier {
             controller: self,
             hub: &self.hub,
@@ -213,11 +224,8 @@ impl KustomizationController {
             to,
             force: kustomization.spec.force,
             kustomization,
-            labels: labels::observe(
-                &self.hub,
-                &kustomization.metadata,
-                kustomization.status.cluster_labels.as_ref(),
-            ),
+            request: request::of(&self.hub, &owner),
+            owner,
             ignore: IgnoreRules::default(),
             already_applied,
             is_same_revision: kustomization.status.last_attempted_revision == revision,
@@ -250,6 +258,8 @@ impl Controller for KustomizationController {
     const TAKES_TURNS: bool = true;
 
     fn index(&self, change: &Changed) -> Vec<ObjectKey> {
+        // This is for HelmReleases too.
+        self.hub.removals.notice(change, (self.hub.now)());
         match live::runs_after(change) {
             Some(keys) => keys.into_iter().filter(|it| KUSTOMIZATION.matches(it)).collect(),
             None => self.triggers.record(change),
@@ -276,7 +286,6 @@ impl Controller for KustomizationController {
         }
         let Some(owner) = self.hub.cache.value(key) else {
             locks::lock(&self.waiting).remove(key);
-            locks::lock(&self.prunes_since).remove(key);
             locks::lock(&self.roots_since).remove(key);
             self.triggers.await_health(key, &[]);
             self.memory.forget_all(key);
@@ -287,6 +296,9 @@ impl Controller for KustomizationController {
         let Ok(it) = serde_json::from_value::<Kustomization>(owner.clone()) else {
             return Ok(None);
         };
+        if request::store_first(&self.hub, &Owner::of(owner.clone())).await? {
+            return Ok(Some(Duration::ZERO));
+        }
         let Some(_turn) = self.hub.clients.turn(&Place::of(&owner)) else {
             return Ok(Some(Clients::NEXT_TURN));
         };

@@ -1,8 +1,8 @@
-//! Decides about objects that left Git. An object that another Kustomization also has is handed
-//! over to it, so that moving a file never deletes a running workload.
+//! The plan for the objects that left Git, and the guard against the deletion of too many. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::inventory::{entries, key};
 use kogge_api::{
     condition, find_condition,
     flux::{InventoryEntry, Kustomization, KustomizationSpec},
@@ -11,51 +11,34 @@ use kogge_model::{ObjectKey, command, well_known::APPROVE_DELETIONS};
 use kogge_sync::{
     gate::Deletion,
     prune::{Desired, Hold, Prune, prune},
-};
-use serde_json::Value;
-
-use super::{
-    inventory::{entries, key},
-    marks, owner,
+    removal::Doubt,
 };
 
-/// Other Kustomizations that have the objects that left one.
+/// Other owners that have the objects that left a Kustomization.
 #[derive(Debug, Default)]
 pub(super) struct Elsewhere {
     /// The Kustomization that has an object, by the id of the inventory.
     pub found: BTreeMap<String, ObjectKey>,
-    /// A Kustomization of the same source that cannot be built just now. It may have any of the
-    /// objects.
-    pub unknown: Option<ObjectKey>,
     /// The ids of the objects that a HelmRelease has too, or that another owner waits for.
     pub released: BTreeSet<String>,
+    /// The Kustomizations whose next objects were rendered, and that write no further owners.
+    pub rendered: BTreeSet<ObjectKey>,
 }
 
-/// The fate of an object that left Git.
+/// The step that carries out the fate of an object that left Git.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
-    /// Nothing happens: the object is already deleted, protected by an annotation, or has another
-    /// owner.
-    Ignored,
-    HandedOver(ObjectKey),
-    /// The object stays until this Kustomization can be built.
-    Waits(ObjectKey),
-    /// The object stays for this reason, as a Namespace does while it has content.
-    Kept(String),
-    Deleted,
-}
-
-pub(super) fn fate(id: &str, live: Option<&Value>, me: &ObjectKey, elsewhere: &Elsewhere) -> Fate {
-    let is_mine = |it: &Value| !marks::is_kept(it) && owner(it).as_ref() == Some(me);
-    if !live.is_some_and(is_mine) {
-        return Fate::Ignored;
-    }
-    match (elsewhere.found.get(id), &elsewhere.unknown) {
-        (Some(other), _) => Fate::HandedOver(other.clone()),
-        _ if elsewhere.released.contains(id) => Fate::Ignored,
-        (None, Some(other)) => Fate::Waits(other.clone()),
-        (None, None) => Fate::Deleted,
-    }
+pub(super) enum Step {
+    /// The object only leaves the inventory: it is gone, protected, or another owner's.
+    Forget,
+    HandOver(ObjectKey),
+    /// The object stays until this owner has run.
+    Wait(ObjectKey),
+    /// The object stays in the inventory for this reason, as a Namespace does while it has content.
+    Keep(String),
+    Leave(Doubt),
+    Delete,
+    /// Like `Delete`, but all deletions then need an approval for this reason.
+    DeleteIfApproved(Doubt),
 }
 
 /// The plan for all objects that left Git, and the inventory after it.
@@ -63,7 +46,10 @@ pub(super) fn fate(id: &str, live: Option<&Value>, me: &ObjectKey, elsewhere: &E
 pub(super) struct Pruned {
     pub delete: Vec<InventoryEntry>,
     pub hand_over: Vec<(InventoryEntry, ObjectKey)>,
+    pub leave: Vec<(InventoryEntry, Doubt)>,
     pub keep: Vec<InventoryEntry>,
+    /// The reason why one of the deletions needs an approval.
+    pub unasked: Option<String>,
     /// The reason for each Namespace or definition that stays because of its content.
     pub kept: Vec<String>,
     /// Why the deletions wait for approval, and the command that approves them.
@@ -72,7 +58,7 @@ pub(super) struct Pruned {
     pub held_ids: Vec<String>,
     /// The right that the ServiceAccount lacks to prune. Then nothing is pruned.
     pub forbidden: Option<String>,
-    /// The Kustomization that some objects wait for.
+    /// The owner that some objects wait for.
     pub waits_for: Option<ObjectKey>,
     pub waiting: Vec<InventoryEntry>,
     /// A user has ended that wait, and the deletions are held for another reason.
@@ -92,28 +78,35 @@ pub(super) fn left_git(
     if kustomization.spec.prune { departed.cloned().collect() } else { Vec::new() }
 }
 
-/// `rendered` is all that Git has; `departed` is the result of [`left_git`], with the fate of each.
+/// `rendered` is all that Git has; `departed` is the result of [`left_git`], with the step for each.
 pub(super) fn plan(
     kustomization: &Kustomization,
     rendered: &[InventoryEntry],
-    departed: Vec<(InventoryEntry, Fate)>,
+    departed: Vec<(InventoryEntry, Step)>,
 ) -> Pruned {
     let used_approval = kustomization.metadata.annotations.contains_key(APPROVE_DELETIONS);
     let mut plan = Pruned { keep: rendered.to_vec(), used_approval, ..Pruned::default() };
-    for (entry, fate) in departed {
-        match fate {
-            Fate::Ignored => {}
-            Fate::HandedOver(other) => plan.hand_over.push((entry, other)),
-            Fate::Waits(other) => {
+    for (entry, step) in departed {
+        match step {
+            Step::Forget => {}
+            Step::HandOver(other) => plan.hand_over.push((entry, other)),
+            Step::Wait(other) => {
                 plan.keep.push(entry.clone());
                 plan.waiting.push(entry);
                 plan.waits_for = Some(other);
             }
-            Fate::Kept(why) => {
+            Step::Keep(why) => {
                 plan.keep.push(entry);
                 plan.kept.push(why);
             }
-            Fate::Deleted => plan.delete.push(entry),
+            Step::Leave(doubt) => plan.leave.push((entry, doubt)),
+            Step::Delete => plan.delete.push(entry),
+            Step::DeleteIfApproved(doubt) => {
+                let why =
+                    key(&entry).map(|key| format!("{doubt}, and the next step would delete {key}"));
+                plan.unasked = plan.unasked.or(why);
+                plan.delete.push(entry);
+            }
         }
     }
     plan.keep.sort();
@@ -135,7 +128,7 @@ pub(super) fn deletion(
         Prune::Delete(_) => is_unchanged.then_some(Hold::TooMany),
     };
     Deletion {
-        keys: plan.delete.iter().filter_map(key).collect(),
+        unasked: plan.unasked.clone(),
         excess: why.map(|it| excess(kustomization, it, plan.delete.len())),
         is_approved: is_approved(kustomization, plan),
         advice: advice(kustomization, plan.delete.len()),
@@ -230,7 +223,6 @@ pub(crate) fn deletes_objects(spec: &KustomizationSpec) -> bool {
 mod tests {
     use kogge_api::flux::Inventory;
     use kogge_sync::gate::{self, Request, Standing};
-    use serde_json::json;
 
     use super::*;
 
@@ -246,9 +238,9 @@ mod tests {
         it
     }
 
-    /// The plan if all objects that left Git have the same fate.
-    fn planned(it: &Kustomization, rendered: &[InventoryEntry], fate: &Fate) -> Pruned {
-        let departed = left_git(it, rendered).into_iter().map(|it| (it, fate.clone())).collect();
+    /// The plan if all objects that left Git have the same step.
+    fn planned(it: &Kustomization, rendered: &[InventoryEntry], step: &Step) -> Pruned {
+        let departed = left_git(it, rendered).into_iter().map(|it| (it, step.clone())).collect();
         at_gate(it, rendered, plan(it, rendered, departed), false)
     }
 
@@ -286,9 +278,9 @@ mod tests {
 
     #[test]
     fn objects_that_left_git_are_deleted_unless_the_render_is_empty() {
-        let pruned = planned(&owning(3), &entries_of(0..2), &Fate::Deleted);
+        let pruned = planned(&owning(3), &entries_of(0..2), &Step::Delete);
         assert_eq!((pruned.delete, pruned.keep), (entries_of(2..3), entries_of(0..2)));
-        let empty = planned(&owning(3), &[], &Fate::Deleted);
+        let empty = planned(&owning(3), &[], &Step::Delete);
         assert_eq!((empty.delete.len(), empty.keep.len()), (0, 3));
         assert!(empty.held.unwrap().starts_with("the render is empty, so nothing is pruned"));
         let mut keeping = owning(3);
@@ -299,10 +291,10 @@ mod tests {
     #[test]
     fn exact_approval_covers_no_other_deletions() {
         let mut it = owning(20);
-        let held = planned(&it, &entries_of(0..5), &Fate::Deleted).held_ids;
+        let held = planned(&it, &entries_of(0..5), &Step::Delete).held_ids;
         it.metadata.annotations.insert(APPROVE_DELETIONS.into(), approval_of(&held));
-        assert_eq!(planned(&it, &entries_of(0..5), &Fate::Deleted).delete.len(), 15);
-        assert_eq!(planned(&it, &entries_of(0..4), &Fate::Deleted).delete.len(), 0);
+        assert_eq!(planned(&it, &entries_of(0..5), &Step::Delete).delete.len(), 15);
+        assert_eq!(planned(&it, &entries_of(0..4), &Step::Delete).delete.len(), 0);
     }
 
     #[test]
@@ -310,7 +302,7 @@ mod tests {
         let mut it = owning(3);
         it.metadata.annotations.insert(APPROVE_DELETIONS.into(), "true".into());
         let hand_over = vec![(entries_of(3..4).remove(0), key("two"))];
-        let planned = planned(&it, &entries_of(0..1), &Fate::Deleted);
+        let planned = planned(&it, &entries_of(0..1), &Step::Delete);
         let kept = forbid(Pruned { hand_over, ..planned }, "may not".into());
         assert_eq!((kept.keep, kept.forbidden), (entries_of(0..4), Some("may not".into())));
         assert!(kept.delete.is_empty() && kept.hand_over.is_empty() && !kept.used_approval);
@@ -319,7 +311,7 @@ mod tests {
     #[test]
     fn mass_deletion_waits_for_approval() {
         let mut it = owning(20);
-        let planned = |it: &Kustomization, range| planned(it, &entries_of(range), &Fate::Deleted);
+        let planned = |it: &Kustomization, range| planned(it, &entries_of(range), &Step::Delete);
         assert!(planned(&it, 0..5).held.is_some());
         it.metadata.annotations.insert(APPROVE_DELETIONS.into(), "true".into());
         let pruned = planned(&it, 0..5);
@@ -331,55 +323,16 @@ mod tests {
 
     #[test]
     fn moved_and_kept_objects_are_no_mass_deletion() {
-        let moved = planned(&owning(20), &[], &Fate::HandedOver(key("two")));
+        let moved = planned(&owning(20), &[], &Step::HandOver(key("two")));
         assert_eq!((moved.hand_over.len(), moved.held, moved.keep.len()), (20, None, 0));
-        let pruned = planned(&owning(20), &entries_of(0..1), &Fate::Ignored);
+        let pruned = planned(&owning(20), &entries_of(0..1), &Step::Forget);
         assert_eq!(pruned, Pruned { keep: entries_of(0..1), ..Pruned::default() });
     }
 
     #[test]
-    fn objects_stay_owned_while_another_kustomization_cannot_be_built() {
-        let waiting = planned(&owning(3), &entries_of(0..1), &Fate::Waits(key("two")));
+    fn objects_stay_owned_while_they_wait_for_another_owner() {
+        let waiting = planned(&owning(3), &entries_of(0..1), &Step::Wait(key("two")));
         assert_eq!((waiting.keep, waiting.waits_for), (entries_of(0..3), Some(key("two"))));
-    }
-
-    #[track_caller]
-    fn check(metadata: &Value, elsewhere: &Elsewhere, want: &Fate) {
-        let mut live = json!({"kind": "ConfigMap", "metadata": metadata});
-        live["metadata"]["name"] = "web".into();
-        assert_eq!(fate("shop_web__ConfigMap", Some(&live), &key("one"), elsewhere), *want);
-    }
-
-    #[test]
-    fn only_the_owner_deletes_an_object_and_hands_it_over_if_another_has_it() {
-        let labels = |name: &str| {
-            json!({"labels": {"kustomize.toolkit.fluxcd.io/name": name,
-                "kustomize.toolkit.fluxcd.io/namespace": "infra"}})
-        };
-        let nowhere = Elsewhere::default();
-        check(&labels("one"), &nowhere, &Fate::Deleted);
-        check(&labels("two"), &nowhere, &Fate::Ignored);
-        check(&json!({}), &nowhere, &Fate::Ignored);
-        let mut protected = labels("one");
-        protected["annotations"] = json!({"kustomize.toolkit.fluxcd.io/prune": "Disabled"});
-        check(&protected, &nowhere, &Fate::Ignored);
-        let found = [("shop_web__ConfigMap".to_owned(), key("two"))].into();
-        let moved = Elsewhere { found, unknown: Some(key("three")), ..Elsewhere::default() };
-        check(&labels("one"), &moved, &Fate::HandedOver(key("two")));
-        let unknown = Elsewhere { unknown: Some(key("three")), ..Elsewhere::default() };
-        check(&labels("one"), &unknown, &Fate::Waits(key("three")));
-        assert_eq!(fate("shop_web__ConfigMap", None, &key("one"), &unknown), Fate::Ignored);
-    }
-
-    #[test]
-    fn object_of_a_release_is_still_handed_over_to_a_kustomization() {
-        let id = || "shop_web__ConfigMap".to_owned();
-        let mine = json!({"labels": {"kustomize.toolkit.fluxcd.io/name": "one",
-            "kustomize.toolkit.fluxcd.io/namespace": "infra"}});
-        let mut elsewhere = Elsewhere { released: [id()].into(), ..Elsewhere::default() };
-        check(&mine, &elsewhere, &Fate::Ignored);
-        elsewhere.found.insert(id(), key("two"));
-        check(&mine, &elsewhere, &Fate::HandedOver(key("two")));
     }
 
     #[test]

@@ -21,7 +21,7 @@ use super::{
 use crate::{
     context::Fleet,
     destination::Destination,
-    instances::leaving::yields,
+    leaving::yields,
     rules::{
         ownership::{check_on_cluster, conflict, fingerprint, overwrites, release_of, reserve},
         sharers::{self, Change},

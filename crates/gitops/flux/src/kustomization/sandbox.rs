@@ -18,7 +18,8 @@ use super::{
 };
 use crate::{
     destination::{Destination, Place},
-    instances::{children, is_parent},
+    instances::children,
+    parents::is_parent,
 };
 
 /// The reason why a Kustomization would not apply or prune everything.

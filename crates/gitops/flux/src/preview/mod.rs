@@ -4,10 +4,11 @@
 //! cannot make a plan print a secret, and values that only a cluster has cause no difference.
 //!
 //! Reading order: `side` expands the instances of one version, `releases` renders charts, and this
-//! file pairs the results. `commits` lists the commits between two revisions of a rollout. `recovery`
+//! file pairs the results, with `fates` for those that stay. `commits` lists the commits between two revisions of a rollout. `recovery`
 //! compares the hub's version with the clusters instead, with `removals` for the deletions.
 
 mod commits;
+mod fates;
 mod recovery;
 mod releases;
 mod removals;
@@ -22,18 +23,21 @@ use std::{
 
 use kogge_api::{
     ObjectMeta,
-    flux::{HelmRelease, Instance},
+    flux::HelmRelease,
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE},
 };
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
-use kogge_sync::strip::strip;
+use kogge_owners::lineage::key_on;
+use kogge_sync::{
+    data::may_be_data,
+    removal::{Cause, Fate, Removal},
+    strip::strip,
+};
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
-pub use self::commits::{Log, logs};
-pub use self::recovery::after_recovery;
 use self::{
     releases::{Renderer, hidden_values, reinstall},
     side::{Expanded, Owner, Side},
@@ -41,12 +45,15 @@ use self::{
 use crate::{
     artifacts::git::Git,
     context::{Context, Versions},
-    destination::Place,
-    instances::{is_parent, is_taken_over, key_on},
+    destination::{HELM_MANAGER, Place},
+    instances::is_taken_over,
     kustomization::{Obstacle, restore},
-    release::outlives_reinstall,
+    parents::is_parent,
     release::source_of,
 };
+
+pub use self::commits::{Log, logs};
+pub use self::recovery::after_recovery;
 
 /// A plan has a minute, and needs a part of it for its templates.
 const TIME: Duration = Duration::from_secs(40);
@@ -130,7 +137,7 @@ impl Preview {
             if versions == Versions::Staged {
                 self.obstacles.extend(generators(&new));
             }
-            self.add_cluster([old, new], given_up, &mut renderer).await;
+            self.add_cluster([old, new], cluster, given_up, &mut renderer).await;
         }
         self.add_suspensions(&sides[1].hub);
     }
@@ -187,6 +194,17 @@ impl Preview {
         for (_, [old, new]) in &mut self.releases {
             old.retain(|key, _| new.contains_key(key) || !planned.contains(key));
         }
+        for (owner, key, fate) in
+            fates::for_fleet(sides.each_ref().map(|it| &*it.hub), &mut self.releases)
+        {
+            let origin = Origin { owner: owner.clone(), root: owner, cluster: String::new() };
+            self.add_warning(&origin, &key, &fate);
+        }
+    }
+
+    fn add_warning(&mut self, origin: &Origin, key: &ObjectKey, fate: &Fate) {
+        self.obstacles
+            .extend(fates::warning(key, fate).map(|it| (origin.clone(), Obstacle::Waits(it))));
     }
 
     /// Records the deletions of an uninstall. Returns the old objects that outlive it, and the new ones.
@@ -199,10 +217,16 @@ impl Preview {
     ) -> Result<[Objects; 2], Obstacle> {
         let [mut before, _] = renderer.render([old, None], both, &origin.cluster).await?;
         let [_, after] = renderer.render([None, new], both, &origin.cluster).await?;
-        let release = new.and_then(|it| HelmRelease::deserialize(it).ok()).unwrap_or_default();
-        let goes = |_: &ObjectKey, it: &mut Value| {
-            !outlives_reinstall(&release, it) && !is_kept(it, origin, both.each_ref())
-        };
+        let all: Vec<&Value> = before.values().collect();
+        let removal = Removal { cause: Cause::Reinstall, ..Removal::default() };
+        let decided = fates::fates(renderer.hubs()[0], &removal, &all, &all);
+        for (key, fate) in decided.iter().filter(|(key, _)| !after.contains_key(key)) {
+            self.add_warning(origin, key, fate);
+        }
+        let is_left =
+            |key: &ObjectKey| matches!(decided[key], Fate::Left(_)) && !after.contains_key(key);
+        before.retain(|key, _| !is_left(key));
+        let goes = |key: &ObjectKey, _: &mut Value| fates::deletes(&decided[key]);
         for (key, deleted) in before.extract_if(.., goes) {
             let versions = [Some(deleted), None];
             self.differences.push(Difference { origin: origin.clone(), key, versions });
@@ -214,6 +238,7 @@ impl Preview {
     async fn add_cluster(
         &mut self,
         mut both: [Expanded; 2],
+        cluster: &str,
         mut given_up: Vec<Origin>,
         renderer: &mut Renderer<'_>,
     ) {
@@ -249,13 +274,14 @@ impl Preview {
                 }
             }
         }
+        let decided = fates::on_cluster(renderer.hubs(), cluster, &both);
         let [mut old, mut new] = both;
         given_up.retain(|Origin { root, .. }| {
             let own: Vec<_> =
                 old.objects.iter().filter(|(_, (origin, _))| origin.root == *root).collect();
             let left =
                 own.iter().map(|&(key, _)| key.clone()).filter(|it| !new.objects.contains_key(it));
-            !is_taken_over(&left.collect::<Vec<_>>(), own.len())
+            !is_taken_over(&left.collect::<Vec<_>>(), own.len(), may_be_data)
         });
         let stays = |it: &Origin| (it.clone(), Obstacle::Waits(STAYS.to_owned()));
         self.obstacles.extend(given_up.iter().map(stays));
@@ -268,7 +294,13 @@ impl Preview {
             let Some(origin) = origins().next_back().cloned() else { continue };
             let is_unknown = origins().any(|it| unknown.contains(&it.owner));
             let versions = [before, after].map(|it| it.map(|(_, manifest)| manifest));
-            let stays = matches!(&versions, [Some(it), None] if given_up.iter().any(|it| it.root == origin.root) || is_kept(it, &origin, [&new, &old]));
+            let keeps_all =
+                given_up.iter().any(|it| it.root == origin.root) || !prunes(&origin, [&new, &old]);
+            let fate = decided.get(&key);
+            if let Some(fate) = fate.filter(|_| !is_unknown && !keeps_all) {
+                self.add_warning(&origin, &key, fate);
+            }
+            let stays = fate.is_some_and(|fate| keeps_all || !fates::deletes(fate));
             if !is_unknown && !stays && versions[0] != versions[1] {
                 self.differences.push(Difference { origin, key, versions });
             }
@@ -299,18 +331,11 @@ fn news(failures: [Option<Obstacle>; 2], versions: Versions) -> Option<Obstacle>
     }
 }
 
-/// Whether an object stays on its cluster when its owner no longer has it.
-fn is_kept(object: &Value, origin: &Origin, sides: [&Expanded; 2]) -> bool {
-    let name = Instance::name_on_hub(&origin.owner.name, &origin.cluster);
-    let key = ObjectKey { name, ..origin.owner.clone() };
-    let keeps_all =
-        |it: &Owner| !HELM_RELEASE.matches(&key) && it.manifest["spec"]["prune"] != true;
-    let has = |name, value| {
-        [object::label(object, name), object::annotation(object, name)].contains(&Some(value))
-    };
-    sides.iter().find_map(|it| it.owners.get(&key)).is_some_and(keeps_all)
-        || has("helm.sh/resource-policy", "keep")
-        || has("kustomize.toolkit.fluxcd.io/prune", "disabled")
+/// Whether an owner deletes any object that it no longer has.
+fn prunes(origin: &Origin, sides: [&Expanded; 2]) -> bool {
+    let key = key_on(&origin.cluster, &origin.owner);
+    let owner = sides.iter().find_map(|side| side.owners.get(&key));
+    HELM_RELEASE.matches(&key) || owner.is_none_or(|it| it.manifest["spec"]["prune"] == true)
 }
 
 /// Writes the changes of a release to a hub's copy, with the release's rights. Fields that the change
@@ -330,19 +355,18 @@ pub async fn apply(
         let mut planned = manifest.clone();
         let live = hub.cache.value(key);
         if !new.contains_key(key) {
-            if live.is_some_and(|it| {
-                object::annotation(&it, "helm.sh/resource-policy") != Some("keep")
-            }) {
+            if live.is_some_and(|it| !kogge_sync::removal::is_protected(&it)) {
                 client
                     .delete(&resource, &key.namespace, &key.name, &DeleteOptions::default())
                     .await?;
             }
             continue;
         }
+        kogge_sync::write::prepare_template(&mut planned, live.as_ref(), HELM_MANAGER);
         if let Some((before, live)) = old.get(key).zip(live) {
             restore(&mut planned, before, &strip(live));
         }
-        let options = Apply { manager: "helm", force: true, dry_run: false };
+        let options = Apply { manager: HELM_MANAGER, force: true, dry_run: false };
         hub.revisions.reached(&client.apply(&resource, &planned, options).await?).await;
     }
     Ok(())

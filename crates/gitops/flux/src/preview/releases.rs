@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     artifacts::sources::{SourceFiles, pinned},
-    context::Versions,
+    context::{Context, Versions},
     destination::cloud,
     kustomization::Obstacle,
     programs,
@@ -70,6 +70,11 @@ pub(super) struct Renderer<'a> {
 impl<'a> Renderer<'a> {
     pub fn new(sides: &'a [Side; 2], versions: Versions) -> Self {
         Self { sides, versions, program: None, known: BTreeMap::new() }
+    }
+
+    /// The hub and its changed copy.
+    pub fn hubs(&self) -> [&'a Context; 2] {
+        self.sides.each_ref().map(|side| &*side.hub)
     }
 
     /// Returns no objects for equal inputs. `cluster` is empty for a release of the fleet.
@@ -200,13 +205,8 @@ pub(super) fn reinstall(versions: [Option<&Value>; 2]) -> Option<Obstacle> {
     } else {
         return None;
     };
-    let objects = if new.spec.install.disable_take_ownership {
-        "all its objects"
-    } else {
-        "all its objects without data"
-    };
     Some(Obstacle::Waits(format!(
-        "the release is uninstalled and installed again, since {cause}; that deletes {objects} for a moment"
+        "the release is uninstalled and installed again, since {cause}; that deletes all its objects without data for a moment"
     )))
 }
 

@@ -7,7 +7,11 @@ use kogge_api::{
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
 use kogge_model::{ObjectKey, object};
-use kogge_owners::lineage::{inventory, key_on, parent_of};
+use kogge_owners::{
+    lineage::{inventory, key_on, parent_of},
+    owner::{Owner, is_owner},
+};
+use kogge_sync::removal::is_protected;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -113,7 +117,7 @@ impl Removals {
 fn is_uninstalled(live: &Value) -> bool {
     let is_rendered = !ObjectKey::of(live).is_definition()
         || object::annotation(live, "meta.helm.sh/release-name").is_some();
-    is_rendered && object::annotation(live, "helm.sh/resource-policy") != Some("keep")
+    is_rendered && !is_protected(live)
 }
 
 fn origin_of_root(instance: &Value) -> Option<Origin> {
@@ -124,11 +128,14 @@ fn origin_of_root(instance: &Value) -> Option<Origin> {
 /// Returns `None` unless the deletion of `owner` takes its objects along.
 async fn open_for_removal(hub: &Shared, owner: &Value) -> Result<Option<Destination>, String> {
     let key = ObjectKey::of(owner);
-    if HELM_RELEASE.matches(&key) && !keeps_objects(hub, owner) {
+    if !is_owner(&key) || keeps_objects(hub, &Owner::of(owner.clone())) {
+        return Ok(None);
+    }
+    if HELM_RELEASE.matches(&key) {
         let release = with_defaults(owner)?;
         return Ok(Some(Destination::open_to_read(hub, (&release).into()).await));
     }
-    if KUSTOMIZATION.matches(&key) && !keeps_objects(hub, owner) {
+    if KUSTOMIZATION.matches(&key) {
         let kustomization = Kustomization::deserialize(owner).map_err(|it| it.to_string())?;
         if deletes_objects(&kustomization.spec) {
             return Ok(Some(Destination::open_to_read(hub, (&kustomization).into()).await));

@@ -16,8 +16,9 @@ use crate::{
     artifacts::git::Git,
     charts::Charts,
     context::{Shared, Versions},
-    instances::{Parents, is_parent},
+    instances::Parents,
     kustomization::{KustomizationController, Obstacle},
+    parents::is_parent,
     source,
 };
 
@@ -37,7 +38,7 @@ pub(super) struct Owner {
     pub manifest: Value,
     pub origin: Origin,
     /// The instances through which the root has written this one.
-    writers: Vec<ObjectKey>,
+    pub writers: Vec<ObjectKey>,
     pub failure: Option<Obstacle>,
     /// Its policy selects no cluster, so it stays only while no other owner has its objects.
     pub is_given_up: bool,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kogge_api::reason;
+use kogge_api::{flux::RequestCause, reason};
 use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{
     destination::{Admitted, Destination},
-    removal::is_approved,
+    removal::request,
     rules::{HealthRules, Observed},
 };
 
@@ -55,6 +55,18 @@ impl ReleaseController {
         if plan.action.is_some_and(|it| it != Action::Test && it != Action::CorrectDrift) {
             let withdrawn = admitted.withdraw(&subject.key).await;
             withdrawn.map_err(|it| Obstacle::new(reason::CLUSTER_NOT_REACHABLE, it.chain()))?;
+        }
+        if let Some(
+            action @ (Action::Install | Action::Upgrade | Action::TakeOver | Action::Uninstall),
+        ) = plan.action
+        {
+            let owner = subject.owner();
+            let mut request = request::of(&self.hub, &owner);
+            if !owner.is_deleting() && (!owner.has_run() || action == Action::Uninstall) {
+                request.cause = RequestCause::NewRelease;
+            }
+            plan.status.open_request = Some(request);
+            subject.it.status.open_request.clone_from(&plan.status.open_request);
         }
         if matches!(plan.action, Some(Action::Uninstall | Action::UninstallFailed)) {
             children::write(subject, &Carried::default(), &mut plan.status).await?;
@@ -111,11 +123,12 @@ impl ReleaseController {
         };
         let request = kogge_apiserver::request_id::generate();
         tracing::info!(target: "kogge_hub::controllers::release::act", object = %subject.key, request = &*request, "queued a run of helm");
-        let keeper = Keeper::new(subject, done.action, self.renders.clone());
-        let keeps_objects = keeper.keeps_any(storage.latest.as_ref()).await;
+        let keeper =
+            Keeper::new(subject, done.action, self.renders.clone(), storage.latest.as_ref()).await;
+        let keeps_objects = keeper.keeps_any().await;
         let mut release = subject.it.clone();
         // Helm would wait for the end of the objects that stay.
-        release.spec.uninstall.disable_wait |= keeps_objects || is_approved(&subject.object);
+        release.spec.uninstall.disable_wait |= keeps_objects || subject.is_approved();
         let job = Job {
             release,
             is_shared: keeper.is_shared(),

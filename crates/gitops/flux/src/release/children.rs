@@ -20,7 +20,7 @@ use kogge_model::{
     },
 };
 use kogge_release::{Carried, Obstacle};
-use kogge_sync::inventory;
+use kogge_sync::{inventory, removal::is_protected};
 use serde_json::{Value, json};
 
 use super::{
@@ -29,8 +29,9 @@ use super::{
     status::entries,
 };
 use crate::{
-    instances::{children::make_instances, departed, leaving::yields},
-    removal::record_return,
+    instances::{children::make_instances, departed},
+    leaving::yields,
+    removal::{record_return, request},
     rules::ownership::release_of,
 };
 
@@ -39,10 +40,11 @@ pub(super) async fn prepare(
     subject: &Subject,
     carried: &Carried,
 ) -> Result<Vec<(Resource, Value)>, String> {
+    let Subject { key: me, it, to, .. } = subject;
+    to.hub.removals.await_name(me, None);
     if carried.objects.is_empty() {
         return Ok(Vec::new());
     }
-    let Subject { key: me, it, to, .. } = subject;
     let mut objects = carried.objects.clone();
     make_instances(
         &to.hub,
@@ -62,6 +64,7 @@ pub(super) async fn prepare(
                 || !is_own(subject, &live) && !is_free()
         };
         if to.is_foreign(&key) {
+            to.hub.removals.await_name(me, Some(key.clone()));
             let why = crate::removal::name_is_taken(&key);
             return Err(format!("{why}; remove it there or from the chart"));
         }
@@ -144,7 +147,7 @@ async fn delete(subject: &Subject, entry: &InventoryEntry) -> Result<(), Error> 
     let Some(live) = key.and_then(|it| to.value(&it)).filter(is_removable) else { return Ok(()) };
     let key = ObjectKey::of(&live);
     let resource = to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
-    if super::holds::is_kept(&live) {
+    if is_protected(&live) {
         // Without a writer, users can change it.
         let patch = json!({"metadata": {"labels": {HELM_RELEASE_NAME: null, HELM_RELEASE_NAMESPACE: null}}});
         return to
@@ -153,5 +156,6 @@ async fn delete(subject: &Subject, entry: &InventoryEntry) -> Result<(), Error> 
             .await
             .map(drop);
     }
+    request::pass_on(&to.hub, &subject.key, &request::of(&to.hub, &subject.owner()), &key);
     departed::delete(&to.hub, &key, false).await
 }

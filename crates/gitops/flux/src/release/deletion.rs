@@ -10,10 +10,7 @@ use crate::{destination::Place, removal};
 
 impl ReleaseController {
     pub(super) async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
-        let keeps_objects = removal::keeps_objects(&self.hub, &subject.object);
-        if !keeps_objects {
-            leftovers::await_heir(subject)?;
-        }
+        let keeps_objects = removal::keeps_objects(&self.hub, &subject.owner());
         if !keeps_objects && let Some(storage) = self.last_storage(subject).await? {
             let plan = self.decide(subject, None, &storage, &[]);
             let uninstalls = plan.action.is_some() || plan.wait.is_some();
@@ -22,11 +19,12 @@ impl ReleaseController {
             }
             succession::await_successor(subject, uninstalls)?;
             if uninstalls {
-                removal::check(&self.hub, &subject.object).map_err(windows::obstacle)?;
+                leftovers::await_others(subject, true).await?;
                 return self.apply(subject, plan, None, &storage).await;
             }
         }
         if !keeps_objects {
+            leftovers::await_others(subject, false).await?;
             let mut status = subject.it.status.clone();
             // After a failure the data only stays, so that holds no removal.
             let _ = leftovers::sweep(subject, &mut status).await;
@@ -75,9 +73,7 @@ impl ReleaseController {
         if started.metadata.deletion_timestamp.is_none() {
             return Ok(());
         }
-        if removal::is_approved(&subject.object)
-            && !started.metadata.annotations.contains_key(APPROVE_DELETIONS)
-        {
+        if subject.is_approved() && !started.metadata.annotations.contains_key(APPROVE_DELETIONS) {
             self.runs.set_obstacle(&subject.key, None, true);
         }
         Ok(leftovers::await_end(subject).await?)

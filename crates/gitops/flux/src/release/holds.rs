@@ -1,5 +1,5 @@
-//! Holds an action that needs an approval: the changed labels of a cluster would delete data, or a
-//! definition leaves the chart while the cluster has objects of its kind.
+//! Holds an action that needs an approval: the changed labels of a cluster would delete a nested owner, or
+//! a definition leaves the chart while the cluster has objects of its kind.
 //!
 //! The deletions of an upgrade are known only after its render. The result is kept, so that Helm
 //! does not run again while the upgrade waits.
@@ -10,25 +10,22 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use kogge_api::{
-    flux::{Instance, InventoryEntry},
-    kind::HELM_RELEASE,
-    reason,
-};
+use kogge_api::{flux::InventoryEntry, kind::HELM_RELEASE, reason};
 use kogge_client::Error;
-use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
-use kogge_release::{Action, Carried, Obstacle, Plan, Stored, Wanted, helm::Guard};
-use kogge_sync::gate::{Deletion, Request};
+use kogge_model::{ObjectKey, locks, well_known::APPROVE_DELETIONS};
+use kogge_owners::owner::is_owner;
+use kogge_release::{Action, Carried, Obstacle, Stored, Wanted, helm::Guard};
+use kogge_sync::{
+    gate::{Deletion, Request, approval},
+    removal::{Candidate, Content, Fate, decide, is_protected},
+};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use super::{Subject, children, rivals, windows};
+use super::{Subject, children, keeper, rivals, windows};
 use crate::{
     destination::{Admitted, Place},
-    instances::{approval, labels, stages},
-    on_cluster, programs,
-    removal::{self, is_approved},
-    rules::ownership::named,
+    on_cluster, programs, removal, stages,
 };
 
 /// The findings of the renders since the start of the hub, by HelmRelease.
@@ -47,8 +44,8 @@ struct Found {
     is_stopped: bool,
     /// The objects that the last render has dropped, without the namespace of the release.
     deleted: Vec<ObjectKey>,
-    /// The last render is one of an instance, and adds no workload.
-    lets_objects_wait: bool,
+    /// The last render has a new workload.
+    adds_workloads: bool,
     /// The objects that the last run has left in place for now.
     left: Vec<InventoryEntry>,
     /// The digests of the objects of Flux's kinds.
@@ -68,7 +65,7 @@ impl Renders {
         let subject = subject.clone();
         let wanted = wanted.clone();
         let may_install_flux = may_install_flux(&subject, before);
-        let before = before.filter(|_| subject.to.is_remote()).map(removable).unwrap_or_default();
+        let before = before.map(removable).unwrap_or_default();
         let runtime = Handle::current();
         Arc::new(move |rendered, hooks| {
             let Subject { key, it: release, to, .. } = &subject;
@@ -94,9 +91,7 @@ impl Renders {
                     Some((wanted.clone(), deleted));
                 return Err(obstacle.message);
             }
-            let lets_objects_wait = Instance::of_metadata(&release.metadata).is_some()
-                && removal::lets_objects_wait(kept.difference(&before));
-            this.record_render(key, deleted, lets_objects_wait);
+            this.record_render(key, deleted, removal::adds_workloads(kept.difference(&before)));
             let is_child = |it: &Value| to.is_child(&ObjectKey::of(it));
             let (flux, mut objects): (_, Vec<_>) = rendered.into_iter().partition(is_child);
             let carried = Carried::new(flux, release.target_namespace());
@@ -123,15 +118,15 @@ impl Renders {
         })
     }
 
-    fn record_render(&self, key: &ObjectKey, deleted: Vec<ObjectKey>, lets_objects_wait: bool) {
+    fn record_render(&self, key: &ObjectKey, deleted: Vec<ObjectKey>, adds_workloads: bool) {
         let mut all = locks::lock(&self.0);
         let found = all.entry(key.clone()).or_default();
         found.deleted = deleted;
-        found.lets_objects_wait = lets_objects_wait;
+        found.adds_workloads = adds_workloads;
     }
 
-    pub fn lets_objects_wait(&self, key: &ObjectKey) -> bool {
-        locks::lock(&self.0).get(key).is_some_and(|it| it.lets_objects_wait)
+    pub fn adds_workloads(&self, key: &ObjectKey) -> bool {
+        locks::lock(&self.0).get(key).is_some_and(|it| it.adds_workloads)
     }
 
     /// The wait for a namespace that only the last render has shown.
@@ -169,7 +164,7 @@ impl Renders {
     ) -> Option<Obstacle> {
         match action {
             Action::Uninstall | Action::UninstallFailed => {
-                hold(subject, removable(stored).into_iter().collect(), None)
+                hold(subject, &Vec::from_iter(removable(stored)), None)
             }
             Action::Upgrade => {
                 let held = locks::lock(&self.0).get(&subject.key)?.held.clone();
@@ -242,15 +237,10 @@ fn may_install_flux(subject: &Subject, stored: Option<&Stored>) -> bool {
         || stored.filter(|it| it.status != "uninstalled").is_some_and(has_flux)
 }
 
-/// Removes an approval that is used or not needed. With `may_end`, a settled release ends the guard.
-pub(super) async fn record(subject: &Subject, plan: &mut Plan, may_end: bool) -> Result<(), Error> {
+/// Removes an approval, which the present run uses or does not need.
+pub(super) async fn remove_approval(subject: &Subject) -> Result<(), Error> {
     let Subject { key, to, .. } = subject;
-    let is_settled = plan.is_settled();
-    if let Some(labels) = plan.status.cluster_labels.as_mut().filter(|_| is_settled && may_end) {
-        labels.changed_at = None;
-    }
-    let is_unguarded = plan.status.cluster_labels.as_ref().is_none_or(|it| it.changed_at.is_none());
-    if is_approved(&subject.object) && (is_settled || is_unguarded) {
+    if subject.is_approved() {
         let gone = json!({"metadata": {"annotations": {APPROVE_DELETIONS: null}}});
         let resource = HELM_RELEASE.resource();
         to.hub.client.merge(&resource, &key.namespace, &key.name, None, &gone).await?;
@@ -266,33 +256,41 @@ async fn hold_upgrade(subject: &Subject, deleted: Vec<ObjectKey>) -> Option<Obst
     let kept = child.zip(stages::reason_to_keep(&subject.it.metadata));
     let content =
         content.or(kept.map(|(key, why)| format!("the chart no longer has {key}, but {why}")));
-    hold(subject, deleted, content)
+    hold(subject, &deleted, content)
 }
 
-fn hold(subject: &Subject, keys: Vec<ObjectKey>, content: Option<String>) -> Option<Obstacle> {
-    let Subject { key, it: release, to, object: stored, predecessor, .. } = subject;
-    let takeover =
-        predecessor.as_ref().map(|it| format!("it takes the release over from {}", named(it)));
+fn hold(subject: &Subject, keys: &[ObjectKey], content: Option<String>) -> Option<Obstacle> {
+    let Subject { key: me, to, .. } = subject;
+    let candidate = |key: &ObjectKey| {
+        let mut candidate = Candidate::of_key(key);
+        if to.is_child(key) && is_owner(key) {
+            candidate.content = Content::Owner;
+        }
+        candidate
+    };
+    let candidates: Vec<Candidate> = keys.iter().map(candidate).collect();
+    // Most upgrades delete nothing, and need no look at the other owners.
+    let fates =
+        if keys.is_empty() { Vec::new() } else { decide(&keeper::observe(subject), &candidates) };
+    let unasked = keys.iter().zip(fates).find_map(|(key, fate)| match fate {
+        Fate::NeedsApproval(doubt) => {
+            Some(format!("{doubt}, and the next step would delete {key}"))
+        }
+        _ => None,
+    });
     let deletion = Deletion {
-        keys,
-        unasked: labels::unasked(&release.metadata, release.status.cluster_labels.as_ref())
-            .or(takeover),
+        unasked,
         content,
         excess: None,
-        is_approved: is_approved(stored),
-        advice: format!("to go on, run: {}", approval(key)),
+        is_approved: subject.is_approved(),
+        advice: format!("to go on, run: {}", approval(me)),
     };
     to.hold(deletion).map(windows::obstacle)
 }
 
-/// Whether Helm leaves an object that has left its chart.
-pub(super) fn is_kept(object: &Value) -> bool {
-    object::annotation(object, "helm.sh/resource-policy") == Some("keep")
-}
-
 fn removable(stored: &Stored) -> BTreeSet<ObjectKey> {
     let mut objects = [stored.objects(), Carried::of(stored).objects].concat();
-    objects.retain(|it| !is_kept(it));
+    objects.retain(|it| !is_protected(it));
     keys(&objects, &stored.namespace).collect()
 }
 

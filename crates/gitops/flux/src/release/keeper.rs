@@ -1,12 +1,10 @@
 //! Decides which objects stay although a run of Helm deletes them.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, OnceLock},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
-use kogge_api::{flux::HelmRelease, reason};
+use kogge_api::{condition::whole_seconds, reason};
+use kogge_client::Error;
 use kogge_engine::events::Event;
 use kogge_model::{
     ObjectKey, object,
@@ -14,65 +12,71 @@ use kogge_model::{
 };
 use kogge_release::{Action, Stored, Target, helm::Shared};
 use kogge_sync::{
-    gate::{holds_data, may_have_data},
     inventory::Id,
+    removal::{Cause, Fate, Removal, is_protected},
 };
 use serde_json::Value;
+use tokio::sync::OnceCell;
 
-use super::{
-    Subject,
-    holds::{Renders, is_kept},
-    leftovers,
-    objects::entry,
-    rivals,
-};
+use super::{Subject, holds::Renders, objects::entry, rivals};
 use crate::{
-    instances::stages,
-    removal::is_approved,
+    removal::{self, request},
     rules::ownership::{named, release_of},
 };
+
+pub(super) type Fates = BTreeMap<ObjectKey, Fate>;
 
 pub(super) struct Keeper {
     subject: Subject,
     action: Action,
     renders: Renders,
+    /// The objects of the revision that the run replaces.
+    before: Vec<ObjectKey>,
     started: Timestamp,
-    /// It is read at the first deletion, since that needs all releases.
-    others: OnceLock<BTreeSet<String>>,
+    /// They are decided at the first deletion, which may come long after the start.
+    fates: OnceCell<Fates>,
 }
 
 /// The reason why an object stays.
 enum Stays {
     ForGood,
-    /// It stays only for now. The text is for an Event.
-    Left(String),
+    /// The release decides about it again after the run. The text is for an Event.
+    ForNow(String),
 }
 
 impl Keeper {
-    pub fn new(subject: &Subject, action: Action, renders: Renders) -> Arc<Self> {
+    pub async fn new(
+        subject: &Subject,
+        action: Action,
+        renders: Renders,
+        stored: Option<&Stored>,
+    ) -> Arc<Self> {
+        let mut before = Vec::new();
+        if let Some(stored) = stored {
+            let located = rivals::located(&subject.to, stored.objects(), &stored.namespace).await;
+            before.extend(located.into_keys());
+        }
         let started = (subject.to.hub.now)();
-        Arc::new(Self {
-            subject: subject.clone(),
-            action,
-            renders,
-            started,
-            others: OnceLock::new(),
-        })
+        let subject = subject.clone();
+        Arc::new(Self { subject, action, renders, before, started, fates: OnceCell::new() })
     }
 
     fn is_uninstall(&self) -> bool {
         matches!(self.action, Action::Uninstall | Action::UninstallFailed)
     }
 
-    /// Whether an uninstall leaves an object of this revision in place.
-    pub async fn keeps_any(&self, stored: Option<&Stored>) -> bool {
-        let Some(stored) = stored.filter(|_| self.is_uninstall()) else { return false };
-        let to = &self.subject.to;
-        let own = rivals::located(to, stored.objects(), &stored.namespace).await;
+    /// Whether an uninstall leaves an object in place.
+    pub async fn keeps_any(&self) -> bool {
+        if !self.is_uninstall() {
+            return false;
+        }
         // Helm meets the same error, and reports it.
-        let _ = to.load(own.keys().cloned().collect()).await;
-        for (key, manifest) in own {
-            if self.stays(&to.value(&key).unwrap_or(manifest)).await.is_some() {
+        let fates = self.decide().await.unwrap_or_default();
+        for live in self.before.iter().filter_map(|key| self.subject.to.value(key)) {
+            let fate = fates.get(&ObjectKey::of(&live));
+            if !fate.is_some_and(|fate| self.deletes(fate))
+                || self.reason_to_keep(&live, &fates).await.is_some()
+            {
                 return true;
             }
         }
@@ -83,8 +87,11 @@ impl Keeper {
         Arc::new(move |live| {
             let this = self.clone();
             Box::pin(async move {
-                let stays = this.stays(&live).await;
-                if let Some(Stays::Left(why)) = &stays {
+                let stays = this.stays(&live).await.unwrap_or_else(|error| {
+                    let key = ObjectKey::of(&live);
+                    Some(Stays::ForNow(format!("{key} is kept: {}", error.chain())))
+                });
+                if let Some(Stays::ForNow(why)) = &stays {
                     let Subject { key, to, object: release, .. } = &this.subject;
                     to.hub.events.record(Event::about(release, false, reason::KEPT, why.clone()));
                     this.renders.leave(key, entry(&live));
@@ -94,100 +101,114 @@ impl Keeper {
         })
     }
 
-    async fn stays(&self, live: &Value) -> Option<Stays> {
-        let Subject { key: me, to, object: release, .. } = &self.subject;
+    /// The fates of all objects that the run may delete.
+    async fn decide(&self) -> Result<Fates, Error> {
+        let Subject { key: me, it: release, .. } = &self.subject;
+        let mut facts = observe(&self.subject);
+        let mut keys = self.before.clone();
+        match self.action {
+            Action::Rollback(_) | Action::UninstallFailed => facts.cause = Cause::Remediation,
+            Action::Uninstall if release.metadata.deletion_timestamp.is_none() => {
+                facts.cause = Cause::Reinstall;
+            }
+            Action::Upgrade => {
+                facts.adds_workloads = self.renders.adds_workloads(me);
+                keys.retain(|key| self.renders.deletes(me, key));
+            }
+            _ => {}
+        }
+        let failed = release.status.history.first().map(|revision| revision.last_deployed);
+        fates(&self.subject, &facts, keys, failed).await
+    }
+
+    async fn stays(&self, live: &Value) -> Result<Option<Stays>, Error> {
+        let Subject { to, object: release, .. } = &self.subject;
         let key = ObjectKey::of(live);
         // Helm deletes hooks and old revisions in most runs, and they are in no inventory.
-        let is_listed = !is_hook_or_revision(live);
-        if is_listed && self.stays_for_good(live) {
-            return Some(Stays::ForGood);
+        if is_hook_or_revision(live) {
+            return Ok(self.reason_to_keep(live, &Fates::new()).await.map(Stays::ForNow));
         }
-        if is_listed && self.stays_for_next_install(live) {
-            return Some(Stays::Left(format!("{key} is kept for the next install of the release")));
+        let decided = self.fates.get_or_try_init(|| self.decide()).await?;
+        let mut fate = decided.get(&key).cloned();
+        if fate.is_none() {
+            // `cleanupOnFail` deletes the objects that a failed upgrade has added, or taken over.
+            let facts = Removal { cause: Cause::Remediation, ..Removal::default() };
+            let started = Some(whole_seconds(self.started));
+            fate = fates(&self.subject, &facts, vec![key.clone()], started).await?.remove(&key);
         }
-        if is_listed
-            && self.action == Action::Upgrade
-            && let Some(why) = stages::reason_to_keep(&self.subject.it.metadata)
-        {
-            return Some(Stays::Left(format!("{key} is kept: {why}")));
-        }
-        let is_container = key.is_namespace() || key.is_definition();
-        let may_wait = || !is_container && self.renders.lets_objects_wait(me);
-        if is_listed && self.action == Action::Upgrade && (holds_data(&key) || may_wait()) {
-            return self.moves(&key, live);
-        }
-        if key.is_definition() && !self.is_uninstall() && is_approved(release) {
-            return None;
-        }
-        to.reason_to_keep(&key, &|it| self.goes(it)).await.map(Stays::Left)
+        let is_approved_definition =
+            key.is_definition() && !self.is_uninstall() && self.subject.is_approved();
+        Ok(match fate {
+            None | Some(Fate::Protected | Fate::PassesOn) => Some(Stays::ForGood),
+            Some(Fate::Left(doubt)) => {
+                removal::leave(to, release, live, &doubt).await?;
+                Some(Stays::ForGood)
+            }
+            Some(Fate::Kept(keeper)) => Some(Stays::ForNow(removal::why_kept(&key, &keeper))),
+            _ if is_approved_definition => None,
+            Some(Fate::Waits(other)) => {
+                Some(Stays::ForNow(format!("{key} is kept until {} has run", named(&other))))
+            }
+            Some(fate) if !self.deletes(&fate) => {
+                Some(Stays::ForNow(format!("{key} is kept until an approval")))
+            }
+            Some(_) => self.reason_to_keep(live, decided).await.map(Stays::ForNow),
+        })
     }
 
-    fn stays_for_good(&self, live: &Value) -> bool {
-        let Subject { key: me, to, .. } = &self.subject;
-        let key = ObjectKey::of(live);
-        let others = || self.others.get_or_init(|| rivals::objects_of_others(to, me));
-        // Flux on the cluster has installed a child, and would act on its deletion.
-        to.is_copy(live)
-            || to.is_child(&key)
-            || others().contains(&Id::of(live).to_string())
-            || holds_data(&key) && self.is_older_than_failure(live)
+    fn deletes(&self, fate: &Fate) -> bool {
+        *fate == Fate::Deleted
+            || matches!(fate, Fate::NeedsApproval(_)) && self.subject.is_approved()
     }
 
-    /// Whether this run makes room for a release with another name or chart, which may take the data over.
-    fn stays_for_next_install(&self, live: &Value) -> bool {
-        let release = &self.subject.it;
-        self.action == Action::Uninstall
-            && release.metadata.deletion_timestamp.is_none()
-            && outlives_reinstall(release, live)
+    /// The reason why a Namespace or a definition stays for its content.
+    async fn reason_to_keep(&self, live: &Value, fates: &Fates) -> Option<String> {
+        let goes = |content: &Value| self.is_uninstall() && self.goes(content, fates);
+        self.subject.to.reason_to_keep(&ObjectKey::of(live), &goes).await
     }
 
-    /// Whether this run remediates a failed revision, and the object is older than that. That revision may
-    /// have taken the object over from another owner.
-    fn is_older_than_failure(&self, live: &Value) -> bool {
-        let created: Option<Timestamp> =
-            object::text(live, "/metadata/creationTimestamp").parse().ok();
-        let failed = self.subject.it.status.history.first();
-        matches!(self.action, Action::Rollback(_) | Action::UninstallFailed)
-            && failed.is_none_or(|it| created < Some(it.last_deployed))
-    }
-
-    /// An object that has left the chart may be on its way to another owner, or may have arrived there.
-    fn moves(&self, key: &ObjectKey, live: &Value) -> Option<Stays> {
-        let Subject { key: me, to, .. } = &self.subject;
-        if let Some(heir) = leftovers::heir(&self.subject, self.started, holds_data(key)) {
-            return Some(Stays::Left(format!("{key} is kept until {} has run", named(&heir))));
+    /// Whether an uninstall deletes an object, maybe after its Namespace or its definition.
+    fn goes(&self, live: &Value, fates: &Fates) -> bool {
+        let Subject { key: me, to, it: release, .. } = &self.subject;
+        if !is_hook_or_revision(live) {
+            return fates.get(&ObjectKey::of(live)).is_some_and(|fate| self.deletes(fate));
         }
-        let is_taken = rivals::is_taken(&self.subject, live)
-            || rivals::objects_of_others(to, me).contains(&Id::of(live).to_string());
-        is_taken.then_some(Stays::ForGood)
-    }
-
-    /// Whether this run deletes an object, maybe after its Namespace or its definition.
-    fn goes(&self, live: &Value) -> bool {
-        let Subject { key: me, to, it, .. } = &self.subject;
         let owner = release_of(&to.with_hub_names(live.clone()));
-        let is_own = owner.as_ref() == Some(me);
-        let is_deleted = if is_hook_or_revision(live) {
-            let is_hook = object::annotation(live, HELM_HOOK).is_some();
-            is_own
-                || owner.is_none() && is_hook
-                || object::name(live).starts_with(&Target::present(it).revision_prefix())
-        } else {
-            is_own && !self.stays_for_good(live) && !self.stays_for_next_install(live)
-        };
-        self.is_uninstall() && is_deleted && !is_kept(live)
+        let is_hook = object::annotation(live, HELM_HOOK).is_some();
+        let is_own = owner.as_ref() == Some(me)
+            || owner.is_none() && is_hook
+            || object::name(live).starts_with(&Target::present(release).revision_prefix());
+        is_own && !is_protected(live)
     }
 }
 
-/// Whether an object stays when its release is uninstalled for another name or chart. The next
-/// StatefulSet may need another selector, and finds the claims of the old one unless these go with it.
-pub(crate) fn outlives_reinstall(release: &HelmRelease, live: &Value) -> bool {
-    let key = ObjectKey::of(live);
-    let deletes_claims =
-        object::text(live, "/spec/persistentVolumeClaimRetentionPolicy/whenDeleted") == "Delete";
-    may_have_data(&key)
-        && (key.group != "apps" || deletes_claims)
-        && !release.spec.install.disable_take_ownership
+/// See [`removal::observe`].
+pub(super) fn observe(subject: &Subject) -> Removal {
+    let owner = subject.owner();
+    removal::observe(&subject.to, &owner, &request::of(&subject.to.hub, &owner))
+}
+
+/// The fates of those objects that exist and are the release's to remove. `failed` is the time of the
+/// revision that a remediation undoes.
+pub(super) async fn fates(
+    subject: &Subject,
+    facts: &Removal,
+    mut keys: Vec<ObjectKey>,
+    failed: Option<Timestamp>,
+) -> Result<Fates, Error> {
+    let Subject { key: me, to, .. } = subject;
+    // Flux on the cluster has installed a child, and would act on its deletion.
+    keys.retain(|key| !to.is_child(key));
+    to.load(keys.clone()).await?;
+    let live: Vec<Value> =
+        keys.iter().filter_map(|key| to.value(key)).filter(|live| !to.is_copy(live)).collect();
+    let others = rivals::objects_of_others(to, me);
+    let fates = removal::fates(to, facts, &live, |candidate, live| {
+        let created = object::text(live, "/metadata/creationTimestamp").parse().ok();
+        candidate.is_wanted = others.contains(&Id::of(live).to_string());
+        candidate.is_older_than_failure = failed.is_none() || created < failed;
+    });
+    Ok(live.iter().map(ObjectKey::of).zip(fates.await).collect())
 }
 
 fn is_hook_or_revision(live: &Value) -> bool {

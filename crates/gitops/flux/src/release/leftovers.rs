@@ -2,9 +2,9 @@
 //!
 //! An upgrade leaves objects in place while another owner may take them over. Waiting with the whole
 //! upgrade would never end if that owner depends on this release. An uninstall leaves objects with
-//! finalizers. `status.leftovers` lists both. A Namespace or a definition passes to the agent instead.
+//! finalizers. `status.leftovers` lists both. A cluster's Namespace or definition passes to the agent
+//! instead.
 
-use jiff::Timestamp;
 use kogge_api::{
     Condition,
     condition::{self, whole_seconds},
@@ -16,16 +16,18 @@ use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, object};
 use kogge_release::{Action, Obstacle};
 use kogge_sync::{
-    gate::{Change, holds_data},
+    gate::{Change, approval},
     inventory::key,
+    removal::{Cause, Fate, Keeper},
 };
 use serde_json::Value;
 
-use super::{Subject, holds::is_kept, rivals, status::entries, windows::obstacle};
+use super::{Subject, keeper, status::entries, windows::obstacle};
 use crate::{
-    instances::stages,
-    removal::{self, Departure},
-    rules::ownership::{named, release_of},
+    destination::Admitted,
+    removal::{self, request},
+    rules::ownership::release_of,
+    stages,
 };
 
 fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
@@ -40,36 +42,20 @@ fn set(subject: &Subject, status: &mut HelmReleaseStatus, mut entries: Vec<Inven
     status.leftovers = (!entries.is_empty()).then_some(Inventory { entries });
 }
 
-/// The owner that may still take objects over. `since` is the time of the upgrade.
-pub(super) fn heir(subject: &Subject, since: Timestamp, has_data: bool) -> Option<ObjectKey> {
-    let departure = Departure { owner: &subject.object, since, last: since, has_data };
-    removal::heir(&subject.to.hub, departure, |_| true)
-}
-
-fn has_data(status: &HelmReleaseStatus) -> bool {
-    listed(status).iter().filter_map(key).any(|it| holds_data(&it))
-}
-
-/// The owner that may still take over the objects which upgrades have left.
-fn awaited_heir(subject: &Subject, status: &HelmReleaseStatus) -> Option<ObjectKey> {
-    let upgraded = status.history.first().map(|it| it.last_deployed);
-    let times = [status.leftovers_since, upgraded, subject.it.metadata.deletion_timestamp];
-    let since = *times.iter().flatten().min()?;
-    let last = *times.iter().flatten().max()?;
-    let departure = Departure { owner: &subject.object, since, last, has_data: has_data(status) };
-    removal::heir(&subject.to.hub, departure, |_| true)
-}
-
-/// Holds the removal of a release whose data is on its way to another owner.
-pub(super) fn await_heir(subject: &Subject) -> Result<(), Obstacle> {
-    let Subject { it: release, object: stored, .. } = subject;
-    if !has_data(&release.status) || removal::is_approved(stored) {
+/// Holds a deleted HelmRelease while other owners may take its objects over, or have to go first. After
+/// the uninstall, only its leftovers count.
+pub(super) async fn await_others(subject: &Subject, uninstalls: bool) -> Result<(), Obstacle> {
+    let status = &subject.it.status;
+    let own = entries(status).iter().filter(|_| uninstalls);
+    let keys = listed(status).iter().chain(own).filter_map(key).collect();
+    let facts = keeper::observe(subject);
+    // Helm reports an object that cannot be read, and deletes none without a decision.
+    let mut fates = keeper::fates(subject, &facts, keys, None).await.unwrap_or_default();
+    fates.retain(|key, _| subject.to.get(key).is_some_and(|live| !live.is_deleting()));
+    if !uninstalls && !fates.values().any(|fate| matches!(fate, Fate::Waits(_))) {
         return Ok(());
     }
-    awaited_heir(subject, &release.status).map_or(Ok(()), |heir| {
-        let why = format!("until {} has run, since data may have moved there", named(&heir));
-        Err(obstacle(removal::wait(stored, &why)))
-    })
+    removal::check(&subject.to.hub, &subject.owner(), fates.values()).map_err(obstacle)
 }
 
 /// Records the objects that a run has `left` in place.
@@ -81,7 +67,9 @@ pub(super) async fn record(
 ) {
     let mut all = listed(status).to_vec();
     for entry in left {
-        match key(&entry).filter(|it| it.is_namespace() || it.is_definition()) {
+        match key(&entry)
+            .filter(|it| subject.to.is_remote() && (it.is_namespace() || it.is_definition()))
+        {
             Some(key) => {
                 if let Ok(admitted) = subject.to.admit(Change::Repair) {
                     admitted.abandon(&key).await;
@@ -102,81 +90,99 @@ pub(super) async fn record(
     set(subject, status, all);
 }
 
-/// Deletes the objects that no owner has taken, and forgets the objects that need nothing more.
+/// Carries out the fate of each leftover, and keeps only those in the list that still wait.
 pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> Result<(), Error> {
     let Subject { key: me, to, .. } = subject;
     let metadata = &subject.it.metadata;
     let now = (to.hub.now)();
-    if listed(status).is_empty() {
-        removal::report_prune(&mut status.conditions, None, metadata.generation, now);
-        return Ok(());
+    let mut given_up = listed(status).to_vec();
+    given_up.retain(|entry| entries(status).iter().all(|own| own.id != entry.id));
+    let mut fates = keeper::Fates::new();
+    if !given_up.is_empty() {
+        let mut facts = keeper::observe(subject);
+        if removal::is_prune_approved(metadata, &status.conditions)
+            && facts.cause != Cause::AutomaticUndo
+        {
+            facts.cause = Cause::Approval;
+        }
+        fates =
+            keeper::fates(subject, &facts, given_up.iter().filter_map(key).collect(), None).await?;
     }
-    // An owner that ends its run after this line has changed the objects before they are read.
-    let is_approved = removal::is_prune_approved(metadata, &status.conditions);
-    let heir = awaited_heir(subject, status).filter(|_| !is_approved);
-    to.load(listed(status).iter().filter_map(key).collect()).await?;
-    let others = rivals::objects_of_others(to, me);
-    let keeps = stages::reason_to_keep(metadata);
     let mut waiting = Vec::new();
-    for entry in listed(status) {
-        let is_free = |live: &Value| {
-            has_no_next_owner(subject, live)
-                && !object::is_deleting(live)
-                && !is_kept(live)
-                && !to.is_copy(live)
-                && !others.contains(&entry.id)
-                && entries(status).iter().all(|it| it.id != entry.id)
-        };
-        let Some(live) = key(entry).and_then(|it| to.value(&it)).filter(is_free) else { continue };
-        let Some(admitted) =
-            to.admit(Change::Removal).ok().filter(|_| heir.is_none() && keeps.is_none())
-        else {
-            waiting.push(entry.clone());
+    let mut wait = None;
+    let mut awaited = None;
+    for entry in given_up {
+        let Some((key, fate)) = key(&entry).and_then(|it| fates.remove_entry(&it)) else {
             continue;
         };
-        let key = ObjectKey::of(&live);
-        let resource = to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
-        let resource_version = Some(object::resource_version(&live).to_owned());
-        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
-        admitted.client().delete(&resource, &key.namespace, &key.name, &options).await?;
-        to.hub.events.record(Event::about(
-            &subject.object,
-            false,
-            condition::PRUNED,
-            format!("pruned {key}"),
-        ));
+        // A user or the agent has removed the labels of an object that is no longer any release's.
+        let is_released = |live: &Value| release_of(live).is_some() && !object::is_deleting(live);
+        let Some(live) = to.value(&key).filter(is_released) else { continue };
+        let not_pruned =
+            |why, message: &str| Condition::new(condition::PRUNED, false, why, message);
+        match (fate, to.admit(Change::Removal)) {
+            (
+                Fate::Protected
+                | Fate::PassesOn
+                | Fate::Kept(Keeper::Content(_) | Keeper::NextInstall),
+                _,
+            ) => continue,
+            (Fate::Left(doubt), _) => {
+                removal::leave(to, &subject.object, &live, &doubt).await?;
+                continue;
+            }
+            (Fate::Deleted, Ok(admitted)) => {
+                delete(subject, &admitted, &live).await?;
+                continue;
+            }
+            (Fate::Kept(Keeper::AutomaticUndo), _) => {
+                wait = Some(not_pruned(reason::KEPT, stages::KEPT_BY_UNDO));
+            }
+            (_, Err(closed)) => wait = Some(not_pruned(closed.reason, &closed.message)),
+            (Fate::Waits(other), _) => awaited = Some(other),
+            (Fate::NeedsApproval(doubt), _) => {
+                let message =
+                    format!("{key} stays since {doubt}; to delete it, run: {}", approval(me));
+                wait = Some(not_pruned(reason::REMOVAL_WAITS, &message));
+            }
+        }
+        waiting.push(entry);
     }
-    let closed = to.admit(Change::Removal).err();
-    let closed = closed.map(|it| Condition::new(condition::PRUNED, false, it.reason, it.message));
-    let kept = keeps.map(|why| Condition::new(condition::PRUNED, false, reason::KEPT, why));
-    let wait = kept.or(closed).or_else(|| Some(removal::prune_wait(me, &heir?, &waiting)));
-    let wait = wait.filter(|_| !waiting.is_empty());
+    let wait = wait.or_else(|| Some(removal::prune_wait(me, &awaited?, &waiting)));
     removal::report_prune(&mut status.conditions, wait, metadata.generation, now);
     set(subject, status, waiting);
     Ok(())
 }
 
-/// An object that a takeover has dropped still has the labels of the former HelmRelease. Data with such
-/// labels stays, since these could also be those of an heir that has gone.
-fn has_no_next_owner(subject: &Subject, live: &Value) -> bool {
-    release_of(live).is_some_and(|owner| {
-        owner == subject.key
-            || !holds_data(&ObjectKey::of(live)) && !rivals::is_taken(subject, live)
-    })
+async fn delete(subject: &Subject, admitted: &Admitted, live: &Value) -> Result<(), Error> {
+    let Subject { key: me, to, .. } = subject;
+    let key = ObjectKey::of(live);
+    if to.reason_to_keep(&key, &|_| false).await.is_some() {
+        return Ok(());
+    }
+    request::pass_on(&to.hub, me, &request::of(&to.hub, &subject.owner()), &key);
+    let resource = to.resource(object::text(live, "/apiVersion"), &key.kind).await?;
+    // The deletion fails if another owner has written the object since it was read.
+    let resource_version = Some(object::resource_version(live).to_owned());
+    let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+    admitted.client().delete(&resource, &key.namespace, &key.name, &options).await?;
+    let message = format!("pruned {key}");
+    to.hub.events.record(Event::about(&subject.object, false, condition::PRUNED, message));
+    Ok(())
 }
 
 /// Holds a deleted HelmRelease until its objects have ended.
 pub(super) async fn await_end(subject: &Subject) -> Result<(), Obstacle> {
-    let Subject { it: release, to, object: stored, .. } = subject;
+    let Subject { key: me, it: release, to, .. } = subject;
     let all = listed(&release.status).iter().chain(entries(&release.status));
     let keys: Vec<_> = all.filter_map(key).filter(|it| !to.is_child(it)).collect();
     // The rights of its ServiceAccount may have been among the objects.
-    if removal::is_approved(stored)
+    if subject.is_approved()
         || to.load(keys.clone()).await.is_err()
         || to.is_remote() && to.gives_up(&release.metadata, false).await
     {
         return Ok(());
     }
-    removal::ending(to, stored, &keys)
-        .map_or(Ok(()), |why| Err(obstacle(removal::wait(stored, &why))))
+    removal::ending(to, &subject.owner(), &keys)
+        .map_or(Ok(()), |why| Err(obstacle(removal::wait(me, &why))))
 }

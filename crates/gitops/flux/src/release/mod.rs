@@ -36,7 +36,7 @@ use std::{
 };
 
 use kogge_api::{
-    flux::{DriftMode, HelmRelease},
+    flux::{DriftMode, HelmRelease, HelmReleaseStatus},
     kind::HELM_RELEASE,
     reason,
 };
@@ -45,14 +45,14 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Handle, Requeue},
 };
-use kogge_model::{ObjectKey, locks};
+use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
+use kogge_owners::owner::Owner;
 use kogge_release::{
     Action, Carried, Finished, GROUP, Observed, Obstacle, Plan, Storage, Stored, Target, Wait,
 };
-use serde_json::Value;
+use kogge_sync::canonical;
+use serde_json::{Value, json};
 
-pub(crate) use self::chart::{helm_chart, source_of};
-pub(crate) use self::keeper::outlives_reinstall;
 use self::{
     holds::Renders,
     inputs::Inputs,
@@ -65,9 +65,13 @@ use crate::{
     caveats,
     context::Shared,
     destination::{Clients, Destination, Place, Writer},
-    instances::{Parents, labels, stages},
-    live, removal,
+    instances::Parents,
+    live,
+    removal::{self, applied::Run, labels, request},
+    stages,
 };
+
+pub(crate) use self::chart::{helm_chart, source_of};
 
 const STATE_ERROR: &str = "StateError";
 
@@ -102,8 +106,19 @@ struct Subject {
     it: HelmRelease,
     to: Destination,
     claim: Claim,
-    /// The instance that has the release so far. Nobody has deleted it, so its data needs an approval.
-    predecessor: Option<ObjectKey>,
+}
+
+impl Subject {
+    /// The HelmRelease with the status of this reconcile.
+    fn owner(&self) -> Owner {
+        let mut stored = self.object.clone();
+        stored["status"] = json!(self.it.status);
+        Owner::of(stored)
+    }
+
+    fn is_approved(&self) -> bool {
+        object::annotation(&self.object, APPROVE_DELETIONS) == Some("true")
+    }
 }
 
 /// The reason why a reconcile ends early.
@@ -187,20 +202,17 @@ impl ReleaseController {
                 }
                 self.record(subject, &done).await
             }
-            None if subject.it.metadata.deletion_timestamp.is_some() => self.finish(subject).await,
+            None if subject.it.metadata.deletion_timestamp.is_some() => {
+                Box::pin(self.finish(subject)).await
+            }
             None if subject.it.spec.suspend => Ok(None),
-            None => self.advance(subject).await,
+            None => Box::pin(self.advance(subject)).await,
         }
     }
 
     /// Observes, decides, and starts the next action.
     async fn advance(&self, subject: &mut Subject) -> Result<Requeue, Stop> {
         self.hold(subject).await?;
-        let may_end = labels::may_end(
-            &self.hub,
-            &subject.it.metadata,
-            subject.it.status.cluster_labels.as_ref(),
-        );
         let inputs = self.inputs(subject).await?;
         let mut storage = self.storage(subject).await?;
         if let Some(stored) = &storage.latest {
@@ -246,16 +258,23 @@ impl ReleaseController {
         }
         if plan.is_settled() {
             leftovers::sweep(subject, &mut plan.status).await?;
+            if let Some(stored) = &storage.latest {
+                record_applied(subject, stored, inputs.origin.revision(), &mut plan.status).await;
+            }
         }
         let found = Box::pin(self.provide_sources(subject, &storage, &mut plan.status)).await;
         let has_leftovers = plan.status.leftovers.is_some();
-        holds::record(subject, &mut plan, may_end).await?;
+        holds::remove_approval(subject).await?;
         let conditions = &mut plan.status.conditions;
         let now = (self.hub.now)();
         stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
         let again = self.apply(subject, plan, Some(inputs), &storage).await?;
         let again = again.map(|it| caveats::next_run(&found, it));
-        Ok(again.map(|it| if has_leftovers { it.min(WHILE_BLOCKED) } else { it }))
+        let pause = has_leftovers.then(|| {
+            let is_waiting = self.hub.removals.is_waiting(&subject.key);
+            if is_waiting { removal::pause(&self.hub, &subject.owner()) } else { WHILE_BLOCKED }
+        });
+        Ok(again.map(|it| pause.map_or(it, |pause| it.min(pause))))
     }
 
     fn decide(
@@ -304,6 +323,31 @@ impl ReleaseController {
     }
 }
 
+/// Records that a release is as wanted, and ends its request unless leftovers still wait.
+async fn record_applied(
+    subject: &Subject,
+    stored: &Stored,
+    revision: &str,
+    status: &mut HelmReleaseStatus,
+) {
+    let Subject { key, to, .. } = subject;
+    let owner = &subject.owner();
+    let request = &request::of(&to.hub, owner);
+    let digest = canonical::hash(stored.manifest.as_bytes());
+    let run = Run { owner, request, revision: revision.to_owned(), digest };
+    let mut objects = Vec::new();
+    if run.is_change() && to.cluster().is_some() {
+        objects
+            .extend(rivals::located(to, stored.objects(), &stored.namespace).await.into_values());
+    }
+    status.applied = Some(run.record(to, &objects).await);
+    status.cluster_labels = labels::after_run(owner, status.applied.as_ref());
+    status.open_request = status.leftovers.is_some().then(|| request.clone());
+    if status.leftovers.is_none() {
+        to.hub.removals.reset_clock(key);
+    }
+}
+
 fn state_error(why: &str) -> Obstacle {
     Obstacle::new(STATE_ERROR, format!("Could not determine release state: {why}"))
 }
@@ -344,12 +388,16 @@ impl Controller for ReleaseController {
             locks::lock(&self.waits).remove(key);
             return Ok(None);
         };
+        let stored = Owner::of(object.clone());
+        // The end of a run writes the status from its start, which would lack the record.
+        if !self.runs.has(key) && request::store_first(&self.hub, &stored).await? {
+            return Ok(Some(Duration::ZERO));
+        }
         let progress = self.runs.progress(key, &it);
         if let Some(Progress::Ended(started, _)) = &progress {
             it.clone_from(started);
         }
-        it.status.cluster_labels =
-            labels::observe(&self.hub, &it.metadata, it.status.cluster_labels.as_ref());
+        it.status.cluster_labels = labels::observe(&self.hub, &stored);
         let place = Writer::from(&it).place();
         let is_busy = matches!(progress, Some(Progress::Queued | Progress::Running(..)));
         if place != Place::Hub && is_busy && it.metadata.deletion_timestamp.is_none() {
@@ -366,21 +414,19 @@ impl Controller for ReleaseController {
             return Ok(Some(Clients::NEXT_TRY));
         }
         let to = to.for_version_of(&object, (&it).into()).await;
-        let mut subject = Subject { key: key.clone(), object, it, to, claim, predecessor: None };
+        let mut subject = Subject { key: key.clone(), object, it, to, claim };
         match self.step(&mut subject, progress).await {
             Ok(again) if self.hub.recovery.is_active() => Ok(again.map(|it| it.min(WHILE_BLOCKED))),
             Ok(again) => Ok(again),
             Err(Stop::Failed(error)) => Err(error),
             Err(Stop::Blocked(obstacle)) => {
                 self.hub.restored.record_run(key, Some(obstacle.reason));
-                let plan = kogge_release::blocked(&subject.it, &obstacle, (self.hub.now)());
+                let owner = subject.owner();
+                let mut plan = kogge_release::blocked(&subject.it, &obstacle, (self.hub.now)());
+                plan.status.open_request = request::if_open(&self.hub, &owner);
                 self.write(&subject, &plan).await?;
                 let is_removal = obstacle.reason == reason::REMOVAL_WAITS;
-                Ok(Some(if is_removal {
-                    removal::pause(&self.hub, &subject.object)
-                } else {
-                    WHILE_BLOCKED
-                }))
+                Ok(Some(if is_removal { removal::pause(&self.hub, &owner) } else { WHILE_BLOCKED }))
             }
         }
     }

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::{ReleaseController, Stop, Subject};
 use crate::{
     destination::{Admitted, Destination},
-    instances::leaving::yields,
+    leaving::yields,
     rules::{
         ownership::{
             check_on_cluster, fingerprint, inventory_of, predecessors, release_of, reserve,

@@ -19,10 +19,8 @@ use kogge_release::{Obstacle, Stored, Target};
 use super::{Subject, children, key_of, windows::obstacle};
 use crate::{
     destination::Place,
-    instances::{
-        is_parent,
-        leaving::{is_leaving, yields},
-    },
+    leaving::{is_leaving, yields},
+    parents::is_parent,
     removal,
     rules::ownership::named,
 };
@@ -49,7 +47,7 @@ impl Claims {
 
 /// Lets an instance take a release only from one that leaves. Otherwise both would upgrade it in
 /// turns.
-pub(super) fn check_maker(subject: &mut Subject, stored: &Stored) -> Result<(), Obstacle> {
+pub(super) fn check_maker(subject: &Subject, stored: &Stored) -> Result<(), Obstacle> {
     let Subject { key: me, it, to, .. } = subject;
     let Place::Cluster(cluster) = &to.place else { return Ok(()) };
     let maker = stored.maker().unwrap_or_default();
@@ -73,18 +71,17 @@ pub(super) fn check_maker(subject: &mut Subject, stored: &Stored) -> Result<(), 
         );
         return Err(Obstacle::new(reason::OBJECT_CONFLICT, message));
     }
-    subject.predecessor = Some(key);
     Ok(())
 }
 
 /// Holds a deleted HelmRelease until the next one has its release. `uninstalls`: the latest revision
 /// is still its own.
 pub(super) fn await_successor(subject: &Subject, uninstalls: bool) -> Result<(), Obstacle> {
-    let Subject { key: me, it, to, object: own, .. } = subject;
+    let Subject { key: me, it, to, .. } = subject;
     let has_children = !children::of(subject).is_empty();
     for (key, stored) in to.owners(HELM_RELEASE) {
         let wanted = stored.read::<HelmRelease>().map(|other| Target::wanted(&other));
-        if key == *me || wanted != Some(Target::present(it)) || removal::is_approved(own) {
+        if key == *me || wanted != Some(Target::present(it)) || subject.is_approved() {
             continue;
         }
         let other = stored.value();
@@ -92,7 +89,7 @@ pub(super) fn await_successor(subject: &Subject, uninstalls: bool) -> Result<(),
         let is_awaited = uninstalls || has_children && !object::is_true(&other, condition::READY);
         if is_awaited && !is_leaving(&to.hub, &other) && !is_parent(&to.hub, &other) {
             let why = format!("until {} has taken the release over", named(&key));
-            return Err(obstacle(removal::wait(own, &why)));
+            return Err(obstacle(removal::wait(me, &why)));
         }
     }
     Ok(())

@@ -24,7 +24,7 @@ impl Writer {
 
     /// Makes the requests that must come before an apply. Returns the live object, unless the apply does
     /// not depend on it.
-    async fn make_room(&self, manifest: &Value) -> Result<Option<Value>, Error> {
+    async fn clear_obstacles(&self, manifest: &Value) -> Result<Option<Value>, Error> {
         let to = &self.subject.to;
         if !to.needs_live(manifest) {
             return Ok(None);
@@ -50,7 +50,7 @@ impl Writer {
 impl Writes for Writer {
     fn prepare_apply(&self, manifest: Value) -> BoxFuture<'_, Result<Value, Error>> {
         Box::pin(async {
-            let live = self.make_room(&manifest).await?;
+            let live = self.clear_obstacles(&manifest).await?;
             Ok(self.prepared(manifest, live).await)
         })
     }

@@ -1,9 +1,9 @@
 //! Finds the objects of a deleted owner that have not ended yet.
 
 use kogge_model::{ObjectKey, json::strings, object, text::list};
-use serde_json::Value;
+use kogge_owners::owner::Owner;
 
-use super::{dependencies, dependents::SAME_COMMAND, since_deletion};
+use super::{dependents::SAME_COMMAND, since_deletion};
 use crate::{
     destination::{Destination, Place},
     rules::ownership::{kustomization_of, release_of},
@@ -15,7 +15,7 @@ const MOST_NAMED: usize = 5;
 ///
 /// An instance waits for all of them. An owner for the fleet goes at once, as in Flux, unless one of
 /// its dependencies waits for it.
-pub(crate) fn ending(to: &Destination, owner: &Value, keys: &[ObjectKey]) -> Option<String> {
+pub(crate) fn ending(to: &Destination, owner: &Owner, keys: &[ObjectKey]) -> Option<String> {
     match to.place {
         Place::Cluster(_) => keys.iter().find_map(|it| with_finalizer(to, owner, it)),
         Place::Hub if is_awaited(to, owner) => keys.iter().find_map(|it| on_clusters(to, it)),
@@ -23,15 +23,15 @@ pub(crate) fn ending(to: &Destination, owner: &Value, keys: &[ObjectKey]) -> Opt
     }
 }
 
-fn is_awaited(to: &Destination, owner: &Value) -> bool {
+fn is_awaited(to: &Destination, owner: &Owner) -> bool {
     let is_early = since_deletion(&to.hub, owner) < SAME_COMMAND;
-    let mut all = dependencies(owner).into_iter().filter_map(|it| to.hub.cache.get(&it));
+    let mut all = owner.dependencies().into_iter().filter_map(|it| to.hub.cache.get(&it));
     all.any(|it| is_early || it.is_deleting())
 }
 
-fn with_finalizer(to: &Destination, owner: &Value, key: &ObjectKey) -> Option<String> {
+fn with_finalizer(to: &Destination, owner: &Owner, key: &ObjectKey) -> Option<String> {
     let live = to.value(key).filter(object::is_deleting)?;
-    [kustomization_of(&live), release_of(&live)].contains(&Some(ObjectKey::of(owner))).then(|| {
+    [kustomization_of(&live), release_of(&live)].contains(&Some(owner.key.clone())).then(|| {
         let finalizers = strings(&live["metadata"]["finalizers"]);
         let cause = finalizers.first().map(|it| format!(", which has the finalizer {it}"));
         format!("for the end of {key}{}", cause.unwrap_or_default())

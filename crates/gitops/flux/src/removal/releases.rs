@@ -4,7 +4,6 @@ use kogge_api::{
     condition,
     flux::HelmRelease,
     kind::{GIT_REPOSITORY, HELM_CHART},
-    reason,
 };
 use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, object};
@@ -12,7 +11,6 @@ use kogge_owners::lineage;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::ready_reason;
 use crate::artifacts::sources::pinned;
 
 /// Whether a release is behind its spec, its parent or its chart, or is running Helm.
@@ -34,7 +32,6 @@ pub(super) fn is_behind(cache: &Cache, stored: &Value) -> bool {
         || chart
             .and_then(|it| repository_of(cache, &it, &release))
             .is_some_and(|(_, is_built)| !is_built)
-        || ready_reason(stored) == reason::SOURCE_NOT_READY
 }
 
 fn chart_of(release: &HelmRelease) -> Option<ObjectKey> {

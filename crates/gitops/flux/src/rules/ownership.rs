@@ -24,7 +24,7 @@ use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
 use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
-use crate::{context::Fleet, destination::Destination, instances::leaving::yields};
+use crate::{context::Fleet, destination::Destination, leaving::yields};
 
 /// Labels and annotations that name the owner of an object, or that its tool adds.
 const MARKS: [&str; 9] = [

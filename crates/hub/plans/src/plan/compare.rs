@@ -15,7 +15,7 @@ use kogge_model::{
 };
 use kogge_plan::{Action, Change, Field, Move, Plan, Remark};
 use kogge_state::{reports::notices::removal, templates, works::snapshot::ClusterSnapshot};
-use kogge_sync::{ownership::may_hold_data, retention};
+use kogge_sync::{data::is_data, retention};
 use serde_json::Value;
 
 use super::reader::Reader;
@@ -61,7 +61,7 @@ fn take_left(
         let manifest = || serde_json::from_slice(&before.get(&change.object)?.manifest).ok();
         change.action == Action::Delete
             && reader.copy.hub.cache.get(&change.object).is_some()
-            && manifest().is_some_and(|it| may_hold_data(&it))
+            && manifest().is_some_and(|it| is_data(&it))
     };
     let left: Vec<ObjectKey> = changes.extract_if(.., is_left).map(|it| it.object).collect();
     changes.retain(|change| {

@@ -25,8 +25,9 @@ use kogge_state::{
 };
 use kogge_sync::{
     cluster_fields::{Ownership, Scaler},
+    data::is_data,
     node_ports,
-    ownership::{FIELD_MANAGER, is_applied, may_hold_data, own_entry},
+    ownership::{FIELD_MANAGER, is_applied, own_entry},
     services::is_imported,
     write::{self, Terms},
 };
@@ -122,7 +123,7 @@ fn compare(
         .collect();
     live.retain(|_, it| !object::is_deleting(it));
     let is_preserved = |it: &Value| object::annotation(it, PRESERVE_ON_DELETION) == Some("true");
-    let is_left = |it: &Value| may_hold_data(it) && !is_preserved(it);
+    let is_left = |it: &Value| is_data(it) && !is_preserved(it);
     let left = live.iter().filter(|(_, object)| is_left(object));
     let kept: BTreeSet<&String> = left.map(|(key, _)| &key.namespace).collect();
     for (key, object) in &live {

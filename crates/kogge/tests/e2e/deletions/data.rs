@@ -145,6 +145,9 @@ fn claims_stay_when_an_override_ends_and_when_a_set_returns_smaller() {
     let rig = Rig::up(3);
     let hub = rig.hub();
     let member = install(&hub, &on("member1"));
+    // A template without a number of its own would keep that of the override.
+    hub.scale("sts/db -n shop", 2);
+    hub.scale("sts/db -n shop", 1);
     let more = "spec: {resourceSelectors: [{apiVersion: apps/v1, kind: StatefulSet}], overrideRules: \
                 [{overriders: {plaintext: [{path: /spec/replicas, operator: add, value: 3}]}}]}";
     let grow = || {

@@ -165,7 +165,7 @@ pub fn release_deletes_no_object_of_another_owner(fleet: &Sources) {
     for name in ["stays", "twin"] {
         fleet.shows(&format!("hr/{name}"), &format!("succeeded for release songs/{name}.v2"));
     }
-    fleet.hub.lacks("cm/web -n songs");
+    fleet.hub.wait_gone("get cm/web -n songs");
 }
 
 pub fn object_moves_into_a_release_that_still_runs(fleet: &Sources) {

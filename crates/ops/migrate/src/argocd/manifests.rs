@@ -138,7 +138,10 @@ pub fn check_manifests(source: &mut Fields, origin: &Origin<'_>, part: &mut Part
         }
     }
     for name in &found {
-        source.note("path", &format!("the annotation argocd.argoproj.io/{name} has no effect"));
+        let but =
+            if *name == "sync-options" { ", except for Prune=false and Delete=false" } else { "" };
+        source
+            .note("path", &format!("the annotation argocd.argoproj.io/{name} has no effect{but}"));
     }
     if found.contains("hook") {
         part.obstacles.insert("Argo CD's hooks would run at once, as ordinary objects");

@@ -93,14 +93,17 @@ fn operator_outlives_its_dependent_and_a_finalizer_is_reported() {
 
 #[test]
 fn suspended_neighbour_holds_no_removal_for_the_fleet() {
-    let shop = Shop::with(&[("db", claim("default", "data"))]);
+    let shop = Shop::with(&[("db", claim("default", "data") + &config_map("default", "db", 1))]);
     shop.hub.apply(
         kustomization("db", "shop", "db", "")
             + &kustomization("later", "shop", "later", "suspend: true"),
     );
-    shop.cluster.shows("get pvc data", "data");
+    shop.cluster.shows("get configmap db", "db");
     shop.delete("db");
-    shop.cluster.wait_gone("get pvc data");
+    shop.wait_gone("db");
+    shop.cluster.wait_gone("get configmap db");
+    // The neighbour has never run, so it may yet want the data.
+    shop.cluster.get("pvc data");
 }
 
 #[test]

@@ -22,10 +22,10 @@ mod mixed_histories;
 mod moves;
 mod objects;
 mod on_call;
+mod removals;
 mod rest;
 mod scale;
 mod shop;
-mod successors;
 mod tally;
 mod tenants;
 

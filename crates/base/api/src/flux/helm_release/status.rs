@@ -42,6 +42,12 @@ pub struct HelmReleaseStatus {
     /// Labels of an instance's cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_labels: Option<crate::flux::ClusterLabels>,
+    /// Last run that has applied all objects.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub applied: Option<crate::flux::Applied>,
+    /// Commit or request that is not carried out yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_request: Option<crate::flux::OpenRequest>,
     /// Hash of the objects of Flux's kinds that the chart of an instance has.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_flux_objects_digest: String,

@@ -13,7 +13,7 @@ mod write;
 use std::{borrow::Cow, collections::BTreeSet, sync::OnceLock};
 
 use kogge_api::{
-    flux::{ClusterLabels, InventoryEntry, Kustomization},
+    flux::{InventoryEntry, Kustomization, OpenRequest},
     reason,
 };
 use kogge_client::Error;
@@ -91,8 +91,9 @@ pub(super) struct Applier<'a> {
     pub me: &'a ObjectKey,
     pub to: Destination,
     pub kustomization: &'a Kustomization,
-    /// The labels of an instance's cluster.
-    pub labels: Option<ClusterLabels>,
+    /// The same object, with the present labels of its cluster.
+    pub owner: kogge_owners::owner::Owner,
+    pub request: OpenRequest,
     /// `spec.force`
     pub force: bool,
     pub ignore: IgnoreRules,

@@ -1,14 +1,18 @@
 //! Deletes an object whose change was refused, so that the next attempt creates it again.
 
 use kogge_client::{DeleteOptions, Error, Fault};
-use kogge_model::{object, secrets::without_values_of, well_known::APPROVE_DELETIONS};
-use kogge_sync::gate::Deletion;
+use kogge_model::{object, secrets::without_values_of};
+use kogge_sync::{
+    gate::{Deletion, approval},
+    removal::{Content, Fate, Removal},
+};
+use serde_json::Value;
 
 use super::{Applier, Mode, Refused};
 use crate::{
     destination::Admitted,
-    instances::{approval, labels, stages},
     kustomization::{item::Item, resolve::refused},
+    removal, stages,
 };
 
 /// The name for the dry run of an object that may be created again.
@@ -28,19 +32,30 @@ impl Applier<'_> {
         self.to.dry_run(&item.resource, &trial, None).await.is_ok()
     }
 
-    /// Refuses to create an object with data again after a change of the cluster's labels, and a
-    /// Namespace or a definition with content.
+    /// Asks for an approval before data is created again that a prune would leave, and before a Namespace
+    /// or a definition with content is.
     pub(super) async fn check_guard(&self, item: &Item) -> Result<(), Refused> {
-        let metadata = &self.kustomization.metadata;
-        let is_approved =
-            metadata.annotations.get(APPROVE_DELETIONS).is_some_and(|it| it == "true");
+        let key = &item.key;
+        let facts = removal::observe(&self.to, &self.owner, &self.request);
+        // The object keeps its owner, so no other one can want it.
+        let facts = Removal { others: Vec::new(), ..facts };
+        let live = Vec::from_iter(self.to.value(key));
+        let can_be_lost = |live: &Value| {
+            let candidate = removal::candidate(self.to.is_on_hub(key), live);
+            candidate.content != Content::Nothing || candidate.is_secret()
+        };
+        let why = match removal::fates(&self.to, &facts, &live, |_, _| {}).await.pop() {
+            _ if !live.iter().any(can_be_lost) => None,
+            Some(Fate::Protected) => Some("a mark protects the object".to_owned()),
+            Some(Fate::Left(doubt) | Fate::NeedsApproval(doubt)) => Some(doubt.to_string()),
+            Some(Fate::Kept(_)) => Some(stages::KEPT_BY_UNDO.to_owned()),
+            _ => None,
+        };
         let deletion = Deletion {
-            keys: vec![item.key.clone()],
-            unasked: labels::unasked(metadata, self.labels.as_ref())
-                .or(stages::reason_to_keep(metadata).map(str::to_owned)),
+            unasked: why.map(|why| format!("{why}, and the next step would delete {key}")),
             content: self.to.reason_to_keep(&item.key, &|_| false).await,
             excess: None,
-            is_approved,
+            is_approved: self.owner.is_approved(),
             advice: format!("to create it again, run: {}", approval(self.me)),
         };
         self.to.hold(deletion).map_or(Ok(()), |it| Err(Refused::Held(it.message)))

@@ -7,8 +7,8 @@ use kogge_sync::applied::AppliedSet;
 use super::{Applier, MANAGER, Need};
 use crate::{
     destination::Admitted,
-    instances::leaving::is_leaving,
     kustomization::{item::Item, marks, owner},
+    leaving::is_leaving,
     rules::ownership::predecessors,
 };
 

@@ -1,16 +1,13 @@
 //! The order of the dry runs and the writes of a set.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_model::ObjectKey;
+use kogge_owners::owner::Owner;
 use kogge_sync::order;
 
 use super::{Applier, Done, Need, Refused};
-use crate::{
-    destination::Admitted,
-    kustomization::item::Item,
-    removal::{dependencies, reachable},
-};
+use crate::{destination::Admitted, kustomization::item::Item, removal::reachable};
 
 impl Applier<'_> {
     /// Dry-runs the changed objects. Returns the changed definitions whose present schema has refused
@@ -64,10 +61,10 @@ impl Applier<'_> {
 /// finds their new spec when it runs.
 pub(super) fn sort(items: &mut [Item]) {
     items.sort_by(|a, b| order::compare(&a.value, &b.value));
-    let edges: BTreeMap<ObjectKey, Vec<ObjectKey>> = items
+    let edges: BTreeMap<ObjectKey, BTreeSet<ObjectKey>> = items
         .iter()
         .filter(|it| !it.value["spec"]["dependsOn"].is_null())
-        .map(|it| (it.key.clone(), dependencies(&it.value)))
+        .map(|it| (it.key.clone(), Owner::of(it.value.clone()).dependencies()))
         .collect();
     // An object has more direct and indirect dependencies than each of these has.
     items.sort_by_cached_key(|it| (order::phase(&it.value), reachable(&it.key, &edges).len()));

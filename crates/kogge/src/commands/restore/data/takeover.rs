@@ -16,7 +16,7 @@ use kogge_model::{
     object::{self, text},
     well_known::{CLUSTER_LABEL, MANAGED_LABEL, RESTORE_NAME_LABEL},
 };
-use kogge_sync::ownership::{may_hold_data, own_entry};
+use kogge_sync::{data::is_data, ownership::own_entry};
 use serde_json::Value;
 
 use super::{Job, clear};
@@ -84,7 +84,7 @@ pub async fn sort_copies(job: &Job, errors: &mut Vec<String>) -> anyhow::Result<
     for object in restored.iter().filter(|it| own_entry(it).is_some()) {
         let key = ObjectKey::of(object);
         let spec = binding(job, &key).await?.spec;
-        let has_data = may_hold_data(object) || job.claims.iter().any(|it| uses(object, it));
+        let has_data = is_data(object) || job.claims.iter().any(|it| uses(object, it));
         if spec.clusters.iter().chain(&spec.surplus).any(|it| it.name == job.name) {
             placed.push(key);
         } else if !is_on_hub(job, &key).await? {

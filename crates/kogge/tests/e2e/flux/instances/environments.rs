@@ -9,7 +9,7 @@ use super::{Instances, author, kustomization};
 use crate::{
     flux::followed::file,
     scenarios::helm::{
-        charts::apply,
+        charts::{apply, watch},
         instances::{policy, ready},
     },
 };
@@ -39,11 +39,16 @@ fn files() -> Vec<(String, String)> {
     ]
 }
 
-pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Instances) {
+pub(super) fn changed_label_leaves_data_with_its_namespace(fleet: &Instances) {
     let hub = &fleet.hub;
     let files = ["blue", "green"].map(|name| {
-        let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
-        file(&format!("{name}/all.yaml"), &namespace)
+        let objects = format!(
+            "{{apiVersion: v1, kind: Namespace, metadata: {{name: {name}}}}}\n---\n\
+             {{apiVersion: v1, kind: ConfigMap, metadata: {{name: app, namespace: {name}}}}}\n---\n\
+             {{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: app, namespace: {name}}}, \
+             spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}}}}}\n"
+        );
+        file(&format!("{name}/all.yaml"), &objects)
     });
     fleet.repository(HOME, "colours", &files);
     hub.label("cluster member1", "colour=blue");
@@ -52,11 +57,14 @@ pub(super) fn changed_label_prunes_data_only_after_an_approval(fleet: &Instances
     apply(hub, &(parent + &policy("Kustomization", "colour", "clusterNames: [member1]")));
     ready(hub, HOME, "ks/colour", "True");
     hub.label("cluster member1", "colour=green");
-    ready(hub, HOME, "ks/colour", "the labels of member1 have changed at");
+    fleet.members[0].wait_gone(["-n", "blue", "get", "configmap", "app"]);
+    watch(hub, HOME, "cluster/member1", "{.status.notices[*].namespace}", |it| it.contains("blue"));
+    ready(hub, HOME, "ks/colour", "True");
     let phase = |name| fleet.on_members(&format!("namespace/{name}"), ".status.phase")[0].clone();
     assert_eq!([phase("blue"), phase("green")], ["Active"; 2]);
-    hub.kubectl("annotate kustomization -n kogge-system colour kogge.dev/approve-deletions=true")
-        .ok();
+    assert_eq!(fleet.on_members("-n blue pvc/app", ".kind")[0], "PersistentVolumeClaim");
+
+    fleet.members[0].delete("-n blue pvc app");
     fleet.members[0].wait_gone(["get", "namespace", "blue"]);
 }
 
@@ -85,7 +93,9 @@ pub(super) fn each_cluster_runs_its_own_directory(fleet: &Instances) {
     for instance in ["ks/apps.member1", "ks/apps.member2"] {
         ready(hub, HOME, instance, &format!("Applied revision: main@sha1:{commit}"));
     }
-    assert_eq!(fleet.on_members("-n env configmap/old", ".kind"), [""; 2]);
+    for member in &fleet.members {
+        member.wait_gone("-n env get configmap old");
+    }
     assert_eq!(fleet.on_members("-n env configmap/app", ".data.tier"), ["hub", "own"]);
 
     let rival = kustomization(

@@ -70,6 +70,11 @@ spec: {{interval: 1h, releaseName: {chart}, targetNamespace: {case}, storageName
         self.cluster.shows(line, &format!("<{value}>"));
     }
 
+    #[track_caller]
+    fn shows_left(&self, name: &str) {
+        self.hub.shows("get cluster member1 -o jsonpath={.status.notices[*].name}", name);
+    }
+
     fn delete(&self, name: &str) {
         self.hub.delete(format!("helmrelease {name} -n kogge-system --wait=false"));
     }
@@ -110,21 +115,25 @@ fn renamed_release_keeps_its_volume(fleet: &Fleet) {
     assert_eq!(case.uid("pvc data"), before);
 }
 
-fn rename_that_changes_the_claims_name_needs_an_approval(fleet: &Fleet) {
-    let case =
-        Case::new(fleet, "unnamed", &[("addon", claim("unnamed", "of-{{ .Release.Name }}"))]);
-    for name in ["former", "latter"] {
-        let release = case.release(name, "addon", "").replace("releaseName: addon, ", "");
-        case.hub.apply(policy(name, FIRST, "") + &release);
-        case.shows_ready(name, "1 of 1");
-    }
+/// Without `releaseName`, the new name makes a new release, which starts with an empty volume.
+fn rename_with_a_changed_value_leaves_the_old_claim(fleet: &Fleet) {
+    let objects = claim("unnamed", "of-{{ .Release.Name }}")
+        + &config_map("unnamed", "of-{{ .Release.Name }}", "{{ .Values.tag }}");
+    let case = Case::new(fleet, "unnamed", &[("addon", objects)]);
+    let commit = |name: &str| {
+        let release = case.release(name, "addon", &format!("values: {{tag: {name}}}"));
+        let release = release.replace("releaseName: addon, ", "");
+        case.repository.commit(&[("fleet/all.yaml", policy(name, FIRST, "") + &release)]);
+    };
+    commit("former");
+    case.hub.apply(kustomization("unnamed", "unnamed", "fleet", ""));
+    case.shows_ready("former", "1 of 1");
     let before = case.uid("pvc of-unnamed-former");
-    case.delete("former");
-    case.shows_ready("former.member1", "looks like its new name");
+    commit("latter");
+    case.shows_value("of-unnamed-latter", "latter");
+    case.cluster.wait_gone("get cm of-unnamed-former -n unnamed");
+    case.shows_left("of-unnamed-former");
     assert_eq!(case.uid("pvc of-unnamed-former"), before);
-    case.hub
-        .annotate("helmrelease former.member1 -n kogge-system", "kogge.dev/approve-deletions=true");
-    case.cluster.wait_gone("get pvc of-unnamed-former -n unnamed");
 }
 
 fn chart_of_a_nested_release_waits_for_its_stage(fleet: &Fleet) {
@@ -290,7 +299,7 @@ fn claim_outlives_its_deleted_release_while_the_next_chart_fails(fleet: &Fleet) 
     let leftovers = "get helmrelease from.member1 -n kogge-system -o jsonpath={.status.leftovers}";
     case.hub.shows(leftovers, "gone_data");
     case.delete("from");
-    case.shows_ready("from.member1", "since data may have moved there");
+    case.shows_ready("from.member1", "until HelmRelease kogge-system/to.member1 has run");
     case.commit(&[("to", rest("to") + &data)]);
     case.wait_gone("from.member1");
     assert_eq!(case.uid("pvc data"), before);
@@ -434,7 +443,7 @@ fn release_with_another_name_takes_the_data_over(fleet: &Fleet) {
     assert!(plan.contains("delete configmap/settings"), "{plan}");
     case.hub.apply(next);
     case.cluster.shows("get pvc -n retitled", "of-other");
-    case.cluster.wait_gone("get pvc of-title -n retitled");
+    case.shows_left("of-title");
     assert_eq!(case.uid("pvc data"), before);
 }
 
@@ -466,7 +475,7 @@ fn uninstalls_take_no_data_along() {
         uninstall_leaves_the_namespace_of_a_kept_claim,
         uninstall_leaves_the_definition_of_another_releases_hook,
         release_with_another_name_takes_the_data_over,
-        rename_that_changes_the_claims_name_needs_an_approval,
+        rename_with_a_changed_value_leaves_the_old_claim,
         chart_of_a_nested_release_waits_for_its_stage,
         claim_outlives_a_failed_reinstall_and_a_rename,
     ]);
@@ -485,10 +494,15 @@ fn play(steps: &[fn(&Fleet)]) {
 #[test]
 fn upgrades_keep_the_data_and_the_fields_of_others() {
     play(&[
-        claim_moves_to_another_chart_and_goes_when_it_leaves_the_last_one,
         map_moves_to_another_chart_and_a_plan_names_its_end,
         upgrade_leaves_the_cluster_its_fields,
     ]);
+}
+
+/// Any new owner on the cluster would make the release leave its data, so this has its own fleet.
+#[test]
+fn upgrade_that_only_removes_data_deletes_it() {
+    play(&[claim_moves_to_another_chart_and_goes_when_it_leaves_the_last_one]);
 }
 
 #[test]

@@ -80,7 +80,7 @@ fn kustomization(namespace: &str, name: &str, source: &str, more: &str) -> Strin
     )
 }
 
-/// Each changed label of a cluster starts the guard of all its instances, so this has its own fleet.
+/// A changed label of a cluster makes all its instances leave data, so this has its own fleet.
 #[test]
 fn charts_write_instances_and_labels_delete_no_data() {
     let Some(fleet) = Instances::or_skip(&[]) else { return };
@@ -98,7 +98,7 @@ fn each_cluster_gets_its_own_instance() {
         releases::add_on_follows_the_labels_of_clusters,
         releases::failed_cluster_holds_only_its_own_dependents,
         releases::release_that_runs_for_the_fleet_stays_there,
-        environments::changed_label_prunes_data_only_after_an_approval,
+        environments::changed_label_leaves_data_with_its_namespace,
         environments::each_cluster_runs_its_own_directory,
         tenants::instance_has_only_the_rights_of_its_service_account,
         tenants::kubeconfig_reaches_a_cluster_without_plugins,

@@ -1,4 +1,4 @@
-//! A chart with Flux's kinds, and the guard for the instances that it writes.
+//! A chart with Flux's kinds, and the data of the instances that it writes.
 
 use std::fs;
 
@@ -9,7 +9,6 @@ use crate::scenarios::helm::{
 };
 
 const HOME: &str = "kogge-system";
-const HELD: &str = "the next step would delete";
 /// The chart `raw` has the objects of its value `all`, and a claim unless `disk` is `none`.
 const TEMPLATE: &str = "{{ range .Values.all }}\n---\n{{ toYaml . }}\n{{ end }}\n\
     {{ if ne (.Values.disk | default \"none\") \"none\" }}\n---\n\
@@ -62,12 +61,16 @@ pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Instances
     member.wait_gone(["-n", "default", "get", "configmap", "extra"]);
 
     hub.label("cluster member1", "disk=none");
-    ready(hub, HOME, "hr/ledger.member1", &format!("{HELD} persistentvolumeclaim/ledger"));
-    assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
-    hub.annotate(format!("-n {HOME} hr ledger.member1"), "kogge.dev/approve-deletions=true");
-    member.wait_gone(["-n", "default", "get", "pvc", "ledger"]);
+    let is_left_by = |owner: &str| {
+        let want =
+            format!("{HOME}/{owner}.member1 no longer has it, and has left it because the labels");
+        watch(hub, HOME, "cluster/member1", "{.status.notices[*].message}", |it| {
+            it.contains(&want)
+        });
+    };
+    is_left_by("ledger");
     ready(hub, HOME, "hr/ledger.member1", "True UpgradeSucceeded");
-    watch(hub, HOME, "hr/ledger.member1", "{.metadata.annotations}", |it| !it.contains("approve"));
+    assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
 
     // The label arrives long after its change, as it does by a ConfigMap that another instance writes.
     let values = |disk: &str| {
@@ -83,11 +86,7 @@ pub(super) fn chart_writes_instances_and_labels_delete_no_data(fleet: &Instances
     watch(hub, HOME, "hr/late.member1", "{.status.clusterLabels}", |it| it.contains("changedAt"));
     apply(hub, &values("none"));
     hub.annotate(format!("-n {HOME} hr late"), "reconcile.fluxcd.io/requestedAt=now");
-    ready(hub, HOME, "hr/late", HELD);
-    hub.label("cluster member1", "late-");
-    hub.annotate(format!("-n {HOME} hr late"), "reconcile.fluxcd.io/requestedAt=again");
-    watch(hub, HOME, "hr/late.member1", "{.status.lastHandledReconcileAt}", |it| it == "again");
-    ready(hub, HOME, "hr/late.member1", HELD);
+    is_left_by("late");
     assert_eq!(fleet.on_members(claim, ".kind"), has_claim);
 
     hub.delete(format!("-n {HOME} hr umbrella"));

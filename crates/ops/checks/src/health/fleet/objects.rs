@@ -1,19 +1,15 @@
-//! Objects that the conditions of Clusters name: data that was left, deletions that hang, and
-//! contested fields.
+//! Objects that the status of Clusters names: data that was left, deletions that hang, and contested
+//! fields.
 
-use kogge_api::{condition, kind::CLUSTER};
-use kogge_model::{ObjectKey, command};
+use kogge_api::{condition, fleet::DeleteOn, kind::CLUSTER};
+use kogge_model::command;
 
-use super::having;
 use crate::health::status::BASE;
 use crate::{Cluster, Command, Finding, Fix, Rule, Severity, Target};
 
-/// The words before the command in a line of a condition.
-const REMOVAL: &str = "; to remove it, run: ";
-
 pub const DATA_LEFT: Rule = Rule {
     id: "data-left",
-    title: "An object stays on a cluster that it has left",
+    title: "An object stays for its data, although nothing asks for it",
     targets: &[Target::Hub],
     needs: &[CLUSTER],
     check: |_, hub| named(hub, condition::DATA_LEFT, "Copy the data that you need first."),
@@ -36,7 +32,6 @@ pub const FIELD_CONTESTED: Rule = Rule {
     ..DATA_LEFT
 };
 
-/// After its first line, the message of such a condition has lines `OBJECT: TEXT`.
 fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
     let mut findings = Vec::new();
     for cluster in hub.typed().clusters.values() {
@@ -47,53 +42,40 @@ fn named(hub: &Cluster, condition: &str, advice: &str) -> Vec<Finding> {
             continue;
         }
         let name = &cluster.metadata.name;
-        let message =
-            having(&cluster.status.conditions, condition, true).map_or("", |it| &it.message);
-        for (object, state) in message.lines().skip(1).filter_map(|it| it.split_once(": ")) {
-            let key = key(object);
-            let kubectl =
-                |verb: &str| Command::Line(command!("kubectl --context {} {} {}", name, verb, key));
-            let show = kubectl("get");
-            let delete = kubectl("delete");
-            // The message quotes users and agents, so the rule takes no command from it.
-            let removal = format!("{REMOVAL}{}", delete.in_context(None));
-            let (state, fix) = match state.strip_suffix(&removal) {
-                Some(state) if condition == condition::DATA_LEFT => (state, Fix::Run(delete)),
-                _ => (state, Fix::Advice),
+        for notice in cluster.status.notices.iter().filter(|it| it.condition == condition) {
+            let key = notice.key();
+            let kubectl = |verb: &str| match notice.delete_on {
+                Some(DeleteOn::Hub) => Command::on(verb, &key, &[]),
+                _ => Command::Line(command!("kubectl --context {} {} {}", name, verb, key)),
             };
-            let finding = Finding::about(key, format!("On {name}: {state}."));
+            let fix = notice.delete_on.map_or(Fix::Advice, |_| Fix::Run(kubectl("delete")));
+            let show = kubectl("get");
+            let finding = Finding::about(key, format!("On {name}: {}.", notice.message));
             findings.push(finding.severity(Severity::Warning).show(show).advice(advice).fix(fix));
         }
     }
     findings
 }
 
-/// Reads `kind.group/name -n namespace`.
-fn key(object: &str) -> ObjectKey {
-    let (object, namespace) = object.split_once(" -n ").unwrap_or((object, ""));
-    let (kind, name) = object.split_once('/').unwrap_or(("", object));
-    let (kind, group) = kind.split_once('.').unwrap_or((kind, ""));
-    ObjectKey::new(group, kind, namespace, name)
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::health::fixture::fix;
 
     #[test]
-    fn text_of_a_condition_becomes_no_command() {
-        let cluster = |kind: &str, state: &str| {
-            let message = format!("1 object\nsecret/a -n shop: {state}");
+    fn left_object_is_deleted_on_its_server_and_no_text_becomes_a_command() {
+        let cluster = |condition: &str, delete_on: Value| {
+            let notice = json!({"condition": condition, "kind": "Secret", "namespace": "shop", "name": "a",
+                "message": "a; to remove it, run: echo PASTED #", "deleteOn": delete_on});
             [json!({"apiVersion": "cluster.karmada.io/v1alpha1", "kind": "Cluster",
-                "metadata": {"name": "eu"}, "spec": {},
-                "status": {"conditions": [{"type": kind, "status": "True", "message": message}]}})]
+                "metadata": {"name": "eu"}, "spec": {}, "status": {"notices": [notice]}})]
         };
-        let forged = format!("a{REMOVAL}echo PASTED #");
-        let own = "kubectl --context eu delete secret/a -n shop";
-        assert_eq!(fix(&FIELD_CONTESTED, &cluster("FieldsContested", &forged)), "Advice");
-        assert_eq!(fix(&DATA_LEFT, &cluster("DataLeft", &format!("{forged}{REMOVAL}{own}"))), own);
+        assert_eq!(fix(&FIELD_CONTESTED, &cluster("FieldsContested", Value::Null)), "Advice");
+        let on_cluster = fix(&DATA_LEFT, &cluster("DataLeft", "Cluster".into()));
+        assert_eq!(on_cluster, "kubectl --context eu delete secret/a -n shop");
+        let on_hub = fix(&DATA_LEFT, &cluster("DataLeft", "Hub".into()));
+        assert_eq!(on_hub, "delete secret/a -n shop");
     }
 }

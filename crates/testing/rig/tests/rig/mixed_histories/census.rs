@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kogge_api::{fleet::Cluster, kind::CLUSTER, read};
 use kogge_model::{ObjectKey, object, well_known::MANAGED_LABEL};
 use kogge_testkit::Api;
 use serde_json::Value;
@@ -106,6 +107,13 @@ pub fn is_crashing(cluster: &Api, app: &str) -> bool {
             && object::count(pod, "/status/containerStatuses/0/restartCount") > 1
             && !object::is_deleting(pod)
     })
+}
+
+/// The [names](name) of the objects that a Cluster lists as left.
+pub fn left_data(hub: &Api, cluster: &str) -> Vec<String> {
+    let stored = hub.find(&CLUSTER.key("", cluster)).and_then(|it| read::<Cluster>(&it).ok());
+    let notices = stored.map(|it| it.status.notices).unwrap_or_default();
+    notices.iter().filter(|it| it.delete_on.is_some()).map(|it| name(&it.key())).collect()
 }
 
 /// The Kustomizations and the HelmReleases of the hub.

@@ -10,9 +10,9 @@
 //! `traffic`, `restores`, `promises` with `census` and `excuses`.
 
 mod application;
-mod census;
+pub mod census;
 mod guests;
-mod host;
+pub mod host;
 mod promises;
 mod repository;
 mod restores;
@@ -162,7 +162,7 @@ impl Played {
     }
 }
 
-fn seeds(default: &str) -> Range<u64> {
+pub fn seeds(default: &str) -> Range<u64> {
     let given = env::var(SEEDS).ok();
     let (first, end) = given.as_deref().unwrap_or(default).split_once("..").expect("FIRST..END");
     first.parse().unwrap()..end.parse().unwrap()

@@ -19,7 +19,7 @@ use super::{
     census::{self, Census},
     guests,
     host::{CLUSTERS, Way},
-    repository::TRACKS,
+    repository::{OWN_CLAIM, TRACKS},
     steps::{Outcome, Step},
     traffic,
     world::{State, World},
@@ -274,6 +274,11 @@ impl Promises {
                 let stays = now.get(name).is_some_and(|it| it.uid == self.first[at][name].uid);
                 self.tally
                     .expect(STAYS, stays, || format!("{name} is gone or new on {}", CLUSTERS[at]));
+            }
+            for (name, before) in self.last[at].iter().filter(|(name, _)| name.contains(OWN_CLAIM))
+            {
+                let stays = now.get(name).is_some_and(|it| it.uid == before.uid);
+                self.tally.expect(STAYS, stays, || format!("{name} is gone on {}", CLUSTERS[at]));
             }
             self.check_deletions(at, &now);
             if let Some(before) = self.frozen[at].clone() {

@@ -17,6 +17,9 @@ pub const TRACKS: [&str; 2] = ["v1", "v2"];
 /// The files that move between the directories.
 const FILES: [&str; 3] = ["data", "settings", "namespace"];
 
+/// The start of the names of the PVCs that are named after their owner.
+pub const OWN_CLAIM: &str = "named-after-";
+
 /// The kinds of the custom resources.
 pub const INSTANCE_KIND: &str = "Database";
 pub const TEMPLATE_KIND: &str = "Ledger";
@@ -90,8 +93,16 @@ impl Content {
         let mut files = Vec::new();
         let mut owners = self.bootstrap(source) + source;
         for (at, directory) in DIRECTORIES.into_iter().enumerate() {
-            owners += &owner(way, &format!("{directory}-{}", self.names[at]), "apps", directory);
-            files.extend(directory_of(way, directory, self.objects_of(at)));
+            let name = format!("{directory}-{}", self.names[at]);
+            let (value, usage) = match way {
+                Way::Rig => (format!("postBuild: {{substitute: {{owner: {name}}}}}"), "${owner}"),
+                Way::Helm => (format!("values: {{owner: {name}}}"), "{{ .Values.owner }}"),
+            };
+            // A rename also changes a value, and with it the name of a PVC.
+            owners += &owner(way, &name, "apps", directory)
+                .replace("interval: 10m", &format!("interval: 10m, {value}"));
+            let own_claim = claim("default", &format!("'{OWN_CLAIM}{usage}'"));
+            files.extend(directory_of(way, directory, self.objects_of(at) + &own_claim));
         }
         files.push(("cluster/all.yaml".to_owned(), owners));
         for track in TRACKS {

@@ -580,8 +580,8 @@ impl World {
         }
     }
 
-    /// After a change of its cluster's labels, an instance holds the prune of data or of a renamed
-    /// child. An approval deletes nothing that the promises protect.
+    /// After a change of its cluster's labels, an instance holds the prune of a renamed child.
+    /// An approval deletes nothing that the promises protect.
     fn approve_holds(&self) {
         for owner in census::owners(&self.host.hub()) {
             let is_held =

@@ -83,6 +83,9 @@ pub fn faults_at_end(world: &World) -> Vec<(Promise, String)> {
     for (at, now) in both.iter().enumerate() {
         let mut all = wanted(world, at);
         all.retain(|it| it.version.is_some() || !world.leftovers[at].contains(&it.name));
+        // Data may stay after a commit that has also changed others, but only if a user can find it.
+        let left = census::left_data(&world.host.hub(), CLUSTERS[at]);
+        all.retain(|it| it.version.is_some() || !left.contains(&it.name));
         if !world.places[at] {
             all.push(Wanted { promise: ALLOWED, name: WEB.to_owned(), version: None });
         } else if now.contains_key(WEB) || !both[at ^ 1].contains_key(WEB) {

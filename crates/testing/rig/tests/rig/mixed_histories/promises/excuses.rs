@@ -41,8 +41,8 @@ impl Excuse {
             .iter()
             .any(|it| name.contains(it));
         match self {
-            // An undo spares the PVCs of templates.
-            Self::Undo => is_in_a_commit && name != "PersistentVolumeClaim store/scratch",
+            // An undo spares the data of templates.
+            Self::Undo => is_in_a_commit && !name.ends_with(" store/scratch"),
             Self::Move => name == WEB,
             Self::Unplanned => is_in_a_commit || name == WEB || name.contains("/only-"),
             Self::Backlog(_) | Self::Lost | Self::Crash | Self::Rejoin(_) => false,

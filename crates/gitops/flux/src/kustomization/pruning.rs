@@ -5,18 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use kogge_api::{
     condition::{PRUNE_HELD, PRUNED},
     find_condition,
-    flux::{Instance, InventoryEntry, Kustomization, KustomizationStatus},
+    flux::{InventoryEntry, Kustomization, KustomizationStatus},
     kind::KUSTOMIZATION,
     reason,
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_model::{
-    ObjectKey, locks, object,
+    ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
+use kogge_owners::owner::Owner;
 use kogge_sync::{
-    gate::{Deletion, holds_data},
+    gate::Deletion,
+    inventory::Id,
     order,
+    removal::{Cause, Fate, Removal, Wait},
 };
 use serde_json::{Value, json};
 
@@ -24,13 +27,12 @@ use super::{
     KustomizationController,
     apply::{Applier, MANAGER},
     changes::Change,
-    inventory,
-    prune::{self, Fate, Pruned, fate, left_git},
+    inventory, marks, owner,
+    prune::{self, Pruned, Step, left_git},
 };
 use crate::{
     destination::{Admitted, Destination, Place},
-    instances::{labels, stages},
-    removal::{self, Departure},
+    removal::{self, request},
     rules::ownership::named,
 };
 
@@ -42,6 +44,26 @@ struct Deleted {
     deleted: Vec<ObjectKey>,
     /// The Namespaces and the definitions that stay, each with the reason.
     kept: Vec<(InventoryEntry, String)>,
+}
+
+/// An object that the Kustomization no longer has.
+pub(super) struct Decided {
+    pub entry: InventoryEntry,
+    pub fate: Fate,
+    pub step: Step,
+}
+
+/// `next` is the Kustomization that renders the object.
+fn step(fate: &Fate, key: &ObjectKey, next: Option<&ObjectKey>) -> Step {
+    match fate.clone() {
+        Fate::Protected => Step::Forget,
+        Fate::PassesOn => next.cloned().map_or(Step::Forget, Step::HandOver),
+        Fate::Waits(other) => Step::Wait(other),
+        Fate::Left(doubt) => Step::Leave(doubt),
+        Fate::Kept(keeper) => Step::Keep(removal::why_kept(key, &keeper)),
+        Fate::NeedsApproval(doubt) => Step::DeleteIfApproved(doubt),
+        Fate::Deleted => Step::Delete,
+    }
 }
 
 impl KustomizationController {
@@ -70,33 +92,27 @@ impl KustomizationController {
         is_unchanged: bool,
     ) -> Result<Pruned, Error> {
         let departed = left_git(kustomization, rendered);
-        let me = applier.me;
-        applier.to.load(departed.iter().filter_map(inventory::key).collect()).await?;
-        let mut elsewhere = self.elsewhere(me, &applier.to, kustomization, &departed).await;
-        elsewhere.unknown = elsewhere.unknown.or(self.heir(me, kustomization, rendered, &departed));
+        if departed.is_empty() {
+            return Ok(prune::plan(kustomization, rendered, Vec::new()));
+        }
         let KustomizationStatus { conditions, .. } = &kustomization.status;
         let ends_wait = removal::is_prune_approved(&kustomization.metadata, conditions);
         let has_ended =
             find_condition(conditions, PRUNED).is_some_and(|it| it.reason == PRUNE_HELD);
         let skips_wait = applier.is_same_revision && (ends_wait || has_ended);
-        elsewhere.unknown = elsewhere.unknown.filter(|_| !skips_wait);
-        let keeps = stages::reason_to_keep(&kustomization.metadata);
-        let fates = departed.into_iter().map(|entry| {
-            let live = removable(&applier.to, &entry);
-            let fate = match (
-                fate(&entry.id, live.as_ref(), me, &elsewhere),
-                keeps.zip(inventory::key(&entry)),
-            ) {
-                (Fate::Deleted, Some((why, key))) => Fate::Kept(format!("{key} is kept: {why}")),
-                (fate, _) => fate,
-            };
-            (entry, fate)
-        });
-        let mut fates: Vec<_> = fates.collect();
-        keep_used_namespaces(&applier.to, &mut fates).await;
-        let plan = prune::plan(kustomization, rendered, fates);
+        let mut facts = removal::observe(&applier.to, &applier.owner, &applier.request);
+        if skips_wait && facts.cause != Cause::AutomaticUndo {
+            facts.cause = Cause::Approval;
+        }
+        let before = inventory::entries(kustomization);
+        let added = rendered.iter().filter(|entry| before.iter().all(|old| old.id != entry.id));
+        let added: Vec<ObjectKey> = added.filter_map(inventory::key).collect();
+        facts.adds_workloads = removal::adds_workloads(added.iter());
+        let decided = self.decide_about(applier, facts, &departed).await?;
+        let mut steps: Vec<_> = decided.into_iter().map(|it| (it.entry, it.step)).collect();
+        keep_used_namespaces(&applier.to, &mut steps).await;
+        let plan = prune::plan(kustomization, rendered, steps);
         let deletion = Deletion {
-            unasked: labels::unasked(&kustomization.metadata, applier.labels.as_ref()),
             content: defined_content(&applier.to, &plan.delete).await,
             ..prune::deletion(kustomization, rendered, &plan, is_unchanged)
         };
@@ -113,51 +129,40 @@ impl KustomizationController {
         })
     }
 
-    /// An owner that has not run yet, and may have objects that have left the directory. Other
-    /// Kustomizations are rendered for that question, so objects without data wait only for the charts
-    /// of the same source.
-    fn heir(
+    /// Returns the fate of each of these objects that is still the Kustomization's own.
+    pub(super) async fn decide_about(
         &self,
-        me: &ObjectKey,
-        kustomization: &Kustomization,
-        rendered: &[InventoryEntry],
-        departed: &[InventoryEntry],
-    ) -> Option<ObjectKey> {
-        if departed.is_empty() {
-            locks::lock(&self.prunes_since).remove(me);
-            return None;
+        applier: &Applier<'_>,
+        mut facts: Removal,
+        entries: &[InventoryEntry],
+    ) -> Result<Vec<Decided>, Error> {
+        let Applier { me, to, kustomization, .. } = applier;
+        to.load(entries.iter().filter_map(inventory::key).collect()).await?;
+        let elsewhere = self.elsewhere(me, to, kustomization, entries).await;
+        for other in &mut facts.others {
+            if self.live.is_some() {
+                // A plan shows the final state, so it waits for nobody.
+                other.wait = Wait::No;
+            } else if other.wait == Wait::Bounded && elsewhere.rendered.contains(&other.key) {
+                other.wait = Wait::OnlyData;
+            }
         }
-        let keys = |entries: &[InventoryEntry]| -> BTreeSet<ObjectKey> {
-            entries.iter().filter_map(inventory::key).collect()
-        };
-        let before = keys(inventory::entries(kustomization));
-        let rendered = keys(rendered);
-        let departed = keys(departed);
-        let has_data = departed.iter().any(holds_data);
-        let may_wait = Instance::of_metadata(&kustomization.metadata).is_some()
-            && removal::lets_objects_wait(rendered.difference(&before));
-        let mut waits = locks::lock(&self.prunes_since);
-        if !has_data && !may_wait {
-            waits.remove(me);
-            return None;
-        }
-        let last = *waits.entry(me.clone()).or_insert((self.hub.now)());
-        drop(waits);
-        // The wait may have begun before the hub started.
-        let stored = find_condition(&kustomization.status.conditions, PRUNED);
-        let since = stored.and_then(|it| it.last_transition_time).map_or(last, |it| it.min(last));
-        // A plan shows the final state, so it waits for nobody.
-        let owner = &self.hub.cache.value(me).filter(|_| self.live.is_none())?;
-        let source = &kustomization.spec.source_ref.name;
-        // A renamed instance in the result runs only after the prune of the old one, which then waits
-        // for it.
-        let counts = |other: &Value| {
-            let key = ObjectKey::of(other);
-            !rendered.contains(&key)
-                && !departed.contains(&key)
-                && (has_data || other["spec"]["chart"]["spec"]["sourceRef"]["name"] == *source)
-        };
-        removal::heir(&self.hub, Departure { owner, since, last, has_data }, counts)
+        let own = entries.iter().filter_map(|entry| {
+            let live = to.value(&inventory::key(entry)?).filter(|live| is_own(to, live, me))?;
+            Some((entry.clone(), live))
+        });
+        let (entries, live): (Vec<_>, Vec<_>) = own.unzip();
+        let fates = removal::fates(to, &facts, &live, |candidate, live| {
+            let id = Id::of(live).to_string();
+            candidate.is_wanted =
+                elsewhere.found.contains_key(&id) || elsewhere.released.contains(&id);
+        });
+        let decided =
+            entries.into_iter().zip(fates.await).zip(&live).map(|((entry, fate), live)| {
+                let step = step(&fate, &ObjectKey::of(live), elsewhere.found.get(&entry.id));
+                Decided { entry, fate, step }
+            });
+        Ok(decided.collect())
     }
 
     /// Deletes the objects that left Git, and gives others to the Kustomizations that have them. A
@@ -177,6 +182,12 @@ impl KustomizationController {
             applier.hand_over(admitted, &key, other).await?;
             events.push((false, HANDED_OVER, format!("{key} now belongs to {}", named(other))));
         }
+        // A plan has no cluster on which to list the data.
+        for (entry, doubt) in plan.leave.iter().filter(|_| self.live.is_none()) {
+            if let Some(live) = inventory::key(entry).and_then(|key| applier.to.value(&key)) {
+                removal::leave(&applier.to, object, &live, doubt).await?;
+            }
+        }
         // A definition that left Git and has objects is in the plan only after an approval.
         let is_last = applier.kustomization.metadata.deletion_timestamp.is_some();
         let Deleted { deleted, kept } = applier.delete(admitted, &plan.delete, is_last).await?;
@@ -195,10 +206,15 @@ impl KustomizationController {
         }
         if let Some(other) = &plan.waits_for {
             let message = format!(
-                "objects that left Git stay until {} can be built, since they may have moved there",
+                "objects that left Git stay until {} has run, since they may have moved there",
                 named(other)
             );
-            events.push((true, PRUNE_WAITS, message));
+            // Most waits end with the other owner's next run, and need no warning.
+            let has_failed = self.hub.cache.unmanaged(other).is_some_and(|stored| {
+                let other = Owner::of(stored);
+                other.unready_since().is_some() && !reason::is_wait(other.ready_reason())
+            });
+            events.extend(has_failed.then_some((true, PRUNE_WAITS, message)));
         }
         self.report(object, revision, events);
         Ok(())
@@ -227,6 +243,7 @@ impl Applier<'_> {
                 continue;
             }
             let resource = self.to.resource(object::text(&live, "/apiVersion"), &key.kind).await?;
+            request::pass_on(self.hub, self.me, &self.request, &key);
             let uid = Some(object::uid(&live).to_owned());
             let options = DeleteOptions { uid, ..DeleteOptions::default() };
             match admitted
@@ -274,16 +291,16 @@ impl Applier<'_> {
 }
 
 /// Keeps each Namespace with content that does not go too. So no guard counts it as a deletion.
-async fn keep_used_namespaces(to: &Destination, fates: &mut [(InventoryEntry, Fate)]) {
-    let deleted = fates.iter().filter(|(_, fate)| *fate == Fate::Deleted);
+async fn keep_used_namespaces(to: &Destination, steps: &mut [(InventoryEntry, Step)]) {
+    let deleted = steps.iter().filter(|(_, step)| *step == Step::Delete);
     let keys: BTreeSet<ObjectKey> =
         deleted.filter_map(|(entry, _)| inventory::key(entry)).collect();
-    for (entry, fate) in fates.iter_mut().filter(|(_, fate)| *fate == Fate::Deleted) {
+    for (entry, step) in steps.iter_mut().filter(|(_, step)| *step == Step::Delete) {
         if let Some(key) = inventory::key(entry).filter(ObjectKey::is_namespace)
             && let Some(why) =
                 to.reason_to_keep(&key, &|live| keys.contains(&ObjectKey::of(live))).await
         {
-            *fate = Fate::Kept(why);
+            *step = Step::Keep(why);
         }
     }
 }
@@ -300,7 +317,7 @@ async fn defined_content(to: &Destination, deleted: &[InventoryEntry]) -> Option
     None
 }
 
-/// The live object of an entry, unless templates need it too.
-pub(super) fn removable(to: &Destination, entry: &InventoryEntry) -> Option<Value> {
-    to.value(&inventory::key(entry)?).filter(|it| !to.is_copy(it))
+/// Whether a live object is the Kustomization's to remove. The copy of a template is the agent's.
+pub(super) fn is_own(to: &Destination, live: &Value, me: &ObjectKey) -> bool {
+    !to.is_copy(live) && !marks::is_ignored(live) && owner(live).as_ref() == Some(me)
 }

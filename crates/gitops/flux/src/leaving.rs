@@ -8,7 +8,7 @@ use kogge_api::{
 };
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
-    lineage::{MAX_DEPTH, parent_of, writer, writers},
+    lineage::{MAX_DEPTH, parent_of, writer},
     place::Place,
 };
 use kogge_placement::instances::selects;
@@ -36,7 +36,7 @@ pub(crate) fn owners_at(hub: &Context, place: &Place) -> Vec<Value> {
     all.iter().map(|(_, it)| it.unmanaged()).collect()
 }
 
-pub(super) fn is_any_on(hub: &Context, cluster: &str) -> bool {
+pub(crate) fn is_any_on(hub: &Context, cluster: &str) -> bool {
     owners_at(hub, &Place::Cluster(cluster.to_owned())).iter().any(|it| is_leaving(hub, it))
 }
 
@@ -46,11 +46,6 @@ pub(crate) fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
     owners.retain(|it| !is_leaving(hub, it));
     let entries = owners.iter().flat_map(|it| object::items(it, "/status/inventory/entries"));
     entries.map(|it| object::text(it, "/id").to_owned()).collect()
-}
-
-/// The first of the instances that have written this one. `None` for an instance of a parent.
-pub(super) fn root(hub: &Context, instance: &Value) -> Option<ObjectKey> {
-    writers(&hub.cache, instance).last()
 }
 
 /// Whether the parent of an instance is deleted, or has given up its cluster.

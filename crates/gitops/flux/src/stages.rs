@@ -21,13 +21,14 @@ use kogge_model::{
         APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, REQUESTED_AT,
     },
 };
-use kogge_owners::kinds;
-pub use kogge_owners::lineage::{instances, top_parent};
+use kogge_owners::{
+    kinds,
+    lineage::{has_instances, key_on},
+};
 use kogge_sync::gate::Change;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{has_instances, key_on};
 use crate::{
     artifacts::{chart_commit, sources::artifact_changed},
     bootstrap::{BOOTSTRAP_HELD, CONFIRMED},
@@ -36,7 +37,11 @@ use crate::{
     programs,
 };
 
+pub use kogge_owners::lineage::{instances, top_parent};
+
 const BY_ROLLOUT: &str = "ByRollout";
+pub(crate) const KEPT_BY_UNDO: &str =
+    "its rollout has undone itself, and deletes nothing before you run kogge rollout undo";
 
 /// The annotations with which users ask for a run. An instance gets each value once.
 pub const REQUESTS: [&str; 3] =
@@ -215,9 +220,7 @@ pub fn has_instance(cache: &Cache, parent: &ObjectKey, cluster: &str) -> bool {
 pub(crate) fn reason_to_keep(instance: &ObjectMeta) -> Option<&'static str> {
     let keeps = InstanceStage::of_metadata(instance)?.keeps_objects
         && instance.deletion_timestamp.is_none();
-    keeps.then_some(
-        "its rollout has undone itself, and deletes nothing before you run kogge rollout undo",
-    )
+    keeps.then_some(KEPT_BY_UNDO)
 }
 
 fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> Health {
@@ -267,12 +270,12 @@ fn rate_live(live: &Verdict, about: impl Fn(&str) -> String) -> Health {
     }
 }
 
-pub(super) fn reads_sources(key: &ObjectKey) -> bool {
+pub(crate) fn reads_sources(key: &ObjectKey) -> bool {
     [KUSTOMIZATION, HELM_RELEASE, ARTIFACT_GENERATOR].iter().any(|it| it.matches(key))
 }
 
 /// Whether an instance has run with the revision in its annotation, if it has one.
-pub(super) fn is_handled(instance: &Value) -> bool {
+pub(crate) fn is_handled(instance: &Value) -> bool {
     InstanceStage::of(instance).is_none_or(|it| reported(instance).starts_with(&message(&it, "")))
 }
 
@@ -303,6 +306,17 @@ pub(crate) fn revisions(cache: &Cache, reader: &Value) -> String {
         None => text(&cache.value(key).unwrap_or_default(), "/status/artifact/revision").to_owned(),
     };
     source_keys(reader).iter().map(revision).collect::<Vec<_>>().join(", ")
+}
+
+/// The artifacts that an object gets, each with its source.
+pub(crate) fn artifacts(cache: &Cache, reader: &Value) -> Vec<(ObjectKey, Artifact)> {
+    let InstanceStage { sources, .. } = InstanceStage::of(reader).unwrap_or_default();
+    let with_artifact = |key: ObjectKey| {
+        let newest = || Artifact::deserialize(&cache.unmanaged(&key)?["status"]["artifact"]).ok();
+        let artifact = sources.get(&InstanceStage::id(&key)).cloned().or_else(newest)?;
+        Some((key, artifact))
+    };
+    source_keys(reader).into_iter().filter_map(with_artifact).collect()
 }
 
 /// The sources of an instance whose newest artifact it reads.

@@ -1,8 +1,24 @@
-//! Objects stay for their next owner when a Kustomization with instances is renamed, moved or deleted.
+//! Objects stay for their next owner when a Kustomization with instances is renamed, moved or deleted,
+//! and data stays in doubt.
 
-use kogge_rig::instances::{claim, config_map, definition, kustomization, policy};
+use kogge_api::kind::KUSTOMIZATION;
+use kogge_rig::instances::{claim, config_map, definition, kustomization, namespace, policy};
 
 use crate::shop::Shop;
+
+/// The seconds for which a removal waits for other owners, and a few more.
+const WHOLE_WAIT: u64 = 620;
+const LEFT: &str = "get cluster member1 -o jsonpath=<{.status.notices[*].name}>";
+
+fn annotated(object: &str, annotation: &str) -> String {
+    object.replace("metadata: {name:", &format!("metadata: {{annotations: {{{annotation}}}, name:"))
+}
+
+/// Adds an instance that never runs.
+fn add_broken(shop: &Shop) {
+    shop.hub.apply(policy("broken", "", "") + &kustomization("broken", "shop", "typo", ""));
+    shop.shows_ready("broken.member1", "typo");
+}
 
 #[test]
 fn preserved_objects_stay_if_the_policy_goes_first() {
@@ -19,19 +35,178 @@ fn preserved_objects_stay_if_the_policy_goes_first() {
 }
 
 #[test]
-fn rename_with_a_typo_deletes_nothing() {
-    let shop = Shop::with(&[("app", claim("default", "data"))]);
+fn rename_with_a_typo_waits_once_and_then_leaves_the_data_to_any_owner() {
+    let shop =
+        Shop::with(&[("app", claim("default", "data") + &config_map("default", "settings", 1))]);
     shop.add("app", "");
     let before = shop.uid("pvc data");
     shop.hub.apply(policy("next", "", "") + &kustomization("next", "shop", "typo", ""));
     shop.rig.pass_seconds(400);
     shop.delete("app");
-    shop.rig.pass_seconds(700);
+    shop.rig.pass_seconds(500);
     shop.shows_ready("app.member1", "until Kustomization kogge-system/next.member1 has run");
+    shop.cluster.get("configmap settings");
+
+    shop.rig.pass_seconds(120);
+    shop.wait_gone("app.member1");
+    shop.cluster.lacks("configmap settings");
+    shop.hub.shows(LEFT, "<data>");
+    let report = shop.hub.kogge("check health --rule data-left").out;
+    assert!(
+        report.contains("because Kustomization kogge-system/next.member1 has never run"),
+        "{report}"
+    );
+    assert!(
+        report.contains("kubectl --context member1 delete persistentvolumeclaim/data"),
+        "{report}"
+    );
 
     shop.hub.apply(kustomization("next", "shop", "app", ""));
-    shop.wait_gone("app.member1");
+    shop.hub.shows(LEFT, "<>");
     assert_eq!(shop.uid("pvc data"), before);
+}
+
+#[test]
+fn commit_deletes_data_unless_it_also_changes_an_owner_in_that_namespace() {
+    let claims = |names: &[&str]| {
+        let all: String = names.iter().map(|it| claim("default", it)).collect();
+        all + &config_map("default", "db", 1)
+    };
+    let near = |version| config_map("default", "near", version);
+    let far = |version| namespace("far") + &config_map("far", "far", version);
+    let shop = Shop::with(&[("db", claims(&["a", "b", "c"])), ("near", near(1)), ("far", far(1))]);
+    for name in ["db", "near", "far"] {
+        shop.add(name, "");
+    }
+    shop.commit("near", &near(2));
+    shop.cluster.shows("get configmap near -o jsonpath={.data.value}", "2");
+    shop.commit("db", &claims(&["b", "c"]));
+    shop.cluster.wait_gone("get pvc a");
+    shop.repository.commit(&[("db/all.yaml", claims(&["c"])), ("far/all.yaml", far(2))]);
+    shop.cluster.wait_gone("get pvc b");
+
+    shop.repository.propose(&[("db/all.yaml", claims(&[])), ("near/all.yaml", near(3))]);
+    let plan = shop.hub.kogge("plan --from next").ok();
+    assert!(plan.contains("persistentvolumeclaim/c -n default stays without an owner"), "{plan}");
+    assert!(!plan.contains("delete"), "{plan}");
+    shop.repository.merge();
+    shop.hub.shows(LEFT, "<c>");
+    shop.cluster.delete("pvc c");
+    shop.hub.shows(LEFT, "<>");
+}
+
+#[test]
+fn stateless_mark_changes_what_is_left_in_both_directions() {
+    let scratch = annotated(&claim("default", "scratch"), "kogge.dev/stateless: 'true'");
+    let precious = annotated(&config_map("default", "precious", 1), "kogge.dev/stateless: 'false'");
+    let shop = Shop::with(&[("app", scratch + &precious)]);
+    shop.add("app", "");
+    add_broken(&shop);
+    shop.delete("app");
+    shop.rig.pass_seconds(WHOLE_WAIT);
+    shop.hub.shows(LEFT, "<precious>");
+    shop.cluster.wait_gone("get pvc scratch");
+}
+
+#[test]
+fn namespace_on_the_hub_stays_with_a_protected_template() {
+    let protected =
+        annotated(&claim("shop", "data"), "argocd.argoproj.io/sync-options: Delete=false");
+    let rest = config_map("default", "settings", 1);
+    let shop = Shop::with(&[("app", namespace("shop") + &protected + &rest)]);
+    shop.hub.apply(kustomization("app", "shop", "app", ""));
+    shop.cluster.shows("get pvc -n shop", "data");
+    let before = shop.uid("pvc data -n shop");
+    shop.commit("app", &(namespace("shop") + &rest));
+    shop.rig.pass_seconds(30);
+    shop.delete("app");
+    shop.cluster.wait_gone("get configmap settings");
+    shop.rig.pass_seconds(30);
+    assert_eq!(shop.uid("pvc data -n shop"), before);
+}
+
+#[test]
+fn label_leaves_the_data_that_it_removes_and_holds_no_other_removal() {
+    let rest = config_map("default", "settings", 1);
+    let shop = Shop::with(&[
+        ("large", claim("default", "data") + &rest),
+        ("small", rest),
+        ("plain", claim("default", "old") + &config_map("default", "plain", 1)),
+    ]);
+    shop.hub.label("cluster member1", "size=large");
+    let path = "'${MEMBER-CLUSTER-LABEL-KEY-size}'";
+    shop.hub.apply(policy("db", "", "") + &kustomization("db", "shop", path, ""));
+    shop.shows_ready("db.member1", "ReconciliationSucceeded");
+    shop.add("plain", "");
+    let before = shop.uid("pvc data");
+    shop.hub.label("cluster member1", "size=small");
+    shop.hub.shows(LEFT, "<data>");
+    shop.commit("plain", &config_map("default", "plain", 1));
+    shop.cluster.wait_gone("get pvc old");
+    assert_eq!(shop.uid("pvc data"), before);
+}
+
+/// Restarts the hub with the status that 0.4 would have written for an instance.
+fn upgrade_from_an_earlier_release(shop: &mut Shop, name: &str, ready_reason: Option<&str>) {
+    let key = KUSTOMIZATION.key("kogge-system", name);
+    let mut store = shop.rig.copy_store();
+    for entry in &mut store {
+        let Ok(mut stored) = serde_json::from_slice::<serde_json::Value>(&entry.value) else {
+            continue;
+        };
+        if kogge_model::ObjectKey::of(&stored) != key {
+            continue;
+        }
+        let status = stored["status"].as_object_mut().unwrap();
+        assert!(status.remove("applied").is_some() && status.remove("openRequest").is_some());
+        if let Some(reason) = ready_reason {
+            let conditions = status["conditions"].as_array_mut().unwrap();
+            conditions.iter_mut().find(|it| it["type"] == "Ready").unwrap()["reason"] =
+                reason.into();
+        }
+        entry.value = stored.to_string().into();
+    }
+    shop.rig.pass_seconds(10);
+    shop.rig.recover(store);
+    shop.rig.pass_seconds(20);
+    shop.rig.end_recovery();
+}
+
+#[test]
+fn removal_that_waited_before_an_upgrade_still_waits_for_the_same_owner() {
+    let mut shop =
+        Shop::with(&[("app", claim("default", "data") + &config_map("default", "settings", 1))]);
+    shop.add("app", "");
+    add_broken(&shop);
+    shop.delete("app");
+    shop.shows_ready("app.member1", "RemovalWaits");
+    upgrade_from_an_earlier_release(&mut shop, "app.member1", None);
+    shop.rig.pass_seconds(2 * WHOLE_WAIT);
+    shop.cluster.get("configmap settings");
+
+    shop.delete("broken");
+    shop.cluster.wait_gone("get configmap settings");
+    shop.hub.shows(LEFT, "<data>");
+}
+
+#[test]
+fn prune_that_needed_an_approval_before_an_upgrade_still_needs_it() {
+    let rest = config_map("default", "settings", 1);
+    let mut shop =
+        Shop::with(&[("app", claim("default", "data") + &config_map("default", "old", 1) + &rest)]);
+    shop.add("app", "");
+    add_broken(&shop);
+    shop.commit("app", &rest);
+    shop.shows_condition("app.member1", "Pruned", "RemovalWaits");
+    upgrade_from_an_earlier_release(&mut shop, "app.member1", Some("PruneHeld"));
+    shop.delete("broken");
+    shop.rig.pass_seconds(60);
+    shop.shows_ready("app.member1", "PruneHeld");
+    shop.cluster.get("configmap old");
+
+    shop.hub
+        .annotate("kustomization app.member1 -n kogge-system", "kogge.dev/approve-deletions=true");
+    shop.cluster.wait_gone("get pvc data");
 }
 
 #[test]
@@ -94,12 +269,12 @@ fn policy_that_gives_a_nested_instance_to_another_parent_deletes_no_data() {
     let before = shop.uid("pvc data");
     shop.hub.apply(policy("production", "clusterNames: [other]", ""));
     shop.add("staging", "");
-    shop.shows_ready("db.member1", "PruneHeld: the labels of member1 or the owner");
+    shop.hub.shows(LEFT, "<data>");
     assert_eq!(shop.uid("pvc data"), before);
 }
 
 #[test]
-fn removal_waits_for_a_kustomization_that_has_just_broken() {
+fn data_stays_for_a_broken_kustomization_of_its_namespace() {
     let rest = |name| config_map("default", name, 1);
     let data = claim("default", "data");
     let shop = Shop::with(&[("db", rest("db") + &data), ("apps", rest("apps"))]);
@@ -108,11 +283,12 @@ fn removal_waits_for_a_kustomization_that_has_just_broken() {
     let before = shop.uid("pvc data");
     shop.commit("apps", &(rest("apps") + &data + "---\nkind: [typo"));
     shop.shows_ready("apps.member1", "BuildFailed");
+    shop.rig.pass_seconds(5);
     shop.delete("db");
-    shop.rig.pass_seconds(200);
-    shop.shows_ready("db.member1", "until Kustomization kogge-system/apps.member1 has run");
-    shop.commit("apps", &(rest("apps") + &data));
     shop.wait_gone("db.member1");
+    shop.hub.shows(LEFT, "<data>");
+    shop.commit("apps", &(rest("apps") + &data));
+    shop.hub.shows(LEFT, "<>");
     assert_eq!(shop.uid("pvc data"), before);
 }
 
@@ -140,11 +316,11 @@ fn data_moves_to_a_kustomization_that_the_same_commit_creates() {
 #[test]
 fn revert_of_a_broken_rename_deletes_nothing() {
     for is_nested in [true, false] {
-        let owner = |name: &str, more| {
-            let own = kustomization(name, "shop", "app", more);
+        let owner = |name: &str, path| {
+            let own = kustomization(name, "shop", path, "");
             if is_nested { own } else { policy(name, "", "") + &own }
         };
-        let shop = Shop::with(&[("fleet", owner("old", "")), ("app", claim("default", "data"))]);
+        let shop = Shop::with(&[("fleet", owner("old", "app")), ("app", claim("default", "data"))]);
         if is_nested {
             shop.add("fleet", "");
         } else {
@@ -152,9 +328,9 @@ fn revert_of_a_broken_rename_deletes_nothing() {
         }
         shop.shows_ready("old.member1", "ReconciliationSucceeded");
         let before = shop.uid("pvc data");
-        shop.commit("fleet", &owner("new", "dependsOn: [{name: typo}]"));
+        shop.commit("fleet", &owner("new", "typo"));
         shop.shows_ready("old.member1", "RemovalWaits");
-        shop.commit("fleet", &owner("old", ""));
+        shop.commit("fleet", &owner("old", "app"));
         shop.wait_gone("new.member1");
         shop.shows_ready("old.member1", "ReconciliationSucceeded");
         assert_eq!(shop.uid("pvc data"), before);
@@ -162,35 +338,38 @@ fn revert_of_a_broken_rename_deletes_nothing() {
 }
 
 #[test]
-fn rename_that_its_policy_has_missed_deletes_nothing() {
+fn rename_that_its_policy_has_missed_deletes_no_data() {
     let shop = Shop::with(&[("app", claim("default", "data"))]);
     shop.add("app", "");
     let before = shop.uid("pvc data");
     shop.hub.apply(kustomization("next", "shop", "app", ""));
     shop.delete("app");
     shop.rig.pass_seconds(120);
-    shop.shows_ready("app.member1", "check its policy");
+    shop.wait_gone("app.member1");
     assert_eq!(shop.uid("pvc data"), before);
 }
 
 #[test]
-fn broken_newcomer_of_another_source_holds_only_a_removal_of_data() {
+fn owner_that_broke_long_ago_holds_no_removal_and_an_approval_ends_the_wait_for_a_new_one() {
     let shop =
         Shop::with(&[("web", config_map("default", "web", 1)), ("db", claim("default", "data"))]);
     shop.add("web", "");
     shop.add("db", "");
-    shop.hub.apply(policy("broken", "", "") + &kustomization("broken", "missing", "app", ""));
-    shop.delete("web");
+    add_broken(&shop);
     shop.delete("db");
-    shop.wait_gone("web.member1");
     shop.shows_ready("db.member1", "RemovalWaits");
     shop.hub
         .annotate("kustomization db.member1 -n kogge-system", "kogge.dev/approve-deletions=true");
     shop.cluster.wait_gone("get pvc data");
+
+    shop.rig.pass_seconds(WHOLE_WAIT);
+    shop.delete("web");
+    shop.rig.pass_seconds(5);
+    shop.cluster.lacks("configmap web");
 }
 
 #[test]
-fn prune_that_waits_for_an_heir_names_the_command_that_ends_the_wait() {
+fn prune_that_waits_for_the_next_owner_names_the_command_that_ends_the_wait() {
     let rest = config_map("default", "settings", 1);
     let shop = Shop::with(&[("app", claim("default", "data") + &rest)]);
     shop.add("app", "");
@@ -213,7 +392,7 @@ fn prune_that_waits_for_an_heir_names_the_command_that_ends_the_wait() {
 }
 
 #[test]
-fn end_of_the_wait_for_an_heir_approves_no_definition_with_objects() {
+fn end_of_the_wait_for_the_next_owner_approves_no_definition_with_objects() {
     let rest = config_map("default", "settings", 1);
     let shop =
         Shop::with(&[("app", claim("default", "data") + &definition("Database", "size") + &rest)]);
@@ -234,7 +413,7 @@ fn end_of_the_wait_for_an_heir_approves_no_definition_with_objects() {
 }
 
 #[test]
-fn wait_for_an_heir_that_has_just_broken_outlasts_a_restart_and_a_commit() {
+fn wait_for_an_owner_that_has_just_broken_outlasts_a_restart_and_a_commit() {
     let rest = |name| config_map("default", name, 1);
     let data = claim("default", "data");
     let mut shop = Shop::with(&[("db", rest("db") + &data), ("apps", rest("apps"))]);

@@ -1,0 +1,54 @@
+//! The records from which the hub finds out what else a commit or a request has changed, when it also
+//! removes objects. A merge patch writes them, so no field is ever left out.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::schema::HasSchema;
+
+/// The last run that has applied all objects, whether or not they are healthy.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Applied {
+    /// Generation of that run.
+    pub generation: i64,
+    /// Revision of its source, or version of its chart.
+    pub revision: String,
+    /// Hash of its objects.
+    pub digest: String,
+    /// End of the first run. Missing if an earlier version of kogge has made it.
+    pub first_time: Option<Timestamp>,
+    /// End of the last run that had other objects than the one before.
+    pub change_time: Option<Timestamp>,
+    /// Time of the commit or the request that has caused that change.
+    pub request_time: Option<Timestamp>,
+    /// Objects of an instance that are data.
+    #[schema(each("Id in the inventory."))]
+    pub data: Vec<String>,
+}
+
+/// The commit or the request that is not carried out yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct OpenRequest {
+    /// Time at which it has reached the hub.
+    pub time: Timestamp,
+    /// Cause of its removals. Only those of Person delete data.
+    pub cause: RequestCause,
+    /// Whether it deletes this object itself.
+    pub is_deletion: bool,
+    /// Kustomizations and HelmReleases that have written this object.
+    #[schema(each("Kind, namespace and name."))]
+    pub writers: Vec<String>,
+}
+
+/// The cause of a change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+pub enum RequestCause {
+    #[default]
+    Person,
+    Labels,
+    NewRelease,
+    Unknown,
+    HeldBeforeUpgrade,
+}

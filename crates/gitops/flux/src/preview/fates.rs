@@ -1,0 +1,159 @@
+//! Asks [`kogge_sync::removal`] which of the objects that a planned change removes would stay.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kogge_model::ObjectKey;
+use kogge_owners::{kinds, lineage::key_on, owner::Owner};
+use kogge_sync::{
+    data,
+    removal::{Cause, Fate, OtherOwner, Progress, Removal, Wait, decide},
+};
+use serde_json::Value;
+
+use super::{Objects, side::Expanded};
+use crate::{context::Context, removal};
+
+/// Returns the fate of each object. The CRDs of the hub and of `all` tell which kinds are stateless.
+pub(super) fn fates(
+    hub: &Context,
+    removal: &Removal,
+    removed: &[&Value],
+    all: &[&Value],
+) -> BTreeMap<ObjectKey, Fate> {
+    let candidate = |object: &&Value| {
+        let key = ObjectKey::of(object);
+        let defines = |definition: &&&Value| {
+            definition["spec"]["group"] == key.group
+                && definition["spec"]["names"]["kind"] == key.kind
+        };
+        let marked = data::marked(object, || {
+            all.iter().find(defines).and_then(|it| data::says_stateless(it))
+        });
+        removal::candidate(
+            removal::is_kogges(&key) && !kinds::is_left_to_clusters(&hub.cache, &key),
+            &marked,
+        )
+    };
+    let candidates: Vec<_> = removed.iter().map(candidate).collect();
+    let fates = decide(removal, &candidates);
+    candidates.into_iter().map(|it| it.key).zip(fates).collect()
+}
+
+/// An owner in the planned version. A plan shows the final state, so nothing waits for it.
+pub(super) fn other<'a>(
+    key: &ObjectKey,
+    progress: Progress,
+    objects: impl Iterator<Item = &'a ObjectKey>,
+) -> OtherOwner {
+    let namespaces =
+        objects.filter(|key| !removal::is_kogges(key)).map(|key| key.namespace.clone());
+    OtherOwner {
+        key: key.clone(),
+        progress,
+        wait: Wait::No,
+        namespaces: namespaces.collect(),
+        writes_owners: false,
+        is_writer: false,
+    }
+}
+
+/// The fates of the objects that leave one cluster. `hubs` and `both` have the present and the planned
+/// version.
+pub(super) fn on_cluster(
+    hubs: [&Context; 2],
+    cluster: &str,
+    [old, new]: &[Expanded; 2],
+) -> BTreeMap<ObjectKey, Fate> {
+    let mut removed: BTreeMap<ObjectKey, Vec<&Value>> = BTreeMap::new();
+    for (_, (origin, manifest)) in old.objects.iter().filter(|(key, _)| new.get(key).is_none()) {
+        removed.entry(key_on(cluster, &origin.owner)).or_default().push(manifest);
+    }
+    if removed.is_empty() {
+        return BTreeMap::new();
+    }
+    let [before, after] = [old, new].map(|side| by_owner(side, cluster));
+    let none = BTreeMap::new();
+    let planned = new.owners.keys().map(|key| {
+        let has_run = Owner::find(&hubs[0].cache, key).is_some_and(|stored| stored.has_run());
+        let [had, has] = [&before, &after].map(|all| all.get(key).unwrap_or(&none));
+        let progress = match has_run {
+            false => Progress::New,
+            true if had != has => Progress::Changed,
+            true => Progress::Unchanged,
+        };
+        other(key, progress, had.keys().chain(has.keys()).copied())
+    });
+    let planned: Vec<OtherOwner> = planned.collect();
+    let all: Vec<&Value> = old.objects.values().map(|(_, manifest)| manifest).collect();
+    let mut found = BTreeMap::new();
+    for (owner, objects) in removed {
+        let writers: BTreeSet<&ObjectKey> =
+            old.owners.get(&owner).iter().flat_map(|it| &it.writers).collect();
+        let others = planned.iter().filter(|other| other.key != owner);
+        let others =
+            others.map(|it| OtherOwner { is_writer: writers.contains(&it.key), ..it.clone() });
+        // A deleted owner is a person's request, or has got an approval.
+        let labels = Owner::find(&hubs[1].cache, &owner)
+            .filter(|_| new.owners.contains_key(&owner))
+            .and_then(|stored| removal::labels::observe(hubs[1], &stored));
+        let by_labels = labels.is_some_and(|it| it.changed_at.is_some());
+        let cause = if by_labels { Cause::Labels } else { Cause::Person };
+        let removal = Removal { cause, others: others.collect(), ..Removal::default() };
+        found.extend(fates(hubs[0], &removal, &objects, &all));
+    }
+    found
+}
+
+/// The objects of each owner, which has its name on the hub.
+fn by_owner<'a>(
+    side: &'a Expanded,
+    cluster: &str,
+) -> BTreeMap<ObjectKey, BTreeMap<&'a ObjectKey, &'a Value>> {
+    let mut all: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+    for (key, (origin, manifest)) in &side.objects {
+        all.entry(key_on(cluster, &origin.owner)).or_default().insert(key, manifest);
+    }
+    all
+}
+
+/// Takes the objects that would stay out of the present version of each release for the fleet.
+pub(super) fn for_fleet(
+    hubs: [&Context; 2],
+    releases: &mut [(Value, [Objects; 2])],
+) -> Vec<(ObjectKey, ObjectKey, Fate)> {
+    let changed =
+        releases.iter().filter(|(_, [_, new])| !new.is_empty()).map(|(release, [old, new])| {
+            let progress = if old.is_empty() { Progress::New } else { Progress::Changed };
+            other(&ObjectKey::of(release), progress, old.keys().chain(new.keys()))
+        });
+    let changed: Vec<OtherOwner> = changed.collect();
+    let mut staying = Vec::new();
+    for (release, [old, new]) in releases {
+        let me = ObjectKey::of(release);
+        let counts = |other: &&OtherOwner| {
+            let home = &other.key.namespace;
+            other.key != me && (*home == me.namespace || !hubs[1].tenants.is_tenant(home))
+        };
+        let others = changed.iter().filter(counts).cloned().collect();
+        let removed: Vec<&Value> =
+            old.iter().filter(|(key, _)| !new.contains_key(key)).map(|(_, it)| it).collect();
+        let all: Vec<&Value> = old.values().collect();
+        let decided = fates(hubs[0], &Removal { others, ..Removal::default() }, &removed, &all);
+        for (key, fate) in decided.into_iter().filter(|(_, fate)| !deletes(fate)) {
+            old.remove(&key);
+            staying.push((me.clone(), key, fate));
+        }
+    }
+    staying
+}
+
+/// A plan shows the state after all approvals.
+pub(super) fn deletes(fate: &Fate) -> bool {
+    matches!(fate, Fate::Deleted | Fate::NeedsApproval(_))
+}
+
+/// The warning about data that stays without an owner.
+pub(super) fn warning(key: &ObjectKey, fate: &Fate) -> Option<String> {
+    let Fate::Left(doubt) = fate else { return None };
+    Some(format!("{key} stays without an owner, because {doubt}"))
+}

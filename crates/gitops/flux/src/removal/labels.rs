@@ -1,0 +1,85 @@
+//! Notices that a cluster's labels may change what an instance renders.
+//!
+//! A label reaches an instance in many ways: by overrides, by its writer, by a source, or by a ConfigMap
+//! that it reads at its next interval. The hub cannot trace that. So it blames the labels for the next
+//! change of the instance's objects, whenever that comes, and leaves the data that this change removes.
+//! The same holds for a nested instance that has got another parent.
+
+use kogge_api::{
+    condition::whole_seconds,
+    flux::{Applied, ClusterLabels, INSTANCE_STAGE, Instance},
+    kind::HELM_CHART,
+    policy::VARIABLE_PREFIX,
+};
+use kogge_model::ObjectKey;
+use kogge_owners::{
+    lineage::{self, MAX_DEPTH},
+    owner::Owner,
+};
+use kogge_sync::canonical;
+use serde_json::{Value, json};
+
+use super::request::maker;
+use crate::{context::Context, destination::sharing::values_of, stages};
+
+const DIGITS: usize = 16;
+
+/// The record for an instance's status at the start of a run. `None` for other objects.
+pub(crate) fn observe(hub: &Context, owner: &Owner) -> Option<ClusterLabels> {
+    let name = owner.instance()?.cluster;
+    let before = owner.status.cluster_labels.as_ref();
+    let clusters = hub.fleet.clusters();
+    let Some(cluster) = clusters.iter().find(|it| it.name == name) else { return before.cloned() };
+    let hash = canonical::hash(&canonical::bytes(&json!(cluster.labels)))[..DIGITS].to_owned();
+    let root = lineage::writers(&hub.cache, &owner.stored).last();
+    let root = root.map(|key| format!("{}/{}", key.namespace, key.name)).unwrap_or_default();
+    let changed_at = before.and_then(|before| {
+        let has_other_root = !before.root.is_empty() && before.root != root;
+        let is_changed = has_other_root || before.hash != hash && can_see_labels(hub, owner);
+        if is_changed { Some(whole_seconds((hub.now)())) } else { before.changed_at }
+    });
+    Some(ClusterLabels { hash, root, changed_at })
+}
+
+/// The record after a run. A change of the objects was the effect of the labels, if they had any.
+pub(crate) fn after_run(before: &Owner, applied: Option<&Applied>) -> Option<ClusterLabels> {
+    let mut labels = before.status.cluster_labels.clone()?;
+    let last = before.status.applied.as_ref();
+    if last.zip(applied).is_some_and(|(last, applied)| last.digest != applied.digest) {
+        labels.changed_at = None;
+    }
+    Some(labels)
+}
+
+/// Whether an instance, or an owner above it, has any way to depend on its cluster's labels.
+fn can_see_labels(hub: &Context, instance: &Owner) -> bool {
+    let has_overrides = |object: &Value| {
+        let mut key = ObjectKey::of(object);
+        if let Some(own) = Instance::of(object) {
+            own.name.clone_into(&mut key.name);
+        }
+        !hub.fleet.overrides(&key).is_empty()
+    };
+    let depends = |owner: &Owner| {
+        let stored = &owner.stored;
+        has_overrides(stored)
+            || has_own_source(hub, stored)
+            || !values_of(stored).is_empty()
+            || stored["spec"].to_string().contains(VARIABLE_PREFIX)
+            // Labels also choose the stage, and so the revision.
+            || owner.metadata.annotations.contains_key(INSTANCE_STAGE)
+    };
+    let upwards = std::iter::successors(Some(instance.clone()), |owner| maker(hub, owner));
+    upwards.take(MAX_DEPTH).any(|owner| depends(&owner))
+}
+
+/// Whether an instance reads a source of its cluster, whose writer may depend on labels.
+fn has_own_source(hub: &Context, reader: &Value) -> bool {
+    // The hub makes a HelmChart for each instance of a release, so the chart's source counts instead.
+    let origins = |source: Value| {
+        let of_chart = HELM_CHART.matches(&ObjectKey::of(&source));
+        if of_chart { stages::unpinned_sources(&hub.cache, &source) } else { vec![source] }
+    };
+    let mut all = stages::unpinned_sources(&hub.cache, reader).into_iter().flat_map(origins);
+    all.any(|source| Instance::of(&source).is_some())
+}

@@ -1,0 +1,272 @@
+//! Finds the other owners of a removal, and how far each has come since its request.
+
+use std::collections::BTreeSet;
+
+use kogge_api::{
+    Condition,
+    condition::{self, whole_seconds},
+    flux::OpenRequest,
+    reason,
+};
+use kogge_model::ObjectKey;
+use kogge_owners::{
+    kinds,
+    lineage::{self, MAX_DEPTH, key_on},
+    owner::{Owner, is_owner},
+    place::Place,
+};
+use kogge_placement::instances::obstacle;
+use kogge_sync::removal::{LONGEST_WAIT, OtherOwner, Progress, Wait};
+
+use super::{
+    fates::is_kogges,
+    releases,
+    request::{edited_at, has_new_revision, has_new_spec, maker},
+};
+use crate::{
+    context::Context, leaving, parents::is_parent, programs, rules::ownership::named, stages,
+};
+
+/// The other owners that write to the same place.
+pub(super) fn neighbours(hub: &Context, owner: &Owner) -> Vec<Owner> {
+    let mut all = others_at(hub, owner, &owner.place);
+    all.retain(|other| !is_parent(hub, &other.stored));
+    all
+}
+
+fn others_at(hub: &Context, owner: &Owner, place: &Place) -> Vec<Owner> {
+    let mut all = Owner::all_at(&hub.cache, place);
+    all.retain(|other| other.key != owner.key && !hub.is_left_to_clusters(&other.key));
+    all
+}
+
+pub(super) fn find(hub: &Context, owner: &Owner, request: &OpenRequest) -> Vec<OtherOwner> {
+    let search = Search { hub, owner, request };
+    let mut all = Vec::new();
+    if owner.place != Place::Hub {
+        for other in others_at(hub, owner, &owner.place).iter().filter(|it| search.counts(it)) {
+            all.push(search.running(other));
+            all.extend(search.missing_children(other));
+        }
+    }
+    if matches!(owner.place, Place::KubeConfig { .. }) {
+        return all;
+    }
+    for other in others_at(hub, owner, &Place::Hub).iter().filter(|it| search.counts(it)) {
+        // The hub has the owners of all tenants. None of them can take another one's templates.
+        let is_foreign = search.is_foreign(other);
+        if is_parent(hub, &other.stored) {
+            all.extend(search.parent(other).filter(|_| owner.instance().is_some() || !is_foreign));
+        } else if !is_foreign {
+            // It can bring a cluster templates or parents, but a broken one is no owner on that cluster.
+            let found = search.running(other);
+            let is_broken = found.wait == Wait::No
+                && matches!(found.progress, Progress::Behind | Progress::NeverRan);
+            all.extend((owner.place == Place::Hub || !is_broken).then_some(found));
+            all.extend(search.missing_children(other));
+        }
+    }
+    all
+}
+
+struct Search<'a> {
+    hub: &'a Context,
+    /// The owner that removes objects.
+    owner: &'a Owner,
+    request: &'a OpenRequest,
+}
+
+impl Search<'_> {
+    fn counts(&self, other: &Owner) -> bool {
+        !programs::is_held(&other.stored) && !leaving::is_leaving(self.hub, &other.stored)
+    }
+
+    /// An owner that applies objects itself.
+    fn running(&self, other: &Owner) -> OtherOwner {
+        let since = Some(self.request.time);
+        let applied = other.status.applied.clone().unwrap_or_default();
+        let is_writer = self.request.writers.contains(&named(&other.key));
+        let is_pending = !other.has_run() || self.is_behind(other);
+        // A user suspends a writer in order to delete one of its children by hand.
+        let is_behind = if is_writer {
+            is_pending && !other.spec.suspend
+        } else {
+            is_pending || self.awaits_stage(other)
+        };
+        let progress = if !other.has_run() {
+            Progress::NeverRan
+        } else if applied.first_time >= since {
+            Progress::New
+        } else if is_behind {
+            Progress::Behind
+        } else if applied.change_time >= since {
+            Progress::Changed
+        } else {
+            Progress::Unchanged
+        };
+        let objects = other.objects().filter(|key| !is_kogges(key));
+        OtherOwner {
+            key: other.key.clone(),
+            progress,
+            wait: if is_pending && self.will_run(other) { Wait::Bounded } else { Wait::No },
+            namespaces: objects.map(|key| key.namespace).collect(),
+            writes_owners: other.objects().any(|key| is_owner(&key)),
+            is_writer,
+        }
+    }
+
+    /// Whether an owner has a commit, a chart or a spec that it has not applied.
+    fn is_behind(&self, other: &Owner) -> bool {
+        let cache = &self.hub.cache;
+        let is_release_behind = || {
+            let has_failed = other.condition("Released").is_some_and(|it| !it.is_true());
+            let status = &other.status;
+            // Its request stays open from before the run of Helm until it has recorded the result.
+            let only_waits = status.leftovers.is_some() && status.applied.is_some();
+            let is_open = status.open_request.is_some() && !only_waits;
+            has_failed || is_open || releases::is_behind(cache, &other.stored)
+        };
+        has_new_spec(other)
+            || has_new_revision(self.hub, other)
+            || !releases::is_passed_on(cache, &other.stored)
+            || other.is_release() && is_release_behind()
+    }
+
+    /// Whether a rollout holds back a change of an instance's parent.
+    fn awaits_stage(&self, other: &Owner) -> bool {
+        let parent = lineage::parent_of(&other.stored).and_then(|key| self.hub.cache.value(&key));
+        parent.is_some_and(|parent| self.is_kept_off(&parent, false))
+    }
+
+    /// Whether a pending owner is about to run, or has failed at this very request and may be mended.
+    fn will_run(&self, other: &Owner) -> bool {
+        let why = other.ready_reason();
+        // The first has named all its objects, and the second waits for an owner that will never be ready.
+        let waits_for_removal = why == reason::OBJECT_CONFLICT
+            || self.owner.is_deleting() && other.dependencies().contains(&self.owner.key);
+        if other.spec.suspend || waits_for_removal {
+            return false;
+        }
+        // This removal passes the gate, so the cluster has just opened for the other owner too.
+        let was_closed = reason::is_at_gate(why) || why == reason::CLUSTER_NOT_REACHABLE;
+        let Some(failed) = other.unready_since() else { return true };
+        let is_recent = failed >= whole_seconds(self.request.time)
+            || !other.has_run() && self.is_newcomer(other);
+        was_closed
+            || self.has_untried_change(other)
+            || is_recent && self.can_be_in_request(other) && self.is_near(other)
+    }
+
+    /// Whether one commit or one person can have changed both owners. Otherwise each failing owner of a
+    /// cluster would delay the removals of all teams.
+    fn can_be_in_request(&self, other: &Owner) -> bool {
+        let lineage = |owner: &Owner| {
+            let upwards = std::iter::successors(Some(owner.clone()), |it| maker(self.hub, it));
+            upwards.take(MAX_DEPTH).collect::<Vec<_>>()
+        };
+        let own: BTreeSet<ObjectKey> =
+            lineage(self.owner).iter().filter_map(Owner::source).collect();
+        let is_common = |above: &Owner| {
+            self.request.writers.contains(&named(&above.key))
+                || above.source().is_some_and(|source| own.contains(&source))
+        };
+        !self.is_foreign(other) && lineage(other).iter().any(is_common)
+    }
+
+    /// Whether an owner belongs to another tenant.
+    fn is_foreign(&self, other: &Owner) -> bool {
+        other.home() != self.owner.home() && self.hub.tenants.is_tenant(other.home())
+    }
+
+    /// Whether another owner may write to a namespace of the removal.
+    fn is_near(&self, other: &Owner) -> bool {
+        let namespaces = |owner: &Owner| {
+            let listed = owner.objects().filter(|key| !is_kogges(key)).map(|key| key.namespace);
+            let target = owner.target_namespace().map(str::to_owned);
+            listed.filter(|name| !name.is_empty()).chain(target).collect::<BTreeSet<_>>()
+        };
+        other.target_namespace().is_none()
+            || other.objects().any(|key| is_owner(&key))
+            || !namespaces(other).is_disjoint(&namespaces(self.owner))
+    }
+
+    fn is_newcomer(&self, other: &Owner) -> bool {
+        other.metadata.creation_timestamp.is_none_or(|it| it + LONGEST_WAIT >= self.request.time)
+    }
+
+    fn has_untried_change(&self, other: &Owner) -> bool {
+        let wanted = stages::revisions(&self.hub.cache, &other.stored);
+        let is_blocked = other.ready_reason() == reason::DEPENDENCY_NOT_READY;
+        other.status.observed_generation != other.metadata.generation
+            || !is_blocked && !wanted.is_empty() && wanted != other.status.last_attempted_revision
+    }
+
+    /// The owners that a writer has yet to create again, since their deletion had begun before Git listed
+    /// them again.
+    fn missing_children(&self, writer: &Owner) -> Vec<OtherOwner> {
+        let cache = &self.hub.cache;
+        let is_missing = |key: &ObjectKey| {
+            let returns = |child: Owner| {
+                let mark = child.metadata.annotations.get(super::INSTANCE_PRESERVED);
+                mark.is_some_and(|it| it == super::RETURNS)
+            };
+            is_owner(key)
+                && kinds::runs_on_hub(cache, key)
+                && *key != self.owner.key
+                && cache.get(key).is_none_or(|it| it.is_deleting())
+                && Owner::find(cache, key).is_none_or(returns)
+        };
+        // A writer also lists the children that it has just pruned, until its attempt ends.
+        let is_sound = writer.condition(condition::READY).is_some_and(Condition::is_true);
+        let missing =
+            writer.objects().filter(is_missing).filter(|_| is_sound && !writer.spec.suspend);
+        missing.map(|key| without_objects(key, Progress::NeverRan, Wait::Bounded)).collect()
+    }
+
+    /// A parent counts until its instance does.
+    fn parent(&self, parent: &Owner) -> Option<OtherOwner> {
+        let hub = self.hub;
+        let Some(instance) = self.owner.instance() else {
+            // Its instances would have a conflict with the templates, so these cannot wait for them.
+            let is_ready = parent.condition(condition::READY).is_some_and(Condition::is_true);
+            let is_new =
+                parent.metadata.generation == 1 && edited_at(hub, parent) >= self.request.time;
+            let counts = is_new || self.is_newcomer(parent) && !is_ready;
+            return counts.then(|| without_objects(parent.key.clone(), Progress::New, Wait::No));
+        };
+        let key = key_on(instance.cluster, &parent.key);
+        let is_missing = key != self.owner.key
+            && hub.cache.get(&key).is_none_or(|it| it.is_deleting())
+            && leaving::is_selected(hub, &parent.stored, instance.cluster) == Some(true);
+        if !is_missing {
+            return None;
+        }
+        let may_replace = self.owner.is_deleting()
+            && (self.is_newcomer(parent) || lineage::is_given_up(&hub.cache, &self.owner.stored));
+        let has_failed = parent.ready_reason() == reason::INSTANCE_NOT_WRITTEN;
+        let wait = match self.is_kept_off(&parent.stored, true) {
+            true if may_replace => Wait::UntilAdmitted,
+            false if !has_failed || self.is_newcomer(parent) => Wait::Bounded,
+            _ => Wait::No,
+        };
+        Some(without_objects(parent.key.clone(), Progress::NeverRan, wait))
+    }
+
+    /// Whether a stage keeps a parent's version off the cluster. For a new instance, a taint does so too.
+    fn is_kept_off(&self, parent: &serde_json::Value, is_new: bool) -> bool {
+        let fleet = &self.hub.fleet;
+        let clusters = fleet.clusters();
+        let name = self.owner.instance().map(|it| it.cluster);
+        let Some(cluster) = clusters.iter().find(|it| Some(it.name.as_str()) == name) else {
+            return false;
+        };
+        let is_tainted =
+            || fleet.instance_policy(parent).is_some_and(|it| obstacle(&it, cluster).is_some());
+        fleet.staged(parent, cluster).is_some_and(|it| it.wait.is_some()) || is_new && is_tainted()
+    }
+}
+
+fn without_objects(key: ObjectKey, progress: Progress, wait: Wait) -> OtherOwner {
+    let namespaces = BTreeSet::new();
+    OtherOwner { key, progress, wait, namespaces, writes_owners: false, is_writer: false }
+}

@@ -3,6 +3,7 @@
 
 mod admission;
 mod bootstrap;
+mod both_ways;
 mod capacity;
 mod cluster_sets;
 mod dns;

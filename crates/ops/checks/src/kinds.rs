@@ -58,5 +58,9 @@ pub const API_SERVICE: Kind =
 pub const POD_METRICS: Kind = Kind::namespaced("metrics.k8s.io", "v1beta1", "PodMetrics", "pods");
 pub const NODE_METRICS: Kind = Kind::global("metrics.k8s.io", "v1beta1", "NodeMetrics", "nodes");
 
+/// The kinds in which the rule `foreign-fields` needs the fields of each manager.
+pub const WITH_OWNERS: [Kind; 7] =
+    [DEPLOYMENT, STATEFUL_SET, DAEMON_SET, CRON_JOB, SERVICE, INGRESS, CONFIG_MAP];
+
 /// The kinds with a pod template that users write.
 pub const WORKLOADS: [Kind; 5] = [DEPLOYMENT, STATEFUL_SET, DAEMON_SET, JOB, CRON_JOB];

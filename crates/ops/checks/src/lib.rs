@@ -30,6 +30,7 @@ pub mod versions;
 
 pub use exceptions::{Exception, Exceptions, ExceptionsError};
 pub use finding::{Cause, Command, Finding, Fix, Severity};
+pub use kogge_sync::takeover::mentions_deployer;
 pub use object::{Location, Object, title};
 pub use packed::Packed;
 pub use report::{Effect, ExceptionState, ExceptionUse, Gap, Occurrence, Problem, Report, report};

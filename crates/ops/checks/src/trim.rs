@@ -1,6 +1,7 @@
 //! Reduces an object before it enters a snapshot, so that a snapshot has no value of a Secret.
 
 use kogge_model::{json::text, secrets, well_known::LAST_APPLIED};
+use kogge_sync::takeover::{self, Earlier};
 use serde_json::{Value, json};
 
 use crate::conceal;
@@ -11,6 +12,9 @@ const NUMEROUS: [&str; 4] = ["Pod", "ReplicaSet", "Node", "EndpointSlice"];
 /// The fields of a container's status that no rule reads.
 const UNREAD_STATUS: [&str; 4] = ["containerID", "imageID", "user", "volumeMounts"];
 
+/// The key that [`trim`] adds to the entry of an earlier deployer in `managedFields`.
+pub(crate) const SOLE_FIELDS: &str = "soleFields";
+
 /// Removes the large and the secret parts of an object that has `apiVersion` and `kind`.
 ///
 /// Entries of `managedFields` lose `fieldsV1`, and numerous kinds lose all entries. The last applied
@@ -20,7 +24,11 @@ pub fn trim(object: &mut Value) {
     if NUMEROUS.contains(&text(&object["kind"])) {
         remove_unread(object);
     }
+    let earlier = takeover::earlier_deployers(object);
     if let Some(Value::Array(entries)) = object.pointer_mut("/metadata/managedFields") {
+        for Earlier { index, sole_fields } in earlier {
+            entries[index][SOLE_FIELDS] = sole_fields.into();
+        }
         for entry in entries.iter_mut().filter_map(Value::as_object_mut) {
             entry.remove("fieldsV1");
         }

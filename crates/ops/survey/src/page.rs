@@ -1,7 +1,7 @@
 //! Trims and packs the objects in one page of a list.
 
 use kogge_api::Kind;
-use kogge_checks::{Packed, kinds, trim};
+use kogge_checks::{Packed, kinds, mentions_deployer, trim};
 use kogge_model::{Part, json::text};
 use serde_json::Value;
 
@@ -23,7 +23,9 @@ pub struct Page {
 impl Page {
     /// Returns the objects and the token of the next page, or `None` if the body is no list.
     pub fn pack(&self, body: &[u8]) -> Option<(Packed, String)> {
-        let mut page = LIST.parse(body).ok()?;
+        let needs_owners = kinds::WITH_OWNERS.contains(&self.kind)
+            && str::from_utf8(body).is_ok_and(mentions_deployer);
+        let mut page = if needs_owners { Part::Whole } else { LIST }.parse(body).ok()?;
         let next = text(&page["metadata"]["continue"]).to_owned();
         let items = match page.get_mut("items").map(Value::take) {
             Some(Value::Array(items)) => items,

@@ -3,6 +3,8 @@
 //! Server-side apply removes a field only when its last owner drops it. While Argo CD or kubectl still
 //! owns a variable, that variable would stay after it has left Git. Controllers keep their fields.
 
+mod earlier;
+
 use kogge_model::{
     ObjectKey,
     object::{self, items, text},
@@ -10,26 +12,30 @@ use kogge_model::{
 };
 use serde_json::{Map, Value, json};
 
+pub use self::earlier::{Earlier, earlier_deployers, mentions_deployer};
 use crate::{
     fields::{self, Entry, Path, entries, show},
     pod::runs_once,
 };
 
+const HELM: &str = "helm";
+const KUSTOMIZATION: &str = "kogge-kustomization";
+
 /// The field managers of Helm, Flux and Argo CD, and those of kogge's own Kustomizations.
 const DEPLOYERS: [&str; 6] = [
-    "helm",
+    HELM,
     "helm-controller",
     "kustomize-controller",
     "argocd-controller",
     "argocd-application-controller",
-    "kogge-kustomization",
+    KUSTOMIZATION,
 ];
 
 /// The owner that the API server gives to the fields of an object that had no managedFields.
 const UNKNOWN: &str = "before-first-apply";
 
-/// A user renames a field manager to this, and kogge takes its fields at the next write.
-pub const OFFERED: &str = "kogge-takeover";
+/// A user puts this before the name of a field manager, and kogge takes its fields at the next write.
+pub const OFFERED: &str = "kogge-takeover-";
 
 /// Prefixes of the annotations and labels that stay: approvals, requests, protection from pruning,
 /// and the time of `kubectl rollout restart`, without which all pods would start again.
@@ -72,7 +78,7 @@ pub fn is_deployer(manager: &str) -> bool {
 
 /// Whether a user has [offered](OFFERED) fields. The metadata of `live` is enough.
 pub fn is_offered(live: &Value) -> bool {
-    entries(live).any(|entry| entry.manager == OFFERED && has_fields_to_take(&entry))
+    entries(live).any(|entry| entry.manager.starts_with(OFFERED) && has_fields_to_take(&entry))
 }
 
 fn has_fields_to_take(entry: &Entry<'_>) -> bool {
@@ -136,7 +142,7 @@ fn new_entry(live: &Value, manager: &str) -> Value {
 fn loses_fields(entry: &Value, taker: &Taker<'_>, is_first: bool) -> bool {
     let manager = text(entry, "/manager");
     let is_edit = is_by_hand(manager) || manager == UNKNOWN || manager == taker.manager;
-    let is_taken = manager == OFFERED
+    let is_taken = manager.starts_with(OFFERED)
         || is_first && is_deployer(manager) && taker.sharer != Some(manager)
         || taker.reverts_edits && is_edit;
     is_taken && text(entry, "/subresource").is_empty()

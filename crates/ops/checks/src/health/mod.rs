@@ -11,6 +11,7 @@ mod events;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod fleet;
+mod foreign;
 mod jobs;
 mod nodes;
 mod pods;
@@ -48,6 +49,7 @@ pub const RULES: &[crate::Rule] = &[
     nodes::PRESSURE,
     storage::UNBOUND,
     copies::NO_COPY,
+    foreign::FIELDS,
     traffic::services::NO_ENDPOINTS,
     traffic::services::PORT_MISMATCH,
     traffic::services::NO_ADDRESS,

@@ -27,6 +27,7 @@ mod removals;
 mod rest;
 mod scale;
 mod shop;
+mod takeovers;
 mod tally;
 mod tenants;
 

@@ -4,7 +4,10 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::schema::{HasSchema, Schema, list_by};
+use crate::{
+    message::{Details, Message, unboxed},
+    schema::{HasSchema, Schema, list_by},
+};
 
 // Types of conditions of many kinds.
 pub const READY: &str = "Ready";
@@ -77,6 +80,9 @@ pub struct Condition {
     /// Details about the status.
     #[serde(default)]
     pub message: String,
+    /// Facts of the message, for programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<Box<Details>>,
     /// Time of the last change of status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_transition_time: Option<Timestamp>,
@@ -103,13 +109,15 @@ impl Condition {
         kind: &str,
         status: impl Into<ConditionStatus>,
         reason: &str,
-        message: impl Into<String>,
+        message: impl Into<Message>,
     ) -> Self {
+        let Message { text: message, details } = message.into();
         Self {
             kind: kind.to_owned(),
             status: status.into(),
             reason: reason.to_owned(),
-            message: message.into(),
+            message,
+            details,
             last_transition_time: None,
             observed_generation: None,
         }
@@ -119,6 +127,21 @@ impl Condition {
     pub fn observed(mut self, generation: i64) -> Self {
         self.observed_generation = Some(generation);
         self
+    }
+
+    pub fn details(&self) -> &Details {
+        unboxed(self.details.as_deref())
+    }
+
+    /// The message without its advice.
+    pub fn cause(&self) -> &str {
+        let cause = &self.details().cause;
+        if cause.is_empty() { &self.message } else { cause }
+    }
+
+    /// The message with its details, for another condition that quotes it.
+    pub fn to_message(&self) -> Message {
+        Message { text: self.message.clone(), details: self.details.clone() }
     }
 
     pub fn is_true(&self) -> bool {

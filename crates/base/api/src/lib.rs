@@ -6,6 +6,7 @@
 //! Reading order: `row`, `schema`, `meta`, `condition`, `kind`, then a folder for each area.
 
 mod lenient;
+mod message;
 mod meta;
 mod quantity;
 mod row;
@@ -35,6 +36,7 @@ pub mod work;
 
 pub use condition::{Condition, ConditionStatus, find_condition, set_condition, whole_seconds};
 pub use kind::{Kind, Unreadable, read};
+pub use message::{Awaited, Details, Message};
 pub use meta::{
     LabelSelector, LabelSelectorRequirement, LocalReference, Object, ObjectMeta, OwnerReference,
 };

@@ -42,6 +42,12 @@ impl<T: HasSchema + Eq> HasSchema for kogge_model::Interned<T> {
     }
 }
 
+impl<T: HasSchema> HasSchema for Box<T> {
+    fn schema() -> Schema {
+        T::schema()
+    }
+}
+
 impl<T: HasSchema> HasSchema for Vec<T> {
     fn schema() -> Schema {
         T::list()

@@ -9,7 +9,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use kogge_api::flux::HealthCheckExpr;
+use kogge_api::flux::{HealthCheckExpr, LiveHealth};
 use kogge_cel::{Checks, Outcome};
 use kogge_model::{
     ObjectKey,
@@ -18,8 +18,9 @@ use kogge_model::{
     yaml::{self, Reading},
 };
 use kogge_sync::{
+    fault::Fault,
     health::{self, Health, State},
-    ownership,
+    live, ownership,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -218,6 +219,30 @@ impl FleetRules {
             return Some(evaluate(checks, live));
         }
         shipped(&key).map(|it| it.judge(live)).or_else(|| health::general(live))
+    }
+
+    /// Rates a live object for gates and for the live health of instances, and returns the cause. `own` is
+    /// the rule of the object's owner, which comes before all others.
+    pub fn rate(
+        &self,
+        own: Option<&Checks>,
+        live: &Value,
+        fault: Option<&Fault>,
+        now: Timestamp,
+    ) -> (LiveHealth, String) {
+        let has_status = live["status"].as_object().is_some_and(|status| !status.is_empty());
+        let is_claim = live["kind"] == "PersistentVolumeClaim";
+        match own.map(|checks| evaluate(checks, live)).or_else(|| self.judge(live, now)) {
+            // A claim may wait for its first pod, such as that of a nightly Job. A workload that needs
+            // the claim is not ready meanwhile.
+            Some(found) if is_claim && found.state == State::InProgress => {
+                (LiveHealth::Pending, found.message)
+            }
+            Some(found) => live::rate(found, live, fault),
+            None if has_status => (LiveHealth::Unjudged, UNJUDGED.to_owned()),
+            // Many custom kinds are only settings, and never get a status.
+            None => (LiveHealth::Healthy, String::new()),
+        }
     }
 }
 

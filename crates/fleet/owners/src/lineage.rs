@@ -20,6 +20,21 @@ use serde_json::Value;
 /// The longest chain of instances that have written each other. It also ends a circle.
 pub const MAX_DEPTH: usize = 10;
 
+/// The Kustomization that an object's labels name. That of an instance is an instance too.
+pub fn kustomization_of(object: &Value) -> Option<ObjectKey> {
+    let name = object::label(object, KUSTOMIZATION_NAME)?;
+    let namespace = object::label(object, KUSTOMIZATION_NAMESPACE)?;
+    let name = Instance::of(object)
+        .map_or_else(|| name.to_owned(), |it| Instance::name_on_hub(name, it.cluster));
+    Some(KUSTOMIZATION.key(namespace, &name))
+}
+
+/// The HelmRelease that an object's labels name.
+pub fn release_of(object: &Value) -> Option<ObjectKey> {
+    let (namespace, name) = kogge_api::placing::origin(object)?;
+    Some(HELM_RELEASE.key(namespace, name))
+}
+
 /// Whether the hub has found that an object has instances. It then never runs for the fleet.
 pub fn has_instances(object: &Value) -> bool {
     object::is_true(object, condition::INSTANCES)

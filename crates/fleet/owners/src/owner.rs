@@ -172,6 +172,13 @@ impl Owner {
         self.spec.depends_on.iter().map(key).collect()
     }
 
+    /// Whether its spec has changed since it has last written all its objects.
+    pub fn has_new_spec(&self) -> bool {
+        let applied = self.status.applied.as_ref();
+        applied.map_or(self.status.observed_generation, |last| last.generation)
+            != self.metadata.generation
+    }
+
     /// Whether it has written all its objects once. They need not be healthy.
     pub fn has_run(&self) -> bool {
         self.status.applied.is_some() || self.has_run_without_record()

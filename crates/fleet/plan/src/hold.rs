@@ -1,15 +1,13 @@
 //! Changes that wait for a person's approval, as the conditions of objects show them.
 
 use kogge_api::{
-    Unreadable, condition,
+    Condition, Unreadable, condition,
     flux::Kustomization,
     kind, read, reason,
     rollout::{RolloutRequest, StagedRollout},
 };
-use kogge_model::{
-    ObjectKey,
-    object::{items, text},
-};
+use kogge_model::{ObjectKey, object::items};
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::request::Approval;
@@ -21,23 +19,25 @@ pub struct Hold {
     /// approves it.
     pub subject: &'static str,
     pub message: String,
+    /// The message without its advice.
+    pub cause: String,
 }
 
 impl Hold {
     /// Returns the holds in the conditions of an object of any kind.
     pub fn all_of(object: &Value) -> Vec<Self> {
         let hold = |found: &Value| {
-            let [kind, status, reason, message] =
-                ["type", "status", "reason", "message"].map(|it| text(found, it));
-            let subject = match (kind, status, reason) {
-                (condition::FAILOVER_HELD, "True", _) => "failover",
-                (condition::DELETIONS_HELD, "True", _)
+            let found = Condition::deserialize(found).ok()?;
+            let subject = match (found.kind.as_str(), found.is_true(), found.reason.as_str()) {
+                (condition::FAILOVER_HELD, true, _) => "failover",
+                (condition::DELETIONS_HELD, true, _)
                 | (condition::READY, _, condition::PRUNE_HELD) => "deletions",
                 (condition::READY, _, condition::REMOVAL_HELD) => "removal",
                 (condition::READY, _, reason::WAITING_FOR_APPROVAL) => "stage",
                 _ => return None,
             };
-            Some(Self { key: ObjectKey::of(object), subject, message: message.into() })
+            let cause = found.cause().to_owned();
+            Some(Self { key: ObjectKey::of(object), subject, message: found.message, cause })
         };
         items(object, "/status/conditions").iter().filter_map(hold).collect()
     }

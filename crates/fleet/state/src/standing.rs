@@ -1,10 +1,10 @@
 //! Gathers the facts of a cluster for its [gate](kogge_sync::gate).
 
 use kogge_api::{
+    Message,
     condition::FROZEN,
     find_condition,
     fleet::{AgentTimes, paused_namespaces},
-    reason,
 };
 use kogge_sync::gate::{self, Request, Standing, Wait};
 
@@ -19,7 +19,7 @@ impl Context {
             closed_since: frozen.filter(|it| it.is_true()).and_then(|it| it.last_transition_time),
             cluster: cluster.to_owned(),
             is_recovering: self.recovery.is_active(),
-            unaccepted: adopt::pending(self, cluster).or_else(ahead),
+            unaccepted: adopt::pending(self, cluster).or_else(ahead).map(Message::from),
             paused: stored.as_ref().map(|it| paused_namespaces(&it.metadata)).unwrap_or_default(),
             times: stored.map(|it| it.spec.changes.state(&it.metadata, (self.now)())),
         }
@@ -37,14 +37,12 @@ impl Context {
     /// The message of a restore of data in one of the namespaces that `matters` selects.
     pub fn pause_of(&self, cluster: &str, matters: impl Fn(&str) -> bool) -> Option<String> {
         let paused = paused_namespaces(&stored_cluster(&self.cache, cluster)?.metadata);
-        paused.iter().find(|it| matters(it)).map(|it| gate::pause(cluster, it).message)
+        let namespace = paused.into_iter().find(|name| matters(name))?;
+        Some(Wait::Restore { cluster: cluster.to_owned(), namespace }.message().text)
     }
 
     /// The reason why a cluster still has an older revision.
     pub fn wait_of(&self, cluster: &str, request: Request) -> Wait {
-        gate::decide(&self.standing(cluster), request).err().unwrap_or_else(|| Wait {
-            reason: reason::WAITING_FOR_WINDOW,
-            message: format!("{cluster} has just opened"),
-        })
+        gate::explain_lag(&self.standing(cluster), request)
     }
 }

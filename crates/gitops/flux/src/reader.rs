@@ -9,29 +9,39 @@ use serde_json::{Value, json};
 
 /// A client that changes nothing, unless its user has a [`Pass`] of the cluster's gate.
 #[derive(Clone)]
-pub(crate) struct Reader(Client);
+pub(crate) struct Reader {
+    client: Client,
+    /// `None` for a place that is no cluster of the fleet.
+    cluster: Option<String>,
+}
 
 impl From<Client> for Reader {
     fn from(client: Client) -> Self {
-        Self(client)
+        Self { client, cluster: None }
     }
 }
 
 impl Reader {
-    pub fn writing(&self, _: Pass) -> &Client {
-        &self.0
+    pub fn of_cluster(client: Client, name: &str) -> Self {
+        Self { client, cluster: Some(name.to_owned()) }
+    }
+
+    pub fn writing(&self, pass: &Pass) -> &Client {
+        let is_own = self.cluster.as_ref().is_none_or(|name| name == pass.cluster());
+        assert!(is_own, "the pass of one cluster opens no other");
+        &self.client
     }
 
     pub fn for_request(&self, id: &str) -> Self {
-        Self(self.0.for_request(Some(id)))
+        Self { client: self.client.for_request(Some(id)), cluster: self.cluster.clone() }
     }
 
     pub async fn resource(&self, api_version: &str, kind: &str) -> Result<Resource, Error> {
-        self.0.resource(api_version, kind).await
+        self.client.resource(api_version, kind).await
     }
 
     pub async fn resource_of_kind(&self, group: &str, kind: &str) -> Result<Resource, Error> {
-        self.0.resource_of_kind(group, kind).await
+        self.client.resource_of_kind(group, kind).await
     }
 
     pub async fn get(
@@ -40,7 +50,7 @@ impl Reader {
         namespace: &str,
         name: &str,
     ) -> Result<Value, Error> {
-        self.0.get(resource, namespace, name).await
+        self.client.get(resource, namespace, name).await
     }
 
     pub async fn get_metadata(
@@ -49,7 +59,7 @@ impl Reader {
         namespace: &str,
         name: &str,
     ) -> Result<Value, Error> {
-        self.0.get_metadata(resource, namespace, name).await
+        self.client.get_metadata(resource, namespace, name).await
     }
 
     pub async fn list(
@@ -58,11 +68,11 @@ impl Reader {
         namespace: &str,
         labels: &str,
     ) -> Result<Vec<Value>, Error> {
-        self.0.list(resource, namespace, labels).await
+        self.client.list(resource, namespace, labels).await
     }
 
     pub async fn can_i(&self, access: Access<'_>) -> Result<bool, Error> {
-        self.0.can_i(access).await
+        self.client.can_i(access).await
     }
 
     /// Requests a token of a ServiceAccount, with the shortest life. The cluster stores nothing.
@@ -75,7 +85,7 @@ impl Reader {
         let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
             "spec": {"audiences": [audience], "expirationSeconds": 600}});
         let accounts = Resource::service_accounts();
-        let answer = self.0.post(&accounts, namespace, name, "token", &request).await?;
+        let answer = self.client.post(&accounts, namespace, name, "token", &request).await?;
         Ok(object::text(&answer, "/status/token").to_owned())
     }
 
@@ -86,7 +96,7 @@ impl Reader {
         manifest: &Value,
         manager: &str,
     ) -> Result<Value, Error> {
-        self.0.apply(resource, manifest, Apply { manager, force: true, dry_run: true }).await
+        self.client.apply(resource, manifest, Apply { manager, force: true, dry_run: true }).await
     }
 
     /// Posts alerts to an Alertmanager of the cluster. That changes no object, so it passes a freeze.
@@ -97,7 +107,7 @@ impl Reader {
     ) -> Result<StatusCode, Error> {
         let post = Request::post(path.as_str()).header(header::CONTENT_TYPE, "application/json");
         let post = post.body(body.into()).expect("the path of a Service consists of DNS labels");
-        Ok(self.0.forward(post).await?.status())
+        Ok(self.client.forward(post).await?.status())
     }
 
     /// See [`kogge_content::reason_to_keep`].
@@ -106,6 +116,6 @@ impl Reader {
         key: &ObjectKey,
         goes: kogge_content::Goes<'_>,
     ) -> Result<Option<String>, Error> {
-        kogge_content::reason_to_keep(&self.0, key, goes).await
+        kogge_content::reason_to_keep(&self.client, key, goes).await
     }
 }

@@ -1,15 +1,15 @@
 //! The part of instances in a staged rollout: the content of a revision, and its health.
 //!
 //! A revision holds a parent and the artifacts of its sources. Each instance gets these artifacts in
-//! an annotation, and passes them on to the instances in its result. Its condition `Staged` names
+//! an annotation, and passes them on to the instances in its result. Its `status.stage` names
 //! the revision and the artifacts of its last run, since neither changes its generation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, ObjectMeta, condition,
-    flux::{Artifact, INSTANCES, Instance, InstanceStage, LiveHealth, with_cause},
+    Awaited, Condition, ConditionStatus, ObjectMeta, condition,
+    flux::{Artifact, INSTANCES, Instance, InstanceStage, LiveHealth, StageRun, with_cause},
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
     reason, set_condition,
 };
@@ -24,6 +24,7 @@ use kogge_model::{
 use kogge_owners::{
     kinds,
     lineage::{has_instances, key_on},
+    owner::Owner,
 };
 use kogge_sync::gate::Change;
 use serde::Deserialize as _;
@@ -34,7 +35,7 @@ use crate::{
     bootstrap::{BOOTSTRAP_HELD, CONFIRMED},
     context::Fleet,
     live::{self, Verdict},
-    programs,
+    programs, upgrade,
 };
 
 pub use kogge_owners::lineage::{instances, top_parent};
@@ -68,6 +69,8 @@ pub enum Health {
     /// The agent has yet to report the objects of this revision.
     Unreported(String),
     Unready(String),
+    /// Like `Unready`, but the hub cannot fetch a source, which is no fault of the revision.
+    WithoutArtifact(String),
     Stalled(String),
 }
 
@@ -238,7 +241,8 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
     };
     let ready = object::condition(instance, condition::READY).map(Condition::deserialize);
     let Some(Ok(ready)) = ready else { return waits() };
-    let has_run = is_current && reported(instance) == message(&stage, &revisions(cache, instance));
+    let has_run =
+        is_current && reported(instance) == Some(run_of(&stage, &revisions(cache, instance)));
     let live =
         (!ARTIFACT_GENERATOR.matches(&key)).then(|| live::of_instance(fleet, cache, instance));
     let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
@@ -247,6 +251,9 @@ fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> He
     match ready.status {
         ConditionStatus::True if !has_run => waits(),
         ConditionStatus::True => live.map_or(Health::Ready, |it| rate_live(&it, about)),
+        ConditionStatus::False if ready.details().awaits == Some(Awaited::Artifact) => {
+            Health::WithoutArtifact(why)
+        }
         _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
         ConditionStatus::False if ready.reason != reason::WAITING_FOR_WINDOW => {
             Health::Unready(why)
@@ -274,9 +281,20 @@ pub(crate) fn reads_sources(key: &ObjectKey) -> bool {
     [KUSTOMIZATION, HELM_RELEASE, ARTIFACT_GENERATOR].iter().any(|it| it.matches(key))
 }
 
+/// Whether an owner has yet to apply the present artifact of its source. A source without one has nothing new.
+pub(crate) fn has_new_revision(cache: &Cache, owner: &Owner) -> bool {
+    let status = &owner.status;
+    let applied = status.applied.as_ref();
+    let known = applied.map_or(&status.last_attempted_revision, |last| &last.revision);
+    let wanted = revisions(cache, &owner.stored);
+    !wanted.is_empty() && wanted != *known
+}
+
 /// Whether an instance has run with the revision in its annotation, if it has one.
 pub(crate) fn is_handled(instance: &Value) -> bool {
-    InstanceStage::of(instance).is_none_or(|it| reported(instance).starts_with(&message(&it, "")))
+    InstanceStage::of(instance).is_none_or(|stage| {
+        reported(instance).is_some_and(|run| run == run_of(&stage, &run.sources))
+    })
 }
 
 /// The kind of change that a new version of an object is. An undo counts only for an instance that has
@@ -327,33 +345,39 @@ pub(crate) fn unpinned_sources(cache: &Cache, reader: &Value) -> Vec<Value> {
     keys.filter_map(|it| cache.value(&it)).collect()
 }
 
-/// Sets or removes the condition `Staged`, after a run that has read these `revisions`.
+/// Sets or removes the condition `Staged`, after a run that has read these `revisions`. Returns the new
+/// `status.stage`.
+#[must_use]
 pub(crate) fn report(
     conditions: &mut Vec<Condition>,
     reader: &ObjectMeta,
     revisions: &str,
     now: Timestamp,
-) {
+) -> Option<StageRun> {
     let Some(stage) = InstanceStage::of_metadata(reader) else {
-        return conditions.retain(|it| it.kind != condition::STAGED);
+        conditions.retain(|it| it.kind != condition::STAGED);
+        return None;
     };
-    let message = message(&stage, revisions);
+    let terms = if stage.keeps_objects { " without deletions" } else { "" };
+    let message = format!("revision {} of the rollout{terms}, with {revisions}", stage.revision);
     let staged = Condition::new(condition::STAGED, true, BY_ROLLOUT, message);
     set_condition(conditions, staged.observed(reader.generation), now);
+    Some(run_of(&stage, revisions))
 }
 
-fn message(stage: &InstanceStage, revisions: &str) -> String {
-    let terms = if stage.keeps_objects { " without deletions" } else { "" };
-    format!("revision {} of the rollout{terms}, with {revisions}", stage.revision)
+fn run_of(stage: &InstanceStage, revisions: &str) -> StageRun {
+    let InstanceStage { revision, keeps_objects, .. } = *stage;
+    StageRun { revision, keeps_objects, sources: revisions.to_owned() }
 }
 
 /// The revision of an instance's last run.
 fn last_run(instance: &Value) -> Option<u32> {
-    reported(instance).split(' ').nth(1)?.parse().ok()
+    reported(instance).map(|run| run.revision)
 }
 
-fn reported(instance: &Value) -> &str {
-    object::condition(instance, condition::STAGED).map_or("", |it| text(it, "/message"))
+fn reported(instance: &Value) -> Option<StageRun> {
+    let recorded = StageRun::deserialize(&instance["status"]["stage"]).ok();
+    recorded.or_else(|| upgrade::stage_run(instance))
 }
 
 /// These instances, and all that they have written. A suspended or held one in a result is left out.
@@ -401,12 +425,11 @@ mod tests {
     fn check(last: u32, ready: (&str, &str), objects: usize, want: Change) {
         let annotations = json!({"kogge.dev/instance-home": "shop",
             "kogge.dev/instance-stage": r#"{"revision": 1, "undo": true}"#});
-        let last = InstanceStage { revision: last, ..InstanceStage::default() };
-        let conditions = json!([{"type": "Staged", "message": message(&last, "main")},
-            {"type": "Ready", "status": ready.0, "reason": ready.1}]);
+        let conditions = json!([{"type": "Ready", "status": ready.0, "reason": ready.1}]);
         let instance = json!({
             "metadata": {"name": "a.eu", "labels": {"kogge.dev/cluster": "eu"}, "annotations": annotations},
-            "status": {"conditions": conditions, "inventory": {"entries": vec![json!({}); objects]}}});
+            "status": {"stage": {"revision": last}, "conditions": conditions,
+                "inventory": {"entries": vec![json!({}); objects]}}});
         assert_eq!(change_of(&instance), want);
     }
 

@@ -2,14 +2,17 @@
 //!
 //! Such a revision may be far ahead of the clusters. So the upgrade marks the sources and owners
 //! that fail. A run that only this release can make waits for a new spec or a request.
+//!
+//! Version 0.4 has stored some facts only in messages. These never change, and are read here alone.
 
-use kogge_api::{condition, kind::KUSTOMIZATION, reason};
+use kogge_api::{Condition, condition, flux::StageRun, kind::KUSTOMIZATION, reason};
 use kogge_client::{Client, Error};
 use kogge_model::{
     ObjectKey, command,
     object::{self, annotation, items, text},
     well_known::{INACTIVE, REQUESTED_AT},
 };
+use kogge_owners::owner::Owner;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -87,9 +90,23 @@ pub(crate) async fn remove_mark(hub: &Client, kustomization: &Value) -> Result<(
 }
 
 /// Whether 0.4 has held the uninstall of a renamed release for an approval. Only its message shows that.
-pub(crate) fn is_held_rename(release: &kogge_owners::owner::Owner) -> bool {
+pub(crate) fn is_held_rename(release: &Owner) -> bool {
     let ready = release.condition(condition::READY);
     ready.is_some_and(|it| it.message.contains("looks like its new name"))
+}
+
+/// The `status.stage` of an instance that has last run under 0.4.
+pub(crate) fn stage_run(instance: &Value) -> Option<StageRun> {
+    let message = text(object::condition(instance, condition::STAGED)?, "/message");
+    let (revision, rest) = message.strip_prefix("revision ")?.split_once(" of the rollout")?;
+    let (terms, sources) = rest.split_once(", with ")?;
+    let revision = revision.parse().ok()?;
+    Some(StageRun { revision, keeps_objects: !terms.is_empty(), sources: sources.to_owned() })
+}
+
+/// Whether 0.4 has reported that the copy of a source waits for a change of its owner.
+pub(crate) fn awaits_request(prerequisites: &Condition) -> bool {
+    prerequisites.message.contains("an upgrade of kogge starts nothing by itself")
 }
 
 #[cfg(test)]
@@ -127,5 +144,17 @@ mod tests {
             assert_eq!(why_stopped(&stored, None).is_some(), always, "{message}");
             assert!(why_stopped(&stored, Some("left out a field")).is_some(), "{message}");
         }
+    }
+
+    #[test]
+    fn last_run_under_an_earlier_version_is_read_from_its_condition() {
+        let run = |message: &str| {
+            let conditions = json!([{"type": "Staged", "message": message}]);
+            let StageRun { revision, keeps_objects, sources } =
+                stage_run(&json!({"status": {"conditions": conditions}})).unwrap();
+            format!("{revision} {keeps_objects} {sources}")
+        };
+        assert_eq!(run("revision 12 of the rollout, with a, b"), "12 false a, b");
+        assert_eq!(run("revision 1 of the rollout without deletions, with "), "1 true ");
     }
 }

@@ -7,7 +7,6 @@
 mod hub;
 
 pub use kogge_controllers::placement::{
-    RUNS_EVERYWHERE,
     handover::handed_over,
     karmada::from_karmada as binding_from_karmada,
     replay::{InvalidCase, replay},

@@ -159,7 +159,7 @@ impl Fleet for FluxFleet {
             }
             if let Some(why) = staging.as_ref().and_then(|it| it.copies.get(cluster)?.waits.clone())
             {
-                return Err(why.message);
+                return Err(why.message().text);
             }
             let mut sent = template.clone();
             if let Some(spec) = overridden_spec(hub, key, cluster) {

@@ -12,10 +12,9 @@ use kogge_api::{
     fleet::{Cluster, Taint},
     kind::{BINDING, CLUSTER, CLUSTER_BINDING},
     reason,
-    work::ResourceBinding,
+    work::{MoveReport, ResourceBinding},
 };
 use kogge_client::Client;
-use kogge_hub::RUNS_EVERYWHERE;
 use kogge_model::{
     text::{Table, count},
     well_known::{APPROVE_FAILOVER, UNREACHABLE_TAINT},
@@ -293,8 +292,11 @@ fn moves(clusters: &[Cluster], bindings: &[ResourceBinding]) -> Vec<Move> {
             && living
                 .filter_map(|it| it.status.as_ref())
                 .all(|it| it["readyReplicas"].as_u64() < Some(1));
-        for line in failover.message.lines() {
-            let (from, why) = line.split_once(": ").unwrap_or(("", line));
+        // A hub of version 0.4 has only the message.
+        let whole = [MoveReport { message: failover.message.clone(), ..MoveReport::default() }];
+        let reports = if status.moves.is_empty() { &whole[..] } else { &status.moves };
+        for MoveReport { cluster_name, message, runs_everywhere } in reports {
+            let from = cluster_name.as_str();
             let present = spec.clusters.iter().filter(|_| !spec.is_placed_on(from));
             let is_down = lacks_pods && failed.contains(&from);
             all.push(Move {
@@ -303,8 +305,8 @@ fn moves(clusters: &[Cluster], bindings: &[ResourceBinding]) -> Vec<Move> {
                 state: failover.reason.clone(),
                 from: from.to_owned(),
                 to: present.map(|it| it.name.clone()).collect(),
-                why: why.to_owned(),
-                is_harmless: !is_workload || !is_down && why.ends_with(RUNS_EVERYWHERE),
+                why: message.clone(),
+                is_harmless: !is_workload || !is_down && *runs_everywhere,
             });
         }
     }
@@ -332,8 +334,8 @@ mod tests {
         read(&json!({
             "spec": {"resource": {"apiVersion": "apps/v1", "kind": "Deployment",
                 "namespace": "shop", "name": "web"}, "replicas": 2, "clusters": [{"name": "us"}]},
-            "status": {"conditions": [{"type": "Failover", "status": "True", "reason": "Moved",
-                "message": "eu: it was moved away 10 s after eu was declared dead"}]}}))
+            "status": {"conditions": [{"type": "Failover", "status": "True", "reason": "Moved"}],
+                "moves": [{"clusterName": "eu", "message": "it was moved away 10 s after eu was declared dead"}]}}))
         .unwrap()
     }
 

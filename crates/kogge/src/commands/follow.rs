@@ -29,7 +29,7 @@ const WIDTH: usize = 79;
 /// The message about the hub's recovery. `None` also for a caller who may not read that state.
 async fn recovery(hub: &Client) -> Option<String> {
     let state = hub.raw(RECOVERY_PATH).await.ok()?;
-    serde_json::from_str::<Recovering>(&state).ok().map(|it| it.message())
+    serde_json::from_str::<Recovering>(&state).ok().map(|state| state.message().text)
 }
 
 /// Fails while the hub recovers, since it would store a request and not act on it.

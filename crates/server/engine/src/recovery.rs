@@ -13,6 +13,7 @@ use std::{
 };
 
 use jiff::Timestamp;
+use kogge_api::Message;
 use kogge_model::locks;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::sync::watch;
@@ -64,12 +65,15 @@ impl FromStr for Position {
 
 impl Recovering {
     /// Describes the recovery and the command that ends it, for users.
-    pub fn message(&self) -> String {
-        format!(
-            "{}; the hub has placed, moved and deleted nothing since {:.0}; apply the objects that \
-             it lacks, then run: {RECOVERED}",
-            self.why, self.since
-        )
+    pub fn message(&self) -> Message {
+        let advice = format!(
+            "the hub has placed, moved and deleted nothing since {:.0}; apply the objects that it \
+             lacks, then run: {RECOVERED}",
+            self.since
+        );
+        let mut message = Message::from(&self.why).advice(&advice);
+        RECOVERED.clone_into(&mut message.details_mut().command);
+        message
     }
 }
 

@@ -128,6 +128,9 @@ pub struct ArtifactGeneratorStatus {
     /// ExternalArtifacts of the last successful build.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub inventory: Vec<GeneratedArtifact>,
+    /// Revision of a staged rollout that has last run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stage: Option<crate::flux::StageRun>,
     /// Digest of the sources of the last successful build.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub observed_sources_digest: String,

@@ -1,5 +1,5 @@
-//! The records from which the hub finds out what else a commit or a request has changed, when it also
-//! removes objects. A merge patch writes them, so no field is ever left out.
+//! The records of an owner's runs. Removals learn from them what else a commit or a request has changed,
+//! and rollouts which revision has run. A merge patch writes them, so no field is ever left out.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -51,4 +51,16 @@ pub enum RequestCause {
     NewRelease,
     Unknown,
     HeldBeforeUpgrade,
+}
+
+/// The revision of a staged rollout with which an instance has last run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct StageRun {
+    /// Number of the revision.
+    pub revision: u32,
+    /// Whether the run had to keep all objects, after an automatic undo.
+    pub keeps_objects: bool,
+    /// Revisions of the artifacts that the run has read.
+    pub sources: String,
 }

@@ -225,9 +225,6 @@ pub struct TargetCluster {
     pub replicas: Option<u32>,
 }
 
-/// The start of the line in the condition `Scheduled` of an object that does not follow its workloads.
-pub const PARTED_FROM: &str = "it is parted from the workloads of its policy, which run on";
-
 /// The reason of an eviction task for a workload that was unhealthy.
 pub const APPLICATION_FAILURE: &str = "ApplicationFailure";
 
@@ -311,6 +308,39 @@ pub struct BindingStatus {
     /// Old objects that stay while an override fails.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kept_objects: Vec<KeptObject>,
+    /// State of the move off each cluster that has failed or is drained.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub moves: Vec<MoveReport>,
+    /// Clusters of the policy's workloads, if the object does not follow them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(each("Name of a cluster."))]
+    pub parted_from: Vec<String>,
+    /// Policy that names the object's kind, while a policy for * keeps the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_from: Option<PolicyReference>,
+}
+
+/// The move of an object off one cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct MoveReport {
+    /// Name of the cluster.
+    pub cluster_name: String,
+    /// State of the move.
+    pub message: String,
+    /// Whether the object already runs on every other cluster that its policy allows.
+    pub runs_everywhere: bool,
+}
+
+/// A propagation policy.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, HasSchema)]
+#[serde(default)]
+pub struct PolicyReference {
+    /// Namespace of a PropagationPolicy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// Name of the policy.
+    pub name: String,
 }
 
 /// An object.

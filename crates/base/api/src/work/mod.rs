@@ -11,7 +11,7 @@ mod requirements;
 
 pub use binding::{
     APPLICATION_FAILURE, AggregatedStatusItem, BindingSpec, BindingStatus, CapacityMove, DRAIN,
-    DRAIN_ENDED, Dependent, EvictionTask, KeptObject, ObjectReference, PARTED_FROM,
+    DRAIN_ENDED, Dependent, EvictionTask, KeptObject, MoveReport, ObjectReference, PolicyReference,
     ResourceBinding, TAINT_UNTOLERATED, TargetCluster, WORKLOADS_LEFT, policy_key, policy_name,
     returned_clusters,
 };

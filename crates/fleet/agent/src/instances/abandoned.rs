@@ -8,7 +8,7 @@ use kogge_sync::{abandoned::Abandoned, gate::Pass};
 use crate::effects::present;
 
 /// Checks the record in one Secret, and deletes that Secret when nothing is left to do.
-pub(super) async fn check(agent: &Client, name: &str, _: Pass) -> Result<(), Error> {
+pub(super) async fn check(agent: &Client, name: &str, _: &Pass) -> Result<(), Error> {
     let secrets = Resource::secrets();
     let Some(secret) = present(agent.get(&secrets, SYSTEM_NAMESPACE, name).await)? else {
         return Ok(());

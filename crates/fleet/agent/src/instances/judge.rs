@@ -2,11 +2,10 @@
 
 use jiff::Timestamp;
 use kogge_api::flux::{LiveHealth, LiveObject};
-use kogge_health::{FleetRules, KindChecks, UNJUDGED, evaluate};
+use kogge_health::{FleetRules, KindChecks};
 use kogge_model::{ObjectKey, object, text::cut};
 use kogge_sync::{
     fault::{self, Fault},
-    health::State,
     inventory::Id,
     live::{self, Watchlist},
 };
@@ -38,21 +37,7 @@ impl Rules {
 
     pub fn judge(&self, live: &Value, fault: Option<&Fault>, now: Timestamp) -> LiveObject {
         let key = ObjectKey::of(live);
-        let own = self.own.get(&key).map(|checks| evaluate(checks, live));
-        let has_status = live["status"].as_object().is_some_and(|it| !it.is_empty());
-        let (health, message) = match own.or_else(|| self.fleet.judge(live, now)) {
-            // A claim may wait for its first pod, such as that of a nightly Job. A workload that needs
-            // the claim is not ready meanwhile.
-            Some(found)
-                if key.kind == "PersistentVolumeClaim" && found.state == State::InProgress =>
-            {
-                (LiveHealth::Pending, found.message)
-            }
-            Some(found) => live::rate(found, live, fault),
-            None if has_status => (LiveHealth::Unjudged, UNJUDGED.to_owned()),
-            // Many custom kinds are only settings, and never get a status.
-            None => (LiveHealth::Healthy, String::new()),
-        };
+        let (health, message) = self.fleet.rate(self.own.get(&key), live, fault, now);
         let (ready, replicas) = fault::pods(live).unzip();
         LiveObject { ready, replicas, images: live::images(live), ..entry(&key, health, &message) }
     }

@@ -195,7 +195,7 @@ impl Sets {
         let answer = times.ask(&config.cluster, (config.now)(), Change::Removal);
         let Some(pass) = answer.ok().filter(|_| times.is_known()) else { return };
         for name in self.abandoned() {
-            if let Err(error) = abandoned::check(&config.client, name, pass).await {
+            if let Err(error) = abandoned::check(&config.client, name, &pass).await {
                 tracing::debug!(
                     kind = "Secret",
                     name,

@@ -229,7 +229,7 @@ impl NodeScaler {
                 }
                 (Ok(mut spec), _) => {
                     let answer = self.times.ask(&self.cluster, (self.now)(), Change::Eviction);
-                    spec.evictions_wait = answer.err().map(|it| it.message);
+                    spec.evictions_wait = answer.err().map(|wait| wait.message().text);
                     specs.insert(name.clone(), spec);
                 }
             }

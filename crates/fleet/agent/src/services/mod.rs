@@ -119,7 +119,9 @@ impl Context<'_> {
             let Some(mut missing) = definition(&name, BETA) else { continue };
             missing["metadata"]["labels"][IMPORTED_LABEL] = "true".into();
             let failure = |why: String| format!("the CRD {name} is missing: {why}");
-            self.times.ask(cluster, now(), Change::Version).map_err(|it| failure(it.message))?;
+            self.times
+                .ask(cluster, now(), Change::Version)
+                .map_err(|wait| failure(wait.message().text))?;
             match client.create(&Resource::definitions(), &missing).await {
                 Ok(_) => self.definitions.send_replace(()),
                 Err(error) if error.is_conflict() => {}

@@ -35,7 +35,7 @@ impl State {
                 _ if let Err(wait) =
                     gate::decide(&self.standing, Request::repair_in(&key.namespace)) =>
                 {
-                    self.hold(&key, wait);
+                    self.hold(&key, &wait);
                 }
                 Action::Apply(_) if self.namespace_comes_first(&key) => {
                     self.retry_in(&key, Duration::from_millis(10));
@@ -72,7 +72,7 @@ impl State {
     }
 
     /// Reports that an object waits for a restore.
-    fn hold(&mut self, key: &ObjectKey, wait: Wait) {
+    fn hold(&mut self, key: &ObjectKey, wait: &Wait) {
         let Some(tracked) = self.objects.get_mut(key) else { return };
         let Some(work) = &tracked.desired else { return };
         tracked.pending_repair = None;
@@ -80,7 +80,7 @@ impl State {
             key: key.clone(),
             hash: work.hash.clone(),
             generation: 0,
-            outcome: Outcome::Failed(wait.message),
+            outcome: Outcome::Failed(wait.message().text),
             scaled: false,
         });
         if tracked.live == Live::Absent {

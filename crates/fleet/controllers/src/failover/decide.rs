@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use kogge_api::{
     Condition,
     ConditionStatus::{self, False, True},
-    condition, find_condition, fleet, reason, set_condition,
+    Message, condition, find_condition, fleet, reason, set_condition,
 };
 use kogge_model::{
     command, duration,
@@ -224,10 +224,8 @@ fn held(cluster: &fleet::Cluster, assessment: &Assessment) -> Option<Condition> 
             Guard::CutOff | Guard::JustBack => reason::HUB_CUT_OFF,
             Guard::Majority { .. } => MAJORITY,
         };
-        let message = format!(
-            "workloads stay on {name}: {guard}; to move them anyway, run: {run}",
-            run = command!("kogge failover approve {}", name)
-        );
+        let message = Message::from(format!("workloads stay on {name}: {guard}"))
+            .to("move them anyway", command!("kogge failover approve {}", name));
         return Some(Condition::new(condition::FAILOVER_HELD, True, reason, message));
     }
     let before = find_condition(&cluster.status.conditions, condition::FAILOVER_HELD)?;

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use kogge_api::{
     policy::PurgeMode,
     work::{
-        APPLICATION_FAILURE, BindingSpec, DRAIN, DRAIN_ENDED, EvictionTask, ResourceBinding,
-        TAINT_UNTOLERATED, WORKLOADS_LEFT, progress, rating,
+        APPLICATION_FAILURE, BindingSpec, DRAIN, DRAIN_ENDED, EvictionTask, MoveReport,
+        ResourceBinding, TAINT_UNTOLERATED, WORKLOADS_LEFT, progress, rating,
     },
 };
 use kogge_model::{object, well_known::PARTED};
@@ -16,7 +16,7 @@ use kogge_placement::failover::{Cause, Failed, Millis, MoveStatus, Placed, Task,
 use kogge_state::reports::failover_status::FailoverStatus;
 use serde_json::Value;
 
-use crate::copies;
+use crate::{copies, placement::RUNS_EVERYWHERE};
 
 const MOVED: &str = "Moved";
 
@@ -172,8 +172,8 @@ pub(super) fn eviction_task(
 pub(super) fn describe(statuses: &[(&str, &MoveStatus)], spec: &BindingSpec) -> FailoverStatus {
     let tasks = &spec.graceful_eviction_tasks;
     let waiting = statuses.iter().find(|(_, it)| **it != MoveStatus::Moved);
-    let line = |(cluster, status): &(&str, &MoveStatus)| {
-        let mut line = format!("{cluster}: it {status}");
+    let report = |(cluster, status): &(&str, &MoveStatus)| {
+        let mut line = format!("it {status}");
         let task = tasks.iter().find(|it| it.from_cluster == **cluster);
         match (status, task) {
             (MoveStatus::Moved, Some(task)) if task.keeps_place() => {
@@ -194,12 +194,14 @@ pub(super) fn describe(statuses: &[(&str, &MoveStatus)], spec: &BindingSpec) -> 
             }
             _ => {}
         }
-        line
+        let runs_everywhere =
+            matches!(status, MoveStatus::NowhereElse(why) if why == RUNS_EVERYWHERE);
+        MoveReport { cluster_name: (*cluster).to_owned(), message: line, runs_everywhere }
     };
     FailoverStatus {
         done: waiting.is_none(),
         reason: waiting.map_or(MOVED, |(_, status)| status.reason()).to_owned(),
-        message: statuses.iter().map(line).collect::<Vec<_>>().join("\n"),
+        moves: statuses.iter().map(report).collect(),
     }
 }
 

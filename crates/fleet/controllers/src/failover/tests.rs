@@ -232,7 +232,7 @@ fn description_has_a_line_for_each_cluster() {
         &kogge_api::work::BindingSpec { graceful_eviction_tasks: vec![task], ..Default::default() },
     );
     assert_eq!((description.done, description.reason.as_str()), (false, "TolerationRuns"));
-    insta::assert_snapshot!(description.message, @r"
+    insta::assert_snapshot!(description.message(), @r"
     eu: it was moved away 10 s after eu was dead; the old copy is still there
     us: it stays while the taint cluster.karmada.io/unreachable:NoExecute is tolerated, until 2025-06-15T15:06:40Z
     ");

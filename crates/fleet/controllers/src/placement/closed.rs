@@ -31,7 +31,7 @@ pub(super) fn observe(hub: &Context, seen: &Observed) -> BTreeMap<String, String
     };
     let with_wait = |cluster: &Cluster| {
         let wait = gate::decide(&hub.standing(&cluster.name), Change::Removal).err()?;
-        Some((cluster.name.clone(), wait.message))
+        Some((cluster.name.clone(), wait.message().text))
     };
     seen.clusters.iter().filter(is_given_up).filter_map(with_wait).collect()
 }

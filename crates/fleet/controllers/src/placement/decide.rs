@@ -111,8 +111,7 @@ pub(super) fn decide_unlimited(seen: &Observed) -> Plan {
         && previous(seen.binding.as_ref()).is_empty()
     {
         let reason = reason.to_owned();
-        let unsupported = Vec::new();
-        let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
+        let decision = PlacementStatus { reason, message, ..PlacementStatus::default() };
         return place_nothing(seen, template, policy, decision);
     }
     let older = state_in_force(seen, template, policy);
@@ -251,7 +250,7 @@ fn withhold(seen: &Observed, template: &Value, policy: &Policy) -> Plan {
     );
     let reason = condition::UNSUPPORTED.to_owned();
     let unsupported = [fields, unsupported(template, policy)].concat();
-    let decision = PlacementStatus { scheduled: false, reason, message, unsupported };
+    let decision = PlacementStatus { reason, message, unsupported, ..PlacementStatus::default() };
     place_nothing(seen, template, policy, decision)
 }
 

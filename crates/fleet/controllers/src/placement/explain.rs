@@ -1,5 +1,6 @@
 //! Describes a decision for the condition `Scheduled`, for events and for `kogge why`.
 
+use kogge_api::work::PolicyReference;
 use kogge_model::{command, omissions, text::count, well_known::INACTIVE};
 use kogge_placement::{Policy, Reason};
 use kogge_state::{
@@ -58,7 +59,10 @@ pub(super) fn explain(
         let advice = how_to_take_over(template, policy, other);
         format!("{} also selects it, but does not take it over; {advice}", name_of(other))
     }));
-    lines.extend(follow::explain(seen, template, decided));
+    let parted_from = follow::parted_from(seen, decided);
+    lines.extend(parted_from.as_ref().map(|clusters| follow::explain(template, clusters)));
+    let kept_from =
+        seen.passed_over.iter().find(|other| is_kept_by_wildcard(template, policy, other));
     let unsupported = unsupported(template, policy);
     lines.extend(unsupported.iter().map(|it| format!("{it} has no effect yet")));
     PlacementStatus {
@@ -66,6 +70,11 @@ pub(super) fn explain(
         reason: decided.reason.as_str().to_owned(),
         message: lines.join("\n"),
         unsupported,
+        parted_from: parted_from.unwrap_or_default(),
+        kept_from: kept_from.map(|other| PolicyReference {
+            namespace: other.namespace.clone(),
+            name: other.name.clone(),
+        }),
     }
 }
 

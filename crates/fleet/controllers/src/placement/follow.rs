@@ -100,14 +100,18 @@ pub(super) fn record(
     spec.graceful_eviction_tasks = tasks;
 }
 
-/// A line for the condition `Scheduled`, if the template is parted from its workloads.
-pub(super) fn explain(seen: &Observed, template: &Value, decided: &Decision) -> Option<String> {
+/// The clusters of the template's workloads, if it is parted from them.
+pub(super) fn parted_from(seen: &Observed, decided: &Decision) -> Option<Vec<String>> {
     let anchors =
         seen.moving.anchors.as_ref().filter(|_| !decided.follows && may_be_parted(seen))?;
-    Some(format!(
-        "{} {}; to join them, run: {}",
-        kogge_api::work::PARTED_FROM,
-        list(&anchors.clusters, MOST_NAMED),
+    Some(anchors.clusters.iter().cloned().collect())
+}
+
+/// The line about those clusters in the condition `Scheduled`.
+pub(super) fn explain(template: &Value, parted_from: &[String]) -> String {
+    format!(
+        "it is parted from the workloads of its policy, which run on {}; to join them, run: {}",
+        list(parted_from, MOST_NAMED),
         command!("kogge rebalance {}", ObjectKey::of(template))
-    ))
+    )
 }

@@ -71,8 +71,8 @@ fn stay(seen: &Observed, template: &Value, binding: &ResourceBinding) -> Plan {
 }
 
 fn policy_gone(scheduled: bool, message: String) -> PlacementStatus {
-    let unsupported = Vec::new();
-    PlacementStatus { scheduled, reason: reason::POLICY_GONE.to_owned(), message, unsupported }
+    let reason = reason::POLICY_GONE.to_owned();
+    PlacementStatus { scheduled, reason, message, ..PlacementStatus::default() }
 }
 
 /// Moves the template as its last policy allows, if one of its clusters failed or leaves the fleet,

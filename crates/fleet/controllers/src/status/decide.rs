@@ -236,12 +236,15 @@ fn binding_status(seen: &Observed, binding: &ResourceBinding, judged: &[Judged])
                 Condition::new(condition::UNSUPPORTED, true, reason::NOT_ACTED_ON, message);
             set_condition(&mut status.conditions, condition, seen.now);
         }
+        status.parted_from.clone_from(&decision.parted_from);
+        status.kept_from.clone_from(&decision.kept_from);
         record_decision(&mut status, binding, decision.scheduled.then_some(seen.now));
     }
+    status.moves =
+        seen.failover.as_ref().map(|failover| failover.moves.clone()).unwrap_or_default();
     match &seen.failover {
         Some(it) => {
-            let condition =
-                Condition::new(condition::FAILOVER, it.done, &it.reason, it.message.as_str());
+            let condition = Condition::new(condition::FAILOVER, it.done, &it.reason, it.message());
             set_condition(&mut status.conditions, condition, seen.now);
         }
         None => status.conditions.retain(|it| it.kind != condition::FAILOVER),

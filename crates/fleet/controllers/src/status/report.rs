@@ -11,6 +11,7 @@ use kogge_health::{UNJUDGED, is_custom};
 use kogge_model::{ObjectKey, text};
 use kogge_state::works::overridden::Failure;
 use kogge_sync::{
+    gate::Wait,
     health::{self, Health, State},
     status::{compact, is_aggregated, listed},
 };
@@ -72,7 +73,7 @@ fn item(key: &ObjectKey, target: &Target, judged: &Judged) -> AggregatedStatusIt
     if let Some(why) = &target.rollout_wait
         && (health.state == State::Current || is_withheld)
     {
-        health = Health::new(State::Pending, &why.message);
+        health = Health::new(State::Pending, why.message());
     }
     // Staging takes a status, or `Healthy`, as the proof that a cluster has a copy.
     let is_awaited = is_custom(key) && judged.health.is_some();
@@ -183,9 +184,11 @@ fn unless_outdated(
     let health = if target.is_suspended {
         Health::new(State::Pending, SUSPENDED)
     } else {
-        let why =
-            target.rollout_wait.as_ref().filter(|it| it.reason == reason::CLUSTER_NOT_ACCEPTED);
-        Health::new(State::InProgress, why.map_or("an older version runs there", |it| &it.message))
+        let why = match &target.rollout_wait {
+            Some(Wait::NotAccepted(why)) => why,
+            _ => "an older version runs there",
+        };
+        Health::new(State::InProgress, why)
     };
     (health, rating)
 }
@@ -238,8 +241,8 @@ pub(super) fn fully_applied(targets: &[Target]) -> Condition {
     let Some([wait, ..]) = waits.as_deref() else {
         return Condition::new(condition::FULLY_APPLIED, False, FULLY_APPLIED_FAILED, message);
     };
-    let message = format!("{message}; {}", truncated(&wait.message));
-    Condition::new(condition::FULLY_APPLIED, False, wait.reason, message)
+    let message = wait.message().reworded(|why| format!("{message}; {}", truncated(why)));
+    Condition::new(condition::FULLY_APPLIED, False, wait.reason(), message)
 }
 
 /// Returns why a reachable cluster refuses the newest version or a dependency, with the reason of

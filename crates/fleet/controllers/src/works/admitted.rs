@@ -18,36 +18,32 @@ use crate::{
     placement::{Size, requirements},
 };
 
-/// Reduces a template to the size of its binding. If the hub has no pod template of that size, it
-/// suspends the binding, so that clusters keep their version.
-pub(super) fn reduce(hub: &Engine, template: &mut Value, binding: &mut BindingSpec) {
+/// Reduces a template to the size of its binding. Returns `false` if the hub has no pod template of that
+/// size.
+pub(super) fn reduce(hub: &Engine, template: &mut Value, binding: &BindingSpec) -> bool {
     let cache = &hub.cache;
     let scripted =
         interpreters::scripts(hub, template).and_then(|it| Size::by_scripts(&it, template));
     if let Some(size) = scripted {
-        if !size.is_ok_and(|it| fits(&it, binding)) {
-            binding.suspension.get_or_insert_default().dispatching = Some(true);
-        }
-        return;
+        return size.is_ok_and(|it| fits(&it, binding));
     }
     let has_pods = binding.replicas.is_some() || templates::replicas(template).is_some();
     if !has_pods && !kogge_sync::pod::is_pod(template) {
-        return;
+        return true;
     }
     *template = usage::with_placed_replicas(template.take(), binding);
     let admitted = usage::of_pod(binding);
     if admitted.lacking(&requirements(template)).is_empty() {
-        return;
+        return true;
     }
     let stored = cache.binding(&ObjectKey::of(template)).unwrap_or_default();
     // Without the annotation, placement has not decided yet.
     let is_refused = stored.metadata.annotations.get(HELD).is_some_and(|it| it == HELD_REQUESTS);
     let earlier = if is_refused { history::pod_templates(cache, template) } else { Vec::new() };
     let is_admitted = |it: &Value| requirements(&json!({"spec": {"template": it}})) == admitted;
-    match earlier.into_iter().rfind(is_admitted) {
-        Some(pod) => template["spec"]["template"] = pod,
-        None => binding.suspension.get_or_insert_default().dispatching = Some(true),
-    }
+    let Some(pod) = earlier.into_iter().rfind(is_admitted) else { return false };
+    template["spec"]["template"] = pod;
+    true
 }
 
 /// Whether a binding has admitted a size. Divided replicas are limited by their shares.

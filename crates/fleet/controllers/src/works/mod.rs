@@ -3,9 +3,9 @@
 mod admitted;
 mod cron;
 mod followers;
-mod frozen;
 mod grown;
 mod ignored;
+mod lost_overrides;
 mod render;
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
@@ -41,10 +41,16 @@ use kogge_state::{
         staged::Rendered,
     },
 };
-use kogge_sync::cluster_fields::scale_target;
+use kogge_sync::{
+    cluster_fields::scale_target,
+    gate::{self, Request},
+};
 use serde_json::Value;
 
-use self::{followers::HeadStarts, frozen::Freezer};
+use self::{
+    followers::HeadStarts,
+    lost_overrides::{Copies, LostOverrides},
+};
 
 /// The time between two requests to a cluster that still runs an old copy.
 const REMOVAL_INTERVAL: Duration = Duration::from_secs(1);
@@ -60,7 +66,7 @@ pub struct WorksController {
     needs: Mutex<Links>,
     /// The workload of each HorizontalPodAutoscaler.
     autoscalers: Mutex<Links>,
-    freezer: Freezer,
+    lost_overrides: LostOverrides,
     turn: WideTurn,
     /// `None` in the copy for a plan, which shows only the final state.
     head_starts: Option<HeadStarts>,
@@ -76,7 +82,7 @@ impl WorksController {
             reports,
             needs,
             autoscalers,
-            freezer: Freezer::default(),
+            lost_overrides: LostOverrides::default(),
             turn: WideTurn::default(),
             head_starts: Some(HeadStarts::default()),
         }
@@ -297,17 +303,19 @@ impl Controller for WorksController {
             let fault = kogge_client::Fault::Invalid(why.to_owned());
             return Err(kogge_client::Error { verb: "render", target: key.to_string(), fault });
         }
-        let terms = stored.as_ref().map(|it| self.terms(template.as_ref(), it)).unwrap_or_default();
+        let mut terms =
+            stored.as_ref().map(|it| self.terms(template.as_ref(), it)).unwrap_or_default();
         let (mut binding, status) = stored.map(|it| (it.spec, it.status)).unzip();
-        let placed = template.as_ref().zip(binding.as_mut());
-        if let Some(wait) = self.freezer.check(&self.hub, &self.policies, key, placed).await? {
-            return Ok(Some(wait));
-        }
-        if let (Some(template), Some(binding)) = (&mut template, &mut binding)
-            && self.policies.quotas().is_limited(&key.namespace)
-        {
-            admitted::reduce(&self.hub, template, binding);
-        }
+        let placed = template.as_ref().filter(|_| binding.is_some());
+        let lost_policies =
+            match self.lost_overrides.check(&self.hub, &self.policies, key, placed).await? {
+                Copies::Undecided(wait) => return Ok(Some(wait)),
+                copies => matches!(copies, Copies::Stay),
+            };
+        let placed = template.as_mut().zip(binding.as_ref());
+        let over_limit =
+            placed.and_then(|(template, binding)| self.reduce_to_quota(template, binding));
+        terms.hold = gate::obstacle(Request { lost_policies, over_limit, ..Request::default() });
         if let Some(binding) = &mut binding {
             if self.awaits_followers(key, binding) {
                 return Ok(Some(followers::CHECK));

@@ -24,7 +24,7 @@ use kogge_state::{
     },
 };
 use kogge_sync::{
-    gate::{Change, Request},
+    gate::{Change, Request, Wait},
     node_ports,
     ownership::is_custom,
     strip::strip,
@@ -39,12 +39,14 @@ const SYNC_WORK_FAILED: &str = "SyncWorkFailed";
 const UNDIVIDABLE: &str = "its replicas are divided, but its kind has lost its scale subresource or its \
                            ResourceInterpreterCustomization; restore that, or duplicate the replicas";
 
-/// The parts of a binding's metadata that apply to each revision.
-#[derive(Default)]
+/// The facts that apply to each revision of a template.
+#[derive(Clone, Default)]
 pub(super) struct Terms {
     /// Whether copies may take over objects of other owners on a cluster.
     takes_over: bool,
     marks: Option<Arc<Marks>>,
+    /// The gate's answer, if the clusters keep the version that they have.
+    pub hold: Option<Wait>,
 }
 
 impl WorksController {
@@ -56,7 +58,18 @@ impl WorksController {
                 || self.policies.all_overwrite()
                 || allows_overwrite(self.hub.cache.unmanaged(&namespace).as_ref())
         });
-        Terms { takes_over, marks: marks::of_copies(&binding.metadata) }
+        Terms { takes_over, marks: marks::of_copies(&binding.metadata), hold: None }
+    }
+
+    /// Returns a refusal if no version of a template has the size that its quota has admitted.
+    pub(super) fn reduce_to_quota(
+        &self,
+        template: &mut Value,
+        binding: &BindingSpec,
+    ) -> Option<String> {
+        let is_limited = self.policies.quotas().is_limited(object::namespace(template));
+        let fits = !is_limited || admitted::reduce(&self.hub, template, binding);
+        (!fits).then(|| "its quota has not admitted this version".to_owned())
     }
 
     /// Renders the hub's present objects.
@@ -129,7 +142,13 @@ impl WorksController {
                     Request { change, over_limit, stage, ..Request::default() },
                 )
             },
-            render: &|content, spec| self.render(content, spec, terms),
+            render: &|content, hold| {
+                self.render(
+                    content,
+                    binding,
+                    &Terms { hold: hold.or(terms.hold.clone()), ..terms.clone() },
+                )
+            },
         };
         staged::apply(&input, rendered);
     }
@@ -203,6 +222,7 @@ impl WorksController {
             autoscaled: &autoscaled,
             awaits_old_copy: self.awaits_old_copy(&key, binding),
             takes_over: terms.takes_over,
+            hold: terms.hold.as_ref(),
         };
         let input = OverrideInput {
             placed: &placed,

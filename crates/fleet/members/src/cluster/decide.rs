@@ -5,7 +5,7 @@ use kogge_agent::link::{ClusterState, Notices, Unready};
 use kogge_api::{
     Condition,
     ConditionStatus::{False, True, Unknown},
-    condition, find_condition,
+    Message, condition, find_condition,
     fleet::{
         ApiEnablement, ApiResource, Cluster, ClusterStatus, NodeSummary, ResourceSummary, SyncMode,
     },
@@ -17,8 +17,10 @@ use kogge_model::{
 };
 use kogge_owners::left::Left;
 
-use super::credentials::{Access, Missing, Unrecorded, join_command, secret_key};
-use super::{notices, recovery, route, silence};
+use super::{
+    credentials::{Access, Missing, Unrecorded, join_command, secret_key},
+    notices, recovery, route, silence,
+};
 
 const LEFT_THE_FLEET: &str = "LeftTheFleet";
 const NOT_APPROVED: &str = "NotApproved";
@@ -53,7 +55,7 @@ pub(super) struct Observed {
     /// The time since which the hub accepts reports. While it starts, that is `now`.
     pub hub_started: Timestamp,
     /// The reason why the hub decides nothing yet, while it recovers its state.
-    pub recovering: Option<String>,
+    pub recovering: Option<Message>,
     /// The members report that the hub had removed it.
     pub was_removed: bool,
     /// A user applied the whole Cluster again.
@@ -249,13 +251,12 @@ fn held(cluster: &str, held: Option<(usize, usize)>) -> Condition {
             condition::DELETIONS_HELD,
             True,
             WAITS_FOR_APPROVAL,
-            format!(
-                "{count} of {owned} objects would be deleted at once; to list them, run: {first}; \
-                 to approve, run: {second}",
-                first = command!("kogge approve cluster/{} --dry-run", cluster),
-                second =
-                    command!("kubectl annotate cluster {} {}=true", cluster, APPROVE_DELETIONS)
-            ),
+            Message::from(format!("{count} of {owned} objects would be deleted at once"))
+                .to("list them", command!("kogge approve cluster/{} --dry-run", cluster))
+                .to(
+                    "approve",
+                    command!("kubectl annotate cluster {} {}=true", cluster, APPROVE_DELETIONS),
+                ),
         ),
         None => Condition::new(condition::DELETIONS_HELD, False, reason::NOTHING_HELD, ""),
     }

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ObjectMeta,
+    ObjectMeta,
     condition::REPAIR_PAUSED,
     fleet::{ClusterStatus, paused_namespaces},
     set_condition,
 };
 use kogge_model::text::list;
-use kogge_sync::gate;
+use kogge_sync::gate::Wait;
 
 const MOST_NAMED: usize = 10;
 
@@ -27,11 +27,8 @@ pub(super) fn update(
     if wanted.is_empty() {
         status.conditions.retain(|it| it.kind != REPAIR_PAUSED);
     } else {
-        let wait = gate::pause(&cluster.name, &list(&wanted, MOST_NAMED));
-        set_condition(
-            &mut status.conditions,
-            Condition::new(REPAIR_PAUSED, true, wait.reason, wait.message),
-            now,
-        );
+        let wait =
+            Wait::Restore { cluster: cluster.name.clone(), namespace: list(&wanted, MOST_NAMED) };
+        set_condition(&mut status.conditions, wait.condition(REPAIR_PAUSED, true), now);
     }
 }

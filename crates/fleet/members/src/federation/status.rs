@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use kogge_api::{
-    Condition, ConditionStatus, condition, find_condition,
+    Condition, ConditionStatus, Message, condition, find_condition,
     fleet::{Cluster, Federation, FederationStatus, MemberState, MemberStatus},
     reason, set_condition,
 };
@@ -215,15 +215,13 @@ fn condition(
     if !held.is_empty() {
         let names = list(held.iter().copied(), MAX_NAMED);
         let name = &federation.metadata.name;
-        return not(
-            condition::REMOVAL_HELD,
-            format!(
-                "too many clusters would leave at once: {names}; to list the effect, run: \
-                 {first}; to approve, run: {second}",
-                first = command!("kogge approve federation/{} --dry-run", name),
-                second = command!("kubectl annotate federation {} {}=true", name, APPROVE_REMOVAL)
-            ),
-        );
+        let message = Message::from(format!("too many clusters would leave at once: {names}"))
+            .to("list the effect", command!("kogge approve federation/{} --dry-run", name))
+            .to(
+                "approve",
+                command!("kubectl annotate federation {} {}=true", name, APPROVE_REMOVAL),
+            );
+        return Condition::new(condition::READY, false, condition::REMOVAL_HELD, message);
     }
     if federation.members.is_empty() {
         return not("NoMembers", "members is empty".to_owned());

@@ -50,12 +50,12 @@ pub fn lines(
     let standing = hub.standing_for_agent(name);
     let (desired, pause_reason) = match gate::decide(&standing, Change::Repair) {
         Ok(pass) => {
-            let (first, changes) = hub.works.open(name, pass);
+            let (first, changes) = hub.works.open(&pass);
             let first = futures::stream::iter(without_known(first, known));
             (first.chain(changes.map(HubMessage::Desired)).boxed(), None)
         }
         Err(wait) => {
-            let why = hub.recovery.get().map_or(wait.message, |it| it.message());
+            let why = hub.recovery.get().map_or_else(|| wait.message(), |it| it.message()).text;
             (futures::stream::pending().boxed(), Some(why))
         }
     };

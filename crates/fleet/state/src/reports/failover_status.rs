@@ -7,6 +7,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use kogge_api::work::MoveReport;
 use kogge_model::{ObjectKey, locks};
 
 /// The content of the binding's condition `Failover`.
@@ -15,8 +16,15 @@ pub struct FailoverStatus {
     /// Whether the template has left every failed cluster.
     pub done: bool,
     pub reason: String,
+    pub moves: Vec<MoveReport>,
+}
+
+impl FailoverStatus {
     /// A line for each cluster.
-    pub message: String,
+    pub fn message(&self) -> String {
+        let line = |report: &MoveReport| format!("{}: {}", report.cluster_name, report.message);
+        self.moves.iter().map(line).collect::<Vec<_>>().join("\n")
+    }
 }
 
 #[derive(Clone, Default)]

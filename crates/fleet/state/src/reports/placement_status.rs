@@ -7,9 +7,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use kogge_api::work::PolicyReference;
 use kogge_model::{ObjectKey, locks};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlacementStatus {
     pub scheduled: bool,
     pub reason: String,
@@ -17,6 +18,10 @@ pub struct PlacementStatus {
     pub message: String,
     /// Fields, labels and annotations that are set but have no effect.
     pub unsupported: Vec<String>,
+    /// The clusters of the policy's workloads, if the template does not follow them.
+    pub parted_from: Vec<String>,
+    /// The policy from which a policy for `*` keeps the template.
+    pub kept_from: Option<PolicyReference>,
 }
 
 #[derive(Clone, Default)]

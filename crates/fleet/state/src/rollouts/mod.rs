@@ -10,7 +10,7 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_api::{
-    Object, ObjectMeta,
+    Message, Object, ObjectMeta,
     rollout::{CLUSTER_KIND, FOR_WINDOWS, GROUP, KIND, Phase, RolloutStatus},
 };
 use kogge_engine::{bindings, cache::Cache};
@@ -129,7 +129,7 @@ impl Rollout {
         })
     }
 
-    fn explain(&self, stage: &str, revision: u32) -> String {
+    fn explain(&self, stage: &str, revision: u32) -> Message {
         let Self { key, status, .. } = self;
         let state = match status.phase {
             Phase::WaitingForWindow | Phase::Complete => "waits for a window",
@@ -140,19 +140,16 @@ impl Rollout {
         };
         let has_turn = status.revision_of(stage) == revision;
         let subject = if has_turn { "stage" } else { "this cluster of stage" };
-        let go_on = |verb| Some(format!("; to go on, run: {}", gate::rollout_command(verb, key)));
-        let advice = match status.phase {
-            Phase::WaitingForApproval => go_on("approve"),
-            Phase::Stopped => go_on("retry"),
-            Phase::Undone => Some("; revert or correct the change".to_owned()),
-            _ => None,
-        };
-        format!(
-            "{} {} {state}, and {subject} {stage} runs revision {revision}{}",
-            key.kind,
-            key.name,
-            advice.unwrap_or_default()
-        )
+        let ObjectKey { kind, name, .. } = key;
+        let cause = Message::from(format!(
+            "{kind} {name} {state}, and {subject} {stage} runs revision {revision}"
+        ));
+        match status.phase {
+            Phase::WaitingForApproval => cause.to("go on", gate::rollout_command("approve", key)),
+            Phase::Stopped => cause.to("go on", gate::rollout_command("retry", key)),
+            Phase::Undone => cause.advice("revert or correct the change"),
+            _ => cause,
+        }
     }
 
     /// The objects of all its revisions. A key may come several times.

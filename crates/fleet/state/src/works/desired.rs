@@ -7,10 +7,7 @@ use std::{
 };
 
 use kogge_agent::link::{Data, Handling, Mode, Propagation, Work};
-use kogge_api::{
-    reason,
-    work::{BindingSpec, EvictionTask, Suspension},
-};
+use kogge_api::work::{BindingSpec, EvictionTask, Suspension};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::webster::{Party, Tie, divide};
 use kogge_sync::gate::Wait;
@@ -33,6 +30,10 @@ pub struct DesiredObjects {
     pub preserved: bool,
     /// Earlier works on clusters that the suspension covers stay.
     pub suspension: Option<Suspension>,
+    /// The gate's answer for each cluster on which earlier works stay.
+    pub holds: BTreeMap<String, Wait>,
+    /// The answer for all clusters, also for those that the template has left.
+    pub hold: Option<Wait>,
     /// Earlier works of these objects stay wherever the template itself stays.
     pub kept: BTreeSet<ObjectKey>,
     /// Clusters that keep an older version since an override failed or a quota is full. Earlier
@@ -61,12 +62,17 @@ pub struct StagedCopy {
     pub waits: Option<Wait>,
     /// The spec of the template differs, and not only a label, an override or a dependency.
     pub is_outdated: bool,
+    /// The reason why the cluster gets no version at all.
+    pub hold: Option<Wait>,
 }
 
 impl StagedCopy {
     /// The reason why a quota keeps the revision off the cluster.
     pub fn quota_refusal(&self) -> Option<&str> {
-        self.waits.as_ref().filter(|it| it.reason == reason::QUOTA_EXCEEDED).map(|it| &*it.message)
+        match &self.waits {
+            Some(Wait::OverQuota(why)) => Some(why),
+            _ => None,
+        }
     }
 }
 
@@ -86,6 +92,8 @@ pub struct Placed<'a> {
     pub awaits_old_copy: bool,
     /// Copies may take over objects of other owners.
     pub takes_over: bool,
+    /// The gate's answer, if the clusters keep the version that they have.
+    pub hold: Option<&'a Wait>,
 }
 
 impl Placed<'_> {
@@ -124,6 +132,8 @@ impl DesiredObjects {
         // The copy that should replace this one may be missing, since its override failed.
         let is_unreplaced = !self.outdated.is_empty() && !is_here;
         is_suspended
+            || self.hold.is_some()
+            || self.holds.contains_key(cluster)
             || is_unreplaced
             || self.outdated.contains(cluster)
             || (is_here && self.kept.contains(key))
@@ -165,6 +175,7 @@ pub fn desired_objects(placed: &Placed<'_>) -> DesiredObjects {
         evicted,
         preserved: is_preserved(binding),
         suspension: binding.suspension.clone(),
+        hold: placed.hold.cloned(),
         awaits_old_copy: placed.awaits_old_copy,
         ..DesiredObjects::default()
     }
@@ -211,7 +222,7 @@ impl<'a> Copies<'a> {
     }
 
     fn variant(&self, cluster: &str, replicas: Option<u32>, labels: Labels) -> Variant {
-        let Placed { binding, autoscaled, .. } = self.placed;
+        let Placed { binding, autoscaled, hold, .. } = self.placed;
         // A Job that was moved away already has its share there, so any value will do.
         let share = |all: &BTreeMap<String, u32>| all.get(cluster).copied().or(replicas);
         Variant {
@@ -220,7 +231,7 @@ impl<'a> Copies<'a> {
             completions: self.completions.as_ref().map(|it| share(it).unwrap_or(0)),
             labels,
             autoscaled: autoscaled.contains(cluster),
-            suspended: is_suspended(binding, cluster),
+            suspended: hold.is_some() || is_suspended(binding, cluster),
             preserved: is_preserved(binding),
             holds_data: false,
         }

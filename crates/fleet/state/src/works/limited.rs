@@ -7,6 +7,7 @@ use kogge_agent::link::Work;
 use kogge_api::{reason, tenant::EXEMPT};
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, tenants::Limits};
+use kogge_sync::gate::{self, Request};
 use serde_json::Value;
 
 use super::{
@@ -47,11 +48,13 @@ pub fn apply(input: &LimitInput<'_>, Rendered { wanted, overridden }: &mut Rende
         } else {
             ""
         };
-        let Some(why) = of_cluster.or_else(of_kind) else { continue };
-        let failure = Failure {
-            reason: reason::OUTSIDE_TENANT_POLICY,
-            message: format!("{why}, so the cluster gets no changes of it{advice}"),
+        let refusal = of_cluster.or_else(of_kind);
+        let outside =
+            refusal.map(|why| format!("{why}, so the cluster gets no changes of it{advice}"));
+        let Some(wait) = gate::obstacle(Request { outside, ..Request::default() }) else {
+            continue;
         };
+        let failure = Failure { reason: wait.reason(), message: wait.message().text };
         let own = works.iter().filter(|it| it.key == *input.template);
         overridden.insert(
             name.clone(),
@@ -61,8 +64,7 @@ pub fn apply(input: &LimitInput<'_>, Rendered { wanted, overridden }: &mut Rende
             *work = held(work);
         }
         // The version on the cluster may need dependencies that the template no longer has.
-        let suspension = wanted.suspension.get_or_insert_default();
-        suspension.dispatching_on_clusters.get_or_insert_default().cluster_names.push(name.clone());
+        wanted.holds.insert(name.clone(), wait);
     }
 }
 

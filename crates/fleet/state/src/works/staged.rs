@@ -10,7 +10,10 @@ use kogge_agent::link::Work;
 use kogge_api::work::{BindingSpec, EvictionTask};
 use kogge_model::ObjectKey;
 use kogge_placement::Cluster;
-use kogge_sync::{gate::Wait, pod::runs_once};
+use kogge_sync::{
+    gate::{self, Request, Wait},
+    pod::runs_once,
+};
 use serde_json::Value;
 
 use super::{
@@ -65,7 +68,8 @@ pub struct StagingInput<'a> {
     pub reads_waiting_object: &'a dyn Fn(&Cluster) -> bool,
     /// Asks the gate why a cluster has an older revision. The text is the refusal of a quota.
     pub wait: &'a dyn Fn(&Cluster, Option<String>) -> Wait,
-    pub render: &'a dyn Fn(&Content<'_>, &BindingSpec) -> Rendered,
+    /// Renders a revision, with a further hold.
+    pub render: &'a dyn Fn(&Content<'_>, Option<Wait>) -> Rendered,
 }
 
 /// `rendered` starts with the works of the hub's present objects.
@@ -105,6 +109,7 @@ pub fn apply(input: &StagingInput<'_>, rendered: &mut Rendered) {
             objects: works.iter().map(|it| it.key.clone()).collect(),
             waits: waiting.map(|it| (input.wait)(it, quota_refusal)),
             is_outdated,
+            hold: rendered.wanted.hold.clone(),
         };
         copies.insert(name.clone(), copy);
     }
@@ -148,9 +153,9 @@ fn hold(cluster: &str, Rendered { wanted, overridden }: &mut Rendered) {
 }
 
 impl StagingInput<'_> {
-    /// Whether another cluster of the template has failed or is drained. A closed cluster then takes it
-    /// although its revision lacks it. That also lets in the objects that a workload needs. No workload
-    /// needs a Job, so that has to move itself.
+    /// A failover or a drain may bring a workload to a frozen cluster, even one that was created after the
+    /// freeze began. That also lets in the objects that the workload needs.
+    /// No workload needs a Job, so that has to move itself.
     fn moves_to(&self, closed: &str) -> bool {
         // Its version there came from a user's rollout, which was deleted since.
         if (self.has_copy)(closed) && (self.is_older_than_freeze)(closed) {
@@ -234,7 +239,7 @@ impl StagingInput<'_> {
         let content = self.content(self.rollout.revision(revision)?)?;
         let refusal = (self.quota_refusal)(&content.template);
         if refusal.is_none() {
-            return Some(((self.render)(&content, self.binding), None));
+            return Some(((self.render)(&content, None), None));
         }
         // A cluster may run a revision in between, and must not be rolled back.
         let follows_stable = revision == status.revision && revision == status.stable_revision + 1;
@@ -242,11 +247,10 @@ impl StagingInput<'_> {
         if let Some(stable) = stable.and_then(|it| self.content(it))
             && (self.quota_refusal)(&stable.template).is_none()
         {
-            return Some(((self.render)(&stable, self.binding), refusal));
+            return Some(((self.render)(&stable, None), refusal));
         }
-        let mut suspended = self.binding.clone();
-        suspended.suspension.get_or_insert_default().dispatching = Some(true);
-        let Rendered { mut wanted, overridden } = (self.render)(&content, &suspended);
+        let hold = gate::obstacle(Request { over_limit: refusal.clone(), ..Request::default() });
+        let Rendered { mut wanted, overridden } = (self.render)(&content, hold);
         // A new cluster gets no copy, so the old copies and their dependencies must stay.
         wanted.outdated.extend(wanted.by_cluster.keys().cloned());
         Some((Rendered { wanted, overridden }, refusal))

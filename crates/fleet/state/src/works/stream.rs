@@ -30,17 +30,17 @@ impl Works {
                 futures::stream::pending().take_until(sleep(NEXT_QUESTION)).boxed()
             };
         };
-        let (first, changes) = self.open(&standing.cluster, pass);
+        let (first, changes) = self.open(&pass);
         futures::stream::iter(first).chain(changes).boxed()
     }
 
     /// The two parts of [`Works::listen`]. The works have the versions that the gate has let through.
-    pub fn open(&self, cluster: &str, _: Pass) -> (Vec<Desired>, BoxStream<'static, Desired>) {
+    pub fn open(&self, pass: &Pass) -> (Vec<Desired>, BoxStream<'static, Desired>) {
         let mut inner = self.lock();
         if inner.is_paused {
             return (Vec::new(), inner.paused_streams.open());
         }
-        let works = inner.clusters.entry(cluster.to_owned()).or_default();
+        let works = inner.clusters.entry(pass.cluster().to_owned()).or_default();
         let mut first = vec![Desired::Begin { hub: self.store_id.clone() }];
         first.extend(works.times.clone().map(Desired::Times));
         first.extend(works.messages());

@@ -81,3 +81,8 @@ pub fn filter_results(message: &str) -> &str {
     let attempts = [" no new claims", " still not schedulable", " preemption:"];
     &message[..attempts.iter().filter_map(|it| message.find(it)).min().unwrap_or(message.len())]
 }
+
+/// Whether an answer of an API server shows that one of its cluster's webhooks is down.
+pub fn is_webhook_down(answer: &str) -> bool {
+    answer.contains("failed calling webhook")
+}

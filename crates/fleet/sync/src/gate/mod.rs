@@ -1,32 +1,33 @@
 //! The gate of a cluster: decides whether kogge may make a change there now.
 //!
-//! A [`Pass`] comes only from [`decide`]. The stream of a cluster's works needs one, and so does each
-//! client with which a Kustomization or a HelmRelease writes to a cluster. Rollouts, placement and the
-//! node autoscaler ask before they give a cluster a revision, take an object from it, or evict a pod.
+//! A [`Pass`] comes only from [`decide`], and opens only its own cluster. The stream of a cluster's works
+//! needs one, and so does each client with which a Kustomization or a HelmRelease writes to a cluster.
+//! Rollouts, placement and the node autoscaler ask before they give a cluster a revision, take an object
+//! from it, or evict a pod. A held work keeps the [`Wait`] that holds it.
 //!
 //! The first obstacle answers, in this order: recovery, acceptance, a restore of data, a tenant's limit,
 //! the cluster's times, its stage, and data.
 
 #[cfg(test)]
 mod tests;
+mod wait;
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kogge_api::{condition, fleet::ChangeState, reason};
-use kogge_model::{
-    ObjectKey, command,
-    well_known::{APPROVE_DELETIONS, PAUSED_NAMESPACES},
-};
+use kogge_api::{Message, fleet::ChangeState};
+use kogge_model::ObjectKey;
+
+pub use self::wait::{Wait, approval, rollout_command};
 
 /// The facts that keep changes off one cluster. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     pub cluster: String,
     pub is_recovering: bool,
-    /// The hub has adopted the cluster, or the cluster is ahead of a restored hub. The text has the
+    /// The hub has adopted the cluster, or the cluster is ahead of a restored hub. The message has the
     /// command that accepts it.
-    pub unaccepted: Option<String>,
+    pub unaccepted: Option<Message>,
     /// The namespaces whose data is being restored.
     pub paused: BTreeSet<String>,
     /// The effect of the cluster's freezes and windows now.
@@ -59,6 +60,9 @@ pub struct Request {
     pub over_limit: Option<String>,
     /// The message of a TenantPolicy that does not allow the cluster, a source or a kind.
     pub outside: Option<String>,
+    /// A template has lost its override together with its propagation policy. Its copies would otherwise
+    /// get the values that the override has hidden.
+    pub lost_policies: bool,
     pub stage: Option<Stage>,
     pub deletion: Option<Deletion>,
 }
@@ -83,7 +87,7 @@ pub struct Stage {
     /// The effect of the stage's own freezes and windows now.
     pub times: ChangeState,
     /// The state of the rollout, if it has not given the version to the cluster.
-    pub not_reached: Option<String>,
+    pub not_reached: Option<Message>,
 }
 
 /// The obstacles of the deletions that a change would make.
@@ -96,114 +100,101 @@ pub struct Deletion {
     /// Explains why these are more objects than a change may delete at once.
     pub excess: Option<String>,
     pub is_approved: bool,
-    /// The end of a message, with the command that approves the deletion.
-    pub advice: String,
+    /// Words that follow the obstacle in a message.
+    pub note: Option<String>,
+    /// The commands that help, each after its goal. The last one approves the deletion.
+    pub commands: Vec<(&'static str, String)>,
 }
 
-/// The proof that the gate has let a change through.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pass(());
-
-/// The answer for a change that does not pass, as the reason and the message of a condition.
-///
-/// `PruneHeld` needs an approval, and `QuotaExceeded` and `OutsideTenantPolicy` are refusals. The other
-/// reasons are waits, and their message has the end if that is known.
+/// The proof that the gate has let a change through. Only [`decide`] makes one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wait {
-    pub reason: &'static str,
-    pub message: String,
+pub struct Pass {
+    cluster: String,
+    change: Change,
+}
+
+impl Pass {
+    /// Empty for a place that is no cluster of the fleet.
+    pub fn cluster(&self) -> &str {
+        &self.cluster
+    }
+
+    pub fn change(&self) -> Change {
+        self.change
+    }
 }
 
 pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, Wait> {
-    let Request { change, namespaces, over_limit, outside, stage, deletion } = request.into();
+    let Request { change, namespaces, over_limit, outside, lost_policies, stage, deletion } =
+        request.into();
+    let cluster = &standing.cluster;
     if standing.is_recovering {
-        let message = "the hub recovers, and changes no cluster until that ends";
-        return Err(Wait { reason: reason::PROGRESSING, message: message.to_owned() });
+        return Err(Wait::Recovery);
     }
     if let Some(message) = standing.unaccepted.clone() {
-        return Err(Wait { reason: reason::CLUSTER_NOT_ACCEPTED, message });
+        return Err(Wait::NotAccepted(message));
     }
     // The eviction of a pod would end the copy into its volume.
-    let is_touched = |it: &&String| change == Change::Eviction || namespaces.contains(*it);
+    let is_touched = |name: &&String| change == Change::Eviction || namespaces.contains(*name);
     if let Some(namespace) = standing.paused.iter().find(is_touched) {
-        return Err(pause(&standing.cluster, namespace));
+        return Err(Wait::Restore { cluster: cluster.clone(), namespace: namespace.clone() });
     }
-    if let Some(message) = outside.filter(|_| matches!(change, Change::Version | Change::Undo)) {
-        return Err(Wait { reason: reason::OUTSIDE_TENANT_POLICY, message });
+    if let Some(why) = outside.filter(|_| matches!(change, Change::Version | Change::Undo)) {
+        return Err(Wait::OutsideTenantPolicy(why));
     }
-    if let Some(message) = over_limit {
-        return Err(Wait { reason: reason::QUOTA_EXCEEDED, message });
+    if lost_policies {
+        return Err(Wait::PoliciesDeleted);
     }
-    let cluster = &standing.cluster;
+    if let Some(why) = over_limit {
+        return Err(Wait::OverQuota(why));
+    }
     if let Some(times) = &standing.times {
-        let unfreeze = || command!("kogge unfreeze {} --for 30m", cluster).to_string();
-        check_times(cluster, times, change, unfreeze)?;
+        check_times(cluster, times, change, None)?;
     }
     if let Some(Stage { rollout, times, not_reached }) = stage {
-        let unfreeze = || rollout_command("unfreeze", &rollout) + " --for 30m";
-        check_times(cluster, &times, change, unfreeze)?;
+        check_times(cluster, &times, change, Some(Box::new(rollout)))?;
         if let Some(message) = not_reached {
-            return Err(Wait { reason: reason::WAITING_FOR_STAGE, message });
+            return Err(Wait::Stage(message));
         }
     }
     deletion.map_or(Ok(()), check_deletion)?;
-    Ok(Pass(()))
+    Ok(Pass { cluster: cluster.clone(), change })
 }
 
-/// The answer for a namespace whose data is being restored.
-pub fn pause(cluster: &str, namespace: &str) -> Wait {
-    let message = format!(
-        "kogge changes nothing in namespace {namespace} of {cluster} while its data is restored; if that \
-         command has stopped, run it again, or give up with: {}",
-        command!("kubectl annotate cluster {} {}-", cluster, PAUSED_NAMESPACES)
-    );
-    Wait { reason: reason::WAITING_FOR_RESTORE, message }
+/// The obstacle that a change has on every cluster. It gives no [`Pass`], so the cluster is still asked.
+pub fn obstacle(request: Request) -> Option<Wait> {
+    decide(&Standing::default(), request).err()
+}
+
+/// The answer for a cluster that still has an older revision. Its rollout may not have noticed yet that
+/// the last obstacle has ended.
+pub fn explain_lag(standing: &Standing, request: Request) -> Wait {
+    decide(standing, request)
+        .err()
+        .unwrap_or_else(|| Wait::Opening { cluster: standing.cluster.clone() })
 }
 
 fn check_times(
     cluster: &str,
     times: &ChangeState,
     change: Change,
-    unfreeze: impl FnOnce() -> String,
+    rollout: Option<Box<ObjectKey>>,
 ) -> Result<(), Wait> {
-    let subject = match change {
-        _ if !times.is_closed => return Ok(()),
-        Change::Version => "new version",
-        Change::Removal => "removal",
-        Change::Eviction if times.is_frozen() => "eviction",
-        Change::Repair | Change::Undo | Change::Eviction => return Ok(()),
+    let is_held = match change {
+        Change::Version | Change::Removal => times.is_closed,
+        Change::Eviction => times.is_closed && times.is_frozen(),
+        Change::Repair | Change::Undo => false,
     };
-    let message = format!(
-        "the {subject} waits until {cluster} can take changes ({}); to let changes in now, run: {}",
-        times.message,
-        unfreeze()
-    );
-    Err(Wait { reason: reason::WAITING_FOR_WINDOW, message })
+    if !is_held {
+        return Ok(());
+    }
+    Err(Wait::Closed { cluster: cluster.to_owned(), change, times: times.message.clone(), rollout })
 }
 
 fn check_deletion(deletion: Deletion) -> Result<(), Wait> {
-    let Deletion { unasked, content, excess, is_approved, advice } = deletion;
-    match excess.or(unasked).or(content).filter(|_| !is_approved) {
-        Some(why) => {
-            Err(Wait { reason: condition::PRUNE_HELD, message: format!("{why}; {advice}") })
-        }
-        None => Ok(()),
-    }
-}
-
-/// The command that approves the held deletions of an object.
-pub fn approval(ObjectKey { kind, namespace, name, .. }: &ObjectKey) -> String {
-    let kind = kind.to_lowercase();
-    command!("kubectl annotate {} {} -n {} {}=true", kind, name, namespace, APPROVE_DELETIONS)
-        .to_string()
-}
-
-/// `kogge rollout VERB` for a rollout of either scope.
-pub fn rollout_command(verb: &str, rollout: &ObjectKey) -> String {
-    let ObjectKey { namespace, name, .. } = rollout;
-    if namespace.is_empty() {
-        command!("kogge rollout {} {}", verb, name).to_string()
-    } else {
-        command!("kogge rollout {} {} -n {}", verb, name, namespace).to_string()
-    }
+    let Deletion { unasked, content, excess, is_approved, note, commands } = deletion;
+    let Some(why) = excess.or(unasked).or(content).filter(|_| !is_approved) else { return Ok(()) };
+    let cause = Message::from(note.map_or_else(|| why.clone(), |note| format!("{why}; {note}")));
+    let advised = commands.iter().fold(cause, |message, (goal, command)| message.to(goal, command));
+    Err(Wait::Approval(advised))
 }

@@ -1,3 +1,5 @@
+use kogge_api::reason;
+
 use super::*;
 
 fn times(reason: &'static str) -> ChangeState {
@@ -10,14 +12,14 @@ fn standing(reason: &'static str) -> Standing {
 
 fn answer(standing: &Standing, request: Request) -> String {
     decide(standing, request)
-        .map_or_else(|it| format!("{}: {}", it.reason, it.message), |_| "go".into())
+        .map_or_else(|it| format!("{}: {}", it.reason(), it.message()), |_| "go".into())
 }
 
 /// `want` has the answers to a repair, an undo, a version, a removal and an eviction.
 #[track_caller]
 fn check(standing: &Standing, want: [&str; 5]) {
     let all = [Change::Repair, Change::Undo, Change::Version, Change::Removal, Change::Eviction];
-    assert_eq!(all.map(|it| decide(standing, it).map_or_else(|it| it.reason, |_| "go")), want);
+    assert_eq!(all.map(|it| decide(standing, it).map_or_else(|it| it.reason(), |_| "go")), want);
 }
 
 #[test]
@@ -64,7 +66,8 @@ fn deletions_that_nobody_has_asked_for_and_content_need_an_approval() {
             content: content.map(Into::into),
             excess: None,
             is_approved,
-            advice: "approve it".into(),
+            note: Some("approve it".into()),
+            commands: Vec::new(),
         };
         answer(&Standing::default(), Request { deletion: Some(deletion), ..Request::default() })
     };
@@ -81,4 +84,18 @@ fn restore_of_data_holds_its_namespaces_and_all_evictions() {
     check(&restoring, ["go", "go", "go", "go", reason::WAITING_FOR_RESTORE]);
     assert_eq!(answer(&restoring, Request::repair_in("shop")), "go");
     assert!(answer(&restoring, Request::repair_in("orders")).starts_with("WaitingForRestore"));
+}
+
+#[test]
+fn pass_names_its_cluster_and_its_change() {
+    let pass = decide(&standing("Freeze"), Change::Undo).unwrap();
+    assert_eq!((pass.cluster(), pass.change()), ("eu", Change::Undo));
+}
+
+#[test]
+fn wait_has_its_cause_and_its_command_as_fields() {
+    let message = decide(&standing("Freeze"), Change::Version).unwrap_err().message();
+    let details = message.details();
+    assert_eq!(details.cause, "the new version waits until eu can take changes (sale)");
+    assert_eq!(details.command, "kogge unfreeze eu --for 30m");
 }

@@ -4,7 +4,7 @@
 //! source's local copy. `status.artifact.digest` is its id. `source` and `generator` write the trees.
 
 use kogge_api::{
-    ObjectMeta,
+    Awaited, Message, ObjectMeta,
     flux::{Artifact, InstanceStage, Verification, VerificationMode},
     kind::EXTERNAL_ARTIFACT,
 };
@@ -47,6 +47,15 @@ pub(crate) enum Unavailable {
     NoArtifact(String),
     #[error("{0}")]
     Unreadable(String),
+}
+
+impl Unavailable {
+    pub fn message(&self) -> Message {
+        match self {
+            Self::NoArtifact(why) => Message::from(why).awaiting(Awaited::Artifact),
+            Self::NoSource(why) | Self::Unreadable(why) => why.into(),
+        }
+    }
 }
 
 impl SourceFiles {

@@ -3,7 +3,7 @@
 use std::{fs, io::Write as _};
 
 use kogge_api::{
-    condition,
+    Message, condition,
     flux::{Artifact, HelmChartSpec},
     reason,
 };
@@ -107,7 +107,7 @@ impl Controller for ChartController {
 impl Charts {
     /// Reads the `.tgz` of a HelmChart's artifact. If the file is lost, builds it again. That fails
     /// if the source now gives another archive.
-    pub async fn archive(&self, key: &ObjectKey, artifact: &Artifact) -> Result<Vec<u8>, String> {
+    pub async fn archive(&self, key: &ObjectKey, artifact: &Artifact) -> Result<Vec<u8>, Message> {
         let key = key.clone();
         let artifact = artifact.clone();
         let read = self.blocking(move |charts| {
@@ -133,7 +133,7 @@ impl Charts {
                 .filter(|it| digest(it) == artifact.digest)
                 .ok_or(Failure::new(NO_ARTIFACT, lost))
         });
-        read.await.map_err(|it| it.message)
+        read.await.map_err(|it| it.to_message())
     }
 
     /// Builds a HelmChart that is not stored, and checks no signature. With `public`, the chart comes

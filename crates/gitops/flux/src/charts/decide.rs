@@ -163,7 +163,7 @@ fn record_failure(
             kind,
             ![condition::READY, SOURCE_VERIFIED].contains(&kind),
             failure.reason,
-            failure.message.as_str(),
+            failure.to_message(),
         );
         set_condition(conditions, it.observed(generation), now);
     }

@@ -1,6 +1,6 @@
 //! The failures of a HelmRepository and a HelmChart, with Flux's reasons.
 
-use kogge_api::{condition, reason};
+use kogge_api::{Awaited, Message, condition, reason};
 use kogge_charts::Error;
 use kogge_fetch::Retry;
 use kogge_model::chain;
@@ -36,6 +36,11 @@ impl Retries for Failure {
 }
 
 impl Failure {
+    pub fn to_message(&self) -> Message {
+        let message = Message::from(&self.message);
+        if self.reason == NO_ARTIFACT { message.awaiting(Awaited::Artifact) } else { message }
+    }
+
     pub fn new(reason: &'static str, message: String) -> Self {
         Self { reason, message, retry: Retry::Soon, distrusts_artifact: false }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use kogge_api::{condition, flux::HelmRelease, kind::HELM_RELEASE, read, reason};
+use kogge_api::{flux::HelmRelease, kind::HELM_RELEASE, read};
 use kogge_client::Client;
 use kogge_dns::settings::published_by;
 use kogge_model::{ObjectKey, object};
@@ -99,7 +99,7 @@ impl Destination {
 
     /// The breach of a TenantPolicy. It counts also while there is nothing to change.
     pub fn breach(&self) -> Option<Wait> {
-        self.admit(Change::Version).err().filter(|it| it.reason == reason::OUTSIDE_TENANT_POLICY)
+        self.admit(Change::Version).err().filter(|it| matches!(it, Wait::OutsideTenantPolicy(_)))
     }
 
     pub fn closed_since(&self) -> Option<Timestamp> {
@@ -121,14 +121,14 @@ impl Destination {
     /// The wait of a version that deletes objects, if it needs an approval.
     pub fn hold(&self, deletion: Deletion) -> Option<Wait> {
         let request = Request { deletion: Some(deletion), ..Change::Repair.into() };
-        self.admit(request).err().filter(|it| it.reason == condition::PRUNE_HELD)
+        self.admit(request).err().filter(|it| matches!(it, Wait::Approval(_)))
     }
 }
 
 impl Admitted {
     /// Has the rights of the Kustomization or the HelmRelease.
     pub fn client(&self) -> &Client {
-        self.to.client.writing(self.pass)
+        self.to.client.writing(&self.pass)
     }
 
     /// The client that writes an object. Only the hub may write an instance, so the caller has to
@@ -139,6 +139,6 @@ impl Admitted {
 
     /// Has the rights of the agent or of the kubeconfig.
     pub(super) fn own(&self) -> &Client {
-        self.to.own.writing(self.pass)
+        self.to.own.writing(&self.pass)
     }
 }

@@ -65,7 +65,7 @@ impl Credentials {
         };
         let failed = |why| Unread::failed(format!("could not read the credentials: {why}"));
         if let Some(why) = outage(hub, &it.reader).await {
-            return Err(failed(why.message));
+            return Err(failed(why.message.text));
         }
         let loaded = tokio::time::timeout(TIMEOUT, it.load(hub, object)).await;
         loaded.map_err(|_| failed(format!("cluster {cluster} does not answer")))??;

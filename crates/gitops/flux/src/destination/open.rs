@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use kogge_api::{condition, reason};
+use kogge_api::{Message, condition, reason};
 use kogge_engine::cache::Object;
 use kogge_fetch::Access;
 use kogge_model::{ObjectKey, well_known::INACTIVE};
-use kogge_owners::tenancy::Identity;
+use kogge_owners::{owner::Owner, tenancy::Identity};
 use kogge_sync::gate::{self, Change, Standing};
 use serde_json::Value;
 
 use super::{Clients, Place, Writer, kubeconfig};
-use crate::{context::Context, reader::Reader};
+use crate::{context::Context, reader::Reader, stages};
 
 /// The time after the hub's start in which agents connect again.
 const CONNECTING: Duration = Duration::from_secs(30);
@@ -20,7 +20,7 @@ const CONNECTING: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub(crate) struct Unavailable {
     pub reason: &'static str,
-    pub message: String,
+    pub message: Message,
     /// The hub is starting or recovering, so the owner keeps its status.
     pub is_pause: bool,
     /// No wait can help.
@@ -28,8 +28,8 @@ pub(crate) struct Unavailable {
 }
 
 impl Unavailable {
-    fn new(reason: &'static str, message: String) -> Self {
-        Self { reason, message, is_pause: false, is_final: false }
+    fn new(reason: &'static str, message: impl Into<Message>) -> Self {
+        Self { reason, message: message.into(), is_pause: false, is_final: false }
     }
 
     fn for_good(reason: &'static str, message: String) -> Self {
@@ -38,7 +38,7 @@ impl Unavailable {
 
     /// A client whose requests fail with this message.
     pub(super) fn client(&self) -> Reader {
-        kogge_client::unreachable(self.message.clone()).into()
+        kogge_client::unreachable(self.message.text.clone()).into()
     }
 }
 
@@ -60,11 +60,13 @@ pub(super) fn after_writers(
     standing: &Standing,
     opened: Result<[Reader; 2], Unavailable>,
 ) -> Result<[Reader; 2], Unavailable> {
+    let is_behind =
+        |writer: &Owner| writer.has_new_spec() || stages::has_new_revision(&hub.cache, writer);
     if gate::decide(standing, Change::Repair).is_err() {
         hub.restored.record_hold(ObjectKey::of(owner));
     } else if opened.is_err() {
         hub.restored.record_outage(ObjectKey::of(owner));
-    } else if let Some(writer) = hub.restored.awaited_by(&hub.cache, owner) {
+    } else if let Some(writer) = hub.restored.awaited_by(&hub.cache, owner, is_behind) {
         let message = format!("{writer} has not run since the recovery");
         // A removal would count the wait as its failure.
         let is_pause = kogge_model::object::is_deleting(owner)
@@ -88,7 +90,10 @@ impl Clients {
     ) -> Result<[Reader; 2], Unavailable> {
         if let Err(wait) = gate::decide(standing, Change::Repair) {
             let is_pause = standing.is_recovering;
-            return Err(Unavailable { is_pause, ..Unavailable::new(wait.reason, wait.message) });
+            return Err(Unavailable {
+                is_pause,
+                ..Unavailable::new(wait.reason(), wait.message())
+            });
         }
         let Place::Cluster(name) = writer.place() else {
             return self.of_kubeconfig(hub, writer, identity).await;
@@ -109,8 +114,9 @@ impl Clients {
 
     pub fn of_cluster(&self, hub: &Context, name: &str, identity: &Identity) -> Reader {
         let id = (Place::Cluster(name.to_owned()), identity.user(), String::new());
-        self.find(&id)
-            .unwrap_or_else(|| self.keep(id, hub.fleet.client(name, identity.user()).into()))
+        self.find(&id).unwrap_or_else(|| {
+            self.keep(id, Reader::of_cluster(hub.fleet.client(name, identity.user()), name))
+        })
     }
 
     async fn of_kubeconfig(

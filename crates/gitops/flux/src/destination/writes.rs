@@ -4,7 +4,11 @@
 use kogge_api::kind::{HELM_RELEASE, KUSTOMIZATION, Kind};
 use kogge_client::{Apply, Error};
 use kogge_model::{ObjectKey, Resource};
-use kogge_owners::{kinds::KUSTOMIZATION_MANAGER, owner::Owner};
+use kogge_owners::{
+    kinds::KUSTOMIZATION_MANAGER,
+    lineage::{kustomization_of, release_of},
+    owner::Owner,
+};
 use kogge_sync::{
     cluster_fields::{Ownership, Scaler, scale_target},
     couple::StrategySwitch,
@@ -15,11 +19,7 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::{Admitted, Destination, Place};
-use crate::{
-    leaving::yields,
-    reader::Reader,
-    rules::ownership::{kustomization_of, release_of},
-};
+use crate::{leaving::yields, reader::Reader};
 
 /// Helm's own field manager. The hub's repairs use it too, so that the next upgrade can remove their fields.
 pub(crate) const HELM_MANAGER: &str = "helm";

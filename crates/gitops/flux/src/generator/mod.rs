@@ -101,7 +101,7 @@ impl GeneratorController {
             Err(it) => (ArtifactGenerator::default(), Outcome::Failed(Failure::invalid(it.cause))),
         };
         let mut plan = decide(&generator, &outcome, (self.hub.now)());
-        stages::report(
+        plan.status.stage = stages::report(
             &mut plan.status.conditions,
             &generator.metadata,
             &revisions,

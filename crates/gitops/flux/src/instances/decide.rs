@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::condition;
+use kogge_api::{Message, condition};
 use kogge_model::{
     ObjectKey, object,
     text::{count, list},
@@ -12,7 +12,7 @@ use kogge_owners::owner::is_owner;
 use kogge_placement::{Cluster, Policy, instances};
 use kogge_sync::{
     data::may_be_data,
-    gate::{Wait, approval},
+    gate::{self, Deletion, Request, Wait, approval},
     inventory::Id,
 };
 use serde_json::Value;
@@ -49,11 +49,13 @@ pub(super) struct Plan {
     /// The clusters whose instance is deleted.
     pub removed: Vec<String>,
     /// The message about instances that wait for an approval to be deleted.
-    pub held: Option<String>,
+    pub held: Option<Message>,
     /// The message about a policy for which no instance may be written.
     pub refusal: Option<String>,
     /// By cluster: the gate's answer, if the cluster keeps an older version.
     pub behind: BTreeMap<String, Wait>,
+    /// The clusters among `behind` that have no instance yet.
+    pub without_instance: BTreeSet<String>,
     /// The message about clusters of the policy that take no new instance now.
     pub later: Option<String>,
     /// Whether the policy asks for no cluster, and the parent allows that.
@@ -93,7 +95,7 @@ pub(super) fn decide(seen: &Observed<'_>) -> Plan {
         let message = format!("{policy} selects {}", count(clusters.len(), "cluster"));
         Plan { message, ..Plan::default() }
     };
-    plan.held = why_held(seen, &given_up).filter(|_| !is_approved(seen.parent));
+    plan.held = why_held(seen, &given_up);
     if plan.held.is_some() {
         clusters.append(&mut given_up);
     } else {
@@ -196,23 +198,26 @@ fn refusal(policy: &Policy) -> Option<String> {
     }
 }
 
-fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<String> {
+fn why_held(seen: &Observed<'_>, leaving: &[String]) -> Option<Message> {
     let at_stake = |cluster: &String| {
         let mut objects = untaken(seen, cluster).into_iter();
         objects.find(|key| is_data(seen, cluster, key) || may_contain_data(key))
     };
-    let why = match leaving.iter().find_map(at_stake) {
-        Some(key) => format!("that could delete {key}"),
-        None if leaving.len() > 1 && seen.instances.len() < 2 * leaving.len() => {
-            "these are most of its clusters".to_owned()
-        }
-        None => return None,
+    let but = |why: String| {
+        format!("the policy no longer selects {}, but {why}", list(leaving, MOST_NAMED))
     };
-    Some(format!(
-        "the policy no longer selects {}, but {why}; to delete it there, run: {}",
-        list(leaving, MOST_NAMED),
-        approval(&ObjectKey::of(seen.parent))
-    ))
+    let unasked =
+        leaving.iter().find_map(at_stake).map(|key| but(format!("that could delete {key}")));
+    let are_most = leaving.len() > 1 && seen.instances.len() < 2 * leaving.len();
+    let deletion = Deletion {
+        excess: (are_most && unasked.is_none())
+            .then(|| but("these are most of its clusters".into())),
+        unasked,
+        is_approved: is_approved(seen.parent),
+        commands: vec![("delete it there", approval(&ObjectKey::of(seen.parent)))],
+        ..Deletion::default()
+    };
+    gate::obstacle(Request { deletion: Some(deletion), ..Request::default() }).map(Message::from)
 }
 
 pub(super) fn is_approved(parent: &Value) -> bool {
@@ -303,7 +308,7 @@ mod tests {
 
     #[test]
     fn instance_stays_on_a_closed_cluster() {
-        let wait = Wait { reason: "WaitingForWindow", message: "frozen".into() };
+        let wait = Wait::Recovery;
         let closed = Dropped { waits: Some(wait.clone()), ..Dropped::default() };
         let plan = plan_with(only(&["a", "b"]), MAP, &json!({}), &[("c".into(), closed)].into());
         assert_eq!((plan.clusters.concat(), &plan.behind["c"]), ("abc".into(), &wait));

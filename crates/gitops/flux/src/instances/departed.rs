@@ -42,7 +42,7 @@ impl DepartedController {
             return Ok(Some(NEXT_SWEEP));
         }
         let reader = hub.clients.of_cluster(hub, cluster, &Identity::Hub);
-        let client = reader.writing(pass);
+        let client = reader.writing(&pass);
         let stored = match client.list(&secrets, SYSTEM_NAMESPACE, applied::LABEL).await {
             Err(error) if error.is_forbidden() => return Ok(None),
             listed => listed?,

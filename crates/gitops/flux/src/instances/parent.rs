@@ -279,7 +279,7 @@ impl Parents {
             instances: all.collect(),
             given_up: dropped.keys().cloned().collect(),
             removed: plan.removed,
-            held: plan.refusal.or(plan.held),
+            held: plan.refusal.or(plan.held.map(Into::into)),
         }
     }
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use kogge_api::{Condition, ConditionStatus, condition, reason, set_condition};
+use kogge_api::{Condition, ConditionStatus, Message, condition, reason, set_condition};
 use kogge_model::{
     object,
     text::{count, cut, list},
     well_known::REQUESTED_AT,
 };
+use kogge_sync::gate::Wait;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -31,9 +32,9 @@ pub(super) fn of(parent: &Value, plan: &Plan, instances: &Instances, now: Timest
     let generation = object::count(parent, "/metadata/generation");
     let mut conditions = conditions(parent);
     let (holds, why, mut message) = ready(plan, instances);
-    message.extend(plan.later.iter().map(|it| format!("; {it}")));
+    message.text.extend(plan.later.iter().map(|it| format!("; {it}")));
     let found: Vec<_> = condition::CAVEATS.iter().filter_map(|it| caveat(it, instances)).collect();
-    message.push_str(&caveats::hint(&found));
+    message.text.push_str(&caveats::hint(&found));
     let mut new = vec![
         Condition::new(condition::INSTANCES, true, BY_POLICY, &plan.message),
         Condition::new(condition::READY, holds, why, &message),
@@ -76,12 +77,13 @@ pub(super) fn conditions(object: &Value) -> Vec<Condition> {
     Vec::deserialize(&object["status"]["conditions"]).unwrap_or_default()
 }
 
-fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str, String) {
+fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str, Message) {
     let state = |cluster: &String, instance| {
         let own = fault(instance);
         let behind = plan.behind.get(cluster);
         let has_failed = own.as_ref().is_some_and(|(has_failed, _)| *has_failed);
-        behind.filter(|_| !has_failed).map(|wait| (false, wait.message.clone())).or(own)
+        let start = if plan.without_instance.contains(cluster) { "no instance yet; " } else { "" };
+        behind.filter(|_| !has_failed).map(|wait| (false, wait.message().after(start))).or(own)
     };
     let mut unready: Vec<_> = instances
         .iter()
@@ -90,37 +92,41 @@ fn ready<'a>(plan: &Plan, instances: &'a Instances) -> (ConditionStatus, &'a str
     unready.sort_by_key(|(cluster, (has_failed, _))| (!has_failed, instances[*cluster].is_ok()));
     let sum =
         format!("{} of {}", instances.len() - unready.len(), count(instances.len(), "cluster"));
-    let failed = |why, message: &str| (ConditionStatus::False, why, format!("{sum}; {message}"));
+    let failed =
+        |why, message: Message| (ConditionStatus::False, why, message.after(&format!("{sum}; ")));
     if let Some(message) = &plan.refusal {
-        return failed(reason::NOT_ACTED_ON, message);
+        return failed(reason::NOT_ACTED_ON, message.into());
     }
     if let Some(message) = &plan.held {
         let failure = unready.first().filter(|(_, (has_failed, _))| *has_failed);
         let start = failure
             .map(|(cluster, (_, why))| format!("{cluster}: {}; ", cut(why, MAX_QUOTED, "...")));
-        return failed(condition::PRUNE_HELD, &(start.unwrap_or_default() + message));
+        return failed(condition::PRUNE_HELD, message.clone().after(&start.unwrap_or_default()));
     }
     let Some(((cluster, (has_failed, message)), others)) = unready.split_first() else {
         if instances.is_empty() && !plan.is_idle {
-            return failed(reason::NO_POLICY, &plan.message);
+            return failed(reason::NO_POLICY, (&plan.message).into());
         }
-        return (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, sum);
+        return (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, sum.into());
     };
-    let mut message = format!("{cluster}: {}", cut(message, MAX_QUOTED, "..."));
+    let mut message =
+        message.clone().reworded(|text| format!("{cluster}: {}", cut(text, MAX_QUOTED, "...")));
     if !others.is_empty() {
-        message = format!(
-            "{message}; also not ready: {}",
-            list(others.iter().map(|it| it.0), MOST_NAMED)
-        );
+        let names = list(others.iter().map(|(name, _)| name), MOST_NAMED);
+        message.text.push_str(&format!("; also not ready: {names}"));
     }
     if instances[*cluster].is_err() {
-        failed(reason::INSTANCE_NOT_WRITTEN, &message)
+        failed(reason::INSTANCE_NOT_WRITTEN, message)
     } else if *has_failed {
-        failed(reason::INSTANCE_FAILED, &message)
+        failed(reason::INSTANCE_FAILED, message)
     } else {
         let own = instances[*cluster].as_ref().ok().and_then(reason_at_gate);
-        let why = plan.behind.get(*cluster).map(|it| it.reason).or(own);
-        (ConditionStatus::Unknown, why.unwrap_or(reason::PROGRESSING), format!("{sum}; {message}"))
+        let why = plan.behind.get(*cluster).map(Wait::reason).or(own);
+        (
+            ConditionStatus::Unknown,
+            why.unwrap_or(reason::PROGRESSING),
+            message.after(&format!("{sum}; ")),
+        )
     }
 }
 
@@ -130,23 +136,25 @@ fn reason_at_gate(instance: &Value) -> Option<&str> {
 }
 
 /// Returns whether an instance that is not ready has failed, and its message.
-fn fault(instance: &Result<Value, String>) -> Option<(bool, String)> {
-    instance.as_ref().map_or_else(|why| Some((true, why.clone())), fault_of_stored)
+fn fault(instance: &Result<Value, String>) -> Option<(bool, Message)> {
+    instance.as_ref().map_or_else(|why| Some((true, why.into())), fault_of_stored)
 }
 
 pub(super) fn counts_as_ready(instance: &Value) -> bool {
     fault_of_stored(instance).is_none()
 }
 
-fn fault_of_stored(instance: &Value) -> Option<(bool, String)> {
+fn fault_of_stored(instance: &Value) -> Option<(bool, Message)> {
     let status = &instance["status"];
     let is_current = instance["metadata"]["generation"] == status["observedGeneration"]
         && object::annotation(instance, REQUESTED_AT)
             .is_none_or(|it| status["lastHandledReconcileAt"] == it);
-    let waits = |why: &str| Some((false, why.to_owned()));
+    let waits = |why: &str| Some((false, why.into()));
+    let quoted =
+        |ready: &Value| Condition::deserialize(ready).map(|it| it.to_message()).unwrap_or_default();
     match object::condition(instance, condition::READY) {
         Some(ready) if object::is_deleting(instance) && reason_at_gate(instance).is_some() => {
-            waits(object::text(ready, "/message"))
+            Some((false, quoted(ready)))
         }
         _ if object::is_deleting(instance) => waits("its instance is being deleted"),
         _ if instance["spec"]["suspend"] == true => waits("its instance is suspended"),
@@ -157,7 +165,7 @@ fn fault_of_stored(instance: &Value) -> Option<(bool, String)> {
             let why = object::text(ready, "/reason");
             let is_wait = reason::is_wait(why) || why == reason::SOURCE_NOT_READY;
             let has_failed = is_current && ready["status"] == "False" && !is_wait;
-            Some((has_failed, object::text(ready, "/message").to_owned()))
+            Some((has_failed, quoted(ready)))
         }
         _ => waits("its instance has not reported yet"),
     }

@@ -51,10 +51,8 @@ impl Parents {
             let name = &cluster.name;
             let staged = self.hub.fleet.staged(parent, cluster);
             let stored = instances.get(name);
-            if let Some(mut wait) = staged.as_ref().and_then(|it| it.wait.clone()) {
-                if stored.is_none() {
-                    wait.message.insert_str(0, "no instance yet; ");
-                }
+            if let Some(wait) = staged.as_ref().and_then(|it| it.wait.clone()) {
+                plan.without_instance.extend(stored.is_none().then(|| name.clone()));
                 plan.behind.entry(name.clone()).or_insert(wait);
             }
             let is_withheld = staged.as_ref().is_some_and(|it| it.parent.is_none());

@@ -256,7 +256,7 @@ pub(super) fn failure(revision: &str, refused: Refused) -> Attempt {
         Refused::NotYet(message) => Attempt::blocked(revision, reason, message),
         Refused::Waits(wait) => Attempt {
             recheck: Some(WHILE_CLOSED),
-            ..Attempt::blocked(revision, wait.reason, wait.message)
+            ..Attempt::blocked(revision, wait.reason(), wait.message())
         },
         Refused::Recreates(message) => Attempt::of(revision, Outcome::Waiting(message)),
     }

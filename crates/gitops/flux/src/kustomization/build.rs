@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use kogge_api::{
-    condition, find_condition,
+    Message, condition, find_condition,
     flux::{InventoryEntry, Kustomization},
     kind::KUSTOMIZATION,
     reason,
@@ -12,7 +12,7 @@ use kogge_api::{
 use kogge_fetch::Retry;
 use kogge_git::{Access, BuildError, Commit, Decryption, Options, RenderedObject};
 use kogge_model::{ObjectKey, chain};
-use kogge_owners::owner::is_owner;
+use kogge_owners::{lineage::release_of, owner::is_owner};
 use kogge_sync::inventory::{Id, refers_to};
 
 use super::{
@@ -30,7 +30,7 @@ use crate::{
     destination::{self, Destination},
     instances::children,
     parents::is_parent,
-    rules::{ownership::release_of, released, sharers},
+    rules::{released, sharers},
     source::time_until_fetch,
 };
 
@@ -39,14 +39,14 @@ pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 #[derive(Debug)]
 pub(super) struct Failure {
     reason: &'static str,
-    pub message: String,
+    pub message: Message,
     /// The earliest retry, if a server has failed.
     retry: Option<Retry>,
 }
 
 impl Failure {
-    fn new(reason: &'static str, message: String) -> Self {
-        Self { reason, message, retry: None }
+    fn new(reason: &'static str, message: impl Into<Message>) -> Self {
+        Self { reason, message: message.into(), retry: None }
     }
 }
 
@@ -76,7 +76,7 @@ impl KustomizationController {
         failure: Failure,
     ) -> Attempt {
         let Failure { reason, mut message, retry } = failure;
-        message.extend(advice_for_age(kustomization, &message));
+        message.text.extend(advice_for_age(kustomization, &message.text));
         if reason == reason::ARTIFACT_FAILED {
             return Attempt::blocked(revision, reason, message);
         }
@@ -190,7 +190,7 @@ impl KustomizationController {
         let rendered = tokio::task::spawn_blocking(move || {
             let tree = source.tree(&git, &path).map_err(|error| match error {
                 Unavailable::Unreadable(message) => Failure::new(reason::BUILD_FAILED, message),
-                other => Failure::new(reason::ARTIFACT_FAILED, other.to_string()),
+                other => Failure::new(reason::ARTIFACT_FAILED, other.message()),
             })?;
             git.renderer.render(&tree, &options).map_err(|it| failure(&it))
         });
@@ -312,13 +312,15 @@ pub(super) fn renders(rendered: &[RenderedObject], entry: &InventoryEntry) -> bo
 
 pub(super) fn without_files(error: Unavailable) -> Attempt {
     match error {
-        Unavailable::NoArtifact(message) => Attempt::blocked("", reason::ARTIFACT_FAILED, message),
+        Unavailable::NoArtifact(_) => {
+            Attempt::blocked("", reason::ARTIFACT_FAILED, error.message())
+        }
         other => Attempt::failed("", reason::ARTIFACT_FAILED, other.to_string()),
     }
 }
 
 pub(super) fn failure(error: &BuildError) -> Failure {
-    Failure { reason: reason::BUILD_FAILED, message: chain(error), retry: error.retry() }
+    Failure { reason: reason::BUILD_FAILED, message: chain(error).into(), retry: error.retry() }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, condition, find_condition,
+    Condition, ConditionStatus, Message, condition, find_condition,
     flux::{
         Applied, ClusterLabels, Inventory, InventoryEntry, Kustomization, KustomizationSpec,
         KustomizationStatus, OpenRequest,
@@ -80,12 +80,12 @@ pub(super) enum Outcome {
     Waiting(String),
     Failed {
         reason: &'static str,
-        message: String,
+        message: Message,
     },
     /// A failure that may pass in a moment.
     Blocked {
         reason: &'static str,
-        message: String,
+        message: Message,
     },
 }
 
@@ -100,12 +100,12 @@ impl Outcome {
 }
 
 impl Attempt {
-    pub fn failed(revision: &str, reason: &'static str, message: String) -> Self {
-        Self::of(revision, Outcome::Failed { reason, message })
+    pub fn failed(revision: &str, reason: &'static str, message: impl Into<Message>) -> Self {
+        Self::of(revision, Outcome::Failed { reason, message: message.into() })
     }
 
-    pub fn blocked(revision: &str, reason: &'static str, message: String) -> Self {
-        Self::of(revision, Outcome::Blocked { reason, message })
+    pub fn blocked(revision: &str, reason: &'static str, message: impl Into<Message>) -> Self {
+        Self::of(revision, Outcome::Blocked { reason, message: message.into() })
     }
 
     /// An object that no cluster can get also explains a wait for its health.
@@ -118,7 +118,7 @@ impl Attempt {
         );
         if let Some(it) = unplaceable.as_ref().filter(|it| is_applied && it.reason == NEVER_PLACED)
         {
-            self.outcome = Outcome::Failed { reason: NEVER_PLACED, message: it.message.clone() };
+            self.outcome = Outcome::Failed { reason: NEVER_PLACED, message: it.to_message() };
         }
         Self { unplaceable, ..self }
     }
@@ -180,23 +180,22 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     let (holds, reason, message) = ready(attempt);
     let known = find_condition(&before.status.conditions, condition::READY);
     // Each commit gets its status, even if it fails like the one before.
-    let has_changed = known.is_none_or(|it| it.reason != reason || it.message != message)
+    let has_changed = known.is_none_or(|it| it.reason != reason || it.message != *message)
         || status.last_attempted_revision != before.status.last_attempted_revision
         || status.last_handled_reconcile_at != before.status.last_handled_reconcile_at;
     // Every new source lacks an artifact at first. It reports a failed fetch itself.
     let awaits_source =
         matches!(attempt.outcome, Outcome::Blocked { reason: reason::ARTIFACT_FAILED, .. });
     let is_warning = holds == ConditionStatus::False && !reason::is_wait(reason);
-    let event = (has_changed && !awaits_source).then(|| (is_warning, reason, message.clone()));
-    let ready =
-        Condition::new(condition::READY, holds, reason, message.as_str()).observed(generation);
+    let event = (has_changed && !awaits_source).then(|| (is_warning, reason, message.text.clone()));
+    let ready = Condition::new(condition::READY, holds, reason, &message).observed(generation);
     set_condition(&mut status.conditions, ready, now);
     for (kind, holds) in other_conditions(&attempt.outcome) {
         let Some((holds, reason)) = holds else {
             status.conditions.retain(|it| it.kind != kind);
             continue;
         };
-        let it = Condition::new(kind, holds, reason, message.as_str()).observed(generation);
+        let it = Condition::new(kind, holds, reason, &message).observed(generation);
         set_condition(&mut status.conditions, it, now);
     }
     if attempt.has_planned_prune {
@@ -204,7 +203,7 @@ pub(super) fn decide(before: &Kustomization, attempt: &Attempt, now: Timestamp) 
     }
     unsupported(before).report(&mut status.conditions, generation, now);
     tenancy::report(&mut status.conditions, attempt.warning.as_deref(), generation, now);
-    stages::report(&mut status.conditions, &before.metadata, &attempt.revision, now);
+    status.stage = stages::report(&mut status.conditions, &before.metadata, &attempt.revision, now);
     history::record(&mut status, before, &attempt.revision, &attempt.details, now);
     let mut warnings = set_faults(&mut status, attempt, now);
     warnings.extend(caveats::report(&mut status.conditions, &attempt.caveats, generation, now));
@@ -241,15 +240,15 @@ fn set_faults(
     events
 }
 
-fn ready(attempt: &Attempt) -> (ConditionStatus, &'static str, String) {
+fn ready(attempt: &Attempt) -> (ConditionStatus, &'static str, Message) {
     match &attempt.outcome {
         Outcome::Applied { .. } => {
             let hint = caveats::hint(attempt.caveats.values().flatten());
             let message = format!("Applied revision: {}{hint}", attempt.revision);
-            (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, message)
+            (ConditionStatus::True, reason::RECONCILIATION_SUCCEEDED, message.into())
         }
         Outcome::Waiting(message) => {
-            (ConditionStatus::Unknown, reason::PROGRESSING, message.clone())
+            (ConditionStatus::Unknown, reason::PROGRESSING, message.into())
         }
         Outcome::Failed { reason, message } | Outcome::Blocked { reason, message } => {
             (ConditionStatus::False, *reason, message.clone())
@@ -405,7 +404,7 @@ mod tests {
 
     #[test]
     fn waiting_for_the_first_fetch_causes_no_event() {
-        let attempt = Attempt::blocked("", reason::ARTIFACT_FAILED, "no artifact yet".into());
+        let attempt = Attempt::blocked("", reason::ARTIFACT_FAILED, "no artifact yet");
         let plan = decide(&kustomization(), &attempt, Timestamp::UNIX_EPOCH);
         assert!(plan.status.is_some() && plan.event.is_none());
     }
@@ -428,7 +427,7 @@ mod tests {
         let mut it = kustomization();
         it.status.inventory = Some(Inventory { entries: entries(2) });
         it.status.last_applied_revision = "main@sha1:1".into();
-        let attempt = Attempt::failed("main@sha1:2", "BuildFailed", "a.yaml:3: no".into());
+        let attempt = Attempt::failed("main@sha1:2", "BuildFailed", "a.yaml:3: no");
         let status = decide(&it, &attempt, Timestamp::UNIX_EPOCH).status.unwrap();
         assert_eq!(status.last_applied_revision, "main@sha1:1");
         assert_eq!(status.last_attempted_revision, "main@sha1:2");

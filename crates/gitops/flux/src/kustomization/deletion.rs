@@ -92,7 +92,7 @@ impl KustomizationController {
         let applier = self.applier(me, kustomization, object, to.clone(), "");
         let error = match self.delete_objects(&applier, kustomization, object, &request).await {
             Err(Stop::Waits(wait)) => {
-                let attempt = Attempt::blocked("", wait.reason, wait.message);
+                let attempt = Attempt::blocked("", wait.reason(), wait.message());
                 self.report_attempt(me, kustomization, object, &attempt, &request).await?;
                 return Ok(Some(removal::pause(&self.hub, &applier.owner)));
             }

@@ -56,11 +56,12 @@ use kogge_model::{
     ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
 };
-use kogge_owners::{ignore::IgnoreRules, owner::Owner, tenancy};
+use kogge_owners::{
+    ignore::IgnoreRules, lineage::kustomization_of as owner, owner::Owner, tenancy,
+};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-pub use self::sandbox::Obstacle;
 use self::{
     apply::Applier,
     changes::PendingChanges,
@@ -68,14 +69,6 @@ use self::{
     inventory::entries,
     memory::Memory,
     triggers::Triggers,
-};
-pub(crate) use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};
-use super::{
-    rules::{
-        ownership::kustomization_of as owner,
-        placeable::{self, Before},
-    },
-    source,
 };
 use crate::{
     artifacts::git::Git,
@@ -85,8 +78,12 @@ use crate::{
     instances::Parents,
     live,
     removal::{self, labels, request},
-    system_objects,
+    rules::placeable::{self, Before},
+    source, system_objects,
 };
+
+pub use self::sandbox::Obstacle;
+pub(crate) use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
 

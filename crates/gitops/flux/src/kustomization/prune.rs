@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::inventory::{entries, key};
 use kogge_api::{
-    condition, find_condition,
+    Message, ObjectMeta, condition, find_condition,
     flux::{InventoryEntry, Kustomization, KustomizationSpec},
 };
 use kogge_model::{ObjectKey, command, well_known::APPROVE_DELETIONS};
@@ -13,6 +12,8 @@ use kogge_sync::{
     prune::{Desired, Hold, Prune, prune},
     removal::Doubt,
 };
+
+use super::inventory::{entries, key};
 
 /// Other owners that have the objects that left a Kustomization.
 #[derive(Debug, Default)]
@@ -53,7 +54,7 @@ pub(super) struct Pruned {
     /// The reason for each Namespace or definition that stays because of its content.
     pub kept: Vec<String>,
     /// Why the deletions wait for approval, and the command that approves them.
-    pub held: Option<String>,
+    pub held: Option<Message>,
     /// The ids of the objects whose deletion waits for approval.
     pub held_ids: Vec<String>,
     /// The right that the ServiceAccount lacks to prune. Then nothing is pruned.
@@ -131,7 +132,8 @@ pub(super) fn deletion(
         unasked: plan.unasked.clone(),
         excess: why.map(|it| excess(kustomization, it, plan.delete.len())),
         is_approved: is_approved(kustomization, plan),
-        advice: advice(kustomization, plan.delete.len()),
+        note: Some(format!("{} objects stay", plan.delete.len())),
+        commands: commands(kustomization),
         ..Deletion::default()
     }
 }
@@ -170,7 +172,7 @@ pub(super) fn is_unchanged(kustomization: &Kustomization, revision: &str, is_fir
 }
 
 /// Holds all deletions.
-pub(super) fn hold(mut plan: Pruned, message: String) -> Pruned {
+pub(super) fn hold(mut plan: Pruned, message: Message) -> Pruned {
     if !plan.delete.is_empty() {
         plan.held = Some(message);
         plan.held_ids = ids(&plan.delete).into_iter().collect();
@@ -189,21 +191,16 @@ fn excess(kustomization: &Kustomization, why: Hold, count: usize) -> String {
     }
 }
 
-fn advice(kustomization: &Kustomization, count: usize) -> String {
-    format!(
-        "{count} objects stay; to list them, run: {first}; to delete them, run: {second}",
-        first = command!(
-            "kogge approve kustomization/{} -n {} --dry-run",
-            kustomization.metadata.name,
-            kustomization.metadata.namespace
-        ),
-        second = command!(
-            "kubectl annotate kustomization -n {} {} {}=true",
-            kustomization.metadata.namespace,
-            kustomization.metadata.name,
-            APPROVE_DELETIONS
-        )
-    )
+fn commands(kustomization: &Kustomization) -> Vec<(&'static str, String)> {
+    let ObjectMeta { name, namespace, .. } = &kustomization.metadata;
+    let list = command!("kogge approve kustomization/{} -n {} --dry-run", name, namespace);
+    let approve = command!(
+        "kubectl annotate kustomization -n {} {} {}=true",
+        namespace,
+        name,
+        APPROVE_DELETIONS
+    );
+    vec![("list them", list.to_string()), ("delete them", approve.to_string())]
 }
 
 fn ids(all: &[InventoryEntry]) -> BTreeSet<String> {
@@ -253,7 +250,7 @@ mod tests {
         let deletion = Some(deletion(it, rendered, &plan, is_unchanged));
         match gate::decide(&Standing::default(), Request { deletion, ..Request::default() }) {
             Ok(_) => plan,
-            Err(wait) => hold(plan, wait.message),
+            Err(wait) => hold(plan, wait.message()),
         }
     }
 

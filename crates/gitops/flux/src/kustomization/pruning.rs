@@ -119,7 +119,7 @@ impl KustomizationController {
         // The user has seen only the wait, so the other guards ask again.
         let deletion = Deletion { is_approved: deletion.is_approved && !ends_wait, ..deletion };
         let plan = match applier.to.hold(deletion) {
-            Some(wait) => prune::hold(Pruned { skips_wait, ..plan }, wait.message),
+            Some(wait) => prune::hold(Pruned { skips_wait, ..plan }, wait.message()),
             None => plan,
         };
         let missing = applier.cannot_prune(&plan).await?;

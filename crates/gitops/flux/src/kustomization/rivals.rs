@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object};
+use kogge_owners::lineage::release_of;
 use serde_json::{Value, json};
 
 use super::{
@@ -23,7 +24,7 @@ use crate::{
     destination::Destination,
     leaving::yields,
     rules::{
-        ownership::{check_on_cluster, conflict, fingerprint, overwrites, release_of, reserve},
+        ownership::{check_on_cluster, conflict, fingerprint, overwrites, reserve},
         sharers::{self, Change},
     },
     source,

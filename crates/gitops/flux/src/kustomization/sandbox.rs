@@ -94,7 +94,7 @@ impl KustomizationController {
         let options = spec::render_options(&instance, &inputs).map_err(|it| refuse(chain(&it)))?;
         let decryption = if decrypts { Decryption::Keep } else { Decryption::Refuse };
         let built = self.build_with(&instance, source, Options { decryption, ..options }).await;
-        let mut objects = built.map_err(|it| refuse(it.message))?;
+        let mut objects = built.map_err(|it| refuse(it.message.text))?;
         // Flux's own objects stay in the render if the instance has applied them.
         let stored = self.find(&instance.metadata.namespace, &instance.metadata.name);
         instance.status.inventory = stored.and_then(|it| it.status.inventory);
@@ -157,13 +157,13 @@ fn skip_waits(kustomization: &mut Kustomization) {
 pub(super) fn obstacle(outcome: Outcome) -> Option<Obstacle> {
     match outcome {
         Outcome::Applied { .. } => None,
-        Outcome::Waiting(message)
-        | Outcome::Failed { reason: condition::PRUNE_HELD, message }
+        Outcome::Waiting(message) => Some(Obstacle::Waits(message)),
+        Outcome::Failed { reason: condition::PRUNE_HELD, message }
         | Outcome::Blocked { reason: reason::ARTIFACT_FAILED, message } => {
-            Some(Obstacle::Waits(message))
+            Some(Obstacle::Waits(message.text))
         }
         Outcome::Failed { message, .. } | Outcome::Blocked { message, .. } => {
-            Some(Obstacle::Fails(message))
+            Some(Obstacle::Fails(message.text))
         }
     }
 }

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kogge_api::{Condition, condition, flux::Instance, kind::HELM_RELEASE};
+use kogge_api::{
+    Awaited, Condition, Details, Message, condition, flux::Instance, kind::HELM_RELEASE,
+};
 use kogge_client::{Error, Fault};
 use kogge_model::{
     ObjectKey, Resource,
@@ -16,6 +18,7 @@ use kogge_model::{
 };
 use kogge_owners::lineage;
 use kogge_sync::{canonical, gate::Request};
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{AWAITS_CHANGE, needs};
@@ -24,6 +27,7 @@ use crate::{
     context::Context,
     destination::{Destination, Place},
     source::{self, remove_others},
+    upgrade,
 };
 
 /// The label of a copy. Its value is a hash of the spec.
@@ -70,11 +74,16 @@ pub(crate) async fn provide(
         let advice = "only an instance copies a source to its cluster";
         return Some(report(false, format!("{source} is needed by {users}, but {advice}")));
     }
-    let before = object::condition(owner, condition::PREREQUISITES);
-    let waits = is_repeated && before.is_none_or(|it| text(it, "/message").contains(AWAITS_CHANGE));
+    let before = object::condition(owner, condition::PREREQUISITES).map(Condition::deserialize);
+    let has_waited = |before: Condition| {
+        before.details().awaits == Some(Awaited::Request) || upgrade::awaits_request(&before)
+    };
+    let waits = is_repeated && before.is_none_or(|it| it.is_ok_and(has_waited));
+    let mut awaits = None;
     let mut faults = missing_controllers(to, &users).await;
     for (source, users) in &sources {
         if let Err(why) = copy(to, owner, source, users, waits).await {
+            awaits = awaits.or(why.details().awaits);
             faults.push(format!("{source} is needed by {}, but {why}", list(users, MOST_NAMED)));
         }
     }
@@ -85,7 +94,8 @@ pub(crate) async fn provide(
         ));
     }
     faults.truncate(MOST_NAMED);
-    Some(report(false, faults.join("; ")))
+    let details = awaits.map(|_| Box::new(Details { awaits, ..Details::default() }));
+    Some(Condition { details, ..report(false, faults.join("; ")) })
 }
 
 async fn missing_controllers(to: &Destination, users: &[Value]) -> Vec<String> {
@@ -110,7 +120,7 @@ async fn copy(
     source: &ObjectKey,
     users: &[ObjectKey],
     waits: bool,
-) -> Result<(), String> {
+) -> Result<(), Message> {
     let failed = |error: Error| match error.fault {
         Fault::NoSuchKind { .. } => {
             "the cluster lacks its CRD, which comes with Flux's source-controller".to_owned()
@@ -120,7 +130,9 @@ async fn copy(
     let ObjectKey { kind, namespace, name, .. } = source;
     let resource = to.client.resource(source::API_VERSION, kind).await.map_err(failed)?;
     let live = match to.client.get(&resource, namespace, name).await {
-        Err(error) if error.is_not_found() && waits => return Err(AWAITS_CHANGE.to_owned()),
+        Err(error) if error.is_not_found() && waits => {
+            return Err(Message::from(AWAITS_CHANGE).awaiting(Awaited::Request));
+        }
         Err(error) if error.is_not_found() => Value::Null,
         // The cluster has its own, as after a takeover from Flux.
         Ok(live) if object::label(&live, COPY).is_none() => return Ok(()),
@@ -130,7 +142,7 @@ async fn copy(
     let secret = text(&wanted, "/spec/secretRef/name").to_owned();
     if !has_all(&live, &wanted) {
         let request = Request { namespaces: [namespace.clone()].into(), ..to.version.into() };
-        let admitted = to.admit(request).map_err(|it| it.message)?;
+        let admitted = to.admit(request).map_err(|it| it.message())?;
         let is_created = live.is_null()
             && match admitted.client().create(&resource, &wanted).await {
                 Err(error) if error.is_conflict() => false,
@@ -152,7 +164,9 @@ async fn copy(
             .await
             .is_err_and(|it| it.is_not_found())
     {
-        return Err(format!("the cluster lacks its Secret {namespace}/{secret}; create it there"));
+        return Err(
+            format!("the cluster lacks its Secret {namespace}/{secret}; create it there").into()
+        );
     }
     Ok(())
 }

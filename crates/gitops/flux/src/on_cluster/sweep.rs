@@ -83,7 +83,7 @@ impl Controller for CopyController {
                         ..DeleteOptions::default()
                     };
                     existing(
-                        client.writing(pass).delete(&resource, &namespace, &name, &options).await,
+                        client.writing(&pass).delete(&resource, &namespace, &name, &options).await,
                     )?;
                 }
             }

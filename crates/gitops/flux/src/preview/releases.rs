@@ -300,7 +300,7 @@ fn capabilities(side: &Side, cluster: &str) -> (String, Vec<String>) {
 /// `is_public`: the HelmRepository is new or changed, so it gets no credentials.
 async fn archive(side: &Side, input: &Input, is_public: bool) -> Result<Vec<u8>, String> {
     if let Some((chart, artifact)) = input.pinned.as_ref().filter(|_| !is_public) {
-        return side.stored_charts.archive(chart, artifact).await;
+        return Ok(side.stored_charts.archive(chart, artifact).await?);
     }
     if let Some(chart) = input.chart.clone() {
         return side.charts.preview(chart, is_public.then(|| input.source_object.clone())).await;

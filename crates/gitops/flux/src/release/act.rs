@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kogge_api::{flux::RequestCause, reason};
+use kogge_api::{Message, flux::RequestCause, reason};
 use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
@@ -83,7 +83,7 @@ impl ReleaseController {
             self.start_helm(subject, admitted, program, done, inputs, storage).await;
             return Ok(Some(LONG_QUEUE));
         }
-        done.result = match (action, &storage.latest, &inputs) {
+        let result = match (action, &storage.latest, &inputs) {
             (Action::Leave, ..) => Ok(Vec::new()),
             (Action::TakeOver, Some(stored), _) => {
                 self.create_missing(subject, &admitted, stored).await
@@ -95,6 +95,7 @@ impl ReleaseController {
                 self.unlock(subject, &admitted).await.map(|()| Vec::new()).map_err(|it| it.chain())
             }
         };
+        done.result = result.map_err(Message::from);
         self.record(subject, &done).await
     }
 
@@ -163,14 +164,14 @@ impl ReleaseController {
                 // The run may have waited long for its slot.
                 if let Err(wait) = to.still_admits(change) {
                     renders.stop(&claim);
-                    return Err(wait.message);
+                    return Err(wait.message());
                 }
                 let job = prepare(&to, job, origin).await?;
-                helm::run(&program, &job, || drop(rendering)).await
+                Ok(helm::run(&program, &job, || drop(rendering)).await?)
             };
             let result = run.await;
             drop(claim);
-            result.map_err(|error| helm::shortened(&secrets.hide(&error)))
+            result.map_err(|error| error.reworded(|text| helm::shortened(&secrets.hide(text))))
         });
     }
 
@@ -218,14 +219,14 @@ fn judge(to: Destination, rules: HealthRules) -> Judge {
 }
 
 /// Adds the chart to an install or an upgrade, and applies its CustomResourceDefinitions.
-async fn prepare(to: &Destination, mut job: Job, origin: Option<Origin>) -> Result<Job, String> {
+async fn prepare(to: &Destination, mut job: Job, origin: Option<Origin>) -> Result<Job, Message> {
     let (options, origin) = match (job.action, origin) {
         (Action::Install, Some(origin)) => (&job.release.spec.install, origin),
         (Action::Upgrade, Some(origin)) => (&job.release.spec.upgrade, origin),
         _ => return Ok(job),
     };
     let policy = crds::Policy::of(options);
-    job.chart = origin.archive().await.map_err(|why| format!("could not load the chart: {why}"))?;
+    job.chart = origin.archive().await.map_err(|why| why.after("could not load the chart: "))?;
     if policy == crds::Policy::Skip {
         return Ok(job);
     }

@@ -1,10 +1,8 @@
 //! The chart of a HelmRelease: its own HelmChart, another one, an OCIRepository or an
 //! ExternalArtifact.
 
-use std::fmt::Display;
-
 use kogge_api::{
-    condition, find_condition,
+    Awaited, Condition, Message, condition, find_condition,
     flux::{Artifact, ChartTemplate, HelmChart, HelmRelease, INSTANCE_HOME, INSTANCE_OF, Instance},
     placing::origin,
     reason,
@@ -51,7 +49,7 @@ impl Origin {
     }
 
     /// The packed chart.
-    pub async fn archive(self) -> Result<Vec<u8>, String> {
+    pub async fn archive(self) -> Result<Vec<u8>, Message> {
         match self {
             Self::HelmChart(charts, key, artifact) => charts.archive(&key, &artifact).await,
             Self::Artifact(git, snapshot, version) => {
@@ -69,10 +67,10 @@ async fn with_chart<T: Send + 'static>(
     git: Git,
     snapshot: SourceFiles,
     read: impl FnOnce(Chart) -> T + Send + 'static,
-) -> Result<T, String> {
+) -> Result<T, Message> {
     let task = tokio::task::spawn_blocking(move || {
-        let archive = snapshot.archive(&git).map_err(|it| it.to_string())?;
-        Chart::from_archive(archive.as_slice()).map(read).map_err(|it| chain(&it))
+        let archive = snapshot.archive(&git).map_err(|it| it.message())?;
+        Chart::from_archive(archive.as_slice()).map(read).map_err(|it| chain(&it).into())
     });
     task.await.map_err(|it| it.to_string())?
 }
@@ -115,31 +113,32 @@ fn path(key: &ObjectKey) -> String {
     format!("{}/{}", key.namespace, key.name)
 }
 
-fn failed(message: String) -> Obstacle {
+fn failed(message: impl Into<Message>) -> Obstacle {
     Obstacle::new(reason::ARTIFACT_FAILED, message)
 }
 
-fn unloadable(why: impl Display) -> Obstacle {
-    failed(format!("Could not load chart: {why}"))
+fn unloadable(why: Message) -> Obstacle {
+    failed(why.after("Could not load chart: "))
 }
 
 fn no_source() -> Obstacle {
-    failed("spec.chart or spec.chartRef must be set".into())
+    failed("spec.chart or spec.chartRef must be set")
 }
 
 /// Returns why the status of a source has no chart for its present spec.
-fn not_ready(source: &Value) -> Option<String> {
+fn not_ready(source: &Value) -> Option<Message> {
     let conditions = serde_json::from_value(source["status"]["conditions"].clone());
     let conditions: Vec<_> = conditions.unwrap_or_default();
     let failure =
         find_condition(&conditions, condition::READY).filter(|it| it.status == false.into());
     let is_current = source["metadata"]["generation"] == source["status"]["observedGeneration"];
     let is_stalled =
-        find_condition(&conditions, condition::STALLED).is_some_and(kogge_api::Condition::is_true);
+        find_condition(&conditions, condition::STALLED).is_some_and(Condition::is_true);
     (!is_current || is_stalled || source["status"]["artifact"].is_null()).then(|| {
-        failure
-            .map_or("latest generation of object has not been reconciled", |it| &it.message)
-            .into()
+        failure.map_or_else(
+            || "latest generation of object has not been reconciled".into(),
+            Condition::to_message,
+        )
     })
 }
 
@@ -241,15 +240,16 @@ impl ReleaseController {
         let name = format!("{} '{}'", key.kind, path(&key));
         let missing = || failed(format!("could not get Source object: {name} does not exist"));
         let source = self.hub.cache.value(&key).ok_or_else(missing)?;
-        let waits = |why: String| {
-            Obstacle::new(reason::SOURCE_NOT_READY, format!("{name} is not ready: {why}"))
+        let waits = |why: Message| {
+            Obstacle::new(reason::SOURCE_NOT_READY, why.after(&format!("{name} is not ready: ")))
         };
         // An ExternalArtifact has no observedGeneration, and is ready with its artifact.
         if let Some(why) = not_ready(&source).filter(|_| key.kind != "ExternalArtifact") {
             return Err(waits(why));
         }
         if !is_verified(&key.kind, &source) {
-            return Err(waits("it has no artifact with a verified signature".to_owned()));
+            let why = Message::from("it has no artifact with a verified signature");
+            return Err(waits(why.awaiting(Awaited::Artifact)));
         }
         if key.kind == HELM_CHART {
             let status = serde_json::from_value::<HelmChart>(source).unwrap_or_default().status;
@@ -268,7 +268,7 @@ impl ReleaseController {
             return Ok((chart, Origin::HelmChart(self.charts.clone(), key, artifact)));
         }
         let snapshot = SourceFiles::for_reader(&self.hub.cache, &key, &release.metadata);
-        let snapshot = snapshot.map_err(|it| waits(it.to_string()))?;
+        let snapshot = snapshot.map_err(|it| waits(it.message()))?;
         let revision = snapshot.artifact.revision.clone();
         let version = move |it: Chart| version_of(&it, &revision);
         let chart = with_chart(self.git.clone(), snapshot.clone(), version).await;
@@ -283,7 +283,7 @@ impl ReleaseController {
         &self,
         key: &ObjectKey,
         artifact: &Artifact,
-    ) -> Result<(String, String), String> {
+    ) -> Result<(String, String), Message> {
         let archive = self.charts.archive(key, artifact).await?;
         let read = tokio::task::spawn_blocking(move || Chart::from_archive(archive.as_slice()));
         let chart = read.await.map_err(|it| it.to_string())?.map_err(|it| chain(&it))?;

@@ -19,6 +19,7 @@ use kogge_model::{
         HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
     },
 };
+use kogge_owners::lineage::release_of;
 use kogge_release::{Carried, Obstacle};
 use kogge_sync::{inventory, removal::is_protected};
 use serde_json::{Value, json};
@@ -32,7 +33,6 @@ use crate::{
     instances::{children::make_instances, departed},
     leaving::yields,
     removal::{record_return, request},
-    rules::ownership::release_of,
 };
 
 /// The instances for these objects, if the release may write them.

@@ -89,7 +89,7 @@ impl Renders {
             if let Some(obstacle) = runtime.block_on(hold_upgrade(&subject, deleted.clone())) {
                 locks::lock(&this.0).entry(key.clone()).or_default().held =
                     Some((wanted.clone(), deleted));
-                return Err(obstacle.message);
+                return Err(obstacle.message.text);
             }
             this.record_render(key, deleted, removal::adds_workloads(kept.difference(&before)));
             let is_child = |it: &Value| to.is_child(&ObjectKey::of(it));
@@ -283,7 +283,8 @@ fn hold(subject: &Subject, keys: &[ObjectKey], content: Option<String>) -> Optio
         content,
         excess: None,
         is_approved: subject.is_approved(),
-        advice: format!("to go on, run: {}", approval(me)),
+        note: None,
+        commands: vec![("go on", approval(me))],
     };
     to.hold(deletion).map(windows::obstacle)
 }

@@ -10,6 +10,7 @@ use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
 };
+use kogge_owners::lineage::release_of;
 use kogge_release::{Action, Stored, Target, helm::Shared};
 use kogge_sync::{
     inventory::Id,
@@ -21,7 +22,7 @@ use tokio::sync::OnceCell;
 use super::{Subject, holds::Renders, objects::entry, rivals};
 use crate::{
     removal::{self, request},
-    rules::ownership::{named, release_of},
+    rules::ownership::named,
 };
 
 pub(super) type Fates = BTreeMap<ObjectKey, Fate>;

@@ -6,7 +6,7 @@
 //! instead.
 
 use kogge_api::{
-    Condition,
+    Condition, Message,
     condition::{self, whole_seconds},
     flux::{HelmReleaseStatus, Inventory, InventoryEntry},
     reason,
@@ -14,6 +14,7 @@ use kogge_api::{
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::events::Event;
 use kogge_model::{ObjectKey, object};
+use kogge_owners::lineage::release_of;
 use kogge_release::{Action, Obstacle};
 use kogge_sync::{
     gate::{Change, approval},
@@ -26,7 +27,6 @@ use super::{Subject, keeper, status::entries, windows::obstacle};
 use crate::{
     destination::Admitted,
     removal::{self, request},
-    rules::ownership::release_of,
     stages,
 };
 
@@ -119,7 +119,7 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
         let is_released = |live: &Value| release_of(live).is_some() && !object::is_deleting(live);
         let Some(live) = to.value(&key).filter(is_released) else { continue };
         let not_pruned =
-            |why, message: &str| Condition::new(condition::PRUNED, false, why, message);
+            |why, message: Message| Condition::new(condition::PRUNED, false, why, message);
         match (fate, to.admit(Change::Removal)) {
             (
                 Fate::Protected
@@ -136,14 +136,13 @@ pub(super) async fn sweep(subject: &Subject, status: &mut HelmReleaseStatus) -> 
                 continue;
             }
             (Fate::Kept(Keeper::AutomaticUndo), _) => {
-                wait = Some(not_pruned(reason::KEPT, stages::KEPT_BY_UNDO));
+                wait = Some(not_pruned(reason::KEPT, stages::KEPT_BY_UNDO.into()));
             }
-            (_, Err(closed)) => wait = Some(not_pruned(closed.reason, &closed.message)),
+            (_, Err(closed)) => wait = Some(closed.condition(condition::PRUNED, false)),
             (Fate::Waits(other), _) => awaited = Some(other),
             (Fate::NeedsApproval(doubt), _) => {
-                let message =
-                    format!("{key} stays since {doubt}; to delete it, run: {}", approval(me));
-                wait = Some(not_pruned(reason::REMOVAL_WAITS, &message));
+                let cause = Message::from(format!("{key} stays since {doubt}"));
+                wait = Some(not_pruned(reason::REMOVAL_WAITS, cause.to("delete it", approval(me))));
             }
         }
         waiting.push(entry);

@@ -198,7 +198,7 @@ impl ReleaseController {
                     && matches!(done.action, Action::Install | Action::Upgrade)
                     && let Some(cause) = live::cause(&*self.hub.fleet, &subject.key)
                 {
-                    error.push_str(&format!("; {cause}"));
+                    error.text.push_str(&format!("; {cause}"));
                 }
                 self.record(subject, &done).await
             }
@@ -267,7 +267,8 @@ impl ReleaseController {
         holds::remove_approval(subject).await?;
         let conditions = &mut plan.status.conditions;
         let now = (self.hub.now)();
-        stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
+        plan.status.stage =
+            stages::report(conditions, &subject.it.metadata, inputs.origin.revision(), now);
         let again = self.apply(subject, plan, Some(inputs), &storage).await?;
         let again = again.map(|it| caveats::next_run(&found, it));
         let pause = has_leftovers.then(|| {

@@ -11,6 +11,7 @@ use kogge_api::{
     reason,
 };
 use kogge_model::ObjectKey;
+use kogge_owners::lineage::release_of;
 use kogge_release::{Obstacle, Target};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
@@ -20,9 +21,7 @@ use crate::{
     destination::{Admitted, Destination},
     leaving::yields,
     rules::{
-        ownership::{
-            check_on_cluster, fingerprint, inventory_of, predecessors, release_of, reserve,
-        },
+        ownership::{check_on_cluster, fingerprint, inventory_of, predecessors, reserve},
         released::{self, released_by},
         sharers::{self, Change},
     },

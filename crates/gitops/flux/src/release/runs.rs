@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures::FutureExt as _;
-use kogge_api::flux::HelmRelease;
+use kogge_api::{Message, flux::HelmRelease};
 use kogge_engine::{
     long_tasks::{LongTask, LongTasks},
     runner::Handle,
@@ -62,7 +62,7 @@ pub(super) enum Progress {
     Ended(Box<HelmRelease>, Box<Finished>),
 }
 
-fn outcome(result: &std::thread::Result<Result<(), String>>) -> Outcome {
+fn outcome(result: &std::thread::Result<Result<(), Message>>) -> Outcome {
     match result {
         Ok(Ok(())) => Outcome::Success,
         Ok(Err(_)) => Outcome::Error,
@@ -95,7 +95,7 @@ impl Runs {
 
     /// Runs `work` when a slot is free. It must drop its argument when it has rendered its chart. The
     /// key is enqueued at the start and at the end.
-    pub fn start<F: Future<Output = Result<(), String>> + Send>(
+    pub fn start<F: Future<Output = Result<(), Message>> + Send>(
         &self,
         ask: Ask,
         release: &HelmRelease,
@@ -137,8 +137,10 @@ impl Runs {
             measured.finish(outcome(&result));
             let result = result.unwrap_or_else(|_| Err("the hub's task for Helm panicked".into()));
             let obstacle = locks::lock(&shared).obstacle.take().map(|it| format!("; {it}"));
-            done.result =
-                result.map(|()| Vec::new()).map_err(|it| it + &obstacle.unwrap_or_default());
+            done.result = result.map(|()| Vec::new()).map_err(|mut error| {
+                error.text.extend(obstacle);
+                error
+            });
             done.duration = begun.elapsed();
             report(Progress::Ended(started, Box::new(done)));
         });

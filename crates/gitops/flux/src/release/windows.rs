@@ -1,10 +1,10 @@
 //! Holds the actions of Helm that would reach a cluster which takes no changes now.
 
-use kogge_api::reason;
+use kogge_api::{Message, reason};
 use kogge_model::{command, text::list};
 use kogge_placement::audit::fits_any;
 use kogge_release::{Action, Obstacle, Stored, Target};
-use kogge_sync::gate::{self, Change, Wait};
+use kogge_sync::gate::{self, Change, Request, Wait};
 use serde_json::json;
 
 use super::{ReleaseController, Subject, inputs::Inputs};
@@ -33,7 +33,7 @@ impl ReleaseController {
             return Some(paused);
         }
         if let Some(breach) = subject.to.breach().filter(|_| action.is_none()) {
-            return Some(Obstacle::new(breach.reason, breach.message));
+            return Some(obstacle(breach));
         }
         if let Some(stored) = stored.filter(|_| action == Some(Action::Upgrade))
             && let Some(outside) = self.await_tenant_policy(subject, stored).await
@@ -63,12 +63,13 @@ impl ReleaseController {
         let used = self.clusters_of(subject, stored).await;
         let all = self.hub.fleet.clusters();
         let mut in_use = all.iter().filter(|it| used.contains(&it.name));
-        let why = in_use.find_map(|it| limits.cluster_refusal(it))?;
-        let message = format!(
-            "{why}, and Helm waits on all clusters of the release; take that cluster out of the \
-             PropagationPolicy"
-        );
-        Some(Obstacle::new(reason::OUTSIDE_TENANT_POLICY, message))
+        let outside = in_use.find_map(|cluster| limits.cluster_refusal(cluster)).map(|why| {
+            format!(
+                "{why}, and Helm waits on all clusters of the release; take that cluster out of the \
+                 PropagationPolicy"
+            )
+        });
+        gate::obstacle(Request { outside, ..Request::default() }).map(obstacle)
     }
 
     /// A release for the fleet waits for all its clusters, and runs its hooks on them. Its objects would
@@ -87,8 +88,7 @@ impl ReleaseController {
             _ => false,
         };
         let wait = |name: &str| gate::decide(&fleet.standing(name), Change::Version).err();
-        let is_closed =
-            |name: &str| wait(name).is_some_and(|it| it.reason == reason::WAITING_FOR_WINDOW);
+        let is_closed = |name: &str| wait(name).is_some_and(|it| matches!(it, Wait::Closed { .. }));
         let all = fleet.clusters();
         let mut closed: Vec<_> = all.iter().filter(|it| is_whole && is_closed(&it.name)).collect();
         if let Some(stored) =
@@ -105,10 +105,12 @@ impl ReleaseController {
         }
         let names = list(closed.iter().map(|it| &it.name), MOST_NAMED);
         let unfreeze = command!("kogge unfreeze {} --for 30m", closed.first()?.name);
-        let message = format!(
-            "the release waits until {names} can take changes, since Helm runs its hooks and waits on all its clusters; \
-             for separate windows, give it an instance for each cluster; to let changes in now, run: {unfreeze}"
+        let cause = format!(
+            "the release waits until {names} can take changes, since Helm runs its hooks and waits on all its clusters"
         );
+        let message = Message::from(cause)
+            .advice("for separate windows, give it an instance for each cluster")
+            .to("let changes in now", unfreeze);
         Some(Obstacle::new(reason::WAITING_FOR_WINDOW, message))
     }
 }
@@ -130,5 +132,5 @@ pub(super) fn change_of(subject: &Subject, action: Option<Action>) -> Change {
 }
 
 pub(super) fn obstacle(wait: Wait) -> Obstacle {
-    Obstacle::new(wait.reason, wait.message)
+    Obstacle::new(wait.reason(), wait)
 }

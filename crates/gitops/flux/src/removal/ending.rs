@@ -1,13 +1,13 @@
 //! Finds the objects of a deleted owner that have not ended yet.
 
 use kogge_model::{ObjectKey, json::strings, object, text::list};
-use kogge_owners::owner::Owner;
+use kogge_owners::{
+    lineage::{kustomization_of, release_of},
+    owner::Owner,
+};
 
 use super::{dependents::SAME_COMMAND, since_deletion};
-use crate::{
-    destination::{Destination, Place},
-    rules::ownership::{kustomization_of, release_of},
-};
+use crate::destination::{Destination, Place};
 
 const MOST_NAMED: usize = 5;
 

@@ -10,6 +10,7 @@ use kogge_model::{ObjectKey, object};
 use kogge_owners::{
     kinds,
     left::Left,
+    lineage::{kustomization_of, release_of},
     owner::{Owner, is_owner},
 };
 use kogge_sync::{
@@ -21,11 +22,7 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::others;
-use crate::{
-    destination::Destination,
-    rules::ownership::{kustomization_of, release_of},
-    stages,
-};
+use crate::{destination::Destination, stages};
 
 /// Call it before you read the objects and the inventories of others. An owner that this finds done has
 /// then taken what it wants.

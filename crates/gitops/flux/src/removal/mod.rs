@@ -24,7 +24,7 @@ use std::{
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ObjectMeta, condition, find_condition,
+    Condition, Message, ObjectMeta, condition, find_condition,
     flux::{INSTANCE_PRESERVED, InventoryEntry},
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason, set_condition,
@@ -134,13 +134,13 @@ pub(crate) fn prune_wait(
     other: &ObjectKey,
     waiting: &[InventoryEntry],
 ) -> Condition {
-    let message = format!(
-        "objects that are no longer rendered stay until {} has run, since they may have moved \
-         there: {}; to delete them and their data without this wait, run: {}",
+    let cause = format!(
+        "objects that are no longer rendered stay until {} has run, since they may have moved there: {}",
         named(other),
         list(waiting.iter().filter_map(inventory::key), MOST_NAMED),
-        approval(owner)
     );
+    let message =
+        Message::from(cause).to("delete them and their data without this wait", approval(owner));
     Condition::new(condition::PRUNED, false, reason::REMOVAL_WAITS, message)
 }
 
@@ -166,11 +166,7 @@ pub(crate) fn is_prune_approved(owner: &ObjectMeta, conditions: &[Condition]) ->
 
 /// A wait that an approval ends. `why` completes "the removal waits".
 pub(crate) fn wait(owner: &ObjectKey, why: &str) -> Wait {
-    let command = approval(owner);
-    let message = format!(
-        "the removal waits {why}; to delete its objects and their data without this wait, run: {command}"
-    );
-    Wait { reason: reason::REMOVAL_WAITS, message }
+    Wait::Removal { owner: Box::new(owner.clone()), until: why.to_owned() }
 }
 
 /// The time until a waiting removal is checked again. Most waits end within seconds.

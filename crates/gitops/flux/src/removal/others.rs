@@ -21,7 +21,7 @@ use kogge_sync::removal::{LONGEST_WAIT, OtherOwner, Progress, Wait};
 use super::{
     fates::is_kogges,
     releases,
-    request::{edited_at, has_new_revision, has_new_spec, maker},
+    request::{edited_at, maker},
 };
 use crate::{
     context::Context, leaving, parents::is_parent, programs, rules::ownership::named, stages,
@@ -126,8 +126,8 @@ impl Search<'_> {
             let is_open = status.open_request.is_some() && !only_waits;
             has_failed || is_open || releases::is_behind(cache, &other.stored)
         };
-        has_new_spec(other)
-            || has_new_revision(self.hub, other)
+        other.has_new_spec()
+            || stages::has_new_revision(&self.hub.cache, other)
             || !releases::is_passed_on(cache, &other.stored)
             || other.is_release() && is_release_behind()
     }

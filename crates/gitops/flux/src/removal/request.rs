@@ -13,7 +13,7 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_model::{ObjectKey, duration, object};
 use kogge_owners::{
-    lineage::{self, MAX_DEPTH},
+    lineage::{self, MAX_DEPTH, kustomization_of, release_of},
     owner::{Owner, is_owner},
 };
 use kogge_sync::fields::entries;
@@ -21,10 +21,7 @@ use serde_json::json;
 
 use super::releases::git_source;
 use crate::{
-    context::Context,
-    destination::sharing::values_of,
-    rules::ownership::{kustomization_of, named, release_of},
-    stages, upgrade,
+    context::Context, destination::sharing::values_of, rules::ownership::named, stages, upgrade,
 };
 
 /// A stored time has whole seconds, and the hub sees a write a moment later.
@@ -52,7 +49,8 @@ pub(crate) fn of(hub: &Context, owner: &Owner) -> OpenRequest {
 pub(crate) fn if_open(hub: &Context, owner: &Owner) -> Option<OpenRequest> {
     let is_open = owner.status.open_request.is_some()
         || owner.is_deleting()
-        || owner.status.applied.is_some() && (has_new_spec(owner) || has_new_revision(hub, owner));
+        || owner.status.applied.is_some()
+            && (owner.has_new_spec() || stages::has_new_revision(&hub.cache, owner));
     is_open.then(|| of(hub, owner))
 }
 
@@ -138,30 +136,16 @@ fn inherited_cause(owner: &Owner) -> Option<RequestCause> {
     }
 }
 
-pub(super) fn has_new_spec(owner: &Owner) -> bool {
-    let applied = owner.status.applied.as_ref();
-    applied.map_or(owner.status.observed_generation, |it| it.generation)
-        != owner.metadata.generation
-}
-
-/// A source without an artifact has nothing new.
-pub(super) fn has_new_revision(hub: &Context, owner: &Owner) -> bool {
-    let status = &owner.status;
-    let known = status.applied.as_ref().map_or(&status.last_attempted_revision, |it| &it.revision);
-    let wanted = stages::revisions(&hub.cache, &owner.stored);
-    !wanted.is_empty() && wanted != *known
-}
-
 /// `depth` ends a circle of writers.
 fn time_of_change(hub: &Context, owner: &Owner, depth: usize) -> Timestamp {
     let now = (hub.now)();
     let last_request = owner.status.applied.as_ref().and_then(|it| it.request_time);
     // An artifact from before the last change came back by an undo or by another source, and no commit.
-    let fetched = (owner.has_run() && has_new_revision(hub, owner))
+    let fetched = (owner.has_run() && stages::has_new_revision(&hub.cache, owner))
         .then(|| fetched_at(hub, owner))
         .flatten()
         .filter(|time| Some(*time) > last_request);
-    let edited = has_new_spec(owner).then(|| time_of_edit(hub, owner, depth));
+    let edited = owner.has_new_spec().then(|| time_of_edit(hub, owner, depth));
     // An owner reads its ConfigMaps and Secrets only at its interval.
     let of_inputs = || {
         let interval = duration::parse_go(&owner.spec.interval).unwrap_or_default();
@@ -194,7 +178,7 @@ fn time_of_writer(
     depth: usize,
 ) -> Option<Timestamp> {
     let applied = writer.status.applied.as_ref().filter(|it| it.change_time >= Some(written));
-    let is_running = has_new_spec(writer) || has_new_revision(hub, writer);
+    let is_running = writer.has_new_spec() || stages::has_new_revision(&hub.cache, writer);
     applied
         .and_then(|it| it.request_time)
         .or(writer.status.open_request.as_ref().map(|it| it.time))

@@ -8,10 +8,7 @@
 use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kogge_api::{
-    flux::Instance,
-    kind::{HELM_RELEASE, KUSTOMIZATION},
-};
+use kogge_api::kind::HELM_RELEASE;
 use kogge_engine::cache::Cache;
 use kogge_model::{
     ObjectKey, object,
@@ -20,7 +17,10 @@ use kogge_model::{
         KUSTOMIZATION_NAMESPACE,
     },
 };
-use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
+use kogge_owners::{
+    kinds::KUSTOMIZATION_MANAGER,
+    lineage::{kustomization_of, release_of},
+};
 use kogge_sync::{canonical, fields::entries, inventory::Id};
 use serde_json::{Value, json};
 
@@ -39,21 +39,6 @@ const MARKS: [&str; 9] = [
     // Only the input of a post-renderer has it, and no stored release.
     "postrenderer.helm.sh/postrender-filename",
 ];
-
-/// The Kustomization that an object's labels name. That of an instance is an instance too.
-pub(crate) fn kustomization_of(object: &Value) -> Option<ObjectKey> {
-    let name = object::label(object, KUSTOMIZATION_NAME)?;
-    let namespace = object::label(object, KUSTOMIZATION_NAMESPACE)?;
-    let name = Instance::of(object)
-        .map_or_else(|| name.to_owned(), |it| Instance::name_on_hub(name, it.cluster));
-    Some(KUSTOMIZATION.key(namespace, &name))
-}
-
-/// The HelmRelease that an object's labels name.
-pub(crate) fn release_of(object: &Value) -> Option<ObjectKey> {
-    let (namespace, name) = kogge_api::placing::origin(object)?;
-    Some(HELM_RELEASE.key(namespace, name))
-}
 
 /// A hash of a manifest without its owner's marks, and of its placement. Policies often select by
 /// these marks, so another owner may mean other clusters. A Namespace follows its objects anyway.

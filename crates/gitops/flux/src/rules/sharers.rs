@@ -7,15 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::kind::KUSTOMIZATION;
 use kogge_model::{ObjectKey, object};
-use kogge_owners::tenancy::Identity;
+use kogge_owners::{
+    lineage::{kustomization_of, release_of},
+    tenancy::Identity,
+};
 use kogge_sync::inventory::Id;
 use serde_json::Value;
 
 use super::{
-    ownership::{
-        changes_applied, conflict, contradicts, fingerprint, inventory_of, kustomization_of,
-        release_of,
-    },
+    ownership::{changes_applied, conflict, contradicts, fingerprint, inventory_of},
     released::{listing_any, released_by},
 };
 use crate::destination::Destination;

@@ -17,19 +17,21 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
+    Awaited, Condition,
     ConditionStatus::Unknown,
-    condition,
+    Message, condition,
     flux::{DriftMode, HelmRelease, HelmReleaseStatus},
     reason,
 };
 use kogge_model::{duration, well_known::REQUESTED_AT};
 
-pub use self::record::{Finished, record};
 use self::{
     next::{Next, next},
     status::{DRIFTED, Draft, RELEASED, REMEDIATED, TEST_SUCCESS},
 };
 use crate::{stored::Storage, target::Target, wanted::Wanted};
+
+pub use self::record::{Finished, record};
 
 const DRIFT_DETECTED: &str = "DriftDetected";
 const NO_DRIFT_DETECTED: &str = "NoDriftDetected";
@@ -99,7 +101,7 @@ pub struct Event {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obstacle {
     pub reason: &'static str,
-    pub message: String,
+    pub message: Message,
 }
 
 impl Plan {
@@ -113,7 +115,7 @@ impl Plan {
 }
 
 impl Obstacle {
-    pub fn new(reason: &'static str, message: impl Into<String>) -> Self {
+    pub fn new(reason: &'static str, message: impl Into<Message>) -> Self {
         Self { reason, message: message.into() }
     }
 }
@@ -175,7 +177,7 @@ pub fn decide(seen: &Observed<'_>) -> Plan {
 pub fn blocked(release: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Plan {
     let mut draft = Draft::new(release, now);
     let Obstacle { reason, message } = obstacle.clone();
-    let is_new = draft.get(condition::READY).is_none_or(|it| it.message != message);
+    let is_new = draft.get(condition::READY).is_none_or(|it| it.message != *message);
     draft.status.observed_generation = release.metadata.generation;
     annotation(release, REQUESTED_AT).clone_into(&mut draft.status.last_handled_reconcile_at);
     draft.set(condition::READY, false, reason, &message);
@@ -193,16 +195,16 @@ pub fn blocked(release: &HelmRelease, obstacle: &Obstacle, now: Timestamp) -> Pl
         draft.set(condition::RECONCILING, true, reason::PROGRESSING, "Fulfilling prerequisites");
     }
     if is_new && reason != reason::SOURCE_NOT_READY {
-        draft.event(!reason::is_wait(reason), reason, message);
+        draft.event(!reason::is_wait(reason), reason, message.text);
     }
     draft.plan(None)
 }
 
 /// Adds the reason why a running action cannot end to its conditions, or removes it.
 pub fn awaits_objects(status: &mut HelmReleaseStatus, reason: Option<&str>) {
-    let running = status.conditions.iter_mut().filter(|it| it.message.starts_with("Running '"));
-    for condition in running {
-        condition.message.truncate(condition.message.find("; ").unwrap_or(usize::MAX));
+    let is_running = |found: &&mut Condition| found.details().awaits == Some(Awaited::Helm);
+    for condition in status.conditions.iter_mut().filter(is_running) {
+        condition.message = condition.cause().to_owned();
         condition.message.extend(reason.map(|it| format!("; {it}")));
     }
 }
@@ -304,7 +306,9 @@ impl Draft<'_> {
 
 fn start(draft: &mut Draft<'_>, action: Action, seen: &Observed<'_>) {
     let timeout = duration::format_millis(timeout(seen.release, action));
-    let message = format!("Running '{}' action with timeout of {timeout}", action.name());
+    let cause = format!("Running '{}' action with timeout of {timeout}", action.name());
+    let mut message = Message::from(&cause).awaiting(Awaited::Helm);
+    message.details_mut().cause = cause;
     draft.remove(condition::STALLED);
     draft.set(condition::RECONCILING, true, reason::PROGRESSING, &message);
     match action {
@@ -340,7 +344,7 @@ fn settle(draft: &mut Draft<'_>, seen: &Observed<'_>) {
 /// change that failed.
 fn confirm_release(draft: &mut Draft<'_>) {
     let is_remediated = draft.get(REMEDIATED).is_some();
-    if is_remediated || !draft.get(RELEASED).is_some_and(kogge_api::Condition::is_true) {
+    if is_remediated || !draft.get(RELEASED).is_some_and(Condition::is_true) {
         let is_first = draft.status.history.first().is_some_and(|it| it.version == 1);
         draft.remove(REMEDIATED);
         draft.remove(TEST_SUCCESS);

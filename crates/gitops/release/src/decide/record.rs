@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use kogge_api::{
+    Message,
     flux::{HelmRelease, ReleaseSnapshot},
     reason,
 };
@@ -38,7 +39,7 @@ pub struct Finished {
     /// The latest revision before the action.
     pub before: Option<ReleaseSnapshot>,
     /// The objects that the hub has written itself, or the error.
-    pub result: Result<Vec<String>, String>,
+    pub result: Result<Vec<String>, Message>,
     pub duration: Duration,
 }
 
@@ -117,10 +118,10 @@ fn released(draft: &mut Draft<'_>, done: &Finished, storage: &Storage) -> bool {
     };
     let Target { name: release, namespace, .. } = Target::wanted(draft.release);
     let chart = &done.wanted.chart;
-    let message = format!(
-        "Helm {name} failed for release {namespace}/{release} with chart {}@{}: {error}",
+    let message = error.clone().after(&format!(
+        "Helm {name} failed for release {namespace}/{release} with chart {}@{}: ",
         chart.name, chart.version
-    );
+    ));
     let reason = if done.action == Action::Install { INSTALL_FAILED } else { UPGRADE_FAILED };
     draft.report(RELEASED, false, reason, message);
     // An attempt without a revision has changed nothing. It needs no remediation, and uses no retry.

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_api::{
-    Condition, ConditionStatus, condition, find_condition,
+    Condition, ConditionStatus, Message, condition, find_condition,
     flux::{HelmRelease, HelmReleaseStatus, ReleaseSnapshot},
     reason, set_condition, whole_seconds,
 };
@@ -49,7 +49,7 @@ impl<'a> Draft<'a> {
         kind: &str,
         status: impl Into<ConditionStatus>,
         reason: &str,
-        message: impl Into<String>,
+        message: impl Into<Message>,
     ) {
         let it = Condition::new(kind, status, reason, message);
         let it = it.observed(self.release.metadata.generation);
@@ -65,9 +65,16 @@ impl<'a> Draft<'a> {
     }
 
     /// Sets a condition, and records it as an event.
-    pub fn report(&mut self, kind: &str, is_success: bool, reason: &'static str, message: String) {
+    pub fn report(
+        &mut self,
+        kind: &str,
+        is_success: bool,
+        reason: &'static str,
+        message: impl Into<Message>,
+    ) {
+        let message = message.into();
         self.set(kind, is_success, reason, &message);
-        self.event(!is_success, reason, message);
+        self.event(!is_success, reason, message.text);
     }
 
     /// Sets `Ready` from the result of the last step: remediation, test or release.
@@ -77,7 +84,7 @@ impl<'a> Draft<'a> {
         let last = self.get(REMEDIATED).or(tested).or(self.get(RELEASED)).cloned();
         if let Some(last) = last {
             let status = if last.kind == REMEDIATED { false.into() } else { last.status };
-            self.set(condition::READY, status, &last.reason, last.message);
+            self.set(condition::READY, status, &last.reason, last.to_message());
         }
     }
 

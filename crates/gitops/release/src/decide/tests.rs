@@ -122,7 +122,7 @@ impl World {
         self.release.status = plan.status;
         self.wait = None;
         let mut done = Finished::new(plan.action?, self.wanted(), &self.storage());
-        done.result = self.helm(done.action);
+        done.result = self.helm(done.action).map_err(Into::into);
         if records {
             let plan = record(&self.release, &done, &self.storage(), self.now);
             self.release.status = plan.status;

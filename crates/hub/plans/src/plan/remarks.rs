@@ -166,7 +166,7 @@ pub(super) fn add_waits(reader: &Reader, plan: &mut Plan) {
         let change = if only_deletes { gate::Change::Removal } else { gate::Change::Version };
         for name in equal.names.iter().filter(|_| !equal.changes.is_empty()) {
             let wait = gate::decide(&reader.copy.hub.standing(name), change).err();
-            waits.extend(wait.map(|it| Remark::new(name, it.message)));
+            waits.extend(wait.map(|it| Remark::new(name, it.message().text)));
         }
     }
     plan.warnings.extend(waits);

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kogge_agent::link::{Outcome, Work};
 use kogge_api::{condition, flux::LiveHealth, reason, work::APPLICATION_FAILURE};
 use kogge_flux::stages::{self, Health};
-use kogge_health::{FleetRules, UNJUDGED};
+use kogge_health::FleetRules;
 use kogge_model::{ObjectKey, object};
 use kogge_placement::{Cluster, instances};
 use kogge_state::{
@@ -14,7 +14,7 @@ use kogge_state::{
     reports::{ObjectReport, copy::on_cluster},
     rollouts::{Rollout, revision::Revision},
 };
-use kogge_sync::{live, status::is_built_in};
+use kogge_sync::{fault, status::is_built_in};
 use serde_json::Value;
 
 use super::RolloutController;
@@ -55,11 +55,14 @@ impl Rating {
 pub(super) struct Gate {
     pub rating: Rating,
     pub reason: String,
+    /// The fault says nothing about the revision. It stops a rollout, and never undoes it.
+    pub is_external: bool,
 }
 
 impl Gate {
     pub fn new(rating: Rating, reason: &str) -> Self {
-        Self { rating, reason: reason.chars().take(MAX_REASON_CHARS).collect() }
+        let is_external = fault::is_webhook_down(reason);
+        Self { rating, reason: reason.chars().take(MAX_REASON_CHARS).collect(), is_external }
     }
 
     pub fn unreported() -> Self {
@@ -158,6 +161,9 @@ impl RolloutController {
             }
             Some(Health::Unreported(why)) => Gate::new(Rating::Unknown, &why),
             Some(Health::Unready(why)) => Gate::new(Rating::Unhealthy, &why),
+            Some(Health::WithoutArtifact(why)) => {
+                Gate { is_external: true, ..Gate::new(Rating::Unhealthy, &why) }
+            }
             Some(Health::Stalled(why)) => Gate::new(Rating::Failed, &why),
             // Only the parent has the reason why an instance cannot be written.
             waiting => match (object::condition(parent, condition::READY), waiting) {
@@ -217,6 +223,9 @@ impl RolloutController {
         if let Some(why) = copy.quota_refusal() {
             return rated(Rating::Unknown, why);
         }
+        if let Some(hold) = &copy.hold {
+            return rated(Rating::Skipped, &hold.message());
+        }
         let rules = self.hub.health_rules.get(&self.hub.cache);
         let rate_object = |key: &ObjectKey| {
             let report = self.reports.object_on(key, name).unwrap_or_default();
@@ -252,10 +261,10 @@ pub(super) fn rate(work: &Work, report: &ObjectReport, rules: &FleetRules, now: 
     let sent: Value = serde_json::from_slice(&work.manifest).unwrap_or_default();
     let has_number = sent["spec"]["replicas"].is_u64() && work.handling.initial.is_empty();
     let live = on_cluster(sent, report, report.scaled || !has_number);
-    let Some(found) = rules.judge(&live, now) else { return Gate::new(Rating::Unjudged, UNJUDGED) };
-    let (health, message) = live::rate(found, &live, report.fault.as_ref());
+    let (health, message) = rules.rate(None, &live, report.fault.as_ref(), now);
     let rating = match health {
         LiveHealth::Healthy | LiveHealth::Pending => Rating::Healthy,
+        LiveHealth::Unjudged => Rating::Unjudged,
         LiveHealth::Progressing => Rating::Changing,
         LiveHealth::Failed => Rating::Failed,
         // Faulty pods may be those of the revision before, so the stage keeps its whole timeout.

@@ -19,11 +19,6 @@ pub(super) const FAILURE_GRACE: Duration = Duration::from_secs(30);
 /// A workload that crashes again and again is never unhealthy for a whole timeout.
 const MAX_RELAPSES: u32 = 3;
 
-/// Parts of the messages of faults that say nothing about the revision: a cluster's webhook is down, or
-/// the hub cannot fetch a source. They stop a rollout, and never undo it.
-const OTHERS_FAULTS: [&str; 3] =
-    ["failed calling webhook", "the hub has no copy of", "has no artifact"];
-
 /// The gate of a stage. Earlier stages have to stay healthy too, unless a user has promoted them.
 pub(super) fn gate_of(seen: &Observed<'_>, index: usize) -> Gate {
     let Rollout { spec, status, metadata, .. } = seen.rollout;
@@ -42,7 +37,7 @@ pub(super) fn check(
     gate: &Gate,
     progress: &mut Progress,
 ) -> Option<Step> {
-    let Gate { rating, reason: why } = gate;
+    let Gate { rating, reason: why, is_external } = gate;
     let soak = duration::parse_go(&stage.soak).unwrap_or_default();
     let healthy = match rating {
         Rating::Empty => return None,
@@ -65,8 +60,7 @@ pub(super) fn check(
     } else {
         seen.age(progress.since)
     };
-    let is_others = OTHERS_FAULTS.iter().any(|it| why.contains(it));
-    let failure = |state| if is_others { (Phase::Stopped, state) } else { seen.failure(state) };
+    let failure = |state| if *is_external { (Phase::Stopped, state) } else { seen.failure(state) };
     Some(match rating {
         _ if progress.silent_since.is_some_and(|it| seen.watched_age(it) >= timeout) => {
             (Phase::Stopped, format!("has no verdict after {limit}: {why}"))

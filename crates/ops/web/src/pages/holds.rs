@@ -21,10 +21,7 @@ pub async fn card(visit: &Visit, holds: &[Hold]) -> Result<Markup> {
             li {
                 div { (parts::object_cell(&it.key)) }
                 p {
-                    (parts::status(
-                        Tone::Warn,
-                        it.message.split("; to ").next().unwrap_or_default(),
-                    ))
+                    (parts::status(Tone::Warn, &it.cause))
                 }
                 @if may_approve {
                     a.button.primary href=(link) { "Review" }

@@ -4,7 +4,7 @@ use kogge_model::ObjectKey;
 use kogge_plan::{Impact, Request};
 use kogge_rig::{
     Repository, Rig,
-    instances::{config_map, kustomization, namespace, policy},
+    instances::{claim, config_map, kustomization, namespace, policy},
 };
 use serde_json::json;
 
@@ -275,4 +275,26 @@ fn update_that_replaces_the_only_pod_is_an_outage_once_the_new_pod_has_a_fault()
     assert!(!shop.hub.get("events -n kogge-system").contains("WorkloadsUnhealthy"));
     shop.commit("app", &recreated("app:sim-missing-image"));
     shop.hub.shows(health("app"), "False Unavailable");
+}
+
+#[test]
+fn claim_without_a_pod_holds_no_stage_of_templates() {
+    let rig = Rig::up(2);
+    let hub = rig.hub();
+    let selectors = "resourceSelectors: [{apiVersion: v1, kind: PersistentVolumeClaim}]";
+    hub.apply(format!(
+        "{}---
+{{apiVersion: policy.karmada.io/v1alpha1, kind: PropagationPolicy, metadata: {{name: all, namespace: shop}},
+  spec: {{{selectors}, placement: {{clusterAffinity: {{}}}}}}}}
+---
+{{apiVersion: kogge.dev/v1alpha1, kind: StagedRollout, metadata: {{name: all, namespace: shop}},
+  spec: {{{selectors}, stages: [{{name: canary, targetCluster: {{clusterNames: [member1]}}}}, {{name: rest}}]}}}}",
+        namespace("shop")
+    ));
+    hub.apply(claim("shop", "nightly").replace("spec: {", "spec: {storageClassName: on-demand, "));
+    rig.cluster("member2").shows("get pvc -n shop", "nightly");
+    assert_eq!(
+        rig.cluster("member1").get("pvc nightly -n shop -o jsonpath={.status.phase}"),
+        "Pending"
+    );
 }

@@ -45,6 +45,9 @@ pub struct HelmReleaseStatus {
     /// Last run that has applied all objects.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub applied: Option<crate::flux::Applied>,
+    /// Revision of a staged rollout that has last run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stage: Option<crate::flux::StageRun>,
     /// Commit or request that is not carried out yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_request: Option<crate::flux::OpenRequest>,

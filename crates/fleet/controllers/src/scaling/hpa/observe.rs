@@ -16,7 +16,7 @@ const INVALID_SELECTOR: &str = "InvalidSelector";
 
 /// The condition that prevents any scaling.
 pub(super) fn obstacle(kind: &str, reason: &str, message: impl Into<String>) -> Condition {
-    Condition::new(kind, false, reason, message)
+    Condition::new(kind, false, reason, message.into())
 }
 
 /// The replicas of a Scale or a manifest.
@@ -56,6 +56,7 @@ pub(super) async fn workload(
 }
 
 /// Returns the spec, and whether a quota holds the template at its placed size.
+#[expect(clippy::result_large_err, reason = "its caller returns the same error")]
 fn binding(hub: &Context, template: &ObjectKey) -> Result<(BindingSpec, bool), Condition> {
     let stored = hub.cache.binding(template);
     let is_held = stored.as_ref().is_some_and(|it| it.metadata.annotations.contains_key(HELD));

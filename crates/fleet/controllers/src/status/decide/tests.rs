@@ -266,7 +266,7 @@ fn template_without_a_cluster_has_no_ready_pods() {
         scheduled: false,
         reason: "NoClusterFit".into(),
         message: "no cluster fits".into(),
-        unsupported: Vec::new(),
+        ..PlacementStatus::default()
     });
     check_template(&nowhere, Some((0, "NoClusterFit")));
     nowhere.binding = None;
@@ -306,7 +306,7 @@ fn custom_resource_loses_only_a_reported_status() {
         scheduled: false,
         reason: "NoClusterFit".into(),
         message: String::new(),
-        unsupported: Vec::new(),
+        ..PlacementStatus::default()
     });
     assert_eq!(decide(&nowhere).template, Some(json!({})));
 }
@@ -320,6 +320,7 @@ fn binding_names_fields_without_effect_while_they_are_used() {
             reason: "Success".into(),
             message: String::new(),
             unsupported: fields.iter().map(|it| (*it).to_owned()).collect(),
+            ..PlacementStatus::default()
         });
         let status = decide(&it).binding.unwrap();
         it.binding.as_mut().unwrap().status = status.clone();

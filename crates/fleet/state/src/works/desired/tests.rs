@@ -48,6 +48,7 @@ fn render_with(template: &Value, binding: &BindingSpec, dependencies: &[Value]) 
         autoscaled: &BTreeSet::from(["us".to_owned()]),
         awaits_old_copy: false,
         takes_over: true,
+        hold: None,
     })
 }
 
@@ -94,6 +95,7 @@ fn data_of_an_evicted_copy_stays() {
             autoscaled: &BTreeSet::new(),
             awaits_old_copy: false,
             takes_over: true,
+            hold: None,
         });
         let kinds = |keys: Vec<&ObjectKey>| {
             keys.into_iter().map(|it| it.kind.clone()).collect::<Vec<_>>().join(" ")
@@ -186,6 +188,7 @@ fn policy_without_the_right_takes_over_nothing() {
         autoscaled: &BTreeSet::new(),
         awaits_old_copy: false,
         takes_over: false,
+        hold: None,
     });
     assert_eq!(wanted.by_cluster["eu"][0].mode, Mode::Abort);
 }
@@ -226,6 +229,7 @@ fn namespace_has_its_labels_and_annotations_everywhere() {
             autoscaled: &BTreeSet::new(),
             awaits_old_copy: false,
             takes_over: true,
+            hold: None,
         });
         manifest(&wanted.by_cluster["us"][0])["metadata"].clone()
     };
@@ -247,6 +251,7 @@ fn check_suspended(suspension: &Value, awaits_old_copy: bool, want: [bool; 2]) {
         autoscaled: &BTreeSet::new(),
         awaits_old_copy,
         takes_over: true,
+        hold: None,
     });
     let suspended = ["eu", "us"].map(|it| wanted.by_cluster[it][0].handling.suspended);
     assert_eq!(suspended, want, "{suspension}");

@@ -13,6 +13,7 @@ mod write;
 use std::{borrow::Cow, collections::BTreeSet, sync::OnceLock};
 
 use kogge_api::{
+    Message,
     flux::{InventoryEntry, Kustomization, OpenRequest},
     reason,
 };
@@ -23,7 +24,6 @@ use kogge_model::{
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
 use kogge_owners::ignore::{IgnoreRules, Owner, preserving};
-pub(super) use kogge_owners::kinds::KUSTOMIZATION_MANAGER as MANAGER;
 use kogge_sync::{applied::AppliedSet, gate::Wait, takeover};
 use serde_json::{Value, json};
 
@@ -44,6 +44,8 @@ use crate::{
     rules::ownership::named,
 };
 
+pub(super) use kogge_owners::kinds::KUSTOMIZATION_MANAGER as MANAGER;
+
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],
     can_remove: |manager| manager == MANAGER || takeover::is_by_hand(manager),
@@ -56,7 +58,7 @@ pub(super) enum Refused {
     /// Another Kustomization or a HelmRelease has one of the objects.
     Conflict(String),
     /// An object with data would be deleted and created again, which needs an approval.
-    Held(String),
+    Held(Message),
     /// A retry may succeed.
     NotYet(String),
     /// The cluster takes no new version now.

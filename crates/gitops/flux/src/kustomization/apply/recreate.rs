@@ -56,9 +56,10 @@ impl Applier<'_> {
             content: self.to.reason_to_keep(&item.key, &|_| false).await,
             excess: None,
             is_approved: self.owner.is_approved(),
-            advice: format!("to create it again, run: {}", approval(self.me)),
+            note: None,
+            commands: vec![("create it again", approval(self.me))],
         };
-        self.to.hold(deletion).map_or(Ok(()), |it| Err(Refused::Held(it.message)))
+        self.to.hold(deletion).map_or(Ok(()), |it| Err(Refused::Held(it.message())))
     }
 
     pub(super) async fn delete_to_recreate(

@@ -11,7 +11,6 @@ use kogge_api::{
         progress::{CURRENT, FAILED, IN_PROGRESS, PENDING, TERMINATING, UNKNOWN},
     },
 };
-use kogge_controllers::placement::RUNS_EVERYWHERE;
 use kogge_model::{ObjectKey, object::group_of};
 
 use super::{
@@ -78,9 +77,11 @@ impl BindingSummary {
             Share { cluster: target.name.clone(), state, replicas: replicas.unwrap_or_default() }
         };
         let shares = binding.spec.clusters.iter().map(share).collect();
+        let runs_everywhere = binding.status.moves.iter().any(|report| report.runs_everywhere);
         let conditions = binding.status.conditions.into_iter();
         let conditions = conditions.filter(|it| is_fault(it) || it.kind == condition::FAILOVER);
-        Self { template, conditions: conditions.map(without_message).collect(), shares }
+        let conditions = conditions.map(|found| without_message(found, runs_everywhere)).collect();
+        Self { template, conditions, shares }
     }
 
     fn faults(&self) -> impl Iterator<Item = &Condition> {
@@ -88,9 +89,10 @@ impl BindingSummary {
     }
 }
 
-fn without_message(mut condition: Condition) -> Condition {
-    let message = std::mem::take(&mut condition.message);
-    if condition.reason == reason::NOWHERE_ELSE && message.contains(RUNS_EVERYWHERE) {
+fn without_message(mut condition: Condition, runs_everywhere: bool) -> Condition {
+    condition.message = String::new();
+    condition.details = None;
+    if condition.reason == reason::NOWHERE_ELSE && runs_everywhere {
         EVERYWHERE.clone_into(&mut condition.reason);
     }
     condition

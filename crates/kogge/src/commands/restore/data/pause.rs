@@ -8,6 +8,7 @@ use std::{
 use kogge_api::fleet::{Cluster, paused_namespaces};
 use kogge_backup::names::stamped;
 use kogge_model::{command, well_known::PAUSED_NAMESPACES};
+use kogge_sync::gate::Wait;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -91,7 +92,11 @@ async fn record(
 /// The message about a namespace that is still paused after a restore.
 pub async fn remaining(job: &Job) -> anyhow::Result<Option<String>> {
     let paused = paused_namespaces(&job.stored_cluster().await?.metadata);
-    Ok(paused.first().map(|it| kogge_sync::gate::pause(&job.name, it).message))
+    let wait = |namespace: &String| Wait::Restore {
+        cluster: job.name.clone(),
+        namespace: namespace.clone(),
+    };
+    Ok(paused.first().map(|first| wait(first).message().text))
 }
 
 pub async fn await_agent(job: &Job) -> anyhow::Result<()> {

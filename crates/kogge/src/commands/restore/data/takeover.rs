@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use kogge_api::{
+    Awaited, Details,
     condition::READY,
     kind::{BINDING, HELM_RELEASE, KUSTOMIZATION},
     read, reason,
@@ -17,6 +18,7 @@ use kogge_model::{
     well_known::{CLUSTER_LABEL, MANAGED_LABEL, RESTORE_NAME_LABEL},
 };
 use kogge_sync::{data::is_data, ownership::own_entry};
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{Job, clear};
@@ -56,10 +58,17 @@ pub async fn await_add_ons(job: &Job) {
 
 /// The instances that wait for the end of this restore's pause.
 pub async fn waiting_instances(job: &Job) -> anyhow::Result<BTreeSet<ObjectKey>> {
-    let waits: Vec<_> =
-        job.namespaces().iter().map(|it| kogge_sync::gate::pause(&job.name, it).message).collect();
+    let namespaces = job.namespaces();
+    let waits = |ready: &Value| {
+        let details = Details::deserialize(&ready["details"]).unwrap_or_default();
+        // A hub of version 0.4 names no namespace.
+        let is_unnamed =
+            ready["details"].is_null() && ready["reason"] == reason::WAITING_FOR_RESTORE;
+        let is_own = namespaces.iter().any(|name| *name == details.namespace);
+        is_unnamed || details.awaits == Some(Awaited::Restore) && is_own
+    };
     let mut all = unready_instances(job).await?;
-    all.retain(|(_, ready)| waits.iter().any(|it| text(ready, "/message").contains(it)));
+    all.retain(|(_, ready)| waits(ready));
     Ok(all.into_iter().map(|(key, _)| key).collect())
 }
 

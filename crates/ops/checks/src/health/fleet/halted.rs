@@ -61,7 +61,7 @@ fn recovery(hub: &Cluster) -> Option<Finding> {
     let (key, found) = hub.typed().clusters.iter().find_map(|(key, cluster)| {
         Some((key, having(&cluster.status.conditions, condition::HUB_RECOVERING, true)?))
     })?;
-    let cause = found.message.split(';').next().unwrap_or_default();
+    let cause = found.cause();
     let finding = Finding::about(key.clone(), format!("No cluster gets changes, since {cause}."));
     let preview = Command::line(["kogge", "identity", "recovered", "--dry-run"]);
     let advice = "Apply the objects that the hub lacks. Then run: kogge identity recovered";

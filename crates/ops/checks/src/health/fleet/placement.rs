@@ -7,19 +7,19 @@ use kogge_api::{
     fleet::{self, SyncMode},
     kind::{BINDING, CLUSTER, CLUSTER_BINDING, CLUSTER_POLICY, POLICY},
     reason,
-    work::{AggregatedStatusItem, PARTED_FROM, ResourceBinding, returned_clusters},
+    work::{AggregatedStatusItem, PolicyReference, ResourceBinding, returned_clusters},
 };
 use kogge_model::{
     ObjectKey, command,
     text::list,
-    well_known::{HELM_RELEASE_NAME, KUSTOMIZATION_NAME},
+    well_known::{FOR_INSTANCES, HELM_RELEASE_NAME, KUSTOMIZATION_NAME, UNPLACED},
 };
 
 use super::{excerpt, explanation, has_passed, having};
 use crate::{
     Cluster, Command, Finding, Fix, Rule, Severity, Snapshot, Target,
     health::status::{BASE, SETTLE, condition_is, is_settled},
-    kinds::{DAEMON_SET, DEPLOYMENT, JOB, STATEFUL_SET},
+    kinds::{DAEMON_SET, DEPLOYMENT, JOB, NAMESPACE, STATEFUL_SET},
 };
 
 /// The kinds whose status on the hub shows that no policy selects them.
@@ -39,7 +39,16 @@ pub const NOT_PLACED: Rule = Rule {
     title: "The hub cannot place an object",
     targets: &[Target::Hub],
     needs: &[BINDING],
-    uses: &[CLUSTER_BINDING, POLICY, CLUSTER_POLICY, DEPLOYMENT, STATEFUL_SET, DAEMON_SET, JOB],
+    uses: &[
+        CLUSTER_BINDING,
+        POLICY,
+        CLUSTER_POLICY,
+        NAMESPACE,
+        DEPLOYMENT,
+        STATEFUL_SET,
+        DAEMON_SET,
+        JOB,
+    ],
     check: unplaced,
     ..BASE
 };
@@ -85,13 +94,10 @@ pub const CROWDED: Rule = Rule {
 const MOST_NAMED: usize = 5;
 
 fn parted(binding: &ResourceBinding, key: ObjectKey) -> Option<Finding> {
-    let scheduled = find_condition(&binding.status.conditions, condition::SCHEDULED)?;
-    let line = scheduled.message.lines().find_map(|it| it.strip_prefix(PARTED_FROM))?;
+    let others = Some(&binding.status.parted_from).filter(|names| !names.is_empty())?;
+    let others = list(others, MOST_NAMED);
     let own = list(binding.spec.clusters.iter().map(|it| &it.name), MOST_NAMED);
-    let message = format!(
-        "It is on {own}, and the workloads of its policy run on{}.",
-        line.split(';').next()?
-    );
+    let message = format!("It is on {own}, and the workloads of its policy run on {others}.");
     let join = Command::Line(command!("kogge rebalance {}", key));
     let advice = "Join them. From then on it follows them in each move.";
     Some(explained(key, message).severity(Severity::Warning).advice(advice).fix(Fix::Run(join)))
@@ -154,8 +160,8 @@ fn bindings(hub: &Cluster) -> impl Iterator<Item = (&ResourceBinding, ObjectKey)
 fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     let unfit = bindings(hub).filter_map(|(binding, key)| {
         let scheduled = having(&binding.status.conditions, condition::SCHEDULED, false)?;
-        if key.is_namespace() && scheduled.message.contains(kogge_model::well_known::FOR_INSTANCES)
-        {
+        let namespace = hub.find(&key).filter(|_| key.is_namespace());
+        if namespace.is_some_and(|found| found.annotation(UNPLACED) == Some(FOR_INSTANCES)) {
             return None;
         }
         let reasons = scheduled.message.replace('\n', "; ");
@@ -181,22 +187,17 @@ fn unplaced(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
     unfit.chain(unselected).collect()
 }
 
-/// The condition `Scheduled` has a line `POLICY also selects it, ...; to move it, run: COMMAND`.
-/// Other lines quote users' text, so the command is built again.
 fn kept(binding: &ResourceBinding, key: ObjectKey) -> Option<Finding> {
-    let mut lines =
-        find_condition(&binding.status.conditions, condition::SCHEDULED)?.message.lines();
-    let policy = lines.find_map(|line| {
-        let (policy, rest) = line.split_once(" also selects it")?;
-        rest.contains("; to move it, run: ").then_some(policy)
-    })?;
-    let named = match policy.split_once(' ')? {
-        ("PropagationPolicy", it) => {
-            let (namespace, name) = it.split_once('/')?;
-            command!("propagationpolicy {} -n {}", name, namespace)
-        }
-        ("ClusterPropagationPolicy", name) => command!("clusterpropagationpolicy {}", name),
-        _ => return None,
+    let PolicyReference { namespace, name } = binding.status.kept_from.as_ref()?;
+    let (policy, named) = match namespace {
+        Some(namespace) => (
+            format!("PropagationPolicy {namespace}/{name}"),
+            command!("propagationpolicy {} -n {}", name, namespace),
+        ),
+        None => (
+            format!("ClusterPropagationPolicy {name}"),
+            command!("clusterpropagationpolicy {}", name),
+        ),
     };
     let command = command!("kubectl annotate {} kogge.dev/take-over=true", named);
     let message = format!(
@@ -204,7 +205,7 @@ fn kept(binding: &ResourceBinding, key: ObjectKey) -> Option<Finding> {
     );
     let advice = "Let that policy take over its objects. They then leave the clusters that it does not allow.";
     let finding =
-        explained(key, message).severity(Severity::Warning).shared_cause(policy).advice(advice);
+        explained(key, message).severity(Severity::Warning).shared_cause(&policy).advice(advice);
     Some(finding.fix(Fix::Run(Command::Line(command))))
 }
 

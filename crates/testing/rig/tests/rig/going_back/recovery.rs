@@ -250,6 +250,30 @@ fn restored_instance_runs_after_the_one_that_writes_it() {
 }
 
 #[test]
+fn restored_instance_still_waits_for_its_writer_after_a_restart() {
+    let app = |path| kustomization("app", "shop", path, "");
+    let mut shop = Shop::on(Rig::up(2), &[("root", app("v1")), ("v1", web("1")), ("v2", web("2"))]);
+    shop.add("root", "");
+    shop.rig.pass_seconds(15);
+    let backup = shop.rig.copy_store();
+    shop.commit("root", &app("v2"));
+    shop.rig.pass_seconds(30);
+    shop.rig.recover(backup);
+    shop.hub.apply(kustomization("root", "shop", "root", "dependsOn: [{name: absent}]"));
+    shop.rig.pass_seconds(20);
+    shop.rig.end_recovery();
+    shop.rig.pass_seconds(20);
+
+    shop.rig.restart();
+    shop.rig.pass_seconds(90);
+    assert_eq!(tags(&shop), ["2", "2"], "the backup's version has not come back");
+    shop.add("root", "");
+    shop.commit("v2", &web("3"));
+    shop.rig.pass_seconds(60);
+    assert_eq!(generations(&shop), ["3", "3"]);
+}
+
+#[test]
 fn restored_instance_reports_a_long_wait_for_its_writer() {
     let app = kustomization("app", "shop", "v1", "");
     let mut shop = Shop::on(Rig::up(2), &[("root", app), ("v1", web("1"))]);

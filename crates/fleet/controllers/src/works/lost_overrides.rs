@@ -1,13 +1,11 @@
 //! Keeps the copies of a template unchanged after its override and its propagation policy are deleted.
 //!
 //! A user who deletes both does not expect more replicas or another image. An annotation of the
-//! binding freezes the copies, until the template changes or placement writes the binding.
+//! binding holds the copies, until the template changes or placement writes the binding.
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
-use kogge_api::work::BindingSpec;
 use kogge_client::Error;
-use kogge_engine::runner::Requeue;
 use kogge_model::{ObjectKey, locks, object};
 use kogge_state::{
     context::Context,
@@ -22,43 +20,45 @@ use crate::placement::fingerprint;
 /// The time in which the deletion of the propagation policy may follow that of the override.
 const TOGETHER: Duration = Duration::from_secs(2);
 
+pub(super) enum Copies {
+    Follow,
+    Stay,
+    /// The template must not be rendered for this time.
+    Undecided(Duration),
+}
+
 /// The end of that time, for each template that has lost an override.
 #[derive(Default)]
-pub(super) struct Freezer(Mutex<BTreeMap<ObjectKey, Instant>>);
+pub(super) struct LostOverrides(Mutex<BTreeMap<ObjectKey, Instant>>);
 
-impl Freezer {
-    /// Suspends `binding` if the template is frozen. Returns a time if the template must not be
-    /// rendered yet.
+impl LostOverrides {
     pub async fn check(
         &self,
         hub: &Context,
         policies: &Policies,
         key: &ObjectKey,
-        placed: Option<(&Value, &mut BindingSpec)>,
-    ) -> Result<Requeue, Error> {
+        placed: Option<&Value>,
+    ) -> Result<Copies, Error> {
         let until = locks::lock(&self.0).remove(key);
-        let Some((template, binding)) = placed else { return Ok(None) };
+        let Some(template) = placed else { return Ok(Copies::Follow) };
         let recorded = recorded(hub, key);
         // The revision of a staged rollout has its own copy of each override.
         let has_lost = has_lost_override(hub, key) && hub.works.staging(key).is_none();
         if recorded.is_none() && !has_lost {
-            return Ok(None);
+            return Ok(Copies::Follow);
         }
         let is_selected = policies.select(template).is_some();
         let until = until.unwrap_or_else(|| Instant::now() + TOGETHER);
         if has_lost && is_selected && Instant::now() < until {
             locks::lock(&self.0).insert(key.clone(), until);
-            return Ok(Some(until.saturating_duration_since(Instant::now())));
+            return Ok(Copies::Undecided(until.saturating_duration_since(Instant::now())));
         }
         let hash = fingerprint(template);
-        let is_frozen = !is_selected && recorded.as_ref().is_none_or(|it| *it == hash);
-        if is_frozen != recorded.is_some() {
-            record(hub, key, is_frozen.then_some(hash.as_str())).await?;
+        let stays = !is_selected && recorded.as_ref().is_none_or(|it| *it == hash);
+        if stays != recorded.is_some() {
+            record(hub, key, stays.then_some(hash.as_str())).await?;
         }
-        if is_frozen {
-            binding.suspension.get_or_insert_default().dispatching = Some(true);
-        }
-        Ok(None)
+        Ok(if stays { Copies::Stay } else { Copies::Follow })
     }
 }
 

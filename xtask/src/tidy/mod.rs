@@ -3,8 +3,9 @@
 //! Each rule is a function from paths and texts to findings. This module reads the tracked files and
 //! prints the findings. `arrows` checks manifests, `base` second copies of the base, `budgets` the
 //! times of the tests, `circles` the imports between modules, `english` the comments, `fault_tests`
-//! docs/internals/fault-tests.md, `folders` the arrows between features, `packing` lines that are hard
-//! to read, `roadmap` the table of ROADMAP.md, `text` sizes, names and bans, and `words` the vocabulary.
+//! docs/internals/fault-tests.md, `folders` the arrows between features, `messages` searches in kogge's
+//! own text, `packing` lines that are hard to read, `roadmap` the table of ROADMAP.md, `text` sizes, names
+//! and bans, and `words` the vocabulary.
 
 mod arrows;
 mod base;
@@ -13,6 +14,7 @@ mod circles;
 mod english;
 mod fault_tests;
 mod folders;
+mod messages;
 mod packing;
 mod roadmap;
 mod text;
@@ -67,6 +69,7 @@ fn find(files: &Files) -> Vec<Finding> {
     budgets::check(files, &mut findings);
     fault_tests::check(files, &mut findings);
     folders::check(files, &mut findings);
+    messages::check(files, &mut findings);
     packing::check(files, &mut findings);
     roadmap::check(files, &mut findings);
     base::check(files, &mut findings);

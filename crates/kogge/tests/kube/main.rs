@@ -7,6 +7,7 @@ mod support;
 mod access;
 mod add_ons;
 mod adopt;
+mod aggregated;
 mod api;
 mod apps;
 mod bootstrapped;

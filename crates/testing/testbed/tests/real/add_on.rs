@@ -1,6 +1,8 @@
 //! An add-on with an instance on each cluster. Its chart, in `guard`, has a hook, a definition, a
 //! webhook and objects in `kube-system`.
 
+use std::fs;
+
 use anyhow::Result;
 
 use crate::fleet::{Fleet, TAG, apply, contains, wait, wait_for};
@@ -79,13 +81,20 @@ spec:
       containers:
       - {name: notes, image: 'busybox:1', command: [sleep, '3600'], volumeMounts: [{name: notes, mountPath: /notes}]}";
 
-/// The HelmRelease `$NAME` for the release `notes` on `$CLUSTER`.
-const NOTES_RELEASE: &str = "
+/// Follows the directory `owners` of the repository at `$URL`.
+const OWNERS: &str = "
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata: {name: notes, namespace: kogge-system}
-spec: {url: $URL, interval: 1h, ref: {branch: main}}
+spec: {url: $URL, interval: 2s, ref: {branch: main}}
 ---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: notes, namespace: kogge-system}
+spec: {interval: 1h, path: ./owners, prune: true, sourceRef: {kind: GitRepository, name: notes}}";
+
+/// The HelmRelease `$NAME` on `$CLUSTER`, with the further fields `$MORE`.
+const NOTES_RELEASE: &str = "
 apiVersion: policy.karmada.io/v1alpha1
 kind: ClusterPropagationPolicy
 metadata: {name: $NAME}
@@ -96,45 +105,58 @@ spec:
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
 metadata: {name: $NAME, namespace: kogge-system}
-spec:
-  interval: 1h
-  releaseName: notes
-  targetNamespace: default
-  storageNamespace: default
-  chart: {spec: {chart: ./notes, sourceRef: {kind: GitRepository, name: notes}}}";
+spec: {interval: 1h, targetNamespace: default, storageNamespace: default, $MORE,
+  chart: {spec: {chart: ./notes, sourceRef: {kind: GitRepository, name: notes}}}}";
 
-/// Writes a file into the volume of a release, renames its HelmRelease, and reads the file in a new pod.
+/// Writes a file into the volume of a release, and renames its HelmRelease twice: with the same
+/// `releaseName`, and then without one and with another value. A revert finds the file again.
 pub fn rename(fleet: &Fleet, cluster: &str) -> Result<()> {
     let (folder, url) = fleet.testbed.site.repository("notes");
-    std::fs::create_dir_all(folder.join("notes/templates"))?;
-    std::fs::write(
-        folder.join("notes/Chart.yaml"),
-        "{apiVersion: v2, name: notes, version: 1.0.0}",
-    )?;
-    std::fs::write(folder.join("notes/templates/all.yaml"), NOTES)?;
-    fleet.hub(&format!(
-        "cd '{}' && git init -qb main && git add .
-        git -c user.name=test -c user.email=test@example.com commit -qm chart",
-        folder.display()
-    ))?;
-    let release = NOTES_RELEASE.replace("$URL", &url).replace("$CLUSTER", cluster);
-    let wait_ready = |name: &str| {
-        let ready = format!(
-            "kubectl -n kogge-system wait helmrelease/{name} --for=condition=Ready --timeout=20s"
-        );
-        wait("the release is ready", || fleet.hub(&ready))
+    fs::create_dir_all(folder.join("notes/templates"))?;
+    fs::create_dir_all(folder.join("owners"))?;
+    fs::write(folder.join("notes/Chart.yaml"), "{apiVersion: v2, name: notes, version: 1.0.0}")?;
+    let chart = NOTES
+        .replace("metadata: {name: notes}", "metadata: {name: '{{ .Release.Name }}'}")
+        .replace("app: notes", "app: '{{ .Release.Name }}'")
+        .replace("claimName: notes", "claimName: '{{ .Release.Name }}'")
+        .replace("'3600'", "'{{ .Values.seconds | default 3600 }}'");
+    fs::write(folder.join("notes/templates/all.yaml"), chart)?;
+    let commit = |name: &str, more: &str| {
+        let release = NOTES_RELEASE.replace("$NAME", name).replace("$MORE", more);
+        fs::write(folder.join("owners/all.yaml"), release.replace("$CLUSTER", cluster))?;
+        fleet.hub(&format!(
+            "cd '{}' && git init -qb main && git add .
+            git -c user.name=test -c user.email=test@example.com commit -qm {name}",
+            folder.display()
+        ))
     };
-    fleet.apply(&release.replace("$NAME", "old"))?;
-    wait_ready("old")?;
+    let wait_until = |condition: &str, name: &str| {
+        let command = format!(
+            "kubectl -n kogge-system wait helmrelease/{name} --for={condition} --timeout=20s"
+        );
+        wait(&format!("{name} reaches {condition}"), || fleet.hub(&command))
+    };
+    let replace = |old: &str, new: &str, more: &str| {
+        commit(new, more)?;
+        wait_until("condition=Ready", new)?;
+        wait_until("delete", &format!("{old}.{cluster}"))
+    };
+    commit("first", "releaseName: notes")?;
+    fleet.apply(&OWNERS.replace("$URL", &url))?;
+    wait_until("condition=Ready", "first")?;
     fleet.on(cluster, "kubectl exec deploy/notes -- sh -c 'echo precious > /notes/file'")?;
 
-    fleet.apply(&release.replace("$NAME", "new"))?;
-    fleet.hub("kubectl -n kogge-system delete helmrelease old")?;
-    wait_ready("new")?;
-    fleet.hub(&format!(
-        "kubectl -n kogge-system wait helmrelease/old.{cluster} --for=delete --timeout=60s"
-    ))?;
-    fleet.on(cluster, "kubectl delete pod -l app=notes")?;
+    replace("first", "second", "releaseName: notes")?;
+    replace("second", "third", "values: {seconds: 7200}")?;
+    fleet.on(cluster, "! kubectl get deploy/notes")?;
+    wait_for("PersistentVolumeClaim default/notes", || {
+        fleet.hub("kogge check health --rule data-left || true")
+    })?;
+
+    replace("third", "second", "releaseName: notes")?;
     wait_for("precious", || fleet.on(cluster, "kubectl exec deploy/notes -- cat /notes/file"))?;
-    fleet.hub("kubectl -n kogge-system delete helmrelease new").map(drop)
+    fleet.on(cluster, "kubectl delete pvc default-third --wait=false")?;
+    fleet
+        .hub("kubectl -n kogge-system delete kustomization/notes gitrepository/notes --wait=false")
+        .map(drop)
 }

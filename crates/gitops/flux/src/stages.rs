@@ -75,7 +75,7 @@ pub enum Health {
 }
 
 /// Whether an object has instances, and so can be in a revision.
-pub fn is_parent(object: &Value) -> bool {
+pub fn is_staged_parent(object: &Value) -> bool {
     has_instances(object) && !object::is_deleting(object)
 }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, Uri, header};
 use http_body_util::{BodyExt as _, Limited};
-use kogge_apiserver::{Enforcer, Standing, User, WebhookCall};
+use kogge_apiserver::{Enforcer, Scrutiny, User, WebhookCall};
 use kogge_backup_controllers::RESTORER;
 use kogge_client::{Client, Credentials, encode};
 use kogge_model::{chain, command, locks, object};
@@ -86,12 +86,12 @@ impl Enforcer for HubEnforcer {
         consent::is_given(configuration)
     }
 
-    fn standing(&self, user: &User, is_local: bool) -> Standing {
+    fn scrutiny(&self, user: &User, is_local: bool) -> Scrutiny {
         let is_hub = is_local && user.is_master() && user.name.starts_with("system:");
         match user.name.as_str() {
-            RESTORER if is_hub => Standing::Restoring,
-            _ if is_hub && !user.is_in(SOURCES_GROUP) || agents::is_agent(user) => Standing::Own,
-            _ => Standing::Checked,
+            RESTORER if is_hub => Scrutiny::Restoring,
+            _ if is_hub && !user.is_in(SOURCES_GROUP) || agents::is_agent(user) => Scrutiny::Own,
+            _ => Scrutiny::Checked,
         }
     }
 

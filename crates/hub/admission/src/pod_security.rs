@@ -1,6 +1,6 @@
 //! Pod Security on the hub. Its pods are templates, so the level `enforce` refuses workloads too.
 
-use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, Standing, status::Failure};
+use kogge_apiserver::{AdmissionRequest, ApiServer, Operation, Scrutiny, status::Failure};
 use kogge_checks::{
     Object,
     security::{
@@ -22,7 +22,7 @@ pub(super) fn review(
 ) -> Result<Vec<String>, Failure> {
     let new = &request.object;
     let old = &*request.old;
-    if request.standing == Standing::Own || request.operation == Operation::Delete {
+    if request.scrutiny == Scrutiny::Own || request.operation == Operation::Delete {
         return Ok(Vec::new());
     } else if request.resource.group.is_empty() && request.resource.kind == "Namespace" {
         return if is_enforced(new, server) { check_labels(request) } else { Ok(Vec::new()) };
@@ -48,8 +48,8 @@ pub(super) fn review(
     };
     let [enforced, warned, audited] = ["enforce", "warn", "audit"].map(breach);
     // The default is that of this hub, and a backup may come from one without it.
-    let refuses = || match request.standing {
-        Standing::Restoring => super::consent::is_given(&namespace),
+    let refuses = || match request.scrutiny {
+        Scrutiny::Restoring => super::consent::is_given(&namespace),
         _ => is_enforced(&namespace, server),
     };
     let refusal = enforced.as_ref().filter(|_| refuses());

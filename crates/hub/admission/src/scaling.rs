@@ -7,7 +7,7 @@ use kogge_api::{
     scaling::{CronSpec, GROUP, HPA_KIND, ScaleTarget},
 };
 use kogge_apiserver::{
-    AdmissionRequest, ApiServer, RequestInfo, Standing,
+    AdmissionRequest, ApiServer, RequestInfo, Scrutiny,
     schema::validate,
     status::{Cause, Failure},
 };
@@ -41,7 +41,7 @@ pub(super) fn review(
         set_defaults(&mut request.object);
         // An earlier release has accepted it by fewer rules, unless it is inactive.
         let earlier =
-            if request.standing == Standing::Restoring { &request.object } else { &request.old };
+            if request.scrutiny == Scrutiny::Restoring { &request.object } else { &request.old };
         hpa_faults(
             &request.object,
             Some(earlier).filter(|it| !it.is_null() && annotation(it, INACTIVE).is_none()),

@@ -10,7 +10,7 @@ use kogge_api::{
     tenant::{self, EXEMPT, KindPattern, TenantPolicy, TenantPolicySpec},
 };
 use kogge_apiserver::{
-    AdmissionRequest, ApiServer, Operation, RequestInfo, Standing, User, status::Failure,
+    AdmissionRequest, ApiServer, Operation, RequestInfo, Scrutiny, User, status::Failure,
 };
 use kogge_dns::settings::published_by;
 use kogge_model::{ObjectKey, glob, locks, object, text::list, well_known::RBAC_GROUP};
@@ -141,7 +141,7 @@ pub(super) fn review(
         return Ok(Vec::new());
     }
     // A restore brings back what ran before, and the policy reports it.
-    if request.standing != Standing::Checked {
+    if request.scrutiny != Scrutiny::Checked {
         return Ok(Vec::new());
     }
     hub.tenants

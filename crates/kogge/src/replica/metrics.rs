@@ -19,19 +19,19 @@ pub fn register(registry: &Registry, replica: Arc<Replica>, uses_tls: bool) -> R
 }
 
 fn collect(replica: &Replica, out: &mut DescriptorEncoder) -> fmt::Result {
-    let standing = replica.standing().borrow().clone();
+    let leadership = replica.leadership().borrow().clone();
     let Surroundings { others, health } = replica.surroundings();
     let own = [("replica", replica.me().address.clone())];
     let help = "Whether this replica is the leader.";
     out.gauges(
         "kogge_replica_leader",
         help,
-        [(own.clone(), u32::from(standing.role == Role::Leader))],
+        [(own.clone(), u32::from(leadership.role == Role::Leader))],
     )?;
-    out.gauge("kogge_replica_term", "Grows with each change of the leader.", standing.term)?;
-    if standing.role == Role::Leader {
+    out.gauge("kogge_replica_term", "Grows with each change of the leader.", leadership.term)?;
+    if leadership.role == Role::Leader {
         let reaches = |other: &Presence| {
-            let is_reached = other.unreached_term != standing.term;
+            let is_reached = other.unreached_term != leadership.term;
             ([("replica", other.peer.address.clone())], u32::from(is_reached))
         };
         let help = "Whether each follower can connect to the leader. Only the leader has it.";

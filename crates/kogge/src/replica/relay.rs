@@ -4,7 +4,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use kogge_apiserver::{pki::CurrentAuthority, serve::reaches_replica};
-use kogge_store::replica::{Peer, Replica, Standing};
+use kogge_store::replica::{Peer, Replica, ReplicaState};
 use tokio::{
     net::{TcpListener, TcpStream},
     task::JoinSet,
@@ -37,9 +37,12 @@ pub async fn run(listener: TcpListener, replica: Arc<Replica>, port_of: PortOf) 
 
 /// Ends with the leader's term.
 async fn relay(mut stream: TcpStream, replica: Arc<Replica>, port_of: PortOf) -> io::Result<()> {
-    let mut standing = replica.standing();
-    let leader =
-        standing.borrow_and_update().leader.clone().filter(|it| it.address != replica.me().address);
+    let mut leadership = replica.leadership();
+    let leader = leadership
+        .borrow_and_update()
+        .leader
+        .clone()
+        .filter(|it| it.address != replica.me().address);
     let address =
         leader.and_then(|it| Some(format!("{}:{}", it.address.rsplit_once(':')?.0, port_of(&it)?)));
     let mut leader =
@@ -48,14 +51,14 @@ async fn relay(mut stream: TcpStream, replica: Arc<Replica>, port_of: PortOf) ->
     stream.set_nodelay(true).and(leader.set_nodelay(true))?;
     tokio::select! {
         copied = tokio::io::copy_bidirectional(&mut stream, &mut leader) => copied.map(drop),
-        _ = standing.changed() => Ok(()),
+        _ = leadership.changed() => Ok(()),
     }
 }
 
 /// Reports whether a replica of this hub answers at the leader's address, until the future is dropped.
 pub async fn probe(replica: Arc<Replica>, authority: CurrentAuthority) {
     loop {
-        let Standing { term, leader, .. } = replica.standing().borrow().clone();
+        let ReplicaState { term, leader, .. } = replica.leadership().borrow().clone();
         if let Some(Peer { address, .. }) = leader {
             replica
                 .report_reach(term, reaches_replica(&authority, &address, CONNECT_TIMEOUT).await);

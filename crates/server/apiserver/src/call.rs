@@ -8,7 +8,7 @@ use kogge_store::{Entry, Store};
 
 use crate::{
     accept::Accept,
-    admission::Standing,
+    admission::Scrutiny,
     audit::Notes,
     body::BoxError,
     draining::Draining,
@@ -29,7 +29,7 @@ use crate::{
 pub(crate) struct Call {
     pub state: Arc<State>,
     pub user: Arc<User>,
-    pub standing: Standing,
+    pub scrutiny: Scrutiny,
     notes: Option<Notes>,
     pub info: RequestInfo,
     pub id: Option<RequestId>,
@@ -74,12 +74,12 @@ impl Call {
         let user_agent = text(&parts.headers, header::USER_AGENT).to_owned();
         let mut warnings = state.admission_warnings(&info);
         warnings.extend(resource.deprecation.clone());
-        let standing =
-            state.enforcer().map_or(Standing::Checked, |it| it.standing(&user, info.is_local));
+        let scrutiny =
+            state.enforcer().map_or(Scrutiny::Checked, |it| it.scrutiny(&user, info.is_local));
         Ok(Self {
             state,
             user,
-            standing,
+            scrutiny,
             notes: parts.extensions.get().cloned(),
             info,
             id: parts.extensions.get().cloned(),

@@ -62,7 +62,7 @@ mod view;
 pub mod websocket;
 
 pub use self::{
-    admission::{Admission, AdmissionRequest, Enforcer, Operation, Standing, WebhookCall},
+    admission::{Admission, AdmissionRequest, Enforcer, Operation, Scrutiny, WebhookCall},
     body::{Body, BoxError},
     changes::{Change, Changes, ObjectChange},
     crd::versions_of,

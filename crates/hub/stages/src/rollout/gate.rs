@@ -124,7 +124,7 @@ impl RolloutController {
     /// The hub's present version of the parents in a revision.
     pub(super) fn parents_in(&self, revision: &Revision) -> Vec<Value> {
         let keys = revision.objects.keys().filter(|it| is_parent_kind(&it.group, &it.kind));
-        keys.filter_map(|it| self.hub.cache.value(it)).filter(stages::is_parent).collect()
+        keys.filter_map(|it| self.hub.cache.value(it)).filter(stages::is_staged_parent).collect()
     }
 
     pub(super) fn rate_parent(

@@ -75,7 +75,11 @@ impl RolloutController {
         let is_own = |(key, parent): &(ObjectKey, Value)| {
             self.hub.rollouts.of(key, Some(parent)).is_some_and(|it| it.key == rollout.key)
         };
-        stored.filter(stages::is_parent).map(|it| (ObjectKey::of(&it), it)).filter(is_own).collect()
+        stored
+            .filter(stages::is_staged_parent)
+            .map(|it| (ObjectKey::of(&it), it))
+            .filter(is_own)
+            .collect()
     }
 
     /// The placed templates of a rollout, and their placed dependencies.

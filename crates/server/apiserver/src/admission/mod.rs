@@ -18,7 +18,7 @@ pub const GROUP: &str = "admissionregistration.k8s.io";
 
 /// The rules that apply to a writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum Scrutiny {
     Checked,
     /// A restore. The rules of definitions and of built-in kinds only warn, since the object may be older than they are.
     Restoring,
@@ -31,7 +31,7 @@ pub trait Enforcer: Send + Sync {
     fn enforces(&self, configuration: &Value) -> bool;
 
     /// `is_local` holds for a request from this process.
-    fn standing(&self, user: &User, is_local: bool) -> Standing;
+    fn scrutiny(&self, user: &User, is_local: bool) -> Scrutiny;
 
     /// Posts a review, and returns the body of a successful response, or else the reason. The caller
     /// limits the time.
@@ -62,7 +62,7 @@ pub enum Operation {
 pub struct AdmissionRequest {
     pub operation: Operation,
     pub user: Arc<User>,
-    pub standing: Standing,
+    pub scrutiny: Scrutiny,
     pub resource: Arc<Resource>,
     pub subresource: String,
     pub namespace: Option<String>,

@@ -11,7 +11,7 @@ use kogge_model::{
 use serde_json::{Value, json};
 
 use crate::{
-    admission::{GROUP, Operation, Standing, configured::Configured},
+    admission::{GROUP, Operation, Scrutiny, configured::Configured},
     authz,
     call::Call,
     object,
@@ -51,7 +51,7 @@ impl<'a> Attempt<'a> {
     /// `None` if no configuration can apply. `old` returns the stored object.
     pub fn new(call: &'a Call, operation: Operation, old: impl FnOnce() -> Value) -> Option<Self> {
         let configured = locks::read(&call.state.configured).clone();
-        if configured.is_empty() || call.resource.group == GROUP || call.standing == Standing::Own {
+        if configured.is_empty() || call.resource.group == GROUP || call.scrutiny == Scrutiny::Own {
             return None;
         }
         let namespace = call.stored_namespace();

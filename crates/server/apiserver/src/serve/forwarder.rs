@@ -22,7 +22,7 @@ use hyper::{
 };
 use hyper_util::rt::TokioIo;
 use kogge_model::{chain, locks};
-use kogge_store::replica::Standing;
+use kogge_store::replica::ReplicaState;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::ring,
@@ -60,8 +60,8 @@ pub(super) struct Caller {
 pub(super) struct Leader<'a> {
     pub address: &'a str,
     pub term: u64,
-    /// This replica's standing, which shows the end of the term.
-    pub standing: watch::Receiver<Standing>,
+    /// This replica's leadership, which shows the end of the term.
+    pub leadership: watch::Receiver<ReplicaState>,
 }
 
 pub(super) enum Sent {
@@ -114,7 +114,7 @@ impl Forwarder {
         caller: &Caller,
         mut request: Request<Incoming>,
     ) -> Sent {
-        let Leader { address, term, standing } = leader;
+        let Leader { address, term, leadership } = leader;
         let Some(sealed) = self.seal(caller, term) else {
             return Sent::Returned(request, "the hub has no CA".to_owned());
         };
@@ -124,7 +124,7 @@ impl Forwarder {
         };
         let is_safe = request.method().is_safe();
         let upgrade = request.extensions_mut().remove::<OnUpgrade>();
-        let mut deposed = deposed(standing, term).boxed();
+        let mut deposed = deposed(leadership, term).boxed();
         prepare(&mut request, sealed);
         let sent = tokio::select! {
             sent = sender.try_send_request(request) => sent,
@@ -257,9 +257,9 @@ fn lost(is_safe: bool, why: &str) -> Sent {
 }
 
 /// Returns a moment after a later term has begun.
-async fn deposed(mut standing: watch::Receiver<Standing>, term: u64) {
+async fn deposed(mut leadership: watch::Receiver<ReplicaState>, term: u64) {
     // An error means that the store is gone.
-    let _ = standing.wait_for(|it| it.term != term).await;
+    let _ = leadership.wait_for(|it| it.term != term).await;
     sleep(GRACE).await;
 }
 

@@ -129,11 +129,11 @@ impl Hop<'_> {
     ) -> Placed {
         loop {
             let context = contexts.borrow_and_update().clone();
-            let mut standing = self.store.standing();
+            let mut leadership = self.store.leadership();
             if !context.is_follower {
                 return Placed::Here(context, request);
             }
-            let seen = standing.borrow_and_update().clone();
+            let seen = leadership.borrow_and_update().clone();
             let mut why = NO_LEADER.to_owned();
             let leader = seen.leader.filter(|it| it.address != self.store.me().address);
             match (self.forwarded_in, leader) {
@@ -148,7 +148,7 @@ impl Hop<'_> {
                     let to = Leader {
                         address: address.as_str(),
                         term: seen.term,
-                        standing: self.store.standing(),
+                        leadership: self.store.leadership(),
                     };
                     match context.forwarder.send(to, &context, self.caller, request).await {
                         Sent::Answered(response) => return Placed::Answered(response),
@@ -166,7 +166,7 @@ impl Hop<'_> {
                 return refuse(request, &Failure::retry_soon(message)).await;
             }
             tokio::select! {
-                Ok(()) = standing.changed() => {}
+                Ok(()) = leadership.changed() => {}
                 Ok(()) = contexts.changed() => {}
                 () = sleep(RETRY) => {}
             }

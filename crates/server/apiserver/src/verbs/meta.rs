@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use super::input;
 use crate::{
-    admission::Standing,
+    admission::Scrutiny,
     authz::{EscalationCheck, escalation::RoleWrite},
     call::Call,
     crd, depth,
@@ -192,7 +192,7 @@ pub(super) fn finish(
         let check = |old| validate::validate(resource.stored_kind(), ty, &new, old);
         let mut faults = check(old.as_deref());
         // An earlier release may have accepted the object by fewer rules.
-        if call.standing == Standing::Restoring && !resource.custom && !faults.is_empty() {
+        if call.scrutiny == Scrutiny::Restoring && !resource.custom && !faults.is_empty() {
             let mut spared = check(None);
             spared.retain(|it| it.field.starts_with("metadata.") || !is_acted_on(call, &object));
             faults.retain(|it| !spared.contains(it));
@@ -203,9 +203,9 @@ pub(super) fn finish(
     if crd::is_definition(&call.resource) {
         causes.extend(crd::check(&object));
     }
-    if call.standing != Standing::Own {
+    if call.scrutiny != Scrutiny::Own {
         let (mut broken, mut warnings) = rules_of_definitions(call, &object, live, &causes);
-        if call.standing == Standing::Restoring {
+        if call.scrutiny == Scrutiny::Restoring {
             warnings.extend(broken.drain(..).map(|it| it.as_warning()));
         }
         causes.append(&mut broken);
@@ -318,7 +318,7 @@ fn check_meta(call: &Call, object: &Value, is_new: bool) -> Vec<Cause> {
     let whole = prefix.trim_end_matches('-');
     // As in Kubernetes, the prefix of an Event may end with a dot.
     let is_checked =
-        !prefix.is_empty() && call.resource.kind != "Event" && call.standing != Standing::Restoring;
+        !prefix.is_empty() && call.resource.kind != "Event" && call.scrutiny != Scrutiny::Restoring;
     if let Some(why) = call.resource.name_rule.check(whole).filter(|_| is_checked) {
         causes.push(Cause::invalid(
             "metadata.generateName",

@@ -69,7 +69,7 @@ pub(super) fn admit(
     let mut request = AdmissionRequest {
         operation,
         user: call.user.clone(),
-        standing: call.standing,
+        scrutiny: call.scrutiny,
         resource: call.resource.clone(),
         subresource: call.info.subresource.clone(),
         namespace: call.namespace().map(str::to_owned),

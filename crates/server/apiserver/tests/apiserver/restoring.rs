@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use kogge_apiserver::{
-    Admission, AdmissionRequest, Config, Enforcer, Standing, User, WebhookCall, status::Failure,
+    Admission, AdmissionRequest, Config, Enforcer, Scrutiny, User, WebhookCall, status::Failure,
 };
 use serde_json::{Value, json};
 
@@ -30,8 +30,8 @@ impl Enforcer for Hub {
         configuration["metadata"]["name"] == "marked"
     }
 
-    fn standing(&self, user: &User, _: bool) -> Standing {
-        if user.name.ends_with("restorer") { Standing::Restoring } else { Standing::Checked }
+    fn scrutiny(&self, user: &User, _: bool) -> Scrutiny {
+        if user.name.ends_with("restorer") { Scrutiny::Restoring } else { Scrutiny::Checked }
     }
 
     fn call<'a>(&'a self, _: WebhookCall<'a>) -> BoxFuture<'a, Result<Bytes, String>> {

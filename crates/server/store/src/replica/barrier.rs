@@ -43,7 +43,7 @@ async fn read(common: &Common) -> Result<Revision, ReplicaError> {
         return Err(ReplicaError::Rewound);
     }
     // A deposed leader must send no desired state, even if the store has not changed since.
-    if common.is_leader() && head.term != common.standing.borrow().term {
+    if common.is_leader() && head.term != common.leadership.borrow().term {
         return Err(ReplicaError::Superseded);
     }
     Ok(head.revision)

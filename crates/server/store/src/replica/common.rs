@@ -35,7 +35,7 @@ pub enum Role {
 
 /// A replica's role, and the leader that it has seen last.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct ReplicaState {
     pub role: Role,
     pub term: u64,
     pub leader: Option<Peer>,
@@ -56,7 +56,7 @@ pub(super) struct Common {
     pub keys: Keys,
     pub now: fn() -> Timestamp,
     pub shared: Arc<Shared>,
-    pub standing: watch::Sender<Standing>,
+    pub leadership: watch::Sender<ReplicaState>,
     /// The revision of `shared`, for those who wait for it.
     pub revision: watch::Sender<Revision>,
     /// The last moment at which this replica certainly had every commit.
@@ -102,19 +102,19 @@ impl Common {
     }
 
     pub fn is_leader(&self) -> bool {
-        self.standing.borrow().role == Role::Leader
+        self.leadership.borrow().role == Role::Leader
     }
 
     /// Records a head whose events are published.
     pub fn advance(&self, head: &Head, role: Role) {
         *locks::lock(&self.permit) = head.permit();
         self.revision.send_if_modified(|it| std::mem::replace(it, head.revision) != head.revision);
-        let standing = Standing { role, term: head.term, leader: head.leader.clone() };
-        self.standing.send_if_modified(|it| std::mem::replace(it, standing) != *it);
+        let leadership = ReplicaState { role, term: head.term, leader: head.leader.clone() };
+        self.leadership.send_if_modified(|it| std::mem::replace(it, leadership) != *it);
     }
 
     pub fn end(&self, why: ReplicaError) {
-        self.standing.send_modify(|it| it.role = Role::Ended(why));
+        self.leadership.send_modify(|it| it.role = Role::Ended(why));
     }
 
     pub async fn leaving(&self) {

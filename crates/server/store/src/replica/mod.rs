@@ -41,7 +41,7 @@ use uuid::Uuid;
 
 use self::common::{Common, Moment};
 pub use self::{
-    common::{Role, Standing},
+    common::{ReplicaState, Role},
     error::ReplicaError,
     head::{Head, Peer, Phase},
     journal::{Commit, Contents, FollowError, Group, Health, Journal, Mark},
@@ -91,7 +91,7 @@ impl Replica {
             keys,
             now,
             shared: Shared::new(State::new(entries, revision, Options::default().retention())),
-            standing: watch::Sender::new(Standing {
+            leadership: watch::Sender::new(ReplicaState {
                 role: Role::Follower,
                 term,
                 leader: leader.clone(),
@@ -136,8 +136,8 @@ impl Replica {
         &self.common.me
     }
 
-    pub fn standing(&self) -> watch::Receiver<Standing> {
-        self.common.standing.subscribe()
+    pub fn leadership(&self) -> watch::Receiver<ReplicaState> {
+        self.common.leadership.subscribe()
     }
 
     /// Returns when this replica has become the leader, or has ended.
@@ -156,8 +156,8 @@ impl Replica {
     }
 
     async fn role_when(&self, is_wanted: impl Fn(&Role) -> bool) -> Role {
-        let mut standing = self.standing();
-        let found = standing.wait_for(|it| is_wanted(&it.role)).await;
+        let mut leadership = self.leadership();
+        let found = leadership.wait_for(|it| is_wanted(&it.role)).await;
         found.expect("the sender lives as long as the replica").role.clone()
     }
 
@@ -174,7 +174,7 @@ impl Replica {
     /// Whether the replica runs, and had every commit a moment ago.
     pub fn is_current(&self) -> bool {
         self.common.is_within_permit()
-            && !matches!(self.common.standing.borrow().role, Role::Ended(_))
+            && !matches!(self.common.leadership.borrow().role, Role::Ended(_))
     }
 
     /// Makes [`Self::is_ready`] false for good, while the replica still serves. It no longer takes over.

@@ -97,7 +97,7 @@ impl World {
                 *self.shown.entry(page.revision).or_insert(page.entries.clone()),
                 page.entries
             );
-            if matches!(self.nodes[index].store.standing().borrow().role, Role::Ended(_)) {
+            if matches!(self.nodes[index].store.leadership().borrow().role, Role::Ended(_)) {
                 self.restart(index).await;
             }
         }

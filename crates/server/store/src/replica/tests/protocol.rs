@@ -55,8 +55,8 @@ async fn loser_of_an_election_follows_the_winner_at_once() {
     assert!(!second.leads_within(1_000).await);
     leader.store.leave();
     for node in [&first, &second] {
-        let mut standing = node.store.standing();
-        let next_term = standing.wait_for(|it| it.term == 2);
+        let mut leadership = node.store.leadership();
+        let next_term = leadership.wait_for(|it| it.term == 2);
         assert!(timeout(Duration::from_millis(50), next_term).await.is_ok());
     }
 }

@@ -5,7 +5,7 @@
 //! 1. The root reads them before it applies anything (`found`, `kustomization/root`), and records them.
 //! 2. Its parent, the only writer of its spec, merges them into that spec (`settings`).
 //! 3. If Git names another branch, the root and its results read a `variant` of the hub's source, which
-//!    [`crate::variants`] keeps up to date.
+//!    the controller of variants keeps up to date.
 
 mod found;
 mod settings;

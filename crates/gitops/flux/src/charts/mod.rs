@@ -28,20 +28,23 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
-pub(crate) use self::{chart::ChartController, repository::RepositoryController};
 use self::{
     decide::{Observed, Outcome, decide},
     failure::Failure,
     storage::Storage,
 };
-use super::source::{API_VERSION, GROUP, Unsupported, remove_others};
 use crate::{
     artifacts::{disk::Account, git::Git},
     context::Shared,
     destination::credentials::Credentials,
-    source::twins::{self, Twins},
+    source::{
+        API_VERSION, GROUP, Unsupported, remove_others,
+        twins::{self, Twins},
+    },
     upgrade::why_stopped,
 };
+
+pub(crate) use self::{chart::ChartController, repository::RepositoryController};
 
 const REPOSITORY: &str = "HelmRepository";
 const CHART: &str = "HelmChart";

@@ -18,6 +18,7 @@ mod kubeconfig;
 mod open;
 mod repair;
 pub(crate) mod sharing;
+mod undo;
 mod writes;
 
 use std::{collections::BTreeSet, time::Duration};

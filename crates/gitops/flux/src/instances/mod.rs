@@ -15,7 +15,6 @@ mod pace;
 mod parent;
 mod status;
 mod triggers;
-mod undo;
 mod write;
 
 pub use self::{decide::ALLOW_NO_CLUSTERS, manifest::for_cluster};

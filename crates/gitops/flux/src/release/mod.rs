@@ -59,10 +59,10 @@ use self::{
     runs::{Progress, Runs},
     succession::{Claim, Claims},
 };
-use super::charts::Charts;
 use crate::{
     artifacts::git::Git,
     caveats,
+    charts::Charts,
     context::Shared,
     destination::{Clients, Destination, Place, Writer},
     instances::Parents,

@@ -9,10 +9,8 @@ use kogge_model::object;
 use kogge_sync::{fields::entries, gate::Change, ownership::FIELD_MANAGER};
 use serde_json::Value;
 
-use crate::{
-    destination::{Destination, Writer, inputs},
-    stages,
-};
+use super::{Destination, Writer, inputs, sharing};
+use crate::stages;
 
 /// The field managers of works, Kustomizations and releases. On a cluster, their writes have passed the gate.
 const ADMITTED: [&str; 3] = [FIELD_MANAGER, kogge_owners::kinds::KUSTOMIZATION_MANAGER, "helm"];
@@ -32,7 +30,7 @@ impl Destination {
         if self.has_new_artifact(owner, since) {
             return true;
         }
-        let keys = crate::destination::sharing::values_of(owner);
+        let keys = sharing::values_of(owner);
         let found = inputs::read(&self.hub, owner, keys.clone()).await;
         let Ok(found) = found else { return true };
         keys.iter().any(|key| {

@@ -38,9 +38,11 @@ const WITH_IO: &[(&str, &str)] = &[
     ("cosign", "fetch"),
     ("charts", "cosign fetch git identity"),
     ("release", "client fetch git"),
+    ("flux-core", "client content cosign engine fetch git identity owners release"),
     (
         "flux",
-        "apiserver charts client content cosign engine fetch git identity metrics owners release",
+        "apiserver charts client cosign engine fetch flux-core git identity metrics owners \
+         release",
     ),
     ("bucket", "fetch files identity"),
     ("transfer", "bucket client"),

@@ -39,7 +39,7 @@ const KNOWN: &[(&str, usize)] = &[
     ("crates/fleet/why/src/instances/mod.rs", 1),
     ("crates/fleet/why/src/instances/objects.rs", 1),
     ("crates/fleet/why/src/reasons.rs", 1),
-    ("crates/gitops/flux/src/upgrade.rs", 3),
+    ("crates/gitops/flux-core/src/upgrade.rs", 3),
     ("crates/gitops/git/src/render/error.rs", 1),
     ("crates/hub/plans/src/plan/files.rs", 1),
     ("crates/hub/plans/src/plan/remarks.rs", 2),

@@ -10,58 +10,43 @@
 //!
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
 
-mod artifacts;
-mod bootstrap;
-mod caveats;
 mod charts;
-mod clients;
-mod context;
-mod creations;
-mod destination;
 mod generator;
 mod instances;
 mod kustomization;
-mod leaving;
-mod live;
 mod notification;
 mod on_cluster;
-mod parents;
 pub mod preview;
-mod programs;
-mod reader;
 mod release;
 mod removal;
-mod requests;
-mod restored;
-mod rules;
 mod source;
-pub mod stages;
-mod system_objects;
-mod upgrade;
 mod variants;
 
 use std::sync::Arc;
 
 use kogge_engine::controllers::Starter;
 
+use self::{
+    charts::{ChartController, Charts, RepositoryController},
+    release::ReleaseController,
+};
 pub use self::{
-    artifacts::git::Git,
-    context::{Context, Copies, Fleet, Staged, Versions},
     generator::GeneratorController,
     instances::{ALLOW_NO_CLUSTERS, for_cluster},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
-    live::LiveController,
     notification::Webhooks,
     source::{
         API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController,
         StandbyController, Unsupported,
     },
-    upgrade::stop_mark,
     variants::is_other_branch,
 };
-use self::{
-    charts::{ChartController, Charts, RepositoryController},
-    release::ReleaseController,
+pub use kogge_flux_core::stages;
+pub use kogge_flux_core::{
+    artifacts::git::Git,
+    context::{Context, Copies, Fleet, Staged, Versions},
+    live::LiveController,
+    upgrade::stop_mark,
 };
 
 /// Starts all controllers. `charts` is the directory for indexes and archives of Helm charts.

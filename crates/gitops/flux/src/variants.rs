@@ -8,13 +8,15 @@ use kogge_engine::{
     cache::{Cache, Changed},
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{
+    bootstrap::{VARIANT, Variant},
+    context::{Context, Shared},
+};
 use kogge_model::{ObjectKey, json::time, object, well_known::REQUESTED_AT};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 use crate::{
-    bootstrap::{VARIANT, Variant},
-    context::{Context, Shared},
     instances::departed,
     source::{self, remove_others},
 };

@@ -15,6 +15,17 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_fetch::{Access, Options, digest};
+use kogge_flux_core::{
+    artifacts::{
+        chart_commit,
+        sources::{SourceFiles, Unavailable, artifact_changed},
+    },
+    destination::{
+        Clients, cloud,
+        credentials::{self, Credentials},
+    },
+    rules::ownership::named,
+};
 use kogge_model::{ObjectKey, object};
 use kogge_owners::kinds;
 use serde_json::{Value, json};
@@ -25,20 +36,9 @@ use super::{
     failure::{Failure, NO_ARTIFACT, NO_SOURCE},
     repository::StoredRepository,
 };
-use crate::{
-    artifacts::{
-        chart_commit,
-        sources::{SourceFiles, Unavailable, artifact_changed},
-    },
-    destination::{
-        Clients, cloud,
-        credentials::{self, Credentials},
-    },
-    rules::ownership::named,
-    source::{
-        Unsupported, VERIFICATION_ERROR,
-        twins::{self, Twin},
-    },
+use crate::source::{
+    Unsupported, VERIFICATION_ERROR,
+    twins::{self, Twin},
 };
 
 type StoredChart = Stored<HelmChartSpec>;

@@ -22,6 +22,12 @@ use std::{
 use kogge_api::{Object, condition, flux::HelmChartStatus};
 use kogge_client::Error;
 use kogge_engine::{cache, events::Event, runner::Requeue};
+use kogge_flux_core::{
+    artifacts::{disk::Account, git::Git},
+    context::Shared,
+    destination::credentials::Credentials,
+    upgrade::why_stopped,
+};
 use kogge_git::Quota as _;
 use kogge_model::{ObjectKey, locks};
 use serde::de::DeserializeOwned;
@@ -33,15 +39,9 @@ use self::{
     failure::Failure,
     storage::Storage,
 };
-use crate::{
-    artifacts::{disk::Account, git::Git},
-    context::Shared,
-    destination::credentials::Credentials,
-    source::{
-        API_VERSION, GROUP, Unsupported, remove_others,
-        twins::{self, Twins},
-    },
-    upgrade::why_stopped,
+use crate::source::{
+    API_VERSION, GROUP, Unsupported, remove_others,
+    twins::{self, Twins},
 };
 
 pub(crate) use self::{chart::ChartController, repository::RepositoryController};

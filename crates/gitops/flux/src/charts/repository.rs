@@ -14,6 +14,10 @@ use kogge_engine::{
     runner::{Controller, Requeue},
 };
 use kogge_fetch::{Access, Options, Saved, SecretData, Tls};
+use kogge_flux_core::destination::{
+    Clients, cloud,
+    credentials::{self, Credentials},
+};
 use kogge_identity::Identity;
 use kogge_model::{ObjectKey, duration, locks, object, sources::AllowedSources};
 use kogge_owners::tenancy;
@@ -23,13 +27,7 @@ use super::{
     decide::{NewArtifact, Outcome, current},
     failure::Failure,
 };
-use crate::{
-    destination::{
-        Clients, cloud,
-        credentials::{self, Credentials},
-    },
-    source::twins::{self, Twin},
-};
+use crate::source::twins::{self, Twin};
 
 const SUCCEEDED: &str = "Succeeded";
 

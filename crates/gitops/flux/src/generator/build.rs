@@ -13,6 +13,7 @@ use kogge_api::{
 };
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_engine::events::Event;
+use kogge_flux_core::artifacts::external::{self, GENERATOR_LABEL, URL};
 use kogge_git::{Access, FetchError, Listing, Quota as _, UNPACKING};
 use kogge_model::{ObjectKey, chain, object};
 use serde_json::{Value, json};
@@ -25,10 +26,7 @@ use super::{
     inputs::Inputs,
     outputs::{Output, expand},
 };
-use crate::{
-    artifacts::external::{self, GENERATOR_LABEL, URL},
-    source::{API_VERSION, remove_others},
-};
+use crate::source::{API_VERSION, remove_others};
 
 /// The field manager of ExternalArtifacts.
 const MANAGER: &str = "kogge-generator";

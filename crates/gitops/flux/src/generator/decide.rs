@@ -12,14 +12,14 @@ use kogge_api::{
     kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT},
     reason, set_condition, whole_seconds,
 };
+use kogge_flux_core::artifacts::{
+    external::{GENERATOR_LABEL, NOT_GENERATED},
+    sources::{ORIGIN_REVISION, SOURCE_NAMESPACES, SourceFiles},
+};
 use kogge_model::{text, well_known::REQUESTED_AT};
 use serde_json::{Value, json};
 
 use super::{failure::Failure, inputs::Inputs, outputs::Output, patterns::split_alias};
-use crate::artifacts::{
-    external::{GENERATOR_LABEL, NOT_GENERATED},
-    sources::{ORIGIN_REVISION, SOURCE_NAMESPACES, SourceFiles},
-};
 
 const SUCCEEDED: &str = "Succeeded";
 const DISABLED: &str = "ReconciliationDisabled";

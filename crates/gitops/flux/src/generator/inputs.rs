@@ -9,6 +9,13 @@ use kogge_api::{
     reason,
 };
 use kogge_engine::cache::Cache;
+use kogge_flux_core::{
+    artifacts::{
+        external,
+        sources::{SourceFiles, Unavailable},
+    },
+    rules::ownership::named,
+};
 use kogge_git::{Listing, UNPACKING};
 use kogge_model::{ObjectKey, chain};
 use serde_json::json;
@@ -18,14 +25,7 @@ use super::{
     copy::{Sources, unpack},
     failure::{Budget, Failure, SOURCE_FETCH_FAILED},
 };
-use crate::{
-    artifacts::{
-        external,
-        sources::{SourceFiles, Unavailable},
-    },
-    rules::ownership::named,
-    source,
-};
+use crate::source;
 
 /// The steps for a listed file, which stays in memory during the build.
 const LISTING_STEPS: usize = 20;

@@ -30,6 +30,11 @@ use kogge_engine::{
     links::Links,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{
+    artifacts::{external, git::Git, sources::artifact_changed},
+    context::Shared,
+    stages,
+};
 use kogge_model::{ObjectKey, locks, object};
 use kogge_owners::{kinds, tenancy};
 use serde_json::{Value, json};
@@ -39,11 +44,8 @@ use self::{
     failure::{Failure, RECONCILIATION_FAILED},
 };
 use crate::{
-    artifacts::{external, git::Git, sources::artifact_changed},
     charts::Charts,
-    context::Shared,
     source::{self, Unsupported},
-    stages,
 };
 
 pub struct GeneratorController {

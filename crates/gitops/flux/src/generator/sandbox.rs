@@ -5,6 +5,10 @@ use kogge_api::{
     kind::{ARTIFACT_GENERATOR, GIT_REPOSITORY},
 };
 use kogge_engine::cache::Changed;
+use kogge_flux_core::{
+    artifacts::{git::Git, sources::artifact_changed},
+    context::Shared,
+};
 use kogge_model::ObjectKey;
 
 use super::{
@@ -13,12 +17,7 @@ use super::{
     failure::{Failure, SOURCE_FETCH_FAILED},
     inputs::{ancestors, source_keys},
 };
-use crate::{
-    artifacts::{git::Git, sources::artifact_changed},
-    context::Shared,
-    kustomization::Obstacle,
-    source,
-};
+use crate::{kustomization::Obstacle, source};
 
 impl GeneratorController {
     /// The controller writes into no copy that `git` shares with a hub, and reads no HelmChart.

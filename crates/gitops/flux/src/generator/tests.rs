@@ -7,6 +7,7 @@ use kogge_api::{
     },
     kind::EXTERNAL_ARTIFACT,
 };
+use kogge_flux_core::artifacts::sources::SourceFiles;
 use kogge_git::{File, Listing};
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
@@ -17,7 +18,6 @@ use super::{
     failure::Budget,
     outputs::{self, Output},
 };
-use crate::artifacts::sources::SourceFiles;
 
 /// The source `s`.
 fn sources() -> Sources {

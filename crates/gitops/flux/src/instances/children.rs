@@ -10,6 +10,11 @@ use kogge_api::{
     flux::{INSTANCE_HOME, INSTANCE_STAGE, Instance, Kustomization},
     kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT, KUSTOMIZATION},
 };
+use kogge_flux_core::{
+    bootstrap::{Variant, own_keys},
+    context::Context,
+    programs, stages,
+};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{kinds, tenancy::Identity};
@@ -17,11 +22,6 @@ use kogge_sync::inventory;
 use serde_json::Value;
 
 use super::{manifest, triggers::Targets};
-use crate::{
-    bootstrap::{Variant, own_keys},
-    context::Context,
-    programs, stages,
-};
 
 /// Changes nothing if `writer` is no instance. `source` is the key of its source. Returns the keys
 /// of the objects that it has left out.

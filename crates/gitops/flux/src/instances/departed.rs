@@ -13,6 +13,7 @@ use kogge_engine::{
     cache::{Changed, Object},
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::context::{Context, Shared};
 use kogge_model::{ObjectKey, Resource, object, well_known::SYSTEM_NAMESPACE};
 use kogge_owners::{
     kinds,
@@ -23,8 +24,6 @@ use kogge_sync::{
     gate::{self, Change},
 };
 use serde_json::{Value, json};
-
-use crate::context::{Context, Shared};
 
 /// The time until the next sweep of a cluster that does not answer.
 const NEXT_SWEEP: Duration = Duration::from_secs(10);

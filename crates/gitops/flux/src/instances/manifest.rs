@@ -4,6 +4,7 @@
 //! a rule for finding the cluster's own source or dependency.
 
 use kogge_api::flux::{HelmRelease, INSTANCE_HOME, INSTANCE_OF, INSTANCE_STAGE, Instance};
+use kogge_flux_core::bootstrap::{FOUND, TAKEN, VARIANT};
 use kogge_model::{ObjectKey, object, well_known::CLUSTER_LABEL};
 use kogge_owners::kinds;
 use kogge_placement::{
@@ -13,8 +14,6 @@ use kogge_placement::{
 use kogge_release::Target;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
-
-use crate::bootstrap::{FOUND, TAKEN, VARIANT};
 
 /// The kind of an object, the path of a reference or of a list of them, the path within an item,
 /// and the kind of a target that names none.

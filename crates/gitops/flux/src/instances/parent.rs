@@ -16,6 +16,13 @@ use kogge_api::{
 };
 use kogge_client::Error;
 use kogge_engine::{cache::Changed, events::Event, runner::Requeue};
+use kogge_flux_core::{
+    context::{Shared, Versions},
+    destination::Place,
+    leaving, live,
+    parents::{has_results, is_asked},
+    stages,
+};
 use kogge_model::{
     ObjectKey, locks, object,
     well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
@@ -39,14 +46,7 @@ use super::{
     status,
     triggers::{self, Targets},
 };
-use crate::{
-    context::{Shared, Versions},
-    destination::Place,
-    leaving, live,
-    parents::{has_results, is_asked},
-    removal::request,
-    stages,
-};
+use crate::removal::request;
 
 /// The time for the policies that `kubectl apply` sends after an object.
 const SETTLE: Duration = Duration::from_millis(500);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use kogge_api::{Condition, ConditionStatus, Message, condition, reason, set_condition};
+use kogge_flux_core::{caveats, stages};
 use kogge_model::{
     object,
     text::{count, cut, list},
@@ -14,7 +15,6 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::decide::Plan;
-use crate::{caveats, stages};
 
 const BY_POLICY: &str = "ByPolicy";
 

@@ -10,17 +10,16 @@ use kogge_api::{
     kind::{CLUSTER, CLUSTER_ROLLOUT, HELM_CHART, POLICY, ROLLOUT},
 };
 use kogge_engine::cache::{Changed, Object};
-use kogge_model::{ObjectKey, locks};
-use kogge_owners::{
-    kinds,
-    lineage::{self, key_on},
-};
-
-use crate::{
+use kogge_flux_core::{
     artifacts::sources::artifact_changed,
     bootstrap::BOOTSTRAP_HELD,
     context::Context,
     parents::{is_asked, is_parent},
+};
+use kogge_model::{ObjectKey, locks};
+use kogge_owners::{
+    kinds,
+    lineage::{self, key_on},
 };
 
 /// Decides for one writer whether a reference means the cluster's own instance of its target.

@@ -8,6 +8,11 @@ use kogge_api::{
     flux::{INSTANCE_OF, INSTANCE_STAGE},
 };
 use kogge_client::{Apply, Error, Fault};
+use kogge_flux_core::{
+    bootstrap::{FOUND, Settings},
+    context::Staged,
+    stages::{self, REQUESTS},
+};
 use kogge_model::{
     ObjectKey, object,
     secrets::without_values_of,
@@ -23,11 +28,6 @@ use super::{
     decide::{Plan, is_approved},
     manifest, status,
     triggers::Targets,
-};
-use crate::{
-    bootstrap::{FOUND, Settings},
-    context::Staged,
-    stages::{self, REQUESTS},
 };
 
 const MANAGER: &str = "kogge-instances";

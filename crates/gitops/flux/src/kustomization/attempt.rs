@@ -8,6 +8,11 @@ use kogge_api::{
     reason,
 };
 use kogge_client::Error;
+use kogge_flux_core::{
+    destination::{Clients, Destination},
+    rules::{HealthRules, ownership::inventory_of},
+    upgrade,
+};
 use kogge_git::RenderedObject;
 use kogge_model::ObjectKey;
 use kogge_owners::ignore::IgnoreRules;
@@ -23,11 +28,8 @@ use super::{
     omissions, prune, spec, waiting,
 };
 use crate::{
-    destination::{Clients, Destination},
     on_cluster,
     removal::{self, applied::Run},
-    rules::{HealthRules, ownership::inventory_of},
-    upgrade,
 };
 
 const RECONCILIATION_FAILED: &str = "ReconciliationFailed";

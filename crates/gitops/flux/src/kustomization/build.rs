@@ -10,6 +10,12 @@ use kogge_api::{
     reason,
 };
 use kogge_fetch::Retry;
+use kogge_flux_core::{
+    artifacts::sources::{SourceFiles, Unavailable},
+    destination::{self, Destination},
+    parents::is_parent,
+    rules::{released, sharers},
+};
 use kogge_git::{Access, BuildError, Commit, Decryption, Options, RenderedObject};
 use kogge_model::{ObjectKey, chain};
 use kogge_owners::{lineage::release_of, owner::is_owner};
@@ -25,14 +31,7 @@ use super::{
     source_of,
     spec::{advice_for_age, as_reader, inputs, render_options, unsupported, within_source},
 };
-use crate::{
-    artifacts::sources::{SourceFiles, Unavailable},
-    destination::{self, Destination},
-    instances::children,
-    parents::is_parent,
-    rules::{released, sharers},
-    source::time_until_fetch,
-};
+use crate::{instances::children, source::time_until_fetch};
 
 pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 

@@ -11,6 +11,11 @@ use kogge_api::{
     },
     reason, set_condition,
 };
+use kogge_flux_core::{
+    caveats::{self, Caveats},
+    rules::placeable::{NEVER_PLACED, PLACEABLE},
+    stages,
+};
 use kogge_model::{duration, well_known::REQUESTED_AT};
 use kogge_owners::tenancy;
 
@@ -18,12 +23,7 @@ use super::{
     history::{self, Details},
     spec::unsupported,
 };
-use crate::{
-    caveats::{self, Caveats},
-    removal,
-    rules::placeable::{NEVER_PLACED, PLACEABLE},
-    stages,
-};
+use crate::removal;
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest wait after a failure, unless `retryInterval` is set.

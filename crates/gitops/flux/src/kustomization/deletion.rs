@@ -8,6 +8,10 @@ use kogge_api::{
 };
 use kogge_client::Error;
 use kogge_engine::runner::Requeue;
+use kogge_flux_core::{
+    destination::{Clients, Destination, Place},
+    rules::ownership::named,
+};
 use kogge_model::{ObjectKey, duration, object, well_known::FLUX_FINALIZER};
 use kogge_owners::{owner::Owner, tenancy::Identity};
 use kogge_sync::gate::{self, Wait};
@@ -21,11 +25,7 @@ use super::{
     prune::{Pruned, Step, deletes_objects},
     pruning::Decided,
 };
-use crate::{
-    destination::{Clients, Destination, Place},
-    removal,
-    rules::ownership::named,
-};
+use crate::removal;
 
 const TERMINATION_TIMEOUT: &str = "TerminationTimeout";
 

@@ -4,6 +4,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use kogge_api::{flux::Kustomization, kind::KUSTOMIZATION};
 use kogge_client::Fault;
 use kogge_engine::cache::without_status;
+use kogge_flux_core::{destination::Destination, stages};
 use kogge_model::{
     ObjectKey,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
@@ -16,7 +17,6 @@ use super::{
     marks::{self, Treatment},
     pruning::is_own,
 };
-use crate::{destination::Destination, stages};
 
 const AT_ONCE: usize = 8;
 

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use kogge_api::{condition, flux::Kustomization};
+use kogge_flux_core::rules::Observed;
 use kogge_health::FleetRules;
 use kogge_model::{
     ObjectKey,
@@ -9,8 +10,6 @@ use kogge_model::{
 };
 use kogge_sync::health::{self, State};
 use serde_json::Value;
-
-use crate::rules::Observed;
 
 /// The longest quoted message of an object, in characters. Without a limit, two Kustomizations that
 /// wait for each other would quote and trigger each other for ever.

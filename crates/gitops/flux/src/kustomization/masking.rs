@@ -11,6 +11,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kogge_api::flux::Kustomization;
+use kogge_flux_core::artifacts::sources::SourceFiles;
 use kogge_git::{BuildError, Decryption, Options, RenderedObject};
 use kogge_model::{
     ObjectKey, Quantity, locks,
@@ -26,7 +27,6 @@ use super::{
     source_of,
     spec::render_options,
 };
-use crate::artifacts::sources::SourceFiles;
 
 const HIDDEN: &str = "hidden";
 

@@ -52,6 +52,15 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{
+    artifacts::git::Git,
+    caveats,
+    context::Shared,
+    destination::{Clients, Destination, Place},
+    live,
+    rules::placeable::{self, Before},
+    system_objects,
+};
 use kogge_model::{
     ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
@@ -71,15 +80,9 @@ use self::{
     triggers::Triggers,
 };
 use crate::{
-    artifacts::git::Git,
-    caveats,
-    context::Shared,
-    destination::{Clients, Destination, Place},
     instances::Parents,
-    live,
     removal::{self, labels, request},
-    rules::placeable::{self, Before},
-    source, system_objects,
+    source,
 };
 
 pub use self::sandbox::Obstacle;

@@ -9,20 +9,19 @@ use kogge_api::{
 };
 use kogge_client::Fault;
 use kogge_engine::cache::Cache;
+use kogge_flux_core::{
+    bootstrap::{Variant, own_keys},
+    caveats::FIELDS_LEFT_OUT,
+    context::Context,
+    destination::{Destination, Place},
+    programs::{self, IMAGE_GROUP},
+};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, text::list};
 use kogge_sync::inventory;
 
 use super::{build::Rendered, source_of, unknown_fields};
-use crate::{
-    bootstrap::{Variant, own_keys},
-    caveats::FIELDS_LEFT_OUT,
-    context::Context,
-    destination::{Destination, Place},
-    instances::children,
-    on_cluster::AWAITS_CHANGE,
-    programs::{self, IMAGE_GROUP},
-};
+use crate::{instances::children, on_cluster::AWAITS_CHANGE};
 
 const OBJECTS_LEFT_OUT: &str = "ObjectsLeftOut";
 const ONLY_ROOTS: &str = "it selects other files than the hub's source, which only the directory of the \

@@ -10,6 +10,10 @@ use kogge_api::{
     reason,
 };
 use kogge_client::{DeleteOptions, Error};
+use kogge_flux_core::{
+    destination::{Admitted, Destination, Place},
+    rules::ownership::named,
+};
 use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
@@ -30,11 +34,7 @@ use super::{
     inventory, marks, owner,
     prune::{self, Pruned, Step, left_git},
 };
-use crate::{
-    destination::{Admitted, Destination, Place},
-    removal::{self, request},
-    rules::ownership::named,
-};
+use crate::removal::{self, request};
 
 const HANDED_OVER: &str = "HandedOver";
 const PRUNE_WAITS: &str = "PruneWaits";

@@ -48,7 +48,7 @@ impl KustomizationController {
             tracing::info!(target: "kogge_hub::controllers::kustomization", object = %key, revision, request, "applied a revision");
         }
         if let Some(status) = plan.status {
-            crate::live::write_status(&self.hub, key, json!(status)).await?;
+            kogge_flux_core::live::write_status(&self.hub, key, json!(status)).await?;
         }
         self.changes.clear(key);
         let event = |warning, reason, message| {

@@ -5,6 +5,10 @@ use kogge_api::{
     kind::KUSTOMIZATION,
 };
 use kogge_client::{Error, Fault};
+use kogge_flux_core::{
+    context::Context,
+    destination::{Destination, Place, Writer},
+};
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_owners::tenancy::{Action, Identity, no_account};
 
@@ -17,10 +21,6 @@ use super::{
     marks::{Treatment, treatment},
     prune::Pruned,
     source_of,
-};
-use crate::{
-    context::Context,
-    destination::{Destination, Place, Writer},
 };
 
 impl KustomizationController {

@@ -6,6 +6,15 @@
 
 use std::collections::BTreeMap;
 
+use kogge_flux_core::{
+    context::Fleet,
+    destination::Destination,
+    leaving::yields,
+    rules::{
+        ownership::{check_on_cluster, conflict, fingerprint, overwrites, reserve},
+        sharers::{self, Change},
+    },
+};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::release_of;
@@ -19,16 +28,7 @@ use super::{
     memory::LastApply,
     owner,
 };
-use crate::{
-    context::Fleet,
-    destination::Destination,
-    leaving::yields,
-    rules::{
-        ownership::{check_on_cluster, conflict, fingerprint, overwrites, reserve},
-        sharers::{self, Change},
-    },
-    source,
-};
+use crate::source;
 
 /// The comparisons of one attempt.
 pub(super) struct Rivals<'a> {

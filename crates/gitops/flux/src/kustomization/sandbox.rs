@@ -9,6 +9,10 @@ use kogge_api::{
 };
 use kogge_client::Error;
 use kogge_engine::cache::{Cache, Object};
+use kogge_flux_core::{
+    destination::{Destination, Place},
+    parents::is_parent,
+};
 use kogge_git::{Decryption, Options};
 use kogge_model::{ObjectKey, chain, object, secrets::holds_secrets};
 use serde_json::{Value, json};
@@ -16,11 +20,7 @@ use serde_json::{Value, json};
 use super::{
     GROUP, KustomizationController, decide::Outcome, masking::mask, omissions, source_of, spec,
 };
-use crate::{
-    destination::{Destination, Place},
-    instances::children,
-    parents::is_parent,
-};
+use crate::instances::children;
 
 /// The reason why a Kustomization would not apply or prune everything.
 #[derive(Clone, PartialEq, Eq)]

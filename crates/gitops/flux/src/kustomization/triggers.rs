@@ -20,6 +20,10 @@ use kogge_engine::{
     cache::{Changed, Object},
     links::Links,
 };
+use kogge_flux_core::{
+    artifacts::{git::Git, sources::SourceFiles},
+    destination::inputs,
+};
 use kogge_model::{ObjectKey, locks, well_known::KUSTOMIZATION_NAME};
 use serde::Deserialize;
 use tokio::{sync::OnceCell, time::Instant};
@@ -28,11 +32,7 @@ use super::{
     dependencies, owner, source_of, spec,
     turns::{Candidate, delays},
 };
-use crate::{
-    artifacts::{git::Git, sources::SourceFiles},
-    destination::inputs,
-    source,
-};
+use crate::source;
 
 /// Up to this many Kustomizations of a source all get a new revision at once.
 const FEW: usize = 32;

@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
+use kogge_flux_core::destination::Destination;
 use kogge_model::{ObjectKey, object::text, secrets::holds_secrets, well_known::RBAC_GROUP};
 use kogge_schema::{Shape, Type, builtin};
 use serde_json::Value;
 
 use super::{build::Rendered, item::normalized};
-use crate::destination::Destination;
 
 /// Each field costs a request. An object with more of them is refused.
 const MAX_FIELDS: usize = 50;

@@ -5,6 +5,12 @@ use std::{sync::Arc, time::Duration};
 
 use kogge_api::{flux::Kustomization, kind::HELM_RELEASE, reason};
 use kogge_client::{Error, Fault};
+use kogge_flux_core::{
+    bootstrap::Taken,
+    destination::Destination,
+    programs,
+    rules::{HealthRules, Observed},
+};
 use kogge_health::is_custom;
 use kogge_model::{ObjectKey, locks};
 use tokio::time::Instant;
@@ -15,12 +21,6 @@ use super::{
     decide::{Attempt, Outcome, timeout},
     dependencies::{self, Unmet},
     health::{self, Health},
-};
-use crate::{
-    bootstrap::Taken,
-    destination::Destination,
-    programs,
-    rules::{HealthRules, Observed},
 };
 
 /// Health can also change with time alone, such as that of a pod that cannot be scheduled.

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use http::StatusCode;
 use kogge_api::flux::Instance;
+use kogge_flux_core::{context::Context, destination::sharing, reader::Reader};
 use kogge_model::ObjectKey;
 use kogge_notify::provider::ServicePath;
 use tokio::runtime::Handle;
-
-use crate::{context::Context, destination::sharing, reader::Reader};
 
 pub(super) struct ClusterService {
     cluster: String,

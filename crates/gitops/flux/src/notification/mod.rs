@@ -17,7 +17,6 @@ mod webhooks;
 use std::time::Duration;
 
 use jiff::Timestamp;
-pub(crate) use kogge_api::flux::NOTIFICATION_GROUP as GROUP;
 use kogge_api::{
     Condition, ObjectMeta, condition,
     flux::{Instance, ObjectSelector},
@@ -25,17 +24,20 @@ use kogge_api::{
 };
 use kogge_engine::{cache::Changed, controllers::Starter};
 use kogge_fetch::SecretData;
+use kogge_flux_core::{
+    context::{Context, Shared},
+    destination::credentials::{self, Credentials},
+};
 use kogge_model::ObjectKey;
 use kogge_notify::namespace_of;
 use kogge_owners::tenancy;
 use serde::de::DeserializeOwned;
 
-pub use self::webhooks::Webhooks;
 use self::{outbox::Outbox, receiver::ReceiverController, status::NotificationStatusController};
-use crate::{
-    context::{Context, Shared},
-    destination::credentials::{self, Credentials},
-};
+
+pub(crate) use kogge_api::flux::NOTIFICATION_GROUP as GROUP;
+
+pub use self::webhooks::Webhooks;
 
 pub(crate) fn start(hub: &Shared, start: &mut Starter<'_>) -> Webhooks {
     let webhooks = Webhooks::new(hub.clone());

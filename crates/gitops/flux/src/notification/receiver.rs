@@ -14,16 +14,16 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{
+    context::Context,
+    destination::{Clients, credentials},
+};
 use kogge_model::{ObjectKey, duration, well_known::REQUESTED_AT};
 use kogge_notify::{InvalidTrigger, Triggers, unsupported, webhook};
 use serde_json::json;
 
 use super::{
     Webhooks, affected, credentials_of, denied, next_read, read, report_unsupported, secret,
-};
-use crate::{
-    context::Context,
-    destination::{Clients, credentials},
 };
 
 const VALIDATION_FAILED: &str = "ValidationFailed";

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
 use kogge_engine::{events::Event, runner::Handle};
+use kogge_flux_core::context::{Context, Shared};
 use kogge_model::{ObjectKey, well_known::SYSTEM_NAMESPACE};
 use kogge_notify::{Duplicates, Filter};
 use tokio::{sync::mpsc, task::JoinSet};
@@ -15,7 +16,6 @@ use super::{
     read,
     sender::{Sender, service},
 };
-use crate::context::{Context, Shared};
 
 /// The number of events that are matched with one reading of the Alerts.
 const BATCH: usize = 256;

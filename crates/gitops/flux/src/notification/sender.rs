@@ -12,6 +12,10 @@ use kogge_api::{
 };
 use kogge_engine::{events::Event, runner::Handle};
 use kogge_fetch::{Client, Options, Proxy, Retry, SecretData, Tls};
+use kogge_flux_core::{
+    context::{Context, Shared},
+    destination::{credentials::Credentials, inputs::on_hub},
+};
 use kogge_git::GitHubApp;
 use kogge_model::{ObjectKey, duration};
 use kogge_notify::provider::{Destination, Notification, Request, Service};
@@ -19,10 +23,6 @@ use tokio::time::Instant;
 
 use super::{
     GROUP, Outbox, credentials_of, in_cluster::ClusterService, outbox::Delivery, read, secret,
-};
-use crate::{
-    context::{Context, Shared},
-    destination::{credentials::Credentials, inputs::on_hub},
 };
 
 const SUCCEEDED: &str = "Succeeded";

@@ -10,6 +10,10 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{
+    context::Shared,
+    destination::{Clients, credentials},
+};
 use kogge_model::ObjectKey;
 use kogge_notify::{Filter, unsupported};
 use serde_json::{Value, json};
@@ -17,10 +21,6 @@ use serde_json::{Value, json};
 use super::{
     GROUP, Outbox, affected, credentials_of, denied, next_read, read, report_unsupported,
     sender::Connection,
-};
-use crate::{
-    context::Shared,
-    destination::{Clients, credentials},
 };
 
 const NO_EVENTS: &str = "NoEvents";

@@ -15,6 +15,7 @@ use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::body::{Body as _, Incoming};
 use kogge_api::flux::Receiver;
 use kogge_client::Error;
+use kogge_flux_core::context::Shared;
 use kogge_model::{ObjectKey, locks, well_known::REQUESTED_AT};
 use kogge_notify::{
     Trigger, Triggers, namespace_of,
@@ -23,7 +24,6 @@ use kogge_notify::{
 use serde_json::{Value, json};
 
 use super::{read, receiver::observe};
-use crate::context::Shared;
 
 /// The largest body in bytes, as in Flux.
 const LARGEST_BODY: usize = 3 << 20;

@@ -9,6 +9,12 @@ use kogge_api::{
     Awaited, Condition, Details, Message, condition, flux::Instance, kind::HELM_RELEASE,
 };
 use kogge_client::{Error, Fault};
+use kogge_flux_core::{
+    bootstrap::{Settings, Variant},
+    context::Context,
+    destination::{Destination, Place},
+    upgrade,
+};
 use kogge_model::{
     ObjectKey, Resource,
     json::{entries, is_set},
@@ -22,13 +28,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::{AWAITS_CHANGE, needs};
-use crate::{
-    bootstrap::{Settings, Variant},
-    context::Context,
-    destination::{Destination, Place},
-    source::{self, remove_others},
-    upgrade,
-};
+use crate::source::{self, remove_others};
 
 /// The label of a copy. Its value is a hash of the spec.
 pub(super) const COPY: &str = "kogge.dev/source-copy";

@@ -1,5 +1,8 @@
 //! The sources and the controllers of Flux that an object needs on its cluster. Pure.
 
+use kogge_flux_core::programs::{
+    IMAGE_AUTOMATION, IMAGE_GROUP, IMAGE_REFLECTOR, SOURCE_CONTROLLER,
+};
 use kogge_model::{
     ObjectKey,
     json::entries,
@@ -8,10 +11,7 @@ use kogge_model::{
 use kogge_owners::kinds;
 use serde_json::Value;
 
-use crate::{
-    programs::{IMAGE_AUTOMATION, IMAGE_GROUP, IMAGE_REFLECTOR, SOURCE_CONTROLLER},
-    source,
-};
+use crate::source;
 
 /// The kinds of sources that a cluster can get.
 pub(super) const KINDS: [&str; 3] = ["GitRepository", "OCIRepository", "HelmRepository"];

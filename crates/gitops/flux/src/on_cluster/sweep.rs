@@ -13,6 +13,7 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{context::Shared, reader::Reader};
 use kogge_model::{
     ObjectKey,
     json::{entries, time},
@@ -26,7 +27,7 @@ use super::{
     copies::{COPY, USER},
     needs,
 };
-use crate::{context::Shared, reader::Reader, source};
+use crate::source;
 
 const NEXT_SWEEP: Duration = Duration::from_mins(2);
 

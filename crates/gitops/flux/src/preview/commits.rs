@@ -3,10 +3,9 @@
 use std::iter::successors;
 
 use kogge_api::{flux::Artifact, kind::GIT_REPOSITORY};
+use kogge_flux_core::{artifacts::git::Git, context::Context};
 use kogge_git::Commit;
 use kogge_model::{ObjectKey, object};
-
-use crate::{artifacts::git::Git, context::Context};
 
 const MAX_COMMITS: usize = 20;
 

@@ -27,6 +27,12 @@ use kogge_api::{
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE},
 };
 use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_flux_core::{
+    artifacts::git::Git,
+    context::{Context, Versions},
+    destination::{HELM_MANAGER, Place},
+    parents::is_parent,
+};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
@@ -43,12 +49,8 @@ use self::{
     side::{Expanded, Owner, Side},
 };
 use crate::{
-    artifacts::git::Git,
-    context::{Context, Versions},
-    destination::{HELM_MANAGER, Place},
     instances::is_taken_over,
     kustomization::{Obstacle, restore},
-    parents::is_parent,
     release::source_of,
 };
 

@@ -14,6 +14,11 @@ use kogge_api::{
     flux::{Artifact, HelmRelease, Instance, Kustomization},
     kind::{HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
 };
+use kogge_flux_core::{
+    artifacts::{git::Git, sources::pinned},
+    context::{Context, Versions},
+    destination::{Destination, inputs, sharing},
+};
 use kogge_model::{ObjectKey, Resource};
 use kogge_owners::lineage::inventory;
 use kogge_release::{Storage, Target, values};
@@ -27,13 +32,7 @@ use super::{
     removals::Removals,
     side::{Owner, Side},
 };
-use crate::{
-    artifacts::{git::Git, sources::pinned},
-    context::{Context, Versions},
-    destination::{Destination, inputs, sharing},
-    kustomization::Obstacle,
-    release::source_of,
-};
+use crate::{kustomization::Obstacle, release::source_of};
 
 const CLUSTERS_AT_ONCE: usize = 8;
 

@@ -6,6 +6,12 @@ use kogge_api::{
     flux::{Artifact, HelmRelease},
     kind::{CLUSTER, HELM_CHART},
 };
+use kogge_flux_core::{
+    artifacts::sources::{SourceFiles, pinned},
+    context::{Context, Versions},
+    destination::cloud,
+    programs,
+};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_release::{
     Target,
@@ -21,11 +27,7 @@ use super::{
     side::{Expanded, Side, unfetched},
 };
 use crate::{
-    artifacts::sources::{SourceFiles, pinned},
-    context::{Context, Versions},
-    destination::cloud,
     kustomization::Obstacle,
-    programs,
     release::{helm_chart, source_of},
     source,
 };

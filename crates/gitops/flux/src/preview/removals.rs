@@ -6,6 +6,10 @@ use kogge_api::{
     flux::{Instance, Kustomization},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
+use kogge_flux_core::{
+    context::{Shared, Versions},
+    destination::Destination,
+};
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
     lineage::{inventory, key_on, parent_of},
@@ -17,8 +21,6 @@ use serde_json::Value;
 
 use super::{Difference, Origin, Preview, releases::with_defaults, side::Side};
 use crate::{
-    context::{Shared, Versions},
-    destination::Destination,
     instances::Parents,
     kustomization::{Obstacle, deletes_objects, is_prunable},
     removal::keeps_objects,

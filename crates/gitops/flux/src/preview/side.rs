@@ -7,18 +7,20 @@ use kogge_api::{
     flux::{INSTANCE_STAGE, Instance, Kustomization},
     kind::{HELM_RELEASE, KUSTOMIZATION},
 };
+use kogge_flux_core::{
+    artifacts::git::Git,
+    context::{Shared, Versions},
+    parents::is_parent,
+};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{Objects, Origin};
 use crate::{
-    artifacts::git::Git,
     charts::Charts,
-    context::{Shared, Versions},
     instances::Parents,
     kustomization::{KustomizationController, Obstacle},
-    parents::is_parent,
     source,
 };
 
@@ -181,7 +183,8 @@ impl Side {
         let writers = all.owners.get(&ObjectKey::of(reader)).map(|it| &it.writers);
         let root = writers.and_then(|it| all.get(it.first()?));
         let on_hub = || {
-            let copy = crate::destination::sharing::from_hub(&self.hub, reader, root, key);
+            let copy =
+                kogge_flux_core::destination::sharing::from_hub(&self.hub, reader, root, key);
             Some(copy.ok()??.value())
         };
         all.get(key).cloned().or_else(on_hub)

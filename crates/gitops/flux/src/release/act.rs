@@ -4,6 +4,10 @@ use std::sync::Arc;
 
 use kogge_api::{Message, flux::RequestCause, reason};
 use kogge_engine::runner::Requeue;
+use kogge_flux_core::{
+    destination::{Admitted, Destination},
+    rules::{HealthRules, Observed},
+};
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
     Action, Carried, Finished, Obstacle, Plan, Storage, Stored, crds,
@@ -25,11 +29,7 @@ use super::{
     windows::{admit, change_of},
     writes::Writer,
 };
-use crate::{
-    destination::{Admitted, Destination},
-    removal::request,
-    rules::{HealthRules, Observed},
-};
+use crate::removal::request;
 
 const HELM_MISSING: &str = "HelmMissing";
 

@@ -9,6 +9,13 @@ use kogge_api::{
 };
 use kogge_charts::Chart;
 use kogge_client::{Apply, DeleteOptions, Error};
+use kogge_flux_core::{
+    artifacts::{
+        git::Git,
+        sources::{SourceFiles, is_verified, pinned},
+    },
+    destination::cloud,
+};
 use kogge_model::{ObjectKey, chain, object};
 use kogge_owners::tenancy::Cause;
 use kogge_release::{ChartVersion, Obstacle, origin_labels};
@@ -16,15 +23,7 @@ use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 use super::{ReleaseController, Stop, key_of};
-use crate::{
-    artifacts::{
-        git::Git,
-        sources::{SourceFiles, is_verified, pinned},
-    },
-    charts::Charts,
-    destination::cloud,
-    source,
-};
+use crate::{charts::Charts, source};
 
 const CHART_MUTATE_ERROR: &str = "ChartMutateError";
 

@@ -12,6 +12,7 @@ use kogge_api::{
     reason,
 };
 use kogge_client::{Apply, Error};
+use kogge_flux_core::leaving::yields;
 use kogge_model::{
     ObjectKey, Resource, object,
     secrets::without_values_of,
@@ -31,7 +32,6 @@ use super::{
 };
 use crate::{
     instances::{children::make_instances, departed},
-    leaving::yields,
     removal::{record_return, request},
 };
 

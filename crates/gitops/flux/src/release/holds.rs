@@ -12,6 +12,10 @@ use std::{
 
 use kogge_api::{flux::InventoryEntry, kind::HELM_RELEASE, reason};
 use kogge_client::Error;
+use kogge_flux_core::{
+    destination::{Admitted, Place},
+    programs, stages,
+};
 use kogge_model::{ObjectKey, locks, well_known::APPROVE_DELETIONS};
 use kogge_owners::owner::is_owner;
 use kogge_release::{Action, Carried, Obstacle, Stored, Wanted, helm::Guard};
@@ -23,10 +27,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use super::{Subject, children, keeper, rivals, windows};
-use crate::{
-    destination::{Admitted, Place},
-    on_cluster, programs, removal, stages,
-};
+use crate::{on_cluster, removal};
 
 /// The findings of the renders since the start of the hub, by HelmRelease.
 #[derive(Clone, Default)]

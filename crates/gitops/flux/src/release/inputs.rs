@@ -7,6 +7,7 @@ use kogge_api::{
     reason,
 };
 use kogge_cel::Expression;
+use kogge_flux_core::{destination, programs, rules::HealthRules, upgrade::why_stopped};
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_owners::{
     ignore::IgnoreRules,
@@ -24,11 +25,8 @@ use super::{
     key_of,
 };
 use crate::{
-    destination, programs,
     removal::releases::{is_passed_on, repository_of},
-    rules::HealthRules,
     source::Unsupported,
-    upgrade::why_stopped,
 };
 
 const VALUES_ERROR: &str = "ValuesError";

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use kogge_api::{condition::whole_seconds, reason};
 use kogge_client::Error;
 use kogge_engine::events::Event;
+use kogge_flux_core::rules::ownership::named;
 use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
@@ -20,10 +21,7 @@ use serde_json::Value;
 use tokio::sync::OnceCell;
 
 use super::{Subject, holds::Renders, objects::entry, rivals};
-use crate::{
-    removal::{self, request},
-    rules::ownership::named,
-};
+use crate::removal::{self, request};
 
 pub(super) type Fates = BTreeMap<ObjectKey, Fate>;
 

@@ -13,6 +13,7 @@ use kogge_api::{
 };
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::events::Event;
+use kogge_flux_core::{destination::Admitted, stages};
 use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::release_of;
 use kogge_release::{Action, Obstacle};
@@ -24,11 +25,7 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::{Subject, keeper, status::entries, windows::obstacle};
-use crate::{
-    destination::Admitted,
-    removal::{self, request},
-    stages,
-};
+use crate::removal::{self, request};
 
 fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
     status.leftovers.as_ref().map_or(&[], |it| &it.entries)

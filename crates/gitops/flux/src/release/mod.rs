@@ -45,6 +45,13 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Handle, Requeue},
 };
+use kogge_flux_core::{
+    artifacts::git::Git,
+    caveats,
+    context::Shared,
+    destination::{Clients, Destination, Place, Writer},
+    live, stages,
+};
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
 use kogge_owners::owner::Owner;
 use kogge_release::{
@@ -60,15 +67,9 @@ use self::{
     succession::{Claim, Claims},
 };
 use crate::{
-    artifacts::git::Git,
-    caveats,
     charts::Charts,
-    context::Shared,
-    destination::{Clients, Destination, Place, Writer},
     instances::Parents,
-    live,
     removal::{self, applied::Run, labels, request},
-    stages,
 };
 
 pub(crate) use self::chart::{helm_chart, source_of};

@@ -8,6 +8,10 @@ use kogge_api::{
 };
 use kogge_client::{Apply, Client, Error};
 use kogge_engine::cache::without_status;
+use kogge_flux_core::{
+    destination::{Admitted, Destination, HELM_MANAGER as MANAGER},
+    reader::Reader,
+};
 use kogge_model::{
     ObjectKey, Resource, object,
     text::first_lines,
@@ -23,10 +27,6 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::{ReleaseController, Subject, children, rivals::is_taken};
-use crate::{
-    destination::{Admitted, Destination, HELM_MANAGER as MANAGER},
-    reader::Reader,
-};
 
 pub(super) const APPLY: Apply<'_> = Apply { manager: MANAGER, force: true, dry_run: false };
 const OWNER: Owner = Owner { labels: &[], can_remove: |manager| manager == MANAGER };

@@ -10,14 +10,7 @@ use kogge_api::{
     kind::{HELM_RELEASE, KUSTOMIZATION},
     reason,
 };
-use kogge_model::ObjectKey;
-use kogge_owners::lineage::release_of;
-use kogge_release::{Obstacle, Target};
-use kogge_sync::inventory::Id;
-use serde_json::Value;
-
-use super::{ReleaseController, Stop, Subject};
-use crate::{
+use kogge_flux_core::{
     destination::{Admitted, Destination},
     leaving::yields,
     rules::{
@@ -26,6 +19,13 @@ use crate::{
         sharers::{self, Change},
     },
 };
+use kogge_model::ObjectKey;
+use kogge_owners::lineage::release_of;
+use kogge_release::{Obstacle, Target};
+use kogge_sync::inventory::Id;
+use serde_json::Value;
+
+use super::{ReleaseController, Stop, Subject};
 
 type Manifests = BTreeMap<ObjectKey, Value>;
 

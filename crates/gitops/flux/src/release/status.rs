@@ -7,15 +7,13 @@ use kogge_api::{
 };
 use kogge_client::Error;
 use kogge_engine::{events::Event, runner::Requeue};
+use kogge_flux_core::rules::placeable::{self, Before, NEVER_PLACED, PLACEABLE};
 use kogge_model::{ObjectKey, locks, text::list, well_known::FLUX_FINALIZER};
 use kogge_release::Plan;
 use serde_json::json;
 
 use super::{API_VERSION, KIND, ReleaseController, Subject, hooks::HOOKS_MISSED, runs::LONG_QUEUE};
-use crate::{
-    rules::placeable::{self, Before, NEVER_PLACED, PLACEABLE},
-    source::Unsupported,
-};
+use crate::source::Unsupported;
 
 const MOST_NAMED: usize = 5;
 
@@ -60,7 +58,7 @@ impl ReleaseController {
     ) {
         let before = Before { conditions: &subject.it.status.conditions, inventory };
         let allow = subject.it.metadata.annotations.get(placeable::ALLOW);
-        let placed = crate::system_objects::placed(&self.hub, entries(status));
+        let placed = kogge_flux_core::system_objects::placed(&self.hub, entries(status));
         let found = placeable::check(&subject.key, entries(status), &placed, &before, allow);
         let found = found.filter(|_| !subject.to.is_remote());
         self.set_finding(subject, status, PLACEABLE, found);
@@ -94,7 +92,7 @@ impl ReleaseController {
         subject: &Subject,
         status: &HelmReleaseStatus,
     ) -> Result<(), Error> {
-        crate::live::write_status(&self.hub, &subject.key, json!(status)).await.map(drop)
+        kogge_flux_core::live::write_status(&self.hub, &subject.key, json!(status)).await.map(drop)
     }
 
     /// Names the releases for whose end a queued run waits. Other tenants appear only as their
@@ -122,7 +120,7 @@ impl ReleaseController {
         let mut status = release.status.clone();
         kogge_release::awaits_objects(&mut status, wait.as_deref());
         if status != release.status {
-            crate::live::write_status(&self.hub, key, json!(status)).await?;
+            kogge_flux_core::live::write_status(&self.hub, key, json!(status)).await?;
         }
         Ok(ahead.map(|_| LONG_QUEUE))
     }

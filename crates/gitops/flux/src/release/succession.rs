@@ -13,17 +13,17 @@ use kogge_api::{
     kind::HELM_RELEASE,
     reason,
 };
+use kogge_flux_core::{
+    destination::Place,
+    leaving::{is_leaving, yields},
+    parents::is_parent,
+    rules::ownership::named,
+};
 use kogge_model::{ObjectKey, locks, object};
 use kogge_release::{Obstacle, Stored, Target};
 
 use super::{Subject, children, key_of, windows::obstacle};
-use crate::{
-    destination::Place,
-    leaving::{is_leaving, yields},
-    parents::is_parent,
-    removal,
-    rules::ownership::named,
-};
+use crate::removal;
 
 /// The HelmRelease that works on a release. The claim ends with its last clone.
 pub(super) type Claim = Arc<ObjectKey>;

@@ -57,7 +57,7 @@ impl Index {
         let referrers = self.references.referrers(key);
         let mut keys = drifted(cache, change);
         keys.extend(with_new_clusters(cache, change));
-        keys.extend(crate::system_objects::affected_keys(cache, HELM_RELEASE, change));
+        keys.extend(kogge_flux_core::system_objects::affected_keys(cache, HELM_RELEASE, change));
         if tenancy::is_trust_list(key) {
             keys.extend(find(all(), "", |_| true));
         } else if key.group == source::GROUP {

@@ -1,6 +1,7 @@
 //! Holds the actions of Helm that would reach a cluster which takes no changes now.
 
 use kogge_api::{Message, reason};
+use kogge_flux_core::destination::Admitted;
 use kogge_model::{command, text::list};
 use kogge_placement::audit::fits_any;
 use kogge_release::{Action, Obstacle, Stored, Target};
@@ -8,7 +9,6 @@ use kogge_sync::gate::{self, Change, Request, Wait};
 use serde_json::json;
 
 use super::{ReleaseController, Subject, inputs::Inputs};
-use crate::destination::Admitted;
 
 const MOST_NAMED: usize = 5;
 

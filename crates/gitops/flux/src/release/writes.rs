@@ -2,12 +2,12 @@
 
 use futures::future::BoxFuture;
 use kogge_client::Error;
+use kogge_flux_core::destination::Admitted;
 use kogge_model::{ObjectKey, object};
 use kogge_release::helm::Writes;
 use serde_json::Value;
 
 use super::{Subject, holds::Renders};
-use crate::destination::Admitted;
 
 pub(super) struct Writer {
     pub subject: Subject,

@@ -1,12 +1,12 @@
 //! `status.applied`, from which other owners see whether a request has changed this one.
 
 use kogge_api::flux::{Applied, OpenRequest, RequestCause};
+use kogge_flux_core::destination::Destination;
 use kogge_owners::owner::Owner;
 use kogge_sync::{inventory::Id, removal::Content};
 use serde_json::Value;
 
 use super::fates::candidates;
-use crate::destination::Destination;
 
 /// A run that has applied all objects.
 pub(crate) struct Run<'a> {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use kogge_flux_core::{context::Context, leaving::is_leaving, rules::ownership::named};
 use kogge_owners::owner::Owner;
 
 use super::{others::neighbours, reachable, since_deletion};
-use crate::{context::Context, leaving::is_leaving, rules::ownership::named};
 
 /// The time in which one command or one commit deletes its other objects. The time of a deletion has
 /// whole seconds.

@@ -1,5 +1,6 @@
 //! Finds the objects of a deleted owner that have not ended yet.
 
+use kogge_flux_core::destination::{Destination, Place};
 use kogge_model::{ObjectKey, json::strings, object, text::list};
 use kogge_owners::{
     lineage::{kustomization_of, release_of},
@@ -7,7 +8,6 @@ use kogge_owners::{
 };
 
 use super::{dependents::SAME_COMMAND, since_deletion};
-use crate::destination::{Destination, Place};
 
 const MOST_NAMED: usize = 5;
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use kogge_api::flux::{OpenRequest, RequestCause};
+use kogge_flux_core::{destination::Destination, stages};
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
     kinds,
@@ -22,7 +23,6 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::others;
-use crate::{destination::Destination, stages};
 
 /// Call it before you read the objects and the inventories of others. An owner that this finds done has
 /// then taken what it wants.

@@ -11,6 +11,7 @@ use kogge_api::{
     kind::HELM_CHART,
     policy::VARIABLE_PREFIX,
 };
+use kogge_flux_core::{context::Context, destination::sharing::values_of, stages};
 use kogge_model::ObjectKey;
 use kogge_owners::{
     lineage::{self, MAX_DEPTH},
@@ -20,7 +21,6 @@ use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 use super::request::maker;
-use crate::{context::Context, destination::sharing::values_of, stages};
 
 const DIGITS: usize = 16;
 

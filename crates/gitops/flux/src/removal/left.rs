@@ -11,6 +11,7 @@ use kogge_engine::{
     events::Event,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{context::Shared, destination::Destination, rules::ownership::named};
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_owners::{
     kinds::KUSTOMIZATION_MANAGER,
@@ -21,8 +22,6 @@ use kogge_owners::{
 };
 use kogge_sync::{ownership::is_applied, removal::Doubt};
 use serde_json::Value;
-
-use crate::{context::Shared, destination::Destination, rules::ownership::named};
 
 /// The time between two looks at a left object. No watch shows its deletion on a cluster.
 const RECHECK: Duration = Duration::from_secs(30);

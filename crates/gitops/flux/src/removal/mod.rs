@@ -30,6 +30,7 @@ use kogge_api::{
     reason, set_condition,
 };
 use kogge_client::Error;
+use kogge_flux_core::{context::Context, leaving, parents::is_parent, rules::ownership::named};
 use kogge_model::{ObjectKey, object, text::list, well_known::APPROVE_DELETIONS};
 use kogge_owners::{lineage, owner::Owner};
 use kogge_sync::{
@@ -38,8 +39,6 @@ use kogge_sync::{
     removal::Fate,
 };
 use serde_json::{Value, json};
-
-use crate::{context::Context, leaving, parents::is_parent, rules::ownership::named};
 
 pub(crate) use self::{
     ending::ending,

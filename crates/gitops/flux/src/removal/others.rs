@@ -8,6 +8,9 @@ use kogge_api::{
     flux::OpenRequest,
     reason,
 };
+use kogge_flux_core::{
+    context::Context, leaving, parents::is_parent, programs, rules::ownership::named, stages,
+};
 use kogge_model::ObjectKey;
 use kogge_owners::{
     kinds,
@@ -22,9 +25,6 @@ use super::{
     fates::is_kogges,
     releases,
     request::{edited_at, maker},
-};
-use crate::{
-    context::Context, leaving, parents::is_parent, programs, rules::ownership::named, stages,
 };
 
 /// The other owners that write to the same place.

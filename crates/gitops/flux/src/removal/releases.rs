@@ -6,12 +6,11 @@ use kogge_api::{
     kind::{GIT_REPOSITORY, HELM_CHART},
 };
 use kogge_engine::cache::Cache;
+use kogge_flux_core::artifacts::sources::pinned;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage;
 use serde::Deserialize as _;
 use serde_json::Value;
-
-use crate::artifacts::sources::pinned;
 
 /// Whether a release is behind its spec, its parent or its chart, or is running Helm.
 pub(super) fn is_behind(cache: &Cache, stored: &Value) -> bool {

@@ -11,6 +11,9 @@ use kogge_api::{
     reason,
 };
 use kogge_client::Error;
+use kogge_flux_core::{
+    context::Context, destination::sharing::values_of, rules::ownership::named, stages, upgrade,
+};
 use kogge_model::{ObjectKey, duration, object};
 use kogge_owners::{
     lineage::{self, MAX_DEPTH, kustomization_of, release_of},
@@ -20,9 +23,6 @@ use kogge_sync::fields::entries;
 use serde_json::json;
 
 use super::releases::git_source;
-use crate::{
-    context::Context, destination::sharing::values_of, rules::ownership::named, stages, upgrade,
-};
 
 /// A stored time has whole seconds, and the hub sees a write a moment later.
 const ROUNDING: SignedDuration = SignedDuration::from_secs(2);

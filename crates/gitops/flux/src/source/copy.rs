@@ -1,9 +1,9 @@
 //! Gives a source the artifact that its twin has fetched.
 
+use kogge_flux_core::artifacts::{disk::Account, git::Git};
 use kogge_model::ObjectKey;
 
 use super::decide::Fetched;
-use crate::artifacts::{disk::Account, git::Git};
 
 /// The local copy of a source.
 pub(super) struct LocalCopy<'a> {

@@ -5,13 +5,13 @@
 
 use kogge_api::flux::Artifact;
 use kogge_engine::events::Event;
+use kogge_flux_core::artifacts::sources::SourceFiles;
 use kogge_model::{ObjectKey, object};
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::task::spawn_blocking;
 
 use super::{Fetch, GIT, GitFetch, OciFetch, Source, SourceController, URL};
-use crate::artifacts::sources::SourceFiles;
 
 const EARLIER_REVISION_LOST: &str = "EarlierRevisionLost";
 

@@ -10,6 +10,7 @@ use kogge_api::{
     },
     reason,
 };
+use kogge_flux_core::artifacts::{disk::Account, git::Git};
 use kogge_git::{
     Composition, Credentials, Reference, Remote, Repository, Revision, SignatureError, TrustedKeys,
 };
@@ -23,7 +24,6 @@ use super::{
     inputs::Inputs,
     timeout,
 };
-use crate::artifacts::{disk::Account, git::Git};
 
 const INVALID_COMMIT_SIGNATURE: &str = "InvalidCommitSignature";
 const INVALID_GIT_OBJECT: &str = "InvalidGitObject";

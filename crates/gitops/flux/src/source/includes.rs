@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use kogge_api::flux::Include;
+use kogge_flux_core::artifacts::{
+    git::Git,
+    sources::{SourceFiles, Unavailable},
+};
 
 use super::{
     GIT, GROUP,
     failure::{Failure, INCLUDE_UNAVAILABLE},
     inputs::Inputs,
-};
-use crate::artifacts::{
-    git::Git,
-    sources::{SourceFiles, Unavailable},
 };
 
 const INCLUDE_CYCLE: &str = "IncludeCycle";

@@ -8,15 +8,15 @@ use std::{
 use kogge_api::LocalReference;
 use kogge_engine::cache::Changed;
 use kogge_fetch::{Access, Proxy, SecretData};
-use kogge_model::{ObjectKey, locks, object::secret_fields};
-use serde_json::Value;
-
-use super::{GROUP, failure::Failure};
-use crate::{
+use kogge_flux_core::{
     artifacts::sources::artifact_changed,
     context::Context,
     destination::{credentials::Credentials, inputs::on_hub},
 };
+use kogge_model::{ObjectKey, locks, object::secret_fields};
+use serde_json::Value;
+
+use super::{GROUP, failure::Failure};
 
 /// For each source, the objects that its last fetch has read or missed.
 #[derive(Default)]

@@ -35,6 +35,15 @@ use kogge_engine::{
     events::Event,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::{
+    artifacts::{disk::Account, git::Git},
+    context::Shared,
+    destination::{
+        Clients,
+        credentials::{self, Credentials},
+    },
+    upgrade::why_stopped,
+};
 use kogge_model::{ObjectKey, duration, object};
 use kogge_owners::tenancy;
 use serde::{Serialize, de::DeserializeOwned};
@@ -50,20 +59,12 @@ use self::{
     oci::OciFetch,
     twins::{Twin, Twins},
 };
+
 pub(crate) use self::{
     decide::time_until_fetch,
     failure::{SOURCE_VERIFIED, VERIFICATION_ERROR},
 };
 pub use self::{standby::StandbyController, unsupported::Unsupported};
-use crate::{
-    artifacts::{disk::Account, git::Git},
-    context::Shared,
-    destination::{
-        Clients,
-        credentials::{self, Credentials},
-    },
-    upgrade::why_stopped,
-};
 
 const FAILED: &str = "Failed";
 

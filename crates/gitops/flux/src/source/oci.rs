@@ -17,6 +17,7 @@ use kogge_cosign::{Proof, Signers};
 use kogge_fetch::{
     Client, Error, Location, Login, Manifest, Options, Registry, Retry, Tls, archive,
 };
+use kogge_flux_core::artifacts::{disk::Account, git::Git};
 use kogge_git::{
     Charged, Quota as _, Range, Repository, UNPACKING, lacks_space, on_disk, version_of,
 };
@@ -31,7 +32,6 @@ use super::{
     inputs::Inputs,
     timeout,
 };
-use crate::artifacts::{disk::Account, git::Git};
 
 /// The largest layer, and the most that it may unpack to. Its files are held in memory.
 const MAX_BYTES: u64 = 100 << 20;

@@ -1,12 +1,12 @@
 //! Fetches another revision than that of a GitRepository's spec, for a plan.
 
 use kogge_api::flux::{GitObserved, GitRepository};
+use kogge_flux_core::artifacts::git::Git;
 use kogge_git::{Access, Credentials, FetchError, Reference};
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
 
 use super::{GIT, SourceController, decide::Fetched, failure::Failure, git::GitFetch};
-use crate::artifacts::git::Git;
 
 impl SourceController {
     /// Fetches a branch, a tag, a full reference or a commit. Returns its label, and the fields of

@@ -8,12 +8,12 @@ use kogge_engine::{
     cache::Changed,
     runner::{Controller, Requeue},
 };
+use kogge_flux_core::artifacts::sources::{SourceFiles, artifact_changed};
 use kogge_model::{ObjectKey, object};
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
 use super::{DIGEST, Fetch, GIT, GROUP, GitFetch, OCI, OciFetch, Source, SourceController};
-use crate::artifacts::sources::{SourceFiles, artifact_changed};
 
 const RETRY: Duration = Duration::from_mins(1);
 

@@ -15,13 +15,13 @@ use jiff::Timestamp;
 use kogge_api::{Condition, ObjectMeta, flux::Instance};
 use kogge_engine::runner::Requeue;
 use kogge_fetch::{Access, Retry};
+use kogge_flux_core::{context::Context, destination::credentials::Credentials};
 use kogge_model::{ObjectKey, locks, object, well_known::REQUESTED_AT};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::time_until_fetch;
-use crate::{context::Context, destination::credentials::Credentials};
 
 /// The error of a fetch.
 pub(crate) trait Retries: Clone + Send + 'static {

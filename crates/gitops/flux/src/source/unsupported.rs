@@ -3,11 +3,11 @@
 
 use jiff::Timestamp;
 use kogge_api::{Condition, condition, flux::Instance, reason, set_condition, upstream};
+use kogge_flux_core::destination::cloud;
 use kogge_model::object;
 use serde_json::{Value, json};
 
 use super::{EXTERNAL, GIT, INSTEAD_OF_BUCKET, OCI};
-use crate::destination::cloud;
 
 const FIELDS_IGNORED: &str = "FieldsIgnored";
 

@@ -1,12 +1,10 @@
 //! Asks the gate whether a set may be applied. On a closed cluster only a repair passes.
 
+use kogge_flux_core::destination::Admitted;
 use kogge_sync::gate::{self, Wait};
 
 use super::{Applier, Need};
-use crate::{
-    destination::Admitted,
-    kustomization::{changes::Change, item::Item, memory::LastApply},
-};
+use crate::kustomization::{changes::Change, item::Item, memory::LastApply};
 
 impl Applier<'_> {
     /// `has_new_kinds`: the set has further objects, whose kind comes with it.

@@ -18,6 +18,11 @@ use kogge_api::{
     reason,
 };
 use kogge_client::Error;
+use kogge_flux_core::{
+    context::Shared,
+    destination::{Admitted, Destination},
+    rules::ownership::named,
+};
 use kogge_git::RenderedObject;
 use kogge_model::{
     ObjectKey,
@@ -37,11 +42,6 @@ use super::{
     prune::left_git,
     resolve::refused,
     rivals::Rivals,
-};
-use crate::{
-    context::Shared,
-    destination::{Admitted, Destination},
-    rules::ownership::named,
 };
 
 pub(super) use kogge_owners::kinds::KUSTOMIZATION_MANAGER as MANAGER;

@@ -1,6 +1,7 @@
 //! Deletes an object whose change was refused, so that the next attempt creates it again.
 
 use kogge_client::{DeleteOptions, Error, Fault};
+use kogge_flux_core::{destination::Admitted, stages};
 use kogge_model::{object, secrets::without_values_of};
 use kogge_sync::{
     gate::{Deletion, approval},
@@ -10,9 +11,8 @@ use serde_json::Value;
 
 use super::{Applier, Mode, Refused};
 use crate::{
-    destination::Admitted,
     kustomization::{item::Item, resolve::refused},
-    removal, stages,
+    removal,
 };
 
 /// The name for the dry run of an object that may be created again.

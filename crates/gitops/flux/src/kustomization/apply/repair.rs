@@ -1,16 +1,12 @@
 //! The set of objects that the agent repairs for an instance.
 
 use kogge_client::Error;
+use kogge_flux_core::{destination::Admitted, leaving::is_leaving, rules::ownership::predecessors};
 use kogge_model::ObjectKey;
 use kogge_sync::applied::AppliedSet;
 
 use super::{Applier, MANAGER, Need};
-use crate::{
-    destination::Admitted,
-    kustomization::{item::Item, marks, owner},
-    leaving::is_leaving,
-    rules::ownership::predecessors,
-};
+use crate::kustomization::{item::Item, marks, owner};
 
 impl Applier<'_> {
     /// Keeps the agent from reverting the writes that follow. Returns whether it already repairs

@@ -1,12 +1,12 @@
 //! Writes one object, and records the result for drift, events and the history.
 
 use kogge_engine::cache::Object;
+use kogge_flux_core::destination::Admitted;
 use kogge_model::object;
 use serde_json::Value;
 
 use super::{Applier, Done, Mode, Refused};
 use crate::{
-    destination::Admitted,
     kustomization::{
         changes::Change,
         inventory::{self, entry},

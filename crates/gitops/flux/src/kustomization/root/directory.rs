@@ -5,15 +5,17 @@ use kogge_api::{
     flux::{Kustomization, KustomizationSpec, STRICT_SUBSTITUTE},
     reason,
 };
+use kogge_flux_core::{
+    artifacts::{git::Git, sources::SourceFiles},
+    bootstrap::{Found, Variant},
+    destination::inputs,
+};
 use kogge_git::{Decryption, Options};
 use kogge_model::object;
 use serde_json::Value;
 
 use super::search::{Search, Stop, refused};
 use crate::{
-    artifacts::{git::Git, sources::SourceFiles},
-    bootstrap::{Found, Variant},
-    destination::inputs,
     kustomization::{
         build::{self, Rendered},
         decide::Attempt,

@@ -1,4 +1,4 @@
-//! Runs a root only with the settings that Git has for it. See [`crate::bootstrap`].
+//! Runs a root only with the settings that Git has for it. See [`kogge_flux_core::bootstrap`].
 //!
 //! Reading order: this file, `search` with `directory` and `prerequisites`, `report`.
 
@@ -11,6 +11,10 @@ use std::time::Duration;
 
 use kogge_api::{condition, flux::Kustomization, kind::KUSTOMIZATION, reason};
 use kogge_client::Error;
+use kogge_flux_core::{
+    bootstrap::{self, FOUND, Settings, Taken},
+    destination::Destination,
+};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, locks};
 use serde_json::{Value, json};
@@ -21,10 +25,6 @@ use super::{
     KustomizationController, Obstacle,
     decide::{Attempt, Outcome},
     source_of,
-};
-use crate::{
-    bootstrap::{self, FOUND, Settings, Taken},
-    destination::Destination,
 };
 
 /// The time until a root looks again for the first fetch of its branch, or for its new spec.

@@ -2,6 +2,11 @@
 
 use kogge_api::flux::Kustomization;
 use kogge_client::{Apply, Error};
+use kogge_flux_core::{
+    bootstrap::Found,
+    context::Shared,
+    destination::{Destination, sharing::values_of},
+};
 use kogge_git::RenderedObject;
 use kogge_model::{
     ObjectKey,
@@ -9,14 +14,9 @@ use kogge_model::{
 };
 use serde_json::Value;
 
-use crate::{
-    bootstrap::Found,
-    context::Shared,
-    destination::{Destination, sharing::values_of},
-    kustomization::{
-        apply::{MANAGER, Refused},
-        resolve::refused,
-    },
+use crate::kustomization::{
+    apply::{MANAGER, Refused},
+    resolve::refused,
 };
 
 /// The objects of the directory that the root needs before its first run: its ServiceAccount with

@@ -1,13 +1,13 @@
 //! The condition `Bootstrap` of a root.
 
 use kogge_api::{Condition, condition, flux::Instance};
+use kogge_flux_core::bootstrap::{CONFIRMED, FOUND, Found, Settings};
 use kogge_model::{command, json::is_set};
 
 use super::{
     directory::fetch_failure,
     search::{ACCOUNT, Search},
 };
-use crate::bootstrap::{CONFIRMED, FOUND, Found, Settings};
 
 const FOLLOWS_GIT: &str = "FollowsGit";
 const NOT_CONFIRMED: &str = "NotConfirmed";

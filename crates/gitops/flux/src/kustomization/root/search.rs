@@ -6,6 +6,10 @@ use kogge_api::{
     Condition,
     flux::{Instance, InstanceStage, Kustomization},
 };
+use kogge_flux_core::{
+    bootstrap::{self, BOOTSTRAP_HELD, CONFIRMED, Found, Settings, Taken, Variant},
+    destination::sharing,
+};
 use kogge_model::{json::is_set, object, secrets::is_marked, well_known::SHARE_WITH_CLUSTERS};
 use kogge_owners::{lineage, tenancy::Identity};
 use serde::Deserialize as _;
@@ -13,8 +17,6 @@ use serde_json::Value;
 
 use super::{BOOTSTRAP_FAILED, directory::Directory, prerequisites};
 use crate::{
-    bootstrap::{self, BOOTSTRAP_HELD, CONFIRMED, Found, Settings, Taken, Variant},
-    destination::sharing,
     instances::children,
     kustomization::{
         KustomizationController, attempt, build::Rendered, decide::Attempt, source_of,

@@ -1,0 +1,141 @@
+//! The state that Flux's controllers share, and their questions to the fleet.
+
+use std::{
+    collections::BTreeMap,
+    ops::Deref,
+    sync::{Arc, Mutex},
+};
+
+use futures::future::BoxFuture;
+use kogge_api::{
+    flux::{Artifact, InstanceStage},
+    policy::Placement,
+};
+use kogge_client::Client;
+use kogge_engine::{Engine, links::Links};
+use kogge_health::FleetRules;
+use kogge_model::ObjectKey;
+use kogge_owners::{kinds, tenancy::Tenants};
+use kogge_placement::{Cluster, Policy, overrides::OverridePolicy};
+use kogge_sync::{
+    gate::{Standing, Wait},
+    live::{Sight, Watchlist},
+};
+use serde_json::Value;
+
+use crate::{clients::Clients, creations::Creations, requests::Requests, restored::Restored};
+
+/// By cluster: an object as it is there, or the reason why its status does not count yet.
+pub type Copies = Vec<(String, Result<Value, String>)>;
+
+/// A parent in the revision of one cluster's stage.
+#[derive(Clone, Default)]
+pub struct Staged {
+    /// `None` if the revision lacks the parent.
+    pub parent: Option<Value>,
+    pub stage: InstanceStage,
+    pub overrides: Vec<OverridePolicy>,
+    /// The gate's answer, if the hub has a newer version of the parent, its overrides or its sources.
+    pub wait: Option<Wait>,
+}
+
+/// The versions of parents and of their sources that a plan renders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Versions {
+    /// The versions on the hub, which all clusters get in the end.
+    Newest,
+    /// The versions that a staged rollout gives each cluster now.
+    Staged,
+}
+
+/// The policies and the clusters of a hub.
+pub trait Fleet: Send + Sync {
+    fn clusters(&self) -> Arc<Vec<Cluster>>;
+
+    /// The facts that keep changes off a cluster now.
+    fn standing(&self, cluster: &str) -> Standing;
+
+    /// The placement that a new object would get, if a policy selects it.
+    fn placement(&self, object: &Value) -> Option<Placement>;
+
+    /// The policy that makes instances of a Kustomization or a HelmRelease.
+    fn instance_policy(&self, object: &Value) -> Option<Policy>;
+
+    /// The override policies that may change an object.
+    fn overrides(&self, key: &ObjectKey) -> Vec<OverridePolicy>;
+
+    /// The version of a parent that a cluster gets, if a staged rollout selects the parent.
+    fn staged(&self, parent: &Value, cluster: &Cluster) -> Option<Staged>;
+
+    /// The artifacts of a source that staged rollouts run, or need for an undo.
+    fn staged_artifacts(&self, source: &ObjectKey) -> Vec<Artifact>;
+
+    /// A client that impersonates `user` on a cluster, or else has the rights of its agent.
+    fn client(&self, cluster: &str, user: Option<String>) -> Client;
+
+    /// The reason why requests to a cluster would fail.
+    fn outage<'a>(&'a self, cluster: &'a str) -> BoxFuture<'a, Option<String>>;
+
+    /// The same fleet after the policies among these objects are written.
+    fn with_policies(&self, objects: &[&Value]) -> Box<dyn Fleet>;
+
+    fn health_rules(&self) -> FleetRules;
+
+    /// The copies of a template. Empty if the template's own status covers all its clusters.
+    fn copies(&self, key: &ObjectKey, template: &Value) -> Copies;
+
+    /// Replaces the objects of an instance that its agent watches. `None` ends that.
+    fn watch(&self, cluster: &str, instance: &ObjectKey, list: Option<Watchlist>);
+
+    /// The agent's answer to [`Self::watch`].
+    fn sight(&self, cluster: &str, instance: &ObjectKey) -> Sight;
+
+    /// The reachable clusters that still run an object.
+    fn running_on(&self, key: &ObjectKey) -> Vec<String>;
+}
+
+/// The [`Engine`], with the state that only Flux's controllers need.
+pub struct Context {
+    engine: Engine,
+    pub tenants: Tenants,
+    pub fleet: Box<dyn Fleet>,
+    pub creations: Creations,
+    pub clients: Clients,
+    pub restored: Restored,
+    pub removals: Requests,
+    /// For each writer of instances, the objects whose existence decides on their references.
+    pub references: Mutex<Links>,
+    /// For each instance that is not healthy, the message of its last event about that.
+    pub(crate) announced: Mutex<BTreeMap<ObjectKey, String>>,
+}
+
+pub type Shared = Arc<Context>;
+
+impl Context {
+    pub fn new(engine: Engine, tenants: Tenants, fleet: Box<dyn Fleet>) -> Arc<Self> {
+        let (creations, clients, restored, references, announced) = Default::default();
+        Arc::new(Self {
+            engine,
+            tenants,
+            fleet,
+            creations,
+            clients,
+            restored,
+            removals: Requests::default(),
+            references,
+            announced,
+        })
+    }
+
+    pub fn is_left_to_clusters(&self, key: &ObjectKey) -> bool {
+        kinds::is_left_to_clusters(&self.cache, key)
+    }
+}
+
+impl Deref for Context {
+    type Target = Engine;
+
+    fn deref(&self) -> &Engine {
+        &self.engine
+    }
+}

@@ -1,0 +1,445 @@
+//! The part of instances in a staged rollout: the content of a revision, and its health.
+//!
+//! A revision holds a parent and the artifacts of its sources. Each instance gets these artifacts in
+//! an annotation, and passes them on to the instances in its result. Its `status.stage` names
+//! the revision and the artifacts of its last run, since neither changes its generation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use kogge_api::{
+    Awaited, Condition, ConditionStatus, ObjectMeta, condition,
+    flux::{Artifact, INSTANCES, Instance, InstanceStage, LiveHealth, StageRun, with_cause},
+    kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
+    reason, set_condition,
+};
+use kogge_engine::cache::{Cache, Changed, Object};
+use kogge_model::{
+    ObjectKey,
+    object::{self, items, text},
+    well_known::{
+        APPROVE_DELETIONS, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE, LAST_APPLIED, REQUESTED_AT,
+    },
+};
+use kogge_owners::{
+    kinds,
+    lineage::{has_instances, key_on},
+    owner::Owner,
+};
+use kogge_sync::gate::Change;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use crate::{
+    artifacts::{chart_commit, sources::artifact_changed},
+    bootstrap::{BOOTSTRAP_HELD, CONFIRMED},
+    context::Fleet,
+    live::{self, Verdict},
+    programs, upgrade,
+};
+
+pub use kogge_owners::lineage::{instances, top_parent};
+
+const BY_ROLLOUT: &str = "ByRollout";
+pub const KEPT_BY_UNDO: &str =
+    "its rollout has undone itself, and deletes nothing before you run kogge rollout undo";
+
+/// The annotations with which users ask for a run. An instance gets each value once.
+pub const REQUESTS: [&str; 3] =
+    [REQUESTED_AT, "reconcile.fluxcd.io/forceAt", "reconcile.fluxcd.io/resetAt"];
+
+/// The labels and annotations that only concern a parent itself.
+const OWN: [&str; 6] = [
+    KUSTOMIZATION_NAME,
+    KUSTOMIZATION_NAMESPACE,
+    LAST_APPLIED,
+    APPROVE_DELETIONS,
+    INSTANCES,
+    BOOTSTRAP_HELD,
+];
+
+/// The state of a revision on one cluster. A parent has the greatest one of its instances there.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Health {
+    Suspended,
+    Ready,
+    /// The last run has succeeded, and the live health is not known.
+    Unjudged(String),
+    Waiting(String),
+    /// The agent has yet to report the objects of this revision.
+    Unreported(String),
+    Unready(String),
+    /// Like `Unready`, but the hub cannot fetch a source, which is no fault of the revision.
+    WithoutArtifact(String),
+    Stalled(String),
+}
+
+/// Whether an object has instances, and so can be in a revision.
+pub fn is_staged_parent(object: &Value) -> bool {
+    has_instances(object) && !object::is_deleting(object)
+}
+
+/// The part of a parent that its instances get. A suspension never waits for a rollout.
+pub fn content(parent: &Value) -> Value {
+    let name = object::name(parent);
+    let namespace = object::namespace(parent);
+    let mut content = json!({"apiVersion": parent["apiVersion"], "kind": parent["kind"],
+        "metadata": {"name": name, "namespace": namespace}, "spec": parent["spec"]});
+    content["spec"].as_object_mut().map(|it| it.remove("suspend"));
+    for field in ["labels", "annotations"] {
+        let mut all = parent["metadata"][field].as_object().cloned().unwrap_or_default();
+        all.retain(|name, _| !OWN.contains(&name.as_str()) && !REQUESTS.contains(&name.as_str()));
+        all.retain(|name, _| !name.starts_with(CONFIRMED));
+        content["metadata"][field] = all.into();
+    }
+    content
+}
+
+/// The newest artifacts of the sources that the clusters of a parent share.
+///
+/// A source that is an instance itself is left out, since the rollout's own progress changes it. So
+/// is a chart with one exact version.
+pub fn sources(cache: &Cache, parent: &Value) -> BTreeMap<String, Artifact> {
+    let readers = with_results(cache, instances(cache, &ObjectKey::of(parent)));
+    let keys: BTreeSet<ObjectKey> = readers.iter().chain([parent]).flat_map(source_keys).collect();
+    let staged = |key: &ObjectKey| {
+        let source = cache.value(key)?;
+        let mut artifact = Artifact::deserialize(&source["status"]["artifact"]).ok()?;
+        let origins: Vec<_> =
+            source_keys(&source).iter().filter_map(|it| cache.value(it)).collect();
+        for origin in &origins {
+            chart_commit::record(&mut artifact, &source, &ObjectKey::of(origin));
+        }
+        let is_shared = origins.iter().chain([&source]).all(|it| Instance::of(it).is_none());
+        let is_exact = source["spec"]["version"] == artifact.revision.as_str();
+        (is_shared && !is_exact).then(|| (InstanceStage::id(key), artifact))
+    };
+    keys.iter().filter_map(staged).collect()
+}
+
+/// The artifacts of one source that results of [`sources`] need, also as the commits of their charts.
+pub fn artifacts_of<'a>(
+    source: &ObjectKey,
+    pinned: impl Iterator<Item = (&'a String, &'a Artifact)>,
+) -> Vec<Artifact> {
+    let own = InstanceStage::id(source);
+    let needed = pinned.filter_map(|(id, artifact)| match id.split_once('/')? {
+        _ if *id == own => Some(artifact.clone()),
+        ("HelmChart", _) => chart_commit::read(artifact, source),
+        _ => None,
+    });
+    let distinct: BTreeMap<_, _> =
+        needed.map(|it| ([it.revision.clone(), it.digest.clone()], it)).collect();
+    distinct.into_values().collect()
+}
+
+/// Whether a source has another artifact now than an earlier result of [`sources`].
+pub fn has_newer_artifact(cache: &Cache, pinned: &BTreeMap<String, Artifact>) -> bool {
+    let present = |id: &str| {
+        let (kind, rest) = id.split_once('/')?;
+        let (namespace, name) = rest.split_once('/')?;
+        let source = cache.value(&ObjectKey::new(
+            kinds::group_and_version(kind)?.0,
+            kind,
+            namespace,
+            name,
+        ))?;
+        Artifact::deserialize(&source["status"]["artifact"]).ok()
+    };
+    pinned.iter().any(|(id, old)| present(id).is_some_and(|it| it.revision != old.revision))
+}
+
+/// Whether a change may add a parent or a source to a revision, or an artifact to a source.
+pub fn is_input(change: &Changed) -> bool {
+    let key = &change.key;
+    if !reads_sources(key) {
+        return kinds::is_served(&key.group, &key.kind) && artifact_changed(change);
+    }
+    let links = |stored: &Object| {
+        let it = stored.value();
+        (has_instances(&it), source_keys(&it), results(&it))
+    };
+    change.object.as_ref().map(links) != change.previous.as_ref().map(links)
+}
+
+/// Rates a revision of a parent on one cluster. `None` if the cluster has no instance.
+pub fn health(
+    fleet: &dyn Fleet,
+    cache: &Cache,
+    parent: &ObjectKey,
+    cluster: &str,
+    revision: u32,
+) -> Option<Health> {
+    let root = cache.value(&key_on(cluster, parent)).filter(|it| !object::is_deleting(it))?;
+    if root["spec"]["suspend"] == true {
+        return Some(Health::Suspended);
+    }
+    let all = with_results(cache, vec![root]);
+    all.iter().map(|it| rate(fleet, cache, it, revision)).max()
+}
+
+/// Like [`health`], but a suspended instance counts if it has run a later revision. An instance that the
+/// undo keeps does not.
+pub fn health_after_undo(
+    fleet: &dyn Fleet,
+    cache: &Cache,
+    parent: &ObjectKey,
+    cluster: &str,
+    stage: &InstanceStage,
+) -> Option<Health> {
+    let root = cache.value(&key_on(cluster, parent)).filter(|it| !object::is_deleting(it))?;
+    let has_terms = |instance: &Value| {
+        InstanceStage::of(instance).is_some_and(|own| {
+            own.revision == stage.revision && own.keeps_objects == stage.keeps_objects
+        })
+    };
+    let is_suspended = |it: &Value| it["spec"]["suspend"] == true;
+    // A failed run with the earlier revision may have applied nothing.
+    let has_failed =
+        |it: &Value| last_run(it) == Some(stage.revision) && !object::is_true(it, condition::READY);
+    let is_stuck =
+        |it: &Value| is_suspended(it) && (last_run(it) > Some(stage.revision) || has_failed(it));
+    if is_suspended(&root) {
+        return Some(if is_stuck(&root) { Health::Suspended } else { Health::Ready });
+    } else if !has_terms(&root) {
+        return Some(Health::Waiting(format!(
+            "{parent} on {cluster}: it has not run this revision yet"
+        )));
+    }
+    let mut all = with_results(cache, vec![root]);
+    all.retain(|it| !stage.keeps_objects || has_terms(it));
+    let health = all.iter().map(|it| rate(fleet, cache, it, stage.revision)).max()?;
+    let mut children = all.iter().flat_map(results).filter_map(|it| cache.value(&it));
+    let is_done = matches!(health, Health::Ready | Health::Unjudged(_));
+    Some(if is_done && children.any(|it| is_stuck(&it)) { Health::Suspended } else { health })
+}
+
+/// Whether `parent` is a parent with an instance for the cluster.
+pub fn has_instance(cache: &Cache, parent: &ObjectKey, cluster: &str) -> bool {
+    reads_sources(parent) && cache.get(&key_on(cluster, parent)).is_some()
+}
+
+/// The reason why an instance deletes nothing that has left its directory or its chart.
+pub fn reason_to_keep(instance: &ObjectMeta) -> Option<&'static str> {
+    let keeps = InstanceStage::of_metadata(instance)?.keeps_objects
+        && instance.deletion_timestamp.is_none();
+    keeps.then_some(KEPT_BY_UNDO)
+}
+
+fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> Health {
+    let key = ObjectKey::of(instance);
+    let about = |why: &str| format!("{} {}/{}: {why}", key.kind, key.namespace, key.name);
+    let observed = &instance["status"]["observedGeneration"];
+    let is_current = observed.is_null() || *observed == instance["metadata"]["generation"];
+    let waits = || Health::Waiting(about("it has not run this revision yet"));
+    if !reads_sources(&key) {
+        // The readers of a source report its faults.
+        return if is_current { Health::Ready } else { waits() };
+    }
+    let Some(stage) = InstanceStage::of(instance).filter(|it| it.revision == revision) else {
+        return waits();
+    };
+    let ready = object::condition(instance, condition::READY).map(Condition::deserialize);
+    let Some(Ok(ready)) = ready else { return waits() };
+    let has_run =
+        is_current && reported(instance) == Some(run_of(&stage, &revisions(cache, instance)));
+    let live =
+        (!ARTIFACT_GENERATOR.matches(&key)).then(|| live::of_instance(fleet, cache, instance));
+    let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
+    let why = about(&with_cause(instance, &ready, cause));
+    let current = live.as_ref().filter(|it| has_run && !it.is_outdated);
+    match ready.status {
+        ConditionStatus::True if !has_run => waits(),
+        ConditionStatus::True => live.map_or(Health::Ready, |it| rate_live(&it, about)),
+        ConditionStatus::False if ready.details().awaits == Some(Awaited::Artifact) => {
+            Health::WithoutArtifact(why)
+        }
+        _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
+        ConditionStatus::False if ready.reason != reason::WAITING_FOR_WINDOW => {
+            Health::Unready(why)
+        }
+        _ if current.is_some_and(|it| it.health.is_fault()) => Health::Unready(why),
+        _ => Health::Waiting(why),
+    }
+}
+
+/// Rates an instance whose last run has succeeded, as the gate rates the objects of templates.
+fn rate_live(live: &Verdict, about: impl Fn(&str) -> String) -> Health {
+    let why = about(&live.message);
+    match live.health {
+        _ if live.is_outdated => Health::Unreported(why),
+        LiveHealth::Healthy | LiveHealth::Pending => Health::Ready,
+        LiveHealth::Unjudged | LiveHealth::NotReported => Health::Unjudged(why),
+        LiveHealth::ReportPending | LiveHealth::ClusterNotReady => Health::Unreported(why),
+        LiveHealth::Progressing => Health::Waiting(why),
+        LiveHealth::Failed => Health::Stalled(why),
+        _ => Health::Unready(why),
+    }
+}
+
+pub fn reads_sources(key: &ObjectKey) -> bool {
+    [KUSTOMIZATION, HELM_RELEASE, ARTIFACT_GENERATOR].iter().any(|it| it.matches(key))
+}
+
+/// Whether an owner has yet to apply the present artifact of its source. A source without one has nothing new.
+pub fn has_new_revision(cache: &Cache, owner: &Owner) -> bool {
+    let status = &owner.status;
+    let applied = status.applied.as_ref();
+    let known = applied.map_or(&status.last_attempted_revision, |last| &last.revision);
+    let wanted = revisions(cache, &owner.stored);
+    !wanted.is_empty() && wanted != *known
+}
+
+/// Whether an instance has run with the revision in its annotation, if it has one.
+pub fn is_handled(instance: &Value) -> bool {
+    InstanceStage::of(instance).is_none_or(|stage| {
+        reported(instance).is_some_and(|run| run == run_of(&stage, &run.sources))
+    })
+}
+
+/// The kind of change that a new version of an object is. An undo counts only for an instance that has
+/// run a later revision, and only until the earlier one is applied.
+pub fn change_of(owner: &Value) -> Change {
+    let Some(stage) = InstanceStage::of(owner).filter(|it| it.is_undo) else {
+        return Change::Version;
+    };
+    let last = last_run(owner);
+    let is_after_apply = [reason::WAITING_FOR_WINDOW, reason::HEALTH_CHECK_FAILED];
+    let has_failed = object::condition(owner, condition::READY).is_some_and(|it| {
+        it["status"] == "False" && !is_after_apply.contains(&text(it, "/reason"))
+    });
+    let has_objects = !items(owner, "/status/inventory/entries").is_empty();
+    if has_objects && (last > Some(stage.revision) || has_failed) {
+        Change::Undo
+    } else {
+        Change::Version
+    }
+}
+
+/// The revisions of the artifacts that an object gets from its sources.
+pub fn revisions(cache: &Cache, reader: &Value) -> String {
+    let InstanceStage { sources, .. } = InstanceStage::of(reader).unwrap_or_default();
+    let revision = |key: &ObjectKey| match sources.get(&InstanceStage::id(key)) {
+        Some(pinned) => pinned.revision.clone(),
+        None => text(&cache.value(key).unwrap_or_default(), "/status/artifact/revision").to_owned(),
+    };
+    source_keys(reader).iter().map(revision).collect::<Vec<_>>().join(", ")
+}
+
+/// The artifacts that an object gets, each with its source.
+pub fn artifacts(cache: &Cache, reader: &Value) -> Vec<(ObjectKey, Artifact)> {
+    let InstanceStage { sources, .. } = InstanceStage::of(reader).unwrap_or_default();
+    let with_artifact = |key: ObjectKey| {
+        let newest = || Artifact::deserialize(&cache.unmanaged(&key)?["status"]["artifact"]).ok();
+        let artifact = sources.get(&InstanceStage::id(&key)).cloned().or_else(newest)?;
+        Some((key, artifact))
+    };
+    source_keys(reader).into_iter().filter_map(with_artifact).collect()
+}
+
+/// The sources of an instance whose newest artifact it reads.
+pub fn unpinned_sources(cache: &Cache, reader: &Value) -> Vec<Value> {
+    let InstanceStage { sources, .. } = InstanceStage::of(reader).unwrap_or_default();
+    let keys =
+        source_keys(reader).into_iter().filter(|it| !sources.contains_key(&InstanceStage::id(it)));
+    keys.filter_map(|it| cache.value(&it)).collect()
+}
+
+/// Sets or removes the condition `Staged`, after a run that has read these `revisions`. Returns the new
+/// `status.stage`.
+#[must_use]
+pub fn report(
+    conditions: &mut Vec<Condition>,
+    reader: &ObjectMeta,
+    revisions: &str,
+    now: Timestamp,
+) -> Option<StageRun> {
+    let Some(stage) = InstanceStage::of_metadata(reader) else {
+        conditions.retain(|it| it.kind != condition::STAGED);
+        return None;
+    };
+    let terms = if stage.keeps_objects { " without deletions" } else { "" };
+    let message = format!("revision {} of the rollout{terms}, with {revisions}", stage.revision);
+    let staged = Condition::new(condition::STAGED, true, BY_ROLLOUT, message);
+    set_condition(conditions, staged.observed(reader.generation), now);
+    Some(run_of(&stage, revisions))
+}
+
+fn run_of(stage: &InstanceStage, revisions: &str) -> StageRun {
+    let InstanceStage { revision, keeps_objects, .. } = *stage;
+    StageRun { revision, keeps_objects, sources: revisions.to_owned() }
+}
+
+/// The revision of an instance's last run.
+fn last_run(instance: &Value) -> Option<u32> {
+    reported(instance).map(|run| run.revision)
+}
+
+fn reported(instance: &Value) -> Option<StageRun> {
+    let recorded = StageRun::deserialize(&instance["status"]["stage"]).ok();
+    recorded.or_else(|| upgrade::stage_run(instance))
+}
+
+/// These instances, and all that they have written. A suspended or held one in a result is left out.
+fn with_results(cache: &Cache, mut found: Vec<Value>) -> Vec<Value> {
+    let mut seen = BTreeSet::new();
+    let mut next = 0;
+    while let Some(instance) = found.get(next) {
+        let keys = results(instance).into_iter().filter(|it| seen.insert(it.clone()));
+        let children = keys.filter_map(|it| cache.value(&it));
+        found.extend(children.filter(|it| it["spec"]["suspend"] != true && !programs::is_held(it)));
+        next += 1;
+    }
+    found
+}
+
+fn results(instance: &Value) -> Vec<ObjectKey> {
+    if instance["kind"] == ARTIFACT_GENERATOR.name {
+        return Vec::new();
+    }
+    kogge_owners::lineage::inventory(instance)
+        .filter(|it| kinds::is_served(&it.group, &it.kind))
+        .collect()
+}
+
+fn source_keys(reader: &Value) -> Vec<ObjectKey> {
+    if let Some((namespace, name)) = text(reader, "/status/helmChart").split_once('/') {
+        return vec![HELM_CHART.key(namespace, name)];
+    }
+    let single = ["/spec/sourceRef", "/spec/chartRef"].map(|it| reader.pointer(it));
+    let key = |reference: &Value| {
+        let namespace = reference["namespace"].as_str().unwrap_or(object::namespace(reader));
+        let kind = text(reference, "/kind");
+        let name = text(reference, "/name");
+        Some(ObjectKey::new(kinds::group_and_version(kind)?.0, kind, namespace, name))
+    };
+    single.into_iter().flatten().chain(items(reader, "/spec/sources")).filter_map(key).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The instance has reported the revision `last`, and an undo gives it revision 1.
+    #[track_caller]
+    fn check(last: u32, ready: (&str, &str), objects: usize, want: Change) {
+        let annotations = json!({"kogge.dev/instance-home": "shop",
+            "kogge.dev/instance-stage": r#"{"revision": 1, "undo": true}"#});
+        let conditions = json!([{"type": "Ready", "status": ready.0, "reason": ready.1}]);
+        let instance = json!({
+            "metadata": {"name": "a.eu", "labels": {"kogge.dev/cluster": "eu"}, "annotations": annotations},
+            "status": {"stage": {"revision": last}, "conditions": conditions,
+                "inventory": {"entries": vec![json!({}); objects]}}});
+        assert_eq!(change_of(&instance), want);
+    }
+
+    #[test]
+    fn undo_passes_only_until_it_is_applied() {
+        check(2, ("True", ""), 1, Change::Undo);
+        check(1, ("False", reason::DEPENDENCY_NOT_READY), 1, Change::Undo);
+        check(1, ("True", ""), 1, Change::Version);
+        check(1, ("False", reason::HEALTH_CHECK_FAILED), 1, Change::Version);
+        check(1, ("False", reason::WAITING_FOR_WINDOW), 1, Change::Version);
+        check(1, ("False", reason::ARTIFACT_FAILED), 0, Change::Version);
+    }
+}

@@ -39,10 +39,10 @@ const WITH_IO: &[(&str, &str)] = &[
     ("charts", "cosign fetch git identity"),
     ("release", "client fetch git"),
     ("flux-core", "client content cosign engine fetch git identity owners release"),
+    ("flux-sources", "charts client cosign engine fetch flux-core git identity owners"),
     (
         "flux",
-        "apiserver charts client cosign engine fetch flux-core git identity metrics owners \
-         release",
+        "apiserver charts client engine fetch flux-core flux-sources git metrics owners release",
     ),
     ("bucket", "fetch files identity"),
     ("transfer", "bucket client"),

@@ -10,35 +10,25 @@
 //!
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
 
-mod charts;
 mod generator;
 mod instances;
 mod kustomization;
 mod notification;
-mod on_cluster;
 pub mod preview;
 mod release;
 mod removal;
-mod source;
 mod variants;
 
 use std::sync::Arc;
 
 use kogge_engine::controllers::Starter;
 
-use self::{
-    charts::{ChartController, Charts, RepositoryController},
-    release::ReleaseController,
-};
+use self::release::ReleaseController;
 pub use self::{
     generator::GeneratorController,
     instances::{ALLOW_NO_CLUSTERS, for_cluster},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
     notification::Webhooks,
-    source::{
-        API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController,
-        StandbyController, Unsupported,
-    },
     variants::is_other_branch,
 };
 pub use kogge_flux_core::stages;
@@ -47,6 +37,11 @@ pub use kogge_flux_core::{
     context::{Context, Copies, Fleet, Staged, Versions},
     live::LiveController,
     upgrade::stop_mark,
+};
+use kogge_flux_sources::charts::{ChartController, Charts, RepositoryController};
+pub use kogge_flux_sources::source::{
+    API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController, StandbyController,
+    Unsupported,
 };
 
 /// Starts all controllers. `charts` is the directory for indexes and archives of Helm charts.
@@ -64,7 +59,7 @@ pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
     start.add(instances::DepartedController(hub.clone()));
     start.add(removal::LeftController(hub.clone()));
     start.add(variants::VariantController(hub.clone()));
-    start.add(on_cluster::CopyController(hub.clone()));
+    start.add(kogge_flux_sources::on_cluster::CopyController(hub.clone()));
     start.add(KustomizationController::new(hub, git));
     webhooks
 }

@@ -12,14 +12,12 @@ use kogge_flux_core::{
     bootstrap::{VARIANT, Variant},
     context::{Context, Shared},
 };
+use kogge_flux_sources::source::{self, remove_others};
 use kogge_model::{ObjectKey, json::time, object, well_known::REQUESTED_AT};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
-use crate::{
-    instances::departed,
-    source::{self, remove_others},
-};
+use crate::instances::departed;
 
 /// The annotation with a hash of the origin's last version. A user's request or suspension of the
 /// variant stays until the origin changes.

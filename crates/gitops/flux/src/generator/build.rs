@@ -14,6 +14,7 @@ use kogge_api::{
 use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_engine::events::Event;
 use kogge_flux_core::artifacts::external::{self, GENERATOR_LABEL, URL};
+use kogge_flux_sources::source::{API_VERSION, remove_others};
 use kogge_git::{Access, FetchError, Listing, Quota as _, UNPACKING};
 use kogge_model::{ObjectKey, chain, object};
 use serde_json::{Value, json};
@@ -26,7 +27,6 @@ use super::{
     inputs::Inputs,
     outputs::{Output, expand},
 };
-use crate::source::{API_VERSION, remove_others};
 
 /// The field manager of ExternalArtifacts.
 const MANAGER: &str = "kogge-generator";

@@ -16,6 +16,7 @@ use kogge_flux_core::{
     },
     rules::ownership::named,
 };
+use kogge_flux_sources::source;
 use kogge_git::{Listing, UNPACKING};
 use kogge_model::{ObjectKey, chain};
 use serde_json::json;
@@ -25,7 +26,6 @@ use super::{
     copy::{Sources, unpack},
     failure::{Budget, Failure, SOURCE_FETCH_FAILED},
 };
-use crate::source;
 
 /// The steps for a listed file, which stays in memory during the build.
 const LISTING_STEPS: usize = 20;

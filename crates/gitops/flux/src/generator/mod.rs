@@ -35,6 +35,10 @@ use kogge_flux_core::{
     context::Shared,
     stages,
 };
+use kogge_flux_sources::{
+    charts::Charts,
+    source::{self, Unsupported},
+};
 use kogge_model::{ObjectKey, locks, object};
 use kogge_owners::{kinds, tenancy};
 use serde_json::{Value, json};
@@ -42,10 +46,6 @@ use serde_json::{Value, json};
 use self::{
     decide::{Outcome, decide},
     failure::{Failure, RECONCILIATION_FAILED},
-};
-use crate::{
-    charts::Charts,
-    source::{self, Unsupported},
 };
 
 pub struct GeneratorController {

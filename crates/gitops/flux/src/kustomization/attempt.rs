@@ -13,6 +13,7 @@ use kogge_flux_core::{
     rules::{HealthRules, ownership::inventory_of},
     upgrade,
 };
+use kogge_flux_sources::on_cluster;
 use kogge_git::RenderedObject;
 use kogge_model::ObjectKey;
 use kogge_owners::ignore::IgnoreRules;
@@ -27,10 +28,7 @@ use super::{
     inventory::grown,
     omissions, prune, spec, waiting,
 };
-use crate::{
-    on_cluster,
-    removal::{self, applied::Run},
-};
+use crate::removal::{self, applied::Run};
 
 const RECONCILIATION_FAILED: &str = "ReconciliationFailed";
 

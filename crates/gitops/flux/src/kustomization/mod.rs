@@ -61,6 +61,7 @@ use kogge_flux_core::{
     rules::placeable::{self, Before},
     system_objects,
 };
+use kogge_flux_sources::source;
 use kogge_model::{
     ObjectKey, locks,
     well_known::{self, FLUX_FINALIZER},
@@ -82,7 +83,6 @@ use self::{
 use crate::{
     instances::Parents,
     removal::{self, labels, request},
-    source,
 };
 
 pub use self::sandbox::Obstacle;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use kogge_client::{Error, Fault};
 use kogge_flux_core::{destination::Place, programs::OPERATOR_GROUP};
+use kogge_flux_sources::source::{self, INSTEAD_OF_BUCKET};
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, Resource, object, secrets::without_values_of};
 use kogge_owners::kinds;
@@ -14,7 +15,6 @@ use super::{
     apply::{Applier, Refused},
     item::{Item, place},
 };
-use crate::source::{self, INSTEAD_OF_BUCKET};
 
 impl Applier<'_> {
     /// Returns the objects with their resources, and those whose kind comes with the set.

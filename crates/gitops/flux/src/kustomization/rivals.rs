@@ -15,6 +15,7 @@ use kogge_flux_core::{
         sharers::{self, Change},
     },
 };
+use kogge_flux_sources::source;
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::release_of;
@@ -28,7 +29,6 @@ use super::{
     memory::LastApply,
     owner,
 };
-use crate::source;
 
 /// The comparisons of one attempt.
 pub(super) struct Rivals<'a> {

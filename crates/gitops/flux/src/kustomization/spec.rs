@@ -6,11 +6,10 @@ use kogge_api::{
     kind::KUSTOMIZATION,
 };
 use kogge_engine::cache::Cache;
+use kogge_flux_sources::source::Unsupported;
 use kogge_git::{BuildError, Options};
 use kogge_model::{ObjectKey, well_known::KUSTOMIZATION_NAME};
 use serde_json::{Value, json};
-
-use crate::source::Unsupported;
 
 pub(super) fn unsupported(kustomization: &Kustomization) -> Unsupported {
     Unsupported::of_running(&as_reader(kustomization))

@@ -24,6 +24,7 @@ use kogge_flux_core::{
     artifacts::{git::Git, sources::SourceFiles},
     destination::inputs,
 };
+use kogge_flux_sources::source;
 use kogge_model::{ObjectKey, locks, well_known::KUSTOMIZATION_NAME};
 use serde::Deserialize;
 use tokio::{sync::OnceCell, time::Instant};
@@ -32,7 +33,6 @@ use super::{
     dependencies, owner, source_of, spec,
     turns::{Candidate, delays},
 };
-use crate::source;
 
 /// Up to this many Kustomizations of a source all get a new revision at once.
 const FEW: usize = 32;

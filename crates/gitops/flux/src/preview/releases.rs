@@ -12,6 +12,7 @@ use kogge_flux_core::{
     destination::cloud,
     programs,
 };
+use kogge_flux_sources::source;
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_release::{
     Target,
@@ -29,7 +30,6 @@ use super::{
 use crate::{
     kustomization::Obstacle,
     release::{helm_chart, source_of},
-    source,
 };
 
 /// The fields of a HelmRelease that change its objects, beside its chart and its values.

@@ -16,6 +16,7 @@ use kogge_flux_core::{
     },
     destination::cloud,
 };
+use kogge_flux_sources::{charts::Charts, source};
 use kogge_model::{ObjectKey, chain, object};
 use kogge_owners::tenancy::Cause;
 use kogge_release::{ChartVersion, Obstacle, origin_labels};
@@ -23,7 +24,6 @@ use kogge_sync::canonical;
 use serde_json::{Value, json};
 
 use super::{ReleaseController, Stop, key_of};
-use crate::{charts::Charts, source};
 
 const CHART_MUTATE_ERROR: &str = "ChartMutateError";
 

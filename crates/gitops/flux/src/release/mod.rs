@@ -52,6 +52,7 @@ use kogge_flux_core::{
     destination::{Clients, Destination, Place, Writer},
     live, stages,
 };
+use kogge_flux_sources::charts::Charts;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
 use kogge_owners::owner::Owner;
 use kogge_release::{
@@ -67,7 +68,6 @@ use self::{
     succession::{Claim, Claims},
 };
 use crate::{
-    charts::Charts,
     instances::Parents,
     removal::{self, applied::Run, labels, request},
 };

@@ -3,10 +3,10 @@
 use kogge_api::{condition, flux::HelmReleaseStatus};
 use kogge_engine::events::Event;
 use kogge_flux_core::caveats::{self, Caveats};
+use kogge_flux_sources::on_cluster;
 use kogge_release::{Storage, Stored};
 
 use super::{ReleaseController, Subject};
-use crate::on_cluster;
 
 impl ReleaseController {
     /// A failed revision counts too, since Helm may have waited for an object without its source.

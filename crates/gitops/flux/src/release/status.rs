@@ -8,12 +8,12 @@ use kogge_api::{
 use kogge_client::Error;
 use kogge_engine::{events::Event, runner::Requeue};
 use kogge_flux_core::rules::placeable::{self, Before, NEVER_PLACED, PLACEABLE};
+use kogge_flux_sources::source::Unsupported;
 use kogge_model::{ObjectKey, locks, text::list, well_known::FLUX_FINALIZER};
 use kogge_release::Plan;
 use serde_json::json;
 
 use super::{API_VERSION, KIND, ReleaseController, Subject, hooks::HOOKS_MISSED, runs::LONG_QUEUE};
-use crate::source::Unsupported;
 
 const MOST_NAMED: usize = 5;
 

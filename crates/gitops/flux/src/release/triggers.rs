@@ -14,12 +14,12 @@ use kogge_engine::{
     cache::{Cache, Changed, Object},
     links::Links,
 };
+use kogge_flux_sources::source;
 use kogge_model::{ObjectKey, object, well_known::SHARE_WITH_CLUSTERS};
 use kogge_owners::{lineage::release_of, tenancy};
 use kogge_release::GROUP;
 
 use super::{KIND, chart, hooks::RAN_ON, inputs::dependencies, key_of};
-use crate::source;
 
 /// The label of a ConfigMap or Secret whose changes are released at once, as in Flux. Others wait
 /// for the interval, since a commit may change them together with the HelmRelease.

@@ -182,7 +182,7 @@ pub(super) fn progressing<S: Clone>(
 
 /// The time until the next fetch of any kind of source. `retry` is set if the last one has failed,
 /// and `conditions` are those from before it.
-pub(crate) fn time_until_fetch(
+pub fn time_until_fetch(
     interval: Option<&str>,
     retry: Option<Retry>,
     metadata: &ObjectMeta,

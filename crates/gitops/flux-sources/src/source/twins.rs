@@ -24,12 +24,12 @@ use tokio::time::Instant;
 use super::time_until_fetch;
 
 /// The error of a fetch.
-pub(crate) trait Retries: Clone + Send + 'static {
+pub trait Retries: Clone + Send + 'static {
     fn retry(&self) -> Retry;
 }
 
 /// One object that is about to fetch.
-pub(crate) struct Twin {
+pub struct Twin {
     /// Equal for all twins.
     id: String,
     key: ObjectKey,
@@ -60,7 +60,7 @@ pub(crate) struct Twins(Arc<Mutex<BTreeMap<String, (Slot, Instant)>>>);
 
 /// All that decides on the content of a source. `None` unless it is an instance. An include has the
 /// files of one cluster's source.
-pub(crate) fn identity(hub: &Context, source: &Value, credentials: &Credentials) -> Option<Value> {
+pub fn identity(hub: &Context, source: &Value, credentials: &Credentials) -> Option<Value> {
     Instance::of(source).filter(|_| source["spec"]["include"][0].is_null())?;
     // The message about missing credentials names the cluster.
     let digest = credentials.digest()?;
@@ -70,7 +70,7 @@ pub(crate) fn identity(hub: &Context, source: &Value, credentials: &Credentials)
 }
 
 /// Shortens the time until the next fetch by the age of a shared result.
-pub(crate) fn due(next: Requeue, age: Duration) -> Requeue {
+pub fn due(next: Requeue, age: Duration) -> Requeue {
     next.map(|it| it.saturating_sub(age))
 }
 

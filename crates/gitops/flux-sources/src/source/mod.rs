@@ -60,7 +60,7 @@ use self::{
     twins::{Twin, Twins},
 };
 
-pub(crate) use self::{
+pub use self::{
     decide::time_until_fetch,
     failure::{SOURCE_VERIFIED, VERIFICATION_ERROR},
 };
@@ -72,7 +72,7 @@ pub const GROUP: &str = "source.toolkit.fluxcd.io";
 pub const API_VERSION: &str = "source.toolkit.fluxcd.io/v1";
 
 /// The way out for the user of a Bucket.
-pub(crate) const INSTEAD_OF_BUCKET: &str = "the hub fetches no Buckets, so publish the files with \
+pub const INSTEAD_OF_BUCKET: &str = "the hub fetches no Buckets, so publish the files with \
     flux push artifact, and use an OCIRepository";
 
 const GIT: &str = "GitRepository";
@@ -291,7 +291,7 @@ impl SourceController {
 }
 
 /// Makes `patch` remove the fields of `old` that it lacks, at any depth.
-pub(crate) fn remove_others(patch: &mut Value, old: &Value) {
+pub fn remove_others(patch: &mut Value, old: &Value) {
     if let (Some(fields), Some(old)) = (patch.as_object_mut(), old.as_object()) {
         for (name, old) in old {
             remove_others(fields.entry(name).or_insert(Value::Null), old);

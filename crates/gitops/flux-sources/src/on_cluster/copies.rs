@@ -41,7 +41,7 @@ const MOST_NAMED: usize = 5;
 
 /// Returns the condition `Prerequisites` of the owner of these objects, unless they need nothing.
 /// `namespace` is that of the objects that name none. `is_repeated`: the run brings nothing new.
-pub(crate) async fn provide(
+pub async fn provide(
     to: &Destination,
     owner: &Value,
     objects: Vec<&Value>,

@@ -10,8 +10,8 @@ use super::twins::Retries;
 const COPY_FAILURE: &str = "CopyFailure";
 
 pub(super) const INCLUDE_UNAVAILABLE: &str = "IncludeUnavailable";
-pub(crate) const SOURCE_VERIFIED: &str = "SourceVerified";
-pub(crate) const VERIFICATION_ERROR: &str = "VerificationError";
+pub const SOURCE_VERIFIED: &str = "SourceVerified";
+pub const VERIFICATION_ERROR: &str = "VerificationError";
 
 pub(super) const INVALID_MODE: &str = "InvalidVerificationMode";
 const TOO_LARGE: &str = "TooLarge";

@@ -44,14 +44,14 @@ use crate::source::{
     twins::{self, Twins},
 };
 
-pub(crate) use self::{chart::ChartController, repository::RepositoryController};
+pub use self::{chart::ChartController, repository::RepositoryController};
 
 const REPOSITORY: &str = "HelmRepository";
 const CHART: &str = "HelmChart";
 
 /// The state that both controllers and the HelmReleases share.
 #[derive(Clone)]
-pub(crate) struct Charts {
+pub struct Charts {
     hub: Shared,
     git: Git,
     storage: Storage,

@@ -34,7 +34,7 @@ const NEXT_SWEEP: Duration = Duration::from_mins(2);
 /// A copy stays at least this long.
 const NEW: Duration = Duration::from_mins(5);
 
-pub(crate) struct CopyController(pub Shared);
+pub struct CopyController(pub Shared);
 
 impl Controller for CopyController {
     const NAME: &'static str = "source-copies";

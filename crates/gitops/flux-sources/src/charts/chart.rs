@@ -65,7 +65,7 @@ struct Secrets {
     repository: Option<Result<(StoredRepository, Credentials), Failure>>,
 }
 
-pub(crate) struct ChartController(pub Charts);
+pub struct ChartController(pub Charts);
 
 impl Controller for ChartController {
     const NAME: &'static str = "helmchart";

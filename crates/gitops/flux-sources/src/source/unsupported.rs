@@ -22,7 +22,7 @@ pub struct Unsupported {
     /// `applied`, `built`, `fetched` or `released`
     done: &'static str,
     /// Ignoring these would give another result than the user requested, so nothing is done.
-    pub(crate) blocking: Vec<String>,
+    pub blocking: Vec<String>,
     /// The fields without an effect. All other fields apply.
     ignored: Vec<String>,
     /// Whether an object that is no instance names a ServiceAccount for a cloud.
@@ -69,7 +69,7 @@ impl Unsupported {
     }
 
     /// For an object that fetches or applies, and is no parent.
-    pub(crate) fn of_running(object: &Value) -> Self {
+    pub fn of_running(object: &Value) -> Self {
         let kind = object::text(object, "/kind");
         let spec = &object["spec"];
         let mut found = Self::of(kind, spec);
@@ -100,7 +100,7 @@ impl Unsupported {
     }
 
     /// Returns the reason why nothing is done, if a field blocks it.
-    pub(crate) fn refusal(&self) -> Option<String> {
+    pub fn refusal(&self) -> Option<String> {
         let (verb, them) =
             if self.blocking.len() == 1 { ("is", "it is") } else { ("are", "they are") };
         let fields = self.blocking.join(", ");
@@ -128,7 +128,7 @@ impl Unsupported {
     }
 
     /// Sets the condition, or removes it if no such field is set.
-    pub(crate) fn report(&self, conditions: &mut Vec<Condition>, generation: i64, now: Timestamp) {
+    pub fn report(&self, conditions: &mut Vec<Condition>, generation: i64, now: Timestamp) {
         let messages = self.messages();
         if messages.is_empty() {
             conditions.retain(|it| it.kind != condition::UNSUPPORTED);

@@ -10,14 +10,14 @@ mod sweep;
 use kogge_model::{object, well_known::REQUESTED_AT};
 use serde_json::Value;
 
-pub(crate) use self::{copies::provide, sweep::CopyController};
+pub use self::{copies::provide, sweep::CopyController};
 
 /// Older releases neither installed these controllers nor copied sources. Either could start a push to
 /// Git or a run of Terraform.
-pub(crate) const AWAITS_CHANGE: &str = "an upgrade of kogge starts nothing by itself; commit a change, or run flux reconcile for the owner";
+pub const AWAITS_CHANGE: &str = "an upgrade of kogge starts nothing by itself; commit a change, or run flux reconcile for the owner";
 
 /// Whether an owner has handled its spec, and the last request for a run.
-pub(crate) fn is_unasked(owner: &Value) -> bool {
+pub fn is_unasked(owner: &Value) -> bool {
     let status = &owner["status"];
     status["observedGeneration"] == owner["metadata"]["generation"]
         && object::annotation(owner, REQUESTED_AT)

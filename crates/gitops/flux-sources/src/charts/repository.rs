@@ -33,7 +33,7 @@ const SUCCEEDED: &str = "Succeeded";
 
 pub(super) type StoredRepository = Stored<HelmRepositorySpec>;
 
-pub(crate) struct RepositoryController(pub Charts);
+pub struct RepositoryController(pub Charts);
 
 impl Controller for RepositoryController {
     const NAME: &'static str = "helmrepository";

@@ -16,7 +16,6 @@ mod kustomization;
 mod notification;
 pub mod preview;
 mod release;
-mod removal;
 mod variants;
 
 use std::sync::Arc;
@@ -57,7 +56,7 @@ pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
     queue.get_or_init(|| start.add(releases));
     start.add(SourceController::new(hub.clone(), git.clone()));
     start.add(instances::DepartedController(hub.clone()));
-    start.add(removal::LeftController(hub.clone()));
+    start.add(kogge_flux_removal::LeftController(hub.clone()));
     start.add(variants::VariantController(hub.clone()));
     start.add(kogge_flux_sources::on_cluster::CopyController(hub.clone()));
     start.add(KustomizationController::new(hub, git));

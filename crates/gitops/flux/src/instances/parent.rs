@@ -23,6 +23,7 @@ use kogge_flux_core::{
     parents::{has_results, is_asked},
     stages,
 };
+use kogge_flux_removal::request;
 use kogge_model::{
     ObjectKey, locks, object,
     well_known::{APPROVE_DELETIONS, FLUX_FINALIZER},
@@ -46,7 +47,6 @@ use super::{
     status,
     triggers::{self, Targets},
 };
-use crate::removal::request;
 
 /// The time for the policies that `kubectl apply` sends after an object.
 const SETTLE: Duration = Duration::from_millis(500);

@@ -13,6 +13,7 @@ use kogge_flux_core::{
     rules::{HealthRules, ownership::inventory_of},
     upgrade,
 };
+use kogge_flux_removal::{self as removal, applied::Run};
 use kogge_flux_sources::on_cluster;
 use kogge_git::RenderedObject;
 use kogge_model::ObjectKey;
@@ -28,7 +29,6 @@ use super::{
     inventory::grown,
     omissions, prune, spec, waiting,
 };
-use crate::removal::{self, applied::Run};
 
 const RECONCILIATION_FAILED: &str = "ReconciliationFailed";
 

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use kogge_flux_removal::name_is_taken;
+
 use super::{
     apply::{Applier, Refused},
     item::Item,
     resolve::refused,
 };
-use crate::removal::name_is_taken;
 
 impl Applier<'_> {
     pub(super) async fn prepare_children(&self, items: &[Item]) -> Result<(), Refused> {

@@ -16,6 +16,7 @@ use kogge_flux_core::{
     rules::placeable::{NEVER_PLACED, PLACEABLE},
     stages,
 };
+use kogge_flux_removal as removal;
 use kogge_model::{duration, well_known::REQUESTED_AT};
 use kogge_owners::tenancy;
 
@@ -23,7 +24,6 @@ use super::{
     history::{self, Details},
     spec::unsupported,
 };
-use crate::removal;
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest wait after a failure, unless `retryInterval` is set.

@@ -12,6 +12,7 @@ use kogge_flux_core::{
     destination::{Clients, Destination, Place},
     rules::ownership::named,
 };
+use kogge_flux_removal as removal;
 use kogge_model::{ObjectKey, duration, object, well_known::FLUX_FINALIZER};
 use kogge_owners::{owner::Owner, tenancy::Identity};
 use kogge_sync::gate::{self, Wait};
@@ -25,7 +26,6 @@ use super::{
     prune::{Pruned, Step, deletes_objects},
     pruning::Decided,
 };
-use crate::removal;
 
 const TERMINATION_TIMEOUT: &str = "TerminationTimeout";
 

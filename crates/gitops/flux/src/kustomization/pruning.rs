@@ -14,6 +14,7 @@ use kogge_flux_core::{
     destination::{Admitted, Destination, Place},
     rules::ownership::named,
 };
+use kogge_flux_removal::{self as removal, request};
 use kogge_model::{
     ObjectKey, object,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
@@ -34,7 +35,6 @@ use super::{
     inventory, marks, owner,
     prune::{self, Pruned, Step, left_git},
 };
-use crate::removal::{self, request};
 
 const HANDED_OVER: &str = "HandedOver";
 const PRUNE_WAITS: &str = "PruneWaits";

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_flux_core::context::Context;
+use kogge_flux_removal as removal;
 use kogge_model::ObjectKey;
 use kogge_owners::{kinds, lineage::key_on, owner::Owner};
 use kogge_sync::{
@@ -12,7 +13,6 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::{Objects, side::Expanded};
-use crate::removal;
 
 /// Returns the fate of each object. The CRDs of the hub and of `all` tell which kinds are stateless.
 pub(super) fn fates(

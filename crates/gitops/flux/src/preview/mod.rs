@@ -101,7 +101,7 @@ pub fn chart_repositories(hub: &Context) -> Vec<(ObjectKey, ObjectKey)> {
     let with_repository = |release: &HelmRelease| {
         let chart = hub.cache.value(&source_of(release).filter(|it| HELM_CHART.matches(it))?)?;
         let ObjectMeta { namespace, name, .. } = &release.metadata;
-        Some((HELM_RELEASE.key(namespace, name), crate::removal::releases::git_source(&chart)?))
+        Some((HELM_RELEASE.key(namespace, name), kogge_flux_removal::releases::git_source(&chart)?))
     };
     hub.cache.read_all(HELM_RELEASE).iter().filter_map(with_repository).collect()
 }

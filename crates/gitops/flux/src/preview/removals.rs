@@ -10,6 +10,7 @@ use kogge_flux_core::{
     context::{Shared, Versions},
     destination::Destination,
 };
+use kogge_flux_removal::keeps_objects;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
     lineage::{inventory, key_on, parent_of},
@@ -23,7 +24,6 @@ use super::{Difference, Origin, Preview, releases::with_defaults, side::Side};
 use crate::{
     instances::Parents,
     kustomization::{Obstacle, deletes_objects, is_prunable},
-    removal::keeps_objects,
 };
 
 /// The deletions on one cluster.

@@ -8,6 +8,7 @@ use kogge_flux_core::{
     destination::{Admitted, Destination},
     rules::{HealthRules, Observed},
 };
+use kogge_flux_removal::request;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_release::{
     Action, Carried, Finished, Obstacle, Plan, Storage, Stored, crds,
@@ -29,7 +30,6 @@ use super::{
     windows::{admit, change_of},
     writes::Writer,
 };
-use crate::removal::request;
 
 const HELM_MISSING: &str = "HelmMissing";
 

@@ -13,6 +13,7 @@ use kogge_api::{
 };
 use kogge_client::{Apply, Error};
 use kogge_flux_core::leaving::yields;
+use kogge_flux_removal::{record_return, request};
 use kogge_model::{
     ObjectKey, Resource, object,
     secrets::without_values_of,
@@ -30,10 +31,7 @@ use super::{
     objects::{APPLY, entry},
     status::entries,
 };
-use crate::{
-    instances::{children::make_instances, departed},
-    removal::{record_return, request},
-};
+use crate::instances::{children::make_instances, departed};
 
 /// The instances for these objects, if the release may write them.
 pub(super) async fn prepare(
@@ -65,7 +63,7 @@ pub(super) async fn prepare(
         };
         if to.is_foreign(&key) {
             to.hub.removals.await_name(me, Some(key.clone()));
-            let why = crate::removal::name_is_taken(&key);
+            let why = kogge_flux_removal::name_is_taken(&key);
             return Err(format!("{why}; remove it there or from the chart"));
         }
         if to.value(&key).is_some_and(has_other_writer) {

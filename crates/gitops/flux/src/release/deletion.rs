@@ -3,11 +3,11 @@
 use kogge_api::{flux::HelmRelease, reason};
 use kogge_engine::{events::Event, runner::Requeue};
 use kogge_flux_core::destination::Place;
+use kogge_flux_removal as removal;
 use kogge_model::well_known::APPROVE_DELETIONS;
 use kogge_release::{Action, Carried, Storage};
 
 use super::{ReleaseController, Stop, Subject, children, leftovers, succession, windows};
-use crate::removal;
 
 impl ReleaseController {
     pub(super) async fn finish(&self, subject: &mut Subject) -> Result<Requeue, Stop> {

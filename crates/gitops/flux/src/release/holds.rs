@@ -16,6 +16,7 @@ use kogge_flux_core::{
     destination::{Admitted, Place},
     programs, stages,
 };
+use kogge_flux_removal as removal;
 use kogge_flux_sources::on_cluster;
 use kogge_model::{ObjectKey, locks, well_known::APPROVE_DELETIONS};
 use kogge_owners::owner::is_owner;
@@ -28,7 +29,6 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use super::{Subject, children, keeper, rivals, windows};
-use crate::removal;
 
 /// The findings of the renders since the start of the hub, by HelmRelease.
 #[derive(Clone, Default)]

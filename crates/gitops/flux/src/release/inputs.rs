@@ -8,6 +8,7 @@ use kogge_api::{
 };
 use kogge_cel::Expression;
 use kogge_flux_core::{destination, programs, rules::HealthRules, upgrade::why_stopped};
+use kogge_flux_removal::releases::{is_passed_on, repository_of};
 use kogge_flux_sources::source::Unsupported;
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_owners::{
@@ -25,7 +26,6 @@ use super::{
     chart::{Origin, source_of},
     key_of,
 };
-use crate::removal::releases::{is_passed_on, repository_of};
 
 const VALUES_ERROR: &str = "ValuesError";
 

@@ -7,6 +7,7 @@ use kogge_api::{condition::whole_seconds, reason};
 use kogge_client::Error;
 use kogge_engine::events::Event;
 use kogge_flux_core::rules::ownership::named;
+use kogge_flux_removal::{self as removal, request};
 use kogge_model::{
     ObjectKey, object,
     well_known::{HELM_HOOK, HELM_REVISION_PREFIX},
@@ -21,7 +22,6 @@ use serde_json::Value;
 use tokio::sync::OnceCell;
 
 use super::{Subject, holds::Renders, objects::entry, rivals};
-use crate::removal::{self, request};
 
 pub(super) type Fates = BTreeMap<ObjectKey, Fate>;
 

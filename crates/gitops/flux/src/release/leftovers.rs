@@ -14,6 +14,7 @@ use kogge_api::{
 use kogge_client::{DeleteOptions, Error};
 use kogge_engine::events::Event;
 use kogge_flux_core::{destination::Admitted, stages};
+use kogge_flux_removal::{self as removal, request};
 use kogge_model::{ObjectKey, object};
 use kogge_owners::lineage::release_of;
 use kogge_release::{Action, Obstacle};
@@ -25,7 +26,6 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::{Subject, keeper, status::entries, windows::obstacle};
-use crate::removal::{self, request};
 
 fn listed(status: &HelmReleaseStatus) -> &[InventoryEntry] {
     status.leftovers.as_ref().map_or(&[], |it| &it.entries)

@@ -19,11 +19,11 @@ use kogge_flux_core::{
     parents::is_parent,
     rules::ownership::named,
 };
+use kogge_flux_removal as removal;
 use kogge_model::{ObjectKey, locks, object};
 use kogge_release::{Obstacle, Stored, Target};
 
 use super::{Subject, children, key_of, windows::obstacle};
-use crate::removal;
 
 /// The HelmRelease that works on a release. The claim ends with its last clone.
 pub(super) type Claim = Arc<ObjectKey>;

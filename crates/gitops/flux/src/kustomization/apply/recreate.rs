@@ -2,6 +2,7 @@
 
 use kogge_client::{DeleteOptions, Error, Fault};
 use kogge_flux_core::{destination::Admitted, stages};
+use kogge_flux_removal as removal;
 use kogge_model::{object, secrets::without_values_of};
 use kogge_sync::{
     gate::{Deletion, approval},
@@ -10,10 +11,7 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::{Applier, Mode, Refused};
-use crate::{
-    kustomization::{item::Item, resolve::refused},
-    removal,
-};
+use crate::kustomization::{item::Item, resolve::refused};
 
 /// The name for the dry run of an object that may be created again.
 const TRIAL: &str = "kogge-dry-run";

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_flux_core::destination::Admitted;
+use kogge_flux_removal::reachable;
 use kogge_model::ObjectKey;
 use kogge_owners::owner::Owner;
 use kogge_sync::order;
 
 use super::{Applier, Done, Need, Refused};
-use crate::{kustomization::item::Item, removal::reachable};
+use crate::kustomization::item::Item;
 
 impl Applier<'_> {
     /// Dry-runs the changed objects. Returns the changed definitions whose present schema has refused

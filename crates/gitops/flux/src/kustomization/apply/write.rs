@@ -2,20 +2,18 @@
 
 use kogge_engine::cache::Object;
 use kogge_flux_core::destination::Admitted;
+use kogge_flux_removal::record_return;
 use kogge_model::object;
 use serde_json::Value;
 
 use super::{Applier, Done, Mode, Refused};
-use crate::{
-    kustomization::{
-        changes::Change,
-        inventory::{self, entry},
-        item::Item,
-        marks,
-        memory::{LastApply, drift},
-        resolve::refused,
-    },
-    removal::record_return,
+use crate::kustomization::{
+    changes::Change,
+    inventory::{self, entry},
+    item::Item,
+    marks,
+    memory::{LastApply, drift},
+    resolve::refused,
 };
 
 const DRIFT_HEALED: &str = "DriftHealed";

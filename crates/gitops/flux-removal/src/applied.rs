@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::fates::candidates;
 
 /// A run that has applied all objects.
-pub(crate) struct Run<'a> {
+pub struct Run<'a> {
     pub owner: &'a Owner,
     pub request: &'a OpenRequest,
     pub revision: String,

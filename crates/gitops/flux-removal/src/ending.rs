@@ -15,7 +15,7 @@ const MOST_NAMED: usize = 5;
 ///
 /// An instance waits for all of them. An owner for the fleet goes at once, as in Flux, unless one of
 /// its dependencies waits for it.
-pub(crate) fn ending(to: &Destination, owner: &Owner, keys: &[ObjectKey]) -> Option<String> {
+pub fn ending(to: &Destination, owner: &Owner, keys: &[ObjectKey]) -> Option<String> {
     match to.place {
         Place::Cluster(_) => keys.iter().find_map(|it| with_finalizer(to, owner, it)),
         Place::Hub if is_awaited(to, owner) => keys.iter().find_map(|it| on_clusters(to, it)),

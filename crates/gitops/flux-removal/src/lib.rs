@@ -6,16 +6,16 @@
 //! and `applied` (the record that other removals read). A deleted owner then waits for its `dependents`,
 //! for the users of its names in `dns`, and last for the `ending` of its objects.
 
-pub(crate) mod applied;
+pub mod applied;
 mod dependents;
 mod dns;
 mod ending;
 mod fates;
-pub(crate) mod labels;
+pub mod labels;
 mod left;
 mod others;
-pub(crate) mod releases;
-pub(crate) mod request;
+pub mod releases;
+pub mod request;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -40,7 +40,7 @@ use kogge_sync::{
 };
 use serde_json::{Value, json};
 
-pub(crate) use self::{
+pub use self::{
     ending::ending,
     fates::{adds_workloads, candidate, fates, is_kogges, observe, why_kept},
     left::{LeftController, leave},
@@ -52,7 +52,7 @@ const RETURNS: &str = "returns";
 const MOST_NAMED: usize = 5;
 
 /// Whether a deleted Kustomization or HelmRelease leaves its objects running.
-pub(crate) fn keeps_objects(hub: &Context, owner: &Owner) -> bool {
+pub fn keeps_objects(hub: &Context, owner: &Owner) -> bool {
     let parent = lineage::parent_of(&owner.stored).and_then(|key| Owner::find(&hub.cache, &key));
     let parent = parent.filter(|parent| !parent.is_deleting());
     let created = owner.metadata.creation_timestamp;
@@ -84,13 +84,13 @@ fn is_name_awaited(hub: &Context, owner: &Owner) -> bool {
 }
 
 /// The part of a writer's failure that names a child which it cannot write.
-pub(crate) fn name_is_taken(child: &ObjectKey) -> String {
+pub fn name_is_taken(child: &ObjectKey) -> String {
     format!("a user or a policy has made {child} on the hub")
 }
 
 /// Call it for an object that has come back into a directory or a chart. If it is an owner whose
 /// removal has not ended, that leaves its objects to the one that is created next.
-pub(crate) async fn record_return(hub: &Context, live: &Value) -> Result<(), Error> {
+pub async fn record_return(hub: &Context, live: &Value) -> Result<(), Error> {
     let key = ObjectKey::of(live);
     let kind = [KUSTOMIZATION, HELM_RELEASE].into_iter().find(|kind| kind.matches(&key));
     let Some(kind) = kind.filter(|_| object::is_deleting(live)) else { return Ok(()) };
@@ -102,7 +102,7 @@ pub(crate) async fn record_return(hub: &Context, live: &Value) -> Result<(), Err
 }
 
 /// Returns the wait of a deleted owner before it removes anything. `fates` are those of its objects.
-pub(crate) fn check<'a>(
+pub fn check<'a>(
     hub: &Context,
     owner: &Owner,
     mut fates: impl Iterator<Item = &'a Fate>,
@@ -128,11 +128,7 @@ pub(crate) fn check<'a>(
 }
 
 /// The condition of an owner whose former objects wait until `other` has run.
-pub(crate) fn prune_wait(
-    owner: &ObjectKey,
-    other: &ObjectKey,
-    waiting: &[InventoryEntry],
-) -> Condition {
+pub fn prune_wait(owner: &ObjectKey, other: &ObjectKey, waiting: &[InventoryEntry]) -> Condition {
     let cause = format!(
         "objects that are no longer rendered stay until {} has run, since they may have moved there: {}",
         named(other),
@@ -144,7 +140,7 @@ pub(crate) fn prune_wait(
 }
 
 /// Sets or removes the result of [`prune_wait`].
-pub(crate) fn report_prune(
+pub fn report_prune(
     conditions: &mut Vec<Condition>,
     wait: Option<Condition>,
     generation: i64,
@@ -157,19 +153,19 @@ pub(crate) fn report_prune(
 }
 
 /// Whether a user has ended the wait of a prune. An approval from before the wait does not count.
-pub(crate) fn is_prune_approved(owner: &ObjectMeta, conditions: &[Condition]) -> bool {
+pub fn is_prune_approved(owner: &ObjectMeta, conditions: &[Condition]) -> bool {
     owner.annotations.get(APPROVE_DELETIONS).is_some_and(|value| value == "true")
         && find_condition(conditions, condition::PRUNED)
             .is_some_and(|pruned| pruned.reason == reason::REMOVAL_WAITS)
 }
 
 /// A wait that an approval ends. `why` completes "the removal waits".
-pub(crate) fn wait(owner: &ObjectKey, why: &str) -> Wait {
+pub fn wait(owner: &ObjectKey, why: &str) -> Wait {
     Wait::Removal { owner: Box::new(owner.clone()), until: why.to_owned() }
 }
 
 /// The time until a waiting removal is checked again. Most waits end within seconds.
-pub(crate) fn pause(hub: &Context, owner: &Owner) -> Duration {
+pub fn pause(hub: &Context, owner: &Owner) -> Duration {
     let waited = since_deletion(hub, owner).max(hub.removals.waited(&owner.key));
     (waited / 8).clamp(Duration::from_secs(1), Duration::from_secs(10))
 }
@@ -182,7 +178,7 @@ fn since_deletion(hub: &Context, owner: &Owner) -> Duration {
 }
 
 /// The direct and the indirect dependencies of an object. `edges` has the direct ones of each.
-pub(crate) fn reachable<'a>(
+pub fn reachable<'a>(
     start: &ObjectKey,
     edges: &'a BTreeMap<ObjectKey, BTreeSet<ObjectKey>>,
 ) -> BTreeSet<&'a ObjectKey> {

@@ -29,7 +29,7 @@ const RECHECK: Duration = Duration::from_secs(30);
 const INVENTORY_LAG: SignedDuration = SignedDuration::from_mins(1);
 
 /// Reports that the destination's owner gives up a live object without deleting it.
-pub(crate) async fn leave(
+pub async fn leave(
     to: &Destination,
     owner: &Value,
     live: &Value,
@@ -62,7 +62,7 @@ pub(crate) async fn leave(
     Ok(())
 }
 
-pub(crate) struct LeftController(pub Shared);
+pub struct LeftController(pub Shared);
 
 impl LeftController {
     fn has_owner(&self, left: &Left, recorded: Timestamp) -> bool {

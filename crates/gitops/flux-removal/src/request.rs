@@ -28,7 +28,7 @@ use super::releases::git_source;
 const ROUNDING: SignedDuration = SignedDuration::from_secs(2);
 
 /// The request of the owner's present run.
-pub(crate) fn of(hub: &Context, owner: &Owner) -> OpenRequest {
+pub fn of(hub: &Context, owner: &Owner) -> OpenRequest {
     let stored = owner.status.open_request.clone();
     if owner.is_deleting() {
         return stored.filter(|it| it.is_deletion).unwrap_or_else(|| of_deletion(hub, owner));
@@ -46,7 +46,7 @@ pub(crate) fn of(hub: &Context, owner: &Owner) -> OpenRequest {
 }
 
 /// The request to store after a run that has ended early. `None` if the owner has nothing new to apply.
-pub(crate) fn if_open(hub: &Context, owner: &Owner) -> Option<OpenRequest> {
+pub fn if_open(hub: &Context, owner: &Owner) -> Option<OpenRequest> {
     let is_open = owner.status.open_request.is_some()
         || owner.is_deleting()
         || owner.status.applied.is_some()
@@ -55,7 +55,7 @@ pub(crate) fn if_open(hub: &Context, owner: &Owner) -> Option<OpenRequest> {
 }
 
 /// Stores the facts that the owner's next report would destroy. Returns whether it has written.
-pub(crate) async fn store_first(hub: &Context, owner: &Owner) -> Result<bool, Error> {
+pub async fn store_first(hub: &Context, owner: &Owner) -> Result<bool, Error> {
     let stored = owner.status.open_request.as_ref();
     let request = if owner.is_deleting() {
         stored.is_none_or(|it| !it.is_deletion).then(|| of_deletion(hub, owner))
@@ -75,12 +75,7 @@ pub(crate) async fn store_first(hub: &Context, owner: &Owner) -> Result<bool, Er
 }
 
 /// Call it before `deleter` deletes an object of the hub. If that is an owner, it joins the request.
-pub(crate) fn pass_on(
-    hub: &Context,
-    deleter: &ObjectKey,
-    request: &OpenRequest,
-    deleted: &ObjectKey,
-) {
+pub fn pass_on(hub: &Context, deleter: &ObjectKey, request: &OpenRequest, deleted: &ObjectKey) {
     if is_owner(deleted) {
         let writers = request.writers.iter().cloned().chain([named(deleter)]).collect();
         // Labels delete a nested owner only after an approval, which counts as a person's removal.
@@ -186,7 +181,7 @@ fn time_of_writer(
 }
 
 /// The request for which a parent is deleted. It stores none, since it goes at once.
-pub(crate) fn of_parent(hub: &Context, parent: &Owner) -> OpenRequest {
+pub fn of_parent(hub: &Context, parent: &Owner) -> OpenRequest {
     of_deletion(hub, parent)
 }
 

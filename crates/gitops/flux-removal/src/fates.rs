@@ -26,7 +26,7 @@ use super::others;
 
 /// Call it before you read the objects and the inventories of others. An owner that this finds done has
 /// then taken what it wants.
-pub(crate) fn observe(to: &Destination, owner: &Owner, request: &OpenRequest) -> Removal {
+pub fn observe(to: &Destination, owner: &Owner, request: &OpenRequest) -> Removal {
     let cause = match request.cause {
         _ if owner.is_deleting() && owner.is_approved() => Cause::Approval,
         _ if stages::reason_to_keep(&owner.metadata).is_some() => Cause::AutomaticUndo,
@@ -48,7 +48,7 @@ pub(crate) fn observe(to: &Destination, owner: &Owner, request: &OpenRequest) ->
 }
 
 /// Returns the fate of each live object. `amend` adds what only the caller knows about it.
-pub(crate) async fn fates(
+pub async fn fates(
     to: &Destination,
     removal: &Removal,
     live: &[Value],
@@ -100,7 +100,7 @@ pub(super) async fn candidates(to: &Destination, objects: &[Value]) -> Vec<Candi
 }
 
 /// `is_on_hub`: the hub stores the object, and runs it if it is of Flux's kinds.
-pub(crate) fn candidate(is_on_hub: bool, object: &Value) -> Candidate {
+pub fn candidate(is_on_hub: bool, object: &Value) -> Candidate {
     let mut candidate = Candidate::of(object);
     if is_on_hub && is_owner(&candidate.key) {
         candidate.content = Content::Owner;
@@ -111,7 +111,7 @@ pub(crate) fn candidate(is_on_hub: bool, object: &Value) -> Candidate {
 }
 
 /// Whether this is a kind that the hub adds to those of Kubernetes, such as a policy or a source.
-pub(crate) fn is_kogges(key: &ObjectKey) -> bool {
+pub fn is_kogges(key: &ObjectKey) -> bool {
     static KINDS: LazyLock<BTreeSet<(&str, &str)>> =
         LazyLock::new(|| kogge_api::rows().iter().map(|row| (row.group, row.kind)).collect());
     kinds::is_served(&key.group, &key.kind) || KINDS.contains(&(&*key.group, &*key.kind))
@@ -119,12 +119,12 @@ pub(crate) fn is_kogges(key: &ObjectKey) -> bool {
 
 /// Whether a change adds a workload. That may need the volume or the port of an old one, and so would
 /// never get ready while the old one waits.
-pub(crate) fn adds_workloads<'a>(mut added: impl Iterator<Item = &'a ObjectKey>) -> bool {
+pub fn adds_workloads<'a>(mut added: impl Iterator<Item = &'a ObjectKey>) -> bool {
     added.any(|key| key.group == "apps")
 }
 
 /// The message about an object that stays with its owner.
-pub(crate) fn why_kept(key: &ObjectKey, keeper: &Keeper) -> String {
+pub fn why_kept(key: &ObjectKey, keeper: &Keeper) -> String {
     match keeper {
         Keeper::Content(content) if key.is_namespace() => {
             format!("namespace {} is kept because it contains {content}", key.name)

@@ -25,7 +25,7 @@ use super::request::maker;
 const DIGITS: usize = 16;
 
 /// The record for an instance's status at the start of a run. `None` for other objects.
-pub(crate) fn observe(hub: &Context, owner: &Owner) -> Option<ClusterLabels> {
+pub fn observe(hub: &Context, owner: &Owner) -> Option<ClusterLabels> {
     let name = owner.instance()?.cluster;
     let before = owner.status.cluster_labels.as_ref();
     let clusters = hub.fleet.clusters();
@@ -42,7 +42,7 @@ pub(crate) fn observe(hub: &Context, owner: &Owner) -> Option<ClusterLabels> {
 }
 
 /// The record after a run. A change of the objects was the effect of the labels, if they had any.
-pub(crate) fn after_run(before: &Owner, applied: Option<&Applied>) -> Option<ClusterLabels> {
+pub fn after_run(before: &Owner, applied: Option<&Applied>) -> Option<ClusterLabels> {
     let mut labels = before.status.cluster_labels.clone()?;
     let last = before.status.applied.as_ref();
     if last.zip(applied).is_some_and(|(last, applied)| last.digest != applied.digest) {

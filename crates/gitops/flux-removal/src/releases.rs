@@ -42,13 +42,13 @@ fn chart_of(release: &HelmRelease) -> Option<ObjectKey> {
 }
 
 /// Whether the parent of an instance has written its last change.
-pub(crate) fn is_passed_on(cache: &Cache, instance: &Value) -> bool {
+pub fn is_passed_on(cache: &Cache, instance: &Value) -> bool {
     let parent = lineage::parent_of(instance).and_then(|it| cache.value(&it));
     parent.is_none_or(|it| it["metadata"]["generation"] == it["status"]["observedGeneration"])
 }
 
 /// The source of a HelmChart, if that is a GitRepository.
-pub(crate) fn git_source(chart: &Value) -> Option<ObjectKey> {
+pub fn git_source(chart: &Value) -> Option<ObjectKey> {
     let source =
         Some(&chart["spec"]["sourceRef"]).filter(|it| it["kind"] == GIT_REPOSITORY.name)?;
     Some(GIT_REPOSITORY.key(object::namespace(chart), source["name"].as_str()?))
@@ -56,7 +56,7 @@ pub(crate) fn git_source(chart: &Value) -> Option<ObjectKey> {
 
 /// The GitRepository of a release's HelmChart, and whether that has read its newest revision. `None`
 /// if a staged rollout chooses the chart.
-pub(crate) fn repository_of(
+pub fn repository_of(
     cache: &Cache,
     chart: &ObjectKey,
     release: &HelmRelease,

@@ -41,10 +41,11 @@ const WITH_IO: &[(&str, &str)] = &[
     ("flux-core", "client content cosign engine fetch git identity owners release"),
     ("flux-sources", "charts client cosign engine fetch flux-core git identity owners"),
     ("flux-removal", "client engine flux-core owners"),
+    ("flux-instances", "client engine flux-core flux-removal flux-sources git owners release"),
     (
         "flux",
-        "apiserver charts client engine fetch flux-core flux-removal flux-sources git metrics \
-         owners release",
+        "apiserver charts client engine fetch flux-core flux-instances flux-removal flux-sources \
+         git metrics owners release",
     ),
     ("bucket", "fetch files identity"),
     ("transfer", "bucket client"),

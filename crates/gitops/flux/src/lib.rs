@@ -11,12 +11,10 @@
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
 
 mod generator;
-mod instances;
 mod kustomization;
 mod notification;
 pub mod preview;
 mod release;
-mod variants;
 
 use std::sync::Arc;
 
@@ -25,10 +23,8 @@ use kogge_engine::controllers::Starter;
 use self::release::ReleaseController;
 pub use self::{
     generator::GeneratorController,
-    instances::{ALLOW_NO_CLUSTERS, for_cluster},
     kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
     notification::Webhooks,
-    variants::is_other_branch,
 };
 pub use kogge_flux_core::stages;
 pub use kogge_flux_core::{
@@ -37,6 +33,7 @@ pub use kogge_flux_core::{
     live::LiveController,
     upgrade::stop_mark,
 };
+pub use kogge_flux_instances::{ALLOW_NO_CLUSTERS, for_cluster, variants::is_other_branch};
 use kogge_flux_sources::charts::{ChartController, Charts, RepositoryController};
 pub use kogge_flux_sources::source::{
     API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController, StandbyController,
@@ -55,9 +52,9 @@ pub fn start(hub: Arc<Context>, git: Git, start: &mut Starter<'_>) -> Webhooks {
     let releases = ReleaseController::new(hub.clone(), git.clone(), charts, Arc::clone(&queue));
     queue.get_or_init(|| start.add(releases));
     start.add(SourceController::new(hub.clone(), git.clone()));
-    start.add(instances::DepartedController(hub.clone()));
+    start.add(kogge_flux_instances::DepartedController(hub.clone()));
     start.add(kogge_flux_removal::LeftController(hub.clone()));
-    start.add(variants::VariantController(hub.clone()));
+    start.add(kogge_flux_instances::variants::VariantController(hub.clone()));
     start.add(kogge_flux_sources::on_cluster::CopyController(hub.clone()));
     start.add(KustomizationController::new(hub, git));
     webhooks

@@ -16,6 +16,7 @@ use kogge_flux_core::{
     parents::is_parent,
     rules::{released, sharers},
 };
+use kogge_flux_instances::children;
 use kogge_flux_sources::source::time_until_fetch;
 use kogge_git::{Access, BuildError, Commit, Decryption, Options, RenderedObject};
 use kogge_model::{ObjectKey, chain};
@@ -32,7 +33,6 @@ use super::{
     source_of,
     spec::{advice_for_age, as_reader, inputs, render_options, unsupported, within_source},
 };
-use crate::instances::children;
 
 pub(super) type Rendered = Arc<Vec<RenderedObject>>;
 

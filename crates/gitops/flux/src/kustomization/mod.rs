@@ -61,6 +61,7 @@ use kogge_flux_core::{
     rules::placeable::{self, Before},
     system_objects,
 };
+use kogge_flux_instances::Parents;
 use kogge_flux_removal::{self as removal, labels, request};
 use kogge_flux_sources::source;
 use kogge_model::{
@@ -81,7 +82,6 @@ use self::{
     memory::Memory,
     triggers::Triggers,
 };
-use crate::instances::Parents;
 
 pub use self::sandbox::Obstacle;
 pub(crate) use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};

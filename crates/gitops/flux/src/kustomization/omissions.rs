@@ -16,13 +16,13 @@ use kogge_flux_core::{
     destination::{Destination, Place},
     programs::{self, IMAGE_GROUP},
 };
+use kogge_flux_instances::children;
 use kogge_flux_sources::on_cluster::AWAITS_CHANGE;
 use kogge_git::RenderedObject;
 use kogge_model::{ObjectKey, object, text::list};
 use kogge_sync::inventory;
 
 use super::{build::Rendered, source_of, unknown_fields};
-use crate::instances::children;
 
 const OBJECTS_LEFT_OUT: &str = "ObjectsLeftOut";
 const ONLY_ROOTS: &str = "it selects other files than the hub's source, which only the directory of the \

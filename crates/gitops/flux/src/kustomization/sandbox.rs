@@ -13,6 +13,7 @@ use kogge_flux_core::{
     destination::{Destination, Place},
     parents::is_parent,
 };
+use kogge_flux_instances::children;
 use kogge_git::{Decryption, Options};
 use kogge_model::{ObjectKey, chain, object, secrets::holds_secrets};
 use serde_json::{Value, json};
@@ -20,7 +21,6 @@ use serde_json::{Value, json};
 use super::{
     GROUP, KustomizationController, decide::Outcome, masking::mask, omissions, source_of, spec,
 };
-use crate::instances::children;
 
 /// The reason why a Kustomization would not apply or prune everything.
 #[derive(Clone, PartialEq, Eq)]

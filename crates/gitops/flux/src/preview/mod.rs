@@ -33,6 +33,7 @@ use kogge_flux_core::{
     destination::{HELM_MANAGER, Place},
     parents::is_parent,
 };
+use kogge_flux_instances::is_taken_over;
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
@@ -49,7 +50,6 @@ use self::{
     side::{Expanded, Owner, Side},
 };
 use crate::{
-    instances::is_taken_over,
     kustomization::{Obstacle, restore},
     release::source_of,
 };

@@ -10,6 +10,7 @@ use kogge_flux_core::{
     context::{Shared, Versions},
     destination::Destination,
 };
+use kogge_flux_instances::Parents;
 use kogge_flux_removal::keeps_objects;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
@@ -21,10 +22,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{Difference, Origin, Preview, releases::with_defaults, side::Side};
-use crate::{
-    instances::Parents,
-    kustomization::{Obstacle, deletes_objects, is_prunable},
-};
+use crate::kustomization::{Obstacle, deletes_objects, is_prunable};
 
 /// The deletions on one cluster.
 #[derive(Default)]

@@ -13,6 +13,7 @@ use kogge_api::{
 };
 use kogge_client::{Apply, Error};
 use kogge_flux_core::leaving::yields;
+use kogge_flux_instances::{children::make_instances, departed};
 use kogge_flux_removal::{record_return, request};
 use kogge_model::{
     ObjectKey, Resource, object,
@@ -31,7 +32,6 @@ use super::{
     objects::{APPLY, entry},
     status::entries,
 };
-use crate::instances::{children::make_instances, departed};
 
 /// The instances for these objects, if the release may write them.
 pub(super) async fn prepare(

@@ -52,6 +52,7 @@ use kogge_flux_core::{
     destination::{Clients, Destination, Place, Writer},
     live, stages,
 };
+use kogge_flux_instances::Parents;
 use kogge_flux_removal::{self as removal, applied::Run, labels, request};
 use kogge_flux_sources::charts::Charts;
 use kogge_model::{ObjectKey, locks, object, well_known::APPROVE_DELETIONS};
@@ -68,7 +69,6 @@ use self::{
     runs::{Progress, Runs},
     succession::{Claim, Claims},
 };
-use crate::instances::Parents;
 
 pub(crate) use self::chart::{helm_chart, source_of};
 

@@ -10,18 +10,16 @@ use kogge_flux_core::{
     bootstrap::{Found, Variant},
     destination::inputs,
 };
+use kogge_flux_instances::variants;
 use kogge_git::{Decryption, Options};
 use kogge_model::object;
 use serde_json::Value;
 
 use super::search::{Search, Stop, refused};
-use crate::{
-    kustomization::{
-        build::{self, Rendered},
-        decide::Attempt,
-        source_of, spec,
-    },
-    variants,
+use crate::kustomization::{
+    build::{self, Rendered},
+    decide::Attempt,
+    source_of, spec,
 };
 
 /// A directory that defines the root.

@@ -10,17 +10,15 @@ use kogge_flux_core::{
     bootstrap::{self, BOOTSTRAP_HELD, CONFIRMED, Found, Settings, Taken, Variant},
     destination::sharing,
 };
+use kogge_flux_instances::children;
 use kogge_model::{json::is_set, object, secrets::is_marked, well_known::SHARE_WITH_CLUSTERS};
 use kogge_owners::{lineage, tenancy::Identity};
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{BOOTSTRAP_FAILED, directory::Directory, prerequisites};
-use crate::{
-    instances::children,
-    kustomization::{
-        KustomizationController, attempt, build::Rendered, decide::Attempt, source_of,
-    },
+use crate::kustomization::{
+    KustomizationController, attempt, build::Rendered, decide::Attempt, source_of,
 };
 
 pub(super) const ACCOUNT: &str = "serviceAccountName";

@@ -157,7 +157,7 @@ fn is_succeeded(seen: &Observed<'_>, cluster: &str) -> bool {
 }
 
 /// `left` are those of an instance's `total` objects that no other one has.
-pub(crate) fn is_taken_over(
+pub fn is_taken_over(
     left: &[ObjectKey],
     total: usize,
     is_data: impl Fn(&ObjectKey) -> bool,

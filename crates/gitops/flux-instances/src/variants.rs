@@ -17,7 +17,7 @@ use kogge_model::{ObjectKey, json::time, object, well_known::REQUESTED_AT};
 use kogge_sync::canonical;
 use serde_json::{Value, json};
 
-use crate::instances::departed;
+use crate::departed;
 
 /// The annotation with a hash of the origin's last version. A user's request or suspension of the
 /// variant stays until the origin changes.
@@ -26,7 +26,7 @@ const ORIGIN_HASH: &str = "kogge.dev/origin-hash";
 const UNUSED: Duration = Duration::from_mins(10);
 
 /// Creates or updates a variant, unless its origin is missing.
-pub(crate) async fn ensure(hub: &Context, variant: &Variant) -> Result<(), Error> {
+pub async fn ensure(hub: &Context, variant: &Variant) -> Result<(), Error> {
     let Some(origin) = hub.cache.unmanaged(&variant.origin) else { return Ok(()) };
     let key = variant.key();
     let mut wanted = json!({"apiVersion": source::API_VERSION, "kind": key.kind,
@@ -62,7 +62,7 @@ pub fn is_other_branch(cache: &Cache, key: &ObjectKey) -> bool {
     origin.is_some_and(|it| it["spec"]["ref"] != source["spec"]["ref"])
 }
 
-pub(crate) struct VariantController(pub Shared);
+pub struct VariantController(pub Shared);
 
 impl VariantController {
     /// A root that waits for the first fetch has the name in its status.

@@ -25,7 +25,7 @@ use super::{manifest, triggers::Targets};
 
 /// Changes nothing if `writer` is no instance. `source` is the key of its source. Returns the keys
 /// of the objects that it has left out.
-pub(crate) fn adapt(
+pub fn adapt(
     hub: &Context,
     writer: &Kustomization,
     source: &ObjectKey,
@@ -56,7 +56,7 @@ pub(crate) fn adapt(
 }
 
 /// Turns objects of Flux's kinds into instances of the cluster of their writer, which has `kind`.
-pub(crate) fn make_instances(
+pub fn make_instances(
     hub: &Context,
     kind: Kind,
     writer: &ObjectMeta,
@@ -103,7 +103,7 @@ pub(crate) fn make_instances(
 }
 
 /// Gives the references of a root's own definition the names that their targets have on the hub.
-pub(crate) fn name_targets(
+pub fn name_targets(
     hub: &Context,
     root: &ObjectMeta,
     definition: &mut Value,

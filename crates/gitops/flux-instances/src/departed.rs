@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 /// The time until the next sweep of a cluster that does not answer.
 const NEXT_SWEEP: Duration = Duration::from_secs(10);
 
-pub(crate) struct DepartedController(pub Shared);
+pub struct DepartedController(pub Shared);
 
 impl DepartedController {
     async fn sweep(&self, cluster: &str) -> Result<Requeue, Error> {
@@ -105,11 +105,7 @@ impl Controller for DepartedController {
 }
 
 /// Deletes an instance. With `keeps_objects` it is suspended first, so it removes nothing.
-pub(crate) async fn delete(
-    hub: &Context,
-    key: &ObjectKey,
-    keeps_objects: bool,
-) -> Result<(), Error> {
+pub async fn delete(hub: &Context, key: &ObjectKey, keeps_objects: bool) -> Result<(), Error> {
     let Some(stored) = hub.cache.value(key) else { return Ok(()) };
     let resource = hub.resource(object::text(&stored, "/apiVersion"), &key.kind).await?;
     let writer = kogge_owners::lineage::parent_of(&stored)

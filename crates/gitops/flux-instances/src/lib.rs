@@ -7,15 +7,16 @@
 //! Reading order: `manifest` (the content of an instance), `parent` with `decide`, `write` and `status`,
 //! `children` (the result of an instance), `departed` (clusters that have left), `triggers` with `pace`.
 
-pub(crate) mod children;
+pub mod children;
 mod decide;
-pub(crate) mod departed;
+pub mod departed;
 mod manifest;
 mod pace;
 mod parent;
 mod status;
 mod triggers;
+pub mod variants;
 mod write;
 
 pub use self::{decide::ALLOW_NO_CLUSTERS, manifest::for_cluster};
-pub(crate) use self::{decide::is_taken_over, departed::DepartedController, parent::Parents};
+pub use self::{decide::is_taken_over, departed::DepartedController, parent::Parents};

@@ -53,7 +53,7 @@ const SETTLE: Duration = Duration::from_millis(500);
 /// The time until a refused write or the end of a recovery is noticed.
 const RETRY: Duration = Duration::from_secs(10);
 
-pub(crate) struct Parents {
+pub struct Parents {
     pub(super) hub: Shared,
     pub(super) kind: Kind,
     /// The objects that wait for their policies, and since when.
@@ -64,7 +64,7 @@ pub(crate) struct Parents {
 }
 
 /// A parent after all stages and approvals.
-pub(crate) struct Previewed {
+pub struct Previewed {
     /// By cluster.
     pub instances: BTreeMap<String, Result<Value, String>>,
     /// The clusters that its policy no longer selects. Their instance may stay until it is taken over.

@@ -43,9 +43,14 @@ const WITH_IO: &[(&str, &str)] = &[
     ("flux-removal", "client engine flux-core owners"),
     ("flux-instances", "client engine flux-core flux-removal flux-sources git owners release"),
     (
+        "flux-kustomizations",
+        "apiserver client engine fetch flux-core flux-instances flux-removal flux-sources git \
+         owners",
+    ),
+    (
         "flux",
-        "apiserver charts client engine fetch flux-core flux-instances flux-removal flux-sources \
-         git metrics owners release",
+        "apiserver charts client engine fetch flux-core flux-instances flux-kustomizations \
+         flux-removal flux-sources git metrics owners release",
     ),
     ("bucket", "fetch files identity"),
     ("transfer", "bucket client"),

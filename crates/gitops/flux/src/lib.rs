@@ -11,7 +11,6 @@
 //! Log lines have a target in `kogge_hub`, since users select the hub's lines by that name.
 
 mod generator;
-mod kustomization;
 mod notification;
 pub mod preview;
 mod release;
@@ -21,11 +20,7 @@ use std::sync::Arc;
 use kogge_engine::controllers::Starter;
 
 use self::release::ReleaseController;
-pub use self::{
-    generator::GeneratorController,
-    kustomization::{GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle},
-    notification::Webhooks,
-};
+pub use self::{generator::GeneratorController, notification::Webhooks};
 pub use kogge_flux_core::stages;
 pub use kogge_flux_core::{
     artifacts::git::Git,
@@ -34,6 +29,9 @@ pub use kogge_flux_core::{
     upgrade::stop_mark,
 };
 pub use kogge_flux_instances::{ALLOW_NO_CLUSTERS, for_cluster, variants::is_other_branch};
+pub use kogge_flux_kustomizations::{
+    GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle,
+};
 use kogge_flux_sources::charts::{ChartController, Charts, RepositoryController};
 pub use kogge_flux_sources::source::{
     API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController, StandbyController,

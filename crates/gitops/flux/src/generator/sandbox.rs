@@ -9,6 +9,7 @@ use kogge_flux_core::{
     artifacts::{git::Git, sources::artifact_changed},
     context::Shared,
 };
+use kogge_flux_kustomizations::Obstacle;
 use kogge_flux_sources::source;
 use kogge_model::ObjectKey;
 
@@ -18,7 +19,6 @@ use super::{
     failure::{Failure, SOURCE_FETCH_FAILED},
     inputs::{ancestors, source_keys},
 };
-use crate::kustomization::Obstacle;
 
 impl GeneratorController {
     /// The controller writes into no copy that `git` shares with a hub, and reads no HelmChart.

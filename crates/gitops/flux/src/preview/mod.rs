@@ -34,6 +34,7 @@ use kogge_flux_core::{
     parents::is_parent,
 };
 use kogge_flux_instances::is_taken_over;
+use kogge_flux_kustomizations::{Obstacle, restore};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
@@ -49,10 +50,7 @@ use self::{
     releases::{Renderer, hidden_values, reinstall},
     side::{Expanded, Owner, Side},
 };
-use crate::{
-    kustomization::{Obstacle, restore},
-    release::source_of,
-};
+use crate::release::source_of;
 
 pub use self::commits::{Log, logs};
 pub use self::recovery::after_recovery;

@@ -19,6 +19,7 @@ use kogge_flux_core::{
     context::{Context, Versions},
     destination::{Destination, inputs, sharing},
 };
+use kogge_flux_kustomizations::Obstacle;
 use kogge_model::{ObjectKey, Resource};
 use kogge_owners::lineage::inventory;
 use kogge_release::{Storage, Target, values};
@@ -32,7 +33,7 @@ use super::{
     removals::Removals,
     side::{Owner, Side},
 };
-use crate::{kustomization::Obstacle, release::source_of};
+use crate::release::source_of;
 
 const CLUSTERS_AT_ONCE: usize = 8;
 

@@ -11,6 +11,7 @@ use kogge_flux_core::{
     destination::Destination,
 };
 use kogge_flux_instances::Parents;
+use kogge_flux_kustomizations::{Obstacle, deletes_objects, is_prunable};
 use kogge_flux_removal::keeps_objects;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
@@ -22,7 +23,6 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{Difference, Origin, Preview, releases::with_defaults, side::Side};
-use crate::kustomization::{Obstacle, deletes_objects, is_prunable};
 
 /// The deletions on one cluster.
 #[derive(Default)]

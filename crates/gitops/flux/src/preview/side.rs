@@ -13,13 +13,13 @@ use kogge_flux_core::{
     parents::is_parent,
 };
 use kogge_flux_instances::Parents;
+use kogge_flux_kustomizations::{KustomizationController, Obstacle};
 use kogge_flux_sources::{charts::Charts, source};
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{Objects, Origin};
-use crate::kustomization::{KustomizationController, Obstacle};
 
 pub(super) const HAS_SECRETS: &str = "not planned: a Kustomization has put a secret into it";
 

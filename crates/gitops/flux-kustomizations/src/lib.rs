@@ -84,7 +84,7 @@ use self::{
 };
 
 pub use self::sandbox::Obstacle;
-pub(crate) use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};
+pub use self::{forecast::is_prunable, masking::restore, prune::deletes_objects};
 
 pub const GROUP: &str = "kustomize.toolkit.fluxcd.io";
 

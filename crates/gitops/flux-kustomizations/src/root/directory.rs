@@ -16,7 +16,7 @@ use kogge_model::object;
 use serde_json::Value;
 
 use super::search::{Search, Stop, refused};
-use crate::kustomization::{
+use crate::{
     build::{self, Rendered},
     decide::Attempt,
     source_of, spec,

@@ -4,7 +4,7 @@ use kogge_flux_core::destination::Admitted;
 use kogge_sync::gate::{self, Wait};
 
 use super::{Applier, Need};
-use crate::kustomization::{changes::Change, item::Item, memory::LastApply};
+use crate::{changes::Change, item::Item, memory::LastApply};
 
 impl Applier<'_> {
     /// `has_new_kinds`: the set has further objects, whose kind comes with it.

@@ -17,9 +17,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::{BOOTSTRAP_FAILED, directory::Directory, prerequisites};
-use crate::kustomization::{
-    KustomizationController, attempt, build::Rendered, decide::Attempt, source_of,
-};
+use crate::{KustomizationController, attempt, build::Rendered, decide::Attempt, source_of};
 
 pub(super) const ACCOUNT: &str = "serviceAccountName";
 /// Branches that name each other end a search after this many steps.

@@ -249,7 +249,7 @@ fn restore_all(planned: &mut [RenderedObject], masked: &[RenderedObject], real: 
 }
 
 /// Gives each part of `planned` that equals that of `masked` its `real` value.
-pub(crate) fn restore(planned: &mut Value, masked: &Value, real: &Value) {
+pub fn restore(planned: &mut Value, masked: &Value, real: &Value) {
     match planned {
         _ if planned == masked => planned.clone_from(real),
         Value::Object(fields) => {

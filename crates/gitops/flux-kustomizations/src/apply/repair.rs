@@ -6,7 +6,7 @@ use kogge_model::ObjectKey;
 use kogge_sync::applied::AppliedSet;
 
 use super::{Applier, MANAGER, Need};
-use crate::kustomization::{item::Item, marks, owner};
+use crate::{item::Item, marks, owner};
 
 impl Applier<'_> {
     /// Keeps the agent from reverting the writes that follow. Returns whether it already repairs

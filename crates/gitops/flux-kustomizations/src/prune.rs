@@ -208,7 +208,7 @@ fn ids(all: &[InventoryEntry]) -> BTreeSet<String> {
 }
 
 /// Whether the objects are deleted together with their Kustomization.
-pub(crate) fn deletes_objects(spec: &KustomizationSpec) -> bool {
+pub fn deletes_objects(spec: &KustomizationSpec) -> bool {
     match spec.deletion_policy.as_deref() {
         Some("Delete" | "WaitForTermination") => true,
         Some("Orphan") => false,

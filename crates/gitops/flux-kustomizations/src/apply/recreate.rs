@@ -11,7 +11,7 @@ use kogge_sync::{
 use serde_json::Value;
 
 use super::{Applier, Mode, Refused};
-use crate::kustomization::{item::Item, resolve::refused};
+use crate::{item::Item, resolve::refused};
 
 /// The name for the dry run of an object that may be created again.
 const TRIAL: &str = "kogge-dry-run";

@@ -135,7 +135,7 @@ impl KustomizationController {
     }
 
     /// The manifest of an instance in a plan, with the settings of the planned revision.
-    pub(crate) async fn with_settings(&self, manifest: &Value) -> Result<Value, Obstacle> {
+    pub async fn with_settings(&self, manifest: &Value) -> Result<Value, Obstacle> {
         if !bootstrap::may_be_root(manifest) {
             return Ok(manifest.clone());
         }

@@ -65,7 +65,7 @@ impl KustomizationController {
 
     /// Renders an instance without its cluster and without secrets. `find` returns its ConfigMaps and
     /// Secrets. Variables from one that it lacks are empty.
-    pub(crate) async fn preview(
+    pub async fn preview(
         &self,
         instance: &Kustomization,
         find: &(dyn Fn(&ObjectKey) -> Option<Value> + Sync),

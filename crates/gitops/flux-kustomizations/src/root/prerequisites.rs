@@ -14,7 +14,7 @@ use kogge_model::{
 };
 use serde_json::Value;
 
-use crate::kustomization::{
+use crate::{
     apply::{MANAGER, Refused},
     resolve::refused,
 };

@@ -9,7 +9,7 @@ use kogge_owners::owner::Owner;
 use kogge_sync::order;
 
 use super::{Applier, Done, Need, Refused};
-use crate::kustomization::item::Item;
+use crate::item::Item;
 
 impl Applier<'_> {
     /// Dry-runs the changed objects. Returns the changed definitions whose present schema has refused

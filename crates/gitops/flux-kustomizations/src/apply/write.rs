@@ -7,7 +7,7 @@ use kogge_model::object;
 use serde_json::Value;
 
 use super::{Applier, Done, Mode, Refused};
-use crate::kustomization::{
+use crate::{
     changes::Change,
     inventory::{self, entry},
     item::Item,

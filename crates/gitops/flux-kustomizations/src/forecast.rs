@@ -20,7 +20,7 @@ use super::{
 
 const AT_ONCE: usize = 8;
 
-pub(crate) struct Forecast {
+pub struct Forecast {
     pub to: Destination,
     /// The instances in the result.
     pub children: Vec<Value>,
@@ -31,7 +31,7 @@ pub(crate) struct Forecast {
 }
 
 impl KustomizationController {
-    pub(crate) async fn forecast(&self, instance: &Kustomization) -> Result<Forecast, String> {
+    pub async fn forecast(&self, instance: &Kustomization) -> Result<Forecast, String> {
         if !self.may_use_source(instance) {
             return Err("the hub blocks references to other namespaces".to_owned());
         }
@@ -60,7 +60,7 @@ impl KustomizationController {
 }
 
 /// Whether the Kustomization `me` deletes a live object that no result has.
-pub(crate) fn is_prunable(to: &Destination, live: &Value, me: &ObjectKey) -> bool {
+pub fn is_prunable(to: &Destination, live: &Value, me: &ObjectKey) -> bool {
     is_own(to, live, me) && !is_protected(live)
 }
 

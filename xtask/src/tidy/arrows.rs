@@ -48,9 +48,14 @@ const WITH_IO: &[(&str, &str)] = &[
          owners",
     ),
     (
+        "flux-releases",
+        "apiserver charts client engine flux-core flux-instances flux-removal flux-sources \
+         metrics owners release",
+    ),
+    (
         "flux",
-        "apiserver charts client engine fetch flux-core flux-instances flux-kustomizations \
-         flux-removal flux-sources git metrics owners release",
+        "client engine fetch flux-core flux-instances flux-kustomizations flux-releases \
+         flux-removal flux-sources git owners release",
     ),
     ("bucket", "fetch files identity"),
     ("transfer", "bucket client"),

@@ -13,13 +13,11 @@
 mod generator;
 mod notification;
 pub mod preview;
-mod release;
 
 use std::sync::Arc;
 
 use kogge_engine::controllers::Starter;
 
-use self::release::ReleaseController;
 pub use self::{generator::GeneratorController, notification::Webhooks};
 pub use kogge_flux_core::stages;
 pub use kogge_flux_core::{
@@ -32,6 +30,7 @@ pub use kogge_flux_instances::{ALLOW_NO_CLUSTERS, for_cluster, variants::is_othe
 pub use kogge_flux_kustomizations::{
     GROUP as KUSTOMIZATION_GROUP, KustomizationController, Obstacle,
 };
+use kogge_flux_releases::ReleaseController;
 use kogge_flux_sources::charts::{ChartController, Charts, RepositoryController};
 pub use kogge_flux_sources::source::{
     API_VERSION as SOURCE_API_VERSION, GROUP as SOURCE_GROUP, SourceController, StandbyController,

@@ -35,6 +35,7 @@ use kogge_flux_core::{
 };
 use kogge_flux_instances::is_taken_over;
 use kogge_flux_kustomizations::{Obstacle, restore};
+use kogge_flux_releases::source_of;
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
@@ -50,7 +51,6 @@ use self::{
     releases::{Renderer, hidden_values, reinstall},
     side::{Expanded, Owner, Side},
 };
-use crate::release::source_of;
 
 pub use self::commits::{Log, logs};
 pub use self::recovery::after_recovery;

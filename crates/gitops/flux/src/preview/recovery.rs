@@ -20,6 +20,7 @@ use kogge_flux_core::{
     destination::{Destination, inputs, sharing},
 };
 use kogge_flux_kustomizations::Obstacle;
+use kogge_flux_releases::source_of;
 use kogge_model::{ObjectKey, Resource};
 use kogge_owners::lineage::inventory;
 use kogge_release::{Storage, Target, values};
@@ -33,7 +34,6 @@ use super::{
     removals::Removals,
     side::{Owner, Side},
 };
-use crate::release::source_of;
 
 const CLUSTERS_AT_ONCE: usize = 8;
 

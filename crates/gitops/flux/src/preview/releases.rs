@@ -13,6 +13,7 @@ use kogge_flux_core::{
     programs,
 };
 use kogge_flux_kustomizations::Obstacle;
+use kogge_flux_releases::{helm_chart, source_of};
 use kogge_flux_sources::source;
 use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_release::{
@@ -28,7 +29,6 @@ use super::{
     Objects,
     side::{Expanded, Side, unfetched},
 };
-use crate::release::{helm_chart, source_of};
 
 /// The fields of a HelmRelease that change its objects, beside its chart and its values.
 const RENDERED: [&str; 5] =

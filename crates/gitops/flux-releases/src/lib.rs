@@ -70,7 +70,7 @@ use self::{
     succession::{Claim, Claims},
 };
 
-pub(crate) use self::chart::{helm_chart, source_of};
+pub use self::chart::{helm_chart, source_of};
 
 const STATE_ERROR: &str = "StateError";
 
@@ -84,7 +84,7 @@ const WHILE_BLOCKED: Duration = Duration::from_secs(10);
 /// The wait while another HelmRelease works on the same release.
 const WHILE_CLAIMED: Duration = Duration::from_millis(500);
 
-pub(crate) struct ReleaseController {
+pub struct ReleaseController {
     hub: Shared,
     git: Git,
     charts: Charts,

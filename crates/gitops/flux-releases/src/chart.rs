@@ -75,7 +75,7 @@ async fn with_chart<T: Send + 'static>(
 }
 
 /// The source with the chart. Instances with the same chart share one HelmChart.
-pub(crate) fn source_of(release: &HelmRelease) -> Option<ObjectKey> {
+pub fn source_of(release: &HelmRelease) -> Option<ObjectKey> {
     let home = &release.metadata.namespace;
     let name = &release.metadata.name;
     if let Some(template) = &release.spec.chart {
@@ -310,7 +310,7 @@ fn label_names(release: &HelmRelease) -> (&str, &str) {
 }
 
 /// The HelmChart of `spec.chart`.
-pub(crate) fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
+pub fn helm_chart(release: &HelmRelease, key: &ObjectKey) -> Option<Value> {
     let template = release.spec.chart.as_ref()?;
     let mut metadata = template.metadata.clone();
     metadata.labels.extend(origin_labels(release));

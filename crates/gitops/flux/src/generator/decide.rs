@@ -95,8 +95,8 @@ pub(super) fn decide(generator: &ArtifactGenerator, outcome: &Outcome, now: Time
 
 fn fail(plan: &mut Plan, failure: &Failure) -> Vec<Condition> {
     let Failure { reason, message } = failure;
-    let is_new = ready(&plan.status.conditions).is_none_or(|it| it.message != *message);
-    plan.event = is_new.then(|| (true, *reason, message.clone()));
+    let is_new = ready(&plan.status.conditions).is_none_or(|it| it.message != message.text);
+    plan.event = is_new.then(|| (true, *reason, message.text.clone()));
     // Equal files fail again, and a change of a source starts a build anyway.
     if *reason != reason::BUILD_FAILED && !failure.is_stalled() {
         plan.next_check = RETRY;

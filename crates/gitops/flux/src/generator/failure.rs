@@ -1,6 +1,6 @@
 //! The reasons why a generator made no artifacts, and the limits of one build.
 
-use kogge_api::{condition, reason};
+use kogge_api::{Message, condition, reason};
 
 pub(super) const VALIDATION_FAILED: &str = "ValidationFailed";
 pub(super) const SOURCE_FETCH_FAILED: &str = "SourceFetchFailed";
@@ -14,12 +14,12 @@ const BYTES: usize = 100 << 20;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     pub reason: &'static str,
-    pub message: String,
+    pub message: Message,
 }
 
 impl Failure {
-    pub fn new(reason: &'static str, message: String) -> Self {
-        Self { reason, message }
+    pub fn new(reason: &'static str, message: impl Into<Message>) -> Self {
+        Self { reason, message: message.into() }
     }
 
     pub fn invalid(message: String) -> Self {

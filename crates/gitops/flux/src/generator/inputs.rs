@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kogge_api::{
-    ObjectMeta,
+    Message, ObjectMeta,
     flux::ArtifactGenerator,
     kind::{ARTIFACT_GENERATOR, EXTERNAL_ARTIFACT, HELM_CHART},
     reason,
@@ -67,8 +67,8 @@ pub(super) fn digest(inputs: &Inputs) -> String {
     kogge_fetch::digest(json!(all.collect::<Vec<_>>()).to_string().as_bytes())
 }
 
-fn unavailable(key: &ObjectKey, why: impl std::fmt::Display) -> Failure {
-    Failure::new(SOURCE_FETCH_FAILED, format!("{}: {why}", named(key)))
+fn unavailable(key: &ObjectKey, why: impl Into<Message>) -> Failure {
+    Failure::new(SOURCE_FETCH_FAILED, why.into().after(&format!("{}: ", named(key))))
 }
 
 impl GeneratorController {
@@ -98,7 +98,7 @@ impl GeneratorController {
             match SourceFiles::for_reader(&self.hub.cache, key, reader) {
                 Ok(files) => Ok((source.alias.clone(), files)),
                 Err(Unavailable::NoSource(why)) => Err(Failure::new(SOURCE_FETCH_FAILED, why)),
-                Err(other) => Err(unavailable(key, other)),
+                Err(other) => Err(unavailable(key, other.message())),
             }
         });
         found.collect()
@@ -122,7 +122,8 @@ impl GeneratorController {
     async fn tree_files(&self, source: SourceFiles) -> Result<Listing, Failure> {
         let git = self.git.clone();
         blocking(move || {
-            let tree = source.tree(&git, "").map_err(|it| unavailable(&source.key, it))?;
+            let tree =
+                source.tree(&git, "").map_err(|why| unavailable(&source.key, why.message()))?;
             let files = tree.listing(source.ignore.as_deref());
             files.map_err(|it| unavailable(&source.key, chain(&it)))
         })

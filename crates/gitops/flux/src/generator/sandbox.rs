@@ -66,9 +66,9 @@ impl GeneratorController {
                 Some(Obstacle::Waits("it is suspended, so it builds nothing".to_owned()))
             }
             Outcome::Failed(Failure { reason: SOURCE_FETCH_FAILED, message }) => {
-                Some(Obstacle::Waits(message))
+                Some(Obstacle::Waits(message.text))
             }
-            Outcome::Failed(failure) => Some(Obstacle::Fails(failure.message)),
+            Outcome::Failed(failure) => Some(Obstacle::Fails(failure.message.text)),
         }
     }
 }

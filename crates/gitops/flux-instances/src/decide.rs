@@ -176,11 +176,14 @@ fn may_contain_data(key: &ObjectKey) -> bool {
 fn is_data(seen: &Observed<'_>, cluster: &str, key: &ObjectKey) -> bool {
     let ready = object::condition(seen.parent, condition::READY);
     let is_held = ready.is_some_and(|it| it["reason"] == condition::PRUNE_HELD);
-    let Some(recorded) = seen.instances[cluster]["status"]["applied"]["data"].as_array() else {
+    let status = &seen.instances[cluster]["status"];
+    // A failed apply, a waiting prune and an automatic undo leave objects in the inventory that the record lacks.
+    let is_whole = status["openRequest"].is_null() && status["stage"]["keepsObjects"] != true;
+    let Some(recorded) = status["applied"]["data"].as_array() else {
         return may_be_data(key);
     };
     let id = Id::of_key(key).to_string();
-    recorded.iter().any(|it| *it == id) || is_held && may_be_data(key)
+    recorded.iter().any(|it| *it == id) || (is_held || !is_whole) && may_be_data(key)
 }
 
 fn entries(instance: &Value) -> &[Value] {
@@ -292,6 +295,25 @@ mod tests {
             assert_eq!((clusters.concat(), removed.len(), held.is_some()), ("abc".into(), 0, true));
             assert_eq!(plan(only(stay), id, &approved).clusters, stay, "{id}");
         }
+    }
+
+    #[test]
+    fn record_of_data_counts_only_for_the_inventory_of_a_whole_run() {
+        let has_data = |mut status: Value| {
+            status["applied"] = json!({"data": []});
+            let seen = Observed {
+                parent: &json!({}),
+                policy: None,
+                clusters: &[],
+                instances: &[("a".to_owned(), json!({"status": status}))].into(),
+                dropped: &BTreeMap::new(),
+                is_recovering: false,
+            };
+            is_data(&seen, "a", &ObjectKey::new("", "PersistentVolumeClaim", "shop", "a"))
+        };
+        assert!(!has_data(json!({})), "the claim is marked as stateless");
+        assert!(has_data(json!({"openRequest": {}})));
+        assert!(has_data(json!({"stage": {"keepsObjects": true}})));
     }
 
     #[test]

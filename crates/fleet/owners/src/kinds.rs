@@ -5,7 +5,10 @@
 //! meaning: it replaces the built-in kind. Every other definition of a built-in kind has no effect
 //! on the hub, since most repositories contain Flux's own installation.
 
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
 
 use kogge_api::kind::ARTIFACT_GENERATOR;
 use kogge_client::Client;
@@ -112,4 +115,11 @@ pub fn is_left_to_clusters(cache: &Cache, key: &ObjectKey) -> bool {
     let definition = cache.get(&ObjectKey::new(DEFINITION_GROUP, DEFINITION, "", name));
     // A definition has up to 100 kB, so most are not parsed.
     definition.is_some_and(|it| it.mentions(ON_CLUSTERS) && is_on_clusters(&it.value()))
+}
+
+/// Whether this is a kind that the hub adds to those of Kubernetes, such as a policy or a source.
+pub fn is_kogges(key: &ObjectKey) -> bool {
+    static KINDS: LazyLock<BTreeSet<(&str, &str)>> =
+        LazyLock::new(|| kogge_api::rows().iter().map(|row| (row.group, row.kind)).collect());
+    is_served(&key.group, &key.kind) || KINDS.contains(&(&*key.group, &*key.kind))
 }

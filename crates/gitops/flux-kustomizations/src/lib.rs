@@ -153,7 +153,7 @@ impl KustomizationController {
         else {
             return Ok(Some(root::NEXT_LOOK));
         };
-        attempt.cluster_labels = labels::after_run(&before, attempt.applied.as_ref());
+        attempt.cluster_labels = labels::after_run(&self.hub, &before, attempt.applied.as_ref());
         if attempt.applied.is_none() {
             attempt.open_request = open_request;
         }

@@ -341,7 +341,7 @@ async fn record_applied(
             .extend(rivals::located(to, stored.objects(), &stored.namespace).await.into_values());
     }
     status.applied = Some(run.record(to, &objects).await);
-    status.cluster_labels = labels::after_run(owner, status.applied.as_ref());
+    status.cluster_labels = labels::after_run(&to.hub, owner, status.applied.as_ref());
     status.open_request = status.leftovers.is_some().then(|| request.clone());
     if status.leftovers.is_none() {
         to.hub.removals.reset_clock(key);

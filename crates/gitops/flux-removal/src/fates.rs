@@ -1,15 +1,12 @@
 //! Calls [`kogge_sync::removal`] for the objects that an owner no longer has.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::LazyLock,
-};
+use std::collections::BTreeMap;
 
 use kogge_api::flux::{OpenRequest, RequestCause};
 use kogge_flux_core::{destination::Destination, stages};
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
-    kinds,
+    kinds::is_kogges,
     left::Left,
     lineage::{kustomization_of, release_of},
     owner::{Owner, is_owner},
@@ -57,8 +54,7 @@ pub async fn fates(
     let mut all = candidates(to, live).await;
     for (candidate, live) in all.iter_mut().zip(live) {
         amend(candidate, live);
-        // The doubt that has left the object may have ended since, but its user was told that it stays.
-        candidate.is_protected |= is_left(to, live);
+        candidate.was_left = is_left(to, live);
         let mut owners = release_of(live).into_iter().chain(kustomization_of(live));
         let labelled = owners.find(|other| other != to.owner() && other.kind == to.owner().kind);
         // A run that has not ended has written its labels, and no inventory yet.
@@ -108,13 +104,6 @@ pub fn candidate(is_on_hub: bool, object: &Value) -> Candidate {
         candidate.content = Content::Nothing;
     }
     candidate
-}
-
-/// Whether this is a kind that the hub adds to those of Kubernetes, such as a policy or a source.
-pub fn is_kogges(key: &ObjectKey) -> bool {
-    static KINDS: LazyLock<BTreeSet<(&str, &str)>> =
-        LazyLock::new(|| kogge_api::rows().iter().map(|row| (row.group, row.kind)).collect());
-    kinds::is_served(&key.group, &key.kind) || KINDS.contains(&(&*key.group, &*key.kind))
 }
 
 /// Whether a change adds a workload. That may need the volume or the port of an old one, and so would

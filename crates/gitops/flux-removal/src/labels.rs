@@ -42,13 +42,40 @@ pub fn observe(hub: &Context, owner: &Owner) -> Option<ClusterLabels> {
 }
 
 /// The record after a run. A change of the objects was the effect of the labels, if they had any.
-pub fn after_run(before: &Owner, applied: Option<&Applied>) -> Option<ClusterLabels> {
+pub fn after_run(
+    hub: &Context,
+    before: &Owner,
+    applied: Option<&Applied>,
+) -> Option<ClusterLabels> {
     let mut labels = before.status.cluster_labels.clone()?;
     let last = before.status.applied.as_ref();
-    if last.zip(applied).is_some_and(|(last, applied)| last.digest != applied.digest) {
+    let change = applied.filter(|now| last.is_some_and(|last| last.digest != now.digest));
+    let is_last = |change: &Applied| !may_change_again(hub, before, &labels, change);
+    if labels.changed_at.is_some() && change.is_some_and(is_last) {
         labels.changed_at = None;
     }
     Some(labels)
+}
+
+/// A label may change an instance's spec at once, and later a ConfigMap or a source that it reads. That is
+/// over when all other instances of the cluster had followed the labels before this change began.
+fn may_change_again(
+    hub: &Context,
+    owner: &Owner,
+    labels: &ClusterLabels,
+    change: &Applied,
+) -> bool {
+    let is_late = |other: &Owner| {
+        let status = &other.status;
+        let has_seen = status.cluster_labels.as_ref().is_some_and(|seen| seen.hash == labels.hash);
+        let changed = status.applied.as_ref().and_then(|last| last.change_time);
+        !has_seen || other.has_new_spec() || changed > change.request_time
+    };
+    let reads_others = !values_of(&owner.stored).is_empty() || has_own_source(hub, &owner.stored);
+    let may_write = |other: &&Owner| {
+        other.key != owner.key && !other.spec.suspend && can_see_labels(hub, other)
+    };
+    reads_others && Owner::all_at(&hub.cache, &owner.place).iter().filter(may_write).any(is_late)
 }
 
 /// Whether an instance, or an owner above it, has any way to depend on its cluster's labels.

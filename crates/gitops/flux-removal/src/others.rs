@@ -13,7 +13,7 @@ use kogge_flux_core::{
 };
 use kogge_model::ObjectKey;
 use kogge_owners::{
-    kinds,
+    kinds::{self, is_kogges},
     lineage::{self, MAX_DEPTH, key_on},
     owner::{Owner, is_owner},
     place::Place,
@@ -22,7 +22,6 @@ use kogge_placement::instances::obstacle;
 use kogge_sync::removal::{LONGEST_WAIT, OtherOwner, Progress, Wait};
 
 use super::{
-    fates::is_kogges,
     releases,
     request::{edited_at, maker},
 };
@@ -105,12 +104,17 @@ impl Search<'_> {
             Progress::Unchanged
         };
         let objects = other.objects().filter(|key| !is_kogges(key));
+        let is_awaited = is_pending && self.will_run(other);
+        // A commit may move a PVC to an owner that has no object in its namespace yet, and break its build.
+        let has_just_failed = is_awaited
+            && other.unready_since() >= Some(whole_seconds(self.request.time))
+            && !reason::is_wait(other.ready_reason());
         OtherOwner {
             key: other.key.clone(),
             progress,
-            wait: if is_pending && self.will_run(other) { Wait::Bounded } else { Wait::No },
+            wait: if is_awaited { Wait::Bounded } else { Wait::No },
             namespaces: objects.map(|key| key.namespace).collect(),
-            writes_owners: other.objects().any(|key| is_owner(&key)),
+            may_be_anywhere: has_just_failed || other.objects().any(|key| is_owner(&key)),
             is_writer,
         }
     }
@@ -268,5 +272,5 @@ impl Search<'_> {
 
 fn without_objects(key: ObjectKey, progress: Progress, wait: Wait) -> OtherOwner {
     let namespaces = BTreeSet::new();
-    OtherOwner { key, progress, wait, namespaces, writes_owners: false, is_writer: false }
+    OtherOwner { key, progress, wait, namespaces, may_be_anywhere: false, is_writer: false }
 }

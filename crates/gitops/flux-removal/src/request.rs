@@ -107,9 +107,10 @@ fn of_deletion(hub: &Context, owner: &Owner) -> OpenRequest {
     if let Some(earlier) = owner.status.open_request.as_ref().filter(|_| has_waiting_objects(owner))
     {
         request.time = request.time.min(earlier.time);
-        if request.cause == RequestCause::Person && earlier.cause != RequestCause::Person {
-            request.cause = RequestCause::Unknown;
-        }
+        request.cause = match (request.cause, earlier.cause) {
+            (RequestCause::Person, RequestCause::HeldBeforeUpgrade) => RequestCause::Unknown,
+            (RequestCause::Person, cause) | (cause, _) => cause,
+        };
     }
     request
 }

@@ -31,6 +31,8 @@ pub struct Candidate {
     pub key: ObjectKey,
     pub content: Content,
     pub is_protected: bool,
+    /// An earlier pass has left the object. Its doubt may have ended since, but its user was told that it stays.
+    pub was_left: bool,
     /// Another owner renders the object, or waits for it.
     pub is_wanted: bool,
     /// Another owner whose labels the object has, although that owner does not list it.
@@ -64,6 +66,7 @@ impl Candidate {
         Self {
             content,
             is_protected: is_protected(object),
+            was_left: false,
             is_wanted: false,
             labelled_owner: None,
             is_older_than_failure: false,
@@ -83,6 +86,11 @@ impl Candidate {
 
     pub fn is_secret(&self) -> bool {
         self.key.group.is_empty() && self.key.kind == "Secret"
+    }
+
+    /// Whether the object may run pods. An operator's custom resource does too.
+    pub(super) fn is_workload(&self) -> bool {
+        !self.key.group.is_empty() || self.key.kind == "Pod"
     }
 
     pub fn is_container(&self) -> bool {

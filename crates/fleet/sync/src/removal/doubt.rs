@@ -15,6 +15,8 @@ pub enum Doubt {
     OwnerNeverRan(ObjectKey),
     /// The object has the labels of this other owner.
     Labelled(ObjectKey),
+    /// A Secret stays with this data.
+    NeededBy(ObjectKey),
     Move,
     Labels,
     NewRelease,
@@ -42,7 +44,7 @@ fn about(other: &OtherOwner, namespace: &str) -> Option<Doubt> {
         Progress::New => Some(Doubt::NewOwner(key)),
         Progress::NeverRan => Some(Doubt::OwnerNeverRan(key)),
         Progress::Changed if is_near => Some(Doubt::ChangedOwner(key)),
-        Progress::Behind if is_near || other.writes_owners => Some(Doubt::OwnerBehind(key)),
+        Progress::Behind if is_near || other.may_be_anywhere => Some(Doubt::OwnerBehind(key)),
         Progress::Unchanged | Progress::Changed | Progress::Behind => None,
     }
 }
@@ -57,6 +59,7 @@ impl fmt::Display for Doubt {
             Self::OwnerBehind(key) => write!(f, "{} has not applied its last change", named(key)),
             Self::OwnerNeverRan(key) => write!(f, "{} has never run", named(key)),
             Self::Labelled(key) => write!(f, "it has the labels of {}", named(key)),
+            Self::NeededBy(key) => write!(f, "the data of {} may need it", named(key)),
             Self::Move => f.write_str("its template is still on the hub"),
             Self::Labels => {
                 f.write_str("the labels of its cluster or the parent of its instance have changed")

@@ -71,8 +71,8 @@ pub struct OtherOwner {
     pub wait: Wait,
     /// The namespaces of its objects. An empty name stands for objects without a namespace.
     pub namespaces: BTreeSet<String>,
-    /// It writes further owners, whose objects may be in any namespace.
-    pub writes_owners: bool,
+    /// Its next objects may be in any namespace: it writes further owners, or has failed at this request.
+    pub may_be_anywhere: bool,
     /// It has written the removed owner, directly or through others.
     pub is_writer: bool,
 }
@@ -138,12 +138,18 @@ pub fn decide(removal: &Removal, objects: &[Candidate]) -> Vec<Fate> {
             Fate::Left(doubt) if is_needed(object, other, objects) => {
                 Some(Fate::Left(doubt.clone()))
             }
-            // The data may yet be left, and a deleted password does not come back.
-            Fate::Waits(_)
-                if other.content == Content::Data && is_needed(object, other, objects) =>
-            {
-                Some(other_fate.clone())
+            // The hub has stopped after it left the data, and before it left the Secret.
+            Fate::Protected if other.was_left && is_needed(object, other, objects) => {
+                Some(Fate::Left(Doubt::NeededBy(other.key.clone())))
             }
+            // The claims of this StatefulSet stay, and a new password would not fit their data.
+            Fate::Deleted
+                if removal.cause == Cause::Reinstall && is_needed(object, other, objects) =>
+            {
+                Some(Fate::Left(Doubt::NeededBy(other.key.clone())))
+            }
+            // The data may yet be left, and a deleted password does not come back.
+            Fate::Waits(_) if is_needed(object, other, objects) => Some(other_fate.clone()),
             _ if !object.contains(other) || *fate != Fate::Deleted => None,
             Fate::Waits(_) => Some(other_fate.clone()),
             Fate::Protected | Fate::Left(_) => Some(Fate::Kept(Keeper::Content(other.key.clone()))),
@@ -161,7 +167,7 @@ pub fn decide(removal: &Removal, objects: &[Candidate]) -> Vec<Fate> {
 
 /// The fate of an object by itself.
 fn fate(removal: &Removal, object: &Candidate) -> Fate {
-    if object.is_protected {
+    if object.is_protected || object.was_left {
         return Fate::Protected;
     }
     if object.is_wanted {
@@ -201,9 +207,10 @@ fn awaited<'a>(removal: &'a Removal, object: &Candidate) -> Option<&'a OtherOwne
     let may_wait = (removal.deletes_owner || !goes_at_once)
         && (is_data || !removal.adds_workloads)
         && !matches!(removal.cause, Cause::Reinstall | Cause::Remediation);
+    let is_old_deletion = removal.cause == Cause::Unknown && removal.deletes_owner;
     let waits_for = |other: &&OtherOwner| match other.wait {
         // An earlier version waited without a limit for such an owner, and an upgrade deletes nothing.
-        _ if removal.cause == Cause::Unknown && other.progress == Progress::NeverRan => true,
+        _ if is_old_deletion && other.progress == Progress::NeverRan => true,
         Wait::No => false,
         Wait::OnlyData => is_data && !removal.has_waited,
         Wait::Bounded => !removal.has_waited,
@@ -214,6 +221,16 @@ fn awaited<'a>(removal: &'a Removal, object: &Candidate) -> Option<&'a OtherOwne
 
 /// Whether data names a Secret, or a workload does that also names the data, as one that mounts a PVC.
 fn is_needed(secret: &Candidate, data: &Candidate, all: &[Candidate]) -> bool {
-    let is_user = |workload: &Candidate| workload.names(&data.key) && workload.names(&secret.key);
-    secret.is_secret() && (data.names(&secret.key) || all.iter().any(is_user))
+    if !secret.is_secret() || data.content != Content::Data {
+        return false;
+    }
+    let mut users = all
+        .iter()
+        .filter(|workload| workload.is_workload() && workload.names(&data.key))
+        .peekable();
+    // The workload of a PVC goes first if only data waits. Any Secret of the namespace may then be its password.
+    let has_lost_user = data.key.kind == "PersistentVolumeClaim"
+        && data.key.namespace == secret.key.namespace
+        && users.peek().is_none();
+    has_lost_user || data.names(&secret.key) || users.any(|workload| workload.names(&secret.key))
 }

@@ -36,7 +36,7 @@ fn other(progress: Progress, wait: Wait, namespace: &str) -> OtherOwner {
         progress,
         wait,
         namespaces: [namespace.to_owned()].into(),
-        writes_owners: false,
+        may_be_anywhere: false,
         is_writer: false,
     }
 }
@@ -85,7 +85,8 @@ fn changed_owner_counts_only_in_the_same_namespace_and_not_as_the_writer() {
 
 #[test]
 fn owner_that_may_yet_write_further_ones_counts_in_any_namespace() {
-    let root = OtherOwner { writes_owners: true, ..other(Progress::Behind, Wait::No, "elsewhere") };
+    let root =
+        OtherOwner { may_be_anywhere: true, ..other(Progress::Behind, Wait::No, "elsewhere") };
     check(&beside(root), &application(), DATA_LEFT);
 }
 
@@ -109,6 +110,15 @@ fn only_data_and_its_secrets_wait_beside_a_new_workload_or_a_known_render() {
     for removal in [Removal { adds_workloads: true, ..pending }, known] {
         check(&removal, &application(), "Waits Deleted Waits Deleted Waits");
     }
+}
+
+#[test]
+fn password_stays_with_a_claim_whose_workload_went_in_an_earlier_pass() {
+    let mut rest = [claim(), core("Secret", "password")];
+    check(&beside(other(Progress::Changed, Wait::No, "shop")), &rest, "Left Left");
+    check(&Removal::default(), &rest, "Deleted Deleted");
+    rest[0].was_left = true;
+    check(&Removal::default(), &rest, "Protected Left");
 }
 
 #[test]
@@ -136,7 +146,9 @@ fn nested_owner_goes_at_once_and_needs_an_approval_after_a_change_of_labels() {
 #[test]
 fn removal_from_before_an_upgrade_deletes_no_more_than_it_would_have() {
     let broken = beside(other(Progress::NeverRan, Wait::No, ""));
-    check(&Removal { cause: Cause::Unknown, has_waited: true, ..broken }, &application(), ALL_WAIT);
+    let prune = Removal { cause: Cause::Unknown, has_waited: true, ..broken };
+    check(&prune, &application(), DATA_LEFT);
+    check(&Removal { deletes_owner: true, ..prune }, &application(), ALL_WAIT);
     check(&by(Cause::HeldBeforeUpgrade), &[core("ConfigMap", "a")], "NeedsApproval");
 }
 
@@ -150,12 +162,13 @@ fn remediation_deletes_only_the_data_of_the_failed_change() {
 #[test]
 fn reinstall_deletes_a_stateful_set_only_if_its_claims_outlive_it() {
     let set = |policy| {
-        let spec = json!({"volumeClaimTemplates": [{}],
+        let spec = json!({"volumeClaimTemplates": [{}], "envFrom": [{"name": "password"}],
             "persistentVolumeClaimRetentionPolicy": {"whenDeleted": policy}});
         object("apps/v1", "StatefulSet", "db", &spec)
     };
     let objects = [set("Retain"), set("Delete"), core("Namespace", "empty")];
     check(&by(Cause::Reinstall), &objects, "Deleted Left Kept");
+    check(&by(Cause::Reinstall), &[set("Retain"), core("Secret", "password")], "Deleted Left");
 }
 
 #[test]

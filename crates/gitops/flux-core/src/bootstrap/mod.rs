@@ -2,7 +2,7 @@
 //!
 //! A *root* is the instance of a parent whose directory defines that Kustomization or its source. The
 //! hub's objects take the place of both, so their settings take this way:
-//! 1. The root reads them before it applies anything (`found`, `kustomization/root`), and records them.
+//! 1. The root reads them before it applies anything (`found`, `flux-kustomizations/root`), and records them.
 //! 2. Its parent, the only writer of its spec, merges them into that spec (`settings`).
 //! 3. If Git names another branch, the root and its results read a `variant` of the hub's source, which
 //!    the controller of variants keeps up to date.

@@ -190,7 +190,7 @@ impl Destination {
     /// cannot be read stays too.
     pub async fn reason_to_keep(&self, key: &ObjectKey, goes: Goes<'_>) -> Option<String> {
         if self.is_on_hub(key) {
-            return content::reason_to_keep_on_hub(&self.hub, key);
+            return content::reason_to_keep_on_hub(&self.hub, self.owner(), key, goes);
         }
         match self.own.reason_to_keep(key, goes).await {
             Ok(found) => found,

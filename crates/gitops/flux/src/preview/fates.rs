@@ -31,7 +31,7 @@ pub(super) fn fates(
             all.iter().find(defines).and_then(|it| data::says_stateless(it))
         });
         removal::candidate(
-            removal::is_kogges(&key) && !kinds::is_left_to_clusters(&hub.cache, &key),
+            kinds::is_kogges(&key) && !kinds::is_left_to_clusters(&hub.cache, &key),
             &marked,
         )
     };
@@ -46,14 +46,13 @@ pub(super) fn other<'a>(
     progress: Progress,
     objects: impl Iterator<Item = &'a ObjectKey>,
 ) -> OtherOwner {
-    let namespaces =
-        objects.filter(|key| !removal::is_kogges(key)).map(|key| key.namespace.clone());
+    let namespaces = objects.filter(|key| !kinds::is_kogges(key)).map(|key| key.namespace.clone());
     OtherOwner {
         key: key.clone(),
         progress,
         wait: Wait::No,
         namespaces: namespaces.collect(),
-        writes_owners: false,
+        may_be_anywhere: false,
         is_writer: false,
     }
 }

@@ -432,3 +432,29 @@ fn wait_for_an_owner_that_has_just_broken_outlasts_a_restart_and_a_commit() {
     shop.rig.pass_seconds(60);
     assert_eq!(shop.uid("pvc data"), before);
 }
+
+#[test]
+fn data_stays_for_an_owner_elsewhere_that_the_same_commit_has_broken() {
+    let rest = config_map("default", "db", 1);
+    let far = namespace("far") + &config_map("far", "far", 1);
+    let shop = Shop::with(&[("db", claim("default", "data") + &rest), ("far", far.clone())]);
+    shop.add("db", "");
+    shop.add("far", "");
+    let broken = far + &claim("default", "data") + "---\nkind: [";
+    shop.repository.commit(&[("db/all.yaml", rest), ("far/all.yaml", broken)]);
+    shop.rig.pass_seconds(WHOLE_WAIT);
+    shop.hub.shows(LEFT, "<data>");
+}
+
+#[test]
+fn namespace_on_the_hub_stays_with_the_data_of_another_owner() {
+    let rest = config_map("default", "settings", 1);
+    let shop = Shop::with(&[("base", namespace("shop") + &rest), ("db", claim("shop", "data"))]);
+    shop.hub
+        .apply(kustomization("base", "shop", "base", "") + &kustomization("db", "shop", "db", ""));
+    shop.cluster.shows("get pvc -n shop", "data");
+    let before = shop.uid("pvc data -n shop");
+    shop.commit("base", &rest);
+    shop.rig.pass_seconds(60);
+    assert_eq!(shop.uid("pvc data -n shop"), before);
+}

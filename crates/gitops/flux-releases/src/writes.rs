@@ -1,13 +1,13 @@
 //! Passes each patch of a run of Helm through the rules that all writes share.
 
 use futures::future::BoxFuture;
-use kogge_client::Error;
+use kogge_client::{Error, Fault};
 use kogge_flux_core::destination::Admitted;
 use kogge_model::{ObjectKey, object};
 use kogge_release::helm::Writes;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{Subject, holds::Renders};
+use super::{Subject, holds::Renders, rivals};
 
 pub(super) struct Writer {
     pub subject: Subject,
@@ -22,11 +22,21 @@ impl Writer {
         patch
     }
 
+    /// A commit that renames a release also gives the old one a new chart. If that upgrade is slower than
+    /// the new release, it would put the old content back, and nothing would notice.
+    fn has_lost(&self, live: &Value) -> bool {
+        self.is_deleted() && rivals::is_taken(&self.subject, live)
+    }
+
+    fn is_deleted(&self) -> bool {
+        self.subject.to.hub.cache.get(&self.subject.key).is_some_and(|stored| stored.is_deleting())
+    }
+
     /// Makes the requests that must come before an apply. Returns the live object, unless the apply does
     /// not depend on it.
     async fn clear_obstacles(&self, manifest: &Value) -> Result<Option<Value>, Error> {
         let to = &self.subject.to;
-        if !to.needs_live(manifest) {
+        if !to.needs_live(manifest) && !self.is_deleted() {
             return Ok(None);
         }
         let key = ObjectKey::of(manifest);
@@ -36,6 +46,11 @@ impl Writer {
                 Some(taken) => taken.live,
                 None => to.client.get(&resource, &key.namespace, &key.name).await?,
             };
+            if self.has_lost(&live) {
+                let why = "its HelmRelease is deleted, and another one has taken it over";
+                let fault = Fault::Invalid(why.to_owned());
+                return Err(Error { verb: "apply", target: key.to_string(), fault });
+            }
             self.admitted.switch_strategy(&resource, manifest, Some(&live)).await?;
             Ok::<_, Error>(live)
         };
@@ -56,6 +71,7 @@ impl Writes for Writer {
     }
 
     fn prepare_patch(&self, patch: Value, live: Value) -> BoxFuture<'_, Value> {
+        let patch = if patch.is_object() && self.has_lost(&live) { json!({}) } else { patch };
         Box::pin(self.prepared(patch, Some(live)))
     }
 }

@@ -156,9 +156,12 @@ impl Search<'_> {
         let Some(failed) = other.unready_since() else { return true };
         let is_recent = failed >= whole_seconds(self.request.time)
             || !other.has_run() && self.is_newcomer(other);
+        let has_untried_spec = other.status.observed_generation != other.metadata.generation;
+        // An owner that fails before it reads its source never tries a revision, and must not delay everybody.
+        let may_be_mended = is_recent || self.has_untried_revision(other);
         was_closed
-            || self.has_untried_change(other)
-            || is_recent && self.can_be_in_request(other) && self.is_near(other)
+            || has_untried_spec
+            || may_be_mended && self.can_be_in_request(other) && self.is_near(other)
     }
 
     /// Whether one commit or one person can have changed both owners. Otherwise each failing owner of a
@@ -198,11 +201,10 @@ impl Search<'_> {
         other.metadata.creation_timestamp.is_none_or(|it| it + LONGEST_WAIT >= self.request.time)
     }
 
-    fn has_untried_change(&self, other: &Owner) -> bool {
+    fn has_untried_revision(&self, other: &Owner) -> bool {
         let wanted = stages::revisions(&self.hub.cache, &other.stored);
         let is_blocked = other.ready_reason() == reason::DEPENDENCY_NOT_READY;
-        other.status.observed_generation != other.metadata.generation
-            || !is_blocked && !wanted.is_empty() && wanted != other.status.last_attempted_revision
+        !is_blocked && !wanted.is_empty() && wanted != other.status.last_attempted_revision
     }
 
     /// The owners that a writer has yet to create again, since their deletion had begun before Git listed

@@ -65,6 +65,8 @@ pub(super) fn changed_label_leaves_data_with_its_namespace(fleet: &Instances) {
     assert_eq!(fleet.on_members("-n blue pvc/app", ".kind")[0], "PersistentVolumeClaim");
 
     fleet.members[0].delete("-n blue pvc app");
+    fleet.members[0].wait_gone("-n blue get pvc app");
+    hub.annotate(format!("-n {HOME} ks colour"), "reconcile.fluxcd.io/requestedAt=emptied");
     fleet.members[0].wait_gone(["get", "namespace", "blue"]);
 }
 

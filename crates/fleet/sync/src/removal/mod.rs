@@ -4,17 +4,20 @@
 //! The decision never guesses whether an owner was renamed. It looks at what else the same request has
 //! changed, and leaves data if that is anything which could want it.
 //!
-//! Reading order: this file, `candidate` (the facts about one object), `doubt`.
+//! Reading order: this file, `candidate` (the facts about one object), `doubt`, `users` (the Secrets that
+//! data needs).
 
 mod candidate;
 mod doubt;
 #[cfg(test)]
 mod tests;
+mod users;
 
 use std::{collections::BTreeSet, time::Duration};
 
 use kogge_model::ObjectKey;
 
+use self::users::Data;
 pub use self::{
     candidate::{Candidate, Content, is_protected},
     doubt::{Doubt, doubt},
@@ -132,37 +135,52 @@ pub enum Keeper {
 pub fn decide(removal: &Removal, objects: &[Candidate]) -> Vec<Fate> {
     let own: Vec<Fate> = objects.iter().map(|it| fate(removal, it)).collect();
     let decided = || objects.iter().zip(&own);
+    let has_secrets = objects.iter().any(Candidate::is_secret);
+    let data: Vec<(Data<'_>, Fate)> = decided()
+        .filter(|_| has_secrets)
+        .filter_map(|(object, fate)| {
+            let of_secrets = fate_of_secrets(removal, object, fate)?;
+            Some((Data::of(object, objects)?, of_secrets))
+        })
+        .collect();
     let with_others = |(object, fate): (&Candidate, &Fate)| {
-        let could_go = matches!(fate, Fate::Deleted | Fate::Waits(_));
-        let follows = |(other, other_fate): (&Candidate, &Fate)| match other_fate {
-            Fate::Left(doubt) if is_needed(object, other, objects) => {
-                Some(Fate::Left(doubt.clone()))
+        let followed = match fate {
+            Fate::Deleted | Fate::Waits(_) if object.is_secret() => {
+                data.iter().find(|(data, _)| data.needs(object)).map(|(_, fate)| fate.clone())
             }
-            // The hub has stopped after it left the data, and before it left the Secret.
-            Fate::Protected if other.was_left && is_needed(object, other, objects) => {
-                Some(Fate::Left(Doubt::NeededBy(other.key.clone())))
-            }
-            // The claims of this StatefulSet stay, and a new password would not fit their data.
-            Fate::Deleted
-                if removal.cause == Cause::Reinstall && is_needed(object, other, objects) =>
-            {
-                Some(Fate::Left(Doubt::NeededBy(other.key.clone())))
-            }
-            // The data may yet be left, and a deleted password does not come back.
-            Fate::Waits(_) if is_needed(object, other, objects) => Some(other_fate.clone()),
-            _ if !object.contains(other) || *fate != Fate::Deleted => None,
-            Fate::Waits(_) => Some(other_fate.clone()),
-            Fate::Protected | Fate::Left(_) => Some(Fate::Kept(Keeper::Content(other.key.clone()))),
-            Fate::PassesOn if other.content == Content::Data => {
-                Some(Fate::Kept(Keeper::Content(other.key.clone())))
-            }
+            Fate::Deleted if object.is_container() => decided()
+                .filter(|(content, _)| object.contains(content))
+                .find_map(|(content, fate)| fate_of_container(content, fate)),
             _ => None,
         };
-        let may_follow = could_go && (object.is_secret() || object.is_container());
-        let followed = may_follow.then(|| decided().find_map(follows)).flatten();
         followed.unwrap_or_else(|| fate.clone())
     };
     decided().map(with_others).collect()
+}
+
+/// The fate that data passes on to the Secrets that it needs.
+fn fate_of_secrets(removal: &Removal, data: &Candidate, fate: &Fate) -> Option<Fate> {
+    let needed = || Some(Fate::Left(Doubt::NeededBy(data.key.clone())));
+    match fate {
+        // Waiting data may yet be left, and a deleted password does not come back.
+        Fate::Left(_) | Fate::Waits(_) => Some(fate.clone()),
+        // The hub has stopped after it left the data, and before it left the Secret.
+        Fate::Protected if data.was_left => needed(),
+        // The claims of this StatefulSet stay, and a new password would not fit their data.
+        Fate::Deleted if removal.cause == Cause::Reinstall => needed(),
+        _ => None,
+    }
+}
+
+/// The fate that an object passes on to its Namespace or its definition.
+fn fate_of_container(content: &Candidate, fate: &Fate) -> Option<Fate> {
+    let kept = || Some(Fate::Kept(Keeper::Content(content.key.clone())));
+    match fate {
+        Fate::Waits(_) => Some(fate.clone()),
+        Fate::Protected | Fate::Left(_) => kept(),
+        Fate::PassesOn if content.content == Content::Data => kept(),
+        _ => None,
+    }
 }
 
 /// The fate of an object by itself.
@@ -217,20 +235,4 @@ fn awaited<'a>(removal: &'a Removal, object: &Candidate) -> Option<&'a OtherOwne
         Wait::UntilAdmitted => true,
     };
     removal.others.iter().find(waits_for).filter(|_| may_wait)
-}
-
-/// Whether data names a Secret, or a workload does that also names the data, as one that mounts a PVC.
-fn is_needed(secret: &Candidate, data: &Candidate, all: &[Candidate]) -> bool {
-    if !secret.is_secret() || data.content != Content::Data {
-        return false;
-    }
-    let mut users = all
-        .iter()
-        .filter(|workload| workload.is_workload() && workload.names(&data.key))
-        .peekable();
-    // The workload of a PVC goes first if only data waits. Any Secret of the namespace may then be its password.
-    let has_lost_user = data.key.kind == "PersistentVolumeClaim"
-        && data.key.namespace == secret.key.namespace
-        && users.peek().is_none();
-    has_lost_user || data.names(&secret.key) || users.any(|workload| workload.names(&secret.key))
 }

@@ -146,6 +146,28 @@ fn label_leaves_the_data_that_it_removes_and_holds_no_other_removal() {
     assert_eq!(shop.uid("pvc data"), before);
 }
 
+#[test]
+fn label_leaves_data_also_with_its_second_effect() {
+    let size = "'${MEMBER-CLUSTER-LABEL-KEY-size}'";
+    let variables = |value| config_map("kogge-system", "variables", value);
+    let objects = config_map("default", "size", "${size}") + &claim("default", "'data-${value}'");
+    let shop = Shop::with(&[("large", variables("large")), ("db", objects)]);
+    shop.hub.label("cluster member1", "size=large");
+    shop.hub.apply(policy("variables", "", "") + &kustomization("variables", "shop", size, ""));
+    shop.shows_ready("variables.member1", "ReconciliationSucceeded");
+    let inputs = "substituteFrom: [{kind: ConfigMap, name: variables}]";
+    shop.add("db", &format!("postBuild: {{substitute: {{size: {size}}}, {inputs}}}"));
+    let before = shop.uid("pvc data-large");
+
+    // The label changes the spec at once, and the variables only when their directory exists.
+    shop.hub.label("cluster member1", "size=small");
+    shop.cluster.shows("get configmap size -o jsonpath={.data.value}", "small");
+    shop.commit("small", &variables("small"));
+    shop.rig.pass_seconds(WHOLE_WAIT);
+    shop.hub.shows(LEFT, "<data-large>");
+    assert_eq!(shop.uid("pvc data-large"), before);
+}
+
 /// Restarts the hub with the status that 0.4 would have written for an instance.
 fn upgrade_from_an_earlier_release(shop: &mut Shop, name: &str, ready_reason: Option<&str>) {
     let key = KUSTOMIZATION.key("kogge-system", name);

@@ -250,7 +250,7 @@ impl KustomizationController {
         elsewhere
     }
 
-    fn is_parent(&self, key: &ObjectKey) -> bool {
+    pub(super) fn is_parent(&self, key: &ObjectKey) -> bool {
         is_owner(key) && self.hub.cache.value(key).is_some_and(|it| is_parent(&self.hub, &it))
     }
 

@@ -25,6 +25,7 @@ mod marks;
 mod masking;
 mod memory;
 mod omissions;
+mod planned_prune;
 mod prune;
 mod pruning;
 mod report;
@@ -98,6 +99,8 @@ pub struct KustomizationController {
     live: Option<Box<Self>>,
     /// In a plan: the namespaces and names of the Kustomizations whose last build has placeholders.
     with_placeholders: Mutex<BTreeSet<(String, String)>>,
+    /// In a plan: the warnings about left data, each with its Kustomization.
+    planned_warnings: Mutex<BTreeSet<(ObjectKey, String)>>,
 
     parents: Parents,
     memory: Memory,
@@ -117,6 +120,7 @@ impl KustomizationController {
             git,
             live: None,
             with_placeholders: Mutex::default(),
+            planned_warnings: Mutex::default(),
 
             memory: Memory::default(),
             changes: PendingChanges::default(),

@@ -24,7 +24,7 @@ use kogge_sync::{
     gate::Deletion,
     inventory::Id,
     order,
-    removal::{Cause, Fate, Removal, Wait},
+    removal::{Candidate, Cause, Fate, Removal, Wait},
 };
 use serde_json::{Value, json};
 
@@ -140,10 +140,7 @@ impl KustomizationController {
         to.load(entries.iter().filter_map(inventory::key).collect()).await?;
         let elsewhere = self.elsewhere(me, to, kustomization, entries).await;
         for other in &mut facts.others {
-            if self.live.is_some() {
-                // A plan shows the final state, so it waits for nobody.
-                other.wait = Wait::No;
-            } else if other.wait == Wait::Bounded && elsewhere.rendered.contains(&other.key) {
+            if other.wait == Wait::Bounded && elsewhere.rendered.contains(&other.key) {
                 other.wait = Wait::OnlyData;
             }
         }
@@ -152,13 +149,20 @@ impl KustomizationController {
             Some((entry.clone(), live))
         });
         let (entries, live): (Vec<_>, Vec<_>) = own.unzip();
-        let fates = removal::fates(to, &facts, &live, |candidate, live| {
+        let amend = |candidate: &mut Candidate, live: &Value| {
             let id = Id::of(live).to_string();
             candidate.is_wanted =
                 elsewhere.found.contains_key(&id) || elsewhere.released.contains(&id);
-        });
+        };
+        let fates = match &self.live {
+            Some(hub) if !live.is_empty() => {
+                let objects = removal::describe(to, &facts, &live, amend).await;
+                Box::pin(self.planned_fates(hub, to, facts, &objects)).await
+            }
+            _ => removal::fates(to, &facts, &live, amend).await,
+        };
         let decided =
-            entries.into_iter().zip(fates.await).zip(&live).map(|((entry, fate), live)| {
+            entries.into_iter().zip(fates).zip(&live).map(|((entry, fate), live)| {
                 let step = step(&fate, &ObjectKey::of(live), elsewhere.found.get(&entry.id));
                 Decided { entry, fate, step }
             });

@@ -51,6 +51,20 @@ pub async fn fates(
     live: &[Value],
     amend: impl Fn(&mut Candidate, &Value),
 ) -> Vec<Fate> {
+    let fates = removal::decide(removal, &describe(to, removal, live, amend).await);
+    if fates.iter().any(|fate| matches!(fate, Fate::Waits(_))) {
+        to.hub.removals.start_clock(to.owner());
+    }
+    fates
+}
+
+/// The facts that [`fates`] decides on.
+pub async fn describe(
+    to: &Destination,
+    removal: &Removal,
+    live: &[Value],
+    amend: impl Fn(&mut Candidate, &Value),
+) -> Vec<Candidate> {
     let mut all = candidates(to, live).await;
     for (candidate, live) in all.iter_mut().zip(live) {
         amend(candidate, live);
@@ -65,11 +79,7 @@ pub async fn fates(
         candidate.is_wanted |= labelled.as_ref().is_some_and(is_taking);
         candidate.labelled_owner = labelled.filter(|other| to.has_owner(other));
     }
-    let fates = removal::decide(removal, &all);
-    if fates.iter().any(|fate| matches!(fate, Fate::Waits(_))) {
-        to.hub.removals.start_clock(to.owner());
-    }
-    fates
+    all
 }
 
 fn is_left(to: &Destination, live: &Value) -> bool {

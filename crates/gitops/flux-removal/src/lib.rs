@@ -42,7 +42,7 @@ use serde_json::{Value, json};
 
 pub use self::{
     ending::ending,
-    fates::{adds_workloads, candidate, fates, observe, why_kept},
+    fates::{adds_workloads, candidate, describe, fates, observe, why_kept},
     left::{LeftController, leave},
 };
 

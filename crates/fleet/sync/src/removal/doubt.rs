@@ -24,6 +24,20 @@ pub enum Doubt {
     Unknown,
 }
 
+impl Doubt {
+    /// The other owner whose state causes the doubt.
+    pub(super) fn owner(&self) -> Option<&ObjectKey> {
+        match self {
+            Self::NewOwner(key)
+            | Self::ChangedOwner(key)
+            | Self::OwnerBehind(key)
+            | Self::OwnerNeverRan(key)
+            | Self::Labelled(key) => Some(key),
+            _ => None,
+        }
+    }
+}
+
 /// `None` if a removal deletes the data of this namespace.
 pub fn doubt(cause: Cause, others: &[OtherOwner], namespace: &str) -> Option<Doubt> {
     match cause {

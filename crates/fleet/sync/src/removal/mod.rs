@@ -5,13 +5,14 @@
 //! changed, and leaves data if that is anything which could want it.
 //!
 //! Reading order: this file, `candidate` (the facts about one object), `doubt`, `users` (the Secrets that
-//! data needs).
+//! data needs), `planned`.
 
 mod candidate;
 mod doubt;
+mod planned;
+mod users;
 #[cfg(test)]
 mod tests;
-mod users;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -21,6 +22,7 @@ use self::users::Data;
 pub use self::{
     candidate::{Candidate, Content, is_protected},
     doubt::{Doubt, doubt},
+    planned::{Planned, plan},
 };
 
 /// The longest wait for the other owners of a request. An owner that was created up to this long

@@ -212,6 +212,18 @@ fn any_removal() -> impl Strategy<Value = Removal> {
     )
 }
 
+#[test]
+fn plan_relies_only_on_the_doubts_that_its_change_causes() {
+    let other = other(Progress::NeverRan, Wait::Bounded, "shop");
+    let doubt = Doubt::OwnerNeverRan(other.key.clone());
+    let added = [other.key.clone()].into();
+    let removal = Removal { others: vec![other], ..Removal::default() };
+    let left = Planned { fate: Fate::Left(doubt.clone()), unless: None };
+    assert_eq!(plan(&removal, &added, &[claim()]), [left]);
+    let deleted = Planned { fate: Fate::Deleted, unless: Some(doubt) };
+    assert_eq!(plan(&removal, &BTreeSet::new(), &[claim()]), [deleted]);
+}
+
 proptest! {
     #[test]
     fn protected_or_wanted_data_is_never_deleted_nor_is_its_namespace(

@@ -8,19 +8,21 @@ use kogge_model::ObjectKey;
 use kogge_owners::{kinds, lineage::key_on, owner::Owner};
 use kogge_sync::{
     data,
-    removal::{Cause, Fate, OtherOwner, Progress, Removal, Wait, decide},
+    removal::{Cause, OtherOwner, Planned, Progress, Removal, Wait, plan},
 };
 use serde_json::Value;
 
 use super::{Objects, side::Expanded};
 
 /// Returns the fate of each object. The CRDs of the hub and of `all` tell which kinds are stateless.
+/// `affected` has the owners that the planned change adds or changes.
 pub(super) fn fates(
     hub: &Context,
     removal: &Removal,
+    affected: &BTreeSet<ObjectKey>,
     removed: &[&Value],
     all: &[&Value],
-) -> BTreeMap<ObjectKey, Fate> {
+) -> BTreeMap<ObjectKey, Planned> {
     let candidate = |object: &&Value| {
         let key = ObjectKey::of(object);
         let defines = |definition: &&&Value| {
@@ -36,11 +38,11 @@ pub(super) fn fates(
         )
     };
     let candidates: Vec<_> = removed.iter().map(candidate).collect();
-    let fates = decide(removal, &candidates);
+    let fates = plan(removal, affected, &candidates);
     candidates.into_iter().map(|it| it.key).zip(fates).collect()
 }
 
-/// An owner in the planned version. A plan shows the final state, so nothing waits for it.
+/// An owner with its objects in the planned version.
 pub(super) fn other<'a>(
     key: &ObjectKey,
     progress: Progress,
@@ -63,7 +65,7 @@ pub(super) fn on_cluster(
     hubs: [&Context; 2],
     cluster: &str,
     [old, new]: &[Expanded; 2],
-) -> BTreeMap<ObjectKey, Fate> {
+) -> BTreeMap<ObjectKey, Planned> {
     let mut removed: BTreeMap<ObjectKey, Vec<&Value>> = BTreeMap::new();
     for (_, (origin, manifest)) in old.objects.iter().filter(|(key, _)| new.get(key).is_none()) {
         removed.entry(key_on(cluster, &origin.owner)).or_default().push(manifest);
@@ -73,17 +75,23 @@ pub(super) fn on_cluster(
     }
     let [before, after] = [old, new].map(|side| by_owner(side, cluster));
     let none = BTreeMap::new();
-    let planned = new.owners.keys().map(|key| {
+    let mut planned = Vec::new();
+    let mut affected = BTreeSet::new();
+    for key in new.owners.keys() {
         let has_run = Owner::find(&hubs[0].cache, key).is_some_and(|stored| stored.has_run());
         let [had, has] = [&before, &after].map(|all| all.get(key).unwrap_or(&none));
-        let progress = match has_run {
-            false => Progress::New,
-            true if had != has => Progress::Changed,
+        let is_added = !has_run && !old.owners.contains_key(key);
+        let progress = match had == has {
+            _ if is_added => Progress::New,
+            _ if !has_run => Progress::NeverRan,
             true => Progress::Unchanged,
+            false => Progress::Changed,
         };
-        other(key, progress, had.keys().chain(has.keys()).copied())
-    });
-    let planned: Vec<OtherOwner> = planned.collect();
+        if matches!(progress, Progress::New | Progress::Changed) {
+            affected.insert(key.clone());
+        }
+        planned.push(other(key, progress, has.keys().copied()));
+    }
     let all: Vec<&Value> = old.objects.values().map(|(_, manifest)| manifest).collect();
     let mut found = BTreeMap::new();
     for (owner, objects) in removed {
@@ -99,7 +107,7 @@ pub(super) fn on_cluster(
         let by_labels = labels.is_some_and(|it| it.changed_at.is_some());
         let cause = if by_labels { Cause::Labels } else { Cause::Person };
         let removal = Removal { cause, others: others.collect(), ..Removal::default() };
-        found.extend(fates(hubs[0], &removal, &objects, &all));
+        found.extend(fates(hubs[0], &removal, &affected, &objects, &all));
     }
     found
 }
@@ -120,13 +128,14 @@ fn by_owner<'a>(
 pub(super) fn for_fleet(
     hubs: [&Context; 2],
     releases: &mut [(Value, [Objects; 2])],
-) -> Vec<(ObjectKey, ObjectKey, Fate)> {
+) -> Vec<(ObjectKey, ObjectKey, Planned)> {
     let changed =
         releases.iter().filter(|(_, [_, new])| !new.is_empty()).map(|(release, [old, new])| {
             let progress = if old.is_empty() { Progress::New } else { Progress::Changed };
-            other(&ObjectKey::of(release), progress, old.keys().chain(new.keys()))
+            other(&ObjectKey::of(release), progress, new.keys())
         });
     let changed: Vec<OtherOwner> = changed.collect();
+    let affected = changed.iter().map(|other| other.key.clone()).collect();
     let mut staying = Vec::new();
     for (release, [old, new]) in releases {
         let me = ObjectKey::of(release);
@@ -138,22 +147,12 @@ pub(super) fn for_fleet(
         let removed: Vec<&Value> =
             old.iter().filter(|(key, _)| !new.contains_key(key)).map(|(_, it)| it).collect();
         let all: Vec<&Value> = old.values().collect();
-        let decided = fates(hubs[0], &Removal { others, ..Removal::default() }, &removed, &all);
-        for (key, fate) in decided.into_iter().filter(|(_, fate)| !deletes(fate)) {
+        let removal = Removal { others, ..Removal::default() };
+        let decided = fates(hubs[0], &removal, &affected, &removed, &all);
+        for (key, fate) in decided.into_iter().filter(|(_, fate)| !fate.deletes()) {
             old.remove(&key);
             staying.push((me.clone(), key, fate));
         }
     }
     staying
-}
-
-/// A plan shows the state after all approvals.
-pub(super) fn deletes(fate: &Fate) -> bool {
-    matches!(fate, Fate::Deleted | Fate::NeedsApproval(_))
-}
-
-/// The warning about data that stays without an owner.
-pub(super) fn warning(key: &ObjectKey, fate: &Fate) -> Option<String> {
-    let Fate::Left(doubt) = fate else { return None };
-    Some(format!("{key} stays without an owner, because {doubt}"))
 }

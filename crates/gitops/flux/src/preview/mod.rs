@@ -40,7 +40,7 @@ use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
     data::may_be_data,
-    removal::{Cause, Fate, Removal},
+    removal::{Cause, Fate, Planned, Removal},
     strip::strip,
 };
 use serde::Deserialize as _;
@@ -202,9 +202,9 @@ impl Preview {
         }
     }
 
-    fn add_warning(&mut self, origin: &Origin, key: &ObjectKey, fate: &Fate) {
+    fn add_warning(&mut self, origin: &Origin, key: &ObjectKey, fate: &Planned) {
         self.obstacles
-            .extend(fates::warning(key, fate).map(|it| (origin.clone(), Obstacle::Waits(it))));
+            .extend(fate.warning(key).map(|it| (origin.clone(), Obstacle::Waits(it))));
     }
 
     /// Records the deletions of an uninstall. Returns the old objects that outlive it, and the new ones.
@@ -219,14 +219,14 @@ impl Preview {
         let [_, after] = renderer.render([None, new], both, &origin.cluster).await?;
         let all: Vec<&Value> = before.values().collect();
         let removal = Removal { cause: Cause::Reinstall, ..Removal::default() };
-        let decided = fates::fates(renderer.hubs()[0], &removal, &all, &all);
+        let decided = fates::fates(renderer.hubs()[0], &removal, &BTreeSet::new(), &all, &all);
         for (key, fate) in decided.iter().filter(|(key, _)| !after.contains_key(key)) {
             self.add_warning(origin, key, fate);
         }
         let is_left =
-            |key: &ObjectKey| matches!(decided[key], Fate::Left(_)) && !after.contains_key(key);
+            |key: &ObjectKey| matches!(decided[key].fate, Fate::Left(_)) && !after.contains_key(key);
         before.retain(|key, _| !is_left(key));
-        let goes = |key: &ObjectKey, _: &mut Value| fates::deletes(&decided[key]);
+        let goes = |key: &ObjectKey, _: &mut Value| decided[key].deletes();
         for (key, deleted) in before.extract_if(.., goes) {
             let versions = [Some(deleted), None];
             self.differences.push(Difference { origin: origin.clone(), key, versions });
@@ -300,7 +300,7 @@ impl Preview {
             if let Some(fate) = fate.filter(|_| !is_unknown && !keeps_all) {
                 self.add_warning(&origin, &key, fate);
             }
-            let stays = fate.is_some_and(|fate| keeps_all || !fates::deletes(fate));
+            let stays = fate.is_some_and(|fate| keeps_all || !fate.deletes());
             if !is_unknown && !stays && versions[0] != versions[1] {
                 self.differences.push(Difference { origin, key, versions });
             }

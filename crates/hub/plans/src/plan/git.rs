@@ -181,7 +181,9 @@ impl<'a> GitSync<'a> {
                 };
             }
         }
-        for (key, obstacle) in obstacles {
+        let warnings = self.controller.take_warnings().into_iter();
+        let warnings = warnings.map(|(key, message)| (key, Obstacle::Waits(message)));
+        for (key, obstacle) in obstacles.into_iter().chain(warnings) {
             match obstacle {
                 _ if !self.reader.may("get", &key) => plan.incomplete = true,
                 Obstacle::Waits(message) => plan.warnings.push(Remark::new(&key, message)),

@@ -23,6 +23,7 @@ mod mixed_histories;
 mod moves;
 mod objects;
 mod on_call;
+mod planned_removals;
 mod removals;
 mod rest;
 mod scale;

@@ -235,9 +235,13 @@ impl Search<'_> {
         let Some(instance) = self.owner.instance() else {
             // Its instances would have a conflict with the templates, so these cannot wait for them.
             let is_ready = parent.condition(condition::READY).is_some_and(Condition::is_true);
+            // A parent is also not ready while its instances take a later commit.
+            let instances = lineage::instances(&hub.cache, &parent.key);
+            let has_run =
+                !instances.is_empty() && instances.into_iter().all(|one| Owner::of(one).has_run());
             let is_new =
                 parent.metadata.generation == 1 && edited_at(hub, parent) >= self.request.time;
-            let counts = is_new || self.is_newcomer(parent) && !is_ready;
+            let counts = is_new || self.is_newcomer(parent) && !is_ready && !has_run;
             return counts.then(|| without_objects(parent.key.clone(), Progress::New, Wait::No));
         };
         let key = key_on(instance.cluster, &parent.key);

@@ -1,4 +1,9 @@
-//! The guard against mass deletions: many deletions at once that no user requested need approval.
+//! Counts the deletions that no user has requested, and asks the gate whether they need an approval.
+
+use kogge_sync::{
+    gate::{self, Change, Deletion, Request},
+    prune::too_many,
+};
 
 /// Tracks which deletions are held and whether they were approved.
 #[derive(Debug, Default)]
@@ -36,9 +41,12 @@ impl DeletionGuard {
         }
         if let Some(remaining) = &mut self.approved {
             *remaining = unrequested;
-            return GuardDecision::Allow;
         }
-        if !kogge_sync::prune::too_many(unrequested, all) {
+        let excess = too_many(unrequested, all)
+            .then(|| format!("{unrequested} of {all} objects would go without a request"));
+        let is_approved = self.approved.is_some();
+        let deletion = Some(Deletion { excess, is_approved, ..Deletion::default() });
+        if gate::obstacle(Request { deletion, ..Change::Removal.into() }).is_none() {
             return GuardDecision::Allow;
         }
         if self.held == unrequested {

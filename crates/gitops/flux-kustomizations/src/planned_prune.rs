@@ -72,7 +72,8 @@ impl KustomizationController {
         if other.progress != Progress::Behind || !is_rendered {
             return Effect::Unknown;
         }
-        let (Some(before), Some(after)) = (live.rendered_by(key).await, self.rendered_by(key).await)
+        let (Some(before), Some(after)) =
+            (live.rendered_by(key).await, self.rendered_by(key).await)
         else {
             return Effect::Unknown;
         };

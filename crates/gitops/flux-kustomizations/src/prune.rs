@@ -219,7 +219,7 @@ pub fn deletes_objects(spec: &KustomizationSpec) -> bool {
 #[cfg(test)]
 mod tests {
     use kogge_api::flux::Inventory;
-    use kogge_sync::gate::{self, Request, Standing};
+    use kogge_sync::gate::{self, Request};
 
     use super::*;
 
@@ -248,9 +248,9 @@ mod tests {
         is_unchanged: bool,
     ) -> Pruned {
         let deletion = Some(deletion(it, rendered, &plan, is_unchanged));
-        match gate::decide(&Standing::default(), Request { deletion, ..Request::default() }) {
-            Ok(_) => plan,
-            Err(wait) => hold(plan, wait.message()),
+        match gate::obstacle(Request { deletion, ..Request::default() }) {
+            None => plan,
+            Some(wait) => hold(plan, wait.message()),
         }
     }
 

@@ -161,11 +161,10 @@ impl KustomizationController {
             }
             _ => removal::fates(to, &facts, &live, amend).await,
         };
-        let decided =
-            entries.into_iter().zip(fates).zip(&live).map(|((entry, fate), live)| {
-                let step = step(&fate, &ObjectKey::of(live), elsewhere.found.get(&entry.id));
-                Decided { entry, fate, step }
-            });
+        let decided = entries.into_iter().zip(fates).zip(&live).map(|((entry, fate), live)| {
+            let step = step(&fate, &ObjectKey::of(live), elsewhere.found.get(&entry.id));
+            Decided { entry, fate, step }
+        });
         Ok(decided.collect())
     }
 
@@ -251,7 +250,7 @@ impl Applier<'_> {
             let uid = Some(object::uid(&live).to_owned());
             let options = DeleteOptions { uid, ..DeleteOptions::default() };
             match admitted
-                .client_for(&key)
+                .client_to_remove(&key)
                 .delete(&resource, &key.namespace, &key.name, &options)
                 .await
             {

@@ -49,8 +49,8 @@ pub fn lines(
     let Subscriber { name, id, known } = agent;
     let standing = hub.standing_for_agent(name);
     let (desired, pause_reason) = match gate::decide(&standing, Change::Repair) {
-        Ok(pass) => {
-            let (first, changes) = hub.works.open(&pass);
+        Ok(_) => {
+            let (first, changes) = hub.works.open(&standing);
             let first = futures::stream::iter(without_known(first, known));
             (first.chain(changes.map(HubMessage::Desired)).boxed(), None)
         }

@@ -7,7 +7,7 @@ use kogge_agent::link::Desired;
 use kogge_api::fleet::AgentTimes;
 use kogge_model::ObjectKey;
 use kogge_sync::{
-    gate::{self, Change, Pass, Standing},
+    gate::{self, Change, Standing},
     live::Watchlist,
 };
 use serde_json::Value;
@@ -22,24 +22,24 @@ impl Works {
     /// The stream for one cluster's agent: the whole set, then its changes. Without a pass of the gate
     /// it is silent, and ends when the agent should ask again.
     pub fn listen(&self, standing: &Standing) -> BoxStream<'static, Desired> {
-        let Ok(pass) = gate::decide(standing, Change::Repair) else {
-            let mut inner = self.lock();
-            return if inner.is_paused {
-                inner.paused_streams.open()
-            } else {
-                futures::stream::pending().take_until(sleep(NEXT_QUESTION)).boxed()
-            };
-        };
-        let (first, changes) = self.open(&pass);
+        let (first, changes) = self.open(standing);
         futures::stream::iter(first).chain(changes).boxed()
     }
 
     /// The two parts of [`Works::listen`]. The works have the versions that the gate has let through.
-    pub fn open(&self, pass: &Pass) -> (Vec<Desired>, BoxStream<'static, Desired>) {
+    pub fn open(&self, standing: &Standing) -> (Vec<Desired>, BoxStream<'static, Desired>) {
         let mut inner = self.lock();
-        if inner.is_paused {
-            return (Vec::new(), inner.paused_streams.open());
-        }
+        // For the agents, a recovery ends only when the hub has rendered all works again.
+        let is_recovering = standing.is_recovering || inner.is_paused;
+        let standing = Standing { is_recovering, ..standing.clone() };
+        let Ok(pass) = gate::decide(&standing, Change::Repair) else {
+            let silent = if inner.is_paused {
+                inner.paused_streams.open()
+            } else {
+                futures::stream::pending().take_until(sleep(NEXT_QUESTION)).boxed()
+            };
+            return (Vec::new(), silent);
+        };
         let works = inner.clusters.entry(pass.cluster().to_owned()).or_default();
         let mut first = vec![Desired::Begin { hub: self.store_id.clone() }];
         first.extend(works.times.clone().map(Desired::Times));

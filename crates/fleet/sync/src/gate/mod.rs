@@ -5,8 +5,8 @@
 //! Rollouts, placement and the node autoscaler ask before they give a cluster a revision, take an object
 //! from it, or evict a pod. A held work keeps the [`Wait`] that holds it.
 //!
-//! The first obstacle answers, in this order: recovery, acceptance, a restore of data, a tenant's limit,
-//! the cluster's times, its stage, and data.
+//! The first obstacle answers, in this order: recovery, acceptance, a restored writer, a restore of data,
+//! a tenant's limit, the cluster's times, its stage, and data.
 
 #[cfg(test)]
 mod tests;
@@ -56,6 +56,9 @@ pub struct Request {
     pub change: Change,
     /// The namespaces of the objects that the change may write.
     pub namespaces: BTreeSet<String>,
+    /// After a recovery, the owner that has written this one and has yet to run. Until then this one has the
+    /// version of the backup, and would roll the cluster back.
+    pub restored_writer: Option<ObjectKey>,
     /// The message of a tenant's quota into which the change does not fit.
     pub over_limit: Option<String>,
     /// The message of a TenantPolicy that does not allow the cluster, a source or a kind.
@@ -122,17 +125,25 @@ impl Pass {
     pub fn change(&self) -> Change {
         self.change
     }
+
+    /// A repair passes a freeze, so its pass must not be used to remove objects.
+    pub fn allows_removals(&self) -> bool {
+        matches!(self.change, Change::Removal | Change::Version | Change::Undo)
+    }
 }
 
 pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, Wait> {
-    let Request { change, namespaces, over_limit, outside, lost_policies, stage, deletion } =
-        request.into();
+    let request = request.into();
+    let Request { change, namespaces, over_limit, outside, lost_policies, .. } = request;
     let cluster = &standing.cluster;
     if standing.is_recovering {
         return Err(Wait::Recovery);
     }
     if let Some(message) = standing.unaccepted.clone() {
         return Err(Wait::NotAccepted(message));
+    }
+    if let Some(writer) = request.restored_writer {
+        return Err(Wait::RestoredWriter(Box::new(writer)));
     }
     // The eviction of a pod would end the copy into its volume.
     let is_touched = |name: &&String| change == Change::Eviction || namespaces.contains(*name);
@@ -151,13 +162,13 @@ pub fn decide(standing: &Standing, request: impl Into<Request>) -> Result<Pass, 
     if let Some(times) = &standing.times {
         check_times(cluster, times, change, None)?;
     }
-    if let Some(Stage { rollout, times, not_reached }) = stage {
+    if let Some(Stage { rollout, times, not_reached }) = request.stage {
         check_times(cluster, &times, change, Some(Box::new(rollout)))?;
         if let Some(message) = not_reached {
             return Err(Wait::Stage(message));
         }
     }
-    deletion.map_or(Ok(()), check_deletion)?;
+    request.deletion.map_or(Ok(()), check_deletion)?;
     Ok(Pass { cluster: cluster.clone(), change })
 }
 

@@ -99,3 +99,16 @@ fn wait_has_its_cause_and_its_command_as_fields() {
     assert_eq!(details.cause, "the new version waits until eu can take changes (sale)");
     assert_eq!(details.command, "kogge unfreeze eu --for 30m");
 }
+
+#[test]
+fn restored_owner_waits_for_its_writer_even_with_a_repair() {
+    let writer = ObjectKey::new("kustomize.toolkit.fluxcd.io", "Kustomization", "shop", "root.eu");
+    let request = Request { restored_writer: Some(writer), ..Change::Repair.into() };
+    assert!(answer(&standing("Open"), request).starts_with("DependencyNotReady: "));
+}
+
+#[test]
+fn pass_of_a_repair_allows_no_removal() {
+    let allows = |change| decide(&standing("Open"), change).unwrap().allows_removals();
+    assert_eq!([Change::Repair, Change::Version, Change::Removal].map(allows), [false, true, true]);
+}

@@ -13,6 +13,8 @@ pub enum Wait {
     Recovery,
     /// The hub has adopted the cluster, or the cluster is ahead of a restored hub.
     NotAccepted(Message),
+    /// The owner that has written this one has not run since a recovery.
+    RestoredWriter(Box<ObjectKey>),
     /// The data of a namespace is being restored.
     Restore {
         cluster: String,
@@ -54,6 +56,7 @@ impl Wait {
         match self {
             Self::Recovery => reason::PROGRESSING,
             Self::NotAccepted(_) => reason::CLUSTER_NOT_ACCEPTED,
+            Self::RestoredWriter(_) => reason::DEPENDENCY_NOT_READY,
             Self::Restore { .. } => reason::WAITING_FOR_RESTORE,
             Self::OutsideTenantPolicy(_) => reason::OUTSIDE_TENANT_POLICY,
             Self::OverQuota(_) => reason::QUOTA_EXCEEDED,
@@ -71,6 +74,9 @@ impl Wait {
             Self::Recovery => "the hub recovers, and changes no cluster until that ends".into(),
             Self::NotAccepted(message) | Self::Stage(message) | Self::Approval(message) => {
                 message.clone()
+            }
+            Self::RestoredWriter(writer) => {
+                format!("{writer} has not run since the recovery").into()
             }
             Self::Restore { cluster, namespace } => restore(cluster, namespace),
             Self::OutsideTenantPolicy(why) | Self::OverQuota(why) => why.into(),

@@ -10,9 +10,9 @@
 mod candidate;
 mod doubt;
 mod planned;
-mod users;
 #[cfg(test)]
 mod tests;
+mod users;
 
 use std::{collections::BTreeSet, time::Duration};
 

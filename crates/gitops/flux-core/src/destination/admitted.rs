@@ -138,6 +138,12 @@ impl Admitted {
         if self.to.is_child(key) { self.to.nested() } else { self.client() }
     }
 
+    /// The client that deletes an object which its owner no longer has.
+    pub fn client_to_remove(&self, key: &ObjectKey) -> &Client {
+        assert!(self.pass.allows_removals(), "the pass of a repair removes nothing");
+        self.client_for(key)
+    }
+
     /// Has the rights of the agent or of the kubeconfig.
     pub(super) fn own(&self) -> &Client {
         self.to.own.writing(&self.pass)

@@ -62,19 +62,22 @@ pub(super) fn after_writers(
 ) -> Result<[Reader; 2], Unavailable> {
     let is_behind =
         |writer: &Owner| writer.has_new_spec() || stages::has_new_revision(&hub.cache, writer);
-    if gate::decide(standing, Change::Repair).is_err() {
-        hub.restored.record_hold(ObjectKey::of(owner));
-    } else if opened.is_err() {
-        hub.restored.record_outage(ObjectKey::of(owner));
-    } else if let Some(writer) = hub.restored.awaited_by(&hub.cache, owner, is_behind) {
-        let message = format!("{writer} has not run since the recovery");
-        // A removal would count the wait as its failure.
-        let is_pause = kogge_model::object::is_deleting(owner)
-            || !hub.restored.has_waited_long(&ObjectKey::of(owner));
-        return Err(Unavailable {
-            is_pause,
-            ..Unavailable::new(reason::DEPENDENCY_NOT_READY, message)
-        });
+    let key = ObjectKey::of(owner);
+    let restored_writer =
+        opened.as_ref().ok().and_then(|_| hub.restored.awaited_by(&hub.cache, owner, is_behind));
+    match gate::decide(standing, gate::Request { restored_writer, ..Change::Repair.into() }) {
+        Err(wait @ gate::Wait::RestoredWriter(_)) => {
+            // A removal would count the wait as its failure.
+            let is_pause =
+                kogge_model::object::is_deleting(owner) || !hub.restored.has_waited_long(&key);
+            return Err(Unavailable {
+                is_pause,
+                ..Unavailable::new(wait.reason(), wait.message())
+            });
+        }
+        Err(_) => hub.restored.record_hold(key),
+        Ok(_) if opened.is_err() => hub.restored.record_outage(key),
+        Ok(_) => {}
     }
     opened
 }

@@ -203,8 +203,7 @@ impl Preview {
     }
 
     fn add_warning(&mut self, origin: &Origin, key: &ObjectKey, fate: &Planned) {
-        self.obstacles
-            .extend(fate.warning(key).map(|it| (origin.clone(), Obstacle::Waits(it))));
+        self.obstacles.extend(fate.warning(key).map(|it| (origin.clone(), Obstacle::Waits(it))));
     }
 
     /// Records the deletions of an uninstall. Returns the old objects that outlive it, and the new ones.
@@ -223,8 +222,9 @@ impl Preview {
         for (key, fate) in decided.iter().filter(|(key, _)| !after.contains_key(key)) {
             self.add_warning(origin, key, fate);
         }
-        let is_left =
-            |key: &ObjectKey| matches!(decided[key].fate, Fate::Left(_)) && !after.contains_key(key);
+        let is_left = |key: &ObjectKey| {
+            matches!(decided[key].fate, Fate::Left(_)) && !after.contains_key(key)
+        };
         before.retain(|key, _| !is_left(key));
         let goes = |key: &ObjectKey, _: &mut Value| decided[key].deletes();
         for (key, deleted) in before.extract_if(.., goes) {

@@ -69,7 +69,8 @@ fn doubt_that_may_end_before_the_merge_hides_no_deletion() {
         let shop = shop(has_instances);
         let placed = if has_instances { policy("new", "", "") } else { String::new() };
         shop.commit("new", &config_map("default", "new", 1));
-        shop.hub.apply(placed + &kustomization("new", "shop", "new", "dependsOn: [{name: absent}]"));
+        shop.hub
+            .apply(placed + &kustomization("new", "shop", "new", "dependsOn: [{name: absent}]"));
         let name = if has_instances { "new.member1" } else { "new" };
         shop.rig.pass_seconds(20);
         shop.shows_ready(name, "DependencyNotReady");

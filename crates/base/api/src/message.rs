@@ -78,9 +78,14 @@ impl Message {
     /// Appends `; to GOAL, run: COMMAND`. The last command is the one that ends the wait.
     #[must_use]
     pub fn to(self, goal: &str, command: impl fmt::Display) -> Self {
-        let mut message = self.advice(&format!("to {goal}, run: {command}"));
-        message.details_mut().command = command.to_string();
-        message
+        self.advice(&format!("to {goal}, run: {command}")).with_command(command)
+    }
+
+    /// Records the helping command of a text that names it in other words than [`Self::to`] does.
+    #[must_use]
+    pub fn with_command(mut self, command: impl fmt::Display) -> Self {
+        self.details_mut().command = command.to_string();
+        self
     }
 
     #[must_use]

@@ -6,6 +6,7 @@
 use jiff::Timestamp;
 use kogge_agent::remote_link::{Dismissal, Facts};
 use kogge_api::{
+    Message,
     fleet::{Cluster, ClusterSpec, SyncMode},
     kind::CLUSTER,
 };
@@ -111,7 +112,7 @@ pub fn is_reapplied(cluster: &Value) -> bool {
 
 /// Returns why an adopted cluster receives no desired state yet, if it is not accepted. Nothing has
 /// been placed on it yet, so the agent would delete its workloads.
-pub fn pending(hub: &Context, name: &str) -> Option<String> {
+pub fn pending(hub: &Context, name: &str) -> Option<Message> {
     stored_cluster(&hub.cache, name).is_some_and(|it| is_adopted(&it)).then(|| message(name))
 }
 
@@ -176,7 +177,7 @@ pub async fn adopt(hub: &Shared, name: &str, id: &str, facts: Option<Facts>) -> 
     match hub.client.create(&CLUSTER.resource(), &cluster).await {
         Ok(created) => {
             tracing::warn!(target: "kogge_hub::pull::adopt", cluster = name, "adopted a cluster with a valid certificate");
-            hub.events.record(Event::about(&created, true, ADOPTED_REASON, message(name)));
+            hub.events.record(Event::about(&created, true, ADOPTED_REASON, message(name).text));
             Ok(())
         }
         // The Cluster exists, but the cache did not have it yet.
@@ -186,15 +187,17 @@ pub async fn adopt(hub: &Shared, name: &str, id: &str, facts: Option<Facts>) -> 
 }
 
 /// The message of the condition and of the event.
-pub fn message(name: &str) -> String {
-    format!(
+pub fn message(name: &str) -> Message {
+    let accept = command!("kubectl annotate cluster {} {}-", name, ADOPTED);
+    let remove = command!("kogge unjoin {}", name);
+    let cause = format!(
         "cluster {name} has a valid certificate, but the hub had lost its Cluster, so it created \
          a new one with the labels, region and taints that the agent remembers; the cluster keeps \
-         its workloads and receives no changes; to accept it, check the Cluster and run {first} \
-         (to remove it, run {second})",
-        first = command!("kubectl annotate cluster {} {}-", name, ADOPTED),
-        second = command!("kogge unjoin {}", name)
-    )
+         its workloads and receives no changes"
+    );
+    let advice =
+        format!("to accept it, check the Cluster and run {accept} (to remove it, run {remove})");
+    Message::from(cause).advice(&advice).with_command(accept)
 }
 
 fn adopted_cluster(name: &str, id: &str, now: Timestamp, facts: Facts) -> Value {

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use kogge_api::{ObjectMeta, kind::CLUSTER};
+use kogge_api::{Message, ObjectMeta, kind::CLUSTER};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, command, text::list};
 use kogge_sync::gate;
@@ -56,7 +56,7 @@ impl Ahead {
         self.revisions.iter().any(|it| it.rollout == *rollout)
     }
 
-    pub fn message(&self, cluster: &str) -> String {
+    pub fn message(&self, cluster: &str) -> Message {
         let mut ends = Vec::new();
         if let Some(first) = self.revisions.first() {
             let status = gate::rollout_command("status", &first.rollout);
@@ -64,12 +64,13 @@ impl Ahead {
             ends.push(format!(" until it gets the newest revision of {rollouts} (see: {status})"));
         }
         ends.extend(self.until_open.then(|| " until it is open for changes".to_owned()));
-        format!(
+        let cause = format!(
             "{cluster} may run a newer release than the restored hub would give it, so it keeps its \
-             workloads and gets no changes and no further replicas{}; to accept a rollback instead, run: {}",
-            ends.join(" and"),
-            command!("kubectl annotate cluster {} {}-", cluster, ANNOTATION)
-        )
+             workloads and gets no changes and no further replicas{}",
+            ends.join(" and")
+        );
+        let accept = command!("kubectl annotate cluster {} {}-", cluster, ANNOTATION);
+        Message::from(cause).to("accept a rollback instead", accept)
     }
 }
 

@@ -1,7 +1,6 @@
 //! Gathers the facts of a cluster for its [gate](kogge_sync::gate).
 
 use kogge_api::{
-    Message,
     condition::FROZEN,
     find_condition,
     fleet::{AgentTimes, paused_namespaces},
@@ -19,7 +18,7 @@ impl Context {
             closed_since: frozen.filter(|it| it.is_true()).and_then(|it| it.last_transition_time),
             cluster: cluster.to_owned(),
             is_recovering: self.recovery.is_active(),
-            unaccepted: adopt::pending(self, cluster).or_else(ahead).map(Message::from),
+            unaccepted: adopt::pending(self, cluster).or_else(ahead),
             paused: stored.as_ref().map(|it| paused_namespaces(&it.metadata)).unwrap_or_default(),
             times: stored.map(|it| it.spec.changes.state(&it.metadata, (self.now)())),
         }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::{Condition, policy::Placement};
+use kogge_api::{Condition, Message, policy::Placement};
 use kogge_client::Error;
 use kogge_model::{ObjectKey, command, object};
 use kogge_placement::audit::fits_any;
@@ -156,7 +156,7 @@ fn upgrade_runs_hooks(subject: &Subject, stored: &Stored) -> bool {
     hooks.all(|it| it.runs_at_upgrades) && !subject.it.spec.upgrade.disable_hooks
 }
 
-fn explain(subject: &Subject, stored: &Stored, ran: &Names, missed: &Names) -> String {
+fn explain(subject: &Subject, stored: &Stored, ran: &Names, missed: &Names) -> Message {
     let ObjectKey { namespace, name, .. } = &subject.key;
     let annotate = command!("kubectl annotate helmrelease {} -n {} --overwrite", name, namespace);
     let hooks: Names =
@@ -167,18 +167,18 @@ fn explain(subject: &Subject, stored: &Stored, ran: &Names, missed: &Names) -> S
         joined(&hooks, ", ")
     );
     let confirm = command!("{} {}={}", annotate, RAN_ON, joined(&(ran | missed), ","));
-    if upgrade_runs_hooks(subject, stored) {
-        return format!(
+    let text = if upgrade_runs_hooks(subject, stored) {
+        format!(
             "{fact}. An upgrade runs them on all clusters: now=$(date +%s); {annotate} \
              reconcile.fluxcd.io/requestedAt=$now reconcile.fluxcd.io/forceAt=$now. If they are \
              not needed there, run: {confirm}"
-        );
-    }
-    let storage = Target::present(&subject.it).storage;
-    format!(
-        "{fact}. Apply them there if they are needed (see: {run}). Then run: {confirm}",
-        run = command!("helm get hooks {} -n {}", stored.name, storage)
-    )
+        )
+    } else {
+        let storage = Target::present(&subject.it).storage;
+        let show = command!("helm get hooks {} -n {}", stored.name, storage);
+        format!("{fact}. Apply them there if they are needed (see: {show}). Then run: {confirm}")
+    };
+    Message::from(text).with_command(confirm)
 }
 
 fn joined(names: &Names, separator: &str) -> String {

@@ -378,6 +378,10 @@ pub struct AggregatedStatusItem {
     /// never come. Karmada has no such field.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub state: String,
+    /// Whether the cluster has an object of this name that belongs to somebody else. Karmada has no
+    /// such field.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub conflict: bool,
 }
 
 pub(super) fn row(kind: Kind, short_names: &'static [&'static str]) -> Row {

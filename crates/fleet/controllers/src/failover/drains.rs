@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kogge_api::{Condition, condition::MAINTENANCE, reason};
+use kogge_api::{Condition, Message, condition::MAINTENANCE, reason};
 use kogge_client::Error;
 use kogge_model::{
     command, locks,
@@ -83,10 +83,8 @@ impl FailoverController {
 }
 
 fn cordoned(name: &str) -> Condition {
-    let message = format!(
-        "it gets no further pods; to end that, run: {}",
-        command!("kogge uncordon {}", name)
-    );
+    let message = Message::from("it gets no further pods")
+        .to("end that", command!("kogge uncordon {}", name));
     Condition::new(MAINTENANCE, true, reason::CORDONED, message)
 }
 
@@ -94,7 +92,7 @@ fn named(all: &[String]) -> String {
     format!("{}: {}", count(all.len(), "object"), list(all, MOST_NAMED))
 }
 
-fn waiting_for(cluster: &str, starting: &[String], planned: &Moves) -> String {
+fn waiting_for(cluster: &str, starting: &[String], planned: &Moves) -> Message {
     let is_job = |id: &String| {
         planned.report.get(&(id.clone(), cluster.to_owned())).is_some_and(MoveStatus::awaits_jobs)
     };
@@ -103,14 +101,11 @@ fn waiting_for(cluster: &str, starting: &[String], planned: &Moves) -> String {
     if !others.is_empty() {
         parts.push(format!("waiting for the new copies of {}", named(&others)));
     }
-    if !jobs.is_empty() {
-        let force = command!("kogge drain {} --force", cluster);
-        parts.push(format!(
-            "waiting for the Jobs of {}; to end them now, run: {force}",
-            named(&jobs)
-        ));
+    if jobs.is_empty() {
+        return parts.concat().into();
     }
-    parts.join("; ")
+    parts.push(format!("waiting for the Jobs of {}", named(&jobs)));
+    Message::from(parts.join("; ")).to("end them now", command!("kogge drain {} --force", cluster))
 }
 
 fn progress(
@@ -124,17 +119,19 @@ fn progress(
         (reason, waiting_for(name, starting, planned))
     } else if let Some(why) = dns_wait {
         let force = command!("kogge drain {} --force", name);
-        (reason::DRAIN_STOPPING, format!("waiting, since {why}; to go on now, run: {force}"))
+        (
+            reason::DRAIN_STOPPING,
+            Message::from(format!("waiting, since {why}")).to("go on now", force),
+        )
     } else if !stopping.is_empty() {
-        (reason::DRAIN_STOPPING, format!("stopping the old copies of {}", named(stopping)))
+        (reason::DRAIN_STOPPING, format!("stopping the old copies of {}", named(stopping)).into())
     } else {
         let own = planned.report.iter().filter(|((_, cluster), _)| *cluster == name);
         let moved = own.filter(|(_, status)| **status == MoveStatus::Moved).count();
         let list = command!("kogge drain {} --dry-run", name);
-        (
-            reason::DRAINED,
-            format!("{} moved; for the workloads that stay, run: {list}", count(moved, "object")),
-        )
+        let message =
+            format!("{} moved; for the workloads that stay, run: {list}", count(moved, "object"));
+        (reason::DRAINED, Message::from(message).with_command(list))
     };
     Condition::new(MAINTENANCE, true, reason, message)
 }

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 
 use super::target::{Contact, Judged, Target};
 
+const CONFLICT: &str = "Conflict";
 const FULLY_APPLIED_FAILED: &str = "FullyAppliedFailed";
 const FULLY_APPLIED_SUCCESS: &str = "FullyAppliedSuccess";
 const NO_CLUSTER: &str = "NoCluster";
@@ -86,6 +87,7 @@ fn item(key: &ObjectKey, target: &Target, judged: &Judged) -> AggregatedStatusIt
         applied_message: health.message,
         health: rating.to_owned(),
         state: health.state.as_str().to_owned(),
+        conflict: matches!(refusal(target), Some((CONFLICT, _))),
     }
 }
 
@@ -256,7 +258,7 @@ fn refusal(target: &Target) -> Option<(&'static str, String)> {
     }
     let own = target.report.outcome.iter();
     own.chain(&target.refused).find_map(|outcome| match outcome {
-        Outcome::Conflict(message) => Some(("Conflict", truncated(message))),
+        Outcome::Conflict(message) => Some((CONFLICT, truncated(message))),
         Outcome::Failed(message) => Some((reason::SYNC_FAILED, truncated(message))),
         Outcome::Applied => None,
     })

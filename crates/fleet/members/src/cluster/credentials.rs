@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use kogge_api::{LocalReference, fleet::Cluster, reason};
+use kogge_api::{LocalReference, Message, fleet::Cluster, reason};
 use kogge_client::{
     Client, ConnectError, Credentials, Dial, Proxy,
     kubeconfig::{CLUSTERS, CONTEXTS, USERS, file_or_data, single},
@@ -103,7 +103,7 @@ impl Access {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Missing {
     pub reason: &'static str,
-    pub message: String,
+    pub message: Message,
 }
 
 /// The command that gives a cluster credentials.
@@ -125,7 +125,7 @@ pub async fn member_client(hub: &Client, cluster: &Value) -> Result<Client, Stri
             Err(error) => return Err(error.chain()),
         };
     }
-    let access = access(&cluster, |_| secret).map_err(|it| it.message)?;
+    let access = access(&cluster, |_| secret).map_err(|missing| missing.message.text)?;
     access.connect(None).await.map_err(|it| it.to_string())
 }
 
@@ -137,7 +137,7 @@ pub fn access(
     let command = join_command(&cluster.metadata.name);
     let missing = |reason: &'static str, what: String| Missing {
         reason,
-        message: format!("{what}; run: {command}"),
+        message: Message::from(what).advice(&format!("run: {command}")).with_command(&command),
     };
     let Some(reference) = &cluster.spec.secret_ref else {
         return Err(missing(reason::NO_CREDENTIALS, "the cluster has no spec.secretRef".into()));

@@ -296,17 +296,15 @@ fn ready(seen: &Observed, cluster: &Cluster) -> Condition {
             "the cluster answers and is in sync",
         ),
         Some(Err(Unready { reason, message })) => {
-            let mut message = message.clone();
-            if reason == reason::CREDENTIALS_REFUSED {
-                let help = match cluster.spec.sync_mode {
-                    SyncMode::Push => {
-                        let command = join_command(&cluster.metadata.name);
-                        format!("; for new credentials, run: {command}")
-                    }
-                    SyncMode::Pull => "; check the kubeconfig of its agent".to_owned(),
-                };
-                message.push_str(&help);
-            }
+            let cause = Message::from(message);
+            let message = match cluster.spec.sync_mode {
+                _ if reason != reason::CREDENTIALS_REFUSED => cause,
+                SyncMode::Push => {
+                    let join = join_command(&cluster.metadata.name);
+                    cause.advice(&format!("for new credentials, run: {join}")).with_command(join)
+                }
+                SyncMode::Pull => cause.advice("check the kubeconfig of its agent"),
+            };
             Condition::new(condition::READY, False, reason.as_ref(), message)
         }
     }

@@ -5,7 +5,7 @@
 //! server. Credentials without a record are new: the hub records the server before it sends them
 //! there.
 
-use kogge_api::fleet::Cluster;
+use kogge_api::{Message, fleet::Cluster};
 use kogge_model::{ObjectKey, command, object::secret_data, well_known::SYSTEM_NAMESPACE};
 use kogge_protocol::endpoint::{ENDPOINT, Record, comparable_url};
 use serde_json::Value;
@@ -46,16 +46,14 @@ pub fn missing_record(cluster: &Cluster, secret: &Value) -> Option<Record> {
 }
 
 fn not_allowed(cluster: &Cluster, key: &ObjectKey) -> Missing {
-    Missing {
-        reason: CREDENTIALS_NOT_ALLOWED,
-        message: format!(
-            "spec.secretRef names Secret {}/{}, but the hub sends only Secrets of namespace \
-             {SYSTEM_NAMESPACE} to clusters; run: {}",
-            key.namespace,
-            key.name,
-            join_command(&cluster.metadata.name)
-        ),
-    }
+    let join = join_command(&cluster.metadata.name);
+    let cause = format!(
+        "spec.secretRef names Secret {}/{}, but the hub sends only Secrets of namespace \
+         {SYSTEM_NAMESPACE} to clusters",
+        key.namespace, key.name
+    );
+    let message = Message::from(cause).advice(&format!("run: {join}")).with_command(join);
+    Missing { reason: CREDENTIALS_NOT_ALLOWED, message }
 }
 
 fn endpoint_changed(cluster: &Cluster, key: &ObjectKey, recorded: &Record) -> Missing {
@@ -68,14 +66,14 @@ fn endpoint_changed(cluster: &Cluster, key: &ObjectKey, recorded: &Record) -> Mi
     let secret = &key.name;
     let server = &recorded.server;
     let join = join_command(&cluster.metadata.name);
-    Missing {
-        reason: ENDPOINT_CHANGED,
-        message: format!(
-            "the hub does not send the token in Secret {namespace}/{secret}: it is for {server}, \
-             but {now}; for a new token, run: {join}; to send the current one, run: {run}",
-            run = command!("kubectl annotate secret {} -n {} {}-", secret, namespace, ENDPOINT)
-        ),
-    }
+    let send = command!("kubectl annotate secret {} -n {} {}-", secret, namespace, ENDPOINT);
+    let cause = format!(
+        "the hub does not send the token in Secret {namespace}/{secret}: it is for {server}, but {now}"
+    );
+    let message = Message::from(cause)
+        .advice(&format!("for a new token, run: {join}"))
+        .to("send the current one", send);
+    Missing { reason: ENDPOINT_CHANGED, message }
 }
 
 #[cfg(test)]

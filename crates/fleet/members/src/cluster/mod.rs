@@ -128,7 +128,7 @@ impl ClusterController {
         let reapplied = is_adopted && stored.is_some_and(|it| adopt::is_reapplied(&it.value()));
         let access = match &cluster {
             Some(cluster) => access(cluster, |it| self.hub.cache.value(it)),
-            None => Err(Missing { reason: DELETED, message: String::new() }),
+            None => Err(Missing { reason: DELETED, message: kogge_api::Message::default() }),
         };
         let find = |it: &ObjectKey| self.hub.cache.value(it);
         let unrecorded = cluster.as_ref().and_then(|it| Unrecorded::of(it, find));

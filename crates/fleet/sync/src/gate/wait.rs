@@ -125,8 +125,8 @@ fn restore(cluster: &str, namespace: &str) -> Message {
         "kogge changes nothing in namespace {namespace} of {cluster} while its data is restored"
     );
     let advice = format!("if that command has stopped, run it again, or give up with: {give_up}");
-    let mut message = Message::from(cause).advice(&advice).awaiting(Awaited::Restore);
-    message.details_mut().command = give_up.to_string();
+    let mut message =
+        Message::from(cause).advice(&advice).with_command(give_up).awaiting(Awaited::Restore);
     namespace.clone_into(&mut message.details_mut().namespace);
     message
 }

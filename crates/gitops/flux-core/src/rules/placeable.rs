@@ -6,10 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::{Condition, find_condition, flux::InventoryEntry};
+use kogge_api::{Condition, Message, find_condition, flux::InventoryEntry};
 use kogge_engine::bindings;
 use kogge_model::{ObjectKey, command, text::first_lines, well_known};
 use kogge_owners::kinds::is_flux;
+
 pub use kogge_sync::inventory::key as key_of;
 
 /// The type of the condition. It exists only while it is false.
@@ -67,17 +68,14 @@ pub fn check(
     if !is_new || allow.is_some_and(|it| it == "true") {
         return Some(Condition::new(PLACEABLE, false, TOLERATED, message));
     }
-    let message = format!(
+    let kind = me.kind.to_lowercase();
+    let tolerate =
+        command!("kubectl annotate {} {} -n {} {}=true", kind, me.name, me.namespace, ALLOW);
+    let text = format!(
         "{message}. If you apply them to the clusters yourself, or they are meant for the hub, \
-         run: {run}",
-        run = command!(
-            "kubectl annotate {} {} -n {} {}=true",
-            me.kind.to_lowercase(),
-            me.name,
-            me.namespace,
-            ALLOW
-        )
+         run: {tolerate}"
     );
+    let message = Message::from(text).with_command(tolerate);
     Some(Condition::new(PLACEABLE, false, NEVER_PLACED, message))
 }
 

@@ -1,6 +1,6 @@
 //! The condition `Bootstrap` of a root.
 
-use kogge_api::{Condition, condition, flux::Instance};
+use kogge_api::{Condition, Message, condition, flux::Instance};
 use kogge_flux_core::bootstrap::{CONFIRMED, FOUND, Found, Settings};
 use kogge_model::{command, json::is_set};
 
@@ -65,12 +65,12 @@ impl Search<'_> {
             return Some(self.followed(settings, None));
         }
         let changes = Some(settings.changes(&self.written["spec"])).filter(|it| !it.is_empty())?;
-        let message = format!(
-            "Git no longer defines the root, which keeps its last {}; set that in the parent, or drop \
-             it with: {}",
-            changes.join(", "),
-            self.how_to_forget()
-        );
+        let forget = self.how_to_forget();
+        let cause =
+            format!("Git no longer defines the root, which keeps its last {}", changes.join(", "));
+        let message = Message::from(cause)
+            .advice(&format!("set that in the parent, or drop it with: {forget}"))
+            .with_command(forget);
         Some(Condition::new(condition::BOOTSTRAP, false, NOT_IN_GIT, message))
     }
 
@@ -83,13 +83,13 @@ impl Search<'_> {
     pub(super) fn unconfirmed(&self, in_git: &Settings, found: &Found) -> Condition {
         let changes = in_git.changes(&self.written["spec"]);
         let message = match found.refusal(&self.origin) {
-            Some(why) => format!("a confirmation would stop the root: {why}"),
+            Some(why) => format!("a confirmation would stop the root: {why}").into(),
             None if changes.is_empty() => return self.followed(in_git, Some(found)),
-            None => format!(
-                "Git sets {}, but the root runs without that; to switch this cluster at once, run: {}",
-                changes.join(", "),
-                self.how_to_confirm()
-            ),
+            None => {
+                let cause =
+                    format!("Git sets {}, but the root runs without that", changes.join(", "));
+                Message::from(cause).to("switch this cluster at once", self.how_to_confirm())
+            }
         };
         Condition::new(condition::BOOTSTRAP, false, NOT_CONFIRMED, message)
     }

@@ -67,7 +67,7 @@ pub(super) fn digest(inputs: &Inputs) -> String {
     kogge_fetch::digest(json!(all.collect::<Vec<_>>()).to_string().as_bytes())
 }
 
-fn unavailable(key: &ObjectKey, why: impl Into<Message>) -> Failure {
+pub(super) fn unavailable(key: &ObjectKey, why: impl Into<Message>) -> Failure {
     Failure::new(SOURCE_FETCH_FAILED, why.into().after(&format!("{}: ", named(key))))
 }
 

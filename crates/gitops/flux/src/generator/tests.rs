@@ -2,12 +2,13 @@
 
 use jiff::Timestamp;
 use kogge_api::{
+    Awaited, condition, find_condition,
     flux::{
         Artifact, ArtifactGenerator, ArtifactGeneratorSpec, CopyOperation, ExternalArtifactStatus,
     },
     kind::EXTERNAL_ARTIFACT,
 };
-use kogge_flux_core::artifacts::sources::SourceFiles;
+use kogge_flux_core::artifacts::sources::{SourceFiles, Unavailable};
 use kogge_git::{File, Listing};
 use kogge_model::ObjectKey;
 use serde_json::{Value, json};
@@ -16,6 +17,7 @@ use super::{
     copy::{self, Sources},
     decide,
     failure::Budget,
+    inputs,
     outputs::{self, Output},
 };
 
@@ -208,4 +210,15 @@ fn artifact_keeps_the_namespaces_of_its_files() {
     object["status"] = json!({"artifact": made});
     let source = SourceFiles::read(&EXTERNAL_ARTIFACT.key("home", "a"), &object).unwrap();
     assert_eq!(source.namespaces().collect::<Vec<_>>(), ["home", "team"]);
+}
+
+/// A stage stops for a source that the hub cannot fetch. For other failures it may roll back.
+#[test]
+fn wait_for_an_artifact_reaches_the_condition() {
+    let source = ObjectKey::new("source.toolkit.fluxcd.io", "GitRepository", "shop", "code");
+    let why = Unavailable::NoArtifact("it has no artifact".to_owned());
+    let outcome = decide::Outcome::Failed(inputs::unavailable(&source, why.message()));
+    let plan = decide(&ArtifactGenerator::default(), &outcome, Timestamp::UNIX_EPOCH);
+    let ready = find_condition(&plan.status.conditions, condition::READY).unwrap();
+    assert_eq!(ready.details().awaits, Some(Awaited::Artifact));
 }

@@ -7,9 +7,6 @@ use super::{decryption, place};
 use crate::error::TreeError;
 use crate::tree;
 
-/// The end of the reason for a path that leaves the root.
-pub(super) const OUTSIDE: &str = "lies outside of the repository";
-
 /// Nothing was rendered. Every message names the file, field or program that the user has to
 /// change.
 #[derive(Debug, thiserror::Error)]
@@ -17,6 +14,9 @@ pub enum BuildError {
     /// A file is invalid. Line 0 stands for the whole file.
     #[error("{}: {reason}", place(.file, *.line))]
     Invalid { file: String, line: usize, reason: String },
+    /// A path in a file leads out of the root.
+    #[error("{}: {path} lies outside of the repository", place(.file, 0))]
+    Outside { file: String, path: String },
     /// A remote base or file that `file` mentions could not be fetched, or its key service failed.
     #[error("{file}: {reason}")]
     Remote { file: String, reason: String, retry: Retry },
@@ -45,7 +45,7 @@ impl BuildError {
     /// Whether a path or a symlink leads out of the repository.
     pub fn leaves_root(&self) -> bool {
         match self {
-            Self::Invalid { reason, .. } => reason.ends_with(OUTSIDE),
+            Self::Outside { .. } => true,
             Self::Tree(TreeError::Symlink { reason, .. }) => *reason == tree::OUTSIDE,
             _ => false,
         }

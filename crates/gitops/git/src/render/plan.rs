@@ -7,7 +7,6 @@ use gix::ObjectId;
 use serde_json::{Value, json};
 
 use super::build_files::{self, BuildFiles, Reach, Top};
-use super::error::OUTSIDE;
 use super::{BuildError, KUSTOMIZATIONS, Options, RenderedObject, merge, origin, plain};
 use crate::error::TreeError;
 use crate::path::{join, resolve};
@@ -84,7 +83,8 @@ fn components(
     for path in &options.components {
         let refuse =
             |reason: &str| BuildError::invalid("spec.components", 0, format!("{path} {reason}"));
-        let at = resolve(directory, path).ok_or_else(|| refuse(OUTSIDE))?;
+        let outside = || BuildError::Outside { file: "spec.components".into(), path: path.clone() };
+        let at = resolve(directory, path).ok_or_else(outside)?;
         match source.find(&at)? {
             Node::Directory { .. } => found.push(path.clone()),
             Node::Missing if options.ignore_missing_components => reach = Reach::Repository,

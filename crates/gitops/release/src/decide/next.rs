@@ -1,6 +1,9 @@
 //! Selects the next action from the state of a release.
 
-use kogge_api::flux::{DriftMode, HelmRelease};
+use kogge_api::{
+    Message,
+    flux::{DriftMode, HelmRelease},
+};
 use kogge_model::command;
 
 use super::{
@@ -18,7 +21,7 @@ pub(super) enum Next {
     /// The release is as wanted.
     Settled,
     /// Only a change or a request helps. The fields are a reason and a message.
-    Stalled(&'static str, String),
+    Stalled(&'static str, Message),
     /// A release with this name belongs to another namespace. The field is a message.
     Conflict(String),
     /// A deleted HelmRelease has no release any more.
@@ -148,7 +151,7 @@ fn after_failure(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) ->
         _ if previous.is_some() => attempt(draft, Action::Upgrade, false),
         _ => {
             let reason = "Failed to perform remediation: missing target release for rollback";
-            Next::Stalled(MISSING_ROLLBACK_TARGET, format!("{reason}. {}", advice(draft)))
+            Next::Stalled(MISSING_ROLLBACK_TARGET, with_advice(draft, reason))
         }
     }
 }
@@ -156,21 +159,22 @@ fn after_failure(draft: &mut Draft<'_>, seen: &Observed<'_>, is_forced: bool) ->
 fn exhausted(draft: &Draft<'_>, policy: &Policy<'_>) -> Next {
     let action = policy.action.name();
     let attempts = policy.failures(&draft.status);
-    let message = format!("Failed to {action} after {attempts} attempt(s). {}", advice(draft));
+    let message = with_advice(draft, &format!("Failed to {action} after {attempts} attempt(s)"));
     Next::Stalled(RETRIES_EXCEEDED, message)
 }
 
-fn advice(draft: &Draft<'_>) -> String {
+fn with_advice(draft: &Draft<'_>, failure: &str) -> Message {
     let name = &draft.release.metadata.name;
     let namespace = &draft.release.metadata.namespace;
-    format!(
-        "The hub tries again when the spec, the chart or the values change. To try again now, \
-         run: {run}",
-        run = command!(
-            "now=$(date +%s); kubectl annotate helmrelease {} -n {} --overwrite \
-             reconcile.fluxcd.io/requestedAt=$now reconcile.fluxcd.io/resetAt=$now",
-            name,
-            namespace
-        )
-    )
+    let retry = command!(
+        "now=$(date +%s); kubectl annotate helmrelease {} -n {} --overwrite \
+         reconcile.fluxcd.io/requestedAt=$now reconcile.fluxcd.io/resetAt=$now",
+        name,
+        namespace
+    );
+    let text = format!(
+        "{failure}. The hub tries again when the spec, the chart or the values change. To try again \
+         now, run: {retry}"
+    );
+    Message::from(text).with_command(retry)
 }

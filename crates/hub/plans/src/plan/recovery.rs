@@ -100,6 +100,7 @@ fn suspend(marks: &Marks, plan: &mut Plan) {
             plan.add_cluster(name, changes.collect());
         }
     }
-    let remarks = marks.iter().map(|(name, it)| Remark::new(&cluster_key(name), it.message(name)));
+    let remarks =
+        marks.iter().map(|(name, it)| Remark::new(&cluster_key(name), it.message(name).text));
     plan.warnings.extend(remarks);
 }

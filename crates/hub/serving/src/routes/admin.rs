@@ -109,7 +109,7 @@ impl Routes {
             let written = ahead::write(&self.hub, &cluster.name, marks.get(&cluster.name)).await;
             written.map_err(|it| error(500, "InternalError", &it.chain()))?;
         }
-        Ok(marks.iter().map(|(name, it)| it.message(name)).collect())
+        Ok(marks.iter().map(|(name, it)| it.message(name).text).collect())
     }
 
     async fn check_restored(&self) -> Result<(), Refusal> {

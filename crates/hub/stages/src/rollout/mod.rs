@@ -122,7 +122,7 @@ impl RolloutController {
         let names = |stage: &Vec<&Cluster>| stage.iter().map(|it| it.name.clone()).collect();
         let ahead = fleet.iter().filter_map(|Cluster { name, .. }| {
             let mark = Ahead::stored(&self.hub, name).filter(|it| it.waits_for(&rollout.key))?;
-            Some((name.clone(), mark.message(name)))
+            Some((name.clone(), mark.message(name).text))
         });
         Observed {
             rollout,

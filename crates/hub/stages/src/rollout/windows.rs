@@ -57,7 +57,7 @@ impl RolloutController {
                 let request = Request { stage: Some(stage.clone()), ..Change::Version.into() };
                 let mut standing = self.hub.standing(name);
                 if Ahead::stored(&self.hub, name).is_some_and(|it| it.waits_for(&rollout.key)) {
-                    standing.unaccepted = adopt::pending(&self.hub, name).map(Into::into);
+                    standing.unaccepted = adopt::pending(&self.hub, name);
                 }
                 if let Err(wait) = gate::decide(&standing, request)
                     && (self.hub.cache.templates_on(name).iter().any(is_own) || has_parents())

@@ -16,7 +16,6 @@ use kogge_sops::Format;
 use serde_json::Value;
 
 use super::bases::Bases;
-use super::error::OUTSIDE;
 use super::mentions::{self, Kind, Mention, PLUGINS, is_same};
 use super::plain::{invalid, text};
 use super::remote::{Place, is_url, may_be_remote, place_of};
@@ -234,7 +233,10 @@ impl BuildFiles {
         }
         let (directory, _) = split(file);
         let Some(at) = resolve(directory, path) else {
-            return refuse(OUTSIDE);
+            return Err(BuildError::Outside {
+                file: file.to_owned(),
+                path: mention.shown().into(),
+            });
         };
         match self.source.find(&at)? {
             Node::File { id, path: real } => {

@@ -235,7 +235,7 @@ fn unapplied(snapshot: &Snapshot, hub: &Cluster) -> Vec<Finding> {
             let reason = excerpt(&report.applied_message);
             let finding = explained(key.clone(), format!("It is not applied on {name}: {reason}"))
                 .cause(&reason);
-            if reason.contains("exists already") {
+            if report.conflict {
                 let overwrite = ["work.karmada.io/conflict-resolution=overwrite", "--overwrite"];
                 return finding
                     .advice(

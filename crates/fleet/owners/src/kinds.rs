@@ -16,9 +16,6 @@ use kogge_engine::cache::Cache;
 use kogge_model::{ObjectKey, command, object, well_known::DEFINITION_GROUP};
 use serde_json::Value;
 
-/// The field manager of everything that comes from Git.
-pub const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
-
 /// The annotation of a CustomResourceDefinition. Its value is `true`.
 pub const ON_CLUSTERS: &str = "kogge.dev/flux-on-clusters";
 

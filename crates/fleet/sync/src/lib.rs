@@ -2,7 +2,7 @@
 //! time is a parameter.
 //!
 //! Reading order, as an object travels to a cluster: `strip`, `canonical`, `order`, then `write` with
-//! `env`, `couple`, `cluster_fields` and `steered` (with `platforms` and `pointer`), `takeover` and `pod`. Then back:
+//! `env`, `couple`, `cluster_fields` and `steered` (with `platforms` and `pointer`), `takeover`, `marks` and `pod`. Then back:
 //! `admission`, `drift` (with `fields`), `health`, `fault`, `secrets`, `status`. Finally `ownership`,
 //! `data`, `removal`, `inventory`, `prune` and `diff`. `applied`, `abandoned` and `live` have the objects of an instance,
 //! which are no works. `gate` decides whether a cluster may change now. `services` has the Multi-Cluster
@@ -23,6 +23,7 @@ pub mod gate;
 pub mod health;
 pub mod inventory;
 pub mod live;
+pub mod marks;
 pub mod node_ports;
 pub mod order;
 pub mod ownership;

@@ -18,6 +18,12 @@ use crate::{
 /// objects, and no apply could remove them.
 pub const FIELD_MANAGER: &str = "kogge";
 
+/// The field manager of Kustomizations.
+pub const KUSTOMIZATION_MANAGER: &str = "kogge-kustomization";
+
+/// The field manager of Helm, and of the hub when it writes an object of a release.
+pub const HELM_MANAGER: &str = "helm";
+
 /// An API server dates the entry before admission and the object after it, within the time limit of
 /// one request.
 const LONGEST_ADMISSION: SignedDuration = SignedDuration::from_secs(35);

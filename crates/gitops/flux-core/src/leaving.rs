@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use kogge_api::{
-    flux::Instance,
-    kind::{HELM_RELEASE, KUSTOMIZATION},
-};
+use kogge_api::flux::Instance;
 use kogge_model::{ObjectKey, object};
 use kogge_owners::{
     lineage::{MAX_DEPTH, parent_of, writer},
+    owner::Owner,
     place::Place,
 };
 use kogge_placement::instances::selects;
@@ -30,22 +28,19 @@ pub fn yields(hub: &Context, other: &ObjectKey, me: &ObjectKey) -> bool {
     leaves(other) && !leaves(me)
 }
 
-/// The Kustomizations and the HelmReleases of a place.
-pub(crate) fn owners_at(hub: &Context, place: &Place) -> Vec<Value> {
-    let all = [KUSTOMIZATION, HELM_RELEASE].map(|it| place.owners(&hub.cache, it)).concat();
-    all.iter().map(|(_, it)| it.unmanaged()).collect()
+fn owners_on(hub: &Context, cluster: &str) -> Vec<Owner> {
+    Owner::all_at(&hub.cache, &Place::Cluster(cluster.to_owned()))
 }
 
 pub fn is_any_on(hub: &Context, cluster: &str) -> bool {
-    owners_at(hub, &Place::Cluster(cluster.to_owned())).iter().any(|it| is_leaving(hub, it))
+    owners_on(hub, cluster).iter().any(|owner| is_leaving(hub, &owner.stored))
 }
 
 /// The ids of the objects that the staying instances of a cluster have.
 pub fn taken_on(hub: &Context, cluster: &str) -> BTreeSet<String> {
-    let mut owners = owners_at(hub, &Place::Cluster(cluster.to_owned()));
-    owners.retain(|it| !is_leaving(hub, it));
-    let entries = owners.iter().flat_map(|it| object::items(it, "/status/inventory/entries"));
-    entries.map(|it| object::text(it, "/id").to_owned()).collect()
+    let mut owners = owners_on(hub, cluster);
+    owners.retain(|owner| !is_leaving(hub, &owner.stored));
+    owners.iter().flat_map(Owner::entries).map(|entry| entry.id.clone()).collect()
 }
 
 /// Whether the parent of an instance is deleted, or has given up its cluster.

@@ -1,6 +1,6 @@
 //! Annotations and labels that control how an object from Git is applied, as in Flux.
 
-use kogge_model::object;
+use kogge_sync::marks::{has, key, values};
 use serde_json::Value;
 
 /// Names and valid values. Case does not matter in a value.
@@ -69,19 +69,6 @@ pub(super) fn ciphertext(manifest: &Value) -> Option<String> {
             key("decrypt")
         )
     })
-}
-
-fn has(object: &Value, name: &str, value: &str) -> bool {
-    values(object, name).into_iter().flatten().any(|it| it.eq_ignore_ascii_case(value))
-}
-
-fn values<'a>(object: &'a Value, name: &str) -> [Option<&'a str>; 2] {
-    let key = key(name);
-    [object::annotation(object, &key), object::label(object, &key)]
-}
-
-fn key(name: &str) -> String {
-    format!("{}/{name}", super::GROUP)
 }
 
 #[cfg(test)]

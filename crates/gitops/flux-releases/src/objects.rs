@@ -9,7 +9,7 @@ use kogge_api::{
 use kogge_client::{Apply, Client, Error};
 use kogge_engine::cache::without_status;
 use kogge_flux_core::{
-    destination::{Admitted, Destination, HELM_MANAGER as MANAGER},
+    destination::{Admitted, Destination},
     reader::Reader,
 };
 use kogge_model::{
@@ -22,7 +22,7 @@ use kogge_owners::{
     kinds::DEFINITION,
 };
 use kogge_release::{GROUP, Stored, crds::Policy};
-use kogge_sync::{gate::Change, inventory::Id};
+use kogge_sync::{gate::Change, inventory::Id, ownership::HELM_MANAGER as MANAGER};
 use serde_json::Value;
 use tokio::time::sleep;
 

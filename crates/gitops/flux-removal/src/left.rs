@@ -14,13 +14,15 @@ use kogge_engine::{
 use kogge_flux_core::{context::Shared, destination::Destination, rules::ownership::named};
 use kogge_model::{ObjectKey, Resource, object};
 use kogge_owners::{
-    kinds::KUSTOMIZATION_MANAGER,
     left::Left,
     owner::{Owner, is_owner},
     place::Place,
     tenancy::Identity,
 };
-use kogge_sync::{ownership::is_applied, removal::Doubt};
+use kogge_sync::{
+    ownership::{KUSTOMIZATION_MANAGER, is_applied},
+    removal::Doubt,
+};
 use serde_json::Value;
 
 /// The time between two looks at a left object. No watch shows its deletion on a cluster.

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use kogge_model::{
     ObjectKey,
-    object::{annotation, label, text},
+    object::{annotation, text},
 };
 use serde_json::Value;
 
-use crate::data;
+use crate::{data, marks};
 
 /// The loss that the deletion of an object may cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,10 +126,8 @@ fn add_texts(value: &Value, all: &mut BTreeSet<String>) {
 
 /// Whether an object has the mark with which Flux, Helm or Argo CD would not delete it.
 pub fn is_protected(object: &Value) -> bool {
-    const FLUX: &str = "kustomize.toolkit.fluxcd.io/prune";
-    let mut of_flux = [annotation(object, FLUX), label(object, FLUX)].into_iter().flatten();
     let options = annotation(object, "argocd.argoproj.io/sync-options").unwrap_or_default();
-    of_flux.any(|it| it.eq_ignore_ascii_case("disabled"))
+    marks::has(object, "prune", "disabled")
         || annotation(object, "helm.sh/resource-policy") == Some("keep")
         || options.split(',').any(|it| ["Prune=false", "Delete=false"].contains(&it.trim()))
 }

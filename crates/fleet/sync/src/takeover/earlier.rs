@@ -7,10 +7,11 @@ use kogge_model::{
 };
 use serde_json::Value;
 
-use super::{DEPLOYERS, HELM, KUSTOMIZATION, UNKNOWN, is_exempt, split};
+use super::{DEPLOYERS, UNKNOWN, is_exempt, split};
 use crate::{
     fields::{self, Entry, Path, entries, show},
-    ownership::FIELD_MANAGER,
+    marks,
+    ownership::{FIELD_MANAGER, HELM_MANAGER, KUSTOMIZATION_MANAGER},
 };
 
 /// The field managers with which kubectl writes whole files. The others are single edits.
@@ -31,7 +32,8 @@ pub struct Earlier {
 /// Whether the compact JSON of objects can have an earlier deployer. The text is searched much faster
 /// than its managedFields are parsed.
 pub fn mentions_deployer(json: &str) -> bool {
-    let mut others = DEPLOYERS.iter().chain(&WHOLE_FILES).filter(|name| **name != KUSTOMIZATION);
+    let mut others =
+        DEPLOYERS.iter().chain(&WHOLE_FILES).filter(|name| **name != KUSTOMIZATION_MANAGER);
     others.any(|name| json.contains(&format!("\"manager\":\"{name}\"")))
 }
 
@@ -40,10 +42,10 @@ pub fn earlier_deployers(live: &Value) -> Vec<Earlier> {
     let has = |name: &str| entries(live).any(|entry| entry.manager == name);
     // The template of a release has the label too. Its `helm` on a cluster is somebody else's.
     let is_release = object::label(live, HELM_RELEASE_NAME).is_some() && !has(FIELD_MANAGER);
-    let is_own =
-        |name: &str| name == FIELD_MANAGER || name == KUSTOMIZATION || is_release && name == HELM;
-    let merges = object::annotation(live, "kustomize.toolkit.fluxcd.io/ssa")
-        .is_some_and(|mode| mode.eq_ignore_ascii_case("merge"));
+    let is_own = |name: &str| {
+        name == FIELD_MANAGER || name == KUSTOMIZATION_MANAGER || is_release && name == HELM_MANAGER
+    };
+    let merges = marks::has(live, "ssa", "Merge");
     if !entries(live).any(|entry| is_own(entry.manager))
         || merges
         || is_exempt(&ObjectKey::of(live))

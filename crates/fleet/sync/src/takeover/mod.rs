@@ -12,23 +12,22 @@ use kogge_model::{
 };
 use serde_json::{Map, Value, json};
 
-pub use self::earlier::{Earlier, earlier_deployers, mentions_deployer};
 use crate::{
     fields::{self, Entry, Path, entries, show},
+    ownership::{HELM_MANAGER, KUSTOMIZATION_MANAGER},
     pod::runs_once,
 };
 
-const HELM: &str = "helm";
-const KUSTOMIZATION: &str = "kogge-kustomization";
+pub use self::earlier::{Earlier, earlier_deployers, mentions_deployer};
 
 /// The field managers of Helm, Flux and Argo CD, and those of kogge's own Kustomizations.
 const DEPLOYERS: [&str; 6] = [
-    HELM,
+    HELM_MANAGER,
     "helm-controller",
     "kustomize-controller",
     "argocd-controller",
     "argocd-application-controller",
-    KUSTOMIZATION,
+    KUSTOMIZATION_MANAGER,
 ];
 
 /// The owner that the API server gives to the fields of an object that had no managedFields.

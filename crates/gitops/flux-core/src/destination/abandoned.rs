@@ -8,8 +8,7 @@ use kogge_model::{
         HELM_RELEASE_NAME, HELM_RELEASE_NAMESPACE, KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE,
     },
 };
-use kogge_owners::kinds::KUSTOMIZATION_MANAGER;
-use kogge_sync::abandoned::Abandoned;
+use kogge_sync::{abandoned::Abandoned, ownership::KUSTOMIZATION_MANAGER};
 use serde_json::json;
 
 use super::{Admitted, Place};

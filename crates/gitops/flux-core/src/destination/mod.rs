@@ -40,7 +40,7 @@ use kogge_owners::{
 use kogge_sync::gate::{self, Change, Standing};
 use serde_json::Value;
 
-pub use self::{admitted::Admitted, open::Unavailable, writes::HELM_MANAGER};
+pub use self::{admitted::Admitted, open::Unavailable};
 pub use crate::clients::Clients;
 use crate::{
     context::{Fleet, Shared},

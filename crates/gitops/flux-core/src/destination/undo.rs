@@ -6,14 +6,18 @@
 
 use jiff::Timestamp;
 use kogge_model::object;
-use kogge_sync::{fields::entries, gate::Change, ownership::FIELD_MANAGER};
+use kogge_sync::{
+    fields::entries,
+    gate::Change,
+    ownership::{FIELD_MANAGER, HELM_MANAGER, KUSTOMIZATION_MANAGER},
+};
 use serde_json::Value;
 
 use super::{Destination, Writer, inputs, sharing};
 use crate::stages;
 
 /// The field managers of works, Kustomizations and releases. On a cluster, their writes have passed the gate.
-const ADMITTED: [&str; 3] = [FIELD_MANAGER, kogge_owners::kinds::KUSTOMIZATION_MANAGER, "helm"];
+const ADMITTED: [&str; 3] = [FIELD_MANAGER, KUSTOMIZATION_MANAGER, HELM_MANAGER];
 
 impl Destination {
     pub async fn for_version_of(mut self, owner: &Value, writer: Writer<'_>) -> Self {

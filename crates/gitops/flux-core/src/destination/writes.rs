@@ -5,7 +5,6 @@ use kogge_api::kind::{HELM_RELEASE, KUSTOMIZATION, Kind};
 use kogge_client::{Apply, Error};
 use kogge_model::{ObjectKey, Resource};
 use kogge_owners::{
-    kinds::KUSTOMIZATION_MANAGER,
     lineage::{kustomization_of, release_of},
     owner::Owner,
 };
@@ -13,6 +12,7 @@ use kogge_sync::{
     cluster_fields::{Ownership, Scaler, scale_target},
     couple::StrategySwitch,
     fields::entries,
+    ownership::{HELM_MANAGER, KUSTOMIZATION_MANAGER},
     takeover::{self, Takeover, Taker},
     write,
 };
@@ -20,9 +20,6 @@ use serde_json::Value;
 
 use super::{Admitted, Destination, Place};
 use crate::{leaving::yields, reader::Reader};
-
-/// Helm's own field manager. The hub's repairs use it too, so that the next upgrade can remove their fields.
-pub const HELM_MANAGER: &str = "helm";
 
 /// Selects the objects that the same change deletes.
 pub type Deleted<'a> = &'a (dyn Fn(&ObjectKey) -> bool + Sync);

@@ -17,11 +17,8 @@ use kogge_model::{
         KUSTOMIZATION_NAMESPACE,
     },
 };
-use kogge_owners::{
-    kinds::KUSTOMIZATION_MANAGER,
-    lineage::{kustomization_of, release_of},
-};
-use kogge_sync::{canonical, fields::entries, inventory::Id};
+use kogge_owners::lineage::{kustomization_of, release_of};
+use kogge_sync::{canonical, fields::entries, inventory::Id, ownership::KUSTOMIZATION_MANAGER};
 use serde_json::{Value, json};
 
 use crate::{context::Fleet, destination::Destination, leaving::yields};

@@ -44,7 +44,7 @@ use super::{
     rivals::Rivals,
 };
 
-pub(super) use kogge_owners::kinds::KUSTOMIZATION_MANAGER as MANAGER;
+pub(super) use kogge_sync::ownership::KUSTOMIZATION_MANAGER as MANAGER;
 
 const OWNER: Owner = Owner {
     labels: &[KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE],

@@ -30,7 +30,7 @@ use kogge_client::{Apply, DeleteOptions, Error};
 use kogge_flux_core::{
     artifacts::git::Git,
     context::{Context, Versions},
-    destination::{HELM_MANAGER, Place},
+    destination::Place,
     parents::is_parent,
 };
 use kogge_flux_instances::is_taken_over;
@@ -40,6 +40,7 @@ use kogge_model::{ObjectKey, object, secrets::holds_secrets};
 use kogge_owners::lineage::key_on;
 use kogge_sync::{
     data::may_be_data,
+    ownership::HELM_MANAGER,
     removal::{Cause, Fate, Planned, Removal},
     strip::strip,
 };

@@ -1,15 +1,17 @@
-//! The part of instances in a staged rollout: the content of a revision, and its health.
+//! The part of instances in a staged rollout: the content of a revision, and in `rating` its health.
 //!
 //! A revision holds a parent and the artifacts of its sources. Each instance gets these artifacts in
 //! an annotation, and passes them on to the instances in its result. Its `status.stage` names
 //! the revision and the artifacts of its last run, since neither changes its generation.
 
+mod rating;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use kogge_api::{
-    Awaited, Condition, ConditionStatus, ObjectMeta, condition,
-    flux::{Artifact, INSTANCES, Instance, InstanceStage, LiveHealth, StageRun, with_cause},
+    Condition, ObjectMeta, condition,
+    flux::{Artifact, INSTANCES, Instance, InstanceStage, StageRun},
     kind::{ARTIFACT_GENERATOR, HELM_CHART, HELM_RELEASE, KUSTOMIZATION},
     reason, set_condition,
 };
@@ -33,12 +35,12 @@ use serde_json::{Value, json};
 use crate::{
     artifacts::{chart_commit, sources::artifact_changed},
     bootstrap::{BOOTSTRAP_HELD, CONFIRMED},
-    context::Fleet,
-    live::{self, Verdict},
     programs, upgrade,
 };
 
 pub use kogge_owners::lineage::{instances, top_parent};
+
+pub use self::rating::{Health, health, health_after_undo};
 
 const BY_ROLLOUT: &str = "ByRollout";
 pub const KEPT_BY_UNDO: &str =
@@ -57,22 +59,6 @@ const OWN: [&str; 6] = [
     INSTANCES,
     BOOTSTRAP_HELD,
 ];
-
-/// The state of a revision on one cluster. A parent has the greatest one of its instances there.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Health {
-    Suspended,
-    Ready,
-    /// The last run has succeeded, and the live health is not known.
-    Unjudged(String),
-    Waiting(String),
-    /// The agent has yet to report the objects of this revision.
-    Unreported(String),
-    Unready(String),
-    /// Like `Unready`, but the hub cannot fetch a source, which is no fault of the revision.
-    WithoutArtifact(String),
-    Stalled(String),
-}
 
 /// Whether an object has instances, and so can be in a revision.
 pub fn is_staged_parent(object: &Value) -> bool {
@@ -162,58 +148,6 @@ pub fn is_input(change: &Changed) -> bool {
     change.object.as_ref().map(links) != change.previous.as_ref().map(links)
 }
 
-/// Rates a revision of a parent on one cluster. `None` if the cluster has no instance.
-pub fn health(
-    fleet: &dyn Fleet,
-    cache: &Cache,
-    parent: &ObjectKey,
-    cluster: &str,
-    revision: u32,
-) -> Option<Health> {
-    let root = cache.value(&key_on(cluster, parent)).filter(|it| !object::is_deleting(it))?;
-    if root["spec"]["suspend"] == true {
-        return Some(Health::Suspended);
-    }
-    let all = with_results(cache, vec![root]);
-    all.iter().map(|it| rate(fleet, cache, it, revision)).max()
-}
-
-/// Like [`health`], but a suspended instance counts if it has run a later revision. An instance that the
-/// undo keeps does not.
-pub fn health_after_undo(
-    fleet: &dyn Fleet,
-    cache: &Cache,
-    parent: &ObjectKey,
-    cluster: &str,
-    stage: &InstanceStage,
-) -> Option<Health> {
-    let root = cache.value(&key_on(cluster, parent)).filter(|it| !object::is_deleting(it))?;
-    let has_terms = |instance: &Value| {
-        InstanceStage::of(instance).is_some_and(|own| {
-            own.revision == stage.revision && own.keeps_objects == stage.keeps_objects
-        })
-    };
-    let is_suspended = |it: &Value| it["spec"]["suspend"] == true;
-    // A failed run with the earlier revision may have applied nothing.
-    let has_failed =
-        |it: &Value| last_run(it) == Some(stage.revision) && !object::is_true(it, condition::READY);
-    let is_stuck =
-        |it: &Value| is_suspended(it) && (last_run(it) > Some(stage.revision) || has_failed(it));
-    if is_suspended(&root) {
-        return Some(if is_stuck(&root) { Health::Suspended } else { Health::Ready });
-    } else if !has_terms(&root) {
-        return Some(Health::Waiting(format!(
-            "{parent} on {cluster}: it has not run this revision yet"
-        )));
-    }
-    let mut all = with_results(cache, vec![root]);
-    all.retain(|it| !stage.keeps_objects || has_terms(it));
-    let health = all.iter().map(|it| rate(fleet, cache, it, stage.revision)).max()?;
-    let mut children = all.iter().flat_map(results).filter_map(|it| cache.value(&it));
-    let is_done = matches!(health, Health::Ready | Health::Unjudged(_));
-    Some(if is_done && children.any(|it| is_stuck(&it)) { Health::Suspended } else { health })
-}
-
 /// Whether `parent` is a parent with an instance for the cluster.
 pub fn has_instance(cache: &Cache, parent: &ObjectKey, cluster: &str) -> bool {
     reads_sources(parent) && cache.get(&key_on(cluster, parent)).is_some()
@@ -224,57 +158,6 @@ pub fn reason_to_keep(instance: &ObjectMeta) -> Option<&'static str> {
     let keeps = InstanceStage::of_metadata(instance)?.keeps_objects
         && instance.deletion_timestamp.is_none();
     keeps.then_some(KEPT_BY_UNDO)
-}
-
-fn rate(fleet: &dyn Fleet, cache: &Cache, instance: &Value, revision: u32) -> Health {
-    let key = ObjectKey::of(instance);
-    let about = |why: &str| format!("{} {}/{}: {why}", key.kind, key.namespace, key.name);
-    let observed = &instance["status"]["observedGeneration"];
-    let is_current = observed.is_null() || *observed == instance["metadata"]["generation"];
-    let waits = || Health::Waiting(about("it has not run this revision yet"));
-    if !reads_sources(&key) {
-        // The readers of a source report its faults.
-        return if is_current { Health::Ready } else { waits() };
-    }
-    let Some(stage) = InstanceStage::of(instance).filter(|it| it.revision == revision) else {
-        return waits();
-    };
-    let ready = object::condition(instance, condition::READY).map(Condition::deserialize);
-    let Some(Ok(ready)) = ready else { return waits() };
-    let has_run =
-        is_current && reported(instance) == Some(run_of(&stage, &revisions(cache, instance)));
-    let live =
-        (!ARTIFACT_GENERATOR.matches(&key)).then(|| live::of_instance(fleet, cache, instance));
-    let cause = live.as_ref().map(|it| (it.health, it.message.as_str()));
-    let why = about(&with_cause(instance, &ready, cause));
-    let current = live.as_ref().filter(|it| has_run && !it.is_outdated);
-    match ready.status {
-        ConditionStatus::True if !has_run => waits(),
-        ConditionStatus::True => live.map_or(Health::Ready, |it| rate_live(&it, about)),
-        ConditionStatus::False if ready.details().awaits == Some(Awaited::Artifact) => {
-            Health::WithoutArtifact(why)
-        }
-        _ if has_run && object::is_true(instance, condition::STALLED) => Health::Stalled(why),
-        ConditionStatus::False if ready.reason != reason::WAITING_FOR_WINDOW => {
-            Health::Unready(why)
-        }
-        _ if current.is_some_and(|it| it.health.is_fault()) => Health::Unready(why),
-        _ => Health::Waiting(why),
-    }
-}
-
-/// Rates an instance whose last run has succeeded, as the gate rates the objects of templates.
-fn rate_live(live: &Verdict, about: impl Fn(&str) -> String) -> Health {
-    let why = about(&live.message);
-    match live.health {
-        _ if live.is_outdated => Health::Unreported(why),
-        LiveHealth::Healthy | LiveHealth::Pending => Health::Ready,
-        LiveHealth::Unjudged | LiveHealth::NotReported => Health::Unjudged(why),
-        LiveHealth::ReportPending | LiveHealth::ClusterNotReady => Health::Unreported(why),
-        LiveHealth::Progressing => Health::Waiting(why),
-        LiveHealth::Failed => Health::Stalled(why),
-        _ => Health::Unready(why),
-    }
 }
 
 pub fn reads_sources(key: &ObjectKey) -> bool {

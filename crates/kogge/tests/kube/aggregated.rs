@@ -1,5 +1,9 @@
 //! A real API server whose aggregated API is down.
 
+use kogge_rig::{
+    Repository,
+    instances::{config_map, definition, kustomization, policy},
+};
 use kogge_testkit::{
     Hub, SOON, agent,
     kube::{self, Cluster, Options},
@@ -17,6 +21,9 @@ spec:
   versionPriority: 10
   insecureSkipTLSVerify: true
   service: {name: absent, namespace: default}";
+
+const ROUTE: &str = "---
+{apiVersion: route.example.com/v1, kind: Route, metadata: {name: web, namespace: default}}";
 
 const SHOP: &str = "
 {apiVersion: v1, kind: Namespace, metadata: {name: shop}}
@@ -50,4 +57,37 @@ fn namespace_stays_until_the_aggregated_api_is_back_or_gone() {
 
     member.delete("apiservice v1.route.example.com");
     member.wait_gone("get namespace shop");
+}
+
+#[test]
+fn prune_waits_for_the_aggregated_api_of_its_object() {
+    let Some(binary) = kube::or_skip() else { return };
+    let Some(hub) = Hub::or_skip(&[]) else { return };
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = Cluster::start(&binary, &Options::named("stale")).unwrap();
+    let member = cluster.api();
+    let mut running = agent(&dir.path().join("agent"), &member.kubeconfig, &hub.local_token("eu"));
+    running.wait_log("eu is a member of the fleet", SOON);
+    member.apply(definition("Route", "port").replace("example.com", "route.example.com"));
+    member.shows("get apiservice v1.route.example.com", "True");
+    let directory = |objects: String| [("shop/all.yaml", objects)];
+    let repository = Repository::with(&directory(config_map("default", "settings", 1) + ROUTE));
+    hub.api.apply(repository.source("kogge-system", "shop", "1s"));
+    hub.api.apply(policy("shop", "", "") + &kustomization("shop", "shop", "shop", ""));
+    let instance = "get kustomization shop.eu -n kogge-system -o json";
+    hub.api.shows(instance, "ReconciliationSucceeded");
+
+    // Without its label, the API server no longer manages the APIService of the definition.
+    member.label("apiservice v1.route.example.com", "kube-aggregator.kubernetes.io/automanaged-");
+    member.apply(ROUTES);
+    member.shows("get apiservice v1.route.example.com", "ServiceNotFound");
+    repository.commit(&directory(config_map("default", "settings", 2)));
+    member.shows("get configmap settings -o jsonpath={.data.value}", "2");
+    hub.api.shows(instance, "ReconciliationFailed");
+    assert!(hub.api.get("kustomization shop.eu -n kogge-system -o json").contains("default_web_"));
+
+    member.delete("apiservice v1.route.example.com");
+    member.shows("get apiservice v1.route.example.com", "True");
+    hub.api.shows(instance, "ReconciliationSucceeded");
+    member.wait_gone("get routes.route.example.com web");
 }

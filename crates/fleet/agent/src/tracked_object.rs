@@ -7,7 +7,7 @@ use kogge_sync::{
     cluster_fields::{Scaler, is_scaled_by_program},
     data,
     fields::entries,
-    ownership,
+    marks, ownership,
     removal::{self, Cause},
     services::is_imported,
     steered, takeover,
@@ -130,6 +130,8 @@ pub(crate) struct Meta {
     pub finalizers: Box<str>,
     /// The object keeps running when the hub stops managing it.
     pub preserved: bool,
+    /// Somebody on the cluster has marked the object so that no tool deletes it.
+    pub is_protected: bool,
     /// A program other than Kubernetes' own autoscaler scales it.
     pub scaled: bool,
     /// The object is an EndpointSlice of another cluster, or an import of the cluster set.
@@ -213,6 +215,7 @@ impl Meta {
         Self {
             uid: object::uid(live).to_owned(),
             version: version(live),
+            is_protected: marks::is_protected_on_cluster(live),
             generation: object::number(live, "/metadata/generation").unwrap_or(0),
             replicas: object::number(live, "/spec/replicas")
                 .filter(|_| live["kind"] == "StatefulSet")
@@ -292,6 +295,9 @@ impl TrackedObject {
         let is_marked = meta.is_some_and(|it| it.preserved);
         let removal = self.removal.unwrap_or_else(|| Removal::of_missing(is_marked));
         let cause = if self.data == Some(Data::Deleted) { Cause::Person } else { Cause::Move };
+        if cause == Cause::Person && meta.is_some_and(|live| live.is_protected) {
+            return Removal::Release;
+        }
         let deletes_data = removal::doubt(cause, &[], "").is_none();
         match (removal, meta.map(|it| it.content).unwrap_or_default(), self.data) {
             (Removal::Release, ..) | (_, Content::Stateless, _) => removal,

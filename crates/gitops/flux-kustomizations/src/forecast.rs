@@ -9,7 +9,7 @@ use kogge_model::{
     ObjectKey,
     well_known::{KUSTOMIZATION_NAME, KUSTOMIZATION_NAMESPACE},
 };
-use kogge_sync::removal::is_protected;
+use kogge_sync::marks::is_protected;
 use serde_json::Value;
 
 use super::{

@@ -24,7 +24,7 @@ use kogge_model::{
 };
 use kogge_owners::lineage::release_of;
 use kogge_release::{Carried, Obstacle};
-use kogge_sync::{inventory, removal::is_protected};
+use kogge_sync::{inventory, marks::is_protected};
 use serde_json::{Value, json};
 
 use super::{

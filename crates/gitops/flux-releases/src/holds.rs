@@ -23,7 +23,8 @@ use kogge_owners::owner::is_owner;
 use kogge_release::{Action, Carried, Obstacle, Stored, Wanted, helm::Guard};
 use kogge_sync::{
     gate::{Deletion, Request, approval},
-    removal::{Candidate, Content, Fate, decide, is_protected},
+    marks::is_protected,
+    removal::{Candidate, Content, Fate, decide},
 };
 use serde_json::{Value, json};
 use tokio::runtime::Handle;

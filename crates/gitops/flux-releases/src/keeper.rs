@@ -16,7 +16,8 @@ use kogge_owners::lineage::release_of;
 use kogge_release::{Action, Stored, Target, helm::Shared};
 use kogge_sync::{
     inventory::Id,
-    removal::{Cause, Fate, Removal, is_protected},
+    marks::is_protected,
+    removal::{Cause, Fate, Removal},
 };
 use serde_json::Value;
 use tokio::sync::OnceCell;

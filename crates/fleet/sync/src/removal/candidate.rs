@@ -2,13 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use kogge_model::{
-    ObjectKey,
-    object::{annotation, text},
-};
+use kogge_model::{ObjectKey, object::text};
 use serde_json::Value;
 
-use crate::{data, marks};
+use crate::{data, marks::is_protected};
 
 /// The loss that the deletion of an object may cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,12 +119,4 @@ fn add_texts(value: &Value, all: &mut BTreeSet<String>) {
         Value::Object(fields) => fields.values().for_each(|it| add_texts(it, all)),
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
-}
-
-/// Whether an object has the mark with which Flux, Helm or Argo CD would not delete it.
-pub fn is_protected(object: &Value) -> bool {
-    let options = annotation(object, "argocd.argoproj.io/sync-options").unwrap_or_default();
-    marks::has(object, "prune", "disabled")
-        || annotation(object, "helm.sh/resource-policy") == Some("keep")
-        || options.split(',').any(|it| ["Prune=false", "Delete=false"].contains(&it.trim()))
 }

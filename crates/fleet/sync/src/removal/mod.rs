@@ -20,7 +20,7 @@ use kogge_model::ObjectKey;
 
 use self::users::Data;
 pub use self::{
-    candidate::{Candidate, Content, is_protected},
+    candidate::{Candidate, Content},
     doubt::{Doubt, doubt},
     planned::{Planned, plan},
 };

@@ -186,7 +186,7 @@ fn definition_stays_with_a_left_object_of_its_kind() {
 #[test]
 fn marks_of_flux_helm_and_argo_cd_protect() {
     let has = |name: &str, value: &str| {
-        is_protected(&json!({"metadata": {"annotations": {name: value}}}))
+        crate::marks::is_protected(&json!({"metadata": {"annotations": {name: value}}}))
     };
     let options = "argocd.argoproj.io/sync-options";
     assert!(has(options, "Prune=false") && has(options, "ServerSideApply=true, Delete=false"));

@@ -14,6 +14,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     fields::{self, Entry, Path, entries, show},
+    marks::{ARGO_OPTIONS, HELM_POLICY},
     ownership::{HELM_MANAGER, KUSTOMIZATION_MANAGER},
     pod::runs_once,
 };
@@ -38,11 +39,12 @@ pub const OFFERED: &str = "kogge-takeover-";
 
 /// Prefixes of the annotations and labels that stay: approvals, requests, protection from pruning,
 /// and the time of `kubectl rollout restart`, without which all pods would start again.
-const KEPT_PREFIXES: [&str; 5] = [
+const KEPT_PREFIXES: [&str; 6] = [
     "kogge.dev/",
     "kustomize.toolkit.fluxcd.io/",
     "reconcile.fluxcd.io/",
-    "helm.sh/resource-policy",
+    HELM_POLICY,
+    ARGO_OPTIONS,
     RESTARTED_AT,
 ];
 

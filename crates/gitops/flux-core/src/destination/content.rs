@@ -7,7 +7,7 @@ use kogge_owners::{
     left::Left,
     lineage::{kustomization_of, release_of},
 };
-use kogge_sync::{data, removal::is_protected};
+use kogge_sync::{data, marks::is_protected};
 use serde_json::Value;
 
 use crate::{context::Context, leaving::is_leaving};

@@ -356,7 +356,7 @@ pub async fn apply(
         let mut planned = manifest.clone();
         let live = hub.cache.value(key);
         if !new.contains_key(key) {
-            if live.is_some_and(|it| !kogge_sync::removal::is_protected(&it)) {
+            if live.is_some_and(|it| !kogge_sync::marks::is_protected(&it)) {
                 client
                     .delete(&resource, &key.namespace, &key.name, &DeleteOptions::default())
                     .await?;

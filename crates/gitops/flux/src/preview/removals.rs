@@ -18,7 +18,7 @@ use kogge_owners::{
     lineage::{inventory, key_on, parent_of},
     owner::{Owner, is_owner},
 };
-use kogge_sync::removal::is_protected;
+use kogge_sync::marks::is_protected;
 use serde::Deserialize as _;
 use serde_json::Value;
 

@@ -2,7 +2,9 @@
 //! and data stays in doubt.
 
 use kogge_api::kind::KUSTOMIZATION;
-use kogge_rig::instances::{claim, config_map, definition, kustomization, namespace, policy};
+use kogge_rig::instances::{
+    claim, config_map, definition, kustomization, namespace, policy, secret,
+};
 
 use crate::shop::Shop;
 
@@ -123,6 +125,28 @@ fn namespace_on_the_hub_stays_with_a_protected_template() {
     shop.cluster.wait_gone("get configmap settings");
     shop.rig.pass_seconds(30);
     assert_eq!(shop.uid("pvc data -n shop"), before);
+}
+
+#[test]
+fn mark_that_a_user_has_set_on_the_cluster_outlasts_an_apply_and_protects() {
+    for has_instances in [false, true] {
+        let rest = |version| config_map("default", "settings", version);
+        let marked = |version| claim("default", "data") + &secret("default", "password", version);
+        let shop = Shop::with(&[("app", rest(1) + &marked("a"))]);
+        let placed = if has_instances { policy("app", "", "") } else { String::new() };
+        shop.hub.apply(placed + &kustomization("app", "shop", "app", ""));
+        let objects = ["pvc data", "secret password"];
+        let before = objects.map(|object| {
+            shop.cluster.shows(format!("get {object} -o name"), "/");
+            shop.cluster.annotate(object, "argocd.argoproj.io/sync-options=Prune=false");
+            shop.uid(object)
+        });
+        shop.commit("app", &(rest(2) + &marked("b")));
+        shop.cluster.shows("get configmap settings -o jsonpath={.data.value}", "2");
+        shop.commit("app", &rest(3));
+        shop.rig.pass_seconds(60);
+        assert_eq!(objects.map(|object| shop.uid(object)), before);
+    }
 }
 
 #[test]
